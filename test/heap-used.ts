@@ -1,10 +1,10 @@
-import { setFlagsFromString } from 'node:v8'
+import { getHeapCodeStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
 setFlagsFromString('--expose-gc')
 const gc = runInNewContext('gc') as (options?: object) => void
 
-/** Bytes of heap in use after a full collection. */
+/** Bytes of heap in use after a full collection. Machine code does not count: V8 compiles more of it for many seconds. */
 export async function heapUsed(): Promise<number> {
   // Finalizers and settled promises release their objects only after a turn of the event loop.
   for (let turn = 0; turn < 3; turn++) {
@@ -13,12 +13,12 @@ export async function heapUsed(): Promise<number> {
   }
   // On Node 24, the collections above leave garbage that grows with the work done. Node 20 does not know this `flavor`.
   gc({ type: 'major', flavor: 'last-resort' })
-  return process.memoryUsage().heapUsed
+  return process.memoryUsage().heapUsed - getHeapCodeStatistics().code_and_metadata_size
 }
 
 /**
- * Runs `work` up to three times, and returns the smallest growth of the heap, bytes. It ends when that is below `limit`. Code
- * that is compiled late counts as growth once. A leak grows each time.
+ * Runs `work` up to three times, and returns the smallest growth of the heap, bytes. It ends when that is below `limit`. A
+ * table that is enlarged counts as growth once. A leak grows each time.
  */
 export async function heapGrowth(limit: number, work: () => Promise<void>): Promise<number> {
   let least = Infinity
