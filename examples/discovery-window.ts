@@ -13,9 +13,10 @@ import type { Renewal } from './discovery-window/provider.ts'
 //   leases    another process registers the providers with a lease of 10 s, which they renew every second
 //   monitors  each provider is a node of the cluster, so its entries disappear with it
 //
-// The column "records" counts the instances with a lease, and "routable" those of them that are ready.
+// The column "records" counts the instances with a lease, and "routable" those of them that are ready. Set LEASE_MS
+// to try another lease.
 
-const LEASE_MS = 10_000
+const LEASE_MS = Number(process.env['LEASE_MS'] ?? 10_000)
 const REQUESTS = 6
 const BY_LEASE = 'orders, by lease'
 const BY_MONITOR = 'orders'

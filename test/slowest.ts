@@ -13,6 +13,7 @@ export default class SlowestTests implements Reporter {
     )
     const slowest = tests.sort((a, b) => b.ms - a.ms).slice(0, SHOWN)
     const lines = slowest.map(({ ms, name }) => `${(ms / 1_000).toFixed(1).padStart(7)} s  ${name}`)
-    process.stdout.write(`\nThe ${slowest.length} slowest tests:\n${lines.join('\n')}\n`)
+    const seconds = (slowest.reduce((sum, { ms }) => sum + ms, 0) / 1_000).toFixed(0)
+    process.stdout.write(`\nThe ${slowest.length} slowest tests took ${seconds} s:\n${lines.join('\n')}\n`)
   }
 }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { LINGER_MS, Run } from './run.ts'
 
 test('discovery-window: callers lose fewer calls with monitors than with a fixed list or leases', async () => {
-  const example = new Run('discovery-window.ts')
+  const example = new Run('discovery-window.ts', [], { LEASE_MS: '5000' })
   const { code, lingeredMs } = await example.end()
   const { lines } = example
   expect(code, lines.join('\n')).toBe(0)

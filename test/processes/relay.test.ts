@@ -8,6 +8,7 @@ import {
   register,
   wait,
   PERIOD_MS,
+  prepare,
   print,
   SLACK_MS,
   start,
@@ -27,6 +28,7 @@ async function startChain(
   sideOf: (middle: Member) => Partial<Setup>,
 ): Promise<Record<'middle' | 'a' | 'c', Member>> {
   const common = { ownTransport: true, ...SOON_DOWN }
+  prepare(3)
   const middle = await start({ line: lineOf(MIXED, 0), name: 'middle', ...common })
   const side = { join: [middle.address], ...sideOf(middle), ...common }
   const [a, c] = await Promise.all([

@@ -3,7 +3,7 @@ import { createServer as createHttpServer } from 'node:http'
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { freePort } from '../free-port.ts'
-import { allSee, register, start, useProcesses } from './cluster.ts'
+import { allSee, prepare, register, start, useProcesses } from './cluster.ts'
 
 useProcesses()
 
@@ -35,6 +35,7 @@ const multiaddrOf = (address: string): string => `/ip4/127.0.0.1/tcp/${address.s
 test.each([2, 3] as const)(
   'with libp2p %i, a node reports seeds that are silent, send garbage, or use another protocol or cluster, and keeps trying',
   async (line) => {
+    prepare(4)
     const silent = await listen(createServer())
     const nonsense = await listen(
       createServer((socket) => {
