@@ -46,8 +46,10 @@ const CODES: Partial<Record<(typeof SPEC_FIELDS)[number], RollcallErrorCode>> = 
 /** The tracker's limit of nesting is 64, and a service adds one level. `register` checks the size. */
 const METADATA_LIMITS = { maxBytes: Infinity, maxDepth: 63 } as const
 
-/** The spec of each definition. A patch needs to know which call options a function had itself. */
-const sources = new WeakMap<ServiceDefinition, ServiceSpec>()
+const EMPTY = Object.freeze({})
+
+/** The functions of each definition as they were given. A patch needs to know which call options a function had itself. */
+const givenFunctions = new WeakMap<ServiceDefinition, Readonly<Record<string, FunctionSpec>>>()
 
 /**
  * Checks a service, fills in defaults, and freezes the result. Functions without call options get those of the service.
@@ -67,9 +69,10 @@ export function defineService(spec: ServiceSpec | ServiceDefinition): ServiceDef
     state = SERVICE_DEFAULTS.state,
   } = spec
   const retry = spec.retry === undefined ? SERVICE_DEFAULTS.retry : copyRetry(spec.retry)
-  const functions = mapValues(spec.functions ?? {}, (own) => completeCallOptions(own, timeoutMs, retry))
-  const capabilities = mapValues(spec.capabilities ?? {}, (capability) => capability)
-  const metadata = copyJson(spec.metadata ?? {}, METADATA_LIMITS) as JsonObject
+  const functions = mapValues(spec.functions, (own) => completeCallOptions(own, timeoutMs, retry))
+  const capabilities = mapValues(spec.capabilities, (capability) => capability)
+  const metadata =
+    spec.metadata === undefined ? EMPTY : (copyJson(spec.metadata, METADATA_LIMITS) as JsonObject)
   const definition = Object.freeze<ServiceDefinition>({
     name,
     version,
@@ -84,13 +87,10 @@ export function defineService(spec: ServiceSpec | ServiceDefinition): ServiceDef
     reason,
     capabilities,
   })
-  sources.set(definition, {
-    ...definition,
-    functions: mapValues(spec.functions ?? {}, (own) => ({
-      ...own,
-      ...(own.retry && { retry: copyRetry(own.retry) }),
-    })),
-  })
+  givenFunctions.set(
+    definition,
+    mapValues(spec.functions, (own) => ({ ...own, ...(own.retry && { retry: copyRetry(own.retry) }) })),
+  )
   return definition
 }
 
@@ -100,10 +100,10 @@ export function defineService(spec: ServiceSpec | ServiceDefinition): ServiceDef
  */
 export function patchService(definition: ServiceDefinition, patch: ServicePatch): ServiceDefinition {
   checkKeys('The patch', patch, PATCH_FIELDS)
-  const source = sources.get(definition) ?? definition
-  const state = Object.hasOwn(patch, 'state') ? (patch.state ?? SERVICE_DEFAULTS.state) : source.state
-  const reason = state === source.state ? source.reason : undefined
-  return defineService({ ...source, reason, ...patch })
+  const functions = givenFunctions.get(definition) ?? definition.functions
+  const state = Object.hasOwn(patch, 'state') ? (patch.state ?? SERVICE_DEFAULTS.state) : definition.state
+  const reason = state === definition.state ? definition.reason : undefined
+  return defineService({ ...definition, functions, reason, ...patch })
 }
 
 /** The meta that is sent to other nodes. Defaults are left out. `registeredAt`: ms since the epoch. */
@@ -159,10 +159,12 @@ export function callOptionsOf(instance: Instance, fn: string | undefined): CallO
 
 /** Maps the values of a record. Frozen. With `Object.fromEntries`, `__proto__` stays an ordinary key. */
 export const mapValues = <A, B>(
-  record: Readonly<Record<string, A>>,
+  record: Readonly<Record<string, A>> | undefined,
   map: (value: A) => B,
 ): Readonly<Record<string, B>> =>
-  Object.freeze(Object.fromEntries(Object.entries(record).map(([key, value]) => [key, map(value)])))
+  record === undefined
+    ? EMPTY
+    : Object.freeze(Object.fromEntries(Object.entries(record).map(([key, value]) => [key, map(value)])))
 
 /** Returns the default object itself for equal values, so that `toMeta` leaves them out. */
 function copyRetry({ limit, afterMs }: RetryOptions): RetryOptions {
@@ -176,7 +178,7 @@ function isEmpty(record: object): boolean {
 }
 
 const isDefinition = (spec: ServiceSpec | ServiceDefinition): spec is ServiceDefinition =>
-  sources.has(spec as ServiceDefinition)
+  givenFunctions.has(spec as ServiceDefinition)
 
 function checkFields(spec: ServiceSpec): void {
   const name = serviceNameFault(spec.name)

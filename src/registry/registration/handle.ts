@@ -41,7 +41,7 @@ export interface RegistrationParts {
   /** The monitor, when it is a lease. */
   readonly lease: Lease | undefined
   readonly definition: ServiceDefinition
-  readonly health: HealthOptions
+  readonly health: HealthOptions | undefined
   /** Ms since the epoch. */
   readonly registeredAt: number
 }
@@ -63,7 +63,8 @@ export class RegistrationHandle implements AsyncDisposable {
   readonly #parts: RegistrationParts
   readonly #ref: number
   readonly #removeCloseListener: () => void
-  readonly #health: Health
+  /** Undefined without probes, until `setState` or `drain` needs it. */
+  #health: Health | undefined
   #active = true
   /** Aborts when the registration ends. Only a drain needs it, and it takes 10 µs. */
   #ended: AbortController | undefined
@@ -77,7 +78,19 @@ export class RegistrationHandle implements AsyncDisposable {
     const { host, monitor, definition } = parts
     this.#parts = parts
     this.#definition = definition
-    this.#health = new Health(parts.health, {
+    this.#health = parts.health === undefined ? undefined : this.#createHealth(parts.health)
+    const meta = this.#describe(definition)
+    this.#ref = inServiceTerms(definition.name, () =>
+      host.tracker.track(monitor, SERVICE_TOPIC, definition.name, meta),
+    )
+    this.#published = meta as ServiceMeta
+    this.#removeCloseListener = monitor.onClose(() => this.end())
+    this.#health?.start()
+  }
+
+  #createHealth(options: HealthOptions = {}): Health {
+    const { host, monitor } = this.#parts
+    const health = new Health(options, {
       clock: host.clock,
       random: host.random,
       onChange: () => {
@@ -90,16 +103,10 @@ export class RegistrationHandle implements AsyncDisposable {
       },
       onProbeRun: (run) => host.probed(this.instance, run),
     })
-    const fault = FIELD_FAULTS.capabilities(this.#health.report.capabilities)
+    const fault = FIELD_FAULTS.capabilities(health.report.capabilities)
     if (fault !== undefined)
-      throw argumentError('The option health.capabilities', parts.health.capabilities, fault)
-    const meta = this.#describe(definition)
-    this.#ref = inServiceTerms(definition.name, () =>
-      host.tracker.track(monitor, SERVICE_TOPIC, definition.name, meta),
-    )
-    this.#published = meta as ServiceMeta
-    this.#removeCloseListener = monitor.onClose(() => this.end())
-    this.#health.start()
+      throw argumentError('The option health.capabilities', options.capabilities, fault)
+    return health
   }
 
   /** The instance as other nodes see it, or saw it last. */
@@ -167,6 +174,7 @@ export class RegistrationHandle implements AsyncDisposable {
     const { reason = 'manual' } = options
     checkReason(reason)
     this.#checkActive()
+    this.#health ??= this.#createHealth()
     this.#health.setManual(state, reason)
     // A new reason alone does not change the health, so `onChange` was not called.
     if (this.#health.report.reason === 'manual' && this.#published.reason !== reason) this.#publish()
@@ -174,7 +182,7 @@ export class RegistrationHandle implements AsyncDisposable {
 
   /** Ends `setState`: the probes, or the last `update`, decide the state again. Idempotent. */
   clearState(): void {
-    this.#health.clearManual()
+    this.#health?.clearManual()
   }
 
   /**
@@ -201,7 +209,8 @@ export class RegistrationHandle implements AsyncDisposable {
 
   async #drain(options: DrainOptions): Promise<void> {
     const { host } = this.#parts
-    this.#health.drain()
+    if (this.#active) this.#health ??= this.#createHealth()
+    this.#health?.drain()
     this.#ended = new AbortController()
     if (!this.#active) this.#ended.abort()
     const stop = this.#reportDrained()
@@ -246,7 +255,7 @@ export class RegistrationHandle implements AsyncDisposable {
     this.#active = false
     this.#ended?.abort()
     this.#removeCloseListener()
-    this.#health.stop()
+    this.#health?.stop()
     this.#parts.host.ended(this)
     // Its timer would keep the process running after the registry has closed.
     this.#parts.lease?.close()
@@ -298,6 +307,7 @@ export class RegistrationHandle implements AsyncDisposable {
   /** The description for other nodes. A state set by probes, by hand or by a drain overrides that of the definition. */
   #describe(definition: ServiceDefinition): JsonObject {
     const { host, registeredAt } = this.#parts
+    if (this.#health === undefined) return toMeta(definition, host.zone, registeredAt)
     const { report, manualState } = this.#health
     const isManual = report.reason === 'manual'
     const state =

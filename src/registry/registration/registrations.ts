@@ -66,7 +66,7 @@ export class Registrations {
   /** See `registry.register`. */
   register(spec: ServiceSpec, options: RegisterOptions): RegistrationHandle {
     checkOptions(options, ['monitor', 'lease', 'health'])
-    const { monitor, lease: leaseMs, health = {} } = options
+    const { monitor, lease: leaseMs, health } = options
     if (monitor !== undefined && leaseMs !== undefined) {
       throw argumentError('The option lease', leaseMs, 'must not be given together with monitor')
     }
