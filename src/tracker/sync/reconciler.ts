@@ -30,6 +30,8 @@ export class Reconciler {
   readonly #members: Members
   readonly #entries: OwnerEntries
   readonly #self: OwnNodePorts
+  /** The heads that `checkPending` has not looked at yet. */
+  #unchecked: Iterator<OwnedHead> = [].values()
 
   constructor(
     options: ResolvedTrackerOptions,
@@ -89,21 +91,24 @@ export class Reconciler {
   }
 
   /**
-   * Checks the signatures of some heads that `heads` will offer. Returns true while there are more: call it again in a
+   * Checks the signatures of some heads that `heads` will offer. Returns true while there may be more: call it again in a
    * later turn.
    */
   checkPending(): boolean {
     let checked = 0
-    for (const owned of this.#complete()) {
-      if (this.#known.signedHeads.isChecked(owned.head)) continue
-      if (checked === SIGNATURES_PER_TURN) return true
-      this.#isProven(owned)
-      checked++
+    // Continues where the last call ended. To begin with the first owner each time would cost the square of their number.
+    for (const heads of [this.#unchecked, this.#complete()]) {
+      this.#unchecked = heads
+      for (let next = heads.next(); next.done !== true; next = heads.next()) {
+        if (this.#known.signedHeads.isChecked(next.value.head)) continue
+        this.#isProven(next.value)
+        if (++checked === SIGNATURES_PER_TURN) return true
+      }
     }
     return false
   }
 
-  *#complete(): Iterable<OwnedHead & { readonly heardAt: number }> {
+  *#complete(): IterableIterator<OwnedHead & { readonly heardAt: number }> {
     for (const { node, status, lastBeat } of this.#known.membership.all()) {
       const head = this.#known.verified.headOf(node)
       if (status !== 'up' || head === undefined || this.#known.isBehind(node)) continue
