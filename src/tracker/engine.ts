@@ -70,13 +70,14 @@ export class Engine {
       this.#self.writer,
       ownHead,
       this.#gossipTraffic,
-      () => known.membership.upCount + 1,
+      known.membership,
     )
+    const beatRequests = this.#broadcaster.requests
     this.#suspicions = new SuspicionReporter(options, known, report)
     const behind = (owner: NodeId, via: NodeId) => this.#syncer.behind(owner, via)
     const dead = (node: NodeId) => this.#detector.dead(node)
     const ask = (node: NodeId, pauseMs: number) => this.#detector.ask(node, pauseMs)
-    this.#members = new Members(options, known, this.#suspicions, { report, behind, dead, ask })
+    this.#members = new Members(options, known, this.#suspicions, { report, behind, dead, ask, beatRequests })
     this.#entries = new OwnerEntries(options, known, this.#members, this.#suspicions, { report, behind })
     this.#reconciler = new Reconciler(options, known, this.#members, this.#entries, {
       head: () => this.#broadcaster.head(),
@@ -92,6 +93,7 @@ export class Engine {
       this.#members,
       this.#suspicions,
       this.#rollCall,
+      beatRequests,
       this.#gossipTraffic,
       report,
     )
@@ -99,6 +101,7 @@ export class Engine {
       heard: (author: NodeId) => this.#detector.heard(author),
       beat: this.#entries.receiveBeat.bind(this.#entries),
       hint: this.#receiveHint.bind(this),
+      beatRequest: () => beatRequests.receive(),
     }
     this.#receiver = new GossipReceiver(options, this.#gossipTraffic, handlers, report)
     this.#ticker = new Ticker(clock, options.broadcastPeriodMs, (now, lateMs) => this.#tick(now, lateMs))

@@ -200,8 +200,8 @@ export const wireLimits = (options: ResolvedTrackerOptions): WireLimits => ({
   maxFrameWrites: Math.max(options.maxEntriesPerNode + 1, 2 * options.maxLogWrites),
 })
 
-/** Up to this many nodes, no period depends on their number. */
-const FEW_NODES = 8
+/** Up to this many nodes, no period depends on their number, and a node may dial all of them. */
+export const FEW_NODES = 8
 
 /**
  * Periods between two heartbeats of an idle node.

@@ -42,10 +42,16 @@ export interface Hint {
 export const encodeHint = (hint: Hint): Uint8Array =>
   encodeBytes((writer) => Gossip.encode({ kind: { $case: 'hint', value: hint } }, writer))
 
+export const encodeBeatRequest = (): Uint8Array =>
+  encodeBytes((writer) => Gossip.encode({ kind: { $case: 'beatRequest', value: {} } }, writer))
+
 /** A beat as it is received, with the hashes of its writes. */
 export type ReceivedBeat = Beat<Json> & HashedFrame
 
-export type GossipMessage = ({ readonly kind: 'beat' } & ReceivedBeat) | ({ readonly kind: 'hint' } & Hint)
+export type GossipMessage =
+  | ({ readonly kind: 'beat' } & ReceivedBeat)
+  | ({ readonly kind: 'hint' } & Hint)
+  | { readonly kind: 'beatRequest' }
 
 /**
  * Decodes and checks a gossip message. The metas of a beat are deep-frozen.
@@ -55,6 +61,7 @@ export type GossipMessage = ({ readonly kind: 'beat' } & ReceivedBeat) | ({ read
 export function decodeGossip(bytes: Uint8Array, limits: WireLimits): GossipMessage {
   const { kind } = decodeBytes(bytes, limits.maxFrameBytes, (reader) => Gossip.decode(reader))
   if (kind === undefined) throw unknownKind('unknown kind of gossip message')
+  if (kind.$case === 'beatRequest') return { kind: 'beatRequest' }
   return kind.$case === 'hint' ? readHint(kind.value, limits) : readBeat(kind.value, limits)
 }
 

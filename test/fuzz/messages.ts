@@ -1,5 +1,5 @@
 import type { NodeId } from '../../src/core/frame.ts'
-import { encodeHint } from '../../src/wire/gossip.ts'
+import { encodeBeatRequest, encodeHint } from '../../src/wire/gossip.ts'
 import { encodeProbeMessage } from '../../src/wire/probe-message.ts'
 import { encodeSyncMessage } from '../../src/wire/sync-message.ts'
 import { beatOf, headOf, heartbeatOf } from '../cluster/scripted.ts'
@@ -37,6 +37,7 @@ export function messagesOf(owner: NodeId, incarnation = 1) {
         [first],
       ),
       encodeHint({ node: owner, incarnation, rollCall: true }),
+      encodeBeatRequest(),
     ],
     sync: [
       encodeSyncMessage({ kind: 'heads', heads: [{ owner, head, silentMs: 10 }], more: false }),

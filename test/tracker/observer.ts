@@ -52,6 +52,7 @@ export class Observer {
     const { known } = this
     this.suspicions = new SuspicionReporter(resolved, known, report)
     this.members = new Members(resolved, known, this.suspicions, {
+      beatRequests: { isOpen: false, send: () => undefined },
       report,
       behind,
       dead: () => undefined,

@@ -200,7 +200,7 @@ describe('a hint', () => {
 describe('messages of later versions', () => {
   test('C74: an unknown kind of message or write has its own code', () => {
     expect(codeOf(() => decode(new Uint8Array()))).toBe('ROLLCALL_MESSAGE_UNKNOWN')
-    expect(codeOf(() => decode(Uint8Array.of(0x1a, 1, 7)))).toBe('ROLLCALL_MESSAGE_UNKNOWN')
+    expect(codeOf(() => decode(Uint8Array.of(0x7a, 1, 7)))).toBe('ROLLCALL_MESSAGE_UNKNOWN')
     expect(rawCode([{ version: 1, ref: 0, change: undefined }])).toBe('ROLLCALL_MESSAGE_UNKNOWN')
   })
 
@@ -364,6 +364,11 @@ describe('any bytes', () => {
   test('damaged beats decode to a valid beat or throw one of three codes', () => {
     fc.assert(
       fc.property(mutated(anyBeat.map(encoded)), (bytes) => {
+        // One wrong byte can turn a beat into a valid beat request, which has no fields.
+        fc.pre(
+          codeOf(() => decodeGossip(bytes, WIRE_LIMITS)) !== 'nothing' ||
+            decodeGossip(bytes, WIRE_LIMITS).kind !== 'beatRequest',
+        )
         expect(codes).toContain(codeOf(() => expect(code(decode(bytes))).toBe('nothing')))
       }),
       { numRuns: effort(1_000, 200) },

@@ -2,10 +2,12 @@ import type { NodeId } from '../../core/frame.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { Hint } from '../../wire/gossip.ts'
 import type { TrafficCounter } from '../diagnostics/traffic-counter.ts'
+import type { BeatRequests } from '../gossip/beat-requests.ts'
 import type { Members } from '../membership/members.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Channel } from '../ports.ts'
 import type { Report } from '../types.ts'
+import { Hints } from './hints.ts'
 import { LostNodes } from './lost-nodes.ts'
 import type { ProbeCounts } from './probe-channel.ts'
 import { Prober } from './prober.ts'
@@ -15,10 +17,11 @@ import type { SuspicionReporter } from './suspicion-reporter.ts'
 /**
  * Finds nodes that no longer answer. `Prober` probes neighbours over their connections. `LostNodes` dials nodes whose
  * connection was lost, and nodes about which a hint arrived. Both report to `Members` and
- * `SuspicionReporter`.
+ * `SuspicionReporter`, and tell other nodes by `Hints`.
  */
 export class FailureDetector {
   readonly #prober: Prober
+  readonly #hints: Hints
   readonly #lostNodes: LostNodes
 
   constructor(
@@ -27,19 +30,29 @@ export class FailureDetector {
     members: Members,
     suspicions: SuspicionReporter,
     rollCall: RollCall,
+    beatRequests: BeatRequests,
     traffic: TrafficCounter,
     report: Report,
   ) {
     this.#prober = new Prober(options, {
       alive: (peer) => suspicions.touch(peer),
       answersOthers: (peer) => suspicions.clear(peer),
-      late: (peer) => this.#lostNodes.ask(peer),
+      late: (peer) => this.#hints.ask(peer),
       unanswered: (peer, askedAt) => {
-        if (suspicions.suspect(peer, 'unanswered', askedAt)) this.#lostNodes.hint(peer)
+        if (suspicions.suspect(peer, 'unanswered', askedAt)) this.#hints.suspected(peer)
       },
       report,
     })
-    this.#lostNodes = new LostNodes(options, membership, members, suspicions, this.#prober, rollCall, traffic)
+    this.#hints = new Hints(options, membership, rollCall, traffic)
+    this.#lostNodes = new LostNodes(
+      options,
+      membership,
+      members,
+      suspicions,
+      this.#prober,
+      this.#hints,
+      beatRequests,
+    )
   }
 
   /** How likely it is that this node itself is at fault: 0 to 8. */
@@ -89,12 +102,12 @@ export class FailureDetector {
 
   /** Asks a node for a beat, and its neighbours to probe it. Not if one did so within `pauseMs`. */
   ask(node: NodeId, pauseMs: number): void {
-    this.#lostNodes.ask(node, pauseMs)
+    this.#hints.ask(node, pauseMs)
   }
 
   /** Another node sent a hint. */
   receiveHint(hint: Hint): void {
-    this.#lostNodes.receiveHint(hint)
+    if (this.#hints.receive(hint)) this.#lostNodes.hinted(hint)
   }
 
   tick(): void {
@@ -103,6 +116,7 @@ export class FailureDetector {
 
   close(): void {
     this.#prober.close()
+    this.#hints.close()
     this.#lostNodes.close()
   }
 }

@@ -1,11 +1,13 @@
 import type { Frame, SignedHead } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
+import type { Membership } from '../../core/membership.ts'
 import type { Writer } from '../../core/writer.ts'
 import { encodeBeat } from '../../wire/gossip.ts'
 import type { TrafficCounter } from '../diagnostics/traffic-counter.ts'
 import { heartbeatPeriods, type ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../ports.ts'
 import type { OwnHead } from '../trust/own-head.ts'
+import { BeatRequests } from './beat-requests.ts'
 
 /**
  * The first beats of a node are snapshots, if it has few entries. Most other nodes do not know it yet. Otherwise each of
@@ -30,11 +32,12 @@ const MANY_WRITES = 500
  *   nodes notice a lost beat soon, and an idle node sends little. In a large cluster all these times are longer.
  */
 export class Broadcaster {
+  readonly requests: BeatRequests
   readonly #options: ResolvedTrackerOptions
   readonly #writer: Writer<Json>
   readonly #ownHead: OwnHead
   readonly #traffic: TrafficCounter
-  readonly #nodeCount: () => number
+  readonly #membership: Membership
   #beat = 0
   /** The frame of the last beat. The goodbye repeats it. */
   #lastFrame: Frame<Json> | undefined
@@ -57,18 +60,19 @@ export class Broadcaster {
     writer: Writer<Json>,
     ownHead: OwnHead,
     traffic: TrafficCounter,
-    nodeCount: () => number,
+    membership: Membership,
   ) {
     this.#options = options
     this.#writer = writer
     this.#ownHead = ownHead
     this.#traffic = traffic
-    this.#nodeCount = nodeCount
+    this.#membership = membership
+    this.requests = new BeatRequests(options, membership, traffic, (withinMs) => this.beatSoon(withinMs))
   }
 
   /** Longest time between two heartbeats, in broadcast periods. */
   get #maxHeartbeatPeriods(): number {
-    return heartbeatPeriods(this.#options, this.#nodeCount())
+    return heartbeatPeriods(this.#options, this.#membership.upCount + 1)
   }
 
   /** Time between a beat with writes and the first heartbeat, in broadcast periods. It grows with the cluster. */

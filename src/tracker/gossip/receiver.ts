@@ -10,6 +10,7 @@ export interface GossipHandlers {
   readonly heard: (author: NodeId) => void
   readonly beat: (author: NodeId, via: NodeId, beat: ReceivedBeat) => void
   readonly hint: (hint: Hint) => void
+  readonly beatRequest: () => void
 }
 
 /** Decodes messages of the gossip topic and passes each to its handler. */
@@ -40,7 +41,8 @@ export class GossipReceiver {
       const gossip = decodeGossip(message, this.#limits)
       if (author === via) this.#handlers.heard(via)
       if (gossip.kind === 'beat') this.#handlers.beat(author, via, gossip)
-      else this.#handlers.hint(gossip)
+      else if (gossip.kind === 'hint') this.#handlers.hint(gossip)
+      else this.#handlers.beatRequest()
       return true
     } catch (error) {
       if (!(error instanceof RollcallError)) throw error

@@ -2,7 +2,8 @@ import type { NodeId } from '../../core/frame.ts'
 import type { SignOfLife } from '../../core/liveness.ts'
 import type { DownReason, Member } from '../../core/membership.ts'
 import type { SuspicionReporter } from '../failure-detection/suspicion-reporter.ts'
-import type { ResolvedTrackerOptions } from '../options.ts'
+import type { BeatRequests } from '../gossip/beat-requests.ts'
+import { FEW_NODES, type ResolvedTrackerOptions } from '../options.ts'
 import type { Report } from '../types.ts'
 import { Admission } from './admission.ts'
 import { Conflicts } from './conflicts.ts'
@@ -23,6 +24,7 @@ export interface MembersPorts {
   readonly dead: (node: NodeId) => void
   /** Asks a node that is not up here for a beat, and its neighbours to probe it. Not if one did so within `pauseMs`. */
   readonly ask: (node: NodeId, pauseMs: number) => void
+  readonly beatRequests: Pick<BeatRequests, 'isOpen' | 'send'>
 }
 
 /**
@@ -220,11 +222,18 @@ export class Members {
     const member = this.#known.membership.get(owner)
     const isSilent = member?.status === 'down' && !this.#known.unconfirmed.has(owner)
     if (!isSilent || owner === via) this.#bringUp(owner)
+    else if (member.isCredible && this.#isOneOfMany(owner)) this.#ports.beatRequests.send()
     // The process that answers may be a later one with the same id, so the owner itself is asked for its head.
     else if (member.isCredible && (await this.#dialChecks.isAlive(owner))) this.bringUpAfterBeat(owner, owner)
     // Either `via` has missed the death, or the owner lives and this node cannot dial it.
     else if (this.#known.membership.get(owner)?.status === 'down')
       this.#ports.ask(owner, this.#options.downPeriodMs)
+  }
+
+  /** Whether too many nodes come back together with this silent one to dial each of them. */
+  #isOneOfMany(owner: NodeId): boolean {
+    const areMany = this.#known.membership.silentCount > FEW_NODES || this.#ports.beatRequests.isOpen
+    return areMany && !this.#conflicts.isNeighbour(owner)
   }
 
   /** The owner has left the cluster. */

@@ -9,6 +9,8 @@ const MAX_FIRST_DELAY_MS = 50
  * of them.
  */
 const INTERVAL_MS = 250
+/** How long the intervals do not grow for an owner that comes back, ms. That is time for twenty hops. */
+const RETURN_MS = 5_000
 /** Longest time between two syncs for the same gap, ms. */
 const MAX_RETRY_MS = 30_000
 
@@ -24,6 +26,8 @@ interface Gap {
 export interface GapPorts {
   /** True while writes of the owner are missing here. */
   readonly isBehind: (owner: NodeId) => boolean
+  /** True for an owner that is down, was heard again, and may be several hops away. */
+  readonly isReturning: (owner: NodeId) => boolean
   readonly randomNeighbour: () => NodeId | undefined
   readonly sync: (peer: NodeId) => void
 }
@@ -98,11 +102,29 @@ export class Gaps {
   }
 
   /**
+   * A neighbour offers an owner only when it is up there. So after a network split, owners come up hop by hop, and growing
+   * intervals would delay each hop more than the one before. One sync serves all these owners.
+   */
+  #syncReturning(neighbours: readonly NodeId[]): void {
+    const now = this.#now
+    const gaps: Gap[] = []
+    for (const [owner, gap] of this.#gaps)
+      if (this.#ports.isReturning(owner) && now - gap.since < RETURN_MS && neighbours.includes(gap.via))
+        gaps.push(gap)
+    if (gaps.every(({ dueAt }) => dueAt > now)) return
+    this.#syncedAt = now
+    for (const gap of gaps) gap.dueAt = now + INTERVAL_MS
+    const chosen = gaps[Math.floor(this.#options.random.next() * gaps.length)]
+    if (chosen !== undefined) this.#ports.sync(chosen.via)
+  }
+
+  /**
    * Syncs for the gaps that are due: first with a peer that has the writes of one of them, and probably the others. Then
    * alternately with a random neighbour and with the peer that has the writes.
    */
   #syncDue(): void {
     const neighbours = this.#options.transport.neighbours()
+    this.#syncReturning(neighbours)
     let first: NodeId | undefined
     for (const [owner, gap] of this.#gaps) {
       if (!this.#ports.isBehind(owner)) {

@@ -2,7 +2,7 @@ import type { NodeId } from '../../core/frame.ts'
 import type { Membership } from '../../core/membership.ts'
 import { RollcallError, type RollcallErrorCode } from '../../errors.ts'
 import type { KnownNodes } from '../membership/known-nodes.ts'
-import { periodicSyncMs, wireLimits, type ResolvedTrackerOptions } from '../options.ts'
+import { FEW_NODES, periodicSyncMs, wireLimits, type ResolvedTrackerOptions } from '../options.ts'
 import type { Channel, Timer } from '../ports.ts'
 import { sleep } from '../time/sleep.ts'
 import type { MemoryBudget } from '../trust/memory-budget.ts'
@@ -87,6 +87,7 @@ export class Syncer {
     this.#snapshotPart = snapshotPart
     this.#gaps = new Gaps(options, {
       isBehind: (owner) => known.isBehind(owner),
+      isReturning: (owner) => known.membership.size >= FEW_NODES && known.unconfirmed.has(owner),
       randomNeighbour: () => this.#randomNeighbour(),
       sync: (peer) => this.#enqueue(peer, 'gap'),
     })

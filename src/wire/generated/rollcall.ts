@@ -15,10 +15,10 @@ export const protobufFileName = "rollcall.proto";
 
 /** One gossip message. A receiver counts and forwards a kind that it does not know. */
 export interface Gossip {
-  readonly kind:
-    | { readonly $case: "beat"; readonly value: Beat }
-    | { readonly $case: "hint"; readonly value: Hint }
-    | undefined;
+  readonly kind: { readonly $case: "beat"; readonly value: Beat } | { readonly $case: "hint"; readonly value: Hint } | {
+    readonly $case: "beatRequest";
+    readonly value: BeatRequest;
+  } | undefined;
 }
 
 /** What an owner says about its own state, signed with the key of its node id. Other nodes pass it on unchanged. */
@@ -51,6 +51,10 @@ export interface Hint {
   readonly incarnation: number;
   /** All nodes should send a beat soon. Not set if the node only answers late. */
   readonly rollCall: boolean;
+}
+
+/** All nodes should send a beat soon. The sender misses many nodes that seem to be reachable again. */
+export interface BeatRequest {
 }
 
 export interface Write {
@@ -196,6 +200,9 @@ export const Gossip: MessageFns<Gossip> = {
       case "hint":
         Hint.encode(message.kind.value, writer.uint32(18).fork()).join();
         break;
+      case "beatRequest":
+        BeatRequest.encode(message.kind.value, writer.uint32(26).fork()).join();
+        break;
     }
     return writer;
   },
@@ -227,6 +234,14 @@ export const Gossip: MessageFns<Gossip> = {
             }
 
             message.kind = { $case: "hint", value: Hint.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.kind = { $case: "beatRequest", value: BeatRequest.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -485,6 +500,41 @@ export const Hint: MessageFns<Hint> = {
             message.rollCall = reader.bool();
             continue;
           }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseBeatRequest(): BeatRequest {
+  return {};
+}
+
+export const BeatRequest: MessageFns<BeatRequest> = {
+  encode(_: BeatRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BeatRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBeatRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;

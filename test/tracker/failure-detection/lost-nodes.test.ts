@@ -1,30 +1,50 @@
-import { expect, test } from 'vitest'
-import type { Member, Membership } from '../../../src/core/membership.ts'
-import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
-import type { TrafficCounter } from '../../../src/tracker/diagnostics/traffic-counter.ts'
-import { LostNodes } from '../../../src/tracker/failure-detection/lost-nodes.ts'
-import { resolveTrackerOptions } from '../../../src/tracker/options.ts'
-import { StubTransport } from '../stub-transport.ts'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { encodeBeatRequest, encodeHint } from '../../../src/wire/gossip.ts'
+import { beatOf, heartbeatOf, observer } from '../../cluster/scripted.ts'
 
-test('a peer that tells of many silent nodes causes only a few hints', async () => {
-  const clock = new VirtualClock()
-  const transport = new StubTransport('a')
-  const membership: Partial<Membership> = {
-    upCount: 1,
-    get: () => ({ status: 'down', lastBeat: { incarnation: 1 } }) as Member,
-  }
-  const lostNodes = new LostNodes(
-    resolveTrackerOptions({ transport, clock }),
-    membership as Membership,
-    undefined as never,
-    undefined as never,
-    undefined as never,
-    undefined as never,
-    { send: () => undefined } as Partial<TrafficCounter> as TrafficCounter,
-  )
-  for (let n = 0; n < 5_000; n++) lostNodes.ask(`n${n}`)
+/** A node that knows `size` others, and has suspected `lost` of them after hints. The first is `n0`. */
+async function searching(size: number, lost: number) {
+  const node = await observer()
+  const { transport, clock, registry } = node
+  onTestFinished(() => registry.close())
+  const checkAlive = vi.spyOn(transport, 'checkAlive')
+  for (let n = 0; n < size; n++) transport.events.gossip(`n${n}`, 'relay', beatOf(`n${n}`))
+  await clock.advance(2_000)
+  for (let n = 0; n < lost; n++)
+    transport.events.gossip(
+      'relay',
+      'relay',
+      encodeHint({ node: `n${n}`, incarnation: 1_000, rollCall: true }),
+    )
+  await clock.advance(5_000)
+  expect(registry.nodes().filter(({ suspicion }) => suspicion !== undefined)).toHaveLength(lost)
+  checkAlive.mockClear()
+  return { ...node, checkAlive }
+}
+
+test.each([
+  ['connects to it in a small cluster', 4, false],
+  ['only checks its port in a large cluster', 40, true],
+])('the search for a hinted node %s', async (_, size, isCheap) => {
+  const { clock, checkAlive } = await searching(size, 1)
+  await clock.advance(10_000)
+  expect(checkAlive).toHaveBeenLastCalledWith('n0', isCheap)
+})
+
+test('a beat ends the search', async () => {
+  const { transport, clock, checkAlive } = await searching(40, 1)
   await clock.advance(1_000)
-  expect(transport.published.length).toBeGreaterThan(0)
-  expect(transport.published.length).toBeLessThan(100)
-  lostNodes.close()
+  transport.events.gossip('n0', 'relay', heartbeatOf('n0', { beat: 2 }))
+  await clock.advance(10_000)
+  expect(checkAlive).not.toHaveBeenCalled()
+})
+
+test('if many nodes are lost, none is dialled again, and the return of one asks all for a beat', async () => {
+  const { transport, clock, checkAlive } = await searching(40, 30)
+  await clock.advance(10_000)
+  expect(checkAlive).not.toHaveBeenCalled()
+  transport.events.connected('n39')
+  expect(transport.published).not.toContainEqual(encodeBeatRequest())
+  transport.events.connected('n0')
+  expect(transport.published).toContainEqual(encodeBeatRequest())
 })

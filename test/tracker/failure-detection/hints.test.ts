@@ -1,0 +1,44 @@
+import { expect, test } from 'vitest'
+import type { Member, Membership } from '../../../src/core/membership.ts'
+import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
+import { TrafficCounter } from '../../../src/tracker/diagnostics/traffic-counter.ts'
+import { Hints } from '../../../src/tracker/failure-detection/hints.ts'
+import { RollCall } from '../../../src/tracker/failure-detection/roll-call.ts'
+import { resolveTrackerOptions } from '../../../src/tracker/options.ts'
+import { StubTransport } from '../stub-transport.ts'
+
+const NODES = Array.from({ length: 5_000 }, (_, n) => `n${n}`)
+
+/** The hints of a node for which all `NODES` are down. */
+function setUp() {
+  const clock = new VirtualClock()
+  const transport = new StubTransport('a')
+  const get: Membership['get'] = () => ({ status: 'down', lastBeat: { incarnation: 1 } }) as Member
+  const stub: Partial<Membership> = { size: NODES.length, upCount: 1, get }
+  const membership = stub as Membership
+  const options = resolveTrackerOptions({ transport, clock })
+  const rollCall = new RollCall(options, membership, () => undefined)
+  return { clock, transport, hints: new Hints(options, membership, rollCall, new TrafficCounter()) }
+}
+
+test('a peer that tells of many silent nodes causes only a few hints', async () => {
+  const { clock, transport, hints } = setUp()
+  for (const node of NODES) hints.ask(node)
+  await clock.advance(1_000)
+  expect(transport.published.length).toBeGreaterThan(0)
+  expect(transport.published.length).toBeLessThan(100)
+})
+
+test('a node does not repeat the hints of others, even if there is one about each member', async () => {
+  const { clock, transport, hints } = setUp()
+  for (const node of NODES) hints.receive({ node, incarnation: 1, rollCall: true })
+  for (const node of NODES) hints.suspected(node)
+  await clock.advance(1_000)
+  expect(transport.published).toHaveLength(0)
+})
+
+test('hints about invented nodes are forgotten', () => {
+  const { hints } = setUp()
+  for (let n = 0; n < 2 * NODES.length; n++) hints.receive({ node: `x${n}`, incarnation: 1, rollCall: true })
+  expect(hints.lastAt('x0')).toBe(-Infinity)
+})
