@@ -4,6 +4,7 @@ import { idle, idleOfMany } from './cluster/idle.ts'
 import { joining } from './cluster/joining.ts'
 import { printTable, type Row } from './cluster/report.ts'
 import { rolling } from './cluster/rolling.ts'
+import { split } from './cluster/split.ts'
 import { storm } from './cluster/storm.ts'
 import { visibility } from './cluster/visibility.ts'
 
@@ -20,15 +21,16 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   'removal of 20': () =>
     removal({ nodes: 20, rounds: 5, killed: { p50: 30, p99: 100 }, closed: { p50: 5, p99: 25 } }),
   rolling,
-  joining: () => joining({ nodes: 4, entriesPerNode: 2_500, rounds: 5, budgetMs: 1_000 }),
+  joining: () => joining({ nodes: 4, entriesPerNode: 2_500, rounds: 5, budgetMs: 300, blockBudgetMs: 50 }),
   'joining a large cluster': () =>
-    joining({ nodes: 3, entriesPerNode: 33_334, rounds: 5, budgetMs: 2_000, blockBudgetMs: 50 }),
+    joining({ nodes: 3, entriesPerNode: 33_334, rounds: 5, budgetMs: 1_500, blockBudgetMs: 50 }),
   'joining within the default limits': () =>
-    joining({ nodes: 10, entriesPerNode: 10_000, rounds: 3, budgetMs: 2_000, blockBudgetMs: 50 }),
+    joining({ nodes: 10, entriesPerNode: 10_000, rounds: 3, budgetMs: 1_500, blockBudgetMs: 50 }),
   'storm eager': () => storm('eager', { cpu: 0.08, p99Ms: 60 }),
   'storm period': () => storm('period', { cpu: 0.04 }),
   idle,
   'idle of 50': () => idleOfMany(50),
+  'split of 24': () => split(24),
   'forming 24': () => forming(24, { seconds: 4, cpuSeconds: 15 }),
   'forming 50': () => forming(50, { seconds: 15 }),
 }
@@ -38,6 +40,7 @@ const MANY = [
   'removal',
   'removal of 10',
   'removal of 20',
+  'joining',
   'joining a large cluster',
   'storm eager',
   'storm period',

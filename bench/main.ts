@@ -1,11 +1,32 @@
 import { spawn } from 'node:child_process'
 import { cpus } from 'node:os'
+import { bundled } from '../test/bundled.ts'
 
 /**
  * `npm run bench` runs all benchmarks, `npm run bench -- join memory` only these two. Each checks its own results. Other
  * words choose parts of the benchmark before them: `npm run bench -- cluster many`, `npm run bench -- faults quick`.
  */
-const BENCHES = ['lookup', 'join', 'trust', 'memory', 'simulation', 'http', 'cluster', 'faults', 'peers']
+const BENCHES = [
+  'lookup',
+  'register',
+  'join',
+  'trust',
+  'memory',
+  'simulation',
+  'http',
+  'cluster',
+  'faults',
+  'peers',
+]
+
+/**
+ * Benchmarks that run without the TypeScript loader, and their flags. The loader names each function when it is created,
+ * which the built package does not do. A simulation holds up to 1,000 nodes in one process.
+ */
+const BUNDLED: Readonly<Record<string, readonly string[]>> = {
+  register: [],
+  simulation: ['--max-old-space-size=12000', '--max-semi-space-size=64'],
+}
 
 const runs: { readonly name: string; readonly parts: string[] }[] = []
 for (const word of process.argv.slice(2)) {
@@ -23,17 +44,19 @@ const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 console.log(`Node ${process.version}, ${cpus().length} × ${cpus()[0]?.model ?? 'unknown processor'}`)
 for (const { name, parts } of runs) {
   console.log(`\n== ${name}`)
-  const code = await run(new URL(`${name}.ts`, import.meta.url), parts)
+  const file = new URL(`${name}.ts`, import.meta.url)
+  const flags = BUNDLED[name]
+  const script =
+    flags === undefined ? ['--import', 'tsx', file.pathname] : [...flags, (await bundled(file)).pathname]
+  const code = await run([...script, ...parts])
   if (code !== 0) {
     console.error(`${name} failed`)
     process.exitCode = 1
   }
 }
 
-function run(file: URL, parts: readonly string[]): Promise<number | null> {
-  const child = spawn(process.execPath, ['--expose-gc', '--import', 'tsx', file.pathname, ...parts], {
-    stdio: 'inherit',
-  })
+function run(args: readonly string[]): Promise<number | null> {
+  const child = spawn(process.execPath, ['--expose-gc', ...args], { stdio: 'inherit' })
   // Waits until the benchmark has cleaned up, then runs no further one.
   const end = (signal: NodeJS.Signals): void => {
     child.kill(signal)

@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises'
 import { multiaddr } from '@multiformats/multiaddr'
-import { createLibp2p } from 'libp2p'
+import { createLibp2p, type Libp2p } from 'libp2p'
 import { defaultNodeSettings } from '../../src/transports/libp2p/stack/default-node.ts'
 import type { NodeLike, PubsubLike } from '../../src/transports/libp2p/stack/libp2p-node.ts'
 import { topicOf } from '../../src/transports/libp2p/channels/protocols.ts'
@@ -9,13 +9,16 @@ import { providePromiseWithResolvers } from '../../src/transports/libp2p/stack/p
 import { monotonicNow, serve } from '../../test/processes/child-protocol.ts'
 import { collectGarbage } from '../services.ts'
 
-// The baseline for a rollcall node: the same libp2p node without a tracker, subscribed to the same topic. The connection
-// monitor of libp2p replaces the tracker's probes. It runs as often as possible without false alarms.
-const MONITOR = { pingInterval: 3_000, pingTimeout: { minTimeout: 3_000, maxTimeout: 6_000 } }
+// The baseline for a rollcall node: the same libp2p node without a tracker, subscribed to the same topic.
+
+const PROBE_PROTOCOL = '/probe'
+/** The messages of an idle rollcall node with default options: their length, and the mean time between two. */
+const PROBE = { bytes: 8, watchedMs: 800, othersMs: 6_000 }
+const HEARTBEAT = { bytes: 122, periodMs: 15_000 }
 
 const mesh = resolveMeshOptions({})
 const topic = topicOf(mesh.cluster)
-let node: NodeLike | undefined
+let node: (Libp2p & NodeLike) | undefined
 let heardAt = 0
 
 const pubsubOf = ({ services }: NodeLike): PubsubLike => (services as { pubsub: PubsubLike }).pubsub
@@ -26,7 +29,8 @@ const commands = {
     const settings = await defaultNodeSettings(resolveNodeOptions({}), mesh, {
       onRefused: () => undefined,
     })
-    node = await createLibp2p({ ...settings, connectionMonitor: MONITOR })
+    node = await createLibp2p(settings)
+    await node.handle(PROBE_PROTOCOL, ({ stream }) => void stream.sink(stream.source).catch(() => undefined))
     await node.start()
     pubsubOf(node).addEventListener('message', () => (heardAt = monotonicNow()))
     pubsubOf(node).subscribe(topic)
@@ -35,6 +39,23 @@ const commands = {
 
   async dial(address: string): Promise<void> {
     await node?.dial([multiaddr(address)], { signal: AbortSignal.timeout(60_000) })
+  },
+
+  /** Sends as many probes to a node as an idle rollcall node, which answers each of them. */
+  async probe(address: string, isWatched: boolean): Promise<void> {
+    const stream = await node?.dialProtocol(multiaddr(address), PROBE_PROTOCOL)
+    if (stream === undefined) throw new Error('the node is not open')
+    async function* probes(answers: AsyncIterator<unknown>) {
+      do yield await setTimeout(isWatched ? PROBE.watchedMs : PROBE.othersMs, new Uint8Array(PROBE.bytes))
+      while ((await answers.next()).done !== true)
+    }
+    stream.sink(probes(stream.source)).catch(() => undefined)
+  },
+
+  /** Sends as much gossip as an idle rollcall node. */
+  beat(): void {
+    const publish = (): void => void commands.publish(1, HEARTBEAT.bytes, 0)
+    void setTimeout(Math.random() * HEARTBEAT.periodMs).then(() => setInterval(publish, HEARTBEAT.periodMs))
   },
 
   connections: () => node?.getConnections().length ?? 0,

@@ -1,0 +1,53 @@
+import { cluster, haveMet, SimulatedNetwork, type SimNode } from '../../src/testing/index.ts'
+
+/** Connections that each node opens in a cluster of more than 8 nodes, as with the default options of libp2p. */
+const DEGREE = 4
+const DEADLINE_MS = 300_000
+
+/** One row of a table. */
+export type Row = Record<string, string>
+
+/** Without a long log, which would only help to find a fault. */
+export const networkFor = (size: number, loss = 0): SimulatedNetwork =>
+  new SimulatedNetwork({ seed: size, degree: size <= 8 ? Infinity : DEGREE, logLimit: 10, loss })
+
+/** Whether each of these nodes sees as many services as they have together. */
+export const agree = (nodes: readonly SimNode[], servicesEach = 1): boolean =>
+  nodes.every(({ registry }) => registry.services().length === nodes.length * servicesEach)
+
+/** Returns after how many seconds the condition holds. Forgets events: those of 1,000 nodes would take gigabytes. */
+export async function secondsUntil(
+  net: SimulatedNetwork,
+  nodes: readonly SimNode[],
+  what: string,
+  holds: () => boolean,
+): Promise<string> {
+  const startedAt = net.clock.now()
+  const check = (): boolean => {
+    for (const node of nodes) node.forgetEvents()
+    return holds()
+  }
+  await net.until(what, DEADLINE_MS, check, 100)
+  return `${((net.clock.now() - startedAt) / 1_000).toFixed(1)} s`
+}
+
+/** Starts nodes together, and waits until all see the services of all. */
+export async function form(net: SimulatedNetwork, size: number, servicesEach = 1) {
+  const nodes = await cluster(size, { net, formWithinMs: 0 })
+  const registrations = nodes.flatMap(({ registry }) =>
+    Array.from({ length: servicesEach }, (_, n) => registry.register({ name: `s${n}`, version: '1.0.0' })),
+  )
+  const formed = await secondsUntil(
+    net,
+    nodes,
+    'all see all',
+    () => haveMet(nodes) && agree(nodes, servicesEach),
+  )
+  return { nodes, registrations, formed }
+}
+
+/** CPU time of this process since an earlier `process.cpuUsage()`, ms. */
+export function cpuMsSince(before: NodeJS.CpuUsage): number {
+  const { user, system } = process.cpuUsage(before)
+  return (user + system) / 1_000
+}
