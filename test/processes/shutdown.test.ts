@@ -70,10 +70,13 @@ test('a worker thread cannot wait for signals, because it never gets one', async
       await registry.shutdown()
     })()`
   const worker = new Worker(script, { eval: true, workerData: pathToFileURL(main).href })
-  const [error] = (await once(worker, 'message')) as [unknown]
+  // If this thread is late, Node emits both events in one turn.
+  const [[error]] = (await Promise.all([once(worker, 'message'), once(worker, 'exit')])) as [
+    [unknown],
+    unknown,
+  ]
   expect(error).toEqual({
     code: 'ROLLCALL_INVALID_ARGUMENT',
     message: expect.stringContaining('must not be given in a worker thread') as string,
   })
-  await once(worker, 'exit')
 })

@@ -200,7 +200,7 @@ describe('a secret', () => {
       socket.on('error', () => undefined)
       socket.end(data)
       socket.resume()
-      await once(socket, 'close')
+      await new Promise((resolve) => socket.once('close', resolve))
     }
     expect(node.events.problems).toEqual([])
   })
@@ -359,7 +359,7 @@ test('C73: the node survives invalid data on its port', async () => {
     const socket = connect(port, '127.0.0.1')
     socket.on('error', () => undefined)
     socket.write(data)
-    await once(socket, 'close')
+    await new Promise((resolve) => socket.once('close', resolve))
   }
   const other = await start({ join: node.transport.addresses() })
   await until('the node still connects to others', () =>
