@@ -155,6 +155,8 @@ const commands = {
   /** Only the number, because a list of thousands of nodes would block the event loop. */
   nodeCount: (): number => opened().nodes().length,
 
+  diagnostics: () => opened().tracker.diagnostics(),
+
   neighbours: () => transport?.neighbours(),
 
   /** All nodes that are up and all services, one per line. */

@@ -26,6 +26,10 @@ test('with the profile local, a stopped process goes down within a second, and n
     for (const other of nodes) {
       if (other.child !== child) await child.waitFor('node_up', ({ node }) => node === other.id)
     }
+    // Until then the nodes are busy with handshakes, and their beats may travel through the victim.
+    await until(async () => (await child.ask('diagnostics')).nodes.every(({ neighbour }) => neighbour), {
+      what: 'the node is connected to all others',
+    })
   }
   const victim = nodes.pop()!
   const observers = nodes.map(({ child }) => child)
@@ -59,14 +63,15 @@ test('with the profile local, a stopped process goes down within a second, and n
     }
     for (const [index, child] of observers.entries()) {
       await child.waitFor('node_up', ({ node }) => node === victim.id, { since: since[index]! })
-      const wrong = child.events
-        .slice(marks[index])
-        .filter(({ kind, node, at }) => kind === 'node_down' && (node !== victim.id || at < stoppedAt))
-      // With such a short period, a process that has no CPU for half of it can look dead.
-      const waits = [...waitedAfter, ...victimWaited].map((ms, each) => ms - waited[each]!)
-      const isStarved = waits.some((ms) => ms > downPeriodMs / 2)
-      if (!isStarved) expect(wrong).toEqual([])
     }
+    const wrong = observers
+      .flatMap(({ events }, index) => events.slice(marks[index]))
+      .filter(({ kind, node, at }) => kind === 'node_down' && (node !== victim.id || at < stoppedAt))
+    // With such a short period, a process can look dead if it and its observer have no CPU for half of it.
+    const [longest, second] = [...(await waitedForCpu(observers)), ...victimWaited]
+      .map((ms, each) => ms - waited[each]!)
+      .sort((a, b) => b - a)
+    if (longest! + second! <= downPeriodMs / 2) expect(wrong).toEqual([])
   }
   print('time from the stop until others see the node down, without waiting for a CPU', times)
   expect(Math.max(...times)).toBeLessThan(downPeriodMs + broadcastPeriodMs + SLACK_MS)
