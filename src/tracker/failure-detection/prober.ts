@@ -280,14 +280,19 @@ export class Prober {
 
   /**
    * Where all nodes answer late, warnings would only keep them busy. So there is none before it is known how soon the
-   * neighbour usually answers.
+   * neighbour usually answers. A new neighbour gets as much time as the slowest other one.
    */
   #scheduleWarning(peer: NodeId, neighbour: Neighbour): Timer | undefined {
     const { clock, probeTimeoutMs } = this.#options
-    const { usualMs } = neighbour.probes
+    const usualMs = neighbour.probes.usualMs ?? this.#slowestUsualMs()
     if (usualMs === undefined) return undefined
     const [askedAt, waitMs] = [this.#now, Math.max(probeTimeoutMs / 2, usualMs)]
     return clock.setTimer(() => this.#warn(peer, neighbour, askedAt, askedAt + waitMs), waitMs)
+  }
+
+  #slowestUsualMs(): number | undefined {
+    const known = [...this.#neighbours.values()].flatMap(({ probes }) => probes.usualMs ?? [])
+    return known.length === 0 ? undefined : Math.max(...known)
   }
 
   async #probe(peer: NodeId, neighbour: Neighbour): Promise<void> {

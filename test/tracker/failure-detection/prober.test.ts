@@ -15,15 +15,16 @@ function createProber(...peers: string[]) {
     hangUp: (peer: string) => calls.push(`hang up ${peer}`),
   })
   const calls: string[] = []
+  const late: string[] = []
   const prober = new Prober(resolveTrackerOptions({ transport, clock, random: new SeededRandom(1) }), {
     alive: () => undefined,
     answersOthers: (peer) => calls.push(`answers others ${peer}`),
-    late: () => undefined,
+    late: (peer) => late.push(peer),
     unanswered: (peer) => calls.push(`unanswered ${peer}`),
     report: () => undefined,
   })
   for (const peer of peers) prober.connected(peer)
-  return { clock, channels, calls, prober }
+  return { clock, channels, calls, late, prober }
 }
 
 test('a node is suspected after three unanswered probes in a row, but not if it answers every third one', async () => {
@@ -73,3 +74,18 @@ test('a neighbour that did not answer a ping for another node is probed every pr
   await clock.advance(3_500)
   expect(calls).toEqual(['unanswered c'])
 })
+
+test.each([
+  { others: ['c'], expected: ['b'] },
+  { others: [], expected: [] },
+])(
+  'a neighbour that hangs before its first answer is late only if others have answered: $others',
+  async ({ others, expected }) => {
+    const { clock, channels, late, prober } = createProber(...others)
+    await clock.advance(1_000)
+    channels.set('b', Object.assign(new AnsweringChannel(), { answers: false }))
+    prober.connected('b')
+    await clock.advance(1_500)
+    expect(late).toEqual(expected)
+  },
+)
