@@ -5,7 +5,7 @@ import { TrafficCounter } from '../diagnostics/traffic-counter.ts'
 /**
  * Why a sync ran.
  *
- * - `connect`: two nodes connected
+ * - `connect`: two nodes connected, or many nodes joined through this one
  * - `gap`: writes were missing
  * - `periodic`: `syncPeriodMs` passed
  * - `retry`: another sync failed

@@ -9,6 +9,7 @@ import type { MemoryBudget } from '../trust/memory-budget.ts'
 import type { Report } from '../types.ts'
 import { Fetches, STALLED_AFTER_MS } from './fetches.ts'
 import { Gaps } from './gaps.ts'
+import { Newcomers } from './newcomers.ts'
 import type { Reconciler } from './reconciler.ts'
 import { SyncCounts, type SyncCause } from './sync-counts.ts'
 import { SyncSession, type SyncSource } from './sync-session.ts'
@@ -52,6 +53,7 @@ export class Syncer {
   readonly #snapshotPart: SyncSource['snapshotPart']
   readonly #gaps: Gaps
   readonly #fetches: Fetches
+  readonly #newcomers: Newcomers
   readonly #abort = new AbortController()
   /** Peers to sync with as soon as fewer than `maxConcurrentSyncs` run. */
   readonly #queued = new Map<NodeId, SyncCause>()
@@ -95,6 +97,7 @@ export class Syncer {
       options.clock,
       (owner) => this.#now - (this.#gaps.since(owner) ?? Infinity) > OVERDUE_AFTER_MS,
     )
+    this.#newcomers = new Newcomers(options.clock, (peer) => this.#enqueue(peer, 'connect'))
     this.#pauseMs = options.broadcastPeriodMs
     this.#nextSyncAt = this.#now + this.#pauseMs * (0.5 + options.random.next())
   }
@@ -105,6 +108,7 @@ export class Syncer {
 
   /** Syncs with a new neighbour, so that a new node has all entries at once, and not only after a heartbeat. */
   connected(peer: NodeId): void {
+    if (this.#membership.get(peer) === undefined) this.#newcomers.add(peer)
     if (this.#options.transport.id < peer) this.#enqueue(peer, 'connect')
     else {
       const timer = this.#options.clock.setTimer(() => {
@@ -116,6 +120,7 @@ export class Syncer {
   }
 
   disconnected(peer: NodeId): void {
+    this.#newcomers.delete(peer)
     this.#queued.delete(peer)
     this.#cancelConnectTimer(peer)
   }
@@ -183,6 +188,7 @@ export class Syncer {
     for (const timer of [this.#retryTimer, ...this.#connectTimers.values()]) timer?.cancel()
     this.#queued.clear()
     this.#gaps.close()
+    this.#newcomers.close()
   }
 
   #enqueue(peer: NodeId, cause: SyncCause): void {
