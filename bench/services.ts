@@ -72,3 +72,11 @@ export function collectGarbage(): void {
   gc()
   gc()
 }
+
+/** One of many services with different names. */
+export const serviceNumber = (prefix: string, index: number) => ({
+  name: `${prefix}-service-${index}`,
+  version: `2.${index % 10}.0`,
+  address: `10.0.${index % 250}.7:4000`,
+  functions: { 'get/1': { timeoutMs: 500, retry: { limit: 1, afterMs: 10 } } },
+})

@@ -2,6 +2,7 @@ import { until } from '../../test/processes/fleet.ts'
 import { expectEqual } from '../services.ts'
 import { cpuSecondsOf } from './cpu.ts'
 import { newFleet, STEP_TIMEOUT_MS, startCluster, type Worker } from './nodes.ts'
+import { plainJoin } from './plain-nodes.ts'
 import { quantile, type Row } from './report.ts'
 
 interface Scale {
@@ -65,6 +66,7 @@ export async function joining(scale: Scale): Promise<Row[]> {
     },
     blockRow('the new node', blocks.newNode, blockBudgetMs),
     blockRow('the other nodes', blocks.others, blockBudgetMs),
+    await plainJoin(entries, scale.rounds),
   ]
 }
 

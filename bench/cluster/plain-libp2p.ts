@@ -1,3 +1,4 @@
+import { connect } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2p } from 'libp2p'
@@ -6,12 +7,14 @@ import type { NodeLike, PubsubLike } from '../../src/transports/libp2p/stack/lib
 import { topicOf } from '../../src/transports/libp2p/channels/protocols.ts'
 import { resolveMeshOptions, resolveNodeOptions } from '../../src/transports/libp2p/options.ts'
 import { providePromiseWithResolvers } from '../../src/transports/libp2p/stack/polyfill.ts'
+import { sha256 } from '../../src/wire/hash.ts'
 import { monotonicNow, serve } from '../../test/processes/child-protocol.ts'
-import { collectGarbage } from '../services.ts'
+import { collectGarbage, serviceNumber } from '../services.ts'
 
 // The baseline for a rollcall node: the same libp2p node without a tracker, subscribed to the same topic.
 
 const PROBE_PROTOCOL = '/probe'
+const ENTRIES_PROTOCOL = '/entries'
 /** The messages of an idle rollcall node with default options: their length, and the mean time between two. */
 const PROBE = { bytes: 8, watchedMs: 800, othersMs: 6_000 }
 const HEARTBEAT = { bytes: 122, periodMs: 15_000 }
@@ -20,6 +23,8 @@ const mesh = resolveMeshOptions({})
 const topic = topicOf(mesh.cluster)
 let node: (Libp2p & NodeLike) | undefined
 let heardAt = 0
+let refusedAt = 0
+let onNews: (() => void) | undefined
 
 const pubsubOf = ({ services }: NodeLike): PubsubLike => (services as { pubsub: PubsubLike }).pubsub
 
@@ -32,7 +37,11 @@ const commands = {
     node = await createLibp2p(settings)
     await node.handle(PROBE_PROTOCOL, ({ stream }) => void stream.sink(stream.source).catch(() => undefined))
     await node.start()
-    pubsubOf(node).addEventListener('message', () => (heardAt = monotonicNow()))
+    pubsubOf(node).addEventListener('message', () => {
+      heardAt = monotonicNow()
+      onNews?.()
+    })
+    node.addEventListener('peer:disconnect', () => onNews?.())
     pubsubOf(node).subscribe(topic)
     return { address: String(node.getMultiaddrs()[0]) }
   },
@@ -73,6 +82,63 @@ const commands = {
 
   /** Returns when the last gossip message arrived. */
   heardAt: () => heardAt,
+
+  /**
+   * Connects to the port of a node as soon as a connection closes, or gossip arrives.
+   *
+   * @param hintBytes - if above 0, this node then tells the others with a message of this length
+   */
+  awaitDeath(address: string, hintBytes: number): void {
+    const { host, port } = multiaddr(address).toOptions()
+    const check = (): void => {
+      onNews = undefined
+      connect({ host, port }).on('error', (error: NodeJS.ErrnoException) => {
+        // A dying process may still accept the connection, and then reset it.
+        if (error.code !== 'ECONNREFUSED') {
+          check()
+          return
+        }
+        refusedAt = monotonicNow()
+        if (hintBytes > 0) void commands.publish(1, hintBytes, 0)
+      })
+    }
+    onNews = check
+  },
+
+  /** Returns when the port of `awaitDeath` refused a connection. */
+  refusedAt: () => refusedAt,
+
+  /** Offers entries as lines of JSON. They have no functions, because rollcall sends equal ones only once. */
+  async offerEntries(count: number): Promise<void> {
+    const lines = Array.from({ length: count }, (_, index) => {
+      const { name, version, address } = serviceNumber('n0', index)
+      return `${JSON.stringify({ name, version, address, since: Date.now() })}\n`
+    })
+    const bytes = Buffer.from(lines.join(''))
+    await node?.handle(ENTRIES_PROTOCOL, ({ stream }) => void stream.sink([bytes]).catch(() => undefined))
+  },
+
+  /**
+   * Reads the entries of a connected node. Does only what their signature needs: completes, parses, compares and hashes each
+   * text. Returns their number, and the time in ms.
+   */
+  async fetchEntries(address: string) {
+    const startedAt = monotonicNow()
+    const stream = await node?.dialProtocol(multiaddr(address), ENTRIES_PROTOCOL)
+    const entries = new Map<string, unknown>()
+    const end = `,"functions":${JSON.stringify(serviceNumber('n0', 0).functions)}}`
+    let rest = ''
+    for await (const bytes of stream?.source ?? []) {
+      const lines = (rest + Buffer.from(bytes.subarray()).toString()).split('\n')
+      rest = lines.pop() ?? ''
+      for (const line of lines) {
+        const text = line.slice(0, -1) + end
+        const entry: unknown = JSON.parse(text)
+        if (JSON.stringify(entry) === text) entries.set(sha256(text, 'binary'), entry)
+      }
+    }
+    return { count: entries.size, ms: monotonicNow() - startedAt }
+  },
 
   collect(): void {
     collectGarbage()

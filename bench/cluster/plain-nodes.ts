@@ -1,6 +1,7 @@
 import { setTimeout } from 'node:timers/promises'
 import type { TrafficDiagnostics } from '../../src/index.ts'
 import { until, type Child, type Fleet } from '../../test/processes/fleet.ts'
+import { expectEqual } from '../services.ts'
 import { cpuSecondsOf } from './cpu.ts'
 import { LARGE_DEGREE, newFleet } from './nodes.ts'
 import type { PlainLibp2pCommands } from './plain-libp2p.ts'
@@ -44,7 +45,7 @@ async function startPlainCluster(count: number) {
   const nodes = await openPlainNodes(fleet, count)
   await connectPlainNodes(nodes)
   await setTimeout(MESH_MS)
-  return { fleet, children: nodes.map(({ child }) => child) }
+  return { fleet, nodes, children: nodes.map(({ child }) => child) }
 }
 
 /**
@@ -66,6 +67,51 @@ export async function plainGossip(count: number): Promise<Row> {
   }
   await fleet.end()
   return timesRow('… a gossip message of plain libp2p → received on the others', delays)
+}
+
+/**
+ * Measures the least that nodes must do to prove a death: one neighbour tells the others by gossip, and each node
+ * connects to the port of the dead one.
+ */
+export async function plainKill(count: number, rounds: number): Promise<Row> {
+  const { fleet, nodes, children } = await startPlainCluster(count - 1)
+  const delays: number[] = []
+  for (let round = 0; round < rounds; round++) {
+    const victim = fleet.spawn()
+    const { address } = await victim.ask('open')
+    for (const neighbour of nodes.slice(0, LARGE_DEGREE)) await victim.ask('dial', neighbour.address)
+    await setTimeout(QUIET_MS)
+    for (const [index, child] of children.entries())
+      await child.ask('awaitDeath', address, index === 0 ? HINT_BYTES : 0)
+    const at = await victim.kill()
+    await setTimeout(QUIET_MS)
+    for (const child of children) {
+      await until(async () => (await child.ask('refusedAt')) >= at, { what: 'the port refuses' })
+      delays.push((await child.ask('refusedAt')) - at)
+    }
+  }
+  await fleet.end()
+  return timesRow('… kill -9 → plain libp2p nodes have found the port closed', delays)
+}
+
+/** Measures how long a new plain libp2p node needs only to receive, hash and parse entries. */
+export async function plainJoin(entries: number, rounds: number): Promise<Row> {
+  const fleet = await newFleet<PlainLibp2pCommands>('plain-libp2p')
+  const seed = fleet.spawn()
+  const { address } = await seed.ask('open')
+  await seed.ask('offerEntries', entries)
+  const times: number[] = []
+  for (let round = 0; round < rounds; round++) {
+    const child = fleet.spawn()
+    await child.ask('open')
+    await child.ask('dial', address)
+    const { count, ms } = await child.ask('fetchEntries', address)
+    expectEqual('entries of the plain node', count, entries)
+    times.push(ms)
+    await child.kill()
+  }
+  await fleet.end()
+  return timesRow('… plain libp2p receives, hashes and parses as many', times)
 }
 
 /** Measures the CPU of plain libp2p nodes that receive as much gossip from one other node as rollcall nodes. */

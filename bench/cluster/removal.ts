@@ -2,7 +2,7 @@ import { setTimeout } from 'node:timers/promises'
 import { until, type Fleet } from '../../test/processes/fleet.ts'
 import { expectEqual } from '../services.ts'
 import { untilConnected, newFleet, startCluster, startWorker, type Worker } from './nodes.ts'
-import { plainGossip } from './plain-nodes.ts'
+import { plainGossip, plainKill } from './plain-nodes.ts'
 import { timesRow, type Row } from './report.ts'
 import type { WorkerCommands } from './worker.ts'
 
@@ -43,8 +43,9 @@ export async function removal({ nodes, rounds, ...budgets }: Scale): Promise<Row
     timesRow(`${nodes} nodes: kill -9 → no longer returned on the others`, killed, budgets.killed),
     // No node can be faster: the kernel ends the process, and libp2p closes the connection.
     timesRow('… kill -9 → libp2p reports the closed connection', disconnected),
-    await plainGossip(nodes),
+    await plainKill(nodes, rounds),
     timesRow(`${nodes} nodes: close → no longer returned on the others`, closed, budgets.closed),
+    await plainGossip(nodes),
   ]
 }
 

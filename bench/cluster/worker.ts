@@ -5,7 +5,7 @@ import type { RegistrationHandle, Registry, Transport } from '../../src/index.ts
 import { SERVICE_TOPIC } from '../../src/registry/definition/instance.ts'
 import { openNode, type Setup } from '../../test/processes/node.ts'
 import { monotonicNow, serve } from '../../test/processes/child-protocol.ts'
-import { collectGarbage } from '../services.ts'
+import { collectGarbage, serviceNumber } from '../services.ts'
 import { tap } from './tap.ts'
 import { UNSIGNED, withoutSignatures } from './without-signatures.ts'
 
@@ -124,13 +124,7 @@ const commands = {
   /** Registers `count` services with different names and about 150 bytes of meta each. */
   async registerMany(prefix: string, count: number): Promise<void> {
     for (let index = 0; index < count; index++) {
-      const registration = opened().register({
-        name: `${prefix}-service-${index}`,
-        version: `2.${index % 10}.0`,
-        address: `10.0.${index % 250}.7:4000`,
-        functions: { 'get/1': { timeoutMs: 500, retry: { limit: 1, afterMs: 10 } } },
-      })
-      registrations.push(registration)
+      registrations.push(opened().register(serviceNumber(prefix, index)))
       if (index % 500 === 0) await setImmediate()
     }
   },
