@@ -1,6 +1,6 @@
 /**
  * Returns `all` in `npm test` and in CI, and `quick` in other runs, such as `npm run test:unit`. A quick run covers the
- * same cases with fewer seeds or repetitions.
+ * same cases with fewer seeds, nodes or repetitions.
  */
 export const effort = (all: number, quick: number): number =>
   process.env['ROLLCALL_TEST_EFFORT'] === 'full' ? all : quick

@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { cluster, haveMet, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { encodeBeatRequest } from '../../src/wire/gossip.ts'
+import { effort } from '../effort.ts'
 import { onSeeds } from './scenario.ts'
 import { observer } from './scripted.ts'
 
-const NODES = 40
+const NODES = effort(40, 24)
 const LARGE = { degree: 4, delayMs: [1, 20] } as const
 /** About eight from before a split, and as many in their place. */
 const MAX_CONNECTIONS = 16

@@ -2,17 +2,18 @@ import { describe, expect, test } from 'vitest'
 import { cluster, SimulatedNetwork } from '../../src/testing/index.ts'
 import type { SimNode } from '../../src/testing/index.ts'
 import { encodeHint } from '../../src/wire/gossip.ts'
+import { effort } from '../effort.ts'
 import { onSeeds, service } from './scenario.ts'
 import { beatOf, heartbeatOf, observer } from './scripted.ts'
 
-/** Enough nodes that an idle one beats only once a minute. Without a roll call, a silent one would stay up for two. */
-const NODES = 32
+/** Enough nodes that an idle one beats only every 45 to 60 s. Without a roll call, a silent one would stay up twice as long. */
+const NODES = effort(32, 24)
 const DOWN_MS = 30_000
 /** Time for a hint, and for the answers to it. */
 const CALL_MS = 15_000
 /** Within this time all nodes answer a roll call. */
 const ANSWERS_MS = 5_000
-/** After this time without writes, a node beats once a minute. */
+/** After this time without writes, a node beats as rarely as it can. */
 const IDLE_AFTER_MS = 120_000
 
 /** Each node has a connection to some others only, as a large cluster has. */
