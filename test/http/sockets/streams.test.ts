@@ -156,7 +156,8 @@ describe('an EventSource', () => {
 })
 
 test('C61: a client that pauses during 10,000 changes receives a few of them and the last', async () => {
-  const { registry, port } = await open()
+  // On a busy machine the changes take longer than two heartbeats, which would disconnect the client.
+  const { registry, port } = await open({ clock: new ManualHeartbeatClock() })
   const handle = registry.register({ ...S, metadata: { text: 'x'.repeat(15_000) } })
   const reader = SseClient.open(port, '/v1/watch/s')
   await waitFor(() => expect(reader.events).toHaveLength(1))
