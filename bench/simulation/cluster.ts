@@ -34,6 +34,8 @@ export async function secondsUntil(
 /** Starts nodes together, and waits until all see the services of all. */
 export async function form(net: SimulatedNetwork, size: number, servicesEach = 1) {
   const nodes = await cluster(size, { net, formWithinMs: 0 })
+  // The records of these events would take more memory than the replicas.
+  for (const { registry } of nodes) registry.removeAllListeners('service_up')
   const registrations = nodes.flatMap(({ registry }) =>
     Array.from({ length: servicesEach }, (_, n) => registry.register({ name: `s${n}`, version: '1.0.0' })),
   )
