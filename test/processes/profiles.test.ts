@@ -67,11 +67,9 @@ test('with the profile local, a stopped process goes down within a second, and n
     const wrong = observers
       .flatMap(({ events }, index) => events.slice(marks[index]))
       .filter(({ kind, node, at }) => kind === 'node_down' && (node !== victim.id || at < stoppedAt))
-    // With such a short period, a process can look dead if it and its observer have no CPU for half of it.
-    const [longest, second] = [...(await waitedForCpu(observers)), ...victimWaited]
-      .map((ms, each) => ms - waited[each]!)
-      .sort((a, b) => b - a)
-    if (longest! + second! <= downPeriodMs / 2) expect(wrong).toEqual([])
+    // With such a short period, a process that has no CPU for half of it can look dead.
+    const waits = [...(await waitedForCpu(observers)), ...victimWaited].map((ms, each) => ms - waited[each]!)
+    if (Math.max(...waits) <= downPeriodMs / 2) expect(wrong).toEqual([])
   }
   print('time from the stop until others see the node down, without waiting for a CPU', times)
   expect(Math.max(...times)).toBeLessThan(downPeriodMs + broadcastPeriodMs + SLACK_MS)
