@@ -5,8 +5,8 @@ import { aboveLimit, checkCount, checkWireName, invalid, unknownKind } from './c
 import type { Put as WirePut, Write as WireWrite } from './generated/rollcall.ts'
 import { LEAF_BYTES, leafOf } from './hash.ts'
 import type { WireLimits } from './limits.ts'
-import { decodeMeta } from './meta.ts'
 import { RecentMetas } from './recent-metas.ts'
+import { SimilarMetas } from './similar-metas.ts'
 
 /** Upper bound of a write without its texts, bytes: five lengths of 5 bytes, two numbers of 8 bytes, seven tags. */
 const MAX_WRITE_OVERHEAD = 48
@@ -25,7 +25,7 @@ export function prepareWrite(write: Write<Json>): PreparedWrite {
     return { write, meta: '', maxBytes: MAX_WRITE_OVERHEAD + utf8Length(write.reason ?? '') }
   }
   const meta = JSON.stringify(write.meta)
-  const textBytes = utf8Length(write.topic) + utf8Length(write.key) + utf8Length(meta)
+  const textBytes = utf8Length(write.topic) + utf8Length(write.key) + Buffer.byteLength(meta)
   return { write, meta, maxBytes: textBytes + MAX_WRITE_OVERHEAD }
 }
 
@@ -101,6 +101,7 @@ export function decodeWrites(
   recent = new RecentMetas(),
 ): HashedWrites {
   const refs = new Set<number>()
+  const metas = new SimilarMetas(limits)
   const decoded: Write<Json>[] = []
   const leaves = Buffer.alloc(writes.length * LEAF_BYTES)
   let last = from
@@ -124,7 +125,7 @@ export function decodeWrites(
       // A short message could otherwise bring very many long metas.
       if (metaUnits > maxMetaUnits)
         throw aboveLimit(`the metas of one message are longer than ${maxMetaUnits} units`)
-      const put = decodePut(change.value, meta, version, ref, topic, limits)
+      const put = decodePut(change.value, metas.decode(meta), version, ref, topic, limits)
       topic = put.topic
       leaves.write(leafOf(put, meta), decoded.length * LEAF_BYTES, 'binary')
       decoded.push(put)
@@ -141,7 +142,7 @@ export function decodeWrites(
 
 function decodePut(
   put: WirePut,
-  meta: string,
+  meta: Json,
   version: number,
   ref: number,
   previousTopic: string,
@@ -151,5 +152,5 @@ function decodePut(
   const topic = put.topic === '' ? previousTopic : put.topic
   if (topic !== previousTopic || topic === '') checkWireName('topic', topic, limits.maxKeyBytes)
   checkWireName('key', put.key, limits.maxKeyBytes)
-  return { kind: 'put', version, ref, topic, key: put.key, meta: decodeMeta(meta, limits) }
+  return { kind: 'put', version, ref, topic, key: put.key, meta }
 }
