@@ -122,13 +122,13 @@ describe('addresses that exist on many hosts', () => {
 })
 
 test('a newcomer reads each part of a snapshot when it arrives, not all parts when it shows the services', async () => {
-  // Reading a service with a new address calls this function once. Nothing else in this test calls it.
+  // Reading a service with a new `name:port` address calls this function once. Nothing else in this test calls it.
   const read = vi.spyOn(URL, 'canParse')
   await onSeeds(1, {}, async (net) => {
     const many = 3_000
     const [owner] = (await cluster(1, { net })) as [SimNode]
     for (let index = 0; index < many; index++) {
-      owner.registry.register({ ...service(`S${index}`), address: `10.0.0.7:${4_000 + index}` })
+      owner.registry.register({ ...service(`S${index}`), address: `billing:${4_000 + index}` })
     }
     await net.run(20 * PERIOD_MS)
     read.mockClear()

@@ -23,6 +23,10 @@ const FUNCTION = /^.+\/(?:\d|[1-9]\d|1\d\d|2[0-4]\d|25[0-5])$/u
 // `new URL` accepts too much for `host:port`: schemes, users and paths must not pass.
 const HOST_AND_PORT = /^(?:\[[\da-f:.]+\]|[^\s:/?#@[\]]+):[1-9]\d{0,4}$/iu
 
+/** The usual address: IPv4, and a port below 60,000. It does not need the slower check by `URL`. */
+const IPV4_AND_PORT =
+  /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)\.){3}(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d):(?:[1-5]\d{4}|[1-9]\d{0,3})$/
+
 /** The rule that a value breaks, with the position inside the value; undefined when it is valid. */
 export type Fault = string | undefined
 
@@ -65,6 +69,7 @@ export function numberFault(value: unknown, min: number, max: number): Fault {
 }
 
 function addressFault(value: unknown): Fault {
+  if (typeof value === 'string' && IPV4_AND_PORT.test(value)) return undefined
   const fault = nameFault(value, MAX_ADDRESS_BYTES)
   if (fault !== undefined) return fault
   const text = String(value)

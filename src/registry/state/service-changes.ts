@@ -97,6 +97,13 @@ export function editRecords(
   for (const change of changes) {
     const { kind, entry } = change
     if (kind === 'rejected') continue
+    if (kind === 'up' && !records.has(entry.key)) {
+      // Most services have one instance, so it is faster not to collect their changes first.
+      const record = new ServiceRecord(toInstance)
+      record.edit(node, { replaced: undefined, added: [entry] }, revision)
+      records.set(entry.key, record)
+      continue
+    }
     let edit = edits.get(entry.key)
     if (edit === undefined) {
       edit = { replaced: undefined, added: kind === 'up' ? [entry] : [] }
@@ -108,13 +115,9 @@ export function editRecords(
   }
   const emptied: string[] = []
   for (const [name, edit] of edits) {
-    let record = records.get(name)
-    if (record === undefined) {
-      record = new ServiceRecord(toInstance)
-      records.set(name, record)
-    }
-    record.edit(node, edit, revision)
-    if (record.size > 0) continue
+    const record = records.get(name)
+    record?.edit(node, edit, revision)
+    if (record !== undefined && record.size > 0) continue
     // Names that are no longer used must not take memory (C8).
     records.delete(name)
     emptied.push(name)
