@@ -26,14 +26,18 @@ describeFaults('deaths', () => {
     const others = all.slice(0, 4)
     const { id, incarnation } = e
     const prepared = await prepare(e)
-    const at = await kill(e)
-    await start(e, {}, prepared)
+    const elapsedMs = startStopwatch()
+    await kill(e)
+    const [goneMs] = await Promise.all([
+      Promise.all(others.map((other) => other.waitFor('service_down', id))).then(elapsedMs),
+      start(e, {}, prepared),
+    ])
+    expect(goneMs).toBeLessThan(GONE_MS)
     expect(e.id).toBe(id)
     expect(e.incarnation).toBeGreaterThan(incarnation)
     await expectSame(all, all, HEALED_MS)
     for (const other of others) {
       const down = await other.waitFor('service_down', id)
-      expect(down.at - at).toBeLessThan(GONE_MS)
       expect(['refused', 'replaced']).toContain(down.reason)
       expect(kinds(other, id)).toEqual(['service_down', 'node_down', 'node_up', 'service_up'])
       expect(other.eventsOf(id, ['node_down', 'node_up']).map((each) => each.incarnation)).toEqual([
@@ -161,8 +165,10 @@ describeFaults('deaths', () => {
     const [a, b, c, d, e] = all
     // For two of the dead nodes, the host is unreachable as well.
     await partition([a, b, c], [d, e])
-    const at = Math.max(...(await Promise.all([b, c, d, e].map(kill))))
-    for (const other of [b, c]) expect((await a.waitFor('service_down', other)).at - at).toBeLessThan(GONE_MS)
+    const elapsedMs = startStopwatch()
+    await Promise.all([b, c, d, e].map(kill))
+    for (const other of [b, c]) expect((await a.waitFor('service_down', other)).reason).toBe('refused')
+    expect(elapsedMs()).toBeLessThan(GONE_MS)
     for (const other of [d, e]) expect((await a.waitFor('service_down', other)).reason).toBe('silent')
     await write(a, { alone: true })
     expect(await a.child.ask('lookup', a.name)).toMatchObject({
