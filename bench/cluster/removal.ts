@@ -21,7 +21,6 @@ interface Scale {
 export async function removal({ nodes, rounds, ...budgets }: Scale): Promise<Row[]> {
   const fleet = await newFleet()
   const observers = await startCluster(fleet, nodes - 1, undefined, 'events')
-  fleet.prepare(1)
   const killed: number[] = []
   const disconnected: number[] = []
   const closed: number[] = []
@@ -63,13 +62,14 @@ async function removeProvider(
 ): Promise<Delays> {
   const join = [observers[0]?.address ?? '']
   const provider = await startWorker(fleet, 'provider', { join }, 'events')
-  fleet.prepare(1)
   await provider.child.ask('register', 'provided')
   await untilConnected([...observers, provider])
   for (const { child } of observers) {
     await until(() => child.ask('found', 'provided'), { what: 'lookups return the service' })
     await child.ask('takeSeen')
   }
+  // As with plain libp2p: the work for the new connections ends first.
+  await setTimeout(QUIET_MS)
   const at = await end(provider)
   await setTimeout(QUIET_MS)
   const delays: Delays = { removed: [], disconnected: [] }

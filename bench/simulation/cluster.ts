@@ -28,7 +28,10 @@ export async function secondsUntil(
     return holds()
   }
   await net.until(what, DEADLINE_MS, check, 100)
-  return `${((net.clock.now() - startedAt) / 1_000).toFixed(1)} s`
+  const seconds = `${((net.clock.now() - startedAt) / 1_000).toFixed(1)} s`
+  // With 1,000 nodes, each step takes many minutes.
+  console.log(`  ${what}: ${seconds}`)
+  return seconds
 }
 
 /** Starts nodes together, and waits until all see the services of all. */
