@@ -26,7 +26,7 @@ interface Cost {
 
 /**
  * Measures all work of a new node that receives snapshots: decode, hash, prepare, apply, show and index. As in a real sync,
- * each message and each complete frame has its own turn of the event loop.
+ * each message has its own turn of the event loop, and each complete frame has two.
  */
 export async function snapshotCost(owners: number, entries: number): Promise<Cost> {
   const sent = Array.from({ length: owners }, (_, index) => {
@@ -67,6 +67,8 @@ export async function snapshotCost(owners: number, entries: number): Promise<Cos
     await turn(() => {
       verified.receive(owner, { ...frame, entries: prepared, heapBytes }, head)
       heapBytes = 0
+    })
+    await turn(() => {
       const joins: Entry<Json>[] = replica.show(owner)
       index.apply({ node: owner, joins, leaves: [], updates: [], reason: undefined })
     })

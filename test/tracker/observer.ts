@@ -65,6 +65,12 @@ export class Observer {
     })
   }
 
+  /** Does what a sync does with a complete frame. */
+  receiveFrame(via: NodeId, frame: AssembledFrame): void {
+    this.reconciler.receiveFrame(via, frame)
+    this.reconciler.bringUp(via, frame)
+  }
+
   /** Keys of the visible entries, sorted. */
   list(): string[] {
     return this.known.replica

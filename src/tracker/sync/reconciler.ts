@@ -59,9 +59,16 @@ export class Reconciler {
   /** Receives a frame that `via` sent in a sync. Ignored unless the owner still has the incarnation of the frame. */
   receiveFrame(via: NodeId, { owner, frame, head }: AssembledFrame): void {
     this.#known.signedHeads.add({ owner, head })
-    if (this.#known.membership.get(owner)?.lastBeat.incarnation !== frame.incarnation) return
-    this.#entries.receiveFrame(owner, via, frame, head)
-    void this.#members.bringUpAfterSync(owner, via)
+    if (this.#hasIncarnation(owner, head)) this.#entries.receiveFrame(owner, via, frame, head)
+  }
+
+  /** Brings the owner of a received frame up, if it still has the incarnation of the frame. */
+  bringUp(via: NodeId, { owner, head }: OwnedHead): void {
+    if (this.#hasIncarnation(owner, head)) void this.#members.bringUpAfterSync(owner, via)
+  }
+
+  #hasIncarnation(owner: NodeId, { incarnation }: Head): boolean {
+    return this.#known.membership.get(owner)?.lastBeat.incarnation === incarnation
   }
 
   /** Whether the peer has closed. */

@@ -59,6 +59,8 @@ export interface SyncSource {
   snapshotPart(part: readonly Entry<Json>[], first: Entry<Json>): void
   /** A complete frame has arrived. Throws `ROLLCALL_FRAME_INVALID`. */
   receiveFrame(frame: AssembledFrame): void
+  /** Brings the owner of a received frame up. That makes all its entries visible at once. */
+  bringUp(owned: OwnedHead): void
   /** Makes room for a frame that takes so many bytes up to now. If it returns false, the frame is dropped, and the sync goes on. */
   makeRoom(owner: NodeId, bytes: number): boolean
   /** Indexes some entries of large frames. Returns true while there are more. */
@@ -244,10 +246,12 @@ export class SyncSession {
     const prepared = { heapBytes: this.#arriving, ...(this.#snapshot && { entries: this.#snapshot.entries }) }
     this.#snapshot = undefined
     const isLarge = frame.writes.length > chunk.writes.length
-    // All entries become visible in one turn. Decoding the last chunk already used the current one.
+    // A large frame gets one turn for each step: to decode its last chunk, to apply it, and to show its entries.
     if (isLarge) await this.#source.nextTurn()
     this.#releaseMemory()
     this.#source.receiveFrame({ ...assembled, frame: { ...frame, ...prepared } })
+    if (isLarge) await this.#source.nextTurn()
+    this.#source.bringUp(assembled)
     if (!isLarge) return
     do await this.#source.nextTurn()
     while (this.#source.indexPending())

@@ -290,6 +290,7 @@ export class Syncer {
         this.counts.byCause[cause].frames++
         reconciler.receiveFrame(peer, frame)
       },
+      bringUp: (owned) => reconciler.bringUp(peer, owned),
       makeRoom: (owner, bytes) => reconciler.makeRoom(owner, bytes),
       indexPending: () => reconciler.indexPending(),
       unknownMessage: (error) =>

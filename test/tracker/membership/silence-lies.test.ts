@@ -16,7 +16,7 @@ test.each([PERIODS.downPeriodMs + 1, PERIODS.permdownPeriodMs, PERIODS.permdownP
     const b = quietNode()
     a.reconciler.compareHeads('liar', [b.head(silentMs)])
     a.reconciler.compareHeads('honest', [b.head(10)])
-    a.reconciler.receiveFrame('honest', b.sent(0))
+    a.receiveFrame('honest', b.sent(0))
     expect(a.list()).toEqual(['entry'])
     // Once it is up, only a newer beat counts.
     a.reconciler.compareHeads('liar', [b.head(0)])
@@ -31,7 +31,7 @@ test('a peer that falsely reports a restarted node as silent does not make other
   a.reconciler.compareHeads('liar', [b.head(PERIODS.permdownPeriodMs + 1)])
   a.members.judge(a.clock.now(), 0)
   a.reconciler.compareHeads('b', [b.head(0)])
-  a.reconciler.receiveFrame('b', b.sent(0))
+  a.receiveFrame('b', b.sent(0))
   expect(a.list()).toEqual(['entry'])
   expect(a.known.membership.get('b')?.lastBeat.incarnation).toBe(11)
 })

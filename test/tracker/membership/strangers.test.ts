@@ -18,7 +18,7 @@ function invent(a: Observer, count: number, silentMs = 0): void {
     node.beat(0)
     for (const via of ['liar', 'relay']) {
       a.reconciler.compareHeads(via, [node.head(silentMs)])
-      a.reconciler.receiveFrame(via, node.sent(0))
+      a.receiveFrame(via, node.sent(0))
     }
   }
 }
@@ -68,7 +68,7 @@ test('J4: after any number of invented nodes, an old head does not revive a node
   for (let index = 0; index < 30; index++)
     a.reconciler.compareHeads('liar', [new RemoteNode(`invented-${index}`).head(0, { left: true })])
   const { later } = a.reconciler.compareHeads('liar', [head])
-  a.reconciler.receiveFrame('liar', frame)
+  a.receiveFrame('liar', frame)
   expect(a.list()).toEqual([])
   // The proof that it left is also kept.
   expect(later).toMatchObject([{ owner: 'gone', head: { left: true } }])
@@ -85,7 +85,7 @@ describe('when invented nodes have filled the memory', () => {
       const node = new RemoteNode(`invented-${index}`)
       node.join('lie', 'x'.repeat(length))
       a.reconciler.compareHeads('liar', [node.head(0)])
-      a.reconciler.receiveFrame('liar', node.sent(0))
+      a.receiveFrame('liar', node.sent(0))
     }
     a.reported()
     return { a, b: neighbours[0]! }

@@ -26,7 +26,7 @@ describe('a node that is down', () => {
     expect(c.reconciler.compareHeads('b', [a.head(DOWN_AFTER_MS)]).wants).toEqual([
       { owner: 'a', incarnation: 10, version: 1 },
     ])
-    c.reconciler.receiveFrame('b', a.sent(1))
+    c.receiveFrame('b', a.sent(1))
     expect(c.reported()).toEqual([])
     expect(c.list()).toEqual([])
     expect(c.known.replica.state('a')?.entries.size).toBe(2)
@@ -41,7 +41,7 @@ describe('a node that is down', () => {
     a.leave(alice)
     a.beat()
     c.reconciler.compareHeads('b', [a.head(DOWN_AFTER_MS)])
-    c.reconciler.receiveFrame('b', a.sent(1))
+    c.receiveFrame('b', a.sent(1))
     expect(c.reported()).toEqual([])
     c.reconciler.compareHeads('a', [a.head(0)])
     expect(c.reported()).toEqual(['node_up a', '+bob'])
@@ -57,7 +57,7 @@ describe('a node that is down', () => {
       const { wants } = c.reconciler.compareHeads('b', [a.head(100)])
       expect(wants).toHaveLength(1)
       expect(c.reported()).toEqual([])
-      c.reconciler.receiveFrame('b', a.sent(1))
+      c.receiveFrame('b', a.sent(1))
       await c.clock.advance(0)
       // A later process with the same id may have answered the dial. So C first syncs with A itself.
       expect(c.reported()).toEqual([])
@@ -104,7 +104,7 @@ describe('a node that is down', () => {
       expect(c.behind).toEqual([['a', via]])
       expect(c.known.isBehind('a')).toBe(true)
       c.reconciler.compareHeads(via, [a.head(0)])
-      c.reconciler.receiveFrame(via, a.sent(1))
+      c.receiveFrame(via, a.sent(1))
       expect(c.reported()).toEqual(['node_up a', '+bob'])
       expect(c.known.isBehind('a')).toBe(false)
     },
@@ -118,7 +118,7 @@ describe('a node that is down', () => {
     expect(c.behind).toEqual([['a', 'a']])
     expect(c.reported()).toEqual([])
     c.reconciler.compareHeads('a', [a.head(0)])
-    c.reconciler.receiveFrame('a', a.sent(1))
+    c.receiveFrame('a', a.sent(1))
     expect(c.reported()).toEqual(['node_up a', '+bob'])
   })
 })
@@ -137,7 +137,7 @@ describe('an older incarnation', () => {
     c.entries.receiveBeat('a', 'b', old.goodbye())
     c.reconciler.receiveLater([{ owner: 'a', head: old.goodbye().head }])
     expect(c.reconciler.compareHeads('b', [old.head(0)])).toEqual({ wants: [], later: [] })
-    c.reconciler.receiveFrame('b', old.sent(0))
+    c.receiveFrame('b', old.sent(0))
     await c.clock.advance(PERIODS.downPeriodMs)
     c.members.judge(c.clock.now(), 0)
     expect(c.reported()).toEqual([])

@@ -27,6 +27,7 @@ const IDLE: SyncSource = {
   budget: new MemoryBudget(1_000),
   snapshotPart: () => undefined,
   receiveFrame: () => undefined,
+  bringUp: () => undefined,
   makeRoom: () => false,
   indexPending: () => false,
   unknownMessage: () => undefined,
@@ -141,6 +142,31 @@ test('a sync that breaks while a frame arrives gives back all memory', async () 
   await setImmediate()
   expect(most).toBeGreaterThan(0)
   expect(budget.used).toBe(0)
+})
+
+test.each([
+  ['a small frame is applied and shown in one turn', 100_000, 'apply show'],
+  ['a large frame is applied in one turn, and shown in the next', 2_000, 'turn apply turn show'],
+])('%s', async (_, chunkBytes, expected) => {
+  const owner = new RemoteNode('owner')
+  for (let n = 0; n < 100; n++) owner.join(`key ${n}`, n)
+  const steps: string[] = []
+  const source: SyncSource = {
+    ...IDLE,
+    budget: new MemoryBudget(1_000_000),
+    heads: () => [],
+    compareHeads: () => ({ wants: [{ owner: owner.id, incarnation: 0, version: 0 }], later: [] }),
+    receiveFrame: () => void steps.push('apply'),
+    bringUp: () => void steps.push('show'),
+    nextTurn: () => Promise.resolve(void steps.push('turn')),
+  }
+  await sync(source, [
+    encodeSyncMessage({ kind: 'heads', heads: [owner.head(0)], more: false }),
+    encodeSyncMessage({ kind: 'wants', wants: [], later: [], more: false }),
+    ...encodeChunks(owner.sent(0), chunkBytes),
+    encodeSyncMessage({ kind: 'done' }),
+  ])
+  expect(steps.join(' ')).toContain(expected)
 })
 
 test('a peer cannot send proofs for ever', async () => {

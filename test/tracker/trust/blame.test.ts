@@ -25,11 +25,11 @@ test('a node that passes on the later writes of an owner with two histories is n
   for (let beat = 1; beat <= 2; beat++) other.beat()
   a.reported()
   a.reconciler.compareHeads('relay', [other.head(0)])
-  a.reconciler.receiveFrame('relay', other.sent(1))
+  a.receiveFrame('relay', other.sent(1))
   expect(a.reported()).toEqual([])
   // Node a then asks for a snapshot, because the delta did not fit.
   expect(a.reconciler.compareHeads('relay', [other.head(0)]).wants).toMatchObject([{ version: 0 }])
-  a.reconciler.receiveFrame('relay', other.sent(0))
+  a.receiveFrame('relay', other.sent(0))
   expect(a.list()).toEqual(['later', 'other'])
 })
 
@@ -38,6 +38,6 @@ test('a node that sends a snapshot which the owner did not sign is blamed', () =
   const [one, other] = twoHistories()
   one.beat()
   a.reconciler.compareHeads('liar', [one.head(0)])
-  a.reconciler.receiveFrame('liar', { ...one.sent(0), frame: other.frame(0) })
+  a.receiveFrame('liar', { ...one.sent(0), frame: other.frame(0) })
   expect(a.reported()).toEqual(['rejected liar ROLLCALL_FRAME_INVALID'])
 })

@@ -21,7 +21,7 @@ test('J7: a frame is refused if the owner did not sign its head, even if a signe
   for (const node of [real, forged]) node.beat()
   expect(a.reconciler.compareHeads('liar', [real.head(0)]).wants).toHaveLength(1)
   const frame = forged.sent(0)
-  const code = codeOf(() => a.reconciler.receiveFrame('liar', { ...frame, head: unsigned(frame.head) }))
+  const code = codeOf(() => a.receiveFrame('liar', { ...frame, head: unsigned(frame.head) }))
   expect(code).toBe('ROLLCALL_FRAME_INVALID')
   expect(a.list()).toEqual([])
 })
