@@ -1,7 +1,7 @@
 import { cpuMsSince, type Row } from './simulation/cluster.ts'
 import { measureCosts, printGrowth, rowOf, type Costs } from './simulation/costs.ts'
 import { measureFaults, measureLoss } from './simulation/faults.ts'
-import { measureForming } from './simulation/forming.ts'
+import { measureForming, measurePlainForming } from './simulation/forming.ts'
 
 // Simulates clusters of growing size on virtual time. Words choose parts, and numbers choose sizes:
 // `npm run bench -- simulation convergence 300 1000`.
@@ -17,6 +17,7 @@ const PARTS: Readonly<Record<string, (size: number) => Promise<Row>>> = {
   convergence: measureFaults,
   loss: measureLoss,
   forming: measureForming,
+  'plain forming': measurePlainForming,
 }
 
 const words = process.argv.slice(2)
