@@ -83,8 +83,8 @@ const invalid = (entry: Entry<Json>, fault: string): ServiceChange => ({
 export type Records = Map<string, ServiceRecord>
 
 /**
- * Applies the changes of one node to the records, with one edit per service. Returns the names that have no instance
- * any more.
+ * Applies the changes of one node to the records, with at most two edits per service. Returns the names that have no
+ * instance any more.
  */
 export function editRecords(
   records: Records,
