@@ -27,6 +27,20 @@ function decodeUtf8(bytes: Uint8Array): string {
   return text.includes('\ufffd') ? strictUtf8.decode(bytes) : text
 }
 
+/** A varint of up to this length has at most 28 bits. */
+const SHORT_VARINT_BYTES = 4
+
+class Reader extends BinaryReader {
+  /** Reads a small number without a `bigint`, which is slow to create and to convert. */
+  override uint64(): bigint | string {
+    const start = this.pos
+    const value = this.uint32()
+    if (this.pos - start <= SHORT_VARINT_BYTES) return String(value)
+    this.pos = start
+    return super.uint64()
+  }
+}
+
 /**
  * Runs a generated decoder with strict UTF-8.
  *
@@ -36,7 +50,7 @@ export function decodeBytes<T>(bytes: Uint8Array, maxBytes: number, decode: (rea
   if (bytes.length > maxBytes)
     throw aboveLimit(`the message has ${bytes.length} bytes, the limit is ${maxBytes}`)
   try {
-    const reader = new BinaryReader(bytes, decodeUtf8)
+    const reader = new Reader(bytes, decodeUtf8)
     const message = decode(reader)
     // The generated code stops at an end-group tag and treats the message as complete.
     if (reader.pos !== reader.len) throw new Error(`decoding stopped at byte ${reader.pos} of ${reader.len}`)

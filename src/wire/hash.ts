@@ -4,6 +4,12 @@ import type { Put } from '../core/frame.ts'
 /** Length of a leaf, bytes. */
 export const LEAF_BYTES = 32
 
+const NO_BYTES = Buffer.alloc(0)
+
+/** Returns zeros for so many leaves. Few of them come from Node's buffer pool, which is faster than `Buffer.alloc`. */
+export const allocateLeaves = (count: number): Buffer =>
+  count === 0 ? NO_BYTES : Buffer.allocUnsafe(count * LEAF_BYTES).fill(0)
+
 /** SHA-256 of bytes, or of text as UTF-8. `binary` gives one character per byte. */
 export type Sha256 = (data: string | Uint8Array, encoding: 'binary' | 'hex') => string
 

@@ -3,7 +3,7 @@ import type { Json } from '../core/json.ts'
 import { utf8Length } from '../core/name.ts'
 import { aboveLimit, checkCount, checkWireName, invalid, unknownKind } from './check.ts'
 import type { Put as WirePut, Write as WireWrite } from './generated/rollcall.ts'
-import { LEAF_BYTES, leafOf } from './hash.ts'
+import { allocateLeaves, LEAF_BYTES, leafOf } from './hash.ts'
 import type { WireLimits } from './limits.ts'
 import { RecentMetas } from './recent-metas.ts'
 import { SimilarMetas } from './similar-metas.ts'
@@ -70,7 +70,7 @@ export interface HashedWrites {
 
 /** Hashes writes of this node. */
 export function hashWrites(writes: readonly Write<Json>[]): HashedWrites {
-  const leaves = Buffer.alloc(writes.length * LEAF_BYTES)
+  const leaves = allocateLeaves(writes.length)
   for (const [index, write] of writes.entries()) {
     if (write.kind === 'put')
       leaves.write(leafOf(write, JSON.stringify(write.meta)), index * LEAF_BYTES, 'binary')
@@ -103,7 +103,7 @@ export function decodeWrites(
   const refs = new Set<number>()
   const metas = new SimilarMetas(limits)
   const decoded: Write<Json>[] = []
-  const leaves = Buffer.alloc(writes.length * LEAF_BYTES)
+  const leaves = allocateLeaves(writes.length)
   let last = from
   let topic = ''
   let metaUnits = 0

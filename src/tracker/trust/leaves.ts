@@ -1,6 +1,6 @@
 import type { Write } from '../../core/frame.ts'
 import { firstAbove } from '../../core/join.ts'
-import { LEAF_BYTES, sha256 } from '../../wire/hash.ts'
+import { allocateLeaves, LEAF_BYTES, sha256 } from '../../wire/hash.ts'
 import { textOf } from '../../wire/signed-head.ts'
 import type { HashedWrites } from '../../wire/writes.ts'
 
@@ -126,7 +126,7 @@ const runOf = ({ refs, leaves }: Block): Run => ({ refs, leaves: Buffer.from(lea
 
 function concat(a: Run, b: Run): Run {
   if (a.refs.length === 0) return b
-  const leaves = new Uint8Array(a.leaves.length + b.leaves.length)
+  const leaves = allocateLeaves(a.refs.length + b.refs.length)
   leaves.set(a.leaves)
   leaves.set(b.leaves, a.leaves.length)
   return { refs: [...a.refs, ...b.refs], leaves }
@@ -136,7 +136,7 @@ function concat(a: Run, b: Run): Run {
 function merge(run: Run, writes: readonly LeafWrite[]): Run {
   if (writes.length === 0) return run
   const refs: number[] = []
-  const leaves = new Uint8Array(run.leaves.length + writes.length * LEAF_BYTES)
+  const leaves = allocateLeaves(run.refs.length + writes.length)
   let next = 0
   const keepUntil = (end: number): void => {
     leaves.set(run.leaves.subarray(next * LEAF_BYTES, end * LEAF_BYTES), refs.length * LEAF_BYTES)
