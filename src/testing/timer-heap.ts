@@ -32,47 +32,65 @@ export class VirtualTimer implements Timer {
   }
 }
 
+/** Orders two timers that are due at the same time. */
 const isBefore = (a: VirtualTimer, b: VirtualTimer): boolean =>
-  a.due !== b.due ? a.due < b.due : a.setFor !== b.setFor ? a.setFor < b.setFor : a.order < b.order
+  a.setFor !== b.setFor ? a.setFor < b.setFor : a.order < b.order
 
 /** A binary heap of timers, ordered by `due`, then `setFor`, then `order`. */
 export class TimerHeap {
   readonly #timers: VirtualTimer[] = []
+  /** The `due` of each timer. The timers are spread over the memory, so reading it from them would miss the CPU cache. */
+  readonly #dues: number[] = []
 
   peek(): VirtualTimer | undefined {
     return this.#timers[0]
   }
 
   push(timer: VirtualTimer): void {
-    const timers = this.#timers
-    let index = timers.length
-    while (index > 0) {
-      const above = (index - 1) >> 1
-      const parent = timers[above] as VirtualTimer
-      if (!isBefore(timer, parent)) break
-      timers[index] = parent
-      index = above
-    }
-    timers[index] = timer
+    this.#rise(this.#timers.length, timer, timer.due)
   }
 
-  pop(): VirtualTimer | undefined {
-    const timers = this.#timers
-    const first = timers[0]
-    const last = timers.pop()
-    if (first === undefined || last === undefined || timers.length === 0) return first
+  /** Removes the first timer. */
+  pop(): void {
+    const last = this.#timers.pop()
+    const due = this.#dues.pop() as number
+    const { length } = this.#timers
+    if (last === undefined || length === 0) return
+    // The gap sinks to the bottom, because the last timer nearly always belongs there.
     let index = 0
-    for (;;) {
-      let below = 2 * index + 1
-      if (below >= timers.length) break
-      const right = timers[below + 1]
-      if (right !== undefined && isBefore(right, timers[below] as VirtualTimer)) below += 1
-      const child = timers[below] as VirtualTimer
-      if (!isBefore(child, last)) break
-      timers[index] = child
+    for (let below = 1; below < length; below = 2 * index + 1) {
+      const right = below + 1
+      if (
+        right < length &&
+        this.#precedes(this.#timers[right] as VirtualTimer, this.#dues[right] as number, below)
+      )
+        below = right
+      this.#move(below, index)
       index = below
     }
-    timers[index] = last
-    return first
+    this.#rise(index, last, due)
+  }
+
+  /** Puts a timer into the gap at this index, or above it. */
+  #rise(gap: number, timer: VirtualTimer, due: number): void {
+    let index = gap
+    while (index > 0) {
+      const above = (index - 1) >> 1
+      if (!this.#precedes(timer, due, above)) break
+      this.#move(above, index)
+      index = above
+    }
+    this.#timers[index] = timer
+    this.#dues[index] = due
+  }
+
+  #precedes(timer: VirtualTimer, due: number, index: number): boolean {
+    const other = this.#dues[index] as number
+    return due !== other ? due < other : isBefore(timer, this.#timers[index] as VirtualTimer)
+  }
+
+  #move(from: number, to: number): void {
+    this.#timers[to] = this.#timers[from] as VirtualTimer
+    this.#dues[to] = this.#dues[from] as number
   }
 }

@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { SimulatedNetwork } from '../../src/testing/network.ts'
 import { MemoryNetwork } from '../../src/transports/memory/network.ts'
-import { SeenMessages } from '../../src/transports/memory/seen-messages.ts'
 import { MemoryTransport, memoryTransport } from '../../src/transports/memory/transport.ts'
 import type { Channel, Transport, TransportEvents } from '../../src/tracker/ports.ts'
 import { transportContract } from './contract/contract.ts'
@@ -467,13 +466,17 @@ describe('memory transport', () => {
   })
 })
 
-test('SeenMessages remembers at least the last 4,000 messages, and forgets older ones', () => {
-  const seen = new SeenMessages()
-  const wrong: number[] = []
-  for (let serial = 0; serial < 100_000; serial += 1) {
-    if (!seen.add(serial)) wrong.push(serial)
-    if (serial >= 4_000 && seen.add(serial - 4_000)) wrong.push(serial)
-  }
-  expect(wrong).toEqual([])
-  expect(seen.add(50_000)).toBe(true)
+test('a message arrives once on many paths, also after 10,000 others, and the sender may reuse its buffer', async () => {
+  const net = new SimulatedNetwork({ seed: 1 })
+  const [a, , b] = await pair(net)
+  const { events, lines } = recordEvents()
+  await net.transport({ id: 'c', join: [a.address, b.address] }).start(events)
+  await net.run(1_000)
+  net.setFaults(a, '/memory/c', { delayMs: [500, 500] })
+  lines.length = 0
+  const texts = Array.from({ length: 10_000 }, (_, n) => String(n).padStart(4, '0'))
+  const buffer = Buffer.alloc(4)
+  for (const text of texts) await a.publish(buffer.fill(text))
+  await net.run(1_000)
+  expect(lines.sort()).toEqual(texts.map((text) => `a via b: ${text}`))
 })

@@ -28,6 +28,15 @@ interface Reader {
 const DONE: IteratorResult<Uint8Array, undefined> = { done: true, value: undefined }
 
 /**
+ * Copies a message, because the sender may reuse its buffer, as with a real network. A short copy is a part of Node's
+ * buffer pool. Memory of its own would take longer than the rest of the delivery.
+ */
+export function copyOf(message: Uint8Array): Uint8Array {
+  const { buffer, byteOffset, length } = Buffer.from(message)
+  return new Uint8Array(buffer, byteOffset, length)
+}
+
+/**
  * One end of a channel. `windowBytes` limits the data that is in flight or unread. The message that exceeds the limit
  * is still sent. Then `send` waits for the reader.
  */
@@ -58,8 +67,7 @@ export class MemoryChannel implements Channel {
       return Promise.reject(new RollcallError('ROLLCALL_SYNC_FAILED', 'the channel is closed'))
     }
     return new Promise((resolve, reject) => {
-      // A copy, because the caller may reuse its buffer, as with a real network.
-      this.#waiting.push({ message: message.slice(), resolve, reject })
+      this.#waiting.push({ message: copyOf(message), resolve, reject })
       this.#flush()
     })
   }

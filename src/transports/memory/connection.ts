@@ -9,17 +9,15 @@ import type { NetworkSettings } from './settings.ts'
 
 /** A gossip message in flight. */
 export interface Gossip {
-  /** Unique in the network. */
-  readonly serial: number
   readonly author: NodeId
   readonly payload: Uint8Array
+  /** The processes at which it has arrived. */
+  readonly receivers: Set<Process>
 }
 
 /** A running transport, as its connections see it. */
 export interface Process extends LinkEnd {
   readonly id: NodeId
-  /** False before the start, and after a stop or a crash. */
-  readonly isRunning: boolean
   /** A connection opened. */
   opened(end: ConnectionEnd): void
   /** A connection broke, or the other end closed it. Not called when this process closes it. */
@@ -112,7 +110,9 @@ export class ConnectionEnd {
       // Gossip and resets share one socket, so a reset must not overtake a goodbye. But one very late message must
       // not hide the end of the connection for seconds.
       if (!isRepeat) this.#stream.delayUntil(clock.now() + Math.min(delay, MAX_HOLD_MS))
-      const receiver = this.remote.isStopped ? clock : this.remote.clock
+      // The receiver would drop it. This saves more than half of the timers of a flood.
+      if (!isRepeat && this.isIntact && gossip.receivers.has(this.remote)) continue
+      const receiver = this.remote.state === 'stopped' ? clock : this.remote.clock
       receiver.setTimer(() => this.#other?.receiveGossip(gossip, isRepeat), delay)
     }
   }

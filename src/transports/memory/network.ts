@@ -11,8 +11,8 @@ import type { MemoryNetworkOptions, NetworkSettings } from './settings.ts'
  */
 const REDIAL_LOST_MS = 500
 
-/** The length of the signatures of a real network. */
-const SIGNATURE_BYTES = 64
+/** Room for one signature. It has the length of those of a real network. */
+const signature = Buffer.alloc(64)
 
 /**
  * Result of a dial.
@@ -63,16 +63,10 @@ export class MemoryNetwork {
   /** Internal: used by the transports of this network. */
   readonly settings: NetworkSettings
   readonly #listeners = new Map<string, Listener>()
-  #lastSerial = 0
   #lastName = 0
 
   constructor(options: MemoryNetworkOptions = {}) {
     this.settings = resolveSettings(options)
-  }
-
-  /** Returns a number that no other message of this network has. */
-  nextSerial(): number {
-    return (this.#lastSerial += 1)
   }
 
   /** Returns a node id that this network has not returned before. */
@@ -93,10 +87,9 @@ export class MemoryNetwork {
         b = Math.imul(b + unit, 0x85ebca6b) ^ (b >>> 13)
       }
     }
-    const bytes = Buffer.alloc(SIGNATURE_BYTES)
-    bytes.writeInt32BE(a, 0)
-    bytes.writeInt32BE(b, 4)
-    return bytes.toString('base64')
+    signature.writeInt32BE(a, 0)
+    signature.writeInt32BE(b, 4)
+    return signature.toString('base64')
   }
 
   /** Throws `ROLLCALL_START_FAILED` when another process listens at the address. */
@@ -145,7 +138,7 @@ export class MemoryNetwork {
         openingEnd = end
       },
       accepted: (end) => {
-        if (isOver || !from.isRunning) {
+        if (isOver || from.state !== 'running') {
           end.close()
           return
         }
@@ -161,7 +154,7 @@ export class MemoryNetwork {
         isOver = true
         timeout.cancel()
         // The other end may be open already. The host of a stopped dialler resets it.
-        if (from.isStopped) openingEnd?.close()
+        if (from.state === 'stopped') openingEnd?.close()
       },
     }
   }
@@ -183,8 +176,8 @@ export class MemoryNetwork {
     // A stalled process does not answer, because its clock stands still.
     target.clock.setTimer(() => {
       // The host of a stopped dialler aborts the connection before it is established.
-      if (dial.from.isStopped) return
-      if (!target.isRunning) callbacks.answer('refused')
+      if (dial.from.state === 'stopped') return
+      if (target.state !== 'running') callbacks.answer('refused')
       else if (dial.expected !== undefined && dial.expected !== target.id) callbacks.answer('replaced')
       else if (target.accepts(dial.from)) {
         callbacks.connecting(

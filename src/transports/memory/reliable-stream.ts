@@ -13,8 +13,8 @@ export interface LinkEnd {
   readonly address: string
   /** Runs what arrives here. Tests stall a process by its clock. */
   readonly clock: Clock
-  /** The process has ended. Its host still answers for it, with resets and refusals. */
-  readonly isStopped: boolean
+  /** The host of a stopped process still answers for it, with resets and refusals. */
+  state: 'new' | 'running' | 'stopped'
 }
 
 /** A message of the node, as the link policy sees it. Other pieces only maintain the connection. */
@@ -104,7 +104,7 @@ export class ReliableStream<P> {
       this.#queue.shift()
       this.#inFlight.push(next.piece)
       this.delayUntil(clock.now() + delay)
-      const receiver = this.#to.isStopped ? clock : this.#to.clock
+      const receiver = this.#to.state === 'stopped' ? clock : this.#to.clock
       receiver.setTimer(() => this.#arrive(), this.#notBefore - clock.now())
     }
   }

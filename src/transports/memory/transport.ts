@@ -11,12 +11,12 @@ import type {
   Transport,
   TransportEvents,
 } from '../../tracker/ports.ts'
+import { copyOf } from './channel.ts'
 import type { ConnectionEnd, Process, Gossip } from './connection.ts'
 import { Dialler } from './dialler.ts'
 import type { DialOutcome, FailedDial, Listener, MemoryNetwork } from './network.ts'
 import { Redialler } from './redialler.ts'
 import type { Target } from './redialler.ts'
-import { SeenMessages } from './seen-messages.ts'
 
 const SCHEME = '/memory/'
 
@@ -79,12 +79,10 @@ export class MemoryTransport implements Transport {
   readonly #listener: Listener
   readonly #dialler: Dialler
   readonly #redialler: Redialler
-  readonly #seen = new SeenMessages()
   /** Where to dial each node that was learned. */
   readonly #known = new Map<NodeId, Target>()
   /** Open connections by peer. A peer has several while an old connection has not been found broken yet. */
   readonly #peers = new Map<NodeId, ConnectionEnd[]>()
-  #state: 'new' | 'running' | 'stopped' = 'new'
   #events: TransportEvents | undefined
 
   constructor(network: MemoryNetwork, options: MemoryTransportOptions) {
@@ -110,10 +108,10 @@ export class MemoryTransport implements Transport {
   }
 
   async start(events: TransportEvents): Promise<void> {
-    if (this.#state !== 'new')
+    if (this.#listener.state !== 'new')
       throw new RollcallError('ROLLCALL_START_FAILED', 'a transport can start only once')
     this.#network.listen(this.#listener)
-    this.#state = 'running'
+    this.#listener.state = 'running'
     this.#events = events
     for (const address of this.#join) {
       if (address !== this.address) this.#redialler.add(address, { peer: undefined, addresses: [address] })
@@ -122,8 +120,7 @@ export class MemoryTransport implements Transport {
   }
 
   publish(message: Uint8Array): Promise<void> {
-    // A copy, because the caller may reuse its buffer, as with a real network.
-    this.#flood({ serial: this.#network.nextSerial(), author: this.id, payload: message.slice() }, undefined)
+    this.#flood({ author: this.id, payload: copyOf(message), receivers: new Set() }, undefined)
     return Promise.resolve()
   }
 
@@ -146,7 +143,7 @@ export class MemoryTransport implements Transport {
   }
 
   learn(peer: NodeId, addresses: readonly string[]): void {
-    if (this.#state !== 'running' || peer === this.id) return
+    if (this.#listener.state !== 'running' || peer === this.id) return
     const isUsable = (address: string): boolean => address.startsWith(SCHEME) && address !== this.address
     // The list itself if possible, because a copy for each known node would take memory.
     const usable = addresses.every(isUsable) ? addresses : addresses.filter(isUsable)
@@ -184,7 +181,7 @@ export class MemoryTransport implements Transport {
       if (answer !== 'broken') return answer
     }
     const target = this.#known.get(peer)
-    if (this.#state !== 'running' || target === undefined) return 'unknown'
+    if (this.#listener.state !== 'running' || target === undefined) return 'unknown'
     // Nobody has the empty id. So every answer comes from another node, and no connection opens.
     const expected = isCheap ? { ...target, peer: '' } : target
     const outcome = await new Promise<DialOutcome>((resolve) => this.#dialler.dial(expected, resolve))
@@ -210,7 +207,7 @@ export class MemoryTransport implements Transport {
    * and refuses dials. `stop` does the same, because the node itself says goodbye before it calls `stop`.
    */
   crash(): void {
-    this.#state = 'stopped'
+    this.#listener.state = 'stopped'
     this.#events = undefined
     this.#network.unlisten(this.#listener)
     this.#redialler.stop()
@@ -224,18 +221,11 @@ export class MemoryTransport implements Transport {
   }
 
   #listen(): Listener {
-    const isRunning = (): boolean => this.#state === 'running'
-    const isStopped = (): boolean => this.#state === 'stopped'
     return {
       id: this.id,
       address: this.address,
       clock: this.#clock,
-      get isRunning() {
-        return isRunning()
-      },
-      get isStopped() {
-        return isStopped()
-      },
+      state: 'new',
       accepts: (dialler) => this.#accepts(dialler),
       opened: (end) => this.#opened(end),
       closed: (end) => this.#closed(end),
@@ -312,16 +302,17 @@ export class MemoryTransport implements Transport {
   }
 
   #heard(end: ConnectionEnd, gossip: Gossip, isRepeat: boolean): void {
-    const isNew = this.#seen.add(gossip.serial)
+    const isNew = !gossip.receivers.has(this.#listener)
     if (!isNew && !isRepeat) return
+    gossip.receivers.add(this.#listener)
     const mustForward = this.#events?.gossip(gossip.author, end.remote.id, gossip.payload) ?? false
     // The other neighbours already have a message that the link repeated.
     if (mustForward && isNew) this.#flood(gossip, end.remote.id)
   }
 
   #flood(gossip: Gossip, via: NodeId | undefined): void {
-    for (const peer of this.#peers.keys()) {
-      if (peer !== via && peer !== gossip.author) this.#endTo(peer)?.gossip(gossip)
+    for (const [peer, ends] of this.#peers) {
+      if (peer !== via && peer !== gossip.author) ends.at(-1)?.gossip(gossip)
     }
   }
 
