@@ -19,13 +19,18 @@ export interface Snippet {
 
 export const readPage = (path: string): Page => ({ path, text: readFileSync(path, 'utf8') })
 
+/** The build of the site writes these folders, perhaps while the tests run. */
+const GENERATED = new Set(['docs/reference/api', 'docs/.vitepress'])
+
+const pagesIn = (folder: string): string[] =>
+  readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
+    const path = join(folder, entry.name)
+    if (entry.isDirectory()) return GENERATED.has(path) ? [] : pagesIn(path)
+    return path.endsWith('.md') ? [path] : []
+  })
+
 /** The README and all pages under `docs`, without the API pages that TypeDoc generates. */
-export function readPages(): readonly Page[] {
-  const paths = readdirSync('docs', { recursive: true, encoding: 'utf8' })
-    .map((path) => join('docs', path))
-    .filter((path) => path.endsWith('.md') && !/^docs\/(reference\/api|\.vitepress)\//.test(path))
-  return ['README.md', ...paths.sort()].map(readPage)
-}
+export const readPages = (): readonly Page[] => ['README.md', ...pagesIn('docs').sort()].map(readPage)
 
 const FENCED = /^( *)```([^`\n]*)\n([^]*?)^\1```$/gm
 
