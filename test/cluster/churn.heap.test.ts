@@ -83,8 +83,9 @@ describe('C8: names that are used only once', () => {
       await net.run(60)
       expect(b.registry.services()).toHaveLength(1_000)
       // Callers look up services by name. These lookups must leave nothing behind either.
-      for (const { instance } of registrations)
-        expect(b.registry.lookup(instance.name, '^1.0.0').ok).toBe(true)
+      expect(registrations.filter(({ instance }) => !b.registry.lookup(instance.name, '^1.0.0').ok)).toEqual(
+        [],
+      )
       for (const registration of registrations) registration.unregister()
       await net.run(60)
       expect(b.registry.lookup(`name-${names}`)).toMatchObject({ ok: false, error: 'noservice' })
@@ -135,14 +136,19 @@ describe('C8: names that are used only once', () => {
             place.crash()
           }
         }
-        await net.until('gone', 20_000, () => stay.every((node) => node.registry.services().length === 0))
+        await net.until(
+          'gone',
+          20_000,
+          () => stay.every((node) => node.registry.services().length === 0),
+          250,
+        )
         net.heal()
         forget([...stay, ...places])
       }
       await net.run(3 * options.permdownPeriodMs)
       forget(stay)
     }
-    // Fills the caches of limited size, for example the one of messages that a node has seen.
+    // Fills the caches of limited size, for example the logs of recent writes.
     const talk = stay.map((node) => node.registry.register(service('talk')))
     for (let n = 0; n < 3_000; n++) {
       for (const registration of talk) registration.update({ metadata: { n } })

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import module from 'node:module'
 import { RollcallError } from '../../src/errors.ts'
 
 /** The functions of a child that its parent can call. Arguments and results are plain data. */
@@ -68,7 +69,10 @@ async function answer(commands: Commands, { ask, name, args }: ChildCall): Promi
   try {
     const command = commands[name] as ((...args: readonly unknown[]) => unknown) | undefined
     if (command === undefined) throw new Error(`no such command: ${name}`)
-    send({ answer: ask, value: await command(...args) })
+    const value = await command(...args)
+    // Node would save the compiled code when the process exits, but most children are killed. Node 20 has no such cache.
+    if (name === 'open') (module as { flushCompileCache?: () => void }).flushCompileCache?.()
+    send({ answer: ask, value })
   } catch (error) {
     const code = error instanceof RollcallError ? `${error.code}: ` : ''
     send({ answer: ask, failure: `${code}${error instanceof Error ? error.message : String(error)}` })

@@ -261,7 +261,7 @@ export class MemoryTransport implements Transport {
   #replace(lost: NodeId): void {
     const { degree } = this.#network.settings
     const { reachable, unreachable } = this.#redialler.peerCounts
-    if (reachable >= degree) return
+    if (reachable >= degree || reachable + unreachable === this.#known.size) return
     const others = [...this.#known].filter(
       ([peer]) => this.#redialler.target(peer) === undefined && !this.#peers.has(peer),
     )
