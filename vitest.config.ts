@@ -31,6 +31,8 @@ const BROWSER = ['test/http/browser/**/*.test.ts']
 export default defineConfig(({ mode }) => {
   // Only the first call has the mode of the command line. Vitest calls this again for each project.
   process.env['ROLLCALL_TEST_EFFORT'] ??= mode === 'full' ? 'full' : 'quick'
+  // Node 24 runs the source as it is, which needs less CPU. Quick runs use Vite, because `--changed` needs its module graph.
+  const isNative = process.env['ROLLCALL_TEST_EFFORT'] === 'full' && parseInt(process.versions.node) >= 24
   return {
     test: {
       // Only ends a test that hangs. A test that must be fast measures that itself.
@@ -39,6 +41,8 @@ export default defineConfig(({ mode }) => {
       // Its default of 1 s is too short on a busy machine.
       expect: { poll: { timeout: 30_000 } },
       globalSetup: 'test/bundled.ts',
+      setupFiles: ['test/compile-cache.setup.ts'],
+      experimental: { viteModuleRunner: !isNative, nodeLoader: false },
       // Vitest leaves one core idle by default: that is half of a machine with two.
       maxWorkers: availableParallelism(),
       // Most tests create many objects that live shortly. With more room for them, simulations need a tenth less CPU.

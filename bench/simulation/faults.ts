@@ -42,7 +42,9 @@ export async function measureLoss(size: number): Promise<Row> {
     const [suspected, down] = (['node_suspected', 'node_down'] as const).map((name) =>
       nodes.reduce((sum, node) => sum + node.events(name).length, 0),
     )
-    row[`${percent} % loss`] = `${suspected} suspected, ${down} down`
+    const result = `${suspected} suspected, ${down} down`
+    console.log(`  ${percent} % loss: ${result}`)
+    row[`${percent} % loss`] = result
   }
   return row
 }

@@ -4,9 +4,14 @@ import { expect, test } from 'vitest'
 
 const ROOT = new URL('..', import.meta.url).pathname
 
-/** Vitest loads a helper once for all test files of a worker, so its hooks would only work in the first one. */
+/**
+ * Vitest loads a helper once for all test files of a worker, so its hooks would only work in the first one.
+ * A setup file is no helper: Vitest runs it for each test file.
+ */
 test('helpers register hooks only in functions that each test file calls', async () => {
-  const files = (await readdir(ROOT, { recursive: true })).filter((file) => /(?<!\.test)\.ts$/.test(file))
+  const files = (await readdir(ROOT, { recursive: true })).filter((file) =>
+    /(?<!\.test|\.setup)\.ts$/.test(file),
+  )
   expect(files.length).toBeGreaterThan(50)
   const hooked: string[] = []
   for (const file of files) {

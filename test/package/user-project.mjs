@@ -1,7 +1,7 @@
 // Creates the project of a user: the packed package, with the dependencies that npm would install for it.
 import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { cp, mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
+import { cpSync, existsSync } from 'node:fs'
+import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
@@ -41,8 +41,10 @@ async function copyPackages(names, folder) {
     if (path === undefined || copied.has(path) || !existsSync(path)) return
     copied.add(path)
     await mkdir(dirname(join(folder, path)), { recursive: true })
-    const isOwn = (source) => !source.slice(path.length).includes('node_modules')
-    await cp(path, join(folder, path), { recursive: true, filter: isOwn })
+    // Many files are source maps, which nothing reads here.
+    const isNeeded = (source) =>
+      !source.slice(path.length).includes('node_modules') && !source.endsWith('.map')
+    cpSync(path, join(folder, path), { recursive: true, filter: isNeeded })
     const { dependencies, optionalDependencies, peerDependencies } = packages[path]
     const needed = { ...dependencies, ...optionalDependencies, ...peerDependencies }
     for (const each of Object.keys(needed)) await copy(each, path)

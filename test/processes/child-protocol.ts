@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
-import module from 'node:module'
 import { RollcallError } from '../../src/errors.ts'
+import { saveCompiledCode } from '../compile-cache.ts'
 
 /** The functions of a child that its parent can call. Arguments and results are plain data. */
 // `never[]` allows any parameters, without the type `any`.
@@ -70,8 +70,7 @@ async function answer(commands: Commands, { ask, name, args }: ChildCall): Promi
     const command = commands[name] as ((...args: readonly unknown[]) => unknown) | undefined
     if (command === undefined) throw new Error(`no such command: ${name}`)
     const value = await command(...args)
-    // Node would save the compiled code when the process exits, but most children are killed. Node 20 has no such cache.
-    if (name === 'open') (module as { flushCompileCache?: () => void }).flushCompileCache?.()
+    if (name === 'open') saveCompiledCode()
     send({ answer: ask, value })
   } catch (error) {
     const code = error instanceof RollcallError ? `${error.code}: ` : ''
