@@ -25,7 +25,12 @@ const BENCHES = [
  */
 const BUNDLED: Readonly<Record<string, readonly string[]>> = {
   register: [],
-  simulation: ['--max-old-space-size=12000', '--max-semi-space-size=64'],
+  simulation: [
+    '--max-old-space-size=12000',
+    '--max-semi-space-size=256',
+    // Otherwise the buffers of syncs start one collection of the whole heap after the other.
+    ...(parseInt(process.versions.node) >= 24 ? ['--external-memory-accounted-in-global-limit'] : []),
+  ],
 }
 
 const runs: { readonly name: string; readonly parts: string[] }[] = []

@@ -3,8 +3,8 @@ import { measureCosts, printGrowth, rowOf, type Costs } from './simulation/costs
 import { measureFaults, measureLoss } from './simulation/faults.ts'
 import { measureForming, measurePlainForming } from './simulation/forming.ts'
 
-// Simulates clusters of growing size on virtual time. Words choose parts, and numbers choose sizes:
-// `npm run bench -- simulation convergence 300 1000`.
+// Simulates clusters of growing size on virtual time. Words choose parts, numbers choose sizes, and
+// percentages the loss: `npm run bench -- simulation convergence 300 1000`, `npm run bench -- simulation loss 5% 300`.
 
 const costs: Costs[] = []
 
@@ -15,18 +15,19 @@ const PARTS: Readonly<Record<string, (size: number) => Promise<Row>>> = {
     return rowOf(measured)
   },
   convergence: measureFaults,
-  loss: measureLoss,
+  loss: (size) => measureLoss(size, losses.length > 0 ? losses.map(parseFloat) : [0, 5, 20]),
   forming: measureForming,
   'plain forming': measurePlainForming,
 }
 
 const words = process.argv.slice(2)
 const sizes = words.filter((word) => Number.isInteger(Number(word)) && Number(word) >= 3)
-const names = words.filter((word) => !sizes.includes(word))
+const losses = words.filter((word) => /^\d{1,2}%$/.test(word))
+const names = words.filter((word) => !sizes.includes(word) && !losses.includes(word))
 const unknown = names.filter((name) => !Object.hasOwn(PARTS, name))
 if (unknown.length > 0) {
   console.error(
-    `unknown part: ${unknown.join(', ')}. Choose from: ${Object.keys(PARTS).join(', ')}, and sizes from 3.`,
+    `unknown part: ${unknown.join(', ')}. Choose from: ${Object.keys(PARTS).join(', ')}, sizes from 3, and losses such as 5%.`,
   )
   process.exit(2)
 }

@@ -7,27 +7,28 @@ const DEADLINE_MS = 300_000
 /** One row of a table. */
 export type Row = Record<string, string>
 
-/** Without a long log, which would only help to find a fault. */
-export const networkFor = (size: number, loss = 0): SimulatedNetwork =>
-  new SimulatedNetwork({ seed: size, degree: size <= 8 ? Infinity : DEGREE, logLimit: 10, loss })
+/** Without a long log and most events, which would only help to find a fault. */
+export const networkFor = (size: number, loss?: number): SimulatedNetwork =>
+  new SimulatedNetwork({
+    seed: size,
+    degree: size <= 8 ? Infinity : DEGREE,
+    logLimit: 10,
+    record: loss === undefined ? [] : ['node_suspected', 'node_down'],
+    loss: loss ?? 0,
+  })
 
 /** Whether each of these nodes sees as many services as they have together. */
 export const agree = (nodes: readonly SimNode[], servicesEach = 1): boolean =>
   nodes.every(({ registry }) => registry.services().length === nodes.length * servicesEach)
 
-/** Returns after how many seconds the condition holds. Forgets events: those of 1,000 nodes would take gigabytes. */
+/** Returns after how many seconds the condition holds. */
 export async function secondsUntil(
   net: SimulatedNetwork,
-  nodes: readonly SimNode[],
   what: string,
   holds: () => boolean,
 ): Promise<string> {
   const startedAt = net.clock.now()
-  const check = (): boolean => {
-    for (const node of nodes) node.forgetEvents()
-    return holds()
-  }
-  await net.until(what, DEADLINE_MS, check, 100)
+  await net.until(what, DEADLINE_MS, holds, 100)
   const seconds = `${((net.clock.now() - startedAt) / 1_000).toFixed(1)} s`
   // With 1,000 nodes, each step takes many minutes.
   console.log(`  ${what}: ${seconds}`)
@@ -37,17 +38,10 @@ export async function secondsUntil(
 /** Starts nodes together, and waits until all see the services of all. */
 export async function form(net: SimulatedNetwork, size: number, servicesEach = 1) {
   const nodes = await cluster(size, { net, formWithinMs: 0 })
-  // The records of these events would take more memory than the replicas.
-  for (const { registry } of nodes) registry.removeAllListeners('service_up')
   const registrations = nodes.flatMap(({ registry }) =>
     Array.from({ length: servicesEach }, (_, n) => registry.register({ name: `s${n}`, version: '1.0.0' })),
   )
-  const formed = await secondsUntil(
-    net,
-    nodes,
-    'all see all',
-    () => haveMet(nodes) && agree(nodes, servicesEach),
-  )
+  const formed = await secondsUntil(net, 'all see all', () => haveMet(nodes) && agree(nodes, servicesEach))
   return { nodes, registrations, formed }
 }
 

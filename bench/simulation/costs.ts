@@ -37,7 +37,6 @@ async function costOf(
   for (let ms = 0; ms < measuredMs; ms += 1_000) {
     everySecond()
     await net.run(1_000)
-    for (const node of nodes) node.forgetEvents()
   }
   const perSecond = (total: number): number => total / ((nodes.length * measuredMs) / 1_000)
   return {

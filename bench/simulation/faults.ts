@@ -9,19 +9,14 @@ export async function measureFaults(size: number): Promise<Row> {
   using net = networkFor(size)
   const { nodes, formed } = await form(net, size)
   for (const node of nodes.splice(0, Math.ceil(size / 10))) node.crash()
-  const gone = await secondsUntil(net, nodes, 'the dead are gone', () => agree(nodes))
+  const gone = await secondsUntil(net, 'the dead are gone', () => agree(nodes))
   await net.run(PAUSE_MS)
   const half = Math.floor(nodes.length / 2)
   const [ones, others] = [nodes.slice(0, half), nodes.slice(half)]
   net.partition(ones, others)
-  const split = await secondsUntil(
-    net,
-    nodes,
-    'each half sees only itself',
-    () => agree(ones) && agree(others),
-  )
+  const split = await secondsUntil(net, 'each half sees only itself', () => agree(ones) && agree(others))
   net.heal()
-  const healed = await secondsUntil(net, nodes, 'all see all again', () => agree(nodes))
+  const healed = await secondsUntil(net, 'all see all again', () => agree(nodes))
   const connections = nodes.reduce((sum, { transport }) => sum + transport.neighbours().length, 0)
   return {
     formed,
@@ -32,17 +27,20 @@ export async function measureFaults(size: number): Promise<Row> {
   }
 }
 
-/** Counts how often a node suspects or loses a healthy one within ten minutes. */
-export async function measureLoss(size: number): Promise<Row> {
+/** Counts how often a node suspects or loses a healthy one within ten minutes, and the gossip that one node sends. */
+export async function measureLoss(size: number, percents: readonly number[]): Promise<Row> {
   const row: Row = {}
-  for (const percent of [0, 5, 20]) {
+  for (const percent of percents) {
     using net = networkFor(size, percent / 100)
     const { nodes } = await form(net, size)
+    for (const node of nodes) node.forgetEvents()
+    const before = net.traffic.gossip.messages
     await net.run(LOSSY_MS)
+    const gossip = (net.traffic.gossip.messages - before) / size / (LOSSY_MS / 1_000)
     const [suspected, down] = (['node_suspected', 'node_down'] as const).map((name) =>
       nodes.reduce((sum, node) => sum + node.events(name).length, 0),
     )
-    const result = `${suspected} suspected, ${down} down`
+    const result = `${suspected} suspected, ${down} down, ${gossip.toFixed(0)} gossip/s`
     console.log(`  ${percent} % loss: ${result}`)
     row[`${percent} % loss`] = result
   }

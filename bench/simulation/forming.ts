@@ -31,7 +31,7 @@ export const measurePlainForming = (size: number): Promise<Row> =>
       )
       await transport.publish(Buffer.from(lines.join('\n')))
     }
-    await secondsUntil(net, [], 'all have all entries', () =>
+    await secondsUntil(net, 'all have all entries', () =>
       nodes.every(({ owners }) => owners.size === size - 1),
     )
   })

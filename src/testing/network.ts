@@ -5,6 +5,7 @@ import type { LinkMessage, MemoryNetworkOptions } from '../transports/memory/set
 import { EventLog } from './event-log.ts'
 import { LINK_DEFAULTS, Links } from './links.ts'
 import type { LinkFaults } from './links.ts'
+import { NODE_EVENTS, type NodeEventName } from './node-events.ts'
 import { SeededRandom } from './random.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
@@ -14,6 +15,8 @@ export interface SimulatedNetworkOptions
   readonly seed: number
   /** How many events `log` keeps. */
   readonly logLimit?: number
+  /** The events that nodes record for `events()`. Default: all. Those of 1,000 nodes take gigabytes. */
+  readonly record?: readonly NodeEventName[]
 }
 
 /** A node or its address. Links belong to addresses, so they stay when a node restarts. */
@@ -53,6 +56,8 @@ export class SimulatedNetwork {
   readonly clock = new VirtualClock()
   /** Random numbers for your own scenario. Using them does not change the simulation. */
   readonly random: SeededRandom
+  /** The events that nodes record. */
+  readonly record: readonly NodeEventName[]
   readonly #network: MemoryNetwork
   readonly #links: Links
   readonly #log: EventLog
@@ -71,6 +76,7 @@ export class SimulatedNetwork {
     const {
       seed,
       logLimit = 1_000,
+      record = NODE_EVENTS,
       loss,
       gossipLoss,
       delayMs,
@@ -81,6 +87,7 @@ export class SimulatedNetwork {
     } = options
     this.seed = seed
     this.random = new SeededRandom(seed)
+    this.record = record
     this.#log = new EventLog(logLimit)
     const faults = { loss, gossipLoss, delayMs, repeat, reorder, strayMs }
     const definedFaults = Object.fromEntries(

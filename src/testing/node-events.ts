@@ -8,6 +8,10 @@ export interface NodeEvents extends Omit<RegistryEvents, 'audit'>, TrackerEvents
 
 export type NodeEventName = keyof NodeEvents
 
+const OF_REGISTRY = REGISTRY_EVENTS.filter((name) => name !== 'audit')
+
+export const NODE_EVENTS: readonly NodeEventName[] = [...OF_REGISTRY, ...TRACKER_EVENTS]
+
 export interface RecordedEvent<Name extends NodeEventName = NodeEventName> {
   /** Virtual ms. */
   readonly atMs: number
@@ -17,14 +21,18 @@ export interface RecordedEvent<Name extends NodeEventName = NodeEventName> {
   readonly about: NodeId | undefined
 }
 
-/** Calls back for every event of a registry and its tracker. */
-export function recordEvents(registry: Registry, record: (event: Omit<RecordedEvent, 'atMs'>) => void): void {
+/** Calls back for these events of a registry and its tracker. */
+export function recordEvents(
+  registry: Registry,
+  names: readonly NodeEventName[],
+  record: (event: Omit<RecordedEvent, 'atMs'>) => void,
+): void {
   const recordAs =
     <Name extends NodeEventName>(name: Name) =>
     (...payload: NodeEvents[Name]): void =>
       record({ name, payload, about: subjectOf(payload) })
-  for (const name of REGISTRY_EVENTS) if (name !== 'audit') registry.on(name, recordAs(name))
-  for (const name of TRACKER_EVENTS) registry.tracker.on(name, recordAs(name))
+  for (const name of OF_REGISTRY) if (names.includes(name)) registry.on(name, recordAs(name))
+  for (const name of TRACKER_EVENTS) if (names.includes(name)) registry.tracker.on(name, recordAs(name))
 }
 
 /** Finds the node that an event is about: `instance.node`, `node`, `older`, `from` or `where`. */

@@ -105,11 +105,16 @@ export class SimNode {
 
   /**
    * Returns all events since the first start or the last `forgetEvents`, in order. Includes events before a restart.
+   * Throws if you ask for an event that the option `record` of the network leaves out.
    */
   events(): readonly RecordedEvent[]
   events<Name extends NodeEventName>(name: Name): readonly RecordedEvent<Name>[]
   events(name?: NodeEventName): readonly RecordedEvent[] {
-    return name === undefined ? [...this.#events] : this.#events.filter((event) => event.name === name)
+    if (name === undefined) return [...this.#events]
+    // An empty list would let a test pass that expects no such event.
+    if (!this.net.record.includes(name))
+      throw new Error(`${name} is not recorded; add it to the option record`)
+    return this.#events.filter((event) => event.name === name)
   }
 
   forgetEvents(): void {
@@ -175,7 +180,7 @@ export class SimNode {
     const given = { ...options, name, transport, clock, random: random.fork('tracker') }
     const allOptions = { ...splitCreateRegistryOptions(given).rest, transport }
     const registry = await createRegistry(allOptions)
-    recordEvents(registry, (event) => {
+    recordEvents(registry, net.record, (event) => {
       if (!clock.killed) this.#record(event)
     })
     this.#process = { clock, transport, registry, options: resolveTrackerOptions(allOptions) }

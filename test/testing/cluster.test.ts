@@ -32,6 +32,17 @@ describe('cluster', () => {
     expect(b.events('service_down').filter(from(a))).toHaveLength(1)
   })
 
+  test('records only the events of the option record, and does not claim that others were missing', async () => {
+    const net = new SimulatedNetwork({ seed: 1, record: ['service_up', 'node_down'] })
+    const [a, b] = (await cluster(2, { net })) as [SimNode, SimNode]
+    a.registry.register(service('mail'))
+    await net.run(2 * PERIOD_MS)
+    a.crash()
+    await net.run(PERIOD_MS)
+    expect(b.events().map(({ name }) => name)).toEqual(['service_up', 'node_down'])
+    expect(() => b.events('service_down')).toThrow('service_down is not recorded')
+  })
+
   test('takes a profile, and refuses unknown options and options for the network', async () => {
     const net = new SimulatedNetwork({ seed: 1 })
     const [a] = (await cluster(1, { net, profile: 'local' })) as [SimNode]
