@@ -242,7 +242,7 @@ export class Engine {
       this.#detector.receiveHint(hint)
     } else if (hint.incarnation === this.#self.writer.incarnation) {
       if (hint.rollCall) this.#rollCall.start()
-      this.#broadcaster.beatNow()
+      this.#broadcaster.beatNow(hint.rollCall)
     }
   }
 

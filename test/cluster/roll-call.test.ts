@@ -36,6 +36,9 @@ const downAt = (node: SimNode): string[] =>
     }) => id,
   )
 
+const beatsOf = (nodes: readonly SimNode[]): number =>
+  nodes.reduce((sum, { registry }) => sum + registry.diagnostics().self.beat, 0)
+
 const ids = (nodes: readonly SimNode[]): string[] => nodes.map(({ id }) => id).sort()
 
 describe('in a large cluster with rare heartbeats', () => {
@@ -51,14 +54,12 @@ describe('in a large cluster with rare heartbeats', () => {
   test('a node that hangs only briefly causes no roll call', async () => {
     await onSeeds(5, LARGE, async (net) => {
       const nodes = await idleCluster(net)
-      const beats = (): number =>
-        nodes.reduce((sum, { registry }) => sum + registry.diagnostics().self.beat, 0)
-      const before = beats()
+      const before = beatsOf(nodes)
       // Its neighbours notice it, but it is not suspected yet.
       nodes[0]!.stall(2_000)
       await net.run(ANSWERS_MS + 2_000)
       // The node itself sends a beat, and some others send their usual heartbeats.
-      expect(beats() - before).toBeLessThan(NODES / 2)
+      expect(beatsOf(nodes) - before).toBeLessThan(NODES / 2)
     })
   })
 
@@ -75,6 +76,21 @@ describe('in a large cluster with rare heartbeats', () => {
       }
       expect(downAt(late)).toEqual([])
     })
+  })
+
+  test.each([
+    ['that it answers late with one beat', false, 1],
+    ['with a roll call also with heartbeats', true, 4],
+  ])('an idle node answers a hint %s', async (_, rollCall, beats) => {
+    const { transport, clock, registry } = await observer()
+    for (let n = 0; n < 160; n++)
+      transport.events.gossip(`n${n}`, `n${n}`, beatOf(`n${n}`, { promiseMs: 86_400_000 }))
+    // Its last heartbeat is a minute ago, and the next one comes in four minutes.
+    await clock.advance(450_000)
+    const { incarnation, beat } = registry.diagnostics().self
+    transport.events.gossip('n0', 'n0', encodeHint({ node: 'a', incarnation, rollCall }))
+    await clock.advance(25_000)
+    expect(registry.diagnostics().self.beat - beat).toBe(beats)
   })
 
   test('after a network split each side soon takes down all nodes of the other one', async () => {
@@ -133,11 +149,14 @@ describe('in a large cluster with rare heartbeats', () => {
     expect(await heartbeats(4)).toBe(6)
   })
 
-  test('nobody goes down because of 5 % loss', async () => {
+  test('5 % loss takes nobody down, and causes no roll call', async () => {
     await onSeeds(1, { ...LARGE, loss: 0.05 }, async (net) => {
       const nodes = await idleCluster(net)
+      const beats = beatsOf(nodes)
       // Long enough for several heartbeats of each node.
       await net.run(180_000)
+      // Each node sends up to four heartbeats, and answers a hint or two. A roll call would add three beats.
+      expect((beatsOf(nodes) - beats) / NODES).toBeLessThan(6)
       for (const node of nodes) expect(downAt(node)).toEqual([])
     })
   })

@@ -90,7 +90,8 @@ export class LostNodes {
   unreachable(node: NodeId): void {
     if (!this.#disconnected.has(node) || this.#searches.has(node)) return
     // The node was connected until now, so only a hint that is sent from now on counts.
-    void this.#askOthers(node, this.#now).then((isFound) => {
+    const lostAt = this.#now
+    void this.#askOthers(node, lostAt, () => this.#hints.suspected(node, lostAt)).then((isFound) => {
       if (!isFound) void this.#search(node)
     })
   }
@@ -110,8 +111,10 @@ export class LostNodes {
     // The last hint may have been a lie, and this one may be true. So the dial is late, but not left out.
     const waitMs = Math.max(0, dialledAt + HINT_INTERVAL_MS - this.#now)
     this.#dialledAt.set(`${kind} ${node}`, this.#now + waitMs)
-    // A beat that arrives sooner may be from before the node died.
-    const aliveAt = this.#now + this.#options.probeTimeoutMs
+    // A beat that arrives soon may be from before the node died. But it is answer enough for a node that was only late, and
+    // so is a beat just before the hint: the node sends no second one then.
+    const { probeTimeoutMs } = this.#options
+    const aliveAt = this.#now + (rollCall ? probeTimeoutMs : -probeTimeoutMs)
     void this.#delays
       .wait(waitMs + this.#delays.draw(DIAL_DELAY[kind], this.#membership.upCount))
       .then(() => {
@@ -125,7 +128,7 @@ export class LostNodes {
     if ((await this.#check(node, true)) !== 'unknown') return
     if (this.#asked < MAX_ASKED && !this.#areManyLost) {
       this.#asked++
-      const isFound = await this.#askOthers(node)
+      const isFound = await this.#awaitAnswer(node, rollCall)
       this.#asked--
       if (!isFound) void this.#search(node)
     } else if (rollCall && !(await this.#answersHint(node))) void this.#search(node)
@@ -167,7 +170,7 @@ export class LostNodes {
     const mayConnect = this.#disconnected.has(node) || this.#membership.size < FEW_NODES
     if (mayConnect || !this.#areManyLost) {
       if ((await this.#check(node, !mayConnect)) !== 'unknown') return true
-      if (!this.#areManyLost) return this.#askOthers(node)
+      if (!this.#areManyLost) return this.#awaitAnswer(node, true)
     }
     if (this.#isMissing(node)) this.#judge(node, false)
     return false
@@ -194,21 +197,30 @@ export class LostNodes {
   }
 
   /**
-   * Nobody can say whether the node is dead. Waits for its answer to a fresh hint. Without one, asks some neighbours whether
-   * they reach the node, and then the node itself by a new hint. Suspects it if there is no answer. Returns true if the node
-   * was found.
-   *
-   * @param hintSince - an earlier hint does not count
+   * Nobody can say whether the node is dead. Waits for its answer to a fresh hint, and asks others if there is none. Returns
+   * true if the node was found.
    */
-  async #askOthers(node: NodeId, hintSince?: number): Promise<boolean> {
+  async #awaitAnswer(node: NodeId, rollCall: boolean): Promise<boolean> {
     const askedAt = this.#now
-    if (hintSince === undefined && (await this.#answersHint(node))) {
+    if (await this.#answersHint(node)) {
       this.#suspicions.clear(node)
       return true
     }
+    // If the node was only late, this one may have missed its answer. That is no reason for a roll call: the neighbours of
+    // the node start one if it hangs.
+    return this.#askOthers(node, askedAt, () =>
+      rollCall ? this.#hints.suspected(node) : this.#hints.ask(node, this.#options.probeTimeoutMs),
+    )
+  }
+
+  /**
+   * Asks some neighbours whether they reach the node, and then the node itself by a new hint. Suspects it if there is no
+   * answer. Returns true if a neighbour reaches the node, or if it was heard since `askedAt`.
+   */
+  async #askOthers(node: NodeId, askedAt: number, sendHint: () => void): Promise<boolean> {
     const isReached = await this.#prober.pingIndirectly(node)
     if (!isReached) {
-      this.#hints.suspected(node, hintSince)
+      sendHint()
       await this.#delays.wait(this.#hints.answerMs)
     }
     if (!this.#isMissing(node)) return true

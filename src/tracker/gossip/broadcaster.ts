@@ -134,10 +134,14 @@ export class Broadcaster {
   /**
    * Sends a beat now, because another node suspects this one. Many hints may arrive at once, so there is at most one
    * beat per `probeTimeoutMs`.
+   *
+   * @param isCalled - the others take this node down if they miss the beat. So heartbeats follow as after a write
    */
-  beatNow(): void {
+  beatNow(isCalled: boolean): void {
     const { clock, probeTimeoutMs } = this.#options
-    if (!this.#stopped && clock.now() - this.#beatAt >= probeTimeoutMs) this.#flush()
+    if (this.#stopped || clock.now() - this.#beatAt < probeTimeoutMs) return
+    if (isCalled || this.#writer.pending > 0) this.#flush()
+    else void this.#publish(this.#takeFrame(), false)
   }
 
   /**

@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { encodeBeatRequest, encodeHint } from '../../../src/wire/gossip.ts'
 import { beatOf, heartbeatOf, observer } from '../../cluster/scripted.ts'
 
@@ -47,4 +47,30 @@ test('if many nodes are lost, none is dialled again, and the return of one asks 
   expect(transport.published).not.toContainEqual(encodeBeatRequest())
   transport.events.connected('n0')
   expect(transport.published).toContainEqual(encodeBeatRequest())
+})
+
+describe('after a hint that a node answers late', () => {
+  const hintOf = (rollCall: boolean): Uint8Array => encodeHint({ node: 'n0', incarnation: 1_000, rollCall })
+
+  test.each([
+    ['just before the hint is not checked', 900, 0],
+    ['earlier is checked', 1_100, 1],
+  ])('a node that sent a beat %s', async (_, agoMs, checks) => {
+    const { transport, clock, checkAlive } = await searching(40, 0)
+    transport.events.gossip('n0', 'relay', heartbeatOf('n0', { beat: 2 }))
+    await clock.advance(agoMs)
+    transport.events.gossip('relay', 'relay', hintOf(false))
+    await clock.advance(500)
+    expect(checkAlive).toHaveBeenCalledTimes(checks)
+  })
+
+  test('a missing answer leads to a second such hint, and only a second missing one to a roll call', async () => {
+    const { transport, clock } = await searching(40, 0)
+    transport.events.gossip('relay', 'relay', hintOf(false))
+    await clock.advance(2_000)
+    expect(transport.published).toContainEqual(hintOf(false))
+    expect(transport.published).not.toContainEqual(hintOf(true))
+    await clock.advance(3_000)
+    expect(transport.published).toContainEqual(hintOf(true))
+  })
 })
