@@ -3,6 +3,7 @@ import type { Json } from '../core/json.ts'
 import { aboveLimit, invalid } from './check.ts'
 import type { WireLimits } from './limits.ts'
 import type { ChunkMessage } from './sync-message.ts'
+import { UniqueRefs } from './unique-refs.ts'
 import type { HashedFrame } from './writes.ts'
 
 /** A complete frame, its owner, and the owner's head at its end. */
@@ -22,7 +23,7 @@ export class ChunkAssembler {
   #first: ChunkMessage | undefined
   #writes: Write<Json>[] = []
   #leaves: Uint8Array[] = []
-  #refs = new Set<number>()
+  #refs = new UniqueRefs()
   #bytes = 0
 
   constructor(limits: WireLimits) {
@@ -80,7 +81,6 @@ export class ChunkAssembler {
       throw invalid(`a chunk starts at version ${next.version}, after version ${previous.version}`)
     }
     for (const write of chunk.writes) {
-      if (this.#refs.has(write.ref)) throw invalid(`ref ${write.ref} is twice in one frame`)
       this.#refs.add(write.ref)
       this.#writes.push(write)
     }
@@ -92,7 +92,7 @@ export class ChunkAssembler {
     this.#first = undefined
     this.#writes = []
     this.#leaves = []
-    this.#refs = new Set()
+    this.#refs = new UniqueRefs()
     this.#bytes = 0
   }
 }

@@ -1,8 +1,8 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
 
 const MAX_UINT32 = 0xffff_ffff
-/** A longer message gives up its buffer, so that it does not stay in memory. */
-const MAX_KEPT_BYTES = 64 * 1024
+/** A longer message gives up its buffer, so that it does not stay in memory. The messages of a sync have this size. */
+const MAX_KEPT_BYTES = 128 * 1024
 
 class Writer extends BinaryWriter {
   /** Small numbers have the same bytes in both types. The writer would convert them to a `bigint` first. */

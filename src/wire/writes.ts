@@ -7,6 +7,7 @@ import { allocateLeaves, LEAF_BYTES, leafOf } from './hash.ts'
 import type { WireLimits } from './limits.ts'
 import { RecentMetas } from './recent-metas.ts'
 import { SimilarMetas } from './similar-metas.ts'
+import { UniqueRefs } from './unique-refs.ts'
 
 /** Upper bound of a write without its texts, bytes: five lengths of 5 bytes, two numbers of 8 bytes, seven tags. */
 const MAX_WRITE_OVERHEAD = 48
@@ -100,7 +101,7 @@ export function decodeWrites(
   limits: WireLimits,
   recent = new RecentMetas(),
 ): HashedWrites {
-  const refs = new Set<number>()
+  const refs = new UniqueRefs()
   const metas = new SimilarMetas(limits)
   const decoded: Write<Json>[] = []
   const leaves = allocateLeaves(writes.length)
@@ -116,7 +117,6 @@ export function decodeWrites(
     last = version
     const ref = wireRef === 0 ? version : wireRef
     if (ref > version) throw invalid(`ref ${ref} is above its version ${version}`)
-    if (refs.has(ref)) throw invalid(`ref ${ref} is twice in one frame`)
     refs.add(ref)
     if (change === undefined) throw unknownKind('unknown kind of write')
     if (change.$case === 'put') {

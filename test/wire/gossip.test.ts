@@ -265,6 +265,9 @@ describe('rules', () => {
     expect(rawCode([rawPut(3, {}, 3)])).toBe('nothing')
     expect(rawCode([rawPut(3, {}, 4)])).toBe('ROLLCALL_FRAME_INVALID')
     expect(rawCode([rawPut(3), rawPut(4, {}, 3)])).toBe('ROLLCALL_FRAME_INVALID')
+    expect(rawCode([rawPut(3), rawPut(4, {}, 1), rawPut(5, {}, 2)])).toBe('nothing')
+    for (const ref of [1, 3])
+      expect(rawCode([rawPut(3), rawPut(4, {}, 1), rawPut(5, {}, ref)])).toBe('ROLLCALL_FRAME_INVALID')
   })
 
   test('a removal must name an earlier entry, and a snapshot has none', () => {

@@ -38,6 +38,8 @@ export class Gaps {
   readonly #ports: GapPorts
   readonly #gaps = new Map<NodeId, Gap>()
   #timer: Timer | undefined
+  /** When the timer fires. Infinity: it is not set. */
+  #timerAt = Infinity
   #syncedAt = -Infinity
   #closed = false
 
@@ -67,7 +69,7 @@ export class Gaps {
     const delayed = this.#now + this.#options.random.next() * MAX_FIRST_DELAY_MS
     const soon = Math.max(delayed, this.#syncedAt + INTERVAL_MS)
     gap.dueAt = Math.min(gap.dueAt, Math.max(soon, gap.triedAt + this.#options.broadcastPeriodMs))
-    this.#schedule()
+    this.#schedule(gap.dueAt)
   }
 
   /** When the gap was found. Undefined if no writes are missing. */
@@ -86,19 +88,20 @@ export class Gaps {
     this.#gaps.clear()
   }
 
-  #schedule(): void {
+  /** Brings the timer forward. It visits no other gap, because after a network split there are hundreds. */
+  #schedule(dueAt: number): void {
+    if (dueAt >= this.#timerAt || this.#closed) return
     this.#timer?.cancel()
-    this.#timer = undefined
-    if (this.#gaps.size === 0 || this.#closed) return
+    this.#timerAt = dueAt
+    this.#timer = this.#options.clock.setTimer(() => this.#fire(), Math.max(0, dueAt - this.#now))
+  }
+
+  #fire(): void {
+    this.#timerAt = Infinity
+    this.#syncDue()
     let dueAt = Infinity
     for (const gap of this.#gaps.values()) dueAt = Math.min(dueAt, gap.dueAt)
-    this.#timer = this.#options.clock.setTimer(
-      () => {
-        this.#syncDue()
-        this.#schedule()
-      },
-      Math.max(0, dueAt - this.#now),
-    )
+    this.#schedule(dueAt)
   }
 
   /**

@@ -129,22 +129,28 @@ export class SyncSession {
   }
 
   async #write(): Promise<void> {
-    while (this.#source.checkPending()) await this.#source.nextTurn()
-    const heads = this.#source.heads()
-    this.#offered = new Set(heads.map((head) => head.owner))
-    for (const bytes of encodeHeads(heads, this.#chunkBytes)) await this.#send(bytes)
-
-    const { wants, later } = await this.#compareHeads()
-    for (const { owner } of wants) this.#wanted.add(owner)
-    for (const bytes of encodeWants(wants, later, this.#chunkBytes)) await this.#send(bytes)
-
-    for (const want of await this.#wants.complete) {
+    await this.#sendHeads()
+    await this.#sendWants()
+    for (const want of await this.#wants.take()) {
       const signed = this.#offered.has(want.owner) ? this.#source.frameFor(want) : undefined
       if (signed === undefined || signed.frame.from === signed.frame.to) await this.#endTurn(NOTHING)
       else
         for (const bytes of encodeChunks(signed, this.#chunkBytes, this.#sentMetas)) await this.#send(bytes)
     }
     await this.#channel.send(encodeSyncMessage({ kind: 'done' }))
+  }
+
+  async #sendHeads(): Promise<void> {
+    while (this.#source.checkPending()) await this.#source.nextTurn()
+    const heads = this.#source.heads()
+    this.#offered = new Set(heads.map((head) => head.owner))
+    for (const bytes of encodeHeads(heads, this.#chunkBytes)) await this.#send(bytes)
+  }
+
+  async #sendWants(): Promise<void> {
+    const { wants, later } = await this.#compareHeads()
+    for (const { owner } of wants) this.#wanted.add(owner)
+    for (const bytes of encodeWants(wants, later, this.#chunkBytes)) await this.#send(bytes)
   }
 
   async #send(bytes: Uint8Array): Promise<void> {
@@ -162,7 +168,7 @@ export class SyncSession {
 
   /** Compares the heads of the peer with those here, in several turns of the event loop. */
   async #compareHeads(): Promise<{ readonly wants: readonly Want[]; readonly later: readonly OwnedHead[] }> {
-    const heads = await this.#heads.complete
+    const heads = await this.#heads.take()
     this.#source.headsArrived(heads)
     const wants: Want[] = []
     const later: OwnedHead[] = []
@@ -179,13 +185,7 @@ export class SyncSession {
     try {
       for await (const bytes of this.#channel.messages) {
         await this.#endTurn(bytes)
-        const message = this.#decode(bytes)
-        if (message === undefined) continue
-        if (message.kind === 'done') {
-          this.#checkComplete()
-          return
-        }
-        await this.#receive(message, bytes.length)
+        if ((await this.#receive(bytes)) === 'done') return
       }
       throw new RollcallError(
         'ROLLCALL_SYNC_FAILED',
@@ -209,19 +209,27 @@ export class SyncSession {
     }
   }
 
-  async #receive(message: Exclude<SyncMessage, { kind: 'done' }>, bytes: number): Promise<void> {
-    switch (message.kind) {
+  /** Returns the kind of the message. */
+  async #receive(bytes: Uint8Array): Promise<SyncMessage['kind'] | undefined> {
+    const message = this.#decode(bytes)
+    switch (message?.kind) {
       case 'heads':
         this.#heads.add(message.heads, message.more, this.#maxItems)
-        return
+        break
       case 'wants':
         if (!this.#heads.isComplete) throw outOfOrder('wants before heads')
         await this.#receiveLater(message.later)
         this.#wants.add(message.wants, message.more, this.#maxItems, message.later.length > 0)
-        return
+        break
       case 'chunk':
-        await this.#receiveChunk(message, bytes)
+        await this.#receiveChunk(message, bytes.length)
+        break
+      case 'done':
+        this.#checkComplete()
+        break
+      case undefined:
     }
+    return message?.kind
   }
 
   /** Checks the proofs of the peer, in several turns of the event loop. */
@@ -297,17 +305,22 @@ export class SyncSession {
 /** A list that arrives in several messages. */
 class IncomingList<T> {
   readonly #items: T[] = []
-  #settle: { resolve: (items: readonly T[]) => void; reject: (error: unknown) => void } | undefined
-  /** Resolves when the last part has arrived. */
-  readonly complete: Promise<readonly T[]>
+  #settle: { resolve: () => void; reject: (error: unknown) => void } | undefined
+  readonly #complete: Promise<void>
   isComplete = false
 
   constructor() {
-    this.complete = new Promise<readonly T[]>((resolve, reject) => {
+    this.#complete = new Promise<void>((resolve, reject) => {
       this.#settle = { resolve, reject }
     })
     // Prevents an unhandled rejection if nobody waits for the list any longer.
-    this.complete.catch(() => undefined)
+    this.#complete.catch(() => undefined)
+  }
+
+  /** Waits for the last part, and hands the list over. The heads of a large cluster must not stay until the sync ends. */
+  async take(): Promise<readonly T[]> {
+    await this.#complete
+    return this.#items.splice(0)
   }
 
   /** @param hasOthers - whether the message has something else too, so that its part of the list may be empty */
@@ -318,7 +331,7 @@ class IncomingList<T> {
     for (const item of items) this.#items.push(item)
     if (more) return
     this.isComplete = true
-    this.#settle?.resolve(this.#items)
+    this.#settle?.resolve()
   }
 
   fail(error: unknown): void {

@@ -96,19 +96,21 @@ export class TimedChannel implements Channel {
   #progressed(bytes: number): void {
     this.lastProgressAt = this.#clock.now()
     this.#dueAt += bytes / MIN_RATE
-    // A send may resolve after `stop`.
-    if (this.#timeoutTimer === undefined) return
-    this.#timeoutTimer.cancel()
-    this.#startTimeout()
   }
 
+  /** Progress only moves the deadline back. So the timer is set again when it fires, and not for each message. */
   #startTimeout(): void {
-    const leftMs = Math.max(0, this.#dueAt - this.#clock.now())
-    const isSlow = leftMs < this.#timeoutMs
-    const what = isSlow ? `less than ${MIN_RATE} bytes per ms` : `no progress for ${this.#timeoutMs} ms`
+    const { lastProgressAt } = this
+    const dueAt = this.#dueAt
+    const idleAt = lastProgressAt + this.#timeoutMs
+    const what =
+      dueAt < idleAt ? `less than ${MIN_RATE} bytes per ms` : `no progress for ${this.#timeoutMs} ms`
     this.#timeoutTimer = this.#clock.setTimer(
-      () => this.abort(new RollcallError('ROLLCALL_SYNC_FAILED', what)),
-      Math.min(leftMs, this.#timeoutMs),
+      () => {
+        if (this.lastProgressAt > lastProgressAt || this.#dueAt > dueAt) this.#startTimeout()
+        else this.abort(new RollcallError('ROLLCALL_SYNC_FAILED', what))
+      },
+      Math.max(0, Math.min(dueAt, idleAt) - this.#clock.now()),
     )
   }
 }
