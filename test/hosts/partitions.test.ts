@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { wait, print } from '../processes/cluster.ts'
+import { until } from '../processes/fleet.ts'
 import { monotonicNow } from '../processes/child-protocol.ts'
 import {
   DIAL_MS,
@@ -47,9 +48,13 @@ describeFaults('partitions', () => {
     // The host still dials all others long after it has purged them.
     await wait(3 * DIAL_MS)
     await attempts()
-    await wait(3 * DIAL_MS)
-    const tried = (await attempts()).filter(({ from }) => from === a.number).map(({ to }) => to)
-    expect(new Set(tried)).toEqual(new Set(others.map(({ ip }) => ip)))
+    const tried = new Set<string>()
+    const hasTriedAll = async (): Promise<boolean> => {
+      for (const { from, to } of await attempts()) if (from === a.number) tried.add(to)
+      return tried.size >= others.length
+    }
+    await until(hasTriedAll, { what: 'it dials all others', deadlineMs: 3 * DIAL_MS })
+    expect(tried).toEqual(new Set(others.map(({ ip }) => ip)))
 
     await heal()
     await expectSame(all, all, HEALED_MS)
