@@ -1,5 +1,6 @@
 import { until } from '../../test/processes/fleet.ts'
 import { expectEqual } from '../services.ts'
+import { blockRow, type Block } from './blocks.ts'
 import { cpuSecondsOf } from './cpu.ts'
 import { newFleet, STEP_TIMEOUT_MS, startCluster, type Worker } from './nodes.ts'
 import { plainJoin } from './plain-nodes.ts'
@@ -66,27 +67,8 @@ export async function joining(scale: Scale): Promise<Row[]> {
     },
     blockRow('the new node', blocks.newNode, blockBudgetMs),
     blockRow('the other nodes', blocks.others, blockBudgetMs),
-    await plainJoin(entries, scale.rounds),
+    ...(await plainJoin(entries, entriesPerNode, scale.rounds)),
   ]
-}
-
-/** The longest block of an event loop, and the most CPU time that its thread used within one block, ms. */
-interface Block {
-  readonly wallMs: number
-  readonly cpuMs: number
-}
-
-/** Shows both times, because a block also includes waiting for a CPU. */
-function blockRow(nodes: string, blocks: readonly Block[], budgetMs: number | undefined): Row {
-  const spread = (values: readonly number[]): string =>
-    `${quantile(values, 0.5).toFixed(0)} / ${Math.max(...values).toFixed(0)} ms`
-  const wallTimes = blocks.map(({ wallMs }) => wallMs)
-  const row = {
-    what: `… longest block of the event loop of ${nodes}`,
-    figure: `${spread(wallTimes)}, CPU time ${spread(blocks.map(({ cpuMs }) => cpuMs))}`,
-  }
-  if (budgetMs === undefined) return row
-  return { ...row, budget: `≤ ${budgetMs} ms`, isMet: Math.max(...wallTimes) <= budgetMs }
 }
 
 /** Waits until a node has `count` services of other nodes. Returns the time since its first connection, in ms. */

@@ -1,5 +1,5 @@
 import { connect } from 'node:net'
-import { setTimeout } from 'node:timers/promises'
+import { setImmediate, setTimeout } from 'node:timers/promises'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import { defaultNodeSettings } from '../../src/transports/libp2p/stack/default-node.ts'
@@ -10,6 +10,7 @@ import { providePromiseWithResolvers } from '../../src/transports/libp2p/stack/p
 import { sha256 } from '../../src/wire/hash.ts'
 import { monotonicNow, serve } from '../../test/processes/child-protocol.ts'
 import { collectGarbage, serviceNumber } from '../services.ts'
+import { takeBlocks, watchLoop } from './blocks.ts'
 
 // The baseline for a rollcall node: the same libp2p node without a tracker, subscribed to the same topic.
 
@@ -18,6 +19,9 @@ const ENTRIES_PROTOCOL = '/entries'
 /** The messages of an idle rollcall node with default options: their length, and the mean time between two. */
 const PROBE = { bytes: 8, watchedMs: 800, othersMs: 6_000 }
 const HEARTBEAT = { bytes: 122, periodMs: 15_000 }
+
+/** About as many as one message of a sync has. */
+const ENTRIES_PER_TURN = 500
 
 const mesh = resolveMeshOptions({})
 const topic = topicOf(mesh.cluster)
@@ -120,12 +124,15 @@ const commands = {
 
   /**
    * Reads the entries of a connected node. Does only what their signature needs: completes, parses, compares and hashes each
-   * text. Returns their number, and the time in ms.
+   * text. Shows the entries of each owner in one turn of the event loop. Returns their number, the time in ms, and the longest
+   * block.
    */
-  async fetchEntries(address: string) {
+  async fetchEntries(address: string, entriesPerNode: number) {
+    takeBlocks()
     const startedAt = monotonicNow()
     const stream = await node?.dialProtocol(multiaddr(address), ENTRIES_PROTOCOL)
     const entries = new Map<string, unknown>()
+    const arrived: [hash: string, entry: unknown][] = []
     const end = `,"functions":${JSON.stringify(serviceNumber('n0', 0).functions)}}`
     let rest = ''
     for await (const bytes of stream?.source ?? []) {
@@ -134,11 +141,19 @@ const commands = {
       for (const line of lines) {
         const text = line.slice(0, -1) + end
         const entry: unknown = JSON.parse(text)
-        if (JSON.stringify(entry) === text) entries.set(sha256(text, 'binary'), entry)
+        if (JSON.stringify(entry) === text) arrived.push([sha256(text, 'binary'), entry])
+        if (arrived.length % ENTRIES_PER_TURN === 0) await setImmediate()
+        if (arrived.length === entriesPerNode)
+          for (const [hash, each] of arrived.splice(0)) entries.set(hash, each)
       }
     }
-    return { count: entries.size, ms: monotonicNow() - startedAt }
+    const ms = monotonicNow() - startedAt
+    // A timer notices the last block.
+    await setTimeout(20)
+    return { count: entries.size, ms, block: takeBlocks() }
   },
+
+  watchLoop,
 
   collect(): void {
     collectGarbage()

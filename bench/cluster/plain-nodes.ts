@@ -2,6 +2,7 @@ import { setTimeout } from 'node:timers/promises'
 import type { TrafficDiagnostics } from '../../src/index.ts'
 import { until, type Child, type Fleet } from '../../test/processes/fleet.ts'
 import { expectEqual } from '../services.ts'
+import { blockRow, type Block } from './blocks.ts'
 import { cpuSecondsOf } from './cpu.ts'
 import { LARGE_DEGREE, newFleet } from './nodes.ts'
 import type { PlainLibp2pCommands } from './plain-libp2p.ts'
@@ -94,24 +95,30 @@ export async function plainKill(count: number, rounds: number): Promise<Row> {
   return timesRow('… kill -9 → plain libp2p nodes have found the port closed', delays)
 }
 
-/** Measures how long a new plain libp2p node needs only to receive, hash and parse entries. */
-export async function plainJoin(entries: number, rounds: number): Promise<Row> {
+/** Measures how long a new plain libp2p node needs only to receive, hash, parse and show entries. */
+export async function plainJoin(entries: number, entriesPerNode: number, rounds: number): Promise<Row[]> {
   const fleet = await newFleet<PlainLibp2pCommands>('plain-libp2p')
   const seed = fleet.spawn()
   const { address } = await seed.ask('open')
   await seed.ask('offerEntries', entries)
   const times: number[] = []
+  const blocks: Block[] = []
   for (let round = 0; round < rounds; round++) {
     const child = fleet.spawn()
+    await child.ask('watchLoop')
     await child.ask('open')
     await child.ask('dial', address)
-    const { count, ms } = await child.ask('fetchEntries', address)
+    const { count, ms, block } = await child.ask('fetchEntries', address, entriesPerNode)
     expectEqual('entries of the plain node', count, entries)
     times.push(ms)
+    blocks.push(block)
     await child.kill()
   }
   await fleet.end()
-  return timesRow('… plain libp2p receives, hashes and parses as many', times)
+  return [
+    timesRow('… plain libp2p receives, hashes and parses as many', times),
+    blockRow('that node', blocks),
+  ]
 }
 
 /** Measures the CPU of plain libp2p nodes that receive as much gossip from one other node as rollcall nodes. */

@@ -1,11 +1,10 @@
-import { readFileSync } from 'node:fs'
-import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import type { RegistrationHandle, Registry, Transport } from '../../src/index.ts'
 import { SERVICE_TOPIC } from '../../src/registry/definition/instance.ts'
 import { openNode, type Setup } from '../../test/processes/node.ts'
 import { monotonicNow, serve } from '../../test/processes/child-protocol.ts'
 import { collectGarbage, serviceNumber } from '../services.ts'
+import { takeBlocks, watchLoop } from './blocks.ts'
 import { tap } from './tap.ts'
 import { UNSIGNED, withoutSignatures } from './without-signatures.ts'
 
@@ -41,9 +40,6 @@ const registrations: RegistrationHandle[] = []
 let changes = 0
 /** Ms from each change of another node to its event. */
 let delays: number[] = []
-const loopDelay = monitorEventLoopDelay({ resolution: 1 })
-let longestGapMs = 0
-let mostCpuMs = 0
 
 function opened(): Registry {
   if (registry === undefined) throw new Error('not open')
@@ -75,15 +71,6 @@ function recordChanges(): void {
   })
 }
 
-function resetBlocks(): void {
-  loopDelay.reset()
-  longestGapMs = 0
-  mostCpuMs = 0
-}
-
-/** CPU time of the main thread, ms. A block that takes longer has waited for other processes. */
-const cpuNow = (): number => Number(readFileSync('/proc/self/schedstat', 'utf8').split(' ')[0]) / 1e6
-
 /** Copies nothing, because it runs within the blocks that are measured. */
 function servicesIn(entries: readonly { readonly topic: string }[]): number {
   let count = 0
@@ -98,7 +85,7 @@ const commands = {
         connected: () => {
           if (firstConnectedAt !== undefined) return
           firstConnectedAt = monotonicNow()
-          resetBlocks()
+          takeBlocks()
         },
         disconnected: () => {
           disconnectedAt = monotonicNow()
@@ -187,31 +174,9 @@ const commands = {
     filledAt: countHistory.find((each) => each.count >= count)?.at,
   }),
 
-  watchLoop(): void {
-    collectGarbage()
-    loopDelay.enable()
-    let last = monotonicNow()
-    let lastCpu = cpuNow()
-    setInterval(() => {
-      const now = monotonicNow()
-      const cpu = cpuNow()
-      longestGapMs = Math.max(longestGapMs, now - last - 5)
-      mostCpuMs = Math.max(mostCpuMs, cpu - lastCpu)
-      last = now
-      lastCpu = cpu
-    }, 5).unref()
-    resetBlocks()
-  },
+  watchLoop,
 
-  /**
-   * Returns the longest block of the event loop since the last call or the first connection, and the most CPU time
-   * between two ticks of the interval timer. Two methods measure the block; the larger value counts.
-   */
-  takeBlocks() {
-    const blocks = { wallMs: Math.max(loopDelay.max / 1e6, longestGapMs), cpuMs: mostCpuMs }
-    resetBlocks()
-    return blocks
-  },
+  takeBlocks,
 
   collect(): void {
     collectGarbage()
