@@ -87,7 +87,7 @@ export class Membership {
   readonly #retired: RetiredTable
   #up = 0
   #silent = 0
-  #doubted = 0
+  #notCredible = 0
   /** No verdict changes before this time. After a sign of life it may be too early, until `judge` visits all members. */
   #dueAt = Infinity
 
@@ -119,8 +119,8 @@ export class Membership {
   }
 
   /** Number of members that are joining, and not credible. */
-  get doubtedCount(): number {
-    return this.#doubted
+  get notCredibleCount(): number {
+    return this.#notCredible
   }
 
   /** Number of nodes remembered after they left or were purged. */
@@ -385,7 +385,7 @@ export class Membership {
   #count(member: Member | undefined, change: 1 | -1): void {
     if (member?.status === 'up') this.#up += change
     else if (member?.status === 'down' && member.reason === 'silent') this.#silent += change
-    else if (member?.status === 'joining' && !member.isCredible) this.#doubted += change
+    else if (member?.status === 'joining' && !member.isCredible) this.#notCredible += change
   }
 }
 

@@ -160,7 +160,7 @@ test('judge finds the same nodes as a visit of all members, and the counts are r
         expect(judgeAll(membership, now, limit)).toEqual(expected)
         downs += expected.down.length
         const members = [...membership.all()]
-        expect([membership.upCount, membership.silentCount, membership.doubtedCount]).toEqual([
+        expect([membership.upCount, membership.silentCount, membership.notCredibleCount]).toEqual([
           members.filter(({ status }) => status === 'up').length,
           members.filter(({ status, reason }) => status === 'down' && reason === 'silent').length,
           members.filter(({ status, isCredible }) => status === 'joining' && !isCredible).length,

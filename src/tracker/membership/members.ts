@@ -128,7 +128,7 @@ export class Members {
   #askReplaced(now: number): void {
     const since = this.#judgedAt
     this.#judgedAt = now
-    if (this.#known.membership.doubtedCount === 0) return
+    if (this.#known.membership.notCredibleCount === 0) return
     for (const { node, status, isCredible, deathProofAt } of this.#known.membership.all()) {
       const dueAt = deathProofAt + this.#options.downPeriodMs
       const isDue = dueAt >= since && dueAt < now
