@@ -1,4 +1,6 @@
-import { cluster, haveMet, SimulatedNetwork, type SimNode } from '../../src/testing/index.ts'
+import { SERVICE_TOPIC } from '../../src/registry/definition/instance.ts'
+import { cluster, SimulatedNetwork, type SimNode } from '../../src/testing/index.ts'
+import { expectEqual } from '../services.ts'
 
 /** Connections that each node opens in a cluster of more than 8 nodes, as with the default options of libp2p. */
 const DEGREE = 4
@@ -17,9 +19,12 @@ export const networkFor = (size: number, loss?: number): SimulatedNetwork =>
     loss: loss ?? 0,
   })
 
-/** Whether each of these nodes sees as many services as they have together. */
+/**
+ * Whether each of these nodes sees as many services as they have together. Counts entries, because `services()` of 1,000
+ * nodes would take longer than the simulation.
+ */
 export const agree = (nodes: readonly SimNode[], servicesEach = 1): boolean =>
-  nodes.every(({ registry }) => registry.services().length === nodes.length * servicesEach)
+  nodes.every(({ tracker }) => tracker.list(SERVICE_TOPIC).length === nodes.length * servicesEach)
 
 /** Returns after how many seconds the condition holds. */
 export async function secondsUntil(
@@ -41,7 +46,8 @@ export async function form(net: SimulatedNetwork, size: number, servicesEach = 1
   const registrations = nodes.flatMap(({ registry }) =>
     Array.from({ length: servicesEach }, (_, n) => registry.register({ name: `s${n}`, version: '1.0.0' })),
   )
-  const formed = await secondsUntil(net, 'all see all', () => haveMet(nodes) && agree(nodes, servicesEach))
+  const formed = await secondsUntil(net, 'all see all', () => agree(nodes, servicesEach))
+  expectEqual('services of the last node', nodes.at(-1)?.registry.services().length, size * servicesEach)
   return { nodes, registrations, formed }
 }
 

@@ -126,9 +126,26 @@ export class Directory {
     })
   }
 
-  #describe(id: NodeId, status: Omit<NodeInfo, 'id' | 'entries' | 'suspicion' | keyof NodeFacts>): NodeInfo {
+  #describe(id: NodeId, state: Omit<NodeInfo, 'id' | 'entries' | 'suspicion' | keyof NodeFacts>): NodeInfo {
     // The `$node` entry does not count.
     const entries = Math.max(0, (this.#replica.state(id)?.entries.size ?? 0) - 1)
-    return Object.freeze({ id, ...this.factsOf(id), ...status, suspicion: this.#suspicions.of(id), entries })
+    // Field by field, because `...` takes three times as long here, and `nodes()` describes every node.
+    const { name, addresses, zone, library } = this.factsOf(id)
+    const { self, status, reason, incarnation, silentMs } = state
+    const suspicion = this.#suspicions.of(id)
+    return Object.freeze({
+      id,
+      name,
+      addresses,
+      zone,
+      library,
+      self,
+      status,
+      reason,
+      incarnation,
+      silentMs,
+      suspicion,
+      entries,
+    })
   }
 }
