@@ -96,8 +96,9 @@ const commands = {
     const { host, port } = multiaddr(address).toOptions()
     const check = (): void => {
       onNews = undefined
-      connect({ host, port }).on('error', (error: NodeJS.ErrnoException) => {
-        // A dying process may still accept the connection, and then reset it.
+      // A dying process may still accept the connection, and then close or reset it.
+      const socket = connect({ host, port }).resume().on('end', check)
+      socket.on('error', (error: NodeJS.ErrnoException) => {
         if (error.code !== 'ECONNREFUSED') {
           check()
           return
