@@ -1,6 +1,7 @@
 // Cc: control characters. Cs: lone surrogates, which UTF-8 cannot encode.
 const FORBIDDEN = /[\p{Cc}\p{Cs}]/u
 const LONE_SURROGATE = /\p{Cs}/u
+const NOT_ASCII = /[\u0080-\uffff]/
 
 /** True when the text has no lone surrogate, so that UTF-8 encodes it unchanged. */
 export const isWellFormed = (text: string): boolean => !LONE_SURROGATE.test(text)
@@ -8,6 +9,7 @@ export const isWellFormed = (text: string): boolean => !LONE_SURROGATE.test(text
 /** Length of a well-formed text in UTF-8, bytes. */
 export function utf8Length(text: string): number {
   let bytes = text.length
+  if (!NOT_ASCII.test(text)) return bytes
   for (let i = 0; i < text.length; i++) {
     const unit = text.charCodeAt(i)
     if (unit < 0x80) continue
