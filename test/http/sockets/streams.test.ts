@@ -247,7 +247,7 @@ test('500 clients that never read use little memory, delay no other client, and 
     await waitFor(() => expect(numbersIn(events).at(-1)).toBe(weight + 1))
     received += events.clear()
     watch.clear()
-    memory.push(await memoryUsed())
+    if (weight === 1_000 || weight === 10_000) memory.push(await memoryUsed())
   }
   // The slow clients of `/v1/events` fell behind the log and were disconnected. The 250 slow watches and 2 fast clients
   // remain.

@@ -119,7 +119,7 @@ describe('messages', () => {
     const message = Uint8Array.from({ length: 200_000 }, (_, index) => index & 0xff)
     await channel.send(message)
     expect(stream.written.length).toBe(4 + 200_000)
-    expect(Uint8Array.from(stream.written.slice(4))).toEqual(message)
+    expect(Buffer.from(stream.written.slice(4)).equals(message)).toBe(true)
   })
 })
 
