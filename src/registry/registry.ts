@@ -215,8 +215,8 @@ export class Registry extends Emitter<RegistryEvents> {
    * Stops without a lost call: drains every registration (see `RegistrationHandle.drain`), and closes. Keep serving until it
    * resolves. Never rejects; an error of `until` is logged.
    *
-   * With `signals` it starts at the first of them, and in the end stops the process as that signal would have, unless the
-   * program listens for it too. A second signal stops the process at once. Throws `ROLLCALL_INVALID_ARGUMENT`.
+   * With `signals`, it starts at the first signal. Afterwards that signal stops the process, unless the program listens for
+   * it too. A second signal stops the process at once. Throws `ROLLCALL_INVALID_ARGUMENT`.
    */
   shutdown(options: ShutdownOptions = {}): Promise<void> {
     return shutDown(this, this.#registrations, options)
