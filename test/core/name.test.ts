@@ -7,6 +7,11 @@ const anyText = fc
   .array(fc.integer({ min: 0, max: 0xffff }), { maxLength: 8 })
   .map((units) => String.fromCharCode(...units))
 
+test('utf8Length counts the first and the last character of each length', () => {
+  const texts = ['\0', '\x7f', '\x80', '\u07ff', '\u0800', '\uffff', '\u{10000}', '\u{10ffff}']
+  expect(texts.map(utf8Length)).toEqual([1, 1, 2, 2, 3, 3, 4, 4])
+})
+
 test('utf8Length is the length of the encoded text', () => {
   fc.assert(
     fc.property(text, fc.nat(50), (text, max) => {
