@@ -19,9 +19,8 @@ import {
   type OfferedHead,
   type Want,
 } from '../../src/wire/sync-message.ts'
+import { CLUSTER } from '../cluster-name.ts'
 import { put, snapshotOf, type Owner } from './signed-frames.ts'
-
-const CLUSTER = 'rollcall'
 
 /** Large enough to encode messages that break the limits. */
 const ANY_SIZE = 16 * 1024 * 1024
@@ -72,7 +71,7 @@ export class HostileMember implements Owner {
   }
 
   static async join(addresses: readonly string[]): Promise<HostileMember> {
-    const transport = await libp2pTransport({ join: addresses })
+    const transport = await libp2pTransport({ cluster: CLUSTER, join: addresses })
     const member = new HostileMember(transport)
     await transport.start({
       gossip: () => true,

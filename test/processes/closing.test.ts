@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { allSee, cluster, LINES, print, start, startProcess, useProcesses, withPeriods } from './cluster.ts'
+import { allSee, cluster, LINES, print, start, startProcess, useProcesses, withDefaults } from './cluster.ts'
 import type { Child } from './fleet.ts'
 import type { ChildCommands } from './child.ts'
 
@@ -65,7 +65,7 @@ describe.each(LINES.slice(0, 2))('$title', ({ lines }) => {
     const child = startProcess()
     await expectEnd(
       child,
-      await child.ask('openAndClose', withPeriods({ line, name: 'brief', join: [seed.address] })),
+      await child.ask('openAndClose', withDefaults({ line, name: 'brief', join: [seed.address] })),
     )
     expect(seed.child.find('error')).toBeUndefined()
   })

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { afterAll, afterEach, beforeAll, beforeEach } from 'vitest'
 import { bundled } from '../bundled.ts'
+import { CLUSTER } from '../cluster-name.ts'
 import type { ChildCommands } from './child.ts'
 import { Fleet, until, type Child } from './fleet.ts'
 import type { Setup } from './node.ts'
@@ -79,10 +80,10 @@ export const startProcess = (): Child<ChildCommands> => fleetOfTest().spawn()
 /** Starts processes ahead of time, so that later calls of `start` are quick. */
 export const prepare = (count: number): void => fleetOfTest().prepare(count)
 
-/** Adds the periods of these tests to a setup. */
-export const withPeriods = (setup: Setup): Setup => ({
+/** Adds the cluster name and the periods of these tests to a setup. */
+export const withDefaults = (setup: Setup): Setup => ({
   ...setup,
-  mesh: { maxBackoffMs: 500, ...setup.mesh },
+  mesh: { cluster: CLUSTER, maxBackoffMs: 500, ...setup.mesh },
   tracker: { ...TRACKER, ...setup.tracker },
 })
 
@@ -93,7 +94,7 @@ export async function start(setup: Setup): Promise<Member> {
 
 /** Opens a registry in a running process. */
 export async function open(child: Child<ChildCommands>, setup: Setup): Promise<Member> {
-  const { id, addresses, incarnation } = await child.ask('open', withPeriods(setup))
+  const { id, addresses, incarnation } = await child.ask('open', withDefaults(setup))
   return { name: setup.name, id, address: addresses[0] ?? '', incarnation, child }
 }
 

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { PROFILES } from '../../src/profiles.ts'
+import { CLUSTER } from '../cluster-name.ts'
 import { wait, prepare, print, SLACK_MS, startProcess, useProcesses } from './cluster.ts'
 import type { ChildCommands } from './child.ts'
 import { until, type Child } from './fleet.ts'
@@ -12,7 +13,7 @@ type Node = Child<ChildCommands>
 
 test('with the profile local, a stopped process goes down within a second, and no other process goes down', async () => {
   prepare(4)
-  const setup = { line: 2, profile: 'local' } as const
+  const setup = { line: 2, profile: 'local', mesh: { cluster: CLUSTER } } as const
   const seed = startProcess()
   const { id, addresses } = await seed.ask('open', { ...setup, name: 'n0' })
   const others = await Promise.all(

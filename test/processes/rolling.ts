@@ -1,5 +1,6 @@
 import { setTimeout } from 'node:timers/promises'
 import { createRegistry } from '../../src/index.ts'
+import { CLUSTER } from '../cluster-name.ts'
 import { bundled } from '../bundled.ts'
 import { Fleet, until, type Child } from './fleet.ts'
 import type { WebCommands } from './web.ts'
@@ -24,7 +25,7 @@ export interface Rolling {
 /** Restarts three HTTP servers, two at a time and `rounds` times each, while callers send requests all the time. */
 export async function rollingRestarts(rounds: number): Promise<Rolling> {
   const fleet = new Fleet<WebCommands>(await bundled(new URL('./web.ts', import.meta.url)))
-  const registry = await createRegistry({ name: 'caller', maxBackoffMs: 500 })
+  const registry = await createRegistry({ name: 'caller', cluster: CLUSTER, maxBackoffMs: 500 })
   const selector = registry.select('web', undefined, { balance: 'least-pending' })
   const failures: string[] = []
   const answered = new Set<string>()
@@ -33,7 +34,7 @@ export async function rollingRestarts(rounds: number): Promise<Rolling> {
 
   const start = async (slot: number): Promise<Child<WebCommands>> => {
     const child = fleet.spawn()
-    const id = await child.ask('open', { name: `web-${slot}`, join: registry.addresses })
+    const id = await child.ask('open', { name: `web-${slot}`, cluster: CLUSTER, join: registry.addresses })
     await until(() => registry.lookupAll('web').some(({ node }) => node === id), {
       what: `web-${slot} is found`,
     })

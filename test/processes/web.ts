@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
-import { createRegistry } from '../../src/index.ts'
+import { createRegistry, type CreateRegistryOptions } from '../../src/index.ts'
 import { serve, standAlone } from './child-protocol.ts'
 
 // An HTTP server that registers itself. On SIGTERM, it drains before it ends.
@@ -23,9 +23,9 @@ const server = createServer((_request, response) => {
 })
 
 const commands = {
-  async open({ name, join }: { readonly name: string; readonly join: readonly string[] }) {
+  async open(options: Pick<CreateRegistryOptions, 'name' | 'cluster' | 'join'>) {
     await once(server.listen(0, '127.0.0.1'), 'listening')
-    const registry = await createRegistry({ name, join, maxBackoffMs: 500 })
+    const registry = await createRegistry({ ...options, maxBackoffMs: 500 })
     const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
     registry.register({ name: 'web', version: '1.0.0', address })
     const untilIdle = () => (inFlight === 0 ? undefined : new Promise<void>((resolve) => (idle = resolve)))

@@ -3,6 +3,7 @@ import { connect, type Socket } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
 import { libp2pTransport } from '../../../src/transports/libp2p/index.ts'
 import { endpointOf } from '../../../src/transports/libp2p/dialling/addresses.ts'
+import { CLUSTER } from '../../cluster-name.ts'
 import { startStopwatch } from '../../stopwatch.ts'
 import { delay, Recorder, until } from '../../transports/libp2p/harness.ts'
 import { startVictim } from './victim.ts'
@@ -52,7 +53,7 @@ const secret = 'correct horse battery staple'
 
 /** Starts a member. Returns the ms until it was connected, see `startStopwatch`. */
 async function timeToJoin(join: readonly string[]): Promise<number> {
-  const member = await libp2pTransport({ secret, join })
+  const member = await libp2pTransport({ cluster: CLUSTER, secret, join })
   cleanups.push(() => member.stop())
   const elapsedMs = startStopwatch()
   await member.start(new Recorder())

@@ -2,6 +2,7 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import type { Libp2pTransportOptions } from '../../../src/transports/libp2p/index.ts'
+import { CLUSTER } from '../../cluster-name.ts'
 import { bundled } from '../../bundled.ts'
 
 export interface VictimState {
@@ -24,7 +25,9 @@ export interface Victim {
 /** Starts a default node in its own process, with a heap of 500 MB. */
 export async function startVictim(options: Libp2pTransportOptions = {}): Promise<Victim> {
   const script = fileURLToPath(await bundled(new URL('./victim-process.ts', import.meta.url)))
-  const child = fork(script, [JSON.stringify(options)], { execArgv: ['--max-old-space-size=500'] })
+  const child = fork(script, [JSON.stringify({ cluster: CLUSTER, ...options })], {
+    execArgv: ['--max-old-space-size=500'],
+  })
   const exited = once(child, 'exit').then(([code, signal]) => {
     throw new Error(`the victim ended: ${String(signal ?? code)}`)
   })

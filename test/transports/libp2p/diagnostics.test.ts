@@ -7,6 +7,7 @@ import { createRegistry } from '../../../src/create.ts'
 import type { Registry } from '../../../src/registry/registry.ts'
 import { libp2pTransport } from '../../../src/transports/libp2p/index.ts'
 import { encodeState } from '../../../src/transports/libp2p/storage/state-file.ts'
+import { CLUSTER } from '../../cluster-name.ts'
 import { freePort } from '../../free-port.ts'
 import { Recorder, delay, until } from './harness.ts'
 import { fakePeers } from './storage/state-peers.ts'
@@ -17,7 +18,7 @@ afterEach(async () => {
 })
 
 async function open(options: CreateRegistryOptions = {}): Promise<Registry> {
-  const registry = await createRegistry({ probePeriodMs: 100, ...options })
+  const registry = await createRegistry({ cluster: CLUSTER, probePeriodMs: 100, ...options })
   cleanups.push(() => registry.close())
   return registry
 }
@@ -70,7 +71,7 @@ test('a dead seed and a dead saved peer are listed with their back-off until the
   cleanups.push(() => rm(folder, { recursive: true }))
   const stateFile = join(folder, 'state')
   const [saved] = await fakePeers(1)
-  await writeFile(stateFile, encodeState('rollcall', [saved!]))
+  await writeFile(stateFile, encodeState(CLUSTER, [saved!]))
   const seed = await deadAddress()
   const node = await open({ join: seed, stateFile, maxBackoffMs: 2_000 })
   const dialOf = (where: string) => node.diagnostics().dials.find((each) => each.where === where)
@@ -90,7 +91,7 @@ test('a dead seed and a dead saved peer are listed with their back-off until the
 
 test('a known node that died is listed with its failed dials', async () => {
   const a = await open({ maxBackoffMs: 1_000 })
-  const transport = await libp2pTransport({ join: a.addresses })
+  const transport = await libp2pTransport({ cluster: CLUSTER, join: a.addresses })
   const b = await createRegistry({ transport, name: 'b' })
   await until('the nodes are connected', () => a.diagnostics().nodes.some(({ status }) => status === 'up'))
   const { id } = b.tracker
@@ -107,7 +108,7 @@ test('a known node that died is listed with its failed dials', async () => {
 
 test('invalid frames from a peer are counted by error code', async () => {
   const a = await open()
-  const transport = await libp2pTransport({ join: a.addresses })
+  const transport = await libp2pTransport({ cluster: CLUSTER, join: a.addresses })
   cleanups.push(() => transport.stop())
   await transport.start(new Recorder())
   const { id } = a.tracker

@@ -16,6 +16,7 @@ import { providePromiseWithResolvers } from '../../../src/transports/libp2p/stac
 import { checkStack } from '../../../src/transports/libp2p/stack/stack-check.ts'
 import type { RefusalListener } from '../../../src/transports/libp2p/problem-reports.ts'
 import { Libp2pTransport } from '../../../src/transports/libp2p/transport.ts'
+import { CLUSTER } from '../../cluster-name.ts'
 
 /** A transport and the libp2p node below it, which tests break. */
 export interface TestTransport {
@@ -28,7 +29,7 @@ type Key3 = Awaited<ReturnType<typeof libp2p3.generateKeyPair>>
 /** The default transport on libp2p 2, with access to its node. */
 export async function createV2(options: Libp2pTransportOptions = {}): Promise<TestTransport> {
   providePromiseWithResolvers()
-  const mesh = resolveMeshOptions(options)
+  const mesh = resolveMeshOptions({ cluster: CLUSTER, ...options })
   const refusalListener: RefusalListener = { onRefused: () => undefined }
   const node = await createDefaultNode(resolveNodeOptions(options), mesh, refusalListener)
   const transport = new Libp2pTransport(checkStack(node, 'pubsub'), mesh, {
@@ -65,7 +66,8 @@ export async function createV3Node(privateKey?: Key3) {
 
 export async function createV3(options: FromLibp2pOptions = {}, key?: Key3): Promise<TestTransport> {
   const node = await createV3Node(key)
-  return { transport: await fromLibp2p(node, options), node: node as unknown as NodeLike }
+  const transport = await fromLibp2p(node, { cluster: CLUSTER, ...options })
+  return { transport, node: node as unknown as NodeLike }
 }
 
 export function pubsubOf(node: NodeLike): PubsubLike {

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { bundled } from '../../bundled.ts'
 import type { NodeId } from '../../../src/core/frame.ts'
 import type { Libp2pTransportOptions } from '../../../src/transports/libp2p/index.ts'
+import { CLUSTER } from '../../cluster-name.ts'
 
 export interface ChildNode {
   readonly id: NodeId
@@ -19,7 +20,7 @@ export interface ChildNode {
 /** Starts a default node in another process. */
 export async function spawnNode(options: Libp2pTransportOptions = {}): Promise<ChildNode> {
   const script = fileURLToPath(await bundled(new URL('./child.ts', import.meta.url)))
-  const child = spawn(process.execPath, [script, JSON.stringify(options)], {
+  const child = spawn(process.execPath, [script, JSON.stringify({ cluster: CLUSTER, ...options })], {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   const lines = createInterface(child.stdout)

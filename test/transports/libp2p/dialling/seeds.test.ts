@@ -4,6 +4,7 @@ import { connect, createServer, type AddressInfo, type Server, type Socket } fro
 import { afterEach, describe, expect, test } from 'vitest'
 import type { RollcallErrorCode } from '../../../../src/errors.ts'
 import type { Libp2pTransportOptions } from '../../../../src/transports/libp2p/index.ts'
+import { CLUSTER } from '../../../cluster-name.ts'
 import { freePort } from '../../../free-port.ts'
 import { bytes, createV2, Recorder, until, type TestTransport } from '../harness.ts'
 
@@ -336,8 +337,8 @@ test('dns: every address of the name is dialled as a separate node', async () =>
 
 test('C74: a peer with another version of the sync protocol is reported with both versions', async () => {
   const a = await start()
-  await a.node.unhandle('/rollcall/rollcall/sync/2')
-  await a.node.handle('/rollcall/rollcall/sync/3', () => undefined, {})
+  await a.node.unhandle(`/rollcall/${CLUSTER}/sync/2`)
+  await a.node.handle(`/rollcall/${CLUSTER}/sync/3`, () => undefined, {})
   const node = await start({ join: a.transport.addresses() })
   await until('the problem is reported', () => node.events.problems.length > 0)
   expect(node.events.problems[0]).toMatchObject({

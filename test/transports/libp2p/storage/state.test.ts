@@ -22,6 +22,7 @@ import {
 import { spawnNode } from '../process.ts'
 import { fakePeers } from './state-peers.ts'
 import { fromLibp2p } from '../../../../src/transports/libp2p/index.ts'
+import { CLUSTER } from '../../../cluster-name.ts'
 
 const cleanups: (() => Promise<unknown>)[] = []
 let folder = ''
@@ -47,7 +48,7 @@ async function start(made: TestTransport): Promise<Running> {
 }
 
 async function open(options: CreateRegistryOptions): Promise<Registry> {
-  const registry = await createRegistry(options)
+  const registry = await createRegistry({ cluster: CLUSTER, ...options })
   cleanups.push(() => registry.close())
   return registry
 }
@@ -161,14 +162,18 @@ describe('an invalid file is renamed and reported once, and the node works witho
   const bad: readonly (readonly [string, string, () => Promise<string> | string])[] = [
     ['empty', 'is not valid JSON', () => ''],
     ['binary data', 'is not valid JSON', () => '\u0000\u0001 data'],
-    ['truncated', 'is not valid JSON', async () => encodeState('rollcall', await fakePeers(3)).slice(0, -9)],
+    ['truncated', 'is not valid JSON', async () => encodeState(CLUSTER, await fakePeers(3)).slice(0, -9)],
     ['of another cluster', 'another cluster', async () => encodeState('red', await fakePeers(3))],
-    ['of a later version', 'has version 2', () => '{"version":2,"cluster":"rollcall","nodes":[]}'],
+    [
+      'of a later version',
+      'has version 2',
+      () => JSON.stringify({ version: 2, cluster: CLUSTER, nodes: [] }),
+    ],
     ['too large', 'has 300000 bytes', () => ' '.repeat(300_000)],
     [
       'no list of peers',
       'invalid list of peers',
-      () => '{"version":1,"cluster":"rollcall","peers":[{"id":"x"}]}',
+      () => JSON.stringify({ version: 1, cluster: CLUSTER, peers: [{ id: 'x' }] }),
     ],
   ]
 
@@ -220,7 +225,7 @@ test('an invalid file is reported to listeners that are added after the registry
 })
 
 test('a failed start leaves the file unchanged', async () => {
-  const text = encodeState('rollcall', await fakePeers(3))
+  const text = encodeState(CLUSTER, await fakePeers(3))
   await writeFile(stateFile, text)
   const other = await start(await createV2())
   const node = await createV2({ stateFile, listen: other.transport.addresses() })
@@ -246,7 +251,7 @@ test('a node that finds no new peers does not write the file', async () => {
 
 test('a symbolic link to the file stays a link', async () => {
   const target = join(folder, 'volume.json')
-  await writeFile(target, encodeState('rollcall', []))
+  await writeFile(target, encodeState(CLUSTER, []))
   await symlink(target, stateFile)
   const other = await start(await createV2())
   const node = await start(await createV2({ stateFile, join: other.transport.addresses() }))
@@ -257,7 +262,7 @@ test('a symbolic link to the file stays a link', async () => {
 })
 
 test('pending dials and writes do not keep a stopped process alive', async () => {
-  await writeFile(stateFile, encodeState('rollcall', await fakePeers(20)))
+  await writeFile(stateFile, encodeState(CLUSTER, await fakePeers(20)))
   const other = await spawnNode()
   const node = await spawnNode({ stateFile, join: other.addresses })
   cleanups.push(
