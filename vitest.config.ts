@@ -14,7 +14,7 @@ const SOCKETS = [
   'test/transports/libp2p/**/*.test.ts',
 ]
 /** Tests of processes wait most of the time, so there may be more of them than CPUs. */
-const WAITING_WORKERS = 2 * availableParallelism()
+const WAITING_WORKERS = 2 * availableParallelism() + 1
 /** Tests that measure the heap, so they cannot share a process with others. */
 const HEAP = ['test/**/*.heap.test.ts']
 /** Folders of tests that build networks out of network namespaces. They need root. */
@@ -46,7 +46,8 @@ export default defineConfig(({ mode }) => {
       // Vitest leaves one core idle by default: that is half of a machine with two.
       maxWorkers: availableParallelism(),
       // Most tests create many objects that live shortly. With more room for them, simulations need a tenth less CPU.
-      execArgv: ['--max-semi-space-size=64'],
+      // V8 would put some of them into the old generation at once, where they cost more to collect.
+      execArgv: ['--max-semi-space-size=64', '--no-allocation-site-pretenuring'],
       sequence: { sequencer: LongestFirst },
       coverage: { include: ['src/**'], exclude: ['src/wire/generated/**'] },
       projects: [
@@ -69,6 +70,7 @@ export default defineConfig(({ mode }) => {
           test: {
             name,
             include,
+            setupFiles: ['test/child-node.setup.ts'],
             isolate: false,
             maxWorkers: WAITING_WORKERS,
             sequence: { groupOrder: 1 },

@@ -1,0 +1,2 @@
+// `ROLLCALL_TEST_CHILD_NODE=/usr/bin/node npm test` starts the child processes of all tests with that Node.
+process.execPath = process.env['ROLLCALL_TEST_CHILD_NODE'] ?? process.execPath
