@@ -15,6 +15,9 @@ export interface ProbeChannelPorts {
   readonly rejected: (error: RollcallError) => void
 }
 
+/** One error for all channels, because to create one takes long. */
+const ENDED = new RollcallError('ROLLCALL_SYNC_FAILED', 'the probe channel has ended')
+
 /** Reads a probe channel until it ends, and aborts it at the first invalid message. Never rejects. */
 export async function readProbes(
   channel: Channel,
@@ -30,7 +33,7 @@ export async function readProbes(
   } catch {
     // A broken channel needs no report: the missing answers show it.
   }
-  channel.abort(new RollcallError('ROLLCALL_SYNC_FAILED', 'the probe channel has ended'))
+  channel.abort(ENDED)
 }
 
 /** Undefined for a message kind of a later protocol version, which is ignored. */
@@ -162,10 +165,10 @@ export class ProbeChannel {
   }
 
   /** Ends all pending probes as unanswered. */
-  stop(reason: Error): void {
-    this.#stopped.abort(reason)
+  stop(): void {
+    this.#stopped.abort(ENDED)
     for (const { settle } of this.#pending.values()) settle(undefined)
-    void this.#channel?.then((channel) => channel.abort(reason)).catch(() => undefined)
+    void this.#channel?.then((channel) => channel.abort(ENDED)).catch(() => undefined)
   }
 
   #probe(

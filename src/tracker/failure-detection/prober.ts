@@ -1,6 +1,6 @@
 import { nextAwareness, requiredFailures, type SelfObservation } from '../../core/awareness.ts'
 import type { NodeId } from '../../core/frame.ts'
-import { RollcallError } from '../../errors.ts'
+import type { RollcallError } from '../../errors.ts'
 import { encodeProbeMessage, type ProbeMessage } from '../../wire/probe-message.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Channel, Timer } from '../ports.ts'
@@ -115,7 +115,7 @@ export class Prober {
 
   disconnected(peer: NodeId): void {
     this.#neighbours.get(peer)?.timer?.cancel()
-    this.#neighbours.get(peer)?.probes.stop(connectionClosed())
+    this.#neighbours.get(peer)?.probes.stop()
     this.#neighbours.delete(peer)
     this.#chooseWatched()
   }
@@ -369,6 +369,3 @@ export class Prober {
     this.#ports.report('rejected', { from: peer, code, message })
   }
 }
-
-const connectionClosed = (): RollcallError =>
-  new RollcallError('ROLLCALL_CLOSED', 'the connection has closed')

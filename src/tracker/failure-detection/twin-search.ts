@@ -1,5 +1,4 @@
 import type { NodeId } from '../../core/frame.ts'
-import { RollcallError } from '../../errors.ts'
 import { proofText } from '../../wire/probe-message.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { ProbeChannel } from './probe-channel.ts'
@@ -27,7 +26,7 @@ export class TwinSearch {
     this.#nonces.add(nonce)
     const signature = await probes.requestProof(transport.id, nonce, 2 * probeTimeoutMs)
     this.#nonces.delete(nonce)
-    probes.stop(new RollcallError('ROLLCALL_CLOSED', 'the search has ended'))
+    probes.stop()
     return signature !== '' && transport.verify(transport.id, proofText(nonce), signature)
   }
 

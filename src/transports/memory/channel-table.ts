@@ -24,7 +24,8 @@ interface Opening {
   readonly failed: (cause: unknown) => void
 }
 
-const aborted = (): RollcallError => new RollcallError('ROLLCALL_SYNC_FAILED', 'the peer aborted the channel')
+/** One error for all channels, because to create one takes long. */
+const ABORTED = new RollcallError('ROLLCALL_SYNC_FAILED', 'the peer aborted the channel')
 
 /** The channels of one end of a connection. */
 export class ChannelTable {
@@ -45,7 +46,7 @@ export class ChannelTable {
       this.#nextNumber += 2
       const onAbort = (): void => {
         this.#settle(number)?.failed(signal.reason)
-        channel.abort(aborted())
+        channel.abort(ABORTED)
       }
       const failed = (cause: unknown): void => {
         signal.removeEventListener('abort', onAbort)
@@ -91,8 +92,8 @@ export class ChannelTable {
         channel?.receiveEnd()
         return
       case 'abort':
-        this.#settle(signal.channel)?.failed(aborted())
-        channel?.break(aborted())
+        this.#settle(signal.channel)?.failed(ABORTED)
+        channel?.break(ABORTED)
     }
   }
 

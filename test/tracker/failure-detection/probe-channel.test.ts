@@ -34,7 +34,7 @@ test('the channel stays open between probes, and is opened again if it broke or 
   expect(await probes.ping(1_000)).toBe(true)
   expect(channels).toHaveLength(2)
   const last = probes.ping(1_000)
-  probes.stop(new Error('stopped'))
+  probes.stop()
   expect(await last).toBe(false)
 })
 
