@@ -22,6 +22,11 @@ const HOSTS = ['test/hosts/**/*.test.ts']
 /** Folders of tests that look at the status page with a browser. */
 const BROWSER = ['test/http/browser/**/*.test.ts']
 
+/** Most objects of the tests live shortly. These flags keep them in the young generation, where they cost less CPU. */
+const YOUNG_OBJECTS = ['--max-semi-space-size=64', '--no-allocation-site-pretenuring']
+/** These tests keep all cores busy. So V8 gains nothing from its own threads, which need a tenth of the CPU. */
+const CPU_BOUND = { execArgv: [...YOUNG_OBJECTS, '--single-threaded'], sequence: { groupOrder: 0 } }
+
 /**
  * Every test file is in exactly one project: `unit` takes what the other folders leave. `test/no-sockets.ts` fails a
  * test that is in `unit` by mistake.
@@ -45,9 +50,6 @@ export default defineConfig(({ mode }) => {
       experimental: { viteModuleRunner: !isNative, nodeLoader: false },
       // Vitest leaves one core idle by default: that is half of a machine with two.
       maxWorkers: availableParallelism(),
-      // Most tests create many objects that live shortly. With more room for them, simulations need a tenth less CPU.
-      // V8 would put some of them into the old generation at once, where they cost more to collect.
-      execArgv: ['--max-semi-space-size=64', '--no-allocation-site-pretenuring'],
       sequence: { sequencer: LongestFirst },
       coverage: { include: ['src/**'], exclude: ['src/wire/generated/**'] },
       projects: [
@@ -60,10 +62,10 @@ export default defineConfig(({ mode }) => {
             setupFiles: ['test/no-sockets.ts', 'test/fixed-seed.ts'],
             // These tests share nothing, so a worker loads the source once for all its files.
             isolate: false,
-            sequence: { groupOrder: 0 },
+            ...CPU_BOUND,
           },
         },
-        { extends: true, test: { name: 'heap', include: HEAP, sequence: { groupOrder: 0 } } },
+        { extends: true, test: { name: 'heap', include: HEAP, ...CPU_BOUND } },
         // The projects below live by the real time. So the CPU-bound tests end first.
         ...Object.entries({ hosts: HOSTS, sockets: SOCKETS, browser: BROWSER }).map(([name, include]) => ({
           extends: true as const,
@@ -72,6 +74,7 @@ export default defineConfig(({ mode }) => {
             include,
             setupFiles: ['test/child-node.setup.ts'],
             isolate: false,
+            execArgv: YOUNG_OBJECTS,
             maxWorkers: WAITING_WORKERS,
             sequence: { groupOrder: 1 },
           },
