@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, expect, test } from 'vitest'
 import type { Json } from '../../src/core/json.ts'
 import type { SignedFrame } from '../../src/wire/split.ts'
 import {
@@ -12,6 +12,7 @@ import {
   type Member,
 } from '../processes/cluster.ts'
 import { until } from '../processes/fleet.ts'
+import type { Setup } from '../processes/node.ts'
 import { HostileMember, inventOwner } from './hostile-member.ts'
 import { offerOf, put, snapshotOf } from './signed-frames.ts'
 
@@ -25,15 +26,28 @@ const MAX_BLOCK_MS = 250
 /** The default of `maxNodes`. */
 const MAX_NODES = 10_000
 
+/**
+ * On a busy machine, the signatures of a flood take longer than the default time-outs. The member would end each sync
+ * before it has read the flood.
+ */
+const PATIENT = { tracker: { syncTimeoutMs: 120_000 }, mesh: { channelStallMs: 120_000 } }
+
 let members: Member[]
 let target: Member
 let hostile: HostileMember
 
-beforeEach(async () => {
-  members = await cluster(2, [2], { tracker: { maxReplicaBytes: 64 * 1024 * 1024 } })
+async function startMembers(setup: Partial<Setup> = {}): Promise<void> {
+  members = await cluster(2, [2], {
+    ...setup,
+    tracker: { maxReplicaBytes: 64 * 1024 * 1024, ...setup.tracker },
+  })
   target = members[0]!
-  hostile = await HostileMember.join(members.map(({ address }) => address))
-})
+  hostile = await HostileMember.join(
+    members.map(({ address }) => address),
+    setup.mesh,
+  )
+}
+
 afterEach(() => hostile.stop())
 
 /** Owners that do not exist. Creating their keys takes seconds, so all tests share them. */
@@ -58,11 +72,13 @@ test.each([
   ['that do not exist', (index: number) => `ghost-${index}`],
   ['of one name', () => 'n1'],
 ])('10,000 owners %s do not block a member, and new nodes can still join', async (_, nameOf) => {
+  // Signing blocks this process for seconds. The members would take the hostile member for dead.
   const frames = await invent(nameOf)
+  await startMembers(PATIENT)
   await target.child.ask('takeLongestBlockMs')
   const lies = { heads: frames.map((frame) => offerOf(frame)), frames }
   const knowsThem = async (): Promise<boolean> => {
-    // On a busy machine, the member may end the sync before it has heard of all owners.
+    // On a busy machine, the member may miss the answers to its probes, and close the connection.
     await hostile.tell(target.id, lies).catch(() => undefined)
     await wait(500)
     return (await target.child.ask('nodeCount')) >= MAX_NODES / 2
@@ -81,10 +97,11 @@ test.each([
 test('entries that are small on the network but large in memory are dropped', async () => {
   const meta: Json = Array.from({ length: 5_000 }, () => ({}))
   const writes = Array.from({ length: 2_000 }, (_, index) => put(index + 1, 'bomb', `k${index}`, meta))
-  const before = await target.child.ask('memory')
   const large = snapshotOf(await inventOwner(), writes)
   const small = snapshotOf(await inventOwner(), [put(1, '$service', 'small', { version: '1.0.0' })])
   const lies = { heads: [large, small].map((frame) => offerOf(frame)), frames: [large, small] }
+  await startMembers(PATIENT)
+  const before = await target.child.ask('memory')
   // While both processes are busy, the target may believe that this one is dead, and close the connection.
   const isTold = (): Promise<boolean> =>
     hostile.tell(target.id, lies).then(
@@ -103,6 +120,7 @@ test('entries that are small on the network but large in memory are dropped', as
 })
 
 test('syncs that stall or send data very slowly do not stop other nodes from syncing', async () => {
+  await startMembers()
   const channels = await Promise.allSettled(Array.from({ length: 30 }, () => hostile.open(target.id)))
   const drip = setInterval(() => {
     for (const channel of channels)

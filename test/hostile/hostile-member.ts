@@ -4,7 +4,7 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import type { NodeId, SignedHead, Write } from '../../src/core/frame.ts'
 import type { Json } from '../../src/core/json.ts'
 import type { Channel, Transport } from '../../src/tracker/ports.ts'
-import { libp2pTransport } from '../../src/transports/libp2p/index.ts'
+import { libp2pTransport, type MeshOptions } from '../../src/transports/libp2p/index.ts'
 import { Keys } from '../../src/transports/libp2p/stack/keys.ts'
 import { encodeBeat } from '../../src/wire/gossip.ts'
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'
@@ -70,8 +70,8 @@ export class HostileMember implements Owner {
     this.transport = transport
   }
 
-  static async join(addresses: readonly string[]): Promise<HostileMember> {
-    const transport = await libp2pTransport({ cluster: CLUSTER, join: addresses })
+  static async join(addresses: readonly string[], options: MeshOptions = {}): Promise<HostileMember> {
+    const transport = await libp2pTransport({ ...options, cluster: CLUSTER, join: addresses })
     const member = new HostileMember(transport)
     await transport.start({
       gossip: () => true,
