@@ -20,7 +20,7 @@ interface Running extends TestTransport {
 }
 
 /** Short back-off, so that tests see many attempts. */
-const FAST = { maxBackoffMs: 100, dialTimeoutMs: 10_000, memberGraceMs: 300 }
+const FAST = { maxBackoffMs: 100, dialTimeoutMs: 10_000 }
 
 async function start(options: Libp2pTransportOptions = {}): Promise<Running> {
   const made = await createV2({ ...FAST, ...options })
@@ -97,7 +97,8 @@ describe('C42: a seed that is not a node of the cluster is reported once', () =>
 
   test('a node of another cluster, which never becomes a neighbour', async () => {
     const other = await start({ cluster: 'other' })
-    const node = await start({ join: other.transport.addresses() })
+    // It dials again after the grace period. On a busy machine, such a short one also ends connections to members.
+    const node = await start({ join: other.transport.addresses(), memberGraceMs: 300 })
     await expectReportedOnce(node, 'ROLLCALL_PEER_REFUSED', 2)
     expect(node.events.links.filter((link) => link.endsWith(other.transport.id))).toEqual([])
     expect(other.events.links).toEqual([])
