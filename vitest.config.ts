@@ -14,7 +14,7 @@ const SOCKETS = [
   'test/transports/libp2p/**/*.test.ts',
 ]
 /** Tests of processes wait most of the time, so there may be more of them than CPUs. */
-const WAITING_WORKERS = 2 * availableParallelism() + 1
+const WAITING_WORKERS = 2 * availableParallelism()
 /** Tests that measure the heap, so they cannot share a process with others. */
 const HEAP = ['test/**/*.heap.test.ts']
 /** Folders of tests that build networks out of network namespaces. They need root. */
