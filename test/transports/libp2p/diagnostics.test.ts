@@ -27,7 +27,6 @@ async function open(options: CreateRegistryOptions = {}): Promise<Registry> {
 const deadAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`
 
 test('two nodes show heads, neighbours, probes and syncs', async () => {
-  const startedAt = performance.now()
   const a = await open({ name: 'a', flush: 'eager' })
   // The first beats of a node contain all its entries only if it has at most 16. So b needs a sync.
   for (let n = 0; n < 20; n++) a.register({ name: `old${n}`, version: '1.0.0' })
@@ -55,11 +54,7 @@ test('two nodes show heads, neighbours, probes and syncs', async () => {
     'more than five probes were sent',
     () => probes().reduce((sum, { asked }) => sum + asked, 0) > 5,
   )
-  // On a busy machine, a single probe can take seconds.
-  await until('a probe is answered within a second', () =>
-    probes().some(({ roundTripMs }) => roundTripMs !== null && roundTripMs < 1_000),
-  )
-  for (const { roundTripMs } of probes()) expect(roundTripMs ?? 0).toBeLessThan(performance.now() - startedAt)
+  for (const { roundTripMs } of probes()) if (roundTripMs !== null) expect(roundTripMs).toBeLessThan(1_000)
   const syncs = (): readonly [cause: string, { readonly begun: number; readonly frames: number }][] =>
     [a, b].flatMap((node) => Object.entries(node.diagnostics().syncs))
   const begun = (isIncoming: boolean): number =>

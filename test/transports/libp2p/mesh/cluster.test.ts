@@ -352,7 +352,7 @@ describe('stop', () => {
   test.each([
     ['2', createV2],
     ['3', createV3],
-  ])('libp2p %s: is fast, and a message that was flushed before still arrives', async (_line, make) => {
+  ])('libp2p %s: is fast, and the last published message still arrives', async (_line, make) => {
     for (let n = 0; n < 5; n += 1) {
       const a = await start(await make({}))
       const b = await start(await make({ join: a.transport.addresses() }))
@@ -364,7 +364,6 @@ describe('stop', () => {
       )
       await b.transport.publish(bytes('last message'))
       const elapsedMs = startStopwatch()
-      await b.transport.flush()
       await b.transport.stop()
       // It takes 5–20 ms on an idle machine.
       expect(elapsedMs()).toBeLessThan(500)
