@@ -14,6 +14,19 @@ export function startStopwatch(): () => number {
   return () => performance.now() - startedAt - LOST * (waitedMs() - waited)
 }
 
+/** Like `AbortSignal.timeout`, but measures the time with `startStopwatch`. */
+export function timeoutSignal(ms: number): AbortSignal {
+  const controller = new AbortController()
+  const elapsedMs = startStopwatch()
+  const check = (): void => {
+    const leftMs = ms - elapsedMs()
+    if (leftMs > 0) setTimeout(check, leftMs).unref()
+    else controller.abort(new DOMException(`not within ${ms} ms`, 'TimeoutError'))
+  }
+  setTimeout(check, ms).unref()
+  return controller.signal
+}
+
 /**
  * Returns for how many ms since boot some process of this machine waited for a CPU. Returns 0 if the system does not
  * report it.

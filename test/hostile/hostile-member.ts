@@ -20,6 +20,7 @@ import {
   type Want,
 } from '../../src/wire/sync-message.ts'
 import { CLUSTER } from '../cluster-name.ts'
+import { timeoutSignal } from '../stopwatch.ts'
 import { put, snapshotOf, type Owner } from './signed-frames.ts'
 
 /** Large enough to encode messages that break the limits. */
@@ -119,7 +120,7 @@ export class HostileMember implements Owner {
   }
 
   open(peer: NodeId): Promise<Channel> {
-    return this.transport.open(peer, 'sync', AbortSignal.timeout(10_000))
+    return this.transport.open(peer, 'sync', timeoutSignal(10_000))
   }
 
   stop(): Promise<void> {

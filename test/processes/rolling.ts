@@ -2,6 +2,7 @@ import { setTimeout } from 'node:timers/promises'
 import { createRegistry } from '../../src/index.ts'
 import { CLUSTER } from '../cluster-name.ts'
 import { bundled } from '../bundled.ts'
+import { timeoutSignal } from '../stopwatch.ts'
 import { Fleet, until, type Child } from './fleet.ts'
 import type { WebCommands } from './web.ts'
 
@@ -47,7 +48,7 @@ export async function rollingRestarts(rounds: number): Promise<Rolling> {
       try {
         const address = pick.service?.address
         if (address === undefined) throw new Error('no server is found')
-        const response = await fetch(address, { signal: AbortSignal.timeout(5_000) })
+        const response = await fetch(address, { signal: timeoutSignal(5_000) })
         if (!response.ok) throw new Error(`answered ${response.status}`)
         answered.add(await response.text())
         pick.report('ok')

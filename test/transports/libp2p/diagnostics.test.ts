@@ -9,6 +9,7 @@ import { libp2pTransport } from '../../../src/transports/libp2p/index.ts'
 import { encodeState } from '../../../src/transports/libp2p/storage/state-file.ts'
 import { CLUSTER } from '../../cluster-name.ts'
 import { freePort } from '../../free-port.ts'
+import { waitedForCpuMs } from '../../processes/child-protocol.ts'
 import { Recorder, delay, until } from './harness.ts'
 import { fakePeers } from './storage/state-peers.ts'
 
@@ -27,6 +28,7 @@ async function open(options: CreateRegistryOptions = {}): Promise<Registry> {
 const deadAddress = async (): Promise<string> => `127.0.0.1:${await freePort()}`
 
 test('two nodes show heads, neighbours, probes and syncs', async () => {
+  const waitedMs = waitedForCpuMs()
   const a = await open({ name: 'a', flush: 'eager' })
   // The first beats of a node contain all its entries only if it has at most 16. So b needs a sync.
   for (let n = 0; n < 20; n++) a.register({ name: `old${n}`, version: '1.0.0' })
@@ -54,7 +56,9 @@ test('two nodes show heads, neighbours, probes and syncs', async () => {
     'more than five probes were sent',
     () => probes().reduce((sum, { asked }) => sum + asked, 0) > 5,
   )
-  for (const { roundTripMs } of probes()) if (roundTripMs !== null) expect(roundTripMs).toBeLessThan(1_000)
+  // Both nodes run in this process. No probe is answered while it waits for a CPU.
+  const limitMs = 1_000 + waitedForCpuMs() - waitedMs
+  for (const { roundTripMs } of probes()) if (roundTripMs !== null) expect(roundTripMs).toBeLessThan(limitMs)
   const syncs = (): readonly [cause: string, { readonly begun: number; readonly frames: number }][] =>
     [a, b].flatMap((node) => Object.entries(node.diagnostics().syncs))
   const begun = (isIncoming: boolean): number =>

@@ -8,6 +8,7 @@ import type { ConnectionLike } from '../../../../src/transports/libp2p/stack/lib
 import { FramedChannel } from '../../../../src/transports/libp2p/channels/framed-channel.ts'
 import { heapUsed } from '../../../heap-used.ts'
 import { createV2, createV3, Recorder, delay, until, type TestTransport } from '../harness.ts'
+import { timeoutSignal } from '../../../stopwatch.ts'
 
 const cleanups: (() => Promise<unknown>)[] = []
 afterEach(async () => {
@@ -244,7 +245,7 @@ describe.each([
   test('300 channels in a row leave no open stream', async () => {
     const { a, b, atA, connection } = await pair()
     for (let n = 0; n < 300; n += 1) {
-      const near = await b.transport.open(a.transport.id, 'sync', AbortSignal.timeout(5_000))
+      const near = await b.transport.open(a.transport.id, 'sync', timeoutSignal(5_000))
       await near.send(Uint8Array.from([n & 0xff]))
       await near.close()
       await until('a sees the channel', () => atA.channels.length === n + 1)
@@ -260,7 +261,7 @@ describe.each([
 
   test('C73: a stalled channel is closed on both sides', async () => {
     const { a, b, atA, connection } = await pair({ channelStallMs: 300 })
-    const near = await b.transport.open(a.transport.id, 'sync', AbortSignal.timeout(5_000))
+    const near = await b.transport.open(a.transport.id, 'sync', timeoutSignal(5_000))
     await until('a sees the channel', () => atA.channels.length === 1)
     // a does not read, so b stalls. Then b sends nothing more, so a stalls.
     const sending = (async () => {
@@ -283,7 +284,7 @@ test('on libp2p 3, opening a channel on a busy connection leaves no listener on 
   await b.transport.start(new Recorder())
   await b.node.dial(
     a.transport.addresses().map((address) => multiaddr(address)),
-    { signal: AbortSignal.timeout(5_000) },
+    { signal: timeoutSignal(5_000) },
   )
   await until('the nodes are neighbours', () => b.transport.neighbours().length === 1)
   const { muxer } = b.node.getConnections()[0] as unknown as { muxer: Muxer3 }

@@ -12,7 +12,7 @@ import {
   until,
   type TestTransport,
 } from '../harness.ts'
-import { startStopwatch } from '../../../stopwatch.ts'
+import { startStopwatch, timeoutSignal } from '../../../stopwatch.ts'
 
 const cleanups: (() => Promise<unknown>)[] = []
 afterEach(async () => {
@@ -101,7 +101,7 @@ test.each([
       const opened = new Promise<unknown>((resolve) => {
         events.onConnected = (peer) => {
           void b.transport.publish(bytes('first message'))
-          resolve(b.transport.open(peer, 'sync', AbortSignal.timeout(5_000)))
+          resolve(b.transport.open(peer, 'sync', timeoutSignal(5_000)))
         }
       })
       await b.transport.start(events)
@@ -120,7 +120,7 @@ test('an unused second connection is closed without an event', async () => {
     'the nodes are neighbours',
     () => a.transport.neighbours().length + b.transport.neighbours().length === 2,
   )
-  await b.node.dial(a.node.getMultiaddrs(), { signal: AbortSignal.timeout(5_000), force: true } as never)
+  await b.node.dial(a.node.getMultiaddrs(), { signal: timeoutSignal(5_000), force: true } as never)
   await until('there are two connections', () => a.node.getConnections().length === 2)
   await until(
     'there is one connection',
@@ -150,7 +150,7 @@ test('one peer cannot have more than eight connections', async () => {
   await until('the nodes are neighbours', () => b.transport.neighbours().length === 1)
   for (let n = 0; n < 20; n++)
     await b.node
-      .dial(a.node.getMultiaddrs(), { signal: AbortSignal.timeout(5_000), force: true } as never)
+      .dial(a.node.getMultiaddrs(), { signal: timeoutSignal(5_000), force: true } as never)
       .catch(() => undefined)
   await until('the newest are closed', () => a.node.getConnections().length <= 8, 2_000)
   await publishToAll(a, [b])
@@ -341,7 +341,7 @@ describe('when a bad network loses part of the connection set-up', () => {
     const b = await createV3({ memberGraceMs: 60_000 })
     dropCalls(identifyOf(a.node), 'identify', () => true)
     await start(b)
-    await b.node.dial(a.node.getMultiaddrs()[0], { signal: AbortSignal.timeout(5_000) })
+    await b.node.dial(a.node.getMultiaddrs()[0], { signal: timeoutSignal(5_000) })
     await until('the nodes are connected', () => a.node.getConnections().length === 1)
     await delay(500)
     expect(a.node.getConnections()).toHaveLength(1)
