@@ -29,6 +29,20 @@ export function onFirstSignal(
   return off
 }
 
+export interface FirstSignal {
+  /** Resolves at the first signal. */
+  readonly received: Promise<void>
+  /** Removes the listeners. Idempotent. */
+  stop(): void
+}
+
+/** Waits for the first of these signals. A second signal ends the process. */
+export function firstSignal(signals: readonly NodeJS.Signals[]): FirstSignal {
+  let stop = (): void => undefined
+  const received = new Promise<void>((resolve) => (stop = onFirstSignal(signals, () => resolve())))
+  return { received, stop }
+}
+
 /** Ends this process as the signal would have, unless the program listens for the signal: then the program decides. */
 export function endProcess(signal: NodeJS.Signals): void {
   if (process.listenerCount(signal) === 0) process.kill(process.pid, signal)

@@ -16,7 +16,7 @@ import { printEvent } from './event-line.ts'
 import { EXIT } from './exit.ts'
 import type { Exit } from './exit.ts'
 import type { Printer } from './printer.ts'
-import { firstSignal } from './signals.ts'
+import { firstSignal } from '../signals.ts'
 
 /** A command for a console. */
 export interface ConsoleQuery {

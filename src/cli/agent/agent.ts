@@ -9,7 +9,7 @@ import type { AgentConfig, AgentFlags } from './agent-config.ts'
 import { AgentLog } from './agent-log.ts'
 import { logJoin } from './join-log.ts'
 import type { Printer } from '../printer.ts'
-import { firstSignal } from '../signals.ts'
+import { firstSignal } from '../../signals.ts'
 
 /**
  * Runs a standalone node with an HTTP API until SIGTERM or SIGINT. Then it drains its services and leaves the

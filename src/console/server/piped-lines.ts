@@ -1,6 +1,6 @@
 import type { REPLServer } from 'node:repl'
 
-/** Feeds piped text to a `repl` line by line. Each line waits until the previous one is done, even if that awaits. */
+/** Passes piped text to a `repl` line by line. Each line waits until the previous one is done, even if that awaits. */
 export class PipedLines {
   readonly #repl: REPLServer
   readonly #isUnfinished: () => boolean
@@ -10,7 +10,7 @@ export class PipedLines {
   /** The parts of a line whose end has not arrived yet. */
   #parts: string[] = []
   #isLineRunning = false
-  #isFeeding = false
+  #isInLoop = false
   #hasEnded = false
 
   /** `isUnfinished` tells whether the last statement continues on the next line. */
@@ -20,7 +20,7 @@ export class PipedLines {
     // A repl shows its prompt after each line, even after an error. Plain text needs no prompt.
     repl.displayPrompt = () => {
       this.#isLineRunning = false
-      this.#feed()
+      this.#runLines()
     }
     // The client may leave while a line runs. The lines after it must not run without it.
     repl.once('close', () => (this.#lines = []))
@@ -31,19 +31,19 @@ export class PipedLines {
       if (index > 0) this.#lines.push(this.#parts.splice(0).join(''))
       this.#parts.push(part)
     }
-    this.#feed()
+    this.#runLines()
   }
 
   /** Closes the `repl` after the last line. */
   end(): void {
     if (this.#parts.some((part) => part !== '')) this.write('\n')
     this.#hasEnded = true
-    this.#feed()
+    this.#runLines()
   }
 
-  #feed(): void {
-    if (this.#isFeeding) return
-    this.#isFeeding = true
+  #runLines(): void {
+    if (this.#isInLoop) return
+    this.#isInLoop = true
     while (!this.#isLineRunning && this.#next < this.#lines.length) {
       this.#isLineRunning = true
       this.#repl.write(`${this.#lines[this.#next++] ?? ''}\n`)
@@ -52,7 +52,7 @@ export class PipedLines {
       this.#lines = []
       this.#next = 0
     }
-    this.#isFeeding = false
+    this.#isInLoop = false
     if (this.#hasEnded && !this.#isLineRunning) this.#close()
   }
 

@@ -92,16 +92,16 @@ export class ServiceRecord {
   edit(node: NodeId, { replaced, added }: RecordEdit, revision: number): void {
     this.#revision++
     this.#changedAt = revision
-    const arrivals = replaced === undefined ? added : added.concat(this.#replace(node, replaced))
-    const [only] = arrivals
+    const newEntries = replaced === undefined ? added : added.concat(this.#replace(node, replaced))
+    const [only] = newEntries
     if (only === undefined) return
-    if (this.#entries.length === 0 && arrivals.length === 1) {
+    if (this.#entries.length === 0 && newEntries.length === 1) {
       // Most services have one instance, and 100,000 can appear at once.
-      this.#entries = arrivals
+      this.#entries = newEntries
       return
     }
-    if (arrivals.length === 1) this.#insert(only)
-    else this.#merge(arrivals)
+    if (newEntries.length === 1) this.#insert(only)
+    else this.#merge(newEntries)
     if (this.#entries.length < TRIM_BELOW) this.#entries = this.#entries.slice()
   }
 
@@ -138,13 +138,13 @@ export class ServiceRecord {
     return moved
   }
 
-  #insert(arrival: ServiceEntry): void {
-    const at = this.#endOf(arrival)
-    this.#entries.splice(at, 0, arrival)
+  #insert(newEntry: ServiceEntry): void {
+    const at = this.#endOf(newEntry)
+    this.#entries.splice(at, 0, newEntry)
     this.#hits?.splice(at, 0, undefined)
   }
 
-  #merge(arrivals: ServiceEntry[]): void {
+  #merge(newEntries: ServiceEntry[]): void {
     const before = this.#entries
     const hitsBefore = this.#hits
     const entries: ServiceEntry[] = []
@@ -157,9 +157,9 @@ export class ServiceRecord {
         hits?.push(hitsBefore?.[from])
       }
     }
-    for (const arrival of arrivals.sort(byVersion)) {
-      copyTo(this.#endOf(arrival))
-      entries.push(arrival)
+    for (const newEntry of newEntries.sort(byVersion)) {
+      copyTo(this.#endOf(newEntry))
+      entries.push(newEntry)
       hits?.push(undefined)
     }
     copyTo(before.length)
@@ -168,13 +168,13 @@ export class ServiceRecord {
   }
 
   /** Index after the last entry of an equal or higher version. */
-  #endOf(arrival: ServiceEntry): number {
+  #endOf(newEntry: ServiceEntry): number {
     let low = 0
     let high = this.#entries.length
     while (low < high) {
       const middle = (low + high) >>> 1
       const entry = this.#entries[middle]
-      if (entry !== undefined && byVersion(entry, arrival) <= 0) low = middle + 1
+      if (entry !== undefined && byVersion(entry, newEntry) <= 0) low = middle + 1
       else high = middle
     }
     return low

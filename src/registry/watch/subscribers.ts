@@ -1,6 +1,12 @@
 import type { Clock, Timer } from '../../tracker/ports.ts'
 import type { ServiceView } from './service-view.ts'
-import type { WatchCounts } from './watch-counts.ts'
+
+/** Counts what subscribers receive. */
+export class WatchCounts {
+  snapshots = 0
+  /** Changes that a busy subscriber received together with a later one. */
+  coalesced = 0
+}
 
 /** A reader of a watch. */
 export interface Subscriber {

@@ -1,11 +1,10 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { Clock } from '../../tracker/ports.ts'
-import { Subscribers } from './subscribers.ts'
+import { Subscribers, WatchCounts } from './subscribers.ts'
 import type { Query, QueryContext } from '../lookup/query.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import { ServiceView } from './service-view.ts'
-import { WatchCounts } from './watch-counts.ts'
 
 export interface WatchSources {
   readonly services: {
