@@ -41,7 +41,7 @@ export interface Member {
   readonly deathProofAt: number
   /**
    * False after a proof of death, because a beat may still have been on its way. True again when the node sends something
-   * over a connection with us, does not refuse a dial, or is heard more than `downPeriodMs` after the proof.
+   * over a connection with us, or does not refuse a dial. A beat counts if it comes more than `downPeriodMs` after the proof.
    */
   readonly isCredible: boolean
   /**
