@@ -170,8 +170,10 @@ describe('any bytes', () => {
         },
       },
     }).finish()
-    const begin = performance.now()
+    const before = process.cpuUsage()
     expect(codeOf(() => decode(bytes))).toBe('ROLLCALL_FRAME_INVALID')
-    expect(performance.now() - begin).toBeLessThan(2_000)
+    // CPU time, because a busy machine can pause this process for seconds.
+    const { user, system } = process.cpuUsage(before)
+    expect((user + system) / 1_000).toBeLessThan(2_000)
   })
 })
