@@ -224,6 +224,7 @@ test('C8: 100,000 names used once leave no record behind', () => {
 })
 
 test('a diff with many changes takes one pass over the list, not one per change', () => {
+  const before = process.cpuUsage()
   const registry = new TestRegistry()
   const count = 50_000
   const joins = Array.from({ length: count }, (_, ref) => entry('s', { version: `1.0.${ref % 7}` }, { ref }))
@@ -234,5 +235,7 @@ test('a diff with many changes takes one pass over the list, not one per change'
   expect(registry.index.get('s')!.entries.every(({ meta }) => meta.version === '1.0.9')).toBe(true)
   registry.apply({ leaves: updates.map((update) => update.entry) })
   expect(registry.index.get('s')).toBeUndefined()
-  // 50,000 passes over 50,000 entries take far more than 5 s. One pass takes some 100 ms.
-}, 5_000)
+  // 50,000 passes over 50,000 entries take far more than 5 s of CPU time. One pass takes some 100 ms.
+  const { user, system } = process.cpuUsage(before)
+  expect((user + system) / 1_000).toBeLessThan(5_000)
+})
