@@ -60,6 +60,7 @@ async function call(name: string, requirement: string): Promise<string> {
       throw new Error(`${name} answered ${response.status}`)
     } catch (error) {
       if (retries >= retry.limit) throw error
+      console.warn(`retrying ${name} after ${String(error)}`)
       await setTimeout(retry.afterMs)
     }
   }

@@ -83,21 +83,26 @@ test('a call is retried as often as the called service says', async () => {
     calls++
     response.writeHead(calls % 3 === 0 ? 200 : 500).end('third time lucky')
   }
-  await registerBilling(orders, listener, { retry: { limit: 2, afterMs: 10 } })
+  await registerBilling(orders, listener, { timeoutMs: 60_000, retry: { limit: 2, afterMs: 10 } })
   expect(await (await fetch(orders.address)).text()).toBe('Orders, and third time lucky')
   expect(calls).toBe(3)
 })
 
 test('a call uses the timeout of the called service', async () => {
   const orders = await start('Orders', 'Billing')
-  let calls = 0
-  await registerBilling(orders, () => calls++, { timeoutMs: 500, retry: { limit: 1, afterMs: 10 } })
+  await registerBilling(orders, () => undefined, { timeoutMs: 500, retry: { limit: 1, afterMs: 10 } })
   const elapsedMs = startStopwatch()
   const answer = await fetch(orders.address)
   expect(elapsedMs()).toBeLessThan(5_000)
   expect(answer.status).toBe(503)
   expect(await answer.text()).toMatch(/^TimeoutError/)
-  await expect.poll(() => calls).toBe(2)
+
+  // On a busy machine, an attempt can time out before it reaches the server. So only the caller can count them.
+  orders.run.signal('SIGTERM')
+  await orders.run.end()
+  expect(orders.run.lines.filter((line) => line.startsWith('retrying'))).toEqual([
+    expect.stringMatching(/^retrying Billing after TimeoutError/),
+  ])
 })
 
 test('a service answers open calls before it ends', async () => {
@@ -110,7 +115,7 @@ test('a service answers open calls before it ends', async () => {
         answerCall = () => response.end('late')
         resolve()
       },
-      { timeoutMs: 10_000 },
+      { timeoutMs: 60_000 },
     )
   })
   await orders.run.line(/Billing 1\.4\.0 became available/)
