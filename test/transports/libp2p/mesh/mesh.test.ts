@@ -13,6 +13,16 @@ afterEach(() => {
   for (const cleanup of cleanups.splice(0)) cleanup()
 })
 
+/** Runs the rest of a test in virtual time. Every random number is 0.5. */
+function useVirtualTime(): void {
+  vi.useFakeTimers()
+  const random = vi.spyOn(Math, 'random').mockReturnValue(0.5)
+  cleanups.push(() => {
+    random.mockRestore()
+    vi.useRealTimers()
+  })
+}
+
 const OWN_HOST = '10.0.1.0'
 
 /** A mesh whose network is a function: `reach` returns the peer that answers at some addresses. */
@@ -98,17 +108,13 @@ describe('mesh', () => {
   })
 
   test('waits longer for a seed that did not answer in time, as long as there is no neighbour', async () => {
-    vi.useFakeTimers()
-    try {
-      const { join, timeouts } = mesh({ join: ['10.0.0.1:7400'] }, () => undefined)
-      await vi.advanceTimersByTimeAsync(10_000)
-      expect(timeouts.slice(0, 4)).toEqual([5_000, 10_000, 20_000, 20_000])
-      join()
-      await vi.advanceTimersByTimeAsync(60_000)
-      expect(timeouts.at(-1)).toBe(5_000)
-    } finally {
-      vi.useRealTimers()
-    }
+    useVirtualTime()
+    const { join, timeouts } = mesh({ join: ['10.0.0.1:7400'] }, () => undefined)
+    await vi.advanceTimersByTimeAsync(10_000)
+    expect(timeouts.slice(0, 4)).toEqual([5_000, 10_000, 20_000, 20_000])
+    join()
+    await vi.advanceTimersByTimeAsync(60_000)
+    expect(timeouts.at(-1)).toBe(5_000)
   })
 
   describe('with a name that leads to many nodes', () => {
@@ -165,37 +171,33 @@ describe('mesh', () => {
   })
 
   test('dials slowly in a large cluster when it already has a neighbour', async () => {
+    useVirtualTime()
     const { learn, join, connected } = mesh({}, peerOf)
     join()
-    const from = performance.now()
     for (const peer of peers(12)) learn(peer)
-    await until('the degree is reached', () => connected.size === 4)
     // Each of the four dials starts at a random time within 3 s. Without a neighbour, each starts within 250 ms.
-    expect(performance.now() - from).toBeGreaterThan(400)
+    await vi.advanceTimersByTimeAsync(1_400)
+    expect(connected.size).toBe(0)
+    await vi.advanceTimersByTimeAsync(200)
+    expect(connected.size).toBe(4)
   })
 
   test('dials even more slowly when each dial takes seconds', async () => {
-    vi.useFakeTimers()
-    const random = vi.spyOn(Math, 'random').mockReturnValue(0.5)
-    try {
-      const { made, learn, join, connected, dials } = mesh({}, peerOf, 8_000)
-      for (const peer of peers(12)) learn(peer)
-      await vi.advanceTimersByTimeAsync(10_000)
-      expect(connected.size).toBe(4)
-      join()
-      for (const peer of [...connected]) {
-        connected.delete(peer)
-        made.disconnected(peer, true)
-      }
-      // The dials start after half a minute, as the random number is 0.5. After fast dials it is half of 3 s.
-      await vi.advanceTimersByTimeAsync(29_000)
-      expect(dials).toHaveLength(4)
-      await vi.advanceTimersByTimeAsync(2_000)
-      expect(dials).toHaveLength(8)
-    } finally {
-      random.mockRestore()
-      vi.useRealTimers()
+    useVirtualTime()
+    const { made, learn, join, connected, dials } = mesh({}, peerOf, 8_000)
+    for (const peer of peers(12)) learn(peer)
+    await vi.advanceTimersByTimeAsync(10_000)
+    expect(connected.size).toBe(4)
+    join()
+    for (const peer of [...connected]) {
+      connected.delete(peer)
+      made.disconnected(peer, true)
     }
+    // The dials start after half a minute, as the random number is 0.5. After fast dials it is half of 3 s.
+    await vi.advanceTimersByTimeAsync(29_000)
+    expect(dials).toHaveLength(4)
+    await vi.advanceTimersByTimeAsync(2_000)
+    expect(dials).toHaveLength(8)
   })
 
   test('dials quickly when it has lost its last neighbour', async () => {
@@ -269,15 +271,16 @@ describe('mesh', () => {
   })
 
   test('resets the back-off of all targets when the first neighbour connects', async () => {
+    useVirtualTime()
     const { made, dials } = mesh({ join: ['127.0.0.1:1'] }, () => undefined)
-    await until('four dials have failed', () => dials.length === 4)
-    const from = performance.now()
+    while (dials.length < 4) await vi.advanceTimersToNextTimerAsync()
     made.connected('n1', false)
-    await until('half a second has passed', () => performance.now() - from > 500)
+    await vi.advanceTimersByTimeAsync(500)
     expect(dials).toHaveLength(4)
     made.connected('n1', true)
     // After four failures the back-off is two to four seconds.
-    await until('the seed is dialled at once', () => dials.length === 5, 500)
+    await vi.advanceTimersByTimeAsync(300)
+    expect(dials).toHaveLength(5)
   })
 
   test('lists a connected seed of another cluster as failed, without another dial, until it becomes a neighbour', async () => {
@@ -307,14 +310,16 @@ describe('mesh', () => {
   })
 
   test('lets a peer with a lower id dial first, and dials it only after two seconds', async () => {
+    useVirtualTime()
     const { learn, connected } = mesh({}, peerOf)
-    const from = performance.now()
     learn('a1')
     learn('n1')
-    await until('the peer with the higher id is connected at once', () => connected.has('n1'), 1_000)
-    expect(connected.has('a1')).toBe(false)
-    await until('the peer with the lower id is connected later', () => connected.has('a1'), 4_000)
-    expect(performance.now() - from).toBeGreaterThan(1_900)
+    await vi.advanceTimersByTimeAsync(1_000)
+    expect([...connected]).toEqual(['n1'])
+    await vi.advanceTimersByTimeAsync(900)
+    expect([...connected]).toEqual(['n1'])
+    await vi.advanceTimersByTimeAsync(2_100)
+    expect([...connected]).toEqual(['n1', 'a1'])
   })
 
   test('stops dialling a forgotten peer', async () => {
