@@ -207,14 +207,16 @@ test('a client that reads gets an output of any length, also one that was sent a
 
 test('piped lines do not run after the client has gone', async () => {
   const { registry, path } = await open()
+  const end = vi.fn()
+  vi.spyOn(registry, 'watch').mockReturnValue({ subscribe: () => end } as unknown as ServiceWatch)
   const text =
-    "await new Promise((done) => registry.once('degraded', done))\nregistry.register({ name: 'Late', version: '1.0.0' })\n"
+    "watch('X')\nawait new Promise((done) => registry.once('degraded', done))\nregistry.register({ name: 'Late', version: '1.0.0' })\n"
   const socket = connectWithoutReading(path, text)
   await waitFor(() => expect(registry.listenerCount('degraded')).toBe(1))
   const closed = vi.spyOn(registry, 'register')
   socket.destroy()
-  // The console notices the end of the connection.
-  await new Promise((resolve) => setTimeout(resolve, 200))
+  // The watch ends when the console notices the end of the connection.
+  await waitFor(() => expect(end).toHaveBeenCalled())
   registry.freeze()
   await new Promise((resolve) => setTimeout(resolve, 200))
   expect(closed).not.toHaveBeenCalled()
