@@ -14,6 +14,15 @@ export function startStopwatch(): () => number {
   return () => performance.now() - startedAt - LOST * (waitedMs() - waited)
 }
 
+/** Like `startStopwatch`, but counts the CPU time of this process. A busy machine can pause a process for seconds. */
+export function startCpuStopwatch(): () => number {
+  const before = process.cpuUsage()
+  return () => {
+    const { user, system } = process.cpuUsage(before)
+    return (user + system) / 1_000
+  }
+}
+
 /** Like `AbortSignal.timeout`, but measures the time with `startStopwatch`. */
 export function timeoutSignal(ms: number): AbortSignal {
   const controller = new AbortController()

@@ -9,6 +9,7 @@ import { hashWrites } from '../../src/wire/writes.ts'
 import { frame, head, headOf, mutated, name, put } from './arbitraries.ts'
 import { codeOf } from './codes.ts'
 import { effort } from '../effort.ts'
+import { startCpuStopwatch } from '../stopwatch.ts'
 
 const decode = (bytes: Uint8Array): SyncMessage => decodeSyncMessage(bytes, WIRE_LIMITS)
 const code = (message: OutgoingSyncMessage): string => codeOf(() => decode(encodeSyncMessage(message)))
@@ -170,10 +171,8 @@ describe('any bytes', () => {
         },
       },
     }).finish()
-    const before = process.cpuUsage()
+    const cpuMs = startCpuStopwatch()
     expect(codeOf(() => decode(bytes))).toBe('ROLLCALL_FRAME_INVALID')
-    // CPU time, because a busy machine can pause this process for seconds.
-    const { user, system } = process.cpuUsage(before)
-    expect((user + system) / 1_000).toBeLessThan(2_000)
+    expect(cpuMs()).toBeLessThan(2_000)
   })
 })

@@ -6,6 +6,7 @@ import type { Json } from '../../../src/core/json.ts'
 import type { Diff, EntryUpdate } from '../../../src/tracker/types.ts'
 import { entry, TestRegistry } from '../test-registry.ts'
 import { effort } from '../../effort.ts'
+import { startCpuStopwatch } from '../../stopwatch.ts'
 
 const NODES = ['n1', 'n2', 'n3']
 const NAMES = ['a', '__proto__', 'c']
@@ -224,7 +225,7 @@ test('C8: 100,000 names used once leave no record behind', () => {
 })
 
 test('a diff with many changes takes one pass over the list, not one per change', () => {
-  const before = process.cpuUsage()
+  const cpuMs = startCpuStopwatch()
   const registry = new TestRegistry()
   const count = 50_000
   const joins = Array.from({ length: count }, (_, ref) => entry('s', { version: `1.0.${ref % 7}` }, { ref }))
@@ -236,6 +237,5 @@ test('a diff with many changes takes one pass over the list, not one per change'
   registry.apply({ leaves: updates.map((update) => update.entry) })
   expect(registry.index.get('s')).toBeUndefined()
   // 50,000 passes over 50,000 entries take far more than 5 s of CPU time. One pass takes some 100 ms.
-  const { user, system } = process.cpuUsage(before)
-  expect((user + system) / 1_000).toBeLessThan(5_000)
+  expect(cpuMs()).toBeLessThan(5_000)
 })
