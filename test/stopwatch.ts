@@ -1,4 +1,7 @@
 import { readFileSync } from 'node:fs'
+// Not the globals: a time-out can outlive its test, and the next test of this worker may fake them.
+import { performance } from 'node:perf_hooks'
+import { setTimeout } from 'node:timers'
 
 /**
  * The share of the waiting time that does not count. It is below 1, because waiting processes still make some progress.
