@@ -3,17 +3,21 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
 import { createRegistry, type CreateRegistryOptions } from '../../src/index.ts'
+import { startStopwatch } from '../stopwatch.ts'
 import { serve, standAlone } from './child-protocol.ts'
 
 // An HTTP server that registers itself. On SIGTERM, it drains before it ends.
 
 /** Duration of a request. */
 const WORK_MS = 10
+/** The default of `settleMs`. */
+const SETTLE_MS = 1_000
 
 let inFlight = 0
 let idle: () => void = () => undefined
 
-const server = createServer((_request, response) => {
+// Without a time-out, the server never closes an idle connection just when a late caller uses it again.
+const server = createServer({ keepAliveTimeout: 0 }, (_request, response) => {
   inFlight++
   void setTimeout(WORK_MS).then(() => {
     response.end(String(process.pid))
@@ -22,14 +26,30 @@ const server = createServer((_request, response) => {
   })
 })
 
+/**
+ * Call it when the drain begins. Returns the function for `until`. That first makes up for the part of `settleMs` in which
+ * the callers waited for a CPU, and then waits for the last request.
+ */
+function startDrain(): () => Promise<void> {
+  const [since, elapsedMs] = [performance.now(), startStopwatch()]
+  return async () => {
+    const settleMs = Math.min(performance.now() - since, SETTLE_MS)
+    while (elapsedMs() < settleMs) await setTimeout(20)
+    if (inFlight > 0) await new Promise<void>((resolve) => (idle = resolve))
+  }
+}
+
 const commands = {
   async open(options: Pick<CreateRegistryOptions, 'name' | 'cluster' | 'join'>) {
     await once(server.listen(0, '127.0.0.1'), 'listening')
     const registry = await createRegistry({ ...options, maxBackoffMs: 500 })
     const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
     registry.register({ name: 'web', version: '1.0.0', address })
-    const untilIdle = () => (inFlight === 0 ? undefined : new Promise<void>((resolve) => (idle = resolve)))
-    void registry.shutdown({ signals: ['SIGTERM'], until: untilIdle })
+    let untilIdle = (): Promise<void> => Promise.resolve()
+    registry.on('service_changed', ({ instance }) => {
+      if (instance.node === registry.tracker.id) untilIdle = startDrain()
+    })
+    void registry.shutdown({ signals: ['SIGTERM'], graceMs: 60_000, until: () => untilIdle() })
     standAlone()
     return registry.tracker.id
   },
