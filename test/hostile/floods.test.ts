@@ -102,21 +102,25 @@ test('entries that are small on the network but large in memory are dropped', as
   const lies = { heads: [large, small].map((frame) => offerOf(frame)), frames: [large, small] }
   await startMembers(PATIENT)
   const before = await target.child.ask('memory')
-  // While both processes are busy, the target may believe that this one is dead, and close the connection.
-  const isTold = (): Promise<boolean> =>
-    hostile.tell(target.id, lies).then(
-      () => true,
-      () => false,
-    )
-  await until(isTold, { what: 'the target has read it all' })
+  // The sync must continue with the other owners.
+  const hasRest = async (): Promise<boolean> => (await target.child.ask('providersOf', 'small')).length === 1
+  // While both processes are busy, the target may believe that this one is dead, and close the connection. That can
+  // also happen after this process has sent everything.
+  const isRead = async (): Promise<boolean> => {
+    const since = target.child.events.length
+    const hasFailed = (): boolean =>
+      target.child.find('problem', ({ node }) => node === hostile.id, since) !== undefined
+    if ((await hostile.tell(target.id, lies).catch(() => undefined)) === undefined) return false
+    await until(async () => hasFailed() || (await hasRest()), { what: 'the sync has ended' })
+    return hasRest()
+  }
+  await until(isRead, { what: 'the target has read it all', deadlineMs: 60_000 })
   // All 2,000 entries would take 600 MB.
   const grown = (await target.child.ask('memory')) - before
   expect(grown).toBeLessThan(300 * 1024 * 1024)
   const isReported = (): boolean =>
     target.child.events.some(({ node, text }) => node === large.owner && text?.includes('maxReplicaBytes'))
   await until(() => Promise.resolve(isReported()), { what: 'it is reported' })
-  // The sync continues with the other owners.
-  await until(async () => (await target.child.ask('providersOf', 'small')).length === 1, { what: 'the rest' })
 })
 
 test('syncs that stall or send data very slowly do not stop other nodes from syncing', async () => {
