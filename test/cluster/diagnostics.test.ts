@@ -63,8 +63,8 @@ test('gossip: sent hints count as messages', async () => {
     const said = [a, b].map(
       (node) => diagnosticsOf(node).traffic.gossip.sent.messages - diagnosticsOf(node).self.beat,
     )
-    // One node sent a hint. The other one received it, and did not send another.
-    expect(said.sort()).toEqual([0, 1])
+    // One node sent a hint with its third probe, and one with its suspicion. The other node received both, and sent none.
+    expect(said.sort()).toEqual([0, 2])
   })
 })
 

@@ -37,7 +37,12 @@ export class FailureDetector {
     this.#prober = new Prober(options, {
       alive: (peer) => suspicions.touch(peer),
       answersOthers: (peer) => suspicions.clear(peer),
-      late: (peer) => this.#hints.ask(peer),
+      late: (peer) => {
+        if (!this.#hints.areAsksFrequent) this.#hints.ask(peer)
+      },
+      lastProbe: (peer, askedAt) => {
+        if (suspicions.wouldSuspect(peer, askedAt)) this.#hints.ask(peer, options.clock.now() - askedAt)
+      },
       unanswered: (peer, askedAt) => {
         if (suspicions.suspect(peer, 'unanswered', askedAt)) this.#hints.suspected(peer)
       },

@@ -26,6 +26,8 @@ const CONFIRMATION_DELAY: Delay = { perNodeMs: 20, maxMs: 5_000 }
 /** A hint is not repeated within this time, ms. */
 export const HINT_INTERVAL_MS = 5_000
 const MAX_ASKS_PER_SECOND = 16
+/** So many hints without a roll call within `downPeriodMs` show a network that loses packets. */
+const FREQUENT_ASKS = 16
 /** Hints that are remembered in addition to one for each member. Every node would repeat a hint that it has forgotten. */
 const SPARE_HINTS = 256
 
@@ -40,6 +42,8 @@ export class Hints {
   readonly #last = new Map<string, LastHints>()
   /** Hints without a roll call. A peer can tell of any number of silent nodes in one sync. */
   readonly #asks = new TokenBucket(MAX_ASKS_PER_SECOND, 5)
+  /** When the last `FREQUENT_ASKS` hints without a roll call were sent or received. Oldest first. */
+  readonly #askedAt = new Array<number>(FREQUENT_ASKS).fill(-Infinity)
 
   constructor(
     options: ResolvedTrackerOptions,
@@ -61,6 +65,11 @@ export class Hints {
   /** Most time from a hint until the answer of its node, ms. */
   get answerMs(): number {
     return HINT_DELAY.maxMs + this.#options.probeTimeoutMs
+  }
+
+  /** True if many nodes answer late. Then one late answer says little, and hints about each would flood the cluster. */
+  get areAsksFrequent(): boolean {
+    return this.#now - (this.#askedAt[0] ?? -Infinity) < this.#options.downPeriodMs
   }
 
   /** When the last hint about the node was sent or received. -Infinity if there was none. */
@@ -131,6 +140,10 @@ export class Hints {
   }
 
   #remember({ node, incarnation, rollCall }: Hint): void {
+    if (!rollCall) {
+      this.#askedAt.shift()
+      this.#askedAt.push(this.#now)
+    }
     const key = keyOf(node, incarnation)
     const { rollCallAt } = this.#last.get(key) ?? NO_HINTS
     this.#last.delete(key)

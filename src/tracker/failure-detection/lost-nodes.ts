@@ -105,6 +105,8 @@ export class LostNodes {
   /** Another node sent a hint about a node that is up. Dials it at most once per `HINT_INTERVAL_MS` and kind of hint. */
   hinted({ node, rollCall }: Hint): void {
     this.#prober.check(node)
+    // If the node hangs, its neighbours send a hint with a roll call soon.
+    if (!rollCall && this.#hints.areAsksFrequent) return
     const kind = rollCall ? 'dead' : 'late'
     const dialledAt = this.#dialledAt.get(`${kind} ${node}`) ?? -Infinity
     if (this.#isNeighbour(node) || dialledAt > this.#now) return

@@ -57,6 +57,8 @@ export interface ProberPorts {
   readonly answersOthers: (peer: NodeId) => void
   /** The peer has not answered for half of the time that it has. Others should probe it, too. */
   readonly late: (peer: NodeId) => void
+  /** The next unanswered probe makes the peer suspected. `askedAt`: time of the first unanswered probe. */
+  readonly lastProbe: (peer: NodeId, askedAt: number) => void
   /** The peer answers neither this node nor others. `askedAt`: time of the first unanswered probe. */
   readonly unanswered: (peer: NodeId, askedAt: number) => void
   readonly report: Report
@@ -300,6 +302,7 @@ export class Prober {
     const askedAt = this.#now
     // If this probe stays unanswered, the node is suspected, unless another node reaches it.
     const isLast = neighbour.failures >= this.#suspectAfter - 1
+    if (isLast) this.#ports.lastProbe(peer, this.#firstProbeAt(askedAt))
     const warning = this.#scheduleWarning(peer, neighbour)
     const [answered, answersOthers] = await Promise.all([
       neighbour.probes.ping(this.#options.probeTimeoutMs),
@@ -313,12 +316,16 @@ export class Prober {
     this.#scheduleProbe(peer, neighbour)
   }
 
+  /** When the first of the probes that count was sent. Whatever was heard since then is a sign of life. */
+  #firstProbeAt(lastProbeAt: number): number {
+    return lastProbeAt - (SUSPECT_AFTER - 1) * this.#options.probeTimeoutMs
+  }
+
   #recordFailure(peer: NodeId, neighbour: Neighbour, askedAt: number, isHung: boolean): void {
     neighbour.failures++
     neighbour.failingSince = Math.min(neighbour.failingSince, askedAt)
     if (this.#mostNeighboursFail()) this.#observe('unanswered')
-    // Whatever was heard since the first of the probes that count is a sign of life.
-    if (isHung) this.#ports.unanswered(peer, askedAt - (SUSPECT_AFTER - 1) * this.#options.probeTimeoutMs)
+    if (isHung) this.#ports.unanswered(peer, this.#firstProbeAt(askedAt))
     const { probePeriodMs, probeTimeoutMs, transport } = this.#options
     const maxSilentMs = HANG_UP_PROBES * Math.max(probePeriodMs, probeTimeoutMs)
     if (this.#now - neighbour.failingSince >= maxSilentMs) transport.hangUp(peer, 'it answers no probe')

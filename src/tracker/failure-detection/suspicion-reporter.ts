@@ -33,13 +33,19 @@ export class SuspicionReporter {
    * @returns true if the suspicion is new
    */
   suspect(node: NodeId, reason: SuspicionReason, askedAt = Infinity): boolean {
-    const { membership, suspicions, directory } = this.#known
-    const member = membership.get(node)
-    if (member?.status !== 'up' || Math.max(member.lastBeat.heardAt, member.upAt) >= askedAt) return false
-    if (!suspicions.suspect(node, reason)) return false
+    const { suspicions, directory } = this.#known
+    if (!this.wouldSuspect(node, askedAt) || !suspicions.suspect(node, reason)) return false
     const info = directory.infoOf(node)
     if (info !== undefined) this.#report('node_suspected', { node: info, reason })
     return true
+  }
+
+  /** True if the node is up, is not suspected yet, and gave no sign of life since `askedAt`. */
+  wouldSuspect(node: NodeId, askedAt: number): boolean {
+    const { membership, suspicions } = this.#known
+    const member = membership.get(node)
+    if (member?.status !== 'up' || suspicions.suspectedSince(node) > -Infinity) return false
+    return Math.max(member.lastBeat.heardAt, member.upAt) < askedAt
   }
 
   /** The node sent a new beat. A forwarded beat may be from before the node stopped answering. */

@@ -20,6 +20,7 @@ function createProber(...peers: string[]) {
     alive: () => undefined,
     answersOthers: (peer) => calls.push(`answers others ${peer}`),
     late: (peer) => late.push(peer),
+    lastProbe: () => undefined,
     unanswered: (peer) => calls.push(`unanswered ${peer}`),
     report: () => undefined,
   })

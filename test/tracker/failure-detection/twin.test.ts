@@ -24,6 +24,7 @@ function startProcess(clock: VirtualClock, id: NodeId, open: (peer: NodeId) => C
     alive: ignore,
     answersOthers: ignore,
     late: ignore,
+    lastProbe: ignore,
     unanswered: ignore,
     report: ignore,
   })
