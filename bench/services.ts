@@ -3,6 +3,7 @@ import type { Frame, NodeId } from '../src/core/frame.ts'
 import type { Json } from '../src/core/json.ts'
 import { SERVICE_TOPIC } from '../src/registry/definition/instance.ts'
 import { ServiceIndex } from '../src/registry/state/service-index.ts'
+import { backgroundClock } from '../src/tracker/time/system.ts'
 import { Leaves } from '../src/tracker/trust/leaves.ts'
 import type { SignedFrame } from '../src/wire/split.ts'
 import { hashWrites } from '../src/wire/writes.ts'
@@ -19,10 +20,10 @@ export const meta = (version: number): Json => ({
 })
 
 export const emptyIndex = (nameOf: (node: NodeId) => string): ServiceIndex =>
-  new ServiceIndex(
-    { nameOf, suspicionOf: () => undefined, isDegraded: () => false },
-    { now: () => 0, returned: () => undefined },
-  )
+  new ServiceIndex({ nameOf, suspicionOf: () => undefined, isDegraded: () => false }, backgroundClock, {
+    now: () => 0,
+    returned: () => undefined,
+  })
 
 /** Creates the snapshot of an owner with `entries` services. By default, no other owner uses the same names. */
 export function snapshot(

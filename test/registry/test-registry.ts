@@ -56,6 +56,7 @@ export class TestRegistry {
         suspicionOf: (node) => this.suspicions.get(node),
         isDegraded: () => this.degraded,
       },
+      this.clock,
       { now: () => this.clock.now(), returned: (name) => this.servedStale.push(name) },
     )
     const queries = { ...REGISTRY_DEFAULTS, requirements: new Requirements(compat), prerelease }

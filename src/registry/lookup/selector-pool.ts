@@ -84,6 +84,7 @@ export class SelectorPool {
 
   /** Removes what is cached for instances and services that are gone. */
   forget(changes: readonly ServiceChange[]): void {
+    if (this.#calls.size === 0 && this.#byName.size === 0) return
     for (const { kind, entry } of changes) {
       if (kind !== 'down') continue
       if (this.#calls.size > 0) this.#calls.forget(instanceId(entry))

@@ -1,5 +1,6 @@
 import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
+import type { Clock } from '../../tracker/ports.ts'
 import type { Diff } from '../../tracker/types.ts'
 import type { Authorizer } from './authorizer.ts'
 import { IncomingServices } from './incoming-services.ts'
@@ -8,9 +9,10 @@ import type { ServiceEntry } from '../definition/instance.ts'
 import { StaleInstances } from './stale-instances.ts'
 import type { StaleInstancesPorts } from './stale-instances.ts'
 import type { NodeView } from '../lookup/query.ts'
+import { RecordTable } from './record-table.ts'
 import { Revisions } from './revisions.ts'
 import { classify, editRecords } from './service-changes.ts'
-import type { Records, ServiceChange } from './service-changes.ts'
+import type { ServiceChange } from './service-changes.ts'
 import type { ServiceRecord } from './service-record.ts'
 import type { Instance } from '../types.ts'
 
@@ -21,7 +23,7 @@ import type { Instance } from '../types.ts'
  * plus about 140 bytes per name. The instance that readers see is made on first use.
  */
 export class ServiceIndex {
-  readonly #records: Records = new Map()
+  readonly #records: RecordTable
   readonly #revisions = new Revisions()
   /**
    * Incoming snapshots by their first entry. When the tracker drops that entry, the prepared data is garbage
@@ -35,8 +37,9 @@ export class ServiceIndex {
   readonly staleInstances: StaleInstances
   readonly #authorizer: Authorizer | undefined
 
-  constructor(nodes: NodeView, ports: StaleInstancesPorts, authorizer?: Authorizer) {
+  constructor(nodes: NodeView, clock: Clock, ports: StaleInstancesPorts, authorizer?: Authorizer) {
     this.nodes = nodes
+    this.#records = new RecordTable(clock)
     this.#authorizer = authorizer
     this.staleInstances = new StaleInstances(ports)
   }
@@ -58,22 +61,22 @@ export class ServiceIndex {
 
   /** All records, in no particular order. */
   records(): IterableIterator<ServiceRecord> {
-    return this.#records.values()
+    return this.#records.all()
   }
 
   /** All entries that readers see. */
   *entries(): Generator<ServiceEntry> {
-    for (const { entries } of this.#records.values()) yield* entries
+    for (const { entries } of this.#records.all()) yield* entries
   }
 
   /** The suspicion about the owner of these entries changed: drops the prepared answers of their services. */
   suspicionChanged(entries: readonly Entry<Json>[]): void {
-    for (const { topic, key } of entries) if (topic === SERVICE_TOPIC) this.#records.get(key)?.invalidate()
+    for (const { topic, key } of entries) if (topic === SERVICE_TOPIC) this.#records.peek(key)?.invalidate()
   }
 
   /** Drops the prepared answers of all services. */
   invalidate(): void {
-    for (const record of this.#records.values()) record.invalidate()
+    for (const record of this.#records.peekAll()) record.invalidate()
   }
 
   clear(): void {
@@ -145,12 +148,12 @@ export class ServiceIndex {
     const written = prepared ?? classify(diff)
     const changes = this.#authorizer?.review(node, written) ?? written
     if (incoming === undefined || changes !== prepared) this.#edit(node, changes, revision)
-    else for (const [name, record] of incoming.records) this.#link(name, node, record, revision)
+    else this.#records.add(node, incoming.records, revision)
     return changes
   }
 
   #edit(node: NodeId, changes: readonly ServiceChange[], revision: number): void {
-    const emptied = editRecords(this.#records, node, changes, this.#toInstance, revision)
+    const emptied = editRecords(this.#records.forChanges(changes), node, changes, this.#toInstance, revision)
     for (const name of emptied) this.#revisions.keep(name, revision)
   }
 
@@ -158,15 +161,5 @@ export class ServiceIndex {
     const incoming = first && this.#incoming.get(first)
     if (first !== undefined && incoming !== undefined) this.#incoming.delete(first)
     return incoming
-  }
-
-  #link(name: string, node: NodeId, record: ServiceRecord, revision: number): void {
-    const known = this.#records.get(name)
-    if (known !== undefined) {
-      known.edit(node, { replaced: undefined, added: record.entries.slice() }, revision)
-      return
-    }
-    record.show(revision)
-    this.#records.set(name, record)
   }
 }

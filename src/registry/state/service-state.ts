@@ -83,6 +83,7 @@ export class ServiceState {
         suspicionOf: (node) => this.#subscription.suspicionOf(node),
         isDegraded: () => this.degraded,
       },
+      clock,
       {
         // Nothing ages during a freeze.
         now: () => this.#frozenAt ?? clock.now(),
