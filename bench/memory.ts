@@ -1,6 +1,7 @@
 import type { Json } from '../src/core/json.ts'
 import { Replica } from '../src/core/replica.ts'
 import { SERVICE_TOPIC } from '../src/registry/definition/instance.ts'
+import { CHUNK_BYTES } from '../src/tracker/sync/sync-session.ts'
 import { VerifiedReplica } from '../src/tracker/trust/verified-replica.ts'
 import { ChunkAssembler } from '../src/wire/chunk-assembler.ts'
 import { WIRE_LIMITS } from '../src/wire/limits.ts'
@@ -29,7 +30,7 @@ function decodeAll(nameOf: NameOf) {
     const assembler = new ChunkAssembler(WIRE_LIMITS)
     let assembled: ReturnType<ChunkAssembler['add']>
     const frame = snapshot(owner, ENTRIES, (index) => nameOf(owner, index))
-    for (const bytes of encodeChunks(signed(owner, frame), 128 * 1024)) {
+    for (const bytes of encodeChunks(signed(owner, frame), CHUNK_BYTES)) {
       const message = decodeSyncMessage(bytes, WIRE_LIMITS)
       if (message.kind === 'chunk') assembled = assembler.add(message, bytes.length)
     }

@@ -21,7 +21,7 @@ const PROBE = { bytes: 8, watchedMs: 800, othersMs: 6_000 }
 const HEARTBEAT = { bytes: 122, periodMs: 15_000 }
 
 /** About as many as one message of a sync has. */
-const ENTRIES_PER_TURN = 500
+const ENTRIES_PER_TURN = 250
 
 const mesh = resolveMeshOptions({})
 const topic = topicOf(mesh.cluster)

@@ -6,6 +6,7 @@ import { IncomingSnapshot } from '../../src/core/incoming-snapshot.ts'
 import type { Json } from '../../src/core/json.ts'
 import { Replica } from '../../src/core/replica.ts'
 import { SERVICE_TOPIC } from '../../src/registry/definition/instance.ts'
+import { CHUNK_BYTES } from '../../src/tracker/sync/sync-session.ts'
 import { VerifiedReplica } from '../../src/tracker/trust/verified-replica.ts'
 import { ChunkAssembler, type AssembledFrame } from '../../src/wire/chunk-assembler.ts'
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'
@@ -13,8 +14,6 @@ import { encodeChunks } from '../../src/wire/split.ts'
 import { decodeSyncMessage } from '../../src/wire/sync-message.ts'
 import { emptyIndex, expectEqual, signed, snapshot } from '../services.ts'
 
-/** The chunk size of a sync. */
-const CHUNK_BYTES = 128 * 1024
 /** Entries that a sync indexes per turn of the event loop. */
 const INDEXED_PER_TURN = 4_000
 

@@ -14,10 +14,10 @@ import type { Channel } from '../ports.ts'
 import type { MemoryBudget } from '../trust/memory-budget.ts'
 
 /**
- * Size at which lists and frames are split, bytes. Encoding or decoding one message of 128 KiB takes about 2 ms, so a
- * sync does not block the event loop for longer. Smaller if `maxSyncChunkBytes` is.
+ * Size at which lists and frames are split, bytes. Smaller if `maxSyncChunkBytes` is. Decoding one message takes a few ms.
+ * The first one takes ten times as long, because the code is not compiled yet.
  */
-const CHUNK_BYTES = 128 * 1024
+export const CHUNK_BYTES = 64 * 1024
 
 /** Messages up to this size share a turn of the event loop, bytes. */
 const SMALL_BYTES = 4 * 1024
