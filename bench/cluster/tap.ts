@@ -61,7 +61,7 @@ export function tap(inner: Transport, { connected, disconnected, chunk }: TapEve
     },
     neighbours: () => inner.neighbours(),
     addresses: () => inner.addresses(),
-    learn: (peer, addresses, source) => inner.learn(peer, addresses, source),
+    learn: (...args) => inner.learn(...args),
     forget: (peer) => inner.forget(peer),
     allows: (node) => inner.allows(node),
     get accessVersion() {

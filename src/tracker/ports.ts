@@ -129,8 +129,9 @@ export interface Transport {
    * cluster only to some of the nodes.
    *
    * @param source - the neighbour that told of them. The addresses may be invented, so each source has a share of the dials
+   * @param waitMs - one of both nodes may need so long to receive all entries. A dial should wait, unless there is no neighbour
    */
-  learn(peer: NodeId, addresses: readonly string[], source?: NodeId): void
+  learn(peer: NodeId, addresses: readonly string[], source?: NodeId, waitMs?: number): void
   /** Stops dialling a node that left or was purged. */
   forget(peer: NodeId): void
   /**

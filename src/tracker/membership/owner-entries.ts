@@ -12,6 +12,13 @@ import type { KnownNodes } from './known-nodes.ts'
 import type { Members } from './members.ts'
 import { reportDiff } from './report-diff.ts'
 
+/**
+ * A slow new node takes in so much of the replica in one ms, in estimated bytes of memory: about 12 entries. Further
+ * connections wait for that, because their handshakes would make its first sync take half as long again.
+ */
+const SYNC_BYTES_PER_MS = 8_000
+const MAX_SYNC_WAIT_MS = 2_000
+
 export interface OwnerEntriesPorts {
   readonly report: Report
   /** Writes of `owner` are missing here, and `via` has them. */
@@ -189,7 +196,8 @@ export class OwnerEntries {
   #readNodeEntry(owner: NodeId, via: NodeId, entry: Entry<Json>): void {
     const facts = this.#known.directory.readEntry(entry)
     if (facts === undefined || owner === this.#selfId) return
-    this.#options.transport.learn(owner, facts.addresses, via)
+    const syncMs = Math.min(MAX_SYNC_WAIT_MS, this.#known.budget.used / SYNC_BYTES_PER_MS)
+    this.#options.transport.learn(owner, facts.addresses, via, syncMs)
     if (this.#known.replica.isVisible(owner)) this.#members.claimPlace(owner)
   }
 

@@ -268,11 +268,11 @@ export class Libp2pTransport implements Transport {
   }
 
   /** @param source - the node that told the addresses. Each has its own budget of dials. */
-  learn(peer: NodeId, addresses: readonly string[], source?: NodeId): void {
+  learn(peer: NodeId, addresses: readonly string[], source?: NodeId, waitMs?: number): void {
     if (peer === this.id || this.#isStopping()) return
     this.#lostPeers.revive(peer)
     this.#book.learn(peer, addresses, source)
-    this.#mesh.learn(peer)
+    this.#mesh.learn(peer, waitMs)
     this.#savedPeers?.learned()
   }
 

@@ -75,9 +75,14 @@ export class Mesh {
     clearImmediate(this.#choosing)
   }
 
-  /** A node exists. Also called when its addresses change: its back-off starts again. */
-  learn(id: NodeId): void {
+  /**
+   * A node exists. Also called when its addresses change: its back-off starts again.
+   *
+   * @param waitMs - time before the first dial, if this node has a neighbour
+   */
+  learn(id: NodeId, waitMs = 0): void {
     const peer = this.#peers.get(id) ?? { failures: 0, nextAt: Infinity, isBusy: false, isWanted: false }
+    peer.notBefore = performance.now() + waitMs
     this.#peers.set(id, peer)
     // Otherwise a node could make this one dial invented peers for ever, by changing their addresses.
     if (this.#book.wasConnected(id)) peer.failures = 0
@@ -229,8 +234,9 @@ export class Mesh {
   #dialSoon(id: NodeId, peer: Peer): void {
     if (this.#node.isConnected(id)) return
     const waitMs = this.#node.id < id ? 0 : HIGHER_ID_WAITS_MS
-    const jitterMs = this.#node.hasNeighbours() ? this.#leisureMs : JITTER_MS
-    peer.nextAt = performance.now() + waitMs + jitterMs * Math.random()
+    const hasTime = this.#node.hasNeighbours()
+    const from = Math.max(performance.now(), hasTime ? (peer.notBefore ?? 0) : 0)
+    peer.nextAt = from + waitMs + (hasTime ? this.#leisureMs : JITTER_MS) * Math.random()
   }
 
   #failed(target: Target, isUnproven = false): void {

@@ -8,6 +8,8 @@ export const MAX_DIAL_FAILURES = 3
 /** A known peer. The mesh keeps a connection to it while it is wanted. */
 export interface Peer extends Target {
   isWanted: boolean
+  /** Until this time, a dial would slow down the first sync of one of both nodes. */
+  notBefore?: number
 }
 
 /**

@@ -73,9 +73,9 @@ function mesh(
     made.stop()
   })
   made.start()
-  const learn = (peer: string): void => {
+  const learn = (peer: string, waitMs?: number): void => {
     book.learn(peer, [`/ip4/127.0.0.1/tcp/${String(1_000 + Number(peer.slice(1)))}`])
-    made.learn(peer)
+    made.learn(peer, waitMs)
   }
   const join = (): void => void (isMember = true)
   const leave = (): void => void (isMember = false)
@@ -105,6 +105,20 @@ describe('mesh', () => {
     await until('all are connected', () => connected.size === 7)
     expect(dials).toHaveLength(7)
     expect(maxParallel()).toBeLessThanOrEqual(4)
+  })
+
+  test.each([
+    ['postpones a dial as long as it is told', true, 0],
+    ['does not postpone a dial while it has no neighbour', false, 1],
+  ])('%s', async (_, hasNeighbour, early) => {
+    useVirtualTime()
+    const { learn, join, dials } = mesh({}, peerOf)
+    if (hasNeighbour) join()
+    learn('n0', 1_000)
+    await vi.advanceTimersByTimeAsync(1_000)
+    expect(dials).toHaveLength(early)
+    await vi.advanceTimersByTimeAsync(250)
+    expect(dials).toHaveLength(1)
   })
 
   test('waits longer for a seed that did not answer in time, as long as there is no neighbour', async () => {
