@@ -3,6 +3,13 @@
 /** Small tools of the tracker that every layer above may use. */
 const TOOLS = '^src/tracker/(emitter|uncaught|validation|time/system)\\.ts$'
 
+/** What the parts outside the registry may know of it: its public types, and its checks. */
+const REGISTRY_API =
+  '^src/registry/(check|registry|types|(lookup|watch)/types|definition/(address|validation))\\.ts$'
+
+/** The parts that only a sub-path of the package, or the command, loads. */
+const FACES = 'metrics|console|http|cli|fetch|grpc|proxy|docker'
+
 const only = (from, allowed) => ({
   name: `${from}-imports-only`,
   severity: 'error',
@@ -37,7 +44,8 @@ module.exports = {
       '^(node:)?(fs|net|dns|os|path|crypto|events|timers)(/promises)?$',
     ]),
     only('metrics', [
-      '^src/registry/(events|registry|types)\\.ts$',
+      '^src/registry/(check|events|registry|types)\\.ts$',
+      '^src/proxy/proxy\\.ts$',
       '^src/health/types\\.ts$',
       TOOLS,
       '^src/tracker/(types|diagnostics/diagnostics|sync/sync-counts)\\.ts$',
@@ -55,14 +63,45 @@ module.exports = {
     only('cli', [
       '^src/console/',
       '^src/http/(options|server)\\.ts$',
+      '^src/(proxy/(proxy|options|route-table)|docker/registrar|metrics/proxy)\\.ts$',
       '^src/(create|create-options|signals|version)\\.ts$',
       '^src/registry/(registry|types|(lookup|watch)/types)\\.ts$',
       TOOLS,
       '^node_modules/commander/',
       '^(node:)?(events|fs/promises)$',
     ]),
+    only('fetch', [
+      REGISTRY_API,
+      '^src/registry/(definition/definition|lookup/query|versions/generation-cache)\\.ts$',
+      '^node_modules/undici/',
+      '^(node:)?(diagnostics_channel|stream)$',
+    ]),
+    only('proxy', [
+      REGISTRY_API,
+      TOOLS,
+      '^src/registry/lookup/query\\.ts$',
+      '^src/fetch/',
+      '^src/http/(requests/body|responses/(problem|response))\\.ts$',
+      '^node_modules/undici/',
+      '^(node:)?(events|http|net|stream)$',
+    ]),
+    only('grpc', [
+      REGISTRY_API,
+      '^src/registry/lookup/query\\.ts$',
+      '^src/http/(requests/query-string|routes/router)\\.ts$',
+      '^node_modules/@grpc/grpc-js/',
+    ]),
+    only('docker', [
+      REGISTRY_API,
+      TOOLS,
+      '^src/registry/(definition/definition|registration/handle)\\.ts$',
+      '^src/health/(types|probes/(http|tcp))\\.ts$',
+      '^src/tracker/monitors/monitor\\.ts$',
+      '^(node:)?(events|fs|https?|os|path|stream/consumers|timers/promises|util)$',
+    ]),
     only('http', [
-      '^src/registry/(forwarded-events|registry|types|(lookup|watch)/types|definition/definition|registration/(drain|handle))\\.ts$',
+      REGISTRY_API,
+      '^src/registry/(forwarded-events|definition/definition|registration/(drain|handle))\\.ts$',
       TOOLS,
       '^src/rate-limiter\\.ts$',
       '^src/tracker/(ports|types|monitors/monitor)\\.ts$',
@@ -80,8 +119,8 @@ module.exports = {
     {
       name: 'nobody-imports-a-face',
       severity: 'error',
-      from: { path: '^src/', pathNot: '^src/(metrics|console|http|cli)/' },
-      to: { path: '^(src/(metrics|console|http|cli)/|node_modules/prom-client/)' },
+      from: { path: '^src/', pathNot: `^src/(${FACES})/` },
+      to: { path: `^(src/(${FACES})/|node_modules/(prom-client|undici|@grpc)/)` },
     },
     {
       name: 'only-the-libp2p-transport-imports-libp2p',
@@ -93,7 +132,7 @@ module.exports = {
       name: 'nobody-imports-the-public-list',
       severity: 'error',
       from: { path: '^src/' },
-      to: { path: '^src/(transports/libp2p/|testing/|metrics/|console/|http/)?index\\.ts$' },
+      to: { path: `^src/((transports/libp2p|testing|${FACES})/)?index\\.ts$` },
     },
     {
       name: 'src-stands-alone',

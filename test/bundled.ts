@@ -62,8 +62,8 @@ async function bundle(input: Readonly<Record<string, string>>, outDir: string): 
     configFile: false,
     logLevel: 'error',
     root: ROOT,
-    // prom-client is optional, and some tests run without it. The other two packages load files from their own folders.
-    ssr: { noExternal: true, external: ['prom-client', 'moleculer', 'etcd3'] },
+    // The first three are optional, and scripts must share them with the package. The others load files from their own folders.
+    ssr: { noExternal: true, external: ['prom-client', 'undici', '@grpc/grpc-js', 'moleculer', 'etcd3'] },
     build: {
       ssr: true,
       outDir,

@@ -1,4 +1,4 @@
-import { execFileSync, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
@@ -49,10 +49,10 @@ export const COMMAND = [fileURLToPath(await bundled(new URL('../../src/cli/main.
 export const spawnCommand = (args: readonly string[], env?: NodeJS.ProcessEnv): Run =>
   start(process.execPath, [...COMMAND, ...args], env)
 
-/** Environment of a process that cannot find the package prom-client. */
-export async function withoutPromClient(): Promise<NodeJS.ProcessEnv> {
+/** Environment of a process that cannot find a package. */
+export async function withoutPackage(name: string): Promise<NodeJS.ProcessEnv> {
   const hooks = `export const resolve = (name, context, next) => {
-    if (name !== 'prom-client') return next(name, context)
+    if (name !== '${name}') return next(name, context)
     throw Object.assign(new Error('Cannot find package'), { code: 'ERR_MODULE_NOT_FOUND' })
   }`
   const loader = join(await makeFolder(), 'without.mjs')
@@ -67,19 +67,4 @@ export async function startConsoleProcess(env?: NodeJS.ProcessEnv): Promise<Run 
   const server = start(process.execPath, [CONSOLE_PROCESS, path], env)
   await waitFor(() => expect(server.out()).toBe('open\n'))
   return { ...server, path }
-}
-
-/**
- * Returns whether this machine lacks a program, and prints which tests are skipped because of it. On CI it always
- * returns false, so that these tests fail there.
- */
-export function isProgramMissing(program: string, skipped: string): boolean {
-  if (process.env['CI'] === 'true') return false
-  try {
-    execFileSync(program, ['--version'], { stdio: 'ignore' })
-    return false
-  } catch {
-    process.stdout.write(`      ${skipped}: ${program} is not installed (Debian package ${program})\n`)
-    return true
-  }
 }

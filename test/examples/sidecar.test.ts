@@ -2,8 +2,9 @@ import { setTimeout } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { createRegistry, type Registry } from '../../src/index.ts'
 import { startSidecar, TOKEN } from '../cli/sidecar.ts'
-import { isProgramMissing, start } from '../console/processes.ts'
+import { start } from '../console/processes.ts'
 import type { Run } from '../console/processes.ts'
+import { isProgramMissing } from '../programs.ts'
 import { waitFor } from '../wait-for.ts'
 
 /** The script renews three times in this time. On a busy machine, each of its commands can take a second. */

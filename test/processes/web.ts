@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
-import { createRegistry, type CreateRegistryOptions } from '../../src/index.ts'
+import { createRegistry, type CallOptions, type CreateRegistryOptions } from '../../src/index.ts'
 import { startStopwatch } from '../stopwatch.ts'
 import { serve, standAlone } from './child-protocol.ts'
 
@@ -13,17 +13,21 @@ const WORK_MS = 10
 /** The default of `settleMs`. */
 const SETTLE_MS = 1_000
 
+let behaviour = { workMs: WORK_MS, status: 200 }
 let inFlight = 0
 let idle: () => void = () => undefined
 
 // Without a time-out, the server never closes an idle connection just when a late caller uses it again.
 const server = createServer({ keepAliveTimeout: 0 }, (_request, response) => {
   inFlight++
-  void setTimeout(WORK_MS).then(() => {
+  const answer = (): void => {
+    response.statusCode = behaviour.status
     response.end(String(process.pid))
     inFlight--
     if (inFlight === 0) idle()
-  })
+  }
+  if (behaviour.workMs === 0) answer()
+  else void setTimeout(behaviour.workMs).then(answer)
 })
 
 /**
@@ -40,11 +44,14 @@ function startDrain(): () => Promise<void> {
 }
 
 const commands = {
-  async open(options: Pick<CreateRegistryOptions, 'name' | 'cluster' | 'join'>) {
-    await once(server.listen(0, '127.0.0.1'), 'listening')
+  async open(
+    options: Pick<CreateRegistryOptions, 'name' | 'cluster' | 'join'>,
+    { port = 0, ...declared }: Partial<CallOptions> & { readonly port?: number } = {},
+  ) {
+    await once(server.listen(port, '127.0.0.1'), 'listening')
     const registry = await createRegistry({ ...options, maxBackoffMs: 500 })
     const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-    registry.register({ name: 'web', version: '1.0.0', address })
+    registry.register({ name: 'web', version: '1.0.0', address, ...declared })
     let untilIdle = (): Promise<void> => Promise.resolve()
     registry.on('service_changed', ({ instance }) => {
       if (instance.node === registry.tracker.id) untilIdle = startDrain()
@@ -52,6 +59,11 @@ const commands = {
     void registry.shutdown({ signals: ['SIGTERM'], graceMs: 60_000, until: () => untilIdle() })
     standAlone()
     return registry.tracker.id
+  },
+
+  /** Changes how it answers. */
+  behave(changes: Partial<typeof behaviour>): void {
+    behaviour = { ...behaviour, ...changes }
   },
 }
 

@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
 import { createRegistry } from '../../../src/create.ts'
 import { makeFolder } from '../../console/fixtures.ts'
-import { spawnCommand, withoutPromClient } from '../../console/processes.ts'
+import { spawnCommand, withoutPackage } from '../../console/processes.ts'
 import { startSidecar, TOKEN } from '../sidecar.ts'
 import { freePort } from '../../free-port.ts'
 import { startStopwatch } from '../../stopwatch.ts'
@@ -102,7 +102,7 @@ test('the agent serves its metrics, and requires the read token for them', async
 })
 
 test('without prom-client the agent runs, and /metrics says what to install', async () => {
-  const { ready } = await startSidecar([], await withoutPromClient())
+  const { ready } = await startSidecar([], await withoutPackage('prom-client'))
   const response = await fetch(`${ready.url}/metrics`)
   expect(response.status).toBe(501)
   expect(await response.json()).toMatchObject({

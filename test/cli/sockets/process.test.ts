@@ -2,14 +2,8 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
-import {
-  COMMAND,
-  spawnCommand,
-  startConsoleProcess,
-  start,
-  isProgramMissing,
-  withoutPromClient,
-} from '../../console/processes.ts'
+import { COMMAND, spawnCommand, startConsoleProcess, start, withoutPackage } from '../../console/processes.ts'
+import { isProgramMissing } from '../../programs.ts'
 import { waitFor } from '../../wait-for.ts'
 
 describe('Ctrl-C', () => {
@@ -91,7 +85,7 @@ describe.skipIf(isProgramMissing('python3', 'skipping the tests of the command i
 )
 
 test('metrics without prom-client prints what is missing', async () => {
-  const { path } = await startConsoleProcess(await withoutPromClient())
+  const { path } = await startConsoleProcess(await withoutPackage('prom-client'))
   const run = spawnCommand(['metrics', '--socket', path])
   expect(await run.code).toBe(EXIT.failed)
   expect([run.out(), run.errors()]).toEqual([

@@ -3,8 +3,9 @@ import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { makeFolder } from '../fixtures.ts'
-import { COMMAND, spawnCommand, startConsoleProcess, start, isProgramMissing } from '../processes.ts'
+import { COMMAND, spawnCommand, startConsoleProcess, start } from '../processes.ts'
 import type { Run } from '../processes.ts'
+import { isProgramMissing } from '../../programs.ts'
 import { waitFor } from '../../wait-for.ts'
 
 describe('with piped input', () => {
