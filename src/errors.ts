@@ -3,7 +3,8 @@ export const ERROR_CODES = {
   ROLLCALL_INVALID_OPTION:
     'An option is unknown, has the wrong type or range, or conflicts with another option.',
   ROLLCALL_INVALID_ARGUMENT: 'An argument has the wrong type or range.',
-  ROLLCALL_INVALID_META: 'A meta contains a value that JSON cannot represent.',
+  ROLLCALL_INVALID_META:
+    'A meta contains a value that JSON cannot represent, or metadata does not fit its schema.',
   ROLLCALL_INVALID_VERSION: 'A version is not a semantic version (major.minor.patch).',
   ROLLCALL_INVALID_REQUIREMENT: 'A version requirement has a syntax error.',
   ROLLCALL_INVALID_ADDRESS: 'An address has a syntax error or a type that is not supported here.',

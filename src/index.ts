@@ -34,13 +34,17 @@ export { INSTANCE_STATES } from './registry/types.ts'
 export type {
   Authorize,
   CallOptions,
+  FunctionOf,
   FunctionSpec,
   Instance,
   InstanceState,
   Logger,
+  MetadataOf,
+  MetadataSchema,
   RetryOptions,
   ServiceDefinition,
   ServicePatch,
+  ServiceRef,
   ServiceSpec,
 } from './registry/types.ts'
 export type {
@@ -54,11 +58,14 @@ export type {
   LookupMiss,
   LookupOptions,
   LookupResult,
+  MetadataFilter,
+  MetadataValue,
   PrereleasePolicy,
   ServicePick,
   ServiceSelector,
   StaleOptions,
   StalePolicy,
+  VersionPolicy,
   WaitOptions,
 } from './registry/lookup/types.ts'
 export type {

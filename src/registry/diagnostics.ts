@@ -1,10 +1,7 @@
 import type { TrackerDiagnostics } from '../tracker/diagnostics/diagnostics.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { LookupOutcome } from './lookup/lookup-counts.ts'
-import type { Lookups } from './lookup/lookups.ts'
-import type { Registrations } from './registration/registrations.ts'
-import type { ServiceState } from './state/service-state.ts'
-import type { Watches } from './watch/watches.ts'
+import type { RegistryParts } from './parts.ts'
 
 /** What a registry knows of its own work: the diagnostics of its tracker, and its own. Plain frozen data. */
 export interface RegistryDiagnostics extends TrackerDiagnostics {
@@ -33,16 +30,14 @@ export interface RegistryDiagnostics extends TrackerDiagnostics {
 }
 
 /** Cost: proportional to the number of known nodes. */
-export function diagnose(
-  tracker: Tracker,
-  { rejected, unauthorized }: ServiceState,
-  registrations: Registrations,
-  { outliers, counts }: Lookups,
-  { size: readers, lateMs, counts: { snapshots, coalesced } }: Watches,
-): RegistryDiagnostics {
+export function diagnose(tracker: Tracker, parts: RegistryParts): RegistryDiagnostics {
+  const { rejected, unauthorized } = parts.services
+  const { outliers, counts } = parts.lookups
+  const { size: readers, lateMs } = parts.watches
+  const { snapshots, coalesced } = parts.watches.counts
   return Object.freeze({
     ...tracker.diagnostics(),
-    services: Object.freeze({ registrations: registrations.size, rejected, unauthorized, outliers }),
+    services: Object.freeze({ registrations: parts.registrations.size, rejected, unauthorized, outliers }),
     watches: Object.freeze({ readers, snapshots, coalesced, lateMs }),
     lookups: Object.freeze({ ...counts }),
   })

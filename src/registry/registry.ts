@@ -6,61 +6,41 @@ import { callOptionsOf } from './definition/definition.ts'
 import { diagnose, type RegistryDiagnostics } from './diagnostics.ts'
 import { REGISTRY_EVENTS, type RegistryEvents } from './events.ts'
 import type { CachedResolver, CachedResolverOptions } from './lookup/cached-resolver.ts'
-import { Lookups } from './lookup/lookups.ts'
 import type {
   Explanation,
   FilterOptions,
   LookupOptions,
   LookupResult,
+  ServicePick,
   ServiceSelector,
   WaitOptions,
 } from './lookup/types.ts'
 import { splitReloadOptions, type ReloadOptions, type ResolvedRegistryBehaviour } from './options.ts'
+import { closeParts, createParts, type RegistryParts } from './parts.ts'
 import type { RegistrationHandle } from './registration/handle.ts'
-import { Registrations, type RegisterOptions } from './registration/registrations.ts'
+import type { RegisterOptions } from './registration/registrations.ts'
 import { shutDown, type ShutdownOptions } from './registration/shutdown.ts'
-import { ServiceState } from './state/service-state.ts'
-import type { CallOptions, Instance, ServiceSpec } from './types.ts'
+import type { CallOptions, Instance, ServiceRef, ServiceSpec } from './types.ts'
 import type { ServiceWatch, WatchOptions } from './watch/types.ts'
 import { openWatch } from './watch/watch.ts'
-import { Watches } from './watch/watches.ts'
 
 /** Registers services of this process, and finds those of all. Reads are synchronous: this node's replica answers them. */
 export class Registry extends Emitter<RegistryEvents> {
   /** The tracker underneath: topics of your own, node events, counters. */
   readonly tracker: Tracker
-  readonly #services: ServiceState
-  readonly #lookups: Lookups
-  readonly #watches: Watches
-  readonly #registrations: Registrations
+  readonly #parts: RegistryParts
   #closing: Promise<void> | undefined
 
   /** @internal Use `createRegistry`. */
   constructor(tracker: Tracker, options: ResolvedRegistryBehaviour) {
     super(REGISTRY_EVENTS)
     this.tracker = tracker
-    this.#services = new ServiceState({
-      ...options,
-      tracker,
-      changed: (changes) => {
-        this.#lookups.changed(changes)
-        this.#watches.wake(changes)
-      },
-      degradedChanged: () => this.#watches.wakeAll(),
-      trackerClosed: (reason) => void (this.#closing ??= this.#shutDown(reason)),
+    this.#parts = createParts(tracker, options, {
+      trackerClosed: (reason) => void (this.#closing ??= closeParts(tracker, this.#parts, reason)),
       isHeard: (event) => this.listenerCount(event) > 0,
       dispatch: (event, ...payload) => void this.dispatch(event, ...payload),
     })
-    this.#lookups = new Lookups({ ...options, services: this.#services })
-    this.#watches = new Watches({ ...options, tracker, services: this.#services })
-    this.#registrations = new Registrations({
-      ...options,
-      tracker,
-      incarnation: () => this.#services.incarnation,
-      probed: (instance, run) => this.dispatch('service_probed', { instance, run }),
-      failed: (instance, run) => this.dispatch('service_unhealthy', { instance, run }),
-    })
-    this.#services.start()
+    this.#parts.services.start()
   }
 
   /** Addresses at which other nodes can join this one. */
@@ -75,50 +55,71 @@ export class Registry extends Emitter<RegistryEvents> {
 
   /** Number of entries of peers that were not a valid service. */
   get rejected(): number {
-    return this.#services.rejected
+    return this.#parts.services.rejected
   }
 
   /** True from `freeze` until `unfreeze`: readers see the state of that moment. */
   get frozen(): boolean {
-    return this.#services.frozen
+    return this.#parts.services.frozen
   }
 
   /** True while everything known of other nodes may be old: this node is isolated (see `tracker.isolated`) or frozen. */
   get degraded(): boolean {
-    return this.#services.degraded
+    return this.#parts.services.degraded
   }
 
   /**
    * Registers a service until its monitor, or this registry, closes. One monitor can register a name only once.
-   * Throws as `defineService` and `tracker.track`. Then nothing is registered.
+   * Throws as `defineService` and `tracker.track`, or if the metadata does not fit the `schema`. Then nothing is registered.
    */
-  register(spec: ServiceSpec, options: RegisterOptions = {}): RegistrationHandle {
-    return this.#registrations.register(spec, options)
+  register<M extends object>(spec: ServiceSpec<M>, options: RegisterOptions = {}): RegistrationHandle {
+    return this.#parts.registrations.register(spec as ServiceSpec, options)
   }
 
   /** The registrations of this process, oldest first. */
   registrations(): readonly RegistrationHandle[] {
-    return this.#registrations.list()
+    return this.#parts.registrations.list()
   }
 
   /**
-   * Finds an instance of the highest version that matches the requirement. `Requirements` describes the two grammars.
-   *
+   * Finds an instance of the highest version that matches the requirement. `service` is a name or a definition.
    * A miss is an answer, whose `error` says why (see `LookupError`). Throws `ROLLCALL_INVALID_REQUIREMENT`,
    * `ROLLCALL_LIMIT_EXCEEDED` (a requirement above 256 bytes) or `ROLLCALL_INVALID_ARGUMENT`.
    */
-  lookup(name: string, requirement?: string, options?: LookupOptions): LookupResult {
-    return this.#lookups.lookup(name, requirement, options)
+  lookup<S extends ServiceRef>(
+    service: S,
+    requirement?: string,
+    options?: LookupOptions<S>,
+  ): LookupResult<S> {
+    return this.#parts.lookups.lookup(service, requirement, options)
+  }
+
+  /** Like `lookup`, and counts a call to the instance as in flight. See `ServiceSelector.acquire`. Throws as `lookup`. */
+  acquire<S extends ServiceRef>(
+    service: S,
+    requirement?: string,
+    options?: LookupOptions<S>,
+    tried?: readonly Pick<Instance, 'id'>[],
+  ): ServicePick<S> {
+    return this.#parts.lookups.acquire(service, requirement, options, tried)
   }
 
   /** Prepares a lookup that is repeated often: its `next()` is the fastest way to ask. Throws as `lookup`. */
-  select(name: string, requirement?: string, options?: LookupOptions): ServiceSelector {
-    return this.#lookups.select(name, requirement, options)
+  select<S extends ServiceRef>(
+    service: S,
+    requirement?: string,
+    options?: LookupOptions<S>,
+  ): ServiceSelector<S> {
+    return this.#parts.lookups.select(service, requirement, options)
   }
 
   /** All matching instances, the highest version first. Never contains stale instances. Throws as `lookup`. */
-  lookupAll(name: string, requirement?: string, options?: FilterOptions): readonly Instance[] {
-    return this.#lookups.lookupAll(name, requirement, options)
+  lookupAll<S extends ServiceRef>(
+    service: S,
+    requirement?: string,
+    options?: FilterOptions<S>,
+  ): readonly Instance<S>[] {
+    return this.#parts.lookups.lookupAll(service, requirement, options)
   }
 
   /**
@@ -126,27 +127,31 @@ export class Registry extends Emitter<RegistryEvents> {
    * Rejects with `ROLLCALL_WAIT_TIMEOUT` after `timeoutMs`, with the signal's reason when it aborts, with `ROLLCALL_CLOSED` when
    * the registry closes, or as `lookup` throws.
    */
-  async waitFor(name: string, requirement?: string, options?: WaitOptions): Promise<Instance> {
+  async waitFor<S extends ServiceRef>(
+    service: S,
+    requirement?: string,
+    options?: WaitOptions<S>,
+  ): Promise<Instance<S>> {
     this.#checkOpen()
-    return await this.#lookups.waitFor(name, requirement, options)
+    return await this.#parts.lookups.waitFor(service, requirement, options)
   }
 
   /**
    * Follows the result of `lookupAll`; with `stale: 'keep-last'`, stale instances too. See `ServiceWatch`.
    * Throws as `lookup`, `ROLLCALL_CLOSED`, or the reason of a signal that has already aborted.
    */
-  watch(name: string, requirement?: string, options: WatchOptions = {}): ServiceWatch {
+  watch<S extends ServiceRef>(service: S, requirement?: string, options?: WatchOptions<S>): ServiceWatch<S> {
     this.#checkOpen()
-    return openWatch(this.#watches, name, requirement, options)
+    return openWatch(this.#parts.watches, service, requirement, options)
   }
 
   /** Caches the result of `lookupAll` for `ttlMs`. See `CachedResolver`. Throws as `lookup`. */
   cachedResolver(name: string, options: CachedResolverOptions): CachedResolver {
-    return this.#lookups.cachedResolver(name, options)
+    return this.#parts.lookups.cachedResolver(name, options)
   }
 
   /** Timeout and retries for a call of `fn` (`name/arity`), as the owner declared them. Default: those of the service. */
-  callOptions(instance: Instance, fn?: string): CallOptions {
+  callOptions(instance: Pick<Instance, 'functions' | keyof CallOptions>, fn?: string): CallOptions {
     return callOptionsOf(instance, fn)
   }
 
@@ -155,12 +160,12 @@ export class Registry extends Emitter<RegistryEvents> {
    * by name. `console.log` prints a table. Throws `ROLLCALL_INVALID_ARGUMENT`.
    */
   services(name?: string, options?: Pick<FilterOptions, 'node'>): readonly Instance[] {
-    return this.#lookups.services(name, options)
+    return this.#parts.lookups.services(name, options)
   }
 
   /** Why `lookup` would or would not return each known instance. Slow if many nodes are down. Throws as `lookup`. */
-  explain(name: string, requirement?: string, options?: LookupOptions): readonly Explanation[] {
-    return this.#lookups.explain(name, requirement, options)
+  explain(service: ServiceRef, requirement?: string, options?: LookupOptions): readonly Explanation[] {
+    return this.#parts.lookups.explain(service, requirement, options)
   }
 
   /** This node first, then every other known node: up, or down and not yet purged. */
@@ -170,7 +175,7 @@ export class Registry extends Emitter<RegistryEvents> {
 
   /** What this node knows of its own work. Cost: proportional to the number of known nodes. */
   diagnostics(): RegistryDiagnostics {
-    return diagnose(this.tracker, this.#services, this.#registrations, this.#lookups, this.#watches)
+    return diagnose(this.tracker, this.#parts)
   }
 
   /**
@@ -179,7 +184,7 @@ export class Registry extends Emitter<RegistryEvents> {
    * the current event.
    */
   reauthorize(): void {
-    this.#services.reauthorize()
+    this.#parts.services.reauthorize()
   }
 
   /**
@@ -194,7 +199,7 @@ export class Registry extends Emitter<RegistryEvents> {
   reload(changes: ReloadOptions): void {
     const { authorize, access } = splitReloadOptions(changes)
     this.tracker.reload(access)
-    if (authorize !== undefined) this.#services.changeAuthorize(authorize)
+    if (authorize !== undefined) this.#parts.services.changeAuthorize(authorize)
   }
 
   /**
@@ -203,12 +208,12 @@ export class Registry extends Emitter<RegistryEvents> {
    * Idempotent. Does nothing after `close`.
    */
   freeze(): void {
-    this.#services.freeze()
+    this.#parts.services.freeze()
   }
 
   /** Ends `freeze`. Events report the difference, but no instance that came and went meanwhile. Idempotent. */
   unfreeze(): void {
-    this.#services.unfreeze()
+    this.#parts.services.unfreeze()
   }
 
   /**
@@ -219,28 +224,17 @@ export class Registry extends Emitter<RegistryEvents> {
    * it too. A second signal stops the process at once. Throws `ROLLCALL_INVALID_ARGUMENT`.
    */
   shutdown(options: ShutdownOptions = {}): Promise<void> {
-    return shutDown(this, this.#registrations, options)
+    return shutDown(this, this.#parts.registrations, options)
   }
 
   /** Leaves the cluster and ends every registration. Idempotent. Never rejects. */
   close(): Promise<void> {
-    return (this.#closing ??= this.#shutDown(new RollcallError('ROLLCALL_CLOSED')))
+    return (this.#closing ??= closeParts(this.tracker, this.#parts, new RollcallError('ROLLCALL_CLOSED')))
   }
 
   /** `await using registry = await createRegistry(…)` closes it at the end of the block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
-  }
-
-  async #shutDown(reason: RollcallError): Promise<void> {
-    this.#services.endAudit()
-    this.#lookups.rejectWaiters(reason)
-    this.#watches.close()
-    await this.tracker.close()
-    this.#services.stop()
-    this.#registrations.end()
-    this.#services.index.clear()
-    this.#lookups.clear()
   }
 
   #checkOpen(): void {

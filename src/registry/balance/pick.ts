@@ -1,4 +1,5 @@
 import { argumentError } from '../check.ts'
+import { incarnationOf } from '../definition/instance.ts'
 import type { Instance } from '../types.ts'
 import type { CallOutcome, LookupResult, ServicePick } from '../lookup/types.ts'
 import type { CallRecord, CallTracker } from './call-tracker.ts'
@@ -8,11 +9,13 @@ const OUTCOMES: readonly CallOutcome[] = ['ok', 'error']
 /** See `ServicePick`. */
 export class AcquiredPick implements ServicePick {
   readonly result: LookupResult
+  readonly revision: number
   readonly #calls: CallTracker
   /** Undefined after the release, and for a miss. */
   #record: CallRecord | undefined
 
-  constructor(result: LookupResult, calls: CallTracker) {
+  constructor(result: LookupResult, revision: number, calls: CallTracker) {
+    this.revision = revision
     this.result = result
     this.#calls = calls
     this.#record = result.ok ? calls.begin(result.service) : undefined
@@ -20,6 +23,10 @@ export class AcquiredPick implements ServicePick {
 
   get service(): Instance | undefined {
     return this.result.ok ? this.result.service : undefined
+  }
+
+  get incarnation(): number | undefined {
+    return this.result.ok ? incarnationOf(this.result.service.id) : undefined
   }
 
   report(outcome: CallOutcome): void {

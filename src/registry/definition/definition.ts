@@ -1,7 +1,8 @@
 import { copyJson } from '../../core/copy-json.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
-import type { RollcallErrorCode } from '../../errors.ts'
+import { RollcallError, type RollcallErrorCode } from '../../errors.ts'
 import { argumentError, checkKeys, isRecord } from '../check.ts'
+import { metadataFault, schemaFault } from './schema.ts'
 import { FIELD_FAULTS, functionNameFault, serviceNameFault, stateFault } from './validation.ts'
 import type {
   CallOptions,
@@ -36,7 +37,7 @@ export const PATCH_FIELDS = [
   'capabilities',
 ] as const satisfies readonly (keyof ServicePatch)[]
 
-const SPEC_FIELDS = ['name', 'version', ...PATCH_FIELDS] as const
+const SPEC_FIELDS = ['name', 'version', 'schema', ...PATCH_FIELDS] as const
 
 const CODES: Partial<Record<(typeof SPEC_FIELDS)[number], RollcallErrorCode>> = {
   version: 'ROLLCALL_INVALID_VERSION',
@@ -54,15 +55,20 @@ const givenFunctions = new WeakMap<ServiceDefinition, Readonly<Record<string, Fu
 /**
  * Checks a service, fills in defaults, and freezes the result. Functions without call options get those of the service.
  *
+ * Lookups accept the result in place of a name. They then know the types of its metadata and functions, and apply its `schema`.
+ *
  * Throws `ROLLCALL_INVALID_VERSION`, `ROLLCALL_INVALID_ADDRESS`, `ROLLCALL_INVALID_META` (metadata that is not JSON), or
  * `ROLLCALL_INVALID_ARGUMENT` for any other field.
  */
-export function defineService(spec: ServiceSpec | ServiceDefinition): ServiceDefinition {
+export function defineService<Metadata extends object = JsonObject, Fn extends string = string>(
+  spec: ServiceSpec<Metadata, Fn>,
+): ServiceDefinition<Metadata, Fn>
+export function defineService(spec: ServiceSpec): ServiceDefinition {
   if (isDefinition(spec)) return spec
   checkKeys('The service', spec, SPEC_FIELDS)
   checkFields(spec)
 
-  const { name, version, address, zone, reason } = spec
+  const { name, version, address, zone, reason, schema } = spec
   const {
     timeoutMs = SERVICE_DEFAULTS.timeoutMs,
     weight = SERVICE_DEFAULTS.weight,
@@ -81,6 +87,7 @@ export function defineService(spec: ServiceSpec | ServiceDefinition): ServiceDef
     timeoutMs,
     retry,
     metadata,
+    schema,
     zone,
     weight,
     state,
@@ -106,9 +113,17 @@ export function patchService(definition: ServiceDefinition, patch: ServicePatch)
   return defineService({ ...definition, functions, reason, ...patch })
 }
 
+/** Throws `ROLLCALL_INVALID_META` unless the metadata of a service fits its schema. */
+export function checkMetadata({ name, schema, metadata }: ServiceDefinition): void {
+  const fault = schema && metadataFault(schema, metadata)
+  if (fault === undefined) return
+  const message = `The metadata of the service ${JSON.stringify(name)} does not fit its schema: ${fault}`
+  throw new RollcallError('ROLLCALL_INVALID_META', message)
+}
+
 /** The meta that is sent to other nodes. Defaults are left out. `registeredAt`: ms since the epoch. */
 export function toMeta(
-  definition: Omit<ServiceDefinition, 'state'> & { readonly state: string },
+  definition: Omit<ServiceDefinition, 'state' | 'schema'> & { readonly state: string },
   zone: string | undefined,
   registeredAt: number,
 ): JsonObject {
@@ -142,7 +157,10 @@ export function completeCallOptions(own: FunctionSpec, timeoutMs: number, retry:
  * See `registry.callOptions`. Throws `ROLLCALL_INVALID_ARGUMENT` unless `instance` is an instance, and `fn` has the form
  * `name/arity`.
  */
-export function callOptionsOf(instance: Instance, fn: string | undefined): CallOptions {
+export function callOptionsOf(
+  instance: Pick<Instance, 'functions' | keyof CallOptions>,
+  fn: string | undefined,
+): CallOptions {
   if (!isRecord(instance) || !isRecord(instance.functions)) {
     throw argumentError(
       'The instance',
@@ -172,12 +190,13 @@ function copyRetry({ limit, afterMs }: RetryOptions): RetryOptions {
   return limit === retry.limit && afterMs === retry.afterMs ? retry : Object.freeze({ limit, afterMs })
 }
 
-function isEmpty(record: object): boolean {
+export function isEmpty(record: object): boolean {
   for (const key in record) if (Object.hasOwn(record, key)) return false
   return true
 }
 
-const isDefinition = (spec: ServiceSpec | ServiceDefinition): spec is ServiceDefinition =>
+/** Whether `defineService` made this value. */
+export const isDefinition = (spec: unknown): spec is ServiceDefinition =>
   givenFunctions.has(spec as ServiceDefinition)
 
 function checkFields(spec: ServiceSpec): void {
@@ -186,6 +205,8 @@ function checkFields(spec: ServiceSpec): void {
   const about = (field: string): string => `${field} of the service ${JSON.stringify(spec.name)}`
   const version = FIELD_FAULTS.version(spec.version)
   if (version !== undefined) throw argumentError(about('version'), spec.version, version, CODES.version)
+  const schema = spec.schema === undefined ? undefined : schemaFault(spec.schema)
+  if (schema !== undefined) throw argumentError(about('schema'), spec.schema, schema)
   for (const field of PATCH_FIELDS) {
     const value = spec[field]
     if (value === undefined) continue

@@ -88,7 +88,7 @@ export function toInstance(entry: InstanceSource, nodeName: string): Instance {
     timeoutMs,
     retry,
     capabilities: meta.capabilities ?? NOTHING,
-    metadata: meta.metadata ?? NOTHING,
+    metadata: metadataOf(meta),
   })
 }
 
@@ -118,6 +118,11 @@ export const instanceId = ({
   incarnation,
   ref,
 }: Pick<ServiceEntry, 'node' | 'incarnation' | 'ref'>): string => `${node}/${incarnation}/${ref}`
+
+/** The incarnation of the node in an id of `instanceId`. */
+export const incarnationOf = (id: string): number => Number(id.split('/').at(-2))
+
+export const metadataOf = (meta: ServiceMeta): JsonObject => meta.metadata ?? NOTHING
 
 export const stateOf = (meta: ServiceMeta): string => meta.state ?? SERVICE_DEFAULTS.state
 

@@ -4,8 +4,7 @@ import type { NodeView, Query, Verdict } from './query.ts'
 import type { ServiceRecord } from '../state/service-record.ts'
 import type { Instance } from '../types.ts'
 import type { LookupError, LookupHit, LookupMiss } from './types.ts'
-import { versionOf } from '../versions/version.ts'
-import type { SemVer } from '../versions/version.ts'
+import { compareVersions, versionOf } from '../versions/version.ts'
 
 /** Both forms of a miss are prepared, so that a lookup allocates nothing. */
 interface Miss {
@@ -28,11 +27,15 @@ const MISSES: Record<Exclude<Verdict, 'eligible'>, { readonly rank: number; read
   node: { rank: 3, miss: miss('noinstance') },
   state: { rank: 3, miss: miss('noinstance') },
   capability: { rank: 3, miss: miss('noinstance') },
+  metadata: { rank: 3, miss: miss('noinstance') },
+  schema: { rank: 3, miss: miss('noinstance') },
 }
 
 /** The instances that a lookup chooses from, and the answer when there are none. */
 export interface Candidates {
   readonly hits: readonly LookupHit[]
+  /** The lowest version that may get calls. Undefined when nothing matches. */
+  readonly lowestVersion: string | undefined
   readonly miss: LookupMiss
 }
 
@@ -42,55 +45,58 @@ const NO_SERVICE = miss('noservice')
 export const noCandidates = (nodes: NodeView): LookupMiss => missOf(NO_SERVICE, nodes)
 
 /**
- * Finds the instances of the highest version that matches, and narrows them down by weight, outliers and zone.
- * Instances on suspected nodes count only when there are no others, of any version: an answer is more important than
- * a newer version.
+ * Finds the instances that match, and narrows them down by version, weight, outliers and zone. Instances on suspected nodes
+ * count only when there are no others, of any version: an answer is more important than a newer version.
+ *
+ * @param tried - instances to leave out
  */
 export function findCandidates(
   query: Query,
   record: ServiceRecord,
   nodes: NodeView,
   calls: CallTracker,
+  tried: readonly Pick<Instance, 'id'>[] = [],
 ): Candidates {
-  const trusted = new Best()
-  const suspected = new Best()
+  const trusted: LookupHit[] = []
+  const suspected: LookupHit[] = []
   const degraded = nodes.isDegraded()
+  const needsAllVersions = query.versions === 'all' || query.minShare > 0
   let furthest = MISSES.version
   for (const [at, entry] of record.entries.entries()) {
-    const version = versionOf(entry.meta.version)
-    if (trusted.isBelow(version)) break
-    const verdict = judge(query, entry, version, nodes)
+    const { version } = entry.meta
+    if (!needsAllVersions && !hasVersion(trusted[0], version)) break
+    const verdict = judge(query, entry, versionOf(version), nodes)
     if (verdict !== 'eligible') {
       if (MISSES[verdict].rank > furthest.rank) furthest = MISSES[verdict]
-    } else if (nodes.suspicionOf(entry.node) === undefined) trusted.add(version, record.hit(at, degraded))
-    else if (!suspected.isBelow(version)) suspected.add(version, record.hit(at, degraded))
+      continue
+    }
+    const hit = record.hit(at, degraded)
+    if (tried.some(({ id }) => id === hit.service.id)) continue
+    if (nodes.suspicionOf(entry.node) === undefined) trusted.push(hit)
+    else suspected.push(hit)
   }
-  const hits = trusted.hits.length > 0 ? trusted.hits : suspected.hits
-  return { hits: choose(query, hits, calls), miss: missOf(furthest.miss, nodes) }
+  const inUse = withVersions(query, trusted.length > 0 ? trusted : suspected)
+  const lowestVersion = inUse.at(-1)?.service.version
+  return { hits: choose(query, inUse, calls), lowestVersion, miss: missOf(furthest.miss, nodes) }
 }
 
-/**
- * Narrows instances of one version down: by weight first, then outliers, then zone. A condition that no instance
- * meets is ignored.
- */
+/** Keeps the instances of the versions that get calls. They must be sorted, the highest version first. */
+export function withVersions(
+  { versions, minShare }: Query,
+  hits: readonly LookupHit[],
+): readonly LookupHit[] {
+  if (versions === 'all') return hits
+  const highest = hits.filter(({ service }) => hasVersion(hits[0], service.version))
+  return highest.length / hits.length >= minShare ? highest : hits
+}
+
+/** True also without an instance. */
+const hasVersion = (hit: LookupHit | undefined, version: string): boolean =>
+  hit === undefined || compareVersions(hit.service.version, version) === 0
+
+/** Narrows instances down: by weight first, then outliers, then zone. A condition that no instance meets is ignored. */
 export const choose = (query: Query, hits: readonly LookupHit[], calls: CallTracker): readonly LookupHit[] =>
   inZone(query, withoutOutliers(calls, withWeight(query, hits)))
-
-/** Collects the instances of the highest version. They must be added from the highest version down. */
-class Best {
-  readonly hits: LookupHit[] = []
-  #version: SemVer | undefined
-
-  /** True when the version is lower than the collected one. */
-  isBelow(version: SemVer): boolean {
-    return this.#version !== undefined && version.compare(this.#version) !== 0
-  }
-
-  add(version: SemVer, hit: LookupHit): void {
-    this.#version = version
-    this.hits.push(hit)
-  }
-}
 
 function withWeight({ balance }: Query, hits: readonly LookupHit[]): readonly LookupHit[] {
   if (balance !== 'weighted' && balance !== 'hash') return hits

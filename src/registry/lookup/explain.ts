@@ -3,6 +3,8 @@ import type { Json } from '../../core/json.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
 import { findCandidates } from './candidates.ts'
 import { readEntry } from '../definition/instance.ts'
+import { metadataFault } from '../definition/schema.ts'
+import { failingField } from './metadata-filter.ts'
 import { judge } from './query.ts'
 import type { NodeView, Query } from './query.ts'
 import type { ServiceRecord } from '../state/service-record.ts'
@@ -27,7 +29,7 @@ export function explainInstances(
   calls: CallTracker,
   staleInstances: ReadonlySet<string> = NOBODY,
 ): Explanation[] {
-  const { hits } = findCandidates(query, record, nodes, calls)
+  const { hits, lowestVersion } = findCandidates(query, record, nodes, calls)
   const chosen = new Set(hits.map(({ service }) => service.id))
   const best = hits[0]?.service
   return record.entries.map((entry, at) => {
@@ -41,7 +43,7 @@ export function explainInstances(
       reason = suspicion === 'flapping' ? 'flapping' : 'suspected'
     } else
       reason =
-        best !== undefined && sameVersion(best, instance)
+        best !== undefined && compareVersions(instance.version, lowestVersion ?? best.version) >= 0
           ? whyNotChosen(instance, best, query, calls)
           : 'older'
     return {
@@ -88,15 +90,15 @@ const AS_STALE = '. It is returned as a stale instance, because nothing else mat
 
 /** How the instances share the calls, by balance. */
 const SHARING: Readonly<Record<Balance, string>> = {
-  'round-robin': ', in turn with the others of this version',
-  random: ' at random, like the others of this version',
+  'round-robin': ', in turn with the others',
+  random: ' at random, like the others',
   weighted: ' in proportion to its weight',
   'least-pending': ' when no other has fewer calls in flight',
   hash: ' for its share of the keys',
   first: ' unless an older registration matches',
 }
 
-/** Why another instance of the same version is preferred. */
+/** Why another instance of a version that gets calls is preferred. */
 function whyNotChosen(
   instance: Instance,
   best: Instance,
@@ -108,8 +110,6 @@ function whyNotChosen(
   return calls.isOutlier(instance.id) ? 'outlier' : 'zone'
 }
 
-const sameVersion = (a: Instance, b: Instance): boolean => compareVersions(a.version, b.version) === 0
-
 function describe(
   reason: VisibleReason,
   instance: Instance,
@@ -117,7 +117,7 @@ function describe(
   best: Instance | undefined,
   suspicion: Suspicion | undefined,
 ): string {
-  const { name, version, node, nodeName, zone, state } = instance
+  const { name, version, node, nodeName, zone, state, metadata } = instance
   const subject = `${name} ${version} on ${nodeName || node}`
   switch (reason) {
     case 'returned':
@@ -134,6 +134,10 @@ function describe(
       return `${subject} is ${state}, not ${query.state}`
     case 'capability':
       return `${subject} is not ready for ${query.capability ?? ''}`
+    case 'metadata':
+      return `${subject} has another ${(query.metadata && failingField(query.metadata, metadata)) ?? ''} in its metadata`
+    case 'schema':
+      return `${subject} has metadata that does not fit the schema: ${(query.schema && metadataFault(query.schema, metadata)) ?? ''}`
     case 'older':
       return `${subject} matches, but ${best?.version ?? 'another version'} is newer`
     case 'suspected':

@@ -5,12 +5,13 @@ import type { OutlierRules } from '../balance/outlier.ts'
 import { checkOptions } from '../check.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
 import type { ServiceState } from '../state/service-state.ts'
-import type { Instance } from '../types.ts'
+import type { Instance, ServiceRef } from '../types.ts'
 import type {
   Explanation,
   FilterOptions,
   LookupOptions,
   LookupResult,
+  ServicePick,
   ServiceSelector,
   WaitOptions,
 } from './types.ts'
@@ -18,7 +19,7 @@ import { ServiceView } from '../watch/service-view.ts'
 import { CachedResolver, type CachedResolverOptions } from './cached-resolver.ts'
 import { explainHidden, explainInstances, explainInvalid, explainRefused } from './explain.ts'
 import { newLookupCounts, type LookupCounts } from './lookup-counts.ts'
-import { FILTER_FIELDS, PRESENT_FIELDS, readQuery, type QueryContext } from './query.ts'
+import { FILTER_FIELDS, nameOf, PRESENT_FIELDS, readQuery, type QueryContext } from './query.ts'
 import { SelectorPool } from './selector-pool.ts'
 import { serviceList } from './service-list.ts'
 import { staleIds } from './stale.ts'
@@ -60,26 +61,53 @@ export class Lookups {
     return this.#calls.outliers
   }
 
-  lookup(name: string, requirement?: string, options?: LookupOptions): LookupResult {
-    return this.#pool.lookup(name, requirement, options)
+  // The types of a definition are a promise of the caller, which only its schema checks. So the results are cast.
+
+  lookup<S extends ServiceRef>(
+    service: S,
+    requirement?: string,
+    options?: LookupOptions<S>,
+  ): LookupResult<S> {
+    return this.#pool.lookup(service, requirement, options) as LookupResult<S>
   }
 
-  select(name: string, requirement?: string, options?: LookupOptions): ServiceSelector {
-    return this.#pool.select(name, requirement, options)
+  acquire<S extends ServiceRef>(
+    service: S,
+    requirement?: string,
+    options?: LookupOptions<S>,
+    tried?: readonly Pick<Instance, 'id'>[],
+  ): ServicePick<S> {
+    return this.#pool.acquire(service, requirement, options, tried) as ServicePick<S>
   }
 
-  lookupAll(name: string, requirement?: string, options?: FilterOptions): readonly Instance[] {
+  select<S extends ServiceRef>(
+    service: S,
+    requirement?: string,
+    options?: LookupOptions<S>,
+  ): ServiceSelector<S> {
+    return this.#pool.select(service, requirement, options) as ServiceSelector<S>
+  }
+
+  lookupAll<S extends ServiceRef>(
+    service: S,
+    requirement?: string,
+    options?: FilterOptions<S>,
+  ): readonly Instance<S>[] {
     if (options !== undefined) checkOptions(options, FILTER_FIELDS)
-    return this.#pool.lookupAll(name, requirement, options)
+    return this.#pool.lookupAll(service, requirement, options) as readonly Instance<S>[]
   }
 
-  async waitFor(name: string, requirement?: string, options: WaitOptions = {}): Promise<Instance> {
+  async waitFor<S extends ServiceRef>(
+    service: S,
+    requirement?: string,
+    options: WaitOptions<S> = {},
+  ): Promise<Instance<S>> {
     checkOptions(options, WAIT_FIELDS)
-    const { signal, timeoutMs, ...lookup } = options
+    const { signal, timeoutMs, ...lookup } = options as WaitOptions
     const filters: LookupOptions = { ...lookup, stale: 'fail-closed' }
     // Through the pool, so that equal calls share one search after each change.
-    const selector = { next: () => this.#pool.lookup(name, requirement, filters) }
-    return await this.#waiters.wait(name, selector, { signal, timeoutMs })
+    const selector = { next: () => this.#pool.lookup(service, requirement, filters) }
+    return (await this.#waiters.wait(nameOf(service), selector, { signal, timeoutMs })) as Instance<S>
   }
 
   cachedResolver(name: string, options: CachedResolverOptions): CachedResolver {
@@ -91,10 +119,11 @@ export class Lookups {
     return new CachedResolver(view, clock, ttlMs)
   }
 
-  explain(name: string, requirement?: string, options?: LookupOptions): readonly Explanation[] {
+  explain(service: ServiceRef, requirement?: string, options?: LookupOptions): readonly Explanation[] {
     const { queries, services } = this.#parts
     const { index } = services
-    const query = readQuery(queries, name, requirement, options)
+    const query = readQuery(queries, service, requirement, options)
+    const { name } = query
     const record = index.get(name)
     const stale = staleIds(query, index, this.#calls)
     const visible =

@@ -2,8 +2,11 @@ import type { NodeId } from '../../core/frame.ts'
 import { labelFault } from '../../core/name.ts'
 import type { Suspicion } from '../../tracker/types.ts'
 import { argumentError, checkOptions } from '../check.ts'
-import { hasCapability, hasFunction, stateOf } from '../definition/instance.ts'
+import { isDefinition } from '../definition/definition.ts'
+import { hasCapability, hasFunction, metadataOf, stateOf } from '../definition/instance.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
+import { metadataFault } from '../definition/schema.ts'
+import type { MetadataSchema, ServiceRef } from '../types.ts'
 import type { Requirement, Requirements } from '../versions/requirement.ts'
 import {
   functionNameFault,
@@ -13,7 +16,8 @@ import {
   stateFault,
 } from '../definition/validation.ts'
 import type { Fault } from '../definition/validation.ts'
-import type { Balance, LookupOptions, PrereleasePolicy, StalePolicy } from './types.ts'
+import { failingField, filterFault, readFilter, type MetadataRules } from './metadata-filter.ts'
+import type { Balance, LookupOptions, PrereleasePolicy, StalePolicy, VersionPolicy } from './types.ts'
 import type { SemVer } from '../versions/version.ts'
 
 /** The checked arguments of a lookup, with all defaults filled in. */
@@ -28,7 +32,11 @@ export interface Query {
   readonly function: string | undefined
   readonly state: string
   readonly capability: string | undefined
+  readonly metadata: MetadataRules | undefined
+  readonly schema: MetadataSchema | undefined
   readonly prerelease: PrereleasePolicy
+  readonly versions: VersionPolicy
+  readonly minShare: number
   readonly balance: Balance
   /** Default key for the balance `hash`. */
   readonly key: string | undefined
@@ -45,22 +53,43 @@ export interface QueryContext {
   readonly maxStaleMs: number
 }
 
-export const FILTER_FIELDS = ['node', 'function', 'state', 'capability', 'prerelease'] as const
+export const FILTER_FIELDS = ['node', 'function', 'state', 'capability', 'metadata', 'prerelease'] as const
 export const STALE_FIELDS = ['stale', 'maxStaleMs'] as const
 /** Options of lookups that never return stale instances. */
-export const PRESENT_FIELDS = [...FILTER_FIELDS, 'zone', 'minZoneInstances', 'balance', 'key'] as const
+export const PRESENT_FIELDS = [
+  ...FILTER_FIELDS,
+  'versions',
+  'minShare',
+  'zone',
+  'minZoneInstances',
+  'balance',
+  'key',
+] as const
 export const LOOKUP_FIELDS = [...PRESENT_FIELDS, ...STALE_FIELDS] as const
 
 const POLICIES: readonly PrereleasePolicy[] = ['include', 'exclude']
+const VERSIONS: readonly VersionPolicy[] = ['highest', 'all']
 const BALANCES: readonly Balance[] = ['round-robin', 'random', 'weighted', 'least-pending', 'hash', 'first']
 export const STALE_POLICIES: readonly StalePolicy[] = ['fail-closed', 'keep-last']
 const NO_OPTIONS: LookupOptions = Object.freeze({})
 
 export const LOOKUP_DEFAULTS = {
   state: 'ready',
-  balance: 'round-robin',
+  versions: 'highest',
+  minShare: 0,
   minZoneInstances: 1,
 } as const satisfies LookupOptions
+
+/** Weights decide how much of the load a version gets. */
+export const balanceOf = ({ balance, versions, minShare }: LookupOptions): Balance =>
+  balance === undefined ? (versions === 'all' || (minShare ?? 0) !== 0 ? 'weighted' : 'round-robin') : balance
+
+/** The name of a service. Anything else is returned as it is, for the error message. */
+export const nameOf = (service: ServiceRef): string =>
+  typeof service !== 'string' && isDefinition(service) ? service.name : (service as string)
+
+export const schemaOf = (service: ServiceRef): MetadataSchema | undefined =>
+  typeof service === 'string' ? undefined : service.schema
 
 /** npm's requirement for any version. */
 const ANY_VERSION = '*'
@@ -71,10 +100,11 @@ const ANY_VERSION = '*'
  */
 export function readQuery(
   context: QueryContext,
-  name: string,
+  service: ServiceRef,
   text: string | undefined,
   options: LookupOptions = NO_OPTIONS,
 ): Query {
+  const name = nameOf(service)
   checkName('The name of the service', name)
   checkOptions(options, LOOKUP_FIELDS)
   const {
@@ -84,12 +114,15 @@ export function readQuery(
     function: fn,
     state = LOOKUP_DEFAULTS.state,
     capability,
+    metadata,
     prerelease = context.prerelease,
-    balance = LOOKUP_DEFAULTS.balance,
+    versions = LOOKUP_DEFAULTS.versions,
+    minShare = LOOKUP_DEFAULTS.minShare,
     key,
     stale = context.stale,
     maxStaleMs,
   } = options
+  const balance = balanceOf(options)
   const faults = {
     node: node === undefined ? undefined : labelFault(node, MAX_NAME_BYTES),
     zone: zone === undefined ? undefined : labelFault(zone, MAX_NAME_BYTES),
@@ -98,6 +131,9 @@ export function readQuery(
     state: state === 'any' ? undefined : stateFault(state),
     capability: capability === undefined ? undefined : labelFault(capability, MAX_NAME_BYTES),
     prerelease: POLICIES.includes(prerelease) ? undefined : `must be one of ${POLICIES.join(', ')}`,
+    metadata: metadata === undefined ? undefined : filterFault(metadata),
+    versions: VERSIONS.includes(versions) ? undefined : `must be one of ${VERSIONS.join(', ')}`,
+    minShare: minShareFault(versions, minShare),
     balance: BALANCES.includes(balance) ? undefined : `must be one of ${BALANCES.join(', ')}`,
     key: key === undefined ? undefined : keyFault(balance, key),
     stale: STALE_POLICIES.includes(stale) ? undefined : `must be one of ${STALE_POLICIES.join(', ')}`,
@@ -118,7 +154,11 @@ export function readQuery(
     function: fn,
     state,
     capability,
+    metadata: metadata && readFilter(metadata),
+    schema: schemaOf(service),
     prerelease,
+    versions,
+    minShare,
     balance,
     key,
     stale,
@@ -138,6 +178,11 @@ export function keyFault(balance: Balance, key: unknown): Fault {
 const minZoneFault = (min: number): Fault =>
   Number.isSafeInteger(min) && min >= 1 ? undefined : 'must be a whole number, at least 1'
 
+const minShareFault = (versions: VersionPolicy, share: number): Fault =>
+  versions === 'all' && share !== 0
+    ? "must be left out: it works with the versions 'highest' only"
+    : numberFault(share, 0, 1)
+
 const maxStaleFault = (stale: StalePolicy, ms: number): Fault =>
   stale === 'keep-last'
     ? numberFault(ms, 1, MAX_TIMER_MS)
@@ -150,7 +195,15 @@ export function checkName(what: string, name: string): void {
 }
 
 /** The first condition that an instance fails, in the order of `LookupError`; or `eligible`. */
-export type Verdict = 'version' | 'function' | 'node' | 'state' | 'capability' | 'eligible'
+export type Verdict =
+  | 'version'
+  | 'function'
+  | 'node'
+  | 'state'
+  | 'capability'
+  | 'metadata'
+  | 'schema'
+  | 'eligible'
 
 /** What lookups need to know about nodes. */
 export interface NodeView {
@@ -173,5 +226,8 @@ export function judge(query: Query, entry: ServiceEntry, version: SemVer, nodes:
     return 'node'
   if (query.state !== 'any' && query.state !== stateOf(entry.meta)) return 'state'
   if (query.capability !== undefined && !hasCapability(entry.meta, query.capability)) return 'capability'
+  const metadata = metadataOf(entry.meta)
+  if (query.schema !== undefined && metadataFault(query.schema, metadata) !== undefined) return 'schema'
+  if (query.metadata !== undefined && failingField(query.metadata, metadata) !== undefined) return 'metadata'
   return 'eligible'
 }

@@ -4,13 +4,14 @@ import { isRecord } from '../check.ts'
 import { GenerationCache } from '../versions/generation-cache.ts'
 import { instanceId } from '../definition/instance.ts'
 import type { LookupCounts } from './lookup-counts.ts'
-import { LOOKUP_DEFAULTS, LOOKUP_FIELDS, readQuery } from './query.ts'
+import { filterKey, isSameFilter } from './metadata-filter.ts'
+import { balanceOf, LOOKUP_DEFAULTS, LOOKUP_FIELDS, nameOf, readQuery, schemaOf } from './query.ts'
 import type { Query, QueryContext } from './query.ts'
 import { Selector } from './selector.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
-import type { Instance } from '../types.ts'
-import type { FilterOptions, LookupOptions, LookupResult } from './types.ts'
+import type { Instance, ServiceRef } from '../types.ts'
+import type { FilterOptions, LookupOptions, LookupResult, ServicePick } from './types.ts'
 
 /** Cached selectors: keys per service, see `keyOf`, and sets of options per key. */
 const MAX_KEYS = 256
@@ -55,31 +56,47 @@ export class SelectorPool {
   }
 
   /** Throws as `readQuery`. */
-  lookup(name: string, requirement: string | undefined, options: LookupOptions | undefined): LookupResult {
-    return this.#get(name, requirement, options).next(options?.key)
+  lookup(
+    service: ServiceRef,
+    requirement: string | undefined,
+    options: LookupOptions | undefined,
+  ): LookupResult {
+    return this.#get(service, requirement, options).next(options?.key)
+  }
+
+  /** Throws as `readQuery`. */
+  acquire(
+    service: ServiceRef,
+    requirement: string | undefined,
+    options: LookupOptions | undefined,
+    tried: readonly Pick<Instance, 'id'>[] | undefined,
+  ): ServicePick {
+    return this.#get(service, requirement, options).acquire(options?.key, tried)
   }
 
   /** Throws as `readQuery`. */
   lookupAll(
-    name: string,
+    service: ServiceRef,
     requirement: string | undefined,
     options: FilterOptions | undefined,
   ): readonly Instance[] {
-    return this.#get(name, requirement, options).all()
+    return this.#get(service, requirement, options).all()
   }
 
-  #get(name: string, requirement: string | undefined, options: LookupOptions | undefined): Selector {
-    const prepared = this.#byName.get(name)
+  #get(service: ServiceRef, requirement: string | undefined, options: LookupOptions | undefined): Selector {
+    const prepared = this.#byName.get(nameOf(service))
     const plain = prepared?.plain
-    if (plain !== undefined && options === undefined && plain.query.text === requirement) return plain
+    const isPlain = plain !== undefined && options === undefined && plain.query.text === requirement
+    if (isPlain && plain.query.schema === schemaOf(service)) return plain
 
-    const selector = this.#find(prepared, requirement, options) ?? this.#prepare(name, requirement, options)
+    const selector =
+      this.#find(prepared, service, requirement, options) ?? this.#prepare(service, requirement, options)
     if (prepared !== undefined && options === undefined) prepared.plain = selector
     return selector
   }
 
-  select(name: string, requirement: string | undefined, options: LookupOptions | undefined): Selector {
-    return this.#make(readQuery(this.#context, name, requirement, options))
+  select(service: ServiceRef, requirement: string | undefined, options: LookupOptions | undefined): Selector {
+    return this.#make(readQuery(this.#context, service, requirement, options))
   }
 
   /** Removes what is cached for instances and services that are gone. */
@@ -103,19 +120,29 @@ export class SelectorPool {
 
   #find(
     prepared: Prepared | undefined,
+    service: ServiceRef,
     requirement: string | undefined,
     options: LookupOptions | undefined,
   ): Selector | undefined {
     if (prepared === undefined || !isKnown(options)) return undefined
     for (const selector of prepared.byKey.get(keyOf(requirement, options)) ?? NO_SELECTORS) {
-      if (isSameQuery(selector.query, options, this.#context)) return selector
+      if (selector.query.schema === schemaOf(service) && isSameQuery(selector.query, options, this.#context))
+        return selector
     }
     return undefined
   }
 
-  #prepare(name: string, requirement: string | undefined, options: LookupOptions | undefined): Selector {
+  #prepare(
+    service: ServiceRef,
+    requirement: string | undefined,
+    options: LookupOptions | undefined,
+  ): Selector {
     // Without a key, because lookups with different keys share the selector.
-    const selector = this.#make({ ...readQuery(this.#context, name, requirement, options), key: undefined })
+    const selector = this.#make({
+      ...readQuery(this.#context, service, requirement, options),
+      key: undefined,
+    })
+    const { name } = selector.query
     // Unknown names are not cached: callers can ask for any number of them.
     if (!this.#hasInstances(name)) return selector
     let prepared = this.#byName.get(name)
@@ -134,14 +161,14 @@ export class SelectorPool {
 
 /** The requirement, with the options that can have hundreds of values. The others have a few. */
 const keyOf = (requirement: string | undefined, options: LookupOptions | undefined): string | undefined =>
-  options?.node === undefined && options?.function === undefined
+  options?.node === undefined && options?.function === undefined && options?.metadata === undefined
     ? requirement
-    : `${options.node ?? ''}\n${options.function ?? ''}\n${String(requirement)}`
+    : `${options.node ?? ''}\n${options.function ?? ''}\n${filterKey(options.metadata)}\n${String(requirement)}`
 
 const NO_SELECTORS: readonly Selector[] = []
 const NO_OPTIONS: LookupOptions = Object.freeze({})
 
-/** Whether these options would produce this query. Name and requirement are equal already. Allocates nothing. */
+/** Whether these options would produce this query. Name and requirement are equal already. */
 function isSameQuery(query: Query, options: LookupOptions = NO_OPTIONS, context: QueryContext): boolean {
   return (
     query.node === options.node &&
@@ -151,7 +178,10 @@ function isSameQuery(query: Query, options: LookupOptions = NO_OPTIONS, context:
     query.capability === options.capability &&
     query.minZoneInstances === (options.minZoneInstances ?? LOOKUP_DEFAULTS.minZoneInstances) &&
     query.prerelease === (options.prerelease ?? context.prerelease) &&
-    query.balance === (options.balance ?? LOOKUP_DEFAULTS.balance) &&
+    isSameFilter(query.metadata, options.metadata) &&
+    query.versions === (options.versions ?? LOOKUP_DEFAULTS.versions) &&
+    query.minShare === (options.minShare ?? LOOKUP_DEFAULTS.minShare) &&
+    query.balance === balanceOf(options) &&
     query.stale === (options.stale ?? context.stale) &&
     keepsFor(query, options.maxStaleMs, context)
   )

@@ -4,7 +4,7 @@ import type { Balancer } from '../balance/balancer.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
 import { createBalancer } from '../balance/create-balancer.ts'
 import { findCandidates, findEligible, noCandidates } from './candidates.ts'
-import { argumentError } from '../check.ts'
+import { argumentError, isRecord } from '../check.ts'
 import type { LookupCounts } from './lookup-counts.ts'
 import { keyFault } from './query.ts'
 import type { Query } from './query.ts'
@@ -20,7 +20,10 @@ export class Selector implements ServiceSelector {
   readonly #index: ServiceIndex
   readonly #calls: CallTracker
   readonly #counts: LookupCounts
+  readonly #random: Random
   readonly #balancer: Balancer
+  /** Retries have their own turns. Otherwise the instance after a broken one would be skipped each time. */
+  #retryBalancer: Balancer | undefined
   #record: ServiceRecord | undefined
   #revision = -1
   #hits: readonly LookupHit[] = NO_HITS
@@ -36,6 +39,7 @@ export class Selector implements ServiceSelector {
     this.#index = index
     this.#calls = calls
     this.#counts = counts
+    this.#random = random
     this.#balancer = createBalancer(query.balance, random, calls)
     this.#miss = noCandidates(index.nodes)
   }
@@ -54,8 +58,23 @@ export class Selector implements ServiceSelector {
     return hits[this.#balancer.pick(hits, key ?? '')] ?? this.#miss
   }
 
-  acquire(key?: string): ServicePick {
-    return new AcquiredPick(this.next(key), this.#calls)
+  acquire(key: string | undefined = this.query.key, tried?: readonly Pick<Instance, 'id'>[]): ServicePick {
+    const result = (tried === undefined ? undefined : this.#nextUntried(key, tried)) ?? this.next(key)
+    return new AcquiredPick(result, this.#index.revisionOf(this.query.name), this.#calls)
+  }
+
+  /** Undefined if no other instance matches. Cost: one pass over the service. */
+  #nextUntried(key: string | undefined, tried: readonly Pick<Instance, 'id'>[]): LookupHit | undefined {
+    if (!isListOfRecords(tried))
+      throw argumentError('The argument tried', tried, 'must be a list of instances')
+    const record = this.#index.get(this.query.name)
+    if (tried.length === 0 || record === undefined) return undefined
+    this.#checkKey(key)
+    const { hits } = findCandidates(this.query, record, this.#index.nodes, this.#calls, tried)
+    if (hits.length === 0) return undefined
+    this.#counts.found++
+    this.#retryBalancer ??= createBalancer(this.query.balance, this.#random, this.#calls)
+    return hits[this.#retryBalancer.pick(hits, key ?? '')]
   }
 
   /** All matching instances of all versions, the highest version first. The same list until the service changes. */
@@ -98,6 +117,8 @@ export class Selector implements ServiceSelector {
     return new StaleChoice(this.query, this.#index, staleInstances, this.#calls)
   }
 }
+
+const isListOfRecords = (value: unknown): boolean => Array.isArray(value) && value.every(isRecord)
 
 const NO_HITS: readonly LookupHit[] = []
 const NO_INSTANCES: readonly Instance[] = Object.freeze([])

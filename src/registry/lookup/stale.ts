@@ -1,5 +1,5 @@
 import type { CallTracker } from '../balance/call-tracker.ts'
-import { choose, findCandidates } from './candidates.ts'
+import { choose, findCandidates, withVersions } from './candidates.ts'
 import { judge } from './query.ts'
 import type { Query } from './query.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
@@ -56,11 +56,10 @@ function chooseStale(
   degraded: boolean,
   calls: CallTracker,
 ): readonly LookupHit[] {
-  const [best] = instances
-  const hits = instances
-    .filter(({ version }) => best !== undefined && compareVersions(version, best.version) === 0)
-    .map((service) => Object.freeze<LookupHit>({ ok: true, service, stale: true, degraded }))
-  return choose(query, hits, calls)
+  const hits = instances.map((service) =>
+    Object.freeze<LookupHit>({ ok: true, service, stale: true, degraded }),
+  )
+  return choose(query, withVersions(query, hits), calls)
 }
 
 /** Ids of the instances that a lookup would return as stale. */

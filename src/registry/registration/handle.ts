@@ -9,7 +9,7 @@ import { argumentError, checkOptions } from '../check.ts'
 import { checkDrain, untilDrained, type DrainOptions } from './drain.ts'
 import { SERVICE_TOPIC, toInstance } from '../definition/instance.ts'
 import type { ServiceMeta } from '../definition/instance.ts'
-import { patchService, toMeta } from '../definition/definition.ts'
+import { checkMetadata, patchService, toMeta } from '../definition/definition.ts'
 import { FIELD_FAULTS, stateFault } from '../definition/validation.ts'
 import { REMOVAL_REASONS } from '../events.ts'
 import type { Instance, InstanceState, ServiceDefinition, ServicePatch } from '../types.ts'
@@ -307,6 +307,7 @@ export class RegistrationHandle implements AsyncDisposable {
   /** The description for other nodes. A state set by probes, by hand or by a drain overrides that of the definition. */
   #describe(definition: ServiceDefinition): JsonObject {
     const { host, registeredAt } = this.#parts
+    checkMetadata(definition)
     if (this.#health === undefined) return toMeta(definition, host.zone, registeredAt)
     const { report, manualState } = this.#health
     const isManual = report.reason === 'manual'

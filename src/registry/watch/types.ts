@@ -2,7 +2,7 @@ import type { Instance } from '../types.ts'
 import type { FilterOptions, StaleOptions } from '../lookup/types.ts'
 
 /** The instances of a service at one moment. Frozen: keep it as long as you like. */
-export interface Snapshot {
+export interface Snapshot<Service = string> {
   /** The name of the service. */
   readonly service: string
   /** Identifies one life of one registry. After a restart it is a different one. */
@@ -13,7 +13,7 @@ export interface Snapshot {
    */
   readonly revision: number
   /** The result of `lookupAll`, the highest version first. The same array as before when no matching instance has changed. */
-  readonly instances: readonly Instance[]
+  readonly instances: readonly Instance<Service>[]
   /** True when nothing matches and `instances` are stale. See `StaleOptions`. */
   readonly stale: boolean
   /** Everything this node knows may be old. See `registry.degraded`. */
@@ -28,7 +28,7 @@ export interface Snapshot {
  */
 export type Since = Pick<Snapshot, 'epoch' | 'revision'> & { readonly degraded?: boolean | undefined }
 
-export interface WatchOptions extends FilterOptions, StaleOptions {
+export interface WatchOptions<Service = string> extends FilterOptions<Service>, StaleOptions {
   /** Aborting it makes every loop throw its reason, and ends every listener. */
   readonly signal?: AbortSignal | undefined
   /**
@@ -44,7 +44,7 @@ export interface WatchOptions extends FilterOptions, StaleOptions {
  * The first snapshot arrives at once, then one after each change. A slow reader skips intermediate snapshots, but never the last
  * one. A snapshot arrives after the events of the same change. All changes of one turn of the event loop make one snapshot.
  */
-export interface ServiceWatch extends AsyncIterable<Snapshot, undefined> {
+export interface ServiceWatch<Service = string> extends AsyncIterable<Snapshot<Service>, undefined> {
   /** The name of the service. */
   readonly service: string
   /**
@@ -58,12 +58,12 @@ export interface ServiceWatch extends AsyncIterable<Snapshot, undefined> {
    * `for await (const snapshot of watch)`. When the registry closes, the loop ends after the newest snapshot. When the signal
    * aborts, it throws the reason (by default an `AbortError`).
    */
-  [Symbol.asyncIterator](): AsyncIterator<Snapshot, undefined>
+  [Symbol.asyncIterator](): AsyncIterator<Snapshot<Service>, undefined>
   /**
    * Calls the listener with each snapshot. Ends when the returned function is called, the signal aborts, or the registry closes.
    * An error of the listener becomes an `uncaughtException`; other listeners still run.
    *
    * Throws `ROLLCALL_INVALID_ARGUMENT` unless `listener` is a function.
    */
-  subscribe(listener: (snapshot: Snapshot) => void): () => void
+  subscribe(listener: (snapshot: Snapshot<Service>) => void): () => void
 }

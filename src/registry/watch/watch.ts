@@ -3,6 +3,7 @@ import { FILTER_FIELDS, readQuery, STALE_FIELDS } from '../lookup/query.ts'
 import type { Query } from '../lookup/query.ts'
 import { positionOf } from '../state/revisions.ts'
 import { numberFault } from '../definition/validation.ts'
+import type { ServiceRef } from '../types.ts'
 import type { SubscriptionParts } from './subscription.ts'
 import { WatchListener } from './listener.ts'
 import { WatchIterator } from './iterator.ts'
@@ -12,15 +13,16 @@ import type { Watches } from './watches.ts'
 const WATCH_FIELDS = [...FILTER_FIELDS, ...STALE_FIELDS, 'signal', 'since'] as const
 
 /** Checks the arguments of `registry.watch`, and returns the watch. */
-export function openWatch(
+export function openWatch<S extends ServiceRef>(
   watches: Watches,
-  name: string,
+  service: S,
   requirement: string | undefined,
-  options: WatchOptions,
-): ServiceWatch {
+  options: WatchOptions<S> = {},
+): ServiceWatch<S> {
   checkOptions(options, WATCH_FIELDS)
-  const { signal, since, ...filters } = options
-  return new Watch(watches, readQuery(watches.sources.queries, name, requirement, filters), { signal, since })
+  const { signal, since, ...filters } = options as WatchOptions
+  const query = readQuery(watches.sources.queries, service, requirement, filters)
+  return new Watch(watches, query, { signal, since }) as ServiceWatch<S>
 }
 
 /** See `ServiceWatch`. A watch without readers costs nothing. */

@@ -4,6 +4,7 @@ import { Subscribers, WatchCounts } from './subscribers.ts'
 import type { Query, QueryContext } from '../lookup/query.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
+import type { MetadataSchema } from '../types.ts'
 import { ServiceView } from './service-view.ts'
 
 export interface WatchSources {
@@ -105,6 +106,24 @@ export class Watches {
   }
 }
 
+/** A number for each schema, because a schema has no text. */
+const schemaNumbers = new WeakMap<MetadataSchema, number>()
+let schemaCount = 0
+
 /** Equal for queries with the same result for one service. */
-const keyOf = ({ text, node, function: fn, state, capability, prerelease, maxStaleMs }: Query): string =>
-  JSON.stringify([text, node, fn, state, capability, prerelease, maxStaleMs])
+function keyOf(query: Query): string {
+  const { text, node, function: fn, state, capability, metadata = [], schema, prerelease, maxStaleMs } = query
+  if (schema !== undefined && !schemaNumbers.has(schema)) schemaNumbers.set(schema, ++schemaCount)
+  const schemaNumber = schema && schemaNumbers.get(schema)
+  return JSON.stringify([
+    text,
+    node,
+    fn,
+    state,
+    capability,
+    [...metadata],
+    schemaNumber,
+    prerelease,
+    maxStaleMs,
+  ])
+}

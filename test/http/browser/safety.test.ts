@@ -21,7 +21,7 @@ describePage('the page is safe and accessible', (fixture) => {
       await driver.page.keyboard.press('Enter')
       await waitFor(async () =>
         expect(await driver.page.locator('#explanations .text').allTextContents()).toEqual([
-          `${name} 1.0.0 on other is returned, in turn with the others of this version`,
+          `${name} 1.0.0 on other is returned, in turn with the others`,
         ]),
       )
     }

@@ -79,7 +79,7 @@ test('a definition is a deeply frozen copy, and defining it again returns the sa
   metadata.owner.team = 'b'
   retry.limit = 99
   expect(definition.metadata).toEqual({ owner: { team: 'a' } })
-  expect(definition.functions['f/0']?.retry.limit).toBe(1)
+  expect(definition.functions['f/0'].retry.limit).toBe(1)
   for (const part of [
     definition,
     definition.metadata,
@@ -87,7 +87,7 @@ test('a definition is a deeply frozen copy, and defining it again returns the sa
     definition.retry,
     definition.functions,
     definition.functions['f/0'],
-    definition.functions['f/0']?.retry,
+    definition.functions['f/0'].retry,
     definition.capabilities,
   ]) {
     expect(Object.isFrozen(part)).toBe(true)
