@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { RollcallError } from '../errors.ts'
 import type { Registry } from '../registry/registry.ts'
-import { argumentError, isRecord } from '../tracker/validation.ts'
+import { checkRegistry } from '../registry/check.ts'
 import { HttpApi } from './http-api.ts'
 import type { Next } from './http-api.ts'
 import { resolveHttpOptions } from './options.ts'
@@ -35,10 +35,7 @@ export function httpHandler(registry: Registry, options: HttpOptions = {}): Http
 /** Throws as `httpHandler`. */
 export function createApi(registry: Registry, options: HttpOptions): HttpApi {
   const resolved = resolveHttpOptions(options)
-  if (!isRegistry(registry)) throw argumentError('The registry', registry, 'must come from createRegistry')
+  checkRegistry(registry)
   if (registry.closed) throw new RollcallError('ROLLCALL_CLOSED')
   return new HttpApi(registry, resolved)
 }
-
-const isRegistry = (registry: unknown): boolean =>
-  isRecord(registry) && isRecord(registry['tracker']) && typeof registry['diagnostics'] === 'function'

@@ -10,6 +10,7 @@ import { readQueryString } from './requests/query-string.ts'
 import { RateLimiter } from '../rate-limiter.ts'
 import { HttpError, problemFromError } from './responses/problem.ts'
 import { Sender } from './responses/sender.ts'
+import { discoveryRoutes } from './routes/discovery-routes.ts'
 import { healthRoutes, Readiness } from './routes/health-routes.ts'
 import { metricsRoutes } from './routes/metrics-routes.ts'
 import { LeasedRegistrations } from './routes/leased-registrations.ts'
@@ -57,6 +58,7 @@ export class HttpApi {
     this.#streams = new Streams(registry, options)
     this.#router = new Router<Methods>({
       ...readRoutes(registry),
+      ...discoveryRoutes(registry),
       ...registrationRoutes(this.#registrations),
       ...streamRoutes(this.#streams),
       ...healthRoutes(registry, this.#readiness),

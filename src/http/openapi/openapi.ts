@@ -2,6 +2,7 @@ import { LIBRARY_VERSION } from '../../version.ts'
 import {
   COMMON_ERRORS,
   jsonResponse,
+  withBody,
   openOperation,
   pathParameter,
   problemResponse,
@@ -11,7 +12,7 @@ import {
   writeOperation,
 } from './operations.ts'
 import { flag, listOf, object, oneOf, ref, SCHEMAS, state, text } from './schemas.ts'
-import type { OpenApi } from './types.ts'
+import type { OpenApi, Operation, Schema } from './types.ts'
 
 const NAME = pathParameter('name', { ...text, minLength: 1 }, 'Name of a service.')
 const ID = pathParameter(
@@ -35,6 +36,10 @@ const FILTERS = [
     enum: [...(state.enum ?? []), 'any'],
   }),
   queryParameter('capability', 'Returns only instances whose capability of this name is ready.'),
+  queryParameter(
+    'metadata',
+    'Returns only instances whose metadata has these values. JSON, such as {"region":"eu","tier":["gold","silver"]}.',
+  ),
   queryParameter(
     'prerelease',
     'Whether a requirement without a pre-release also matches pre-releases.',
@@ -62,6 +67,16 @@ const LOOKUP = [
   NAME,
   VERSION,
   ...FILTERS,
+  queryParameter(
+    'versions',
+    'Which of the matching versions get calls. Default: highest.',
+    oneOf('highest', 'all'),
+  ),
+  queryParameter(
+    'minShare',
+    'Share of the matching instances that the highest version needs to get all calls. Default: 0.',
+    { type: 'number', minimum: 0 },
+  ),
   queryParameter('zone', 'Prefers instances in this zone.'),
   queryParameter(
     'minZoneInstances',
@@ -81,6 +96,21 @@ const LAST_EVENT_ID = queryParameter(
   'lastEventId',
   'Continues after this event. The header Last-Event-ID does the same and has priority.',
 )
+
+const SELECTION = [
+  queryParameter('service', 'Returns only instances of this service. Default: all services.'),
+  VERSION,
+  ...FILTERS,
+]
+
+const ETAG = {
+  ETag: { description: 'Send it as If-None-Match to get 304 while nothing changes.', schema: text },
+}
+
+const discoveryResponses = (description: string, schema: Schema): Operation['responses'] => ({
+  '200': { ...jsonResponse(description, schema), headers: ETAG },
+  '304': { description: 'Nothing has changed.', headers: ETAG },
+})
 
 const UNKNOWN_REGISTRATION = problemResponse('No registration has this id, or its lease has expired.')
 
@@ -226,6 +256,39 @@ export const OPENAPI: OpenApi = {
           '202': jsonResponse('The service is draining.', ref('Registration')),
           '404': UNKNOWN_REGISTRATION,
         },
+      ),
+    },
+    '/v1/sd/prometheus': {
+      get: readOperation(
+        'prometheus',
+        'Lists the ready instances for the HTTP service discovery of Prometheus.',
+        SELECTION,
+        discoveryResponses('One target group for each instance with an address.', listOf(ref('TargetGroup'))),
+      ),
+    },
+    '/v1/sd/traefik': {
+      get: readOperation(
+        'traefik',
+        'Lists the ready instances for the HTTP provider of Traefik.',
+        [
+          ...SELECTION,
+          queryParameter('domain', 'Adds a router for the host <service>.<domain> to each service.'),
+        ],
+        discoveryResponses('A dynamic configuration of Traefik.', { type: 'object' }),
+      ),
+    },
+    '/v3/discovery:endpoints': {
+      post: withBody(
+        readOperation(
+          'envoy',
+          'Lists the ready instances for the endpoint discovery (EDS) of Envoy.',
+          [],
+          discoveryResponses(
+            'A DiscoveryResponse with one ClusterLoadAssignment for each name.',
+            object({ version_info: text, type_url: text, resources: listOf({ type: 'object' }) }),
+          ),
+        ),
+        { required: true, schema: 'DiscoveryRequest' },
       ),
     },
     '/metrics': {

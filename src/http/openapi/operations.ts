@@ -73,34 +73,38 @@ export const readOperation = (
   responses: { ...responses, ...TOKEN_ERRORS },
 })
 
-/**
- * An operation that needs the token for writes.
- *
- * @param body - `schema` is the name of a component schema. Undefined: the operation has no body.
- */
-export const writeOperation = (
+/** The JSON body of a request. */
+interface Body {
+  readonly required: boolean
+  /** The name of a component schema. */
+  readonly schema: string
+}
+
+/** Adds a body and its errors to an operation. */
+export const withBody = (operation: Operation, { required, schema }: Body): Operation => ({
+  ...operation,
+  requestBody: { required, content: { 'application/json': { schema: ref(schema) } } },
+  responses: {
+    ...operation.responses,
+    '413': problemResponse('The body is too long.'),
+    '415': problemResponse('The body is not JSON in UTF-8, or it is compressed.'),
+  },
+})
+
+/** An operation that needs the token for writes. Without `body`, it has none. */
+export function writeOperation(
   operationId: string,
   summary: string,
   parameters: readonly Parameter[],
-  body: { readonly required: boolean; readonly schema: string } | undefined,
+  body: Body | undefined,
   responses: Operation['responses'],
-): Operation => ({
-  operationId,
-  summary,
-  security: TOKEN_REQUIRED,
-  parameters,
-  ...(body && {
-    requestBody: { required: body.required, content: { 'application/json': { schema: ref(body.schema) } } },
-  }),
-  responses: {
-    ...responses,
-    ...(body && {
-      '413': problemResponse('The body is too long.'),
-      '415': problemResponse('The body is not JSON in UTF-8, or it is compressed.'),
-    }),
-    ...TOKEN_ERRORS,
-  },
-})
+): Operation {
+  const operation = {
+    ...readOperation(operationId, summary, parameters, responses),
+    security: TOKEN_REQUIRED,
+  }
+  return body === undefined ? operation : withBody(operation, body)
+}
 
 /** An operation that never needs a token. */
 export const openOperation = (

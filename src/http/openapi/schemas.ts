@@ -109,8 +109,8 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
       node: text,
       returned: flag,
       reason: oneOf(
-        ...['returned', 'stale', 'version', 'function', 'node', 'state', 'capability', 'older', 'weight'],
-        ...['outlier', 'zone', 'suspected', 'flapping', 'down', 'invalid', 'unauthorized'],
+        ...['returned', 'stale', 'version', 'function', 'node', 'state', 'capability', 'metadata', 'schema'],
+        ...['older', 'weight', 'outlier', 'zone', 'suspected', 'flapping', 'down', 'invalid', 'unauthorized'],
       ),
       text,
     },
@@ -128,6 +128,20 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
   DrainBody: {
     ...object({ settleMs: ms, graceMs: ms }, ['settleMs', 'graceMs']),
     additionalProperties: false,
+  },
+  TargetGroup: object({ targets: listOf(text), labels: mapOf(text) }),
+  DiscoveryRequest: {
+    ...object(
+      {
+        resource_names: {
+          ...listOf(text),
+          description: 'Names of services. Each may have a query, as in Billing?version=2.0.0.',
+        },
+        version_info: { ...text, description: 'The version of the last response.' },
+      },
+      ['resource_names', 'version_info'],
+    ),
+    additionalProperties: true,
   },
   Problem: object(
     {

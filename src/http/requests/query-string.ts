@@ -40,16 +40,25 @@ const ruleFor = (known: readonly string[]): string =>
 export function readOptions(
   query: QueryString,
   names: readonly string[],
-): Readonly<Record<string, string | number>> | undefined {
-  let options: Record<string, string | number> | undefined
+): Readonly<Record<string, unknown>> | undefined {
+  let options: Record<string, unknown> | undefined
   for (const name of names) {
     const text = query.get(name)
-    if (text !== undefined) (options ??= {})[name] = NUMBERS.has(name) ? readNumber(name, text) : text
+    if (text !== undefined) (options ??= {})[name] = readValue(name, text)
   }
   return options
 }
 
-const NUMBERS: ReadonlySet<string> = new Set(['minZoneInstances', 'maxStaleMs'])
+const NUMBERS: ReadonlySet<string> = new Set(['minShare', 'minZoneInstances', 'maxStaleMs'])
+
+function readValue(name: string, text: string): unknown {
+  if (name !== 'metadata') return NUMBERS.has(name) ? readNumber(name, text) : text
+  try {
+    return JSON.parse(text)
+  } catch {
+    throw argumentError('The parameter metadata', text, 'must be JSON, such as {"region":"eu"}')
+  }
+}
 
 function readNumber(name: string, text: string): number {
   if (/^-?\d+(?:\.\d+)?$/.test(text)) return Number(text)

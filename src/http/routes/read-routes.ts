@@ -13,11 +13,14 @@ export const FILTERS = [
   'function',
   'state',
   'capability',
+  'metadata',
   'prerelease',
 ] as const satisfies readonly (keyof FilterOptions)[]
 
 const OPTIONS = [
   ...FILTERS,
+  'versions',
+  'minShare',
   'zone',
   'minZoneInstances',
   'balance',
@@ -68,7 +71,7 @@ const MISS_DETAILS: Readonly<Record<LookupError, string>> = {
   noversion: 'Instances exist, but none has a matching version',
   nofunction: 'Instances with a matching version exist, but none offers the function',
   noinstance:
-    'Instances with a matching version exist, but none is in the requested state (default: ready), on the requested node or has the requested capability',
+    'Instances with a matching version exist, but none is in the requested state (default: ready), on the requested node or has the requested capability and metadata',
 }
 
 const missResponse = (error: LookupError, degraded: boolean): HttpResponse =>

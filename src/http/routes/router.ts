@@ -19,7 +19,7 @@ export class Router<Target> {
 
   constructor(targets: Readonly<Record<string, Target>>) {
     for (const [path, target] of Object.entries(targets)) {
-      if (path.includes(':')) this.#patterns.push({ segments: path.split('/'), target })
+      if (path.includes('/:')) this.#patterns.push({ segments: path.split('/'), target })
       else this.#fixed.set(path, { target, parameter: '' })
     }
   }

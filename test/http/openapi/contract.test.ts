@@ -2,6 +2,7 @@ import { Validator } from '@seriousme/openapi-schema-validator'
 import { describe, expect, test, vi } from 'vitest'
 import { RollcallError } from '../../../src/errors.ts'
 import { OPENAPI } from '../../../src/http/openapi/openapi.ts'
+import { discoveryRoutes } from '../../../src/http/routes/discovery-routes.ts'
 import { healthRoutes, Readiness } from '../../../src/http/routes/health-routes.ts'
 import { LeasedRegistrations } from '../../../src/http/routes/leased-registrations.ts'
 import { metricsRoutes } from '../../../src/http/routes/metrics-routes.ts'
@@ -18,6 +19,7 @@ import type { Send } from '../handler-fixture.ts'
 import { documentedResponses, seenResponses } from './contract.ts'
 
 const MAIL = { name: 'Mail', version: '1.0.0', leaseMs: 10_000 }
+const DISCOVERY = { resource_names: ['mail'] }
 const metrics = {
   contentType: 'text/plain; version=0.0.4; charset=utf-8',
   metrics: () => Promise.resolve('up 1\n'),
@@ -68,7 +70,7 @@ describe('every documented status occurs, with the documented body', () => {
       registry.register({ name: 'mail', version: '1.0.0' })
       expect((await send('PUT /v1/registrations/mail', { headers: writer, body: MAIL })).status).toBe(201)
       for (const { line } of operations) {
-        const body = line.startsWith('PUT') ? MAIL : undefined
+        const body = line.startsWith('PUT') ? MAIL : line.includes('discovery') ? DISCOVERY : undefined
         if (!line.startsWith('DELETE'))
           expect((await send(line, { headers: writer, body })).status).toBeLessThan(300)
       }
@@ -76,6 +78,16 @@ describe('every documented status occurs, with the documented body', () => {
       expect((await send('PUT /v1/registrations/mail', { headers: writer, body: other })).status).toBe(409)
       expect((await send('DELETE /v1/registrations/mail', { headers: writer })).status).toBe(204)
     }, tokens)
+  })
+
+  test('304: the client has the content', async () => {
+    await withHandler(async ({ send }) => {
+      for (const { line, takesBody } of operations.filter((each) => /\/sd\/|discovery/.test(each.line))) {
+        const body = takesBody ? DISCOVERY : undefined
+        const headers = { 'if-none-match': (await send(line, { body })).headers['etag'] ?? '' }
+        expect((await send(line, { body, headers })).status, line).toBe(304)
+      }
+    })
   })
 
   test('400: unknown parameter', async () => {
@@ -193,6 +205,7 @@ test('the document lists exactly the paths, methods and parameters of the routes
     })
     const routes: Routes = {
       ...readRoutes(registry),
+      ...discoveryRoutes(registry),
       ...streamRoutes(streams),
       ...registrationRoutes(
         new LeasedRegistrations(registry, {
@@ -208,7 +221,7 @@ test('the document lists exactly the paths, methods and parameters of the routes
     streams.close()
     const actual = Object.entries(routes).flatMap(([path, methods]) =>
       Object.entries(methods).map(([method, { queryParameters = [], access }]) => {
-        const template = path.replace(/:(\w+)/, '{$1}')
+        const template = path.replace(/\/:(\w+)/, '/{$1}')
         return [`${method} ${template}`, access, [...queryParameters].sort()]
       }),
     )

@@ -104,7 +104,7 @@ function checkHeaders(what: string, method: string, { status, headers, text }: R
   })
   const cors = Object.keys(headers).filter((name) => name.startsWith('access-control-'))
   expect(cors, what).toEqual([])
-  if (status === 204 || headers['content-type'] === 'text/event-stream')
+  if (status === 204 || status === 304 || headers['content-type'] === 'text/event-stream')
     expect(headers['content-length'], what).toBeUndefined()
   else if (method !== 'HEAD') expect(headers['content-length'], what).toBe(String(Buffer.byteLength(text)))
   expect(text, what).not.toMatch(/\n\s+at |node_modules|\/src\/|<html/i)

@@ -1,0 +1,43 @@
+import { endpointOf, type Endpoint } from '../../registry/definition/address.ts'
+import type { Instance } from '../../registry/types.ts'
+
+/** An instance as a load balancer needs it. */
+export interface Server {
+  readonly instance: Instance
+  readonly endpoint: Endpoint
+  /** A whole number from 1 to 1,000. Other tools do not accept fractions. */
+  readonly weight: number
+}
+
+const MAX_WEIGHT = 1_000
+
+/** The instances of one service that have a usable address. As in a lookup, weight 0 counts only if all have it. */
+export function serversOf(
+  instances: readonly Instance[],
+  isUsable: (endpoint: Endpoint) => boolean,
+): Server[] {
+  const usable = instances.flatMap((instance) => {
+    const endpoint = endpointOf(instance.address)
+    return endpoint !== undefined && isUsable(endpoint)
+      ? [{ instance, endpoint, weight: instance.weight }]
+      : []
+  })
+  const highest = usable.reduce((max, { weight }) => Math.max(max, weight), 0)
+  if (highest === 0) return usable.map((server) => ({ ...server, weight: 1 }))
+  const isWhole = highest <= MAX_WEIGHT && usable.every(({ weight }) => Number.isInteger(weight))
+  const scaled = (weight: number): number =>
+    isWhole ? weight : Math.max(1, Math.round((weight / highest) * MAX_WEIGHT))
+  return usable
+    .filter(({ weight }) => weight > 0)
+    .map((server) => ({ ...server, weight: scaled(server.weight) }))
+}
+
+export function groupBy<Item>(items: readonly Item[], keyOf: (item: Item) => string): Map<string, Item[]> {
+  const groups = new Map<string, Item[]>()
+  for (const item of items) {
+    const group = groups.get(keyOf(item))
+    if (group === undefined) groups.set(keyOf(item), [item])
+    else group.push(item)
+  }
+  return groups
+}
