@@ -41,6 +41,13 @@ export const ERROR_CODES = {
     'A peer registered a service with invalid fields. Reported by an event, never thrown.',
   ROLLCALL_SERVICE_UNAUTHORIZED:
     'The option authorize refuses a service of a peer, so it is hidden. Reported by an event, never thrown.',
+  ROLLCALL_CALL_NOSERVICE: 'A call found no instance of its service.',
+  ROLLCALL_CALL_NOVERSION: 'A call found instances, but none has a matching version.',
+  ROLLCALL_CALL_NOFUNCTION: 'A call found instances with a matching version, but none offers the function.',
+  ROLLCALL_CALL_NOINSTANCE:
+    'A call found instances with a matching version, but none is ready and matches the filters.',
+  ROLLCALL_CALL_TIMEOUT: 'The last attempt of a call got no response in time.',
+  ROLLCALL_CALL_FAILED: 'The last attempt of a call got no connection, or its connection broke.',
   ROLLCALL_CONSOLE_PATH:
     'A console socket cannot use this path: it is too long, its folder does not exist, or another kind of file is there.',
   ROLLCALL_CONSOLE_UNTRUSTED: 'Other users can change the console socket or its folder.',

@@ -1,0 +1,221 @@
+import { channel } from 'node:diagnostics_channel'
+import type { RollcallErrorCode } from '../errors.ts'
+import { isEmpty } from '../registry/definition/definition.ts'
+import { nameOf } from '../registry/lookup/query.ts'
+import type { CallOutcome, LookupError, ServicePick } from '../registry/lookup/types.ts'
+import type { Registry } from '../registry/registry.ts'
+import type { CallOptions, Instance, ServiceRef } from '../registry/types.ts'
+import { CALL_CHANNELS, CallError, type Attempt, type AttemptEnd, type CallEvent } from './attempts.ts'
+import type { CallPlan } from './options.ts'
+import type { RetryBudget } from './retry-budget.ts'
+
+export interface CallContext {
+  readonly registry: Registry
+  readonly budgetOf: (service: string) => RetryBudget
+}
+
+export interface CallRequest extends Pick<CallEvent, 'method' | 'path' | 'headers'> {
+  readonly service: ServiceRef
+  readonly plan: CallPlan
+  /** Whether an instance may get the request although another one got it before. */
+  readonly isRepeatable: boolean
+  /** Whether its body is a stream, which takes any time. Then only `deadlineMs` limits the whole call. */
+  readonly isStreamed: boolean
+}
+
+/** The attempt that is running. */
+interface Running {
+  readonly pick: ServicePick
+  readonly instance: Instance
+  readonly options: CallOptions
+  readonly startedAt: number
+  status: number | undefined
+}
+
+const MISSES = {
+  noservice: ['ROLLCALL_CALL_NOSERVICE', 'found no instance'],
+  noversion: ['ROLLCALL_CALL_NOVERSION', 'found no instance with a matching version'],
+  nofunction: ['ROLLCALL_CALL_NOFUNCTION', 'found no instance with the function'],
+  noinstance: ['ROLLCALL_CALL_NOINSTANCE', 'found no instance that is ready and matches the filters'],
+} as const satisfies Record<LookupError, readonly [RollcallErrorCode, string]>
+
+/** A request that was not sent goes to so many other instances, whatever its method and its retries. */
+const MAX_FAILOVERS = 5
+
+const CHANNELS = {
+  start: channel(CALL_CHANNELS.start),
+  attempt: channel(CALL_CHANNELS.attempt),
+  end: channel(CALL_CHANNELS.end),
+}
+
+/** Statuses with which an instance says that it cannot serve, while another one may. */
+const isUnavailable = (status: number): boolean => status >= 502 && status <= 504
+
+const outcomeOf = (status = 0): CallOutcome => (isUnavailable(status) ? 'error' : 'ok')
+
+/**
+ * The decisions of one call: which instance is asked, for how long, and whether another attempt follows. It sends nothing.
+ * `begin` starts an attempt. `answered`, `failed` or `end` says how it went.
+ */
+export class Call {
+  readonly #context: CallContext
+  readonly #request: CallRequest
+  readonly #event: CallEvent & { readonly attempts: Attempt[]; error: Error | undefined }
+  #running: Running | undefined
+  /** The pick for the next attempt, if `failed` has made it. */
+  #next: ServicePick | undefined
+  #deadline = Infinity
+  #retries = 0
+  #failovers = 0
+
+  constructor(context: CallContext, request: CallRequest) {
+    const { service, method, path, headers } = request
+    this.#context = context
+    this.#request = request
+    this.#event = { service: nameOf(service), method, path, headers, attempts: [], error: undefined }
+    CHANNELS.start.publish(this.#event)
+  }
+
+  /** Chooses the instance for the next attempt. Throws a `CallError`, or as `registry.lookup`. */
+  begin(): Instance {
+    const pick = this.#next ?? this.#acquire()
+    this.#next = undefined
+    const { result } = pick
+    if (!result.ok) {
+      const [code, problem] = MISSES[result.error]
+      throw this.#error(code, problem)
+    }
+    const startedAt = performance.now()
+    const options = this.#optionsOf(result.service)
+    this.#running = { pick, instance: result.service, options, startedAt, status: undefined }
+    if (this.#event.attempts.length === 0) {
+      const { plan, isStreamed } = this.#request
+      const { limit, afterMs } = options.retry
+      const sumMs = isStreamed ? Infinity : options.timeoutMs + limit * (afterMs + options.timeoutMs)
+      this.#deadline = startedAt + (plan.deadlineMs ?? sumMs)
+      this.#context.budgetOf(this.#event.service).addCall(startedAt)
+    }
+    return result.service
+  }
+
+  /** Time until the deadline, ms. It may be Infinity. */
+  get leftMs(): number {
+    return Math.max(0, Math.ceil(this.#deadline - performance.now()))
+  }
+
+  /** How long the running attempt may wait for the instance from now on, ms. */
+  get timeoutMs(): number {
+    return Math.min(this.#running?.options.timeoutMs ?? 0, this.leftMs)
+  }
+
+  /** A response begins. Returns the pause before the next attempt, ms. Undefined: the caller gets this response. */
+  answered(status: number, retryAfter: string | readonly string[] | undefined): number | undefined {
+    const running = this.#running
+    if (running === undefined) return undefined
+    running.status = status
+    if (status < 429 || !this.#request.isRepeatable) return undefined
+    const askedMs = retryAfterMs(retryAfter)
+    const isWorthIt = isUnavailable(status) || (status === 429 && askedMs !== undefined)
+    const pauseMs = isWorthIt ? this.#takeRetry(running, askedMs) : undefined
+    if (pauseMs !== undefined) this.#endAttempt('answered')
+    return pauseMs
+  }
+
+  /** The attempt failed. Returns the pause before the next one in ms, or the error of the call. */
+  failed(why: 'unreachable' | 'reset' | 'timeout', error?: Error): number | CallError {
+    const running = this.#running
+    this.#endAttempt(why, error)
+    if (why === 'unreachable' && this.#failOver()) return 0
+    // If a response has begun, the caller has a part of it.
+    const mayRetry = running?.status === undefined && (why === 'unreachable' || this.#request.isRepeatable)
+    const pauseMs = running !== undefined && mayRetry ? this.#takeRetry(running) : undefined
+    if (pauseMs !== undefined) return pauseMs
+    return why === 'timeout'
+      ? this.#error('ROLLCALL_CALL_TIMEOUT', 'got no response in time')
+      : this.#error('ROLLCALL_CALL_FAILED', 'failed')
+  }
+
+  /** The response is complete, or the call has ended with this error. Call it once. */
+  end(error?: Error): void {
+    this.#next?.release()
+    const isObserved = error !== undefined || CHANNELS.attempt.hasSubscribers || CHANNELS.end.hasSubscribers
+    // The usual end. Nobody would read the record of this attempt.
+    if (!isObserved) this.#running?.pick.report(outcomeOf(this.#running.status))
+    else this.#endAttempt(error === undefined ? 'answered' : 'aborted', error)
+    this.#event.error = error
+    CHANNELS.end.publish(this.#event)
+  }
+
+  #acquire(): ServicePick {
+    const { service, plan } = this.#request
+    const { attempts } = this.#event
+    const tried = attempts.length === 0 ? undefined : attempts.map(({ instance }) => instance)
+    return this.#context.registry.acquire(service as string, plan.requirement, plan.lookup, tried)
+  }
+
+  #optionsOf(instance: Instance): CallOptions {
+    const { plan, path } = this.#request
+    const { functions } = instance
+    const fn = isEmpty(functions) ? '' : (plan.lookup?.function ?? functionOfPath(path))
+    const declared = (Object.hasOwn(functions, fn) ? functions[fn] : undefined) ?? instance
+    if (plan.timeoutMs === undefined && plan.retry === undefined) return declared
+    return { timeoutMs: plan.timeoutMs ?? declared.timeoutMs, retry: plan.retry ?? declared.retry }
+  }
+
+  /** Picks an instance that was not tried yet, if there is one. That adds no load, so it is not a retry. */
+  #failOver(): boolean {
+    if (this.#failovers === MAX_FAILOVERS || this.leftMs === 0) return false
+    const pick = this.#acquire()
+    const id = pick.service?.id
+    if (id === undefined || this.#event.attempts.some(({ instance }) => instance.id === id)) {
+      pick.release()
+      return false
+    }
+    this.#failovers++
+    this.#next = pick
+    return true
+  }
+
+  /** Returns the pause before a retry, if the limit, the deadline and the budget allow one. */
+  #takeRetry({ options: { retry } }: Running, askedMs = 0): number | undefined {
+    const pauseMs = Math.max(retry.afterMs, askedMs)
+    if (this.#retries >= retry.limit || pauseMs >= this.leftMs) return undefined
+    if (!this.#context.budgetOf(this.#event.service).takeRetry(performance.now())) return undefined
+    this.#retries++
+    return pauseMs
+  }
+
+  #endAttempt(why: AttemptEnd, error?: Error): void {
+    if (this.#running === undefined) return
+    const { pick, instance, options, startedAt, status } = this.#running
+    this.#running = undefined
+    const ms = performance.now() - startedAt
+    // A deadline of the caller says nothing about the instance. The source of a stream may have used up the time.
+    const hadItsTime = !this.#request.isStreamed && ms >= options.timeoutMs - 1
+    const isCutShort = why === 'timeout' && this.leftMs <= 1 && !hadItsTime
+    if (why === 'answered' || outcomeOf(status) === 'error') pick.report(outcomeOf(status))
+    else if (why === 'aborted' || isCutShort) pick.release()
+    else pick.report('error')
+    const { incarnation = 0, revision } = pick
+    this.#event.attempts.push({ instance, incarnation, revision, ms, why, status, error })
+    CHANNELS.attempt.publish(this.#event)
+  }
+
+  #error(code: RollcallErrorCode, problem: string): CallError {
+    return new CallError(code, this.#event.service, problem, this.#event.attempts)
+  }
+}
+
+/** The function that a path stands for: its first segment, and the number of the others. `/items/7` is `items/1`. */
+function functionOfPath(path: string): string {
+  const query = path.indexOf('?')
+  const [name = '', ...others] = path.slice(1, query < 0 ? path.length : query).split('/')
+  return `${name}/${others.length - (others.at(-1) === '' ? 1 : 0)}`
+}
+
+/** Reads the header `Retry-After`: seconds or a date (RFC 9110, section 10.2.3). Undefined if it is missing or invalid. */
+function retryAfterMs(header: string | readonly string[] | undefined): number | undefined {
+  if (typeof header !== 'string') return undefined
+  const ms = /^\d+$/.test(header) ? 1_000 * Number(header) : Date.parse(header) - Date.now()
+  return Number.isNaN(ms) ? undefined : Math.max(0, ms)
+}

@@ -1,0 +1,97 @@
+import { Readable } from 'node:stream'
+import { Agent, type Dispatcher } from 'undici'
+import { RollcallError } from '../errors.ts'
+import type { Registry } from '../registry/registry.ts'
+import type { ServiceRef } from '../registry/types.ts'
+import { GenerationCache } from '../registry/versions/generation-cache.ts'
+import { Call, type CallContext } from './call.ts'
+import { Exchange, isStream, type HttpRequest } from './exchange.ts'
+import type { CallPlan, ResolvedCallerOptions } from './options.ts'
+import { Pools } from './pools.ts'
+import { RetryBudget } from './retry-budget.ts'
+
+/** RFC 9110, section 9.2.2. */
+const IDEMPOTENT_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE'])
+
+/** A longer body of `fetch` is not kept in memory for a retry. */
+const MAX_REPLAYED_BYTES = 1_048_576
+
+/** Services whose retry budget is remembered. */
+const MAX_BUDGETS = 1_024
+
+/** Sends requests to services. Its calls share the connections and the retry budgets. */
+export class Caller {
+  readonly #context: CallContext
+  readonly #pools: Pools
+  readonly #running = new Set<Exchange>()
+  #agent: Agent | undefined
+  #closing: Promise<void> | undefined
+  #onIdle = (): void => undefined
+
+  constructor(registry: Registry, options: ResolvedCallerOptions) {
+    const budgets = new GenerationCache<string, RetryBudget>(MAX_BUDGETS)
+    const budgetOf = (service: string): RetryBudget => {
+      let budget = budgets.get(service)
+      if (budget === undefined) budgets.set(service, (budget = new RetryBudget(options)))
+      return budget
+    }
+    this.#context = { registry, budgetOf }
+    this.#pools = new Pools(registry, options.pool)
+  }
+
+  /** Starts a call. Never throws: the handler gets every error. */
+  send(service: ServiceRef, plan: CallPlan, request: HttpRequest, handler: Dispatcher.DispatchHandler): void {
+    const { method, path, headers, body } = request
+    const isIdempotent = plan.idempotent ?? request.idempotent ?? IDEMPOTENT_METHODS.has(method)
+    const isReplayed = isIdempotent && isShortFetchBody(request)
+    const isStreamed = !isReplayed && isReadOnce(body)
+    const isRepeatable = isIdempotent && !isStreamed
+    const call = new Call(this.#context, { service, plan, method, path, headers, isRepeatable, isStreamed })
+    const exchange = new Exchange(call, this.#pools, request, handler, this.#onEnd)
+    this.#running.add(exchange)
+    if (this.#closing !== undefined || this.#context.registry.closed)
+      exchange.abort(new RollcallError('ROLLCALL_CLOSED', 'The registry or this caller is closed'))
+    else exchange.start(isReplayed)
+  }
+
+  /** Sends a request to a host that is not a service, for example after a redirect. */
+  sendToHost(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
+    return (this.#agent ??= new Agent()).dispatch(request, handler)
+  }
+
+  /** Refuses new calls, waits for the others, and closes all connections. Idempotent. */
+  close(): Promise<void> {
+    this.#closing ??= new Promise<void>((resolve) => {
+      this.#onIdle = resolve
+      if (this.#running.size === 0) resolve()
+    }).then(async () => {
+      this.#pools.close()
+      if (this.#agent?.destroyed === false) await this.#agent.close()
+    })
+    return this.#closing
+  }
+
+  /** Like `close`, but aborts the running calls. */
+  destroy(reason: Error = new RollcallError('ROLLCALL_CLOSED', 'The caller was destroyed')): Promise<void> {
+    const closing = this.close()
+    for (const exchange of this.#running) exchange.abort(reason)
+    void this.#agent?.destroy(reason)
+    return closing
+  }
+
+  readonly #onEnd = (exchange: Exchange): void => {
+    this.#running.delete(exchange)
+    if (this.#running.size === 0) this.#onIdle()
+  }
+}
+
+/** A stream, or a generator. */
+const isReadOnce = (body: unknown): boolean =>
+  isStream(body) || (typeof body === 'object' && body !== null && 'next' in body)
+
+/** `fetch` turns every body into a generator. It sets the length only for a body that was in memory, such as a string. */
+function isShortFetchBody({ body, headers }: HttpRequest): boolean {
+  if (!isStream(body) || body instanceof Readable || headers === undefined || headers === null) return false
+  const length = Object.entries(headers).find(([name]) => name.toLowerCase() === 'content-length')
+  return Number(length?.[1]) <= MAX_REPLAYED_BYTES
+}

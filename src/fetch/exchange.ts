@@ -1,0 +1,280 @@
+import type { Duplex } from 'node:stream'
+import type { Dispatcher } from 'undici'
+import type { Call } from './call.ts'
+import type { Pools } from './pools.ts'
+
+type Handler = Dispatcher.DispatchHandler
+type Controller = Dispatcher.DispatchController
+type Headers = Parameters<NonNullable<Handler['onResponseStart']>>[2]
+
+/** A request as undici takes it. A body that is an async iterable can be read only once. */
+export type HttpRequest = Omit<Dispatcher.DispatchOptions, 'body'> & {
+  readonly body?: Dispatcher.DispatchOptions['body'] | AsyncIterable<unknown>
+}
+
+/** A longer body of an unwanted response is not read to its end. Its connection is closed instead. */
+const MAX_DISCARDED_BYTES = 65_536
+
+/** Errors of undici that the request itself causes. */
+const REQUEST_FAULTS: readonly unknown[] = [
+  'UND_ERR_INVALID_ARG',
+  'UND_ERR_NOT_SUPPORTED',
+  'UND_ERR_REQ_CONTENT_LENGTH_MISMATCH',
+]
+
+export const isStream = (body: unknown): body is AsyncIterable<unknown> =>
+  typeof body === 'object' && body !== null && Symbol.asyncIterator in body
+
+const toError = (reason: unknown): Error => (reason instanceof Error ? reason : new Error(String(reason)))
+
+/**
+ * Runs the attempts of one call with undici. To the handler of the caller they look like a single request: it starts once, and
+ * gets one response or one error.
+ */
+export class Exchange implements Controller {
+  rawHeaders: NonNullable<Controller['rawHeaders']> | null = null
+  rawTrailers: NonNullable<Controller['rawTrailers']> | null = null
+  reason: Error | null = null
+  readonly #call: Call
+  readonly #pools: Pools
+  readonly #handler: Handler
+  readonly #onEnd: (exchange: Exchange) => void
+  #request: HttpRequest
+  /** Undefined between two attempts, and after the end. */
+  #attempt: AttemptHandler | undefined
+  /** For the time-out of an attempt, or for the pause after one. */
+  #timer: NodeJS.Timeout | undefined
+  #hasResponse = false
+  #isOver = false
+
+  constructor(
+    call: Call,
+    pools: Pools,
+    request: HttpRequest,
+    handler: Handler,
+    onEnd: (exchange: Exchange) => void,
+  ) {
+    this.#call = call
+    this.#pools = pools
+    this.#request = request
+    this.#handler = handler
+    this.#onEnd = onEnd
+  }
+
+  /** @param isReplayed - reads a streamed body into memory first, so that it can be sent again */
+  start(isReplayed: boolean): void {
+    this.#handler.onRequestStart?.(this, undefined)
+    const { body } = this.#request
+    if (!isStream(body)) this.#begin()
+    else if (!isReplayed) this.#beginWith(this.#timed(body))
+    else {
+      readAll(body).then(
+        (bytes) => this.#beginWith(bytes),
+        (error: unknown) => this.abort(toError(error)),
+      )
+    }
+  }
+
+  get aborted(): boolean {
+    return this.reason !== null
+  }
+
+  get paused(): boolean {
+    return this.#attempt?.controller?.paused ?? false
+  }
+
+  pause(): void {
+    this.#attempt?.controller?.pause()
+  }
+
+  resume(): void {
+    this.#attempt?.controller?.resume()
+  }
+
+  abort(reason: Error = new DOMException('The call was aborted', 'AbortError')): void {
+    if (this.#isOver) return
+    this.reason = reason
+    this.#attempt?.cancel(reason)
+    this.#end(reason)
+    this.#handler.onResponseError?.(this, reason)
+  }
+
+  #beginWith(body: HttpRequest['body']): void {
+    this.#request = { ...this.#request, body }
+    this.#begin()
+  }
+
+  #begin(): void {
+    if (this.#isOver) return
+    try {
+      const target = this.#pools.of(this.#call.begin())
+      if (target instanceof Error) {
+        this.failed('unreachable', target)
+        return
+      }
+      const { pool, prefix } = target
+      this.#attempt = new AttemptHandler(this)
+      this.#startTimer(this.#call.timeoutMs)
+      // A pool knows its origin.
+      const request = prefix === '' ? this.#request : { ...this.#request, path: prefix + this.#request.path }
+      pool.dispatch(request as Dispatcher.DispatchOptions, this.#attempt)
+    } catch (error) {
+      this.abort(toError(error))
+    }
+  }
+
+  #startTimer(ms: number): void {
+    clearTimeout(this.#timer)
+    if (ms === Infinity || this.#hasResponse || this.#isOver) return
+    this.#timer = setTimeout(() => {
+      this.#attempt?.cancel(new Error('no response came in time'))
+      this.failed('timeout')
+    }, ms)
+  }
+
+  /** Stops the time-out while the source has no bytes. Otherwise a slow source would count against the instance. */
+  async *#timed(body: AsyncIterable<unknown>): AsyncIterable<unknown> {
+    try {
+      this.#startTimer(this.#call.leftMs)
+      for await (const chunk of body) {
+        this.#startTimer(this.#call.timeoutMs)
+        yield chunk
+        this.#startTimer(this.#call.leftMs)
+      }
+      this.#startTimer(this.#call.timeoutMs)
+    } catch (error) {
+      this.abort(toError(error))
+      throw error
+    }
+  }
+
+  /** @internal Returns false if another attempt follows. */
+  responded(controller: Controller, status: number, headers: Headers, statusText?: string): boolean {
+    if (status >= 200) {
+      const pauseMs = this.#call.answered(status, headers['retry-after'])
+      if (pauseMs !== undefined) {
+        this.#retry(pauseMs)
+        return false
+      }
+      this.#hasResponse = true
+      clearTimeout(this.#timer)
+    }
+    this.rawHeaders = controller.rawHeaders ?? null
+    this.#handler.onResponseStart?.(this, status, headers, statusText)
+    return true
+  }
+
+  /** @internal */
+  received(chunk: Buffer): void {
+    this.#handler.onResponseData?.(this, chunk)
+  }
+
+  /** @internal */
+  completed(controller: Controller, trailers: Headers): void {
+    this.rawTrailers = controller.rawTrailers ?? null
+    this.#end()
+    this.#handler.onResponseEnd?.(this, trailers)
+  }
+
+  /** @internal */
+  upgraded(controller: Controller, status: number, headers: Headers, socket: Duplex): void {
+    this.rawHeaders = controller.rawHeaders ?? null
+    this.#call.answered(status, undefined)
+    this.#end()
+    this.#handler.onRequestUpgrade?.(this, status, headers, socket)
+  }
+
+  /** @internal */
+  failed(why: 'unreachable' | 'reset' | 'timeout', error?: Error): void {
+    const next = this.#call.failed(why, error)
+    if (typeof next === 'number') this.#retry(next)
+    else {
+      this.#end(next)
+      this.#handler.onResponseError?.(this, next)
+    }
+  }
+
+  #retry(pauseMs: number): void {
+    this.#attempt = undefined
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(() => this.#begin(), pauseMs)
+  }
+
+  #end(error?: Error): void {
+    this.#isOver = true
+    this.#attempt = undefined
+    clearTimeout(this.#timer)
+    this.#call.end(error)
+    this.#onEnd(this)
+  }
+}
+
+/** Receives the events of one attempt from undici. It passes them on while the attempt is wanted. */
+class AttemptHandler implements Handler {
+  /** Undefined until there is a connection. */
+  controller: Controller | undefined
+  /** Undefined when the attempt is no longer wanted. */
+  #exchange: Exchange | undefined
+  #cancelled: Error | undefined
+  #discardedBytes = 0
+  #discardTimer: NodeJS.Timeout | undefined
+
+  constructor(exchange: Exchange) {
+    this.#exchange = exchange
+  }
+
+  cancel(reason: Error): void {
+    this.#exchange = undefined
+    this.#cancelled = reason
+    this.controller?.abort(reason)
+  }
+
+  onRequestStart(controller: Controller): void {
+    this.controller = controller
+    if (this.#cancelled !== undefined) controller.abort(this.#cancelled)
+  }
+
+  onResponseStart(controller: Controller, status: number, headers: Headers, statusText?: string): void {
+    if (this.#exchange?.responded(controller, status, headers, statusText) !== false) return
+    this.#exchange = undefined
+    // Its body is read, so that the connection can be used again. It has arrived with the headers, as a rule.
+    this.#discardTimer = setTimeout(() => this.#stopDiscarding(), 1_000).unref()
+  }
+
+  onResponseData(_: Controller, chunk: Buffer): void {
+    if (this.#exchange !== undefined) this.#exchange.received(chunk)
+    else if ((this.#discardedBytes += chunk.length) > MAX_DISCARDED_BYTES) this.#stopDiscarding()
+  }
+
+  onResponseEnd(controller: Controller, trailers: Headers): void {
+    this.#finish()?.completed(controller, trailers)
+  }
+
+  onRequestUpgrade(controller: Controller, status: number, headers: Headers, socket: Duplex): void {
+    this.#finish()?.upgraded(controller, status, headers, socket)
+  }
+
+  onResponseError(_: Controller, error: Error & { readonly code?: unknown }): void {
+    const exchange = this.#finish()
+    if (REQUEST_FAULTS.includes(error.code)) exchange?.abort(error)
+    else exchange?.failed(this.controller === undefined ? 'unreachable' : 'reset', error)
+  }
+
+  #stopDiscarding(): void {
+    this.cancel(new Error('the response is not needed'))
+  }
+
+  #finish(): Exchange | undefined {
+    const exchange = this.#exchange
+    this.#exchange = undefined
+    clearTimeout(this.#discardTimer)
+    return exchange
+  }
+}
+
+async function readAll(body: AsyncIterable<unknown>): Promise<Buffer> {
+  const chunks: Uint8Array[] = []
+  for await (const chunk of body)
+    chunks.push(typeof chunk === 'string' ? Buffer.from(chunk) : (chunk as Uint8Array))
+  return Buffer.concat(chunks)
+}

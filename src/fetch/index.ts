@@ -1,0 +1,8 @@
+export { createFetch } from './fetch.ts'
+export type { ServiceFetch, ServiceRequestInit } from './fetch.ts'
+export { dispatcher } from './dispatcher.ts'
+export type { ServiceDispatcher } from './dispatcher.ts'
+export { CALL_CHANNELS, CallError } from './attempts.ts'
+export type { Attempt, AttemptEnd, CallEvent } from './attempts.ts'
+export { CALLER_DEFAULTS } from './options.ts'
+export type { CallerOptions, FetchOptions, RequestOptions } from './options.ts'

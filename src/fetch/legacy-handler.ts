@@ -1,0 +1,55 @@
+import type { Duplex } from 'node:stream'
+import type { Dispatcher } from 'undici'
+
+type Handler = Dispatcher.DispatchHandler
+type Controller = Dispatcher.DispatchController
+
+/** The handlers of undici up to version 7. The `fetch` of Node 20, 22 and 24 has them too. */
+interface LegacyMethods {
+  onConnect?(abort: (reason?: Error) => void): void
+  onResponseStarted?(): void
+  onHeaders?(status: number, rawHeaders: unknown, resume: () => void, statusText: string): boolean | undefined
+  onUpgrade?(status: number, rawHeaders: unknown, socket: Duplex): void
+  onData?(chunk: Buffer): boolean | undefined
+  onComplete?(rawTrailers: unknown): void
+  onError?(error: Error): void
+}
+
+/** Returns a handler with the methods of undici 8. undici has such an adapter only for its own dispatchers. */
+export const modernHandler = (handler: Handler): Handler =>
+  handler.onRequestStart === undefined ? new LegacyHandler(handler) : handler
+
+class LegacyHandler implements Handler {
+  readonly #legacy: LegacyMethods
+
+  constructor(legacy: LegacyMethods) {
+    this.#legacy = legacy
+  }
+
+  onRequestStart(controller: Controller): void {
+    this.#legacy.onConnect?.((reason) => controller.abort(reason as Error))
+  }
+
+  onResponseStart(controller: Controller, status: number, _: unknown, statusText = ''): void {
+    this.#legacy.onResponseStarted?.()
+    const resume = (): void => controller.resume()
+    if (this.#legacy.onHeaders?.(status, controller.rawHeaders, resume, statusText) === false)
+      controller.pause()
+  }
+
+  onRequestUpgrade(controller: Controller, status: number, _: unknown, socket: Duplex): void {
+    this.#legacy.onUpgrade?.(status, controller.rawHeaders, socket)
+  }
+
+  onResponseData(controller: Controller, chunk: Buffer): void {
+    if (this.#legacy.onData?.(chunk) === false) controller.pause()
+  }
+
+  onResponseEnd(controller: Controller): void {
+    this.#legacy.onComplete?.(controller.rawTrailers ?? [])
+  }
+
+  onResponseError(_: Controller, error: Error): void {
+    this.#legacy.onError?.(error)
+  }
+}

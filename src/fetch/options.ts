@@ -1,0 +1,114 @@
+import type { Pool } from 'undici'
+import { FIELD_FAULTS, MAX_TIMER_MS, numberFault } from '../registry/definition/validation.ts'
+import { LOOKUP_FIELDS } from '../registry/lookup/query.ts'
+import type { LookupOptions } from '../registry/lookup/types.ts'
+import type { Registry } from '../registry/registry.ts'
+import type { RetryOptions } from '../registry/types.ts'
+import { checkGiven, checkOptions, checkRegistry, flagFault, isRecord } from '../registry/check.ts'
+
+/** Options of one call, or defaults for all. The options of a lookup choose the instance. */
+export interface RequestOptions<Service = string> extends LookupOptions<Service> {
+  /** The version requirement. Default: any version. */
+  readonly requirement?: string | undefined
+  /** How long one attempt waits for the headers of the response, ms. Default: what the instance declares. */
+  readonly timeoutMs?: number | undefined
+  /** Default: what the instance declares. */
+  readonly retry?: RetryOptions | undefined
+  /** Limit for all attempts and pauses together, ms. Default: their sum, as the first instance declares them. */
+  readonly deadlineMs?: number | undefined
+  /** Whether the request may be sent twice. Default: true for GET, HEAD, OPTIONS, TRACE, PUT and DELETE. */
+  readonly idempotent?: boolean | undefined
+}
+
+/** Options for all calls together. */
+export interface CallerOptions {
+  /** Retries to one service, as a share of its calls in the last 10 s. Higher hides more faults, and adds more load to a broken service. */
+  readonly retryBudget?: number | undefined
+  /** Retries that are allowed in addition, so that a service with few calls has some. */
+  readonly minRetriesPerSecond?: number | undefined
+  /** Options of undici's `Pool`, for example `connections` or `connect` (TLS). Each instance has its own pool. */
+  readonly pool?: Pool.Options | undefined
+}
+
+export interface FetchOptions extends RequestOptions, CallerOptions {
+  /** `http://<name>.<domain>/` calls a service. Default: `rollcall` for a dispatcher, and none for `createFetch`. */
+  readonly domain?: string | undefined
+}
+
+/** The defaults of Finagle's `RetryBudget`. Envoy's budget is 20 % too. */
+export const CALLER_DEFAULTS = { retryBudget: 0.2, minRetriesPerSecond: 10 } as const satisfies CallerOptions
+
+export const DEFAULT_DOMAIN = 'rollcall'
+
+/** Checked options of a call. */
+export interface CallPlan extends Pick<RequestOptions, (typeof CALL_FIELDS)[number]> {
+  /** Undefined without any, because that is the fastest lookup. */
+  readonly lookup: LookupOptions | undefined
+}
+
+export interface ResolvedCallerOptions {
+  readonly retryBudget: number
+  readonly minRetriesPerSecond: number
+  readonly pool: Pool.Options
+}
+
+const CALL_FIELDS = ['requirement', 'timeoutMs', 'retry', 'deadlineMs', 'idempotent'] as const
+export const REQUEST_FIELDS = [...CALL_FIELDS, ...LOOKUP_FIELDS] as const
+export const CALLER_FIELDS = ['retryBudget', 'minRetriesPerSecond', 'pool'] as const
+
+const PLAN_FIELDS: ReadonlySet<string> = new Set(REQUEST_FIELDS)
+const NO_PLAN: CallPlan = { lookup: undefined }
+
+/**
+ * Adds options to a plan. Other fields are ignored, and the registry checks those of the lookup. Throws
+ * `ROLLCALL_INVALID_ARGUMENT`.
+ */
+export function planOf(options: RequestOptions, base = NO_PLAN): CallPlan {
+  if (!Object.keys(options).some((field) => PLAN_FIELDS.has(field))) return base
+  checkGiven('timeoutMs', options.timeoutMs, FIELD_FAULTS.timeoutMs)
+  checkGiven('retry', options.retry, FIELD_FAULTS.retry)
+  checkGiven('deadlineMs', options.deadlineMs, (ms) => numberFault(ms, 1, MAX_TIMER_MS))
+  checkGiven('idempotent', options.idempotent, flagFault)
+  let { lookup } = base
+  for (const field of LOOKUP_FIELDS) {
+    if (options[field] !== undefined) lookup = { ...lookup, [field]: options[field] }
+  }
+  return {
+    lookup,
+    requirement: options.requirement ?? base.requirement,
+    timeoutMs: options.timeoutMs ?? base.timeoutMs,
+    retry: options.retry ?? base.retry,
+    deadlineMs: options.deadlineMs ?? base.deadlineMs,
+    idempotent: options.idempotent ?? base.idempotent,
+  }
+}
+
+/** Throws `ROLLCALL_INVALID_ARGUMENT`. */
+export function resolveCallerOptions({
+  retryBudget = CALLER_DEFAULTS.retryBudget,
+  minRetriesPerSecond = CALLER_DEFAULTS.minRetriesPerSecond,
+  pool = {},
+}: CallerOptions): ResolvedCallerOptions {
+  checkGiven('retryBudget', retryBudget, (share) => numberFault(share, 0, 1_000))
+  checkGiven('minRetriesPerSecond', minRetriesPerSecond, (rate) => numberFault(rate, 0, 1_000_000))
+  checkGiven('pool', pool, (value) => (isRecord(value) ? undefined : 'must be an object'))
+  return { retryBudget, minRetriesPerSecond, pool }
+}
+
+/** Checks all options of `createFetch` and `dispatcher`. Throws as `registry.lookup`. */
+export function resolveFetchOptions(
+  registry: Registry,
+  options: FetchOptions,
+): { readonly caller: ResolvedCallerOptions; readonly plan: CallPlan } {
+  checkRegistry(registry)
+  checkOptions(options, [...REQUEST_FIELDS, ...CALLER_FIELDS, 'domain'])
+  checkGiven('domain', options.domain, (domain) =>
+    typeof domain === 'string' && /^(?:[a-z\d-]+\.)*[a-z][a-z\d-]*$/.test(domain)
+      ? undefined
+      : 'must be a domain name in lower case',
+  )
+  const plan = planOf(options)
+  // Finds a wrong default now, and not at the first call.
+  registry.select('any', plan.requirement, plan.lookup)
+  return { caller: resolveCallerOptions(options), plan }
+}

@@ -1,0 +1,83 @@
+import { Pool } from 'undici'
+import { RollcallError } from '../errors.ts'
+import { endpointOf, httpOriginOf } from '../registry/definition/address.ts'
+import type { Registry } from '../registry/registry.ts'
+import type { Instance } from '../registry/types.ts'
+
+/** The connections to one instance. */
+export interface InstancePool {
+  readonly pool: Pool
+  /** The path of the instance's address. It comes before the path of each request. */
+  readonly prefix: string
+  readonly address: string | undefined
+}
+
+/**
+ * A connection attempt ends before the default time-out of a call, so that there is time for another instance. The call has
+ * its own timer for the headers.
+ */
+const POOL_DEFAULTS = { connectTimeout: 2_000, headersTimeout: 0 } as const satisfies Pool.Options
+
+/**
+ * A pool of connections for each instance that is called. A process that restarts at the same address is a new instance, so it
+ * never gets a connection of the old one.
+ */
+export class Pools {
+  readonly #registry: Registry
+  readonly #options: Pool.Options
+  readonly #byInstance = new Map<string, InstancePool>()
+
+  constructor(registry: Registry, options: Pool.Options) {
+    this.#registry = registry
+    this.#options = { ...POOL_DEFAULTS, ...options }
+  }
+
+  /** Returns an error if the instance has no address for HTTP. Throws as undici's `Pool` for invalid options. */
+  of({ id, address }: Instance): InstancePool | RollcallError {
+    const known = this.#byInstance.get(id)
+    if (known !== undefined && known.address === address) return known
+    this.#retire(id)
+    const endpoint = endpointOf(address)
+    const origin = endpoint && httpOriginOf(endpoint)
+    if (endpoint === undefined || origin === undefined)
+      return new RollcallError('ROLLCALL_INVALID_ADDRESS', 'the address must be host:port, or an HTTP URL')
+    const pool = new Pool(origin, this.#options)
+    // No event says that a stale instance is gone. So a pool also ends with its last connection.
+    const retireIfUnused = (): void => {
+      const isUnused = pool.stats.connected + pool.stats.size === 0
+      if (isUnused && this.#byInstance.get(id)?.pool === pool) this.#retire(id)
+    }
+    pool.on('disconnect', retireIfUnused).on('connectionError', retireIfUnused)
+    if (this.#byInstance.size === 0) this.#follow('on')
+    const made = { pool, prefix: endpoint.path, address }
+    this.#byInstance.set(id, made)
+    return made
+  }
+
+  /** Closes all connections after their requests. Later calls open new ones. */
+  readonly close = (): void => {
+    for (const id of this.#byInstance.keys()) this.#retire(id)
+  }
+
+  readonly #onDown = ({ instance }: { readonly instance: Instance }): void => this.#retire(instance.id)
+
+  /** A server that drains may wait until its connections are closed. */
+  readonly #onChanged = ({ instance }: { readonly instance: Instance }): void => {
+    if (instance.state === 'draining') this.#retire(instance.id)
+  }
+
+  /** Closes the connections to an instance after the requests that are under way. */
+  #retire(id: string): void {
+    const known = this.#byInstance.get(id)
+    if (known === undefined) return
+    this.#byInstance.delete(id)
+    known.pool.close(() => undefined)
+    if (this.#byInstance.size === 0) this.#follow('off')
+  }
+
+  /** Listens only while there are pools. So a caller that is no longer used can be garbage collected. */
+  #follow(method: 'on' | 'off'): void {
+    this.#registry[method]('service_down', this.#onDown)[method]('service_changed', this.#onChanged)
+    this.#registry.tracker[method]('close', this.close)
+  }
+}

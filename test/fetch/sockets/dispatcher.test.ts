@@ -1,0 +1,72 @@
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { promisify } from 'node:util'
+import { build } from 'esbuild'
+import { request, upgrade } from 'undici'
+import { expect, test } from 'vitest'
+import { dispatcher } from '../../../src/fetch/index.ts'
+import { projectWithPackage } from '../../bundled.ts'
+import { addServer, hangs, localRegistry, says } from '../servers.ts'
+
+/** undici 8 needs Node 22. */
+const PACKAGES = ['undici', ...(parseInt(process.versions.node) >= 22 ? ['undici8'] : [])]
+
+test.each(PACKAGES)('every kind of client works with the package %s', async (undici) => {
+  const outfile = join(await projectWithPackage(), `every-client-${undici}.js`)
+  const entryPoints = ['test/fetch/every-client.ts']
+  await build({
+    entryPoints,
+    outfile,
+    alias: { undici },
+    bundle: true,
+    format: 'esm',
+    platform: 'node',
+    packages: 'external',
+  })
+  // `execPath` may be another version of Node.
+  const { stdout } = await promisify(execFile)(process.argv[0]!, [outfile])
+  expect(JSON.parse(stdout)).toEqual({
+    request: 5_000_000,
+    stream: 5_000_000,
+    'fetch of undici': 5_000_000,
+    'fetch of Node': 5_000_000,
+    composed: '/y',
+    with: 'ROLLCALL_CALL_NOVERSION',
+  })
+})
+
+test('a request that undici refuses does not count against the instance', async () => {
+  const registry = await localRegistry({ outlierErrors: 1 })
+  await addServer(registry, says('fine'))
+  const call = request('http://web.rollcall', { dispatcher: dispatcher(registry), headers: { 'a b': 'c' } })
+  await expect(call).rejects.toMatchObject({ code: 'UND_ERR_INVALID_ARG' })
+  expect(registry.diagnostics().services.outliers).toBe(0)
+})
+
+test('an upgrade gives the headers and the socket', async () => {
+  const registry = await localRegistry()
+  const { server } = await addServer(registry, hangs)
+  server.on('upgrade', (_, socket) =>
+    socket.end('HTTP/1.1 101 x\r\nConnection: Upgrade\r\nUpgrade: raw\r\n\r\nhello'),
+  )
+  const { headers, socket } = await upgrade('http://web.rollcall', {
+    dispatcher: dispatcher(registry),
+    protocol: 'raw',
+  })
+  expect([headers['upgrade'], await text(socket)]).toEqual(['raw', 'hello'])
+})
+
+test('close waits for a running call, and destroy aborts it', async () => {
+  const registry = await localRegistry()
+  const { requests } = await addServer(registry, hangs)
+  const services = dispatcher(registry)
+  const call = request('http://web.rollcall', { dispatcher: services }).catch((error: unknown) => error)
+  let isClosed = false
+  services.close(() => (isClosed = true))
+  await expect.poll(() => requests.length).toBe(1)
+  expect(isClosed).toBe(false)
+  const reason = new Error('enough')
+  await services.destroy(reason)
+  expect([await call, isClosed]).toEqual([reason, true])
+})
