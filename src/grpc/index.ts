@@ -1,0 +1,2 @@
+export { registerResolver } from './resolver.ts'
+export type { ResolverOptions } from './resolver.ts'

@@ -1,0 +1,135 @@
+import { experimental, Metadata, status, type ChannelOptions, type ServiceConfig } from '@grpc/grpc-js'
+import { RollcallError } from '../errors.ts'
+import { checkGiven, checkOptions, checkRegistry } from '../registry/check.ts'
+import { endpointOf } from '../registry/definition/address.ts'
+import type { Registry } from '../registry/registry.ts'
+import type { Instance } from '../registry/types.ts'
+import { POLICY, registerPolicy, SOURCE_OPTION, type InstanceSource } from './load-balancer.ts'
+import { encodedNameOf, readTarget, type GrpcTarget } from './target.ts'
+
+export interface ResolverOptions {
+  /** The scheme of targets. Default `rollcall`. A process with several registries gives each its own. */
+  readonly scheme?: string | undefined
+}
+
+/**
+ * Lets clients of `@grpc/grpc-js` use targets such as `rollcall:///Billing?requirement=~>2.0`. A channel connects to all
+ * matching instances, and each call goes to the one that a lookup returns. The query takes the options of a lookup.
+ *
+ * Call it before you create a client. Throws `ROLLCALL_INVALID_ARGUMENT`. An invalid target makes each call fail with
+ * `UNAVAILABLE`, whose details say why.
+ *
+ * @example
+ * registerResolver(registry)
+ * const client = new BillingClient('rollcall:///Billing?requirement=~>2.0', credentials.createInsecure())
+ */
+export function registerResolver(registry: Registry, options: ResolverOptions = {}): void {
+  checkRegistry(registry)
+  checkOptions(options, ['scheme'])
+  const { scheme = 'rollcall' } = options
+  checkGiven('scheme', scheme, (value) =>
+    typeof value === 'string' && /^[a-z][a-z\d+.-]*$/.test(value)
+      ? undefined
+      : 'must be a URL scheme in lower case',
+  )
+  registerPolicy()
+  experimental.registerResolver(
+    scheme,
+    class extends WatchResolver {
+      constructor(
+        target: experimental.GrpcUri,
+        listener: experimental.ResolverListener,
+        channel: ChannelOptions,
+      ) {
+        super(registry, target.path, listener, channel)
+      }
+
+      static getDefaultAuthority({ path }: experimental.GrpcUri): string {
+        return encodedNameOf(path).replaceAll(/[^\w.-]/g, '-')
+      }
+    },
+  )
+}
+
+/** Tells a channel of each snapshot of a watch. */
+class WatchResolver implements experimental.Resolver {
+  readonly #registry: Registry
+  readonly #path: string
+  readonly #listener: experimental.ResolverListener
+  readonly #channel: ChannelOptions
+  /** Undefined while the channel is idle. */
+  #stop: (() => void) | undefined
+
+  constructor(
+    registry: Registry,
+    path: string,
+    listener: experimental.ResolverListener,
+    channel: ChannelOptions,
+  ) {
+    this.#registry = registry
+    this.#path = path
+    this.#listener = listener
+    this.#channel = channel
+  }
+
+  /** The watch reports every change, so only the first call does something. gRPC forbids a synchronous answer. */
+  updateResolution(): void {
+    if (this.#stop !== undefined) return
+    const immediate = setImmediate(() => this.#start())
+    this.#stop = () => clearImmediate(immediate)
+  }
+
+  destroy(): void {
+    this.#stop?.()
+    this.#stop = undefined
+  }
+
+  #start(): void {
+    try {
+      const target = readTarget(this.#path)
+      const { service, requirement, lookup, watch } = target
+      this.#registry.select(service, requirement, lookup)
+      this.#stop = this.#registry
+        .watch(service, requirement, watch)
+        .subscribe(({ instances }) => this.#report(target, instances))
+    } catch (error) {
+      if (!(error instanceof RollcallError)) throw error
+      const details = `${error.code}: ${error.message}`
+      this.#listener(
+        experimental.statusOrFromError({ code: status.UNAVAILABLE, details, metadata: new Metadata() }),
+        {},
+        null,
+        '',
+      )
+    }
+  }
+
+  #report(target: GrpcTarget, instances: readonly Instance[]): void {
+    const addresses = new Map<string, experimental.SubchannelAddress>()
+    for (const { id, address } of instances) {
+      const endpoint = endpointOf(address)
+      if (endpoint !== undefined) addresses.set(id, { host: endpoint.host, port: endpoint.port })
+    }
+    const endpoints = [...addresses.values()].map((address) => ({ addresses: [address] }))
+    const source: InstanceSource = { registry: this.#registry, target, addresses }
+    const config = serviceConfigOf(this.#channel)
+    this.#listener(
+      experimental.statusOrFromValue(endpoints),
+      { [SOURCE_OPTION]: source },
+      config && experimental.statusOrFromValue(config),
+      '',
+    )
+  }
+}
+
+/** The service config of the channel with the policy of rollcall. Null if it has a policy of its own. */
+function serviceConfigOf(channel: ChannelOptions): ServiceConfig | null {
+  // The channel has checked this JSON. It differs from a `ServiceConfig` only in its time-outs, which are text.
+  const given = JSON.parse(channel['grpc.service_config'] ?? '{}') as Partial<ServiceConfig>
+  if (given.loadBalancingConfig !== undefined) return null
+  const methodConfig = (given.methodConfig ?? []).map((method) => {
+    const timeout = typeof method.timeout === 'string' ? experimental.parseDuration(method.timeout) : null
+    return timeout === null ? method : { ...method, timeout }
+  })
+  return { ...given, methodConfig, loadBalancingConfig: [{ [POLICY]: {} }] }
+}

@@ -1,0 +1,142 @@
+import { Client, credentials, Metadata, status, type ChannelOptions, type ServiceError } from '@grpc/grpc-js'
+import { expect, onTestFinished, test } from 'vitest'
+import { registerResolver } from '../../../src/grpc/index.ts'
+import { createRegistry, type Registry, type ServiceSpec } from '../../../src/index.ts'
+import { bundled } from '../../bundled.ts'
+import { CLUSTER } from '../../cluster-name.ts'
+import { localRegistry } from '../../fetch/servers.ts'
+import { Fleet } from '../../processes/fleet.ts'
+import { ECHO, listen } from '../echo.ts'
+import type { GrpcCommands } from '../server-process.ts'
+
+/** A client. Its calls resolve with the name of the server, or with the error. */
+function clientOf(registry: Registry, target: string, options: ChannelOptions = {}) {
+  registerResolver(registry)
+  const client = new Client(target, credentials.createInsecure(), options)
+  onTestFinished(() => client.close())
+  const { path, requestSerialize, responseDeserialize } = ECHO.who
+  const call = (metadata = new Metadata()) =>
+    new Promise<string | ServiceError>((resolve) =>
+      client.makeUnaryRequest(path, requestSerialize, responseDeserialize, 'who', metadata, (error, name) =>
+        resolve(error ?? name ?? ''),
+      ),
+    )
+  /** The sorted answers of so many calls, one after the other. */
+  const answers = async (count: number, metadata?: Metadata): Promise<string[]> => {
+    const all: string[] = []
+    while (all.length < count) all.push(String(await call(metadata)))
+    return all.sort()
+  }
+  return { call, answers }
+}
+
+async function openRegistry(): Promise<Registry> {
+  const registry = await createRegistry({ name: 'caller', cluster: CLUSTER, outlierBackoffMs: 120_000 })
+  onTestFinished(() => registry.close())
+  return registry
+}
+
+/** A server in this process. It answers with its name, or fails with a status. */
+async function addServer(
+  registry: Registry,
+  answer: string | status | undefined,
+  spec: Partial<ServiceSpec> = {},
+) {
+  const { server, address } = await listen((_, respond) => {
+    if (answer !== undefined) respond(typeof answer === 'string' ? null : { code: answer }, String(answer))
+  })
+  onTestFinished(() => server.forceShutdown())
+  return registry.register({ name: 'Echo', version: '2.0.0', address, ...spec })
+}
+
+test('three server processes: one is killed, one drains, and a new version comes', async () => {
+  const registry = await openRegistry()
+  const fleet = new Fleet<GrpcCommands>(await bundled(new URL('../server-process.ts', import.meta.url)))
+  onTestFinished(() => fleet.end())
+  const start = async (name: string, version: string) => {
+    const child = fleet.spawn()
+    await child.ask('open', { name, cluster: CLUSTER, join: registry.addresses }, version)
+    return child
+  }
+  const [a, b] = await Promise.all(['a', 'b', 'c'].map((name) => start(name, '2.0.0')))
+  const { answers } = clientOf(registry, 'rollcall:///Echo?requirement=~>2.0')
+  const poll = (count: number) => expect.poll(() => answers(count), { timeout: 120_000 })
+  await poll(3).toEqual(['a', 'b', 'c'])
+
+  await a!.kill()
+  await poll(4).toEqual(['b', 'b', 'c', 'c'])
+
+  const next = start('d', '2.1.0')
+  b!.signal('SIGTERM')
+  const seen = new Set<string>()
+  while (b!.end === undefined) for (const answer of await answers(5)) seen.add(answer)
+  expect([...seen].filter((answer) => !['b', 'c', 'd'].includes(answer))).toEqual([])
+
+  await next
+  await poll(4).toEqual(['d', 'd', 'd', 'd'])
+})
+
+test('zone, weights and keys of the target choose as a lookup does', async () => {
+  const registry = await openRegistry()
+  await addServer(registry, 'a', { zone: 'north', weight: 3 })
+  await addServer(registry, 'b', { zone: 'north' })
+  await addServer(registry, 'c', { zone: 'south' })
+  await addServer(registry, 'other', { version: '3.0.0' })
+  const near = clientOf(registry, 'rollcall:///Echo?requirement=2.0.0&zone=north&balance=weighted')
+  await expect.poll(() => near.answers(4)).toEqual(['a', 'a', 'a', 'b'])
+
+  const hashed = clientOf(registry, 'rollcall:///Echo?requirement=2.0.0&balance=hash&keyHeader=x-user')
+  const weightFor = (key: string) =>
+    registry.acquire('Echo', '2.0.0', { balance: 'hash', key }).service?.weight
+  const key = Array.from({ length: 100 }, (_, user) => String(user)).find((user) => weightFor(user) === 3)
+  const metadata = new Metadata()
+  metadata.set('x-user', key ?? '')
+  await expect.poll(() => hashed.answers(12, metadata)).toEqual(Array(12).fill('a'))
+})
+
+test('an instance without a connection is skipped, and one whose calls fail is avoided', async () => {
+  const registry = await openRegistry()
+  registry.register({ name: 'Echo', version: '2.1.0', address: '127.0.0.1:1' })
+  await addServer(registry, status.UNAVAILABLE)
+  await addServer(registry, status.NOT_FOUND)
+  const { call } = clientOf(registry, 'rollcall:///Echo?versions=all')
+  await expect
+    .poll(() => call().then(() => registry.diagnostics().services.outliers), { interval: 1 })
+    .toBe(1)
+  for (let count = 0; count < 10; count++) expect(await call()).toMatchObject({ code: status.NOT_FOUND })
+  expect(registry.diagnostics().services.outliers).toBe(1)
+})
+
+test('a call fails at once without an instance, unless it waits for one', async () => {
+  const registry = await openRegistry()
+  const { call } = clientOf(registry, 'rollcall:///Echo')
+  expect(await call()).toMatchObject({
+    code: status.UNAVAILABLE,
+    details: 'No instance of "Echo" matches the target and has an address',
+  })
+  const waiting = call(new Metadata({ waitForReady: true }))
+  await addServer(registry, 'late')
+  expect(await waiting).toBe('late')
+  await registry.close()
+  expect(await call()).toMatchObject({ code: status.UNAVAILABLE })
+})
+
+test('the service config of the client applies, beside the policy', async () => {
+  const registry = await openRegistry()
+  await addServer(registry, 'old')
+  await addServer(registry, undefined, { version: '2.1.0' })
+  const config = { methodConfig: [{ name: [{ service: 'test.Echo' }], timeout: '0.05s' }] }
+  const { call } = clientOf(registry, 'rollcall:///Echo', { 'grpc.service_config': JSON.stringify(config) })
+  await expect.poll(call).toMatchObject({ code: status.DEADLINE_EXCEEDED })
+})
+
+test.each([
+  ['rollcall:///Echo?colour=red', 'unknown parameter "colour"'],
+  ['rollcall:///Echo?requirement=soon', 'ROLLCALL_INVALID_REQUIREMENT'],
+  ['rollcall:///Echo?balance=hash', 'needs keyHeader'],
+])('the calls to %s fail and say why', async (target, text) => {
+  expect(await clientOf(await localRegistry(), target).call()).toMatchObject({
+    code: status.UNAVAILABLE,
+    details: expect.stringContaining(text) as string,
+  })
+})
