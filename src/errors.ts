@@ -48,6 +48,8 @@ export const ERROR_CODES = {
     'A call found instances with a matching version, but none is ready and matches the filters.',
   ROLLCALL_CALL_TIMEOUT: 'The last attempt of a call got no response in time.',
   ROLLCALL_CALL_FAILED: 'The last attempt of a call got no connection, or its connection broke.',
+  ROLLCALL_PROXY_NO_ROUTE: 'Proxy: no route has this host and path.',
+  ROLLCALL_PROXY_REQUEST: 'Proxy: the request is invalid, too long or too slow.',
   ROLLCALL_CONSOLE_PATH:
     'A console socket cannot use this path: it is too long, its folder does not exist, or another kind of file is there.',
   ROLLCALL_CONSOLE_UNTRUSTED: 'Other users can change the console socket or its folder.',

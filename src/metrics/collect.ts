@@ -2,7 +2,7 @@ import { Counter, Gauge } from 'prom-client'
 import type { Metric } from 'prom-client'
 import { RollcallError } from '../errors.ts'
 import type { Registry } from '../registry/registry.ts'
-import { argumentError, isRecord } from '../tracker/validation.ts'
+import { argumentError, checkRegistry } from '../registry/check.ts'
 import { EventCounters } from './event-counters.ts'
 import { resolveMetricsOptions } from './options.ts'
 import type { MetricsOptions, ResolvedMetricsOptions } from './options.ts'
@@ -37,9 +37,9 @@ const NAMES = Object.keys(METRICS) as MetricName[]
  */
 export function collectMetrics(registry: Registry, options: MetricsOptions = {}): MetricsCollection {
   const resolved = resolveMetricsOptions(options)
-  if (!isRegistry(registry)) throw argumentError('The registry', registry, 'must come from createRegistry')
+  checkRegistry(registry)
   if (registry.closed) throw new RollcallError('ROLLCALL_CLOSED')
-  checkNamesAreFree(resolved)
+  checkNamesAreFree(NAMES, resolved)
 
   const { register, prefix, maxServices } = resolved
   const counters = new EventCounters(registry)
@@ -59,11 +59,12 @@ export function collectMetrics(registry: Registry, options: MetricsOptions = {})
   return { stop }
 }
 
-const isRegistry = (registry: unknown): boolean =>
-  isRecord(registry) && isRecord(registry['tracker']) && typeof registry['diagnostics'] === 'function'
-
-function checkNamesAreFree({ register, prefix }: ResolvedMetricsOptions): void {
-  const taken = NAMES.find((name) => register.getSingleMetric(prefix + name) !== undefined)
+/** Throws `ROLLCALL_INVALID_ARGUMENT` if the register has a metric with one of these names. */
+export function checkNamesAreFree(
+  names: readonly string[],
+  { register, prefix }: ResolvedMetricsOptions,
+): void {
+  const taken = names.find((name) => register.getSingleMetric(prefix + name) !== undefined)
   if (taken === undefined) return
   throw argumentError(
     'The option prefix',

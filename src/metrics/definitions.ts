@@ -150,3 +150,17 @@ export const METRICS = {
 } as const satisfies Record<string, MetricKind>
 
 export type MetricName = keyof typeof METRICS
+
+/** The metrics of a proxy. */
+export const PROXY_METRICS = {
+  proxy_requests_total: {
+    type: 'counter',
+    labels: ['route', 'status'],
+    help: 'Requests that have ended. The route is empty if none matched. The status is none if the client left before it got one.',
+  },
+  proxy_request_duration_seconds: {
+    type: 'histogram',
+    labels: ['route'],
+    help: 'Time from the headers of a request to the end of its response.',
+  },
+} as const

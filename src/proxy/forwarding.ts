@@ -1,0 +1,221 @@
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
+import type { Dispatcher } from 'undici'
+import { ERROR_CODES, RollcallError, type RollcallErrorCode } from '../errors.ts'
+import { CallError } from '../fetch/attempts.ts'
+import type { Caller } from '../fetch/caller.ts'
+import type { CallPlan } from '../fetch/options.ts'
+import { hasBody } from '../http/requests/body.ts'
+import { HttpError, problem, problemFromError } from '../http/responses/problem.ts'
+import { COMMON_HEADERS, type HttpResponse } from '../http/responses/response.ts'
+import { messageHead, requestHeaders, responseHeaders } from './headers.ts'
+import type { ResolvedProxyOptions } from './options.ts'
+import { readTarget, requestError } from './request-target.ts'
+import type { Route, RouteTable } from './route-table.ts'
+
+type Controller = Dispatcher.DispatchController
+
+export interface ForwardingContext {
+  readonly options: ResolvedProxyOptions
+  readonly caller: Caller
+  readonly isClosing: () => boolean
+  /** Called once for each request. `status` is undefined if the client got none. */
+  readonly onEnd: (forwarding: Forwarding, status: number | undefined, error: Error | undefined) => void
+}
+
+/** All other errors of a call mean that there is no instance: 503. */
+const STATUSES: Partial<Record<RollcallErrorCode, number>> = {
+  ROLLCALL_CALL_FAILED: 502,
+  ROLLCALL_CALL_TIMEOUT: 504,
+}
+
+/** One request on its way to an instance, and its response on the way back. */
+export class Forwarding implements Dispatcher.DispatchHandler {
+  readonly request: IncomingMessage
+  readonly startedAt = performance.now()
+  /** Undefined if the request is invalid, or no route matches. */
+  route: Route | undefined
+  readonly #response: ServerResponse
+  readonly #context: ForwardingContext
+  #controller: Controller | undefined
+  #isOver = false
+
+  constructor(request: IncomingMessage, response: ServerResponse, context: ForwardingContext) {
+    this.request = request
+    this.#response = response
+    this.#context = context
+  }
+
+  /** @param isWebSocket - the request asks for an upgrade, and the server has given up its socket */
+  start(table: RouteTable, isWebSocket: boolean): void {
+    try {
+      this.#send(table, isWebSocket)
+    } catch (error) {
+      this.#fail(error as Error)
+    }
+  }
+
+  /** The connection of the client is closed, or must be closed. */
+  abort(): void {
+    if (!this.#isOver) this.#controller?.abort(new Error('the connection of the client ended'))
+  }
+
+  /** No byte has moved for `idleTimeoutMs`. While the proxy waits for a response, the time-out of the call counts instead. */
+  idle(): void {
+    if (this.#response.headersSent || !this.request.complete) this.request.socket.destroy()
+  }
+
+  #send(table: RouteTable, isWebSocket: boolean): void {
+    const { request } = this
+    const { options, caller } = this.#context
+    const { authority, host, path } = readTarget(request)
+    const route = (this.route = table.find(host, path))
+    if (route === undefined)
+      throw new HttpError('ROLLCALL_PROXY_NO_ROUTE', 404, 'No route has this host and path')
+    if (Number(request.headers['content-length']) > options.maxBodyBytes) throw this.#tooLong()
+
+    const address = (request.socket.remoteAddress ?? '').replace(/^::ffff:(?=\d+\.)/, '')
+    const prefix = route.stripPath ? route.path : ''
+    const headers = requestHeaders(request, {
+      address,
+      isTrusted: options.isTrusted(address),
+      authority,
+      prefix,
+    })
+    if (route.preserveHost) headers.push('host', authority)
+    const rest = path.slice(prefix.length)
+    caller.send(
+      route.service,
+      this.#planOf(route, address),
+      {
+        method: request.method ?? 'GET',
+        path: rest.startsWith('/') ? rest : `/${rest}`,
+        headers,
+        body: hasBody(request) ? this.#body() : null,
+        upgrade: isWebSocket ? 'websocket' : null,
+        // `idleTimeoutMs` takes its place.
+        bodyTimeout: 0,
+      },
+      this,
+    )
+  }
+
+  #planOf({ plan, keyHeader }: Route, address: string): CallPlan {
+    if (plan.lookup?.balance !== 'hash' || plan.lookup.key !== undefined) return plan
+    const header = keyHeader === undefined ? '' : (this.request.headers[keyHeader]?.toString() ?? '')
+    return { ...plan, lookup: { ...plan.lookup, key: header || address } }
+  }
+
+  async *#body(): AsyncIterable<Buffer> {
+    let bytes = 0
+    // The instance may answer before it has read everything. The client must still get that answer.
+    for await (const chunk of this.request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+      bytes += chunk.length
+      if (bytes > this.#context.options.maxBodyBytes) throw this.#tooLong()
+      yield chunk
+    }
+  }
+
+  #tooLong(): HttpError {
+    return requestError(413, `The body must not be longer than ${this.#context.options.maxBodyBytes} bytes`)
+  }
+
+  onRequestStart(controller: Controller): void {
+    this.#controller = controller
+  }
+
+  onResponseStart(_: Controller, status: number, headers: IncomingHttpHeaders): void {
+    if (status < 200) return
+    this.#writeHead(status, responseHeaders(headers))
+    // A stream of events may send nothing for long.
+    if (headers['content-type']?.includes('text/event-stream') === true) this.#response.flushHeaders()
+  }
+
+  onResponseData(controller: Controller, chunk: Buffer): void {
+    if (this.#response.write(chunk)) return
+    controller.pause()
+    this.#response.once('drain', () => controller.resume())
+  }
+
+  onResponseEnd(): void {
+    this.#response.end()
+    this.#end(this.#response.statusCode)
+  }
+
+  onRequestUpgrade(_: Controller, status: number, headers: IncomingHttpHeaders, upstream: Duplex): void {
+    const { socket } = this.request
+    const pairs = Object.entries(responseHeaders(headers)).flatMap(([name, values]) =>
+      [values].flat().flatMap((value) => [name, value]),
+    )
+    this.#response.detachSocket(socket)
+    socket.write(
+      messageHead('HTTP/1.1 101 Switching Protocols', [
+        'connection',
+        'upgrade',
+        'upgrade',
+        'websocket',
+        ...pairs,
+      ]),
+    )
+    tunnel(socket, upstream)
+    this.#end(status)
+  }
+
+  onResponseError(_: Controller, error: Error): void {
+    this.#fail(error)
+  }
+
+  #fail(error: Error): void {
+    const response = this.#response
+    if (response.headersSent || this.request.socket.destroyed) {
+      // The client must not take a part of a response for the whole.
+      this.request.socket.destroy()
+      this.#end(response.headersSent ? response.statusCode : undefined, error)
+      return
+    }
+    const { status, type = '', text } = problemOf(error)
+    this.#writeHead(status, {
+      ...COMMON_HEADERS,
+      'Content-Type': type,
+      'Content-Length': String(Buffer.byteLength(text)),
+    })
+    response.end(text)
+    this.#end(status, error)
+  }
+
+  #writeHead(status: number, headers: Record<string, string | string[]>): void {
+    // The rest of a body would be in the way of the next request.
+    const isLast = this.#context.isClosing() || (hasBody(this.request) && !this.request.readableEnded)
+    this.#response.writeHead(status, isLast ? { ...headers, connection: 'close' } : headers)
+  }
+
+  #end(status: number | undefined, error?: Error): void {
+    this.#isOver = true
+    this.#context.onEnd(this, status, error)
+  }
+}
+
+/** Says why a request failed, but names no instance and no address. */
+function problemOf(error: Error): HttpResponse {
+  if (error instanceof CallError) {
+    const { code, attempts } = error
+    return problem(STATUSES[code] ?? 503, code, ERROR_CODES[code], {
+      attempts: attempts.map(({ why }) => why),
+    })
+  }
+  // undici refuses some requests that Node accepts.
+  return problemFromError(
+    error instanceof RollcallError
+      ? error
+      : requestError(400, `The request cannot be forwarded: ${error.message}`),
+  )
+}
+
+/** Copies bytes in both directions. When one side closes, the other one gets what is left, and closes too. */
+function tunnel(client: Socket, upstream: Duplex): void {
+  upstream.on('error', () => client.destroy()).on('close', () => client.destroySoon())
+  client.on('close', () => upstream.destroy())
+  if (client.destroyed) upstream.destroy()
+  else client.pipe(upstream).pipe(client)
+}

@@ -1,0 +1,88 @@
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
+import { isIPv6 } from 'node:net'
+
+/** They describe one connection, and not the message (RFC 9110, section 7.6.1). */
+const HOP_BY_HOP: ReadonlySet<string> = new Set([
+  'connection',
+  'keep-alive',
+  'proxy-authenticate',
+  'proxy-authorization',
+  'proxy-connection',
+  'te',
+  'trailer',
+  'transfer-encoding',
+  'upgrade',
+])
+
+/** Headers with which a proxy tells about the client. Some servers read `_` as `-`. */
+const FORWARDING = /^(?:forwarded|x[-_]forwarded(?:[-_].*)?|x[-_]real[-_]ip)$/
+
+/** The headers that `Connection` names. They are for this connection only. */
+function namedIn({ connection }: IncomingHttpHeaders): readonly string[] {
+  if (connection === undefined || connection === 'keep-alive') return []
+  return [connection].flat().flatMap((list) => list.toLowerCase().split(/\s*,\s*/))
+}
+
+/** Who sent a request, and to where. */
+export interface Client {
+  readonly address: string
+  /** Whether it is a proxy whose forwarding headers are believed. */
+  readonly isTrusted: boolean
+  /** The host that it asked for. */
+  readonly authority: string
+  /** The start of the path that the route removes. */
+  readonly prefix: string
+}
+
+/** The headers for the instance, as names and values in turn. They have no `Host`. */
+export function requestHeaders({ rawHeaders, headers }: IncomingMessage, client: Client): string[] {
+  const named = namedIn(headers)
+  const own = forwardingHeaders(client.isTrusted ? headers : {}, client)
+  const passed: string[] = []
+  for (let at = 0; at < rawHeaders.length; at += 2) {
+    const name = rawHeaders[at] ?? ''
+    const key = name.toLowerCase()
+    // The server of the proxy has answered `Expect` itself.
+    if (HOP_BY_HOP.has(key) || key === 'host' || key === 'expect' || named.includes(key)) continue
+    if (FORWARDING.test(key) && (!client.isTrusted || key in own)) continue
+    passed.push(name, rawHeaders[at + 1] ?? '')
+  }
+  for (const name in own) passed.push(name, own[name] ?? '')
+  return passed
+}
+
+/** Adds this hop to what trusted proxies said. */
+function forwardingHeaders(
+  before: IncomingHttpHeaders,
+  { address, authority, prefix }: Client,
+): Record<string, string> {
+  const earlier = (name: string): string | undefined => before[name]?.toString()
+  const append = (name: string, value: string): string =>
+    earlier(name) === undefined ? value : `${earlier(name)}, ${value}`
+  // RFC 7239. `authority` has no quotes or spaces: `readTarget` has checked it.
+  const node = isIPv6(address) ? `"[${address}]"` : address
+  const own: Record<string, string> = {
+    forwarded: append('forwarded', `for=${node};host="${authority}";proto=http`),
+    'x-forwarded-for': append('x-forwarded-for', address),
+    'x-forwarded-host': earlier('x-forwarded-host') ?? authority,
+    'x-forwarded-proto': earlier('x-forwarded-proto') ?? 'http',
+  }
+  if (prefix !== '') own['x-forwarded-prefix'] = (earlier('x-forwarded-prefix') ?? '') + prefix
+  return own
+}
+
+/** The headers of a response for the client. */
+export function responseHeaders(headers: IncomingHttpHeaders): Record<string, string | string[]> {
+  const named = namedIn(headers)
+  const passed: Record<string, string | string[]> = {}
+  for (const [name, value] of Object.entries(headers)) {
+    if (value !== undefined && !HOP_BY_HOP.has(name) && !named.includes(name)) passed[name] = value
+  }
+  return passed
+}
+
+/** The start line and the headers of a message, as they are sent. `pairs`: names and values in turn. */
+export function messageHead(startLine: string, pairs: readonly string[]): Buffer {
+  const lines = pairs.map((text, at) => (at % 2 === 0 ? `${text}: ` : `${text}\r\n`))
+  return Buffer.from(`${startLine}\r\n${lines.join('')}\r\n`, 'latin1')
+}

@@ -1,0 +1,5 @@
+export { serveProxy } from './proxy.ts'
+export type { ProxiedRequest, ProxyEvents, ServiceProxy } from './proxy.ts'
+export { PROXY_DEFAULTS } from './options.ts'
+export type { ProxyOptions } from './options.ts'
+export type { ProxyRoute } from './route-table.ts'

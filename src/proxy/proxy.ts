@@ -1,0 +1,225 @@
+import { once } from 'node:events'
+import { createServer, ServerResponse, type IncomingMessage, type Server } from 'node:http'
+import { isIPv6, type AddressInfo, type Socket } from 'node:net'
+import { RollcallError } from '../errors.ts'
+import { Caller } from '../fetch/caller.ts'
+import { hasBody } from '../http/requests/body.ts'
+import { checkGiven, checkOptions, checkRegistry } from '../registry/check.ts'
+import { MAX_TIMER_MS, numberFault } from '../registry/definition/validation.ts'
+import type { Registry } from '../registry/registry.ts'
+import { Emitter } from '../tracker/emitter.ts'
+import { Forwarding, type ForwardingContext } from './forwarding.ts'
+import { messageHead } from './headers.ts'
+import { resolveProxyOptions, type ProxyOptions, type ResolvedProxyOptions } from './options.ts'
+import { RouteTable, type ProxyRoute } from './route-table.ts'
+
+/** A request that has ended. A WebSocket counts when its handshake ends. */
+export interface ProxiedRequest {
+  /** The name of the route. Undefined if none matched. */
+  readonly route: string | undefined
+  readonly service: string | undefined
+  readonly method: string
+  /** Path and query, as the client sent them. */
+  readonly url: string
+  /** Undefined if the client left before it got one. */
+  readonly status: number | undefined
+  /** Duration, ms. */
+  readonly ms: number
+  /** Set if the proxy made the response, or if the response is not complete. A `CallError` has all attempts. */
+  readonly error: Error | undefined
+}
+
+export interface ProxyEvents {
+  request: [request: ProxiedRequest]
+}
+
+/** The default of a drain of the registry. */
+const GRACE_MS = 10_000
+/** Further requests of one connection make the proxy close it. Each would otherwise hold a connection to an instance. */
+const MAX_PIPELINED = 32
+
+/**
+ * Starts a reverse proxy for HTTP/1.1 and WebSockets. It sends each request to an instance of the service that its route names.
+ * Time-outs and retries are those of `rollcall/fetch`. It closes with the registry.
+ *
+ * Rejects with `ROLLCALL_INVALID_ARGUMENT` or `ROLLCALL_INVALID_REQUIREMENT`, with `ROLLCALL_CLOSED`, or with
+ * `ROLLCALL_START_FAILED` if it cannot listen.
+ *
+ * @example
+ * const proxy = await serveProxy(registry, { port: 8080, routes: [{ path: '/invoices', service: 'Billing' }] })
+ */
+export async function serveProxy(registry: Registry, options: ProxyOptions): Promise<ServiceProxy> {
+  checkRegistry(registry)
+  const resolved = resolveProxyOptions(options)
+  const table = new RouteTable(registry, options.routes)
+  const { host, port, headersTimeoutMs, requestTimeoutMs } = resolved
+  const headersTimeout = Math.min(headersTimeoutMs, requestTimeoutMs)
+  const server = createServer({
+    headersTimeout,
+    requestTimeout: requestTimeoutMs,
+    keepAliveTimeout: resolved.keepAliveTimeoutMs,
+    // Node checks both time-outs only so often.
+    connectionsCheckingInterval: Math.min(1_000, Math.ceil(headersTimeout / 4)),
+    maxHeaderSize: resolved.maxHeaderBytes,
+    insecureHTTPParser: false,
+  })
+  // Node would drop the headers after the first 2,000 without a word.
+  server.maxHeadersCount = 0
+  server.maxConnections = resolved.maxConnections
+  server.timeout = resolved.idleTimeoutMs
+  try {
+    await once(server.listen(port, host), 'listening')
+  } catch (cause) {
+    const message = `The proxy cannot listen on ${host}:${port}: ${(cause as Error).message}`
+    throw new RollcallError('ROLLCALL_START_FAILED', message, { cause })
+  }
+  if (!registry.closed) return new ServiceProxy(registry, server, table, resolved)
+  server.close()
+  throw new RollcallError('ROLLCALL_CLOSED')
+}
+
+/** A running proxy. See `serveProxy`. */
+export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposable {
+  /** Where it listens, such as `http://127.0.0.1:8080`. */
+  readonly url: string
+  readonly #registry: Registry
+  readonly #server: Server
+  readonly #context: ForwardingContext
+  /** The connections of clients, each with its running requests. */
+  readonly #connections = new Map<Socket, Set<Forwarding>>()
+  #table: RouteTable
+  #closing: Promise<void> | undefined
+
+  /** @internal Use `serveProxy`. */
+  constructor(registry: Registry, server: Server, table: RouteTable, options: ResolvedProxyOptions) {
+    super(['request'])
+    const { address, port } = server.address() as AddressInfo
+    this.url = `http://${isIPv6(address) ? `[${address}]` : address}:${port}`
+    this.#registry = registry
+    this.#server = server
+    this.#table = table
+    this.#context = {
+      options,
+      caller: new Caller(registry, options.caller),
+      isClosing: () => this.#closing !== undefined,
+      onEnd: (...ended) => this.#ended(...ended),
+    }
+    server.on('connection', (socket) => this.#accept(socket))
+    server.on('request', (request, response) => this.#forward(request, response, false))
+    server.on('upgrade', (request, _, head) => this.#upgrade(request, head))
+    server.on('timeout', (socket: Socket) => this.#idle(socket))
+    // For example, the process has no file descriptors left. The other connections still work.
+    server.on('error', (error) =>
+      process.emitWarning(`The proxy cannot accept a connection: ${error.message}`),
+    )
+    registry.tracker.once('close', this.#onRegistryClosed)
+  }
+
+  /** Replaces all routes. Running requests keep their route. Throws as `serveProxy`, and then changes nothing. */
+  setRoutes(routes: readonly ProxyRoute[]): void {
+    this.#table = new RouteTable(this.#registry, routes)
+  }
+
+  /**
+   * Accepts no more connections, and lets the running requests end. After `graceMs` (default 10,000) it closes what is left, such
+   * as WebSockets. Idempotent. Throws `ROLLCALL_INVALID_ARGUMENT`.
+   */
+  close(options: { readonly graceMs?: number | undefined } = {}): Promise<void> {
+    checkOptions(options, ['graceMs'])
+    checkGiven('graceMs', options.graceMs, (ms) => numberFault(ms, 0, MAX_TIMER_MS))
+    return (this.#closing ??= this.#drain(options.graceMs ?? GRACE_MS))
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  readonly #onRegistryClosed = (): void => void this.close()
+
+  async #drain(graceMs: number): Promise<void> {
+    this.#registry.tracker.off('close', this.#onRegistryClosed)
+    // A response that began before the drain leaves its connection open.
+    const sweep = setInterval(() => this.#server.closeIdleConnections(), 50)
+    const deadline = setTimeout(() => {
+      for (const socket of this.#connections.keys()) socket.destroy()
+    }, graceMs)
+    await new Promise((resolve) => this.#server.close(resolve))
+    clearInterval(sweep)
+    clearTimeout(deadline)
+    await this.#context.caller.close()
+  }
+
+  #accept(socket: Socket): void {
+    if (this.#connections.has(socket)) return
+    const running = new Set<Forwarding>()
+    this.#connections.set(socket, running)
+    // After an upgrade, the server no longer listens for errors. `close` follows each.
+    socket.on('error', () => undefined)
+    socket.once('close', () => {
+      this.#connections.delete(socket)
+      for (const forwarding of running) forwarding.abort()
+    })
+  }
+
+  #idle(socket: Socket): void {
+    const [first] = this.#connections.get(socket) ?? []
+    if (first === undefined) socket.destroy()
+    else first.idle()
+  }
+
+  #forward(request: IncomingMessage, response: ServerResponse, isWebSocket: boolean): void {
+    const running = this.#connections.get(request.socket)
+    if (running === undefined || running.size >= MAX_PIPELINED || request.socket.destroyed) {
+      request.socket.destroy()
+      return
+    }
+    const forwarding = new Forwarding(request, response, this.#context)
+    running.add(forwarding)
+    forwarding.start(this.#table, isWebSocket)
+  }
+
+  #upgrade(request: IncomingMessage, head: Buffer): void {
+    const { socket, method = '', url = '', headers, rawHeaders, httpVersion } = request
+    // An earlier response still needs the connection.
+    if (this.#connections.get(socket)?.size !== 0 || socket.writableLength > 0) {
+      socket.destroy()
+      return
+    }
+    socket.unshift(head)
+    if (method === 'GET' && headers.upgrade?.toLowerCase() === 'websocket' && !hasBody(request)) {
+      socket.setTimeout(this.#context.options.idleTimeoutMs).on('timeout', () => this.#idle(socket))
+      this.#forward(request, responseOn(request), true)
+      return
+    }
+    // Any other upgrade, such as h2c, is only an offer. The server reads the request again without it.
+    const others = rawHeaders.filter((_, at) => rawHeaders[at - (at % 2)]?.toLowerCase() !== 'upgrade')
+    socket.unshift(messageHead(`${method} ${url} HTTP/${httpVersion}`, others))
+    this.#server.emit('connection', socket)
+  }
+
+  #ended(forwarding: Forwarding, status: number | undefined, error: Error | undefined): void {
+    const { request, route, startedAt } = forwarding
+    const { socket, method = '', url = '' } = request
+    this.#connections.get(socket)?.delete(forwarding)
+    if (this.listenerCount('request') === 0) return
+    const ms = performance.now() - startedAt
+    this.dispatch('request', {
+      route: route?.name,
+      service: route?.serviceName,
+      method,
+      url,
+      status,
+      ms,
+      error,
+    })
+  }
+}
+
+/** A response to a request for an upgrade, in case the upgrade fails. */
+function responseOn(request: IncomingMessage): ServerResponse {
+  const response = new ServerResponse(request)
+  response.shouldKeepAlive = false
+  response.assignSocket(request.socket)
+  request.socket.on('drain', () => response.emit('drain'))
+  return response.once('finish', () => request.socket.destroySoon())
+}
