@@ -50,6 +50,10 @@ export const ERROR_CODES = {
   ROLLCALL_CALL_FAILED: 'The last attempt of a call got no connection, or its connection broke.',
   ROLLCALL_PROXY_NO_ROUTE: 'Proxy: no route has this host and path.',
   ROLLCALL_PROXY_REQUEST: 'Proxy: the request is invalid, too long or too slow.',
+  ROLLCALL_DOCKER_ENGINE:
+    'The container engine cannot be reached, or gave an invalid answer. Reported by an event, never thrown. The registrar keeps trying.',
+  ROLLCALL_DOCKER_LABEL:
+    'The labels of a container describe no valid service. Reported by an event, never thrown.',
   ROLLCALL_CONSOLE_PATH:
     'A console socket cannot use this path: it is too long, its folder does not exist, or another kind of file is there.',
   ROLLCALL_CONSOLE_UNTRUSTED: 'Other users can change the console socket or its folder.',

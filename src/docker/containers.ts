@@ -1,0 +1,194 @@
+import { setMaxListeners } from 'node:events'
+import { constants } from 'node:os'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Container, ContainerEvent, Engine } from './engine.ts'
+import { hasLabels, LABEL_PREFIX } from './labels.ts'
+
+export interface ContainersPorts {
+  /** A labelled container runs or is paused. `isStopping`: it got the signal to end. */
+  readonly changed: (container: Container, isStopping: boolean) => void
+  readonly gone: (id: string) => void
+  /** Everything that the engine has listed is known now. */
+  readonly listed: (engineName: string, count: number) => void
+  /** The connection to the engine is lost, or there is none yet. Called for each attempt. */
+  readonly lost: (error: Error) => void
+  /** The engine did not describe one container. What is known of it stays. */
+  readonly inspectionFailed: (id: string, error: Error) => void
+}
+
+const MAX_PARALLEL_INSPECTIONS = 8
+/** The pause before the next connection doubles, ms. */
+const RECONNECT_MS = { first: 100, max: 2_000 }
+/** After a failed inspection, the next list comes so soon, ms. */
+const RELIST_MS = 2_000
+/** A container that still runs so long after the signal to end has ignored it, ms. Docker kills it after 10 s by default. */
+const MAX_STOPPING_MS = 120_000
+
+/**
+ * Follows the labelled containers of an engine. The engine is the authority: an event or a list only says which container to
+ * inspect. So lost, late and repeated events do no harm.
+ */
+export class Containers {
+  readonly #engine: Engine
+  readonly #listPeriodMs: number
+  readonly #ports: ContainersPorts
+  readonly #closed = new AbortController()
+  readonly #known = new Map<string, Container>()
+  /** When each container got the signal to end, and in which of its runs. */
+  readonly #stopping = new Map<string, { readonly at: number; readonly startedAt: string | undefined }>()
+  /** Containers to inspect. An inspection that is running for one of them is out of date. */
+  readonly #due = new Set<string>()
+  readonly #inspecting = new Set<string>()
+  /** The containers of the last list that are not inspected yet, and what to do then. */
+  #listing: { readonly ids: Set<string>; readonly done: () => void } | undefined
+  #listAt = 0
+
+  constructor(engine: Engine, listPeriodMs: number, ports: ContainersPorts) {
+    this.#engine = engine
+    this.#listPeriodMs = listPeriodMs
+    this.#ports = ports
+    setMaxListeners(0, this.#closed.signal)
+  }
+
+  /** Connects again and again until `close`. Never rejects. */
+  async run(): Promise<void> {
+    const { signal } = this.#closed
+    for (
+      let pauseMs = RECONNECT_MS.first;
+      !signal.aborted;
+      pauseMs = Math.min(2 * pauseMs, RECONNECT_MS.max)
+    ) {
+      const startedAt = performance.now()
+      const error = await this.#connect()
+      if (this.#closed.signal.aborted) return
+      this.#ports.lost(error)
+      if (performance.now() - startedAt > RECONNECT_MS.max) pauseMs = RECONNECT_MS.first
+      await sleep(pauseMs, undefined, { signal }).catch(() => undefined)
+    }
+  }
+
+  close(): void {
+    this.#closed.abort()
+  }
+
+  /** Resolves with the error that ends the connection. */
+  async #connect(): Promise<Error> {
+    const connection = new AbortController()
+    const end = (): void => connection.abort()
+    const { signal } = connection
+    this.#closed.signal.addEventListener('abort', end)
+    try {
+      const name = await this.#engine.name(signal)
+      // Events first. Otherwise a change between the list and the first event would be lost.
+      const events = await this.#engine.events(signal)
+      await Promise.race([this.#follow(events), this.#listRegularly(name, signal)])
+      return new Error('it closed the connection')
+    } catch (error) {
+      return error as Error
+    } finally {
+      end()
+      this.#listing = undefined
+      this.#closed.signal.removeEventListener('abort', end)
+    }
+  }
+
+  async #follow(events: AsyncIterable<ContainerEvent>): Promise<void> {
+    for await (const event of events) {
+      const { id, action } = event
+      const known = this.#known.get(id)
+      if (
+        known === undefined &&
+        !this.#inspecting.has(id) &&
+        action !== 'start' &&
+        action !== 'restart' &&
+        action !== 'restore'
+      )
+        continue
+      // The engine answers no inspection while it cleans up. So these two do not wait for one.
+      if (action === 'die') this.#remove(id)
+      else if (known !== undefined && isStopSignal(event, known)) {
+        this.#stopping.set(id, { at: performance.now(), startedAt: known.State?.StartedAt })
+        this.#ports.changed(known, true)
+      }
+      this.#inspectSoon(id)
+    }
+  }
+
+  async #listRegularly(engineName: string, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      this.#listAt = performance.now() + this.#listPeriodMs
+      const ids = new Set([...(await this.#engine.list(LABEL_PREFIX, signal)), ...this.#known.keys()])
+      this.#listing = { ids, done: () => this.#ports.listed(engineName, this.#known.size) }
+      for (const id of [...ids]) this.#inspectSoon(id)
+      this.#checkListing()
+      while (performance.now() < this.#listAt)
+        await sleep(Math.min(RELIST_MS, this.#listAt - performance.now()), undefined, { signal })
+    }
+  }
+
+  #checkListing(): void {
+    const listing = this.#listing
+    if (listing === undefined || listing.ids.size > 0) return
+    this.#listing = undefined
+    listing.done()
+  }
+
+  #inspectSoon(id: string): void {
+    this.#due.add(id)
+    this.#startInspections()
+  }
+
+  #startInspections(): void {
+    for (const id of this.#due) {
+      if (this.#inspecting.size === MAX_PARALLEL_INSPECTIONS) return
+      if (this.#inspecting.has(id)) continue
+      this.#due.delete(id)
+      this.#inspecting.add(id)
+      void this.#inspect(id)
+    }
+  }
+
+  async #inspect(id: string): Promise<void> {
+    const { signal } = this.#closed
+    const result = await this.#engine.inspect(id, signal).catch((error: unknown) => error as Error)
+    if (signal.aborted) return
+    this.#inspecting.delete(id)
+    if (!this.#due.has(id)) {
+      if (result instanceof Error) {
+        this.#listAt = Math.min(this.#listAt, performance.now() + RELIST_MS)
+        this.#ports.inspectionFailed(id, result)
+      } else if (result !== undefined && isPresent(result)) this.#update(result)
+      else this.#remove(id)
+      this.#listing?.ids.delete(id)
+      this.#checkListing()
+    }
+    this.#startInspections()
+  }
+
+  #update(container: Container): void {
+    const { Id: id, State } = container
+    const stopping = this.#stopping.get(id)
+    const isStopping =
+      stopping !== undefined &&
+      stopping.startedAt === State?.StartedAt &&
+      performance.now() - stopping.at < MAX_STOPPING_MS
+    this.#known.set(id, container)
+    this.#ports.changed(container, isStopping || State?.Status === 'stopping')
+  }
+
+  #remove(id: string): void {
+    this.#stopping.delete(id)
+    if (this.#known.delete(id)) this.#ports.gone(id)
+  }
+}
+
+const isPresent = (container: Container): boolean =>
+  hasLabels(container) && ['running', 'paused', 'stopping'].includes(container.State?.Status ?? '')
+
+/** Other signals, such as SIGHUP, only tell a program something. */
+function isStopSignal({ action, signal }: ContainerEvent, { Config }: Container): boolean {
+  if (action !== 'kill' || signal === undefined) return false
+  const own = String(Config?.StopSignal ?? 'TERM').replace(/^(?:SIG)?/, 'SIG')
+  const number: unknown = Reflect.get(constants.signals, own) ?? Number(own.slice('SIG'.length))
+  return signal === number || signal === constants.signals.SIGKILL
+}

@@ -1,0 +1,220 @@
+import { RollcallError } from '../errors.ts'
+import { argumentError } from '../registry/check.ts'
+import { defineService } from '../registry/definition/definition.ts'
+import type { ServiceDefinition } from '../registry/types.ts'
+import type { Container } from './engine.ts'
+import { joinHostPort, type RegistrarOptions } from './options.ts'
+
+export const LABEL_PREFIX = 'rollcall.'
+
+/** The labels of one service, without the prefix and the number. */
+export const LABELS = [
+  'name',
+  'version',
+  'port',
+  'scheme',
+  'address',
+  'network',
+  'zone',
+  'weight',
+  'probe',
+] as const
+const METADATA_PREFIX = 'metadata.'
+
+/** Those of Docker and Podman. */
+const DEFAULT_NETWORKS = ['bridge', 'podman']
+
+/** One service of a container. */
+export interface ContainerService {
+  /** The number in its labels. '' for labels without one. */
+  readonly number: string
+  readonly definition: ServiceDefinition
+  /** `tcp`, or the path of an HTTP probe. */
+  readonly probe: string | undefined
+}
+
+type Settings = Pick<RegistrarOptions, 'network' | 'publishedHost'>
+
+/** The labels that describe one service. */
+class LabelGroup {
+  readonly number: string
+  /** Values, and the whole names of their labels. */
+  readonly fields = new Map<string, { readonly label: string; readonly value: string }>()
+
+  constructor(number: string) {
+    this.number = number
+  }
+
+  get(field: (typeof LABELS)[number]): string | undefined {
+    return this.fields.get(field)?.value
+  }
+
+  /** Throws if the label is missing. */
+  need(field: (typeof LABELS)[number]): string {
+    const value = this.get(field)
+    if (value !== undefined) return value
+    throw new RollcallError('ROLLCALL_DOCKER_LABEL', `The label ${this.#labelOf(field)} is missing`)
+  }
+
+  /** Throws if the label is given and does not match. */
+  check(field: (typeof LABELS)[number], pattern: RegExp, rule: string): void {
+    if (!pattern.test(this.get(field) ?? '') && this.fields.has(field)) throw this.fault(field, rule)
+  }
+
+  fault(field: string, rule: string): RollcallError {
+    return argumentError(
+      `The label ${this.#labelOf(field)}`,
+      this.fields.get(field)?.value,
+      rule,
+      'ROLLCALL_DOCKER_LABEL',
+    )
+  }
+
+  #labelOf(field: string): string {
+    return this.fields.get(field)?.label ?? `${LABEL_PREFIX}${this.number && `${this.number}.`}${field}`
+  }
+}
+
+export const hasLabels = ({ Config }: Container): boolean =>
+  Object.keys(Config?.Labels ?? {}).some((label) => label.startsWith(LABEL_PREFIX))
+
+export const containerName = ({ Id, Name = Id }: Container): string => Name.replace(/^\//, '')
+
+/** Reads the services of a container. A service with a mistake is left out, and `faults` says what is wrong. */
+export function readServices(
+  container: Container,
+  isStopping: boolean,
+  settings: Settings,
+): { readonly services: readonly ContainerService[]; readonly faults: readonly string[] } {
+  const services: ContainerService[] = []
+  const faults = new Set<string>()
+  for (const group of groupsOf(container)) {
+    try {
+      services.push(readService(group, container, isStopping, settings))
+    } catch (error) {
+      faults.add((error as Error).message)
+    }
+  }
+  return { services, faults: [...faults] }
+}
+
+/** Labels without a number are defaults for the services with one. They are a service themselves only with a name. */
+function groupsOf({ Config }: Container): LabelGroup[] {
+  const plain = new LabelGroup('')
+  const numbered = new Map<string, LabelGroup>()
+  for (const [label, value] of Object.entries(Config?.Labels ?? {})) {
+    if (!label.startsWith(LABEL_PREFIX)) continue
+    const [, number, field = ''] = /^(?:(\d+)\.)?(.*)$/s.exec(label.slice(LABEL_PREFIX.length)) ?? []
+    if (number !== undefined && !numbered.has(number)) numbered.set(number, new LabelGroup(number))
+    const group = numbered.get(number ?? '') ?? plain
+    group.fields.set(field, { label, value })
+  }
+  for (const { fields } of numbered.values()) {
+    for (const [field, given] of plain.fields)
+      if (field !== 'name' && !fields.has(field)) fields.set(field, given)
+  }
+  return numbered.size === 0 || plain.fields.has('name')
+    ? [plain, ...numbered.values()]
+    : [...numbered.values()]
+}
+
+function readService(
+  group: LabelGroup,
+  container: Container,
+  isStopping: boolean,
+  settings: Settings,
+): ContainerService {
+  const metadata: [string, string][] = []
+  for (const [field, { value }] of group.fields) {
+    if (field.startsWith(METADATA_PREFIX)) metadata.push([field.slice(METADATA_PREFIX.length), value])
+    else if (field === 'requirement')
+      throw group.fault(field, 'a container has a version. Only its callers have a requirement')
+    else if (!(LABELS as readonly string[]).includes(field))
+      throw group.fault(
+        field,
+        `there is no such label. The labels are ${LABELS.join(', ')} and ${METADATA_PREFIX}*`,
+      )
+  }
+  group.check('scheme', /^[a-z][a-z\d+.-]*$/, 'must be a URL scheme, such as https')
+  group.check('address', /^(?:ipv4|ipv6|published)$/, 'must be ipv4, ipv6 or published')
+  group.check('weight', /^\d+(?:\.\d+)?$/, 'must be a number, 0 or more')
+  group.check('probe', /^(?:tcp|\/\S*)$/, 'must be tcp, or a path such as /healthz')
+  const [name, version, port] = [group.need('name'), group.need('version'), group.need('port')]
+  if (!/^[1-9]\d{0,4}$/.test(port) || Number(port) > 65_535)
+    throw group.fault('port', 'must be a port, 1 to 65535')
+  const hostAndPort =
+    group.get('address') === 'published'
+      ? publishedAddress(group, container, settings)
+      : networkAddress(group, container, settings)
+  const scheme = group.get('scheme')
+  const definition = defineService({
+    name,
+    version,
+    address: scheme === undefined ? hostAndPort : `${scheme}://${hostAndPort}`,
+    zone: group.get('zone'),
+    weight: Number(group.get('weight') ?? 1),
+    metadata: {
+      ...Object.fromEntries(metadata),
+      containerId: container.Id,
+      containerName: containerName(container),
+    },
+    ...stateOf(container, isStopping),
+  })
+  return { number: group.number, definition, probe: group.get('probe') }
+}
+
+function stateOf({ State }: Container, isStopping: boolean): Pick<ServiceDefinition, 'state' | 'reason'> {
+  if (isStopping) return { state: 'draining', reason: 'stopping' }
+  if (State?.Status === 'paused') return { state: 'unready', reason: 'paused' }
+  if (State?.Health?.Status === 'unhealthy') return { state: 'unready', reason: 'unhealthy' }
+  return { state: State?.Health?.Status === 'starting' ? 'starting' : 'ready', reason: undefined }
+}
+
+function publishedAddress(
+  group: LabelGroup,
+  { NetworkSettings }: Container,
+  { publishedHost }: Settings,
+): string {
+  const [{ HostIp = '', HostPort } = {}] = NetworkSettings?.Ports?.[`${group.need('port')}/tcp`] ?? []
+  if (HostPort === undefined) throw group.fault('port', 'this port is not published')
+  const host = ['', '0.0.0.0', '::'].includes(HostIp) ? publishedHost : HostIp
+  if (host === undefined)
+    throw group.fault(
+      'address',
+      'the port is published on all addresses, so the registrar needs the option publishedHost',
+    )
+  return joinHostPort(host, HostPort)
+}
+
+function networkAddress(
+  group: LabelGroup,
+  { HostConfig, NetworkSettings }: Container,
+  settings: Settings,
+): string {
+  const port = group.need('port')
+  if (HostConfig?.NetworkMode === 'host') {
+    if (settings.publishedHost !== undefined) return joinHostPort(settings.publishedHost, port)
+    throw group.fault(
+      'port',
+      'the container is in the network host, so the registrar needs the option publishedHost',
+    )
+  }
+  const networks = new Map(Object.entries(NetworkSettings?.Networks ?? {}))
+  const family = group.get('address')
+  const hostIn = (network = ''): string => {
+    const { IPAddress = '', GlobalIPv6Address = '' } = networks.get(network) ?? {}
+    return family === 'ipv6' ? GlobalIPv6Address : IPAddress || (family === 'ipv4' ? '' : GlobalIPv6Address)
+  }
+  const names = [...networks.keys()].sort()
+  // The network in which it started comes before others, so that a further network does not change its address.
+  const first = [HostConfig?.NetworkMode, ...DEFAULT_NETWORKS]
+  const choice =
+    group.get('network') === undefined ? [settings.network, ...first, ...names] : [group.get('network')]
+  const host = choice.map(hostIn).find((address) => address !== '')
+  if (host !== undefined) return joinHostPort(host, port)
+  const where = group.get('network') === undefined ? 'any network' : `the network ${group.need('network')}`
+  throw new RollcallError(
+    'ROLLCALL_DOCKER_LABEL',
+    `It has no ${family ?? 'IP'} address in ${where}. Its networks: ${names.join(', ') || 'none'}`,
+  )
+}

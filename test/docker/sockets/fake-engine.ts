@@ -1,0 +1,66 @@
+import { once } from 'node:events'
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { onTestFinished } from 'vitest'
+import type { Container } from '../../../src/docker/engine.ts'
+
+/** An engine whose events a test controls. `test/hosts/docker.test.ts` uses real ones. */
+export class FakeEngine {
+  readonly containers = new Map<string, Container>()
+  /** Method and path of each request, without the query. */
+  readonly requests: string[] = []
+  /** While it is set, every request fails with this status. */
+  failure: number | undefined
+  /** While it is set, answers to inspections wait here. They describe the moment of the request. */
+  held: (() => void)[] | undefined
+  readonly #streams = new Set<ServerResponse>()
+
+  /** Returns its address. */
+  async listen(server: Server = createServer()): Promise<string> {
+    server.on('request', (request, response) => this.#answer(request, response))
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    onTestFinished(() => {
+      server.close().closeAllConnections()
+    })
+    return `tcp://127.0.0.1:${(server.address() as AddressInfo).port}`
+  }
+
+  /** Adds or changes a container, and sends an event about it unless `action` is undefined. */
+  set(container: Container, action?: string): void {
+    this.containers.set(container.Id, container)
+    if (action !== undefined) this.emit(container.Id, action)
+  }
+
+  emit(id: string, action: string, attributes = {}): void {
+    this.write(
+      `${JSON.stringify({ Type: 'container', Action: action, Actor: { ID: id, Attributes: attributes } })}\n`,
+    )
+  }
+
+  write(text: string): void {
+    for (const stream of this.#streams) stream.write(text)
+  }
+
+  dropStreams(): void {
+    for (const stream of this.#streams) stream.destroy()
+  }
+
+  #answer({ method, url = '' }: IncomingMessage, response: ServerResponse): void {
+    const [path = ''] = url.split('?')
+    this.requests.push(`${method} ${path}`)
+    const send = (body: unknown): void =>
+      void response.writeHead(body === undefined ? 404 : 200).end(JSON.stringify(body))
+    if (this.failure !== undefined) response.writeHead(this.failure).end()
+    else if (path === '/info') send({ Name: 'host' })
+    else if (path === '/containers/json')
+      send([...this.containers.values()].map(({ Id, Config }) => ({ Id, Labels: Config?.Labels })))
+    else if (path === '/events') {
+      this.#streams.add(response.on('close', () => this.#streams.delete(response)))
+      response.flushHeaders()
+    } else {
+      const container = this.containers.get(path.split('/')[2] ?? '')
+      if (this.held === undefined) send(container)
+      else this.held.push(() => send(container))
+    }
+  }
+}

@@ -1,0 +1,278 @@
+import { execFile } from 'node:child_process'
+import { once } from 'node:events'
+import { copyFile, readFile } from 'node:fs/promises'
+import { createServer } from 'node:https'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { readEngineAddress } from '../../../src/docker/engine-address.ts'
+import { createRegistrar, type RegistrarOptions } from '../../../src/docker/index.ts'
+import { createRegistry, type Registry } from '../../../src/index.ts'
+import { CLUSTER } from '../../cluster-name.ts'
+import { makeFolder } from '../../console/fixtures.ts'
+import { addServer, localRegistry, LONG_MS } from '../../fetch/servers.ts'
+import { containerWith, WEB } from '../containers.ts'
+import { FakeEngine } from './fake-engine.ts'
+
+async function openRegistry(join: readonly string[] = []): Promise<Registry> {
+  const registry = await createRegistry({ cluster: CLUSTER, join })
+  onTestFinished(() => registry.close())
+  return registry
+}
+
+function follow(registry: Registry, options: RegistrarOptions) {
+  const registrar = createRegistrar(registry, { env: {}, leaseMs: LONG_MS, ...options })
+  const problems: string[] = []
+  registrar.on('problem', ({ error }) => problems.push(`${error.code} ${error.message}`))
+  /** The id of the container and the state of each instance. */
+  const states = () =>
+    expect.poll(
+      () =>
+        registry
+          .services()
+          .map(({ metadata, state }) => `${metadata['containerId'] as string} ${state}`)
+          .sort(),
+      { interval: 10 },
+    )
+  return { registrar, problems, states, connected: once(registrar, 'connected') }
+}
+
+/** An engine with one labelled container, and a registrar that has registered it. */
+async function setUp(options: RegistrarOptions = {}) {
+  const engine = new FakeEngine()
+  engine.set(containerWith(WEB))
+  engine.set(containerWith({ other: 'x' }, { Id: 'plain' }))
+  const [registry, address] = [await openRegistry(), await engine.listen()]
+  const followed = follow(registry, { engine: address, ...options })
+  await followed.connected
+  return { engine, registry, address, ...followed }
+}
+
+test('follows the events with no further list, and only reads', async () => {
+  const { engine, registry, states, problems } = await setUp()
+  expect(registry.services()).toHaveLength(1)
+  engine.emit('plain', 'pause')
+  engine.emit('c1', 'exec_start: true')
+  engine.set(containerWith(WEB, { Id: 'c2' }), 'start')
+  await states().toEqual(['c1 ready', 'c2 ready'])
+  engine.set(
+    containerWith(WEB, { State: { Status: 'running', Health: { Status: 'unhealthy' } } }),
+    'health_status: unhealthy',
+  )
+  engine.set(containerWith(WEB, { Id: 'c2', State: { Status: 'stopped' } }), 'died')
+  await states().toEqual(['c1 unready'])
+  expect(new Set(engine.requests.slice(3))).toEqual(
+    new Set(['GET /containers/c1/json', 'GET /containers/c2/json']),
+  )
+  expect([engine.requests.slice(0, 3), problems]).toEqual([
+    ['GET /info', 'GET /events', 'GET /containers/json'],
+    [],
+  ])
+})
+
+test('the stop signal makes a container drain until it runs again, and another signal does not', async () => {
+  const { engine, states } = await setUp()
+  engine.set(
+    containerWith(WEB, {
+      Config: { Labels: WEB, StopSignal: 'SIGQUIT' },
+      State: { Status: 'paused', StartedAt: 'first' },
+    }),
+    'pause',
+  )
+  for (const signal of ['1', undefined]) engine.emit('c1', 'kill', { signal })
+  await states().toEqual(['c1 unready'])
+  engine.emit('c1', 'kill', { signal: '3' })
+  await states().toEqual(['c1 draining'])
+  engine.set(containerWith(WEB, { State: { Status: 'running', StartedAt: 'second' } }), 'start')
+  await states().toEqual(['c1 ready'])
+})
+
+test('an inspection from before the death of a container does not bring it back', async () => {
+  const { engine, registry, states } = await setUp()
+  const held = (engine.held = [] as (() => void)[])
+  engine.emit('c1', 'rename')
+  await expect.poll(() => held.length).toBe(1)
+  engine.containers.delete('c1')
+  engine.emit('c1', 'die')
+  await states().toEqual([])
+  let ups = 0
+  registry.on('service_up', () => ups++)
+  held[0]?.()
+  await expect.poll(() => held.length).toBe(2)
+  expect(ups).toBe(0)
+})
+
+describe('C58: the engine is the authority', () => {
+  test('the periodic list repairs lost events', async () => {
+    const { engine, states } = await setUp({ listPeriodMs: 100 })
+    engine.containers.delete('c1')
+    engine.set(containerWith(WEB, { Id: 'c2' }))
+    await states().toEqual(['c2 ready'])
+  })
+
+  test.each([
+    ['breaks', (engine: FakeEngine) => engine.dropStreams()],
+    ['has rubbish', (engine: FakeEngine) => engine.write('{"Type":\n')],
+  ])(
+    'a stream of events that %s is followed by a list, and what still runs stays the same instance',
+    async (_, disturb) => {
+      const { engine, registry, states, problems } = await setUp()
+      const [before] = registry.services()
+      engine.set(containerWith(WEB, { Id: 'c2' }))
+      disturb(engine)
+      await states().toEqual(['c1 ready', 'c2 ready'])
+      expect([registry.services()[0]?.id, problems]).toEqual([
+        before?.id,
+        [expect.stringContaining('is out of reach')],
+      ])
+    },
+  )
+
+  test('the leases end while the engine is out of reach, and the services come back with it', async () => {
+    const { engine, states, problems } = await setUp({ leaseMs: 500 })
+    engine.failure = 500
+    engine.dropStreams()
+    await states().toEqual([])
+    engine.failure = undefined
+    await states().toEqual(['c1 ready'])
+    expect(problems).toHaveLength(1)
+  })
+
+  test('a failed inspection is reported, and repeated soon', async () => {
+    const { engine, states, problems } = await setUp()
+    engine.failure = 500
+    engine.set(containerWith(WEB, { Id: 'c2' }), 'start')
+    await expect
+      .poll(() => problems)
+      .toEqual([expect.stringContaining('Container c2: The engine did not describe it')])
+    engine.failure = undefined
+    await states().toEqual(['c1 ready', 'c2 ready'])
+  })
+})
+
+test('a mistake in the labels is one line that names the container', async () => {
+  const { engine, states, problems } = await setUp()
+  const { 'rollcall.port': _, ...withoutPort } = WEB
+  engine.set(containerWith(withoutPort, { Id: 'c2', Name: '/shop' }), 'start')
+  engine.set(
+    containerWith({ ...WEB, 'rollcall.metadata.text': 'x'.repeat(20_000) }, { Id: 'c3', Name: '/big' }),
+    'start',
+  )
+  await expect.poll(() => problems.length).toBe(2)
+  for (const id of ['c2', 'c3']) engine.emit(id, 'rename')
+  engine.set(containerWith(WEB, { Id: 'c4' }), 'start')
+  await states().toEqual(['c1 ready', 'c4 ready'])
+  expect(problems.sort()).toEqual([
+    expect.stringMatching(/^ROLLCALL_DOCKER_LABEL Container big: cannot offer "Web"/),
+    'ROLLCALL_DOCKER_LABEL Container shop: The label rollcall.port is missing',
+  ])
+})
+
+test('a probe decides whether the container is ready', async () => {
+  const { engine, states } = await setUp()
+  const { handle } = await addServer(await localRegistry(), ({ url }, response) =>
+    response.writeHead(url === '/up' ? 200 : 500).end(),
+  )
+  const labels = { ...WEB, 'rollcall.port': handle.instance.address?.split(':')[1] ?? '' }
+  const NetworkSettings = { Networks: { bridge: { IPAddress: '127.0.0.1' } } }
+  for (const probe of ['/up', '/down', 'tcp'])
+    engine.set(
+      containerWith({ ...labels, 'rollcall.probe': probe }, { Id: probe.replace('/', ''), NetworkSettings }),
+      'start',
+    )
+  await states().toEqual([
+    'c1 ready',
+    expect.stringMatching(/^down (starting|unready)$/),
+    'tcp ready',
+    'up ready',
+  ])
+})
+
+test('of two registrars at one engine, one registers each container, and the other takes over', async () => {
+  const engine = new FakeEngine()
+  engine.set(containerWith(WEB))
+  const address = await engine.listen()
+  const one = await openRegistry()
+  const registries = [one, await openRegistry(one.addresses)].sort((a, b) =>
+    a.tracker.id < b.tracker.id ? -1 : 1,
+  )
+  const [first, second] = registries.map((registry) => follow(registry, { engine: address }))
+  for (const { tracker } of registries)
+    await expect.poll(() => tracker.list('rollcall/docker').length).toBe(2)
+  const counts = () => registries.map((registry) => registry.registrations().length)
+  await expect.poll(() => counts().sort()).toEqual([0, 1])
+
+  const owners: string[] = []
+  registries[1]!.on(
+    'service_up',
+    ({ instance }) => instance.metadata['containerId'] === 'c2' && owners.push(instance.node),
+  )
+  // Both learn of the container at the same moment.
+  const held = (engine.held = [] as (() => void)[])
+  engine.set(containerWith(WEB, { Id: 'c2' }), 'start')
+  await expect.poll(() => held.length).toBe(2)
+  for (const answer of held) answer()
+  await second!.states().toEqual(['c1 ready', 'c2 ready'])
+  await expect.poll(() => owners).toEqual([registries[0]!.tracker.id])
+  first!.registrar.close()
+  await expect.poll(counts).toEqual([0, 2])
+})
+
+describe('the address of the engine', () => {
+  test.each([
+    [{}, { socketPath: '/var/run/docker.sock' }],
+    [{ DOCKER_HOST: 'unix:///run/podman.sock', DOCKER_TLS_VERIFY: '1' }, { socketPath: '/run/podman.sock' }],
+    [{ DOCKER_HOST: 'tcp://[::1]' }, { host: '::1', port: 2375 }],
+    [{ DOCKER_HOST: 'engine:1234' }, { host: 'engine', port: 1234 }],
+    [
+      { DOCKER_HOST: 'tcp://engine', DOCKER_TLS: '1', DOCKER_CERT_PATH: '/nowhere' },
+      { host: 'engine', port: 2376, rejectUnauthorized: false },
+    ],
+  ])('%j is %j', (env, options) => {
+    expect(readEngineAddress({ env }).options).toEqual(options)
+  })
+
+  test.each([
+    [{ engine: 'ssh://me@host' }, 'ROLLCALL_INVALID_ADDRESS'],
+    [
+      { engine: 'tcp://h', env: { DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: '/nowhere' } },
+      'ROLLCALL_CONFIG_FILE',
+    ],
+    [{ publishedHost: 'a b' }, 'ROLLCALL_INVALID_ARGUMENT'],
+    [{ lease: 1 }, 'ROLLCALL_INVALID_ARGUMENT'],
+  ])('%j throws %s', async (options, code) => {
+    const registry = await localRegistry()
+    expect(() => createRegistrar(registry, options as never)).toThrow(
+      expect.objectContaining({ code }) as Error,
+    )
+  })
+
+  test('an engine that is not there is a problem, not an error', async () => {
+    const { problems } = follow(await openRegistry(), { engine: 'unix:///nowhere.sock' })
+    await expect
+      .poll(() => problems)
+      .toEqual([
+        expect.stringMatching(/^ROLLCALL_DOCKER_ENGINE The engine at unix:\/\/\/nowhere.sock .*ENOENT/),
+      ])
+  })
+
+  test('with DOCKER_TLS_VERIFY, both sides check a certificate', async () => {
+    const [folder, other] = [await makeFolder(), await makeFolder()]
+    for (const cwd of [folder, other]) {
+      const request =
+        'req -x509 -newkey ed25519 -nodes -keyout key.pem -out cert.pem -subj /CN=engine -addext subjectAltName=IP:127.0.0.1'
+      await promisify(execFile)('openssl', request.split(' '), { cwd })
+      await copyFile(join(cwd, 'cert.pem'), join(cwd, 'ca.pem'))
+    }
+    const [cert, key] = await Promise.all(['cert.pem', 'key.pem'].map((name) => readFile(join(folder, name))))
+    const DOCKER_HOST = await new FakeEngine().listen(
+      createServer({ cert, key, ca: cert, requestCert: true }),
+    )
+    const registry = await openRegistry()
+    const followWith = (DOCKER_CERT_PATH: string) =>
+      follow(registry, { env: { DOCKER_HOST, DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH } })
+    await followWith(folder).connected
+    const { problems } = followWith(other)
+    await expect.poll(() => problems).toEqual([expect.stringContaining('certificate')])
+  })
+})

@@ -1,0 +1,39 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { followContainers, Watcher } from '../docker/container-life.ts'
+import { RealEngine, whyNoEngine, type EngineKind } from '../docker/real-engine.ts'
+import { mustSkip } from '../programs.ts'
+
+async function startEngine(kind: EngineKind, skip: (condition: boolean) => void): Promise<RealEngine> {
+  skip(mustSkip(`a test with ${kind} is skipped`, whyNoEngine(kind)))
+  const engine = await RealEngine.start(kind)
+  onTestFinished(() => engine[Symbol.asyncDispose]())
+  return engine
+}
+
+test.for(['docker', 'podman'] as const)(
+  'C58: a registrar follows the containers of %s through all faults',
+  async (kind, { skip }) => {
+    await followContainers(await startEngine(kind, skip), 4)
+  },
+)
+
+test('the health check and the stop signal of Docker set the state, and a wrong label gives a line', async ({
+  skip,
+}) => {
+  const engine = await startEngine('docker', skip)
+  const watcher = await Watcher.open(engine)
+  onTestFinished(() => watcher[Symbol.asyncDispose]())
+  const registrar = await watcher.addRegistrar('only')
+  const sees = (state: string) => watcher.sees(new Map([['web', state]]))
+  await engine.startWeb('web', `--health-cmd '[ -e /up ]' --health-interval 500ms --health-start-period 10m`)
+  await sees('starting')
+  await engine.run(`docker exec web sh -c ': >/up'`)
+  await sees('ready')
+  // The first process of a container ignores this signal, unless it handles it.
+  await engine.run('docker kill -s TERM web')
+  await sees('draining')
+  await engine.startWeb('wrong', '-l rollcall.weight=much')
+  expect((await registrar.waitFor('problem')).text).toBe(
+    'Container wrong: The label rollcall.weight is "much": must be a number, 0 or more',
+  )
+})
