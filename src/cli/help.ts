@@ -13,14 +13,12 @@ export function formatHelp(command: Command, helper: Help): string {
       ? [
           'Usage: rollcall [--help | --version] <command> [options]',
           command.description(),
-          '',
           ...formatRows(
             'Commands',
             helper
               .visibleCommands(command)
               .map((each) => [helper.subcommandTerm(each).replace(' [options]', ''), each.summary()]),
           ),
-          '',
           ...formatRows('Exit codes', Object.entries(EXIT_MEANINGS)),
         ]
       : [

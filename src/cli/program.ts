@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import { LIBRARY_VERSION } from '../version.ts'
-import { addAgent } from './agent/agent-command.ts'
+import { addAgents } from './agent/agent-command.ts'
 import type { AgentFlags } from './agent/agent-config.ts'
 import type { ConsoleQuery } from './query-console.ts'
 import { formatHelp } from './help.ts'
@@ -38,6 +38,6 @@ export function buildProgram(actions: CommandActions): Command {
     'Ctrl-D ends the session, and the process keeps running. If the process hangs,',
     'use Ctrl-\\. Piped input runs line by line and prints plain text.',
   ).action((path: string | undefined) => actions.attach(path))
-  addAgent(define, (flags) => actions.runAgent(flags))
+  addAgents(define, (flags) => actions.runAgent(flags))
   return program
 }

@@ -1,4 +1,4 @@
-import { InvalidArgumentError, Option } from 'commander'
+import { InvalidArgumentError, Option, type Command } from 'commander'
 import type { AgentFlags } from './agent-config.ts'
 import { isLogLevel, LOG_LEVELS } from './agent-log.ts'
 import type { LogLevel } from './agent-log.ts'
@@ -28,9 +28,40 @@ interface Flags
   readonly page: boolean
 }
 
-/** Adds the command that runs a standalone node. */
-export function addAgent(define: DefineCommand, run: (flags: AgentFlags) => Promise<void>): void {
-  const command = define('agent', 'run a node with an HTTP API, until SIGTERM')
+/** Adds the commands that run a standalone node: `agent`, and the two that add a role to it. */
+export function addAgents(define: DefineCommand, run: (flags: AgentFlags) => Promise<void>): void {
+  addNodeFlags(define('agent', 'run a node with an HTTP API, until SIGTERM'), run, () => undefined)
+
+  const proxy = define('proxy', 'run a node with a reverse proxy', 'SIGHUP reads the routes again.', AS_AGENT)
+    .option('--routes <file>', 'JSON file with a list of routes; see docs/proxy.md')
+    .option('--host <host>', 'host of the proxy. Default 127.0.0.1')
+    .option('--port <port>', 'port of the proxy. Default 8080. 0: any free port', readPort)
+  addRole(proxy, run, ({ routes, host, port }) => ({ name: 'proxy', options: { routes, host, port } }))
+
+  const docker = define('docker', 'run a node that registers containers', AS_AGENT)
+    .option('--engine <address>', 'Docker or Podman. Default: $DOCKER_HOST')
+    .option('--network <name>', 'preferred network of the containers')
+    .option('--published-host <host>', 'address of this machine, for published ports')
+  addRole(docker, run, ({ engine, network, publishedHost }) => ({
+    name: 'docker',
+    options: { engine, network, publishedHost },
+  }))
+}
+
+const AS_AGENT = 'It also takes all options of rollcall agent. The HTTP API needs --http-port.'
+
+type Run = Parameters<typeof addAgents>[1]
+type RoleOf = (options: Options) => AgentFlags['role']
+
+/** The help lists only the flags of the role. */
+function addRole(command: Command, run: Run, roleOf: RoleOf): void {
+  const own = command.options.length
+  addNodeFlags(command, run, roleOf)
+  for (const option of command.options.slice(own)) option.hideHelp()
+}
+
+function addNodeFlags(command: Command, run: Run, roleOf: RoleOf): void {
+  command
     .option('--config <file>', 'JSON file with options; see docs/command.md')
     .option('--name <name>', 'name of the node, for people')
     .option('--cluster <name>', 'name of the cluster. Default rollcall')
@@ -57,6 +88,7 @@ export function addAgent(define: DefineCommand, run: (flags: AgentFlags) => Prom
     const { config, secretFile, tokenFile, readTokenFile, console, logLevel } = options
     const { httpHost, httpPort, page } = options
     await run({
+      role: roleOf(options),
       config,
       secretFile,
       tokenFile,

@@ -7,8 +7,16 @@ import { isRecord, printValue } from '../../tracker/validation.ts'
 import { isLogLevel, LOG_LEVELS } from './agent-log.ts'
 import type { LogLevel } from './agent-log.ts'
 
+/** What a node does besides being one. */
+export interface Role {
+  readonly name: 'proxy' | 'docker'
+  /** Options of `serveProxy` or `createRegistrar`. */
+  readonly options: Readonly<Record<string, unknown>>
+}
+
 /** Options from the command line. Undefined options come from the config file, or have their default. */
 export interface AgentFlags {
+  readonly role?: Role | undefined
   readonly config: string | undefined
   /** Options of `createRegistry`. */
   readonly registry: Readonly<Record<string, unknown>>
@@ -25,7 +33,9 @@ export interface AgentFlags {
 /** The complete options of a standalone node. */
 export interface AgentConfig {
   readonly registry: CreateRegistryOptions
-  readonly http: HttpServerOptions
+  /** Undefined: no HTTP API. */
+  readonly http: HttpServerOptions | undefined
+  readonly role: Role | undefined
   /** Undefined: no console. */
   readonly console: ConsoleOptions | undefined
   readonly logLevel: LogLevel
@@ -42,13 +52,10 @@ const CODE_ONLY_OPTIONS = ['transport', 'clock', 'random', 'logger', 'authorize'
  */
 export async function readAgentConfig(flags: AgentFlags, env: NodeJS.ProcessEnv): Promise<AgentConfig> {
   const file = flags.config === undefined ? {} : await readConfig(flags.config)
-  const { http: httpInFile = {}, console: consoleInFile, logLevel = 'info', ...registryInFile } = file
-  if (!isRecord(httpInFile)) {
-    throw new RollcallError(
-      'ROLLCALL_INVALID_OPTION',
-      `http must be an object, not ${printValue(httpInFile)}`,
-    )
-  }
+  const { role } = flags
+  const { http, console: consoleInFile, logLevel = 'info', ...others } = file
+  const registryInFile = Object.fromEntries(Object.entries(others).filter(([name]) => name !== role?.name))
+  const httpInFile = sectionOf('http', http)
   if (!isLogLevel(logLevel)) {
     throw new RollcallError(
       'ROLLCALL_INVALID_OPTION',
@@ -61,22 +68,37 @@ export async function readAgentConfig(flags: AgentFlags, env: NodeJS.ProcessEnv)
   const { ROLLCALL_TOKEN, ROLLCALL_READ_TOKEN } = env
   const token = (await readSecret(flags.tokenFile)) ?? ROLLCALL_TOKEN
   const readToken = (await readSecret(flags.readTokenFile)) ?? ROLLCALL_READ_TOKEN
+  // A node with a role often runs beside an agent, which has the default port.
+  const hasHttp = role === undefined || http !== undefined || flags.http['port'] !== undefined
   return {
     registry: { ...registryInFile, ...withoutUndefined({ ...flags.registry, secret }) },
-    http: { ...httpInFile, ...withoutUndefined({ ...flags.http, token, readToken }) },
+    http: hasHttp ? { ...httpInFile, ...withoutUndefined({ ...flags.http, token, readToken }) } : undefined,
+    role: role && {
+      ...role,
+      options: { ...sectionOf(role.name, others[role.name]), ...withoutUndefined(role.options) },
+    },
     console: consoleOptionsOf(flags.console ?? consoleInFile),
     logLevel: flags.logLevel ?? logLevel,
   }
 }
 
-async function readConfig(path: string): Promise<Readonly<Record<string, unknown>>> {
+function sectionOf(name: string, section: unknown = {}): Readonly<Record<string, unknown>> {
+  if (isRecord(section)) return section
+  throw new RollcallError('ROLLCALL_INVALID_OPTION', `${name} must be an object, not ${printValue(section)}`)
+}
+
+/** Rejects with `ROLLCALL_CONFIG_FILE`. */
+export async function readJson(path: string): Promise<unknown> {
   const text = await readText(path)
-  let config: unknown
   try {
-    config = JSON.parse(text)
+    return JSON.parse(text)
   } catch (cause) {
     throw fileError(path, `must contain valid JSON: ${(cause as Error).message}`, cause)
   }
+}
+
+async function readConfig(path: string): Promise<Readonly<Record<string, unknown>>> {
+  const config = await readJson(path)
   if (!isRecord(config)) throw fileError(path, 'must contain a JSON object')
   return config
 }

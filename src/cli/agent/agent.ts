@@ -7,6 +7,7 @@ import type { Registry } from '../../registry/registry.ts'
 import { readAgentConfig } from './agent-config.ts'
 import type { AgentConfig, AgentFlags } from './agent-config.ts'
 import { AgentLog } from './agent-log.ts'
+import { startRole } from './roles.ts'
 import { logJoin } from './join-log.ts'
 import type { Printer } from '../printer.ts'
 import { firstSignal } from '../../signals.ts'
@@ -32,7 +33,7 @@ export async function runAgent(
     if (registry === undefined) process.exit()
     try {
       addProblemDetails(registry, log)
-      await serve(registry, config, printer, signal.received, () => logJoin(registry, log))
+      await serve(registry, config, printer, signal.received, log)
     } finally {
       await registry.close()
     }
@@ -42,26 +43,28 @@ export async function runAgent(
 }
 
 /**
- * Serves HTTP until `stopped` resolves. Then drains the services, so that the registry can close. Calls `onReady` after the
- * line `ready`.
+ * Serves HTTP and plays its role until `stopped` resolves. Then drains the services, so that the registry can close.
  */
 async function serve(
   registry: Registry,
   config: AgentConfig,
   printer: Printer,
   stopped: Promise<void>,
-  onReady: () => void,
+  log: AgentLog,
 ): Promise<void> {
   const fatalError = new Promise<RollcallError>((resolve) => registry.tracker.once('error', resolve))
   // For example by a command in its console. After an identity conflict, `error` comes first.
   const closed = new Promise<void>((resolve) => registry.tracker.once('close', resolve))
   // Loaded on demand, because no other command needs it. The HTTP server and the console close with the registry.
   const { serveHttp } = await import('../../http/server.ts')
-  const { url } = await serveHttp(registry, { metrics: await metricsOf(registry), ...config.http })
+  const http =
+    config.http && (await serveHttp(registry, { metrics: await metricsOf(registry), ...config.http }))
   const console = config.console && (await openConsole(registry, config.console))
-  await printReady(registry, url, console?.path, printer)
-  onReady()
+  const role = config.role && (await startRole(config.role, registry, log))
+  await printReady(registry, { url: http?.url, console: console?.path, ...role?.places }, printer)
+  logJoin(registry, log)
   const error = await Promise.race([stopped, fatalError, closed])
+  await role?.stop()
   if (error !== undefined) throw error
   // Calls do not pass through this process, so there is nothing to wait for: other nodes only have to see `draining`.
   if (!registry.closed && registry.registrations().length > 0)
@@ -87,18 +90,20 @@ function addProblemDetails({ tracker }: Registry, log: AgentLog): void {
   tracker.on('problem', () => (log.problem = undefined))
 }
 
-/** Prints one line: who the node is, and where other nodes, HTTP clients and the console reach it. */
+/** What the line `ready` calls each place. */
+const PLACES = { url: 'HTTP', console: 'console', proxy: 'proxy', engine: 'engine' } as const
+
+/** Prints one line: who the node is, and where other nodes and its clients reach it. */
 async function printReady(
   registry: Registry,
-  url: string,
-  path: string | undefined,
+  places: Partial<Record<keyof typeof PLACES, string | undefined>>,
   printer: Printer,
 ): Promise<void> {
   const { id: node, name } = registry.tracker
   const { addresses } = registry
-  const console = path === undefined ? '' : `, console at ${path}`
-  const text = `ready: ${name} (${node}), address for other nodes ${addresses.join(' or ')}, HTTP at ${url}${console}\n`
-  await (printer.json
-    ? printer.writeJson({ node, name, addresses, url, console: path })
-    : printer.write(text))
+  const others = Object.entries(places).flatMap(([kind, place]) =>
+    place === undefined ? [] : [`, ${PLACES[kind as keyof typeof PLACES]} at ${place}`],
+  )
+  const text = `ready: ${name} (${node}), address for other nodes ${addresses.join(' or ')}${others.join('')}\n`
+  await (printer.json ? printer.writeJson({ node, name, addresses, ...places }) : printer.write(text))
 }

@@ -74,7 +74,7 @@ test('the token file has priority over the environment, and the environment over
   const env = { ROLLCALL_TOKEN: 'e', ROLLCALL_READ_TOKEN: 'e' }
   const tokens = async (...args: Parameters<typeof read>): Promise<unknown[]> => {
     const { http } = await read(...args)
-    return [http.token, http.readToken]
+    return [http?.token, http?.readToken]
   }
   expect(await tokens({ config })).toEqual(['c', 'c'])
   expect(await tokens({ config }, env)).toEqual(['e', 'e'])

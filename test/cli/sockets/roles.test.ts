@@ -1,0 +1,93 @@
+import { writeFile } from 'node:fs/promises'
+import type { ServerResponse } from 'node:http'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { EXIT } from '../../../src/cli/exit.ts'
+import { createRegistry } from '../../../src/index.ts'
+import { CLUSTER } from '../../cluster-name.ts'
+import { makeFolder } from '../../console/fixtures.ts'
+import { spawnCommand, withoutPackage } from '../../console/processes.ts'
+import { addServer } from '../../fetch/servers.ts'
+import { waitFor } from '../../wait-for.ts'
+
+async function fileWith(text: string): Promise<string> {
+  const path = join(await makeFolder(), 'file.json')
+  await writeFile(path, text)
+  return path
+}
+
+test('the proxy serves its routes and metrics, reads the routes again at SIGHUP, and drains at SIGTERM', async () => {
+  const registry = await createRegistry({ cluster: CLUSTER })
+  onTestFinished(() => registry.close())
+  const held: ServerResponse[] = []
+  await addServer(registry, ({ url }, response) => (url === '/b/slow' ? held.push(response) : response.end()))
+  const routes = await fileWith('[{ "path": "/a", "service": "Web" }]')
+  const flags = [
+    '--routes',
+    routes,
+    '--port',
+    '0',
+    '--http-port',
+    '0',
+    '--cluster',
+    CLUSTER,
+    '--join',
+    registry.addresses[0]!,
+  ]
+  const run = spawnCommand(['proxy', '--json', ...flags])
+  await waitFor(() => expect(run.out()).toContain('\n'))
+  const { proxy, url } = JSON.parse(run.out()) as { proxy: string; url: string }
+  const statusOf = async (path: string) => (await fetch(proxy + path)).status
+  await expect.poll(() => statusOf('/a')).toBe(200)
+  expect(await (await fetch(`${url}/metrics`)).text()).toContain(
+    'rollcall_proxy_requests_total{route="/a",status="200"} 1',
+  )
+
+  const reload = async (text: string, line: string): Promise<void> => {
+    await writeFile(routes, text)
+    run.child.kill('SIGHUP')
+    await waitFor(() => expect(run.errors()).toContain(line))
+  }
+  await reload(
+    '[{ "path": "b", "service": "Web" }]',
+    'The routes stay as they were: routes[0]: The option path',
+  )
+  expect(await statusOf('/a')).toBe(200)
+  await reload('[{ "path": "/b", "service": "Web" }, { "service": "Nobody" }]', 'The routes were read again')
+  expect(await statusOf('/a')).toBe(503)
+  await waitFor(() => expect(run.errors()).toContain('ROLLCALL_CALL_NOSERVICE'))
+
+  const slow = statusOf('/b/slow')
+  await expect.poll(() => held.length).toBe(1)
+  run.child.kill('SIGTERM')
+  await expect.poll(() => statusOf('/b').catch(() => 'refused')).toBe('refused')
+  held[0]?.end()
+  expect([await slow, await run.code]).toEqual([200, EXIT.ok])
+})
+
+test.each([
+  ['no routes', '{}', undefined, 'the proxy needs --routes'],
+  [
+    'a wrong route',
+    '{ "proxy": { "routes": [{ "service": "Web", "pth": "/" }] } }',
+    undefined,
+    'routes[0]: there is no option "pth"',
+  ],
+  ['no undici', '{ "proxy": { "routes": [] } }', 'undici', 'npm install undici'],
+])('with %s, the proxy ends and says why', async (_, config, absent, message) => {
+  const run = spawnCommand(
+    ['proxy', '--port', '0', '--config', await fileWith(config)],
+    absent === undefined ? {} : await withoutPackage(absent),
+  )
+  expect([await run.code, run.errors()]).toEqual([EXIT.failed, expect.stringContaining(message)])
+})
+
+test('a registrar without an engine says so, and runs until SIGTERM', async () => {
+  const run = spawnCommand(['docker', '--cluster', CLUSTER], { DOCKER_HOST: 'unix:///nowhere.sock' })
+  await waitFor(() =>
+    expect(run.errors()).toContain('warn The engine at unix:///nowhere.sock is out of reach'),
+  )
+  expect(run.out()).toMatch(/^ready: .*\/tcp\/\d+, engine at unix:\/\/\/nowhere.sock\n$/)
+  run.child.kill('SIGTERM')
+  expect(await run.code).toBe(EXIT.ok)
+})
