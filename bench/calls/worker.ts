@@ -1,0 +1,91 @@
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { setTimeout } from 'node:timers/promises'
+import { createProxyServer } from 'httpxy'
+import { Agent, request } from 'undici'
+import { createFetch, dispatcher } from '../../src/fetch/index.ts'
+import { createRegistry, type CreateRegistryOptions } from '../../src/index.ts'
+import { serveProxy } from '../../src/proxy/index.ts'
+import { serve } from '../../test/processes/child-protocol.ts'
+
+// A client, a proxy, or a source of changes. It runs as a bundle, so that no TypeScript loader affects the figures.
+
+type Cluster = Pick<CreateRegistryOptions, 'cluster' | 'join'>
+
+export type ClientKind = 'undici.request' | 'dispatcher' | 'fetch' | 'createFetch'
+
+const CALLERS = 32
+/** Instances that take part in a storm. Each changes ten times a second. */
+const STORM_INSTANCES = 100
+
+let clients: Record<ClientKind, () => Promise<unknown>> | undefined
+let changesSeen = 0
+
+async function join(cluster: Cluster) {
+  const registry = await createRegistry({ ...cluster, flush: 'eager' })
+  const { address = '' } = await registry.waitFor('web', undefined, { timeoutMs: 60_000 })
+  return { registry, address }
+}
+
+const commands = {
+  async openClients(cluster: Cluster): Promise<void> {
+    const { registry, address } = await join(cluster)
+    const [agent, services, serviceFetch] = [new Agent(), dispatcher(registry), createFetch(registry)]
+    clients = {
+      'undici.request': async () => (await request(`${address}/items/7`, { dispatcher: agent })).body.text(),
+      dispatcher: async () =>
+        (await request('http://web.rollcall/items/7', { dispatcher: services })).body.text(),
+      fetch: async () => (await fetch(`${address}/items/7`, { dispatcher: agent as never })).text(),
+      createFetch: async () => (await serviceFetch('service://web/items/7')).text(),
+    }
+  },
+
+  /** Returns the time and the CPU time for one request, in µs. */
+  async call(kind: ClientKind, count: number, answer: string) {
+    let left = count
+    const [startedAt, cpuBefore] = [performance.now(), process.cpuUsage()]
+    const caller = async (): Promise<void> => {
+      while (left-- > 0) if ((await clients?.[kind]()) !== answer) throw new Error('wrong answer')
+    }
+    await Promise.all(Array.from({ length: CALLERS }, caller))
+    const { user, system } = process.cpuUsage(cpuBefore)
+    return { us: ((performance.now() - startedAt) * 1_000) / count, cpuUs: (user + system) / count }
+  },
+
+  async rollcallProxy(cluster: Cluster): Promise<string> {
+    const { registry } = await join(cluster)
+    registry.on('service_changed', () => changesSeen++)
+    return (await serveProxy(registry, { port: 0, routes: [{ service: 'web' }] })).url
+  },
+
+  changesSeen: () => changesSeen,
+
+  async httpxyProxy(target: string): Promise<string> {
+    const proxy = createProxyServer({ target, xfwd: true })
+    const server = createServer(
+      (incoming, response) => void proxy.web(incoming, response).catch(() => response.destroy()),
+    )
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  },
+
+  /** Registers further instances of `web` at its address, and changes them 1,000 times a second from then on. */
+  async storm(cluster: Cluster): Promise<void> {
+    const { registry, address } = await join(cluster)
+    const handles = Array.from({ length: STORM_INSTANCES }, () =>
+      registry.register({ name: 'web', version: '1.0.0', address }),
+    )
+    void (async () => {
+      for (let change = 0, startedAt = performance.now(); ;) {
+        for (; change < performance.now() - startedAt; change++)
+          handles[change % STORM_INSTANCES]?.update({ metadata: { change } })
+        await setTimeout(1)
+      }
+    })()
+  },
+}
+
+export type WorkerCommands = typeof commands
+
+serve(commands)

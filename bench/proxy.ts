@@ -1,0 +1,146 @@
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { callFaultyServers } from '../test/fetch/faulty-servers.ts'
+import { freePort } from '../test/free-port.ts'
+import { until } from '../test/processes/fleet.ts'
+import { firstMissing } from '../test/programs.ts'
+import { clientOfProxy } from '../test/proxy/proxy-client.ts'
+import { startBackend } from './calls/backend.ts'
+import { quantile } from './cluster/report.ts'
+import { expectEqual } from './services.ts'
+
+// The proxy beside nginx and bare httpxy, each with one process, before the same server. Then a storm, and rolling restarts.
+
+const ROUNDS = 3
+const SECONDS = 2
+const UNITS: Readonly<Record<string, number>> = { us: 1, ms: 1_000, s: 1_000_000 }
+
+/** Runs wrk. Throws if a request fails. */
+async function load(url: string, connections: number) {
+  const { stdout } = await promisify(execFile)('wrk', [
+    '-t1',
+    `-c${connections}`,
+    `-d${SECONDS}s`,
+    '--latency',
+    url,
+  ])
+  if (/Non-2xx|Socket errors/.test(stdout)) throw new Error(`requests to ${url} failed:\n${stdout}`)
+  const latencyUs = (percent: number): number => {
+    const [, value, unit = ''] = new RegExp(`${percent}% +([\\d.]+)(\\w+)`).exec(stdout) ?? []
+    return Number(value) * (UNITS[unit] ?? NaN)
+  }
+  return {
+    perSecond: Number(/Requests\/sec: +([\d.]+)/.exec(stdout)?.[1]),
+    p50Us: latencyUs(50),
+    p99Us: latencyUs(99),
+  }
+}
+
+async function startNginx(target: string, folder: string) {
+  const port = await freePort()
+  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
+    (kind) => `${kind}_temp_path ${folder};`,
+  )
+  const config = `daemon off; master_process off; pid nginx.pid; events {}
+    http { access_log off; keepalive_requests 1000000; ${temporary.join(' ')}
+      upstream web { server ${new URL(target).host}; keepalive 64; }
+      server { listen 127.0.0.1:${port}; location / { proxy_pass http://web; proxy_http_version 1.1;
+        proxy_set_header Connection ""; proxy_set_header X-Forwarded-For $remote_addr; } } }`
+  await writeFile(join(folder, 'nginx.conf'), config)
+  const child = spawn('nginx', ['-p', folder, '-c', 'nginx.conf', '-e', 'stderr'], { stdio: 'inherit' })
+  const url = `http://127.0.0.1:${port}`
+  await until(
+    () =>
+      fetch(url).then(
+        ({ ok }) => ok,
+        () => false,
+      ),
+    { what: 'nginx answers' },
+  )
+  return { url, child }
+}
+
+async function compare(): Promise<void> {
+  const { workers, cluster, address, answer, end } = await startBackend()
+  const folder = await mkdtemp(join(tmpdir(), 'rollcall-nginx-'))
+  const nginx = await startNginx(address, folder)
+  try {
+    const proxy = workers.spawn()
+    const urls = {
+      'no proxy': address,
+      nginx: nginx.url,
+      httpxy: await workers.spawn().ask('httpxyProxy', address),
+      rollcall: await proxy.ask('rollcallProxy', cluster),
+    }
+    const samples = Object.entries(urls).map(([name, url]) => ({
+      name,
+      url,
+      perSecond: [] as number[],
+      us: [] as number[],
+    }))
+    for (const { url } of samples) {
+      expectEqual(`the answer of ${url}`, await (await fetch(url)).text(), answer)
+      await load(url, 32)
+    }
+    for (let round = 0; round < ROUNDS; round++) {
+      for (const { url, perSecond, us } of samples) {
+        perSecond.push((await load(url, 32)).perSecond)
+        us.push((await load(url, 1)).p50Us)
+      }
+    }
+    const medians = samples.map(({ name, perSecond, us }) => ({
+      name,
+      perSecond: quantile(perSecond, 0.5),
+      us: quantile(us, 0.5),
+    }))
+    const [directUs, own] = [medians[0]?.us ?? NaN, medians.at(-1) ?? { perSecond: NaN, us: NaN }]
+    console.log(
+      `Medians of ${ROUNDS} runs. Throughput with 32 connections, latency with one. Ratios are to rollcall.`,
+    )
+    console.table(
+      medians.map(({ name, perSecond, us }) => ({
+        proxy: name,
+        'requests/s': Math.round(perSecond),
+        ratio: (perSecond / own.perSecond).toFixed(2),
+        'added latency, µs': Math.round(us - directUs),
+        'its ratio': ((us - directUs) / (own.us - directUs)).toFixed(2),
+      })),
+    )
+
+    const calm = await load(urls.rollcall, 32)
+    await workers.spawn().ask('storm', cluster)
+    await load(urls.rollcall, 32)
+    const before = await proxy.ask('changesSeen')
+    const storm = await load(urls.rollcall, 32)
+    const changes = ((await proxy.ask('changesSeen')) - before) / SECONDS
+    console.log(
+      `Storm of ${changes.toFixed(0)} changes/s of the proxied service: no request failed, ` +
+        `${(storm.perSecond / calm.perSecond).toFixed(2)} of the throughput, p99 ${(storm.p99Us / 1_000).toFixed(1)} ms (calm: ${(calm.p99Us / 1_000).toFixed(1)} ms)`,
+    )
+  } finally {
+    if (nginx.child.kill()) await once(nginx.child, 'exit')
+    await Promise.all([end(), rm(folder, { recursive: true })])
+  }
+}
+
+const missing = firstMissing(['wrk', 'nginx'])
+if (missing === undefined) await compare()
+else console.log(`The comparison is skipped: ${missing} is missing (Debian's packages wrk and nginx-light).`)
+
+const declared = { timeoutMs: 5_000, retry: { limit: 0, afterMs: 0 } }
+const { requests, failures } = await callFaultyServers({
+  fault: 'restarted',
+  servers: 5,
+  minRequests: 50_000,
+  callers: 32,
+  pauseMs: 0,
+  declared,
+  client: clientOfProxy,
+})
+console.log(
+  `Five servers restart in turn, and declare no retries: ${failures.length} of ${requests} requests failed`,
+)
