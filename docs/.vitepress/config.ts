@@ -35,6 +35,9 @@ export default defineConfig({
         items: [
           { text: 'Registering services', link: '/registering' },
           { text: 'Looking up services', link: '/looking-up' },
+          { text: 'Calling services', link: '/calling' },
+          { text: 'gRPC', link: '/grpc' },
+          { text: 'Typed services', link: '/typed-services' },
           { text: 'Watching services', link: '/watching' },
           { text: 'When knowledge is old', link: '/stale-knowledge' },
           { text: 'Testing', link: '/testing' },
@@ -44,6 +47,10 @@ export default defineConfig({
         text: 'Operate',
         items: [
           { text: 'Deployment', link: '/deployment' },
+          { text: 'Rolling out a version', link: '/rollouts' },
+          { text: 'The reverse proxy', link: '/proxy' },
+          { text: 'Containers', link: '/docker' },
+          { text: 'Prometheus, Traefik and Envoy', link: '/other-tools' },
           { text: 'Sizing', link: '/sizing' },
           { text: 'Security', link: '/security' },
           { text: 'Upgrading', link: '/upgrading' },

@@ -3,6 +3,10 @@ import { Converter } from 'typedoc'
 /** What a user imports, by the file that exports it. */
 const NAMES = {
   index: 'rollcall',
+  fetch: 'rollcall/fetch',
+  grpc: 'rollcall/grpc',
+  proxy: 'rollcall/proxy',
+  docker: 'rollcall/docker',
   http: 'rollcall/http',
   metrics: 'rollcall/metrics',
   console: 'rollcall/console',

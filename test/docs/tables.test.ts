@@ -8,12 +8,16 @@ import { describe, expect, test, vi } from 'vitest'
 import { printFaults, Samples } from '../../bench/faults/samples.ts'
 import { printResults } from '../../bench/peers/report.ts'
 import { PAGES_WITH_TABLES, updateTable } from '../../scripts/reference-tables.ts'
+import { LABELS } from '../../src/docker/labels.ts'
+import { REGISTRAR_DEFAULTS } from '../../src/docker/options.ts'
 import { ERROR_CODES } from '../../src/errors.ts'
+import { CALL_CHANNELS, CALLER_DEFAULTS } from '../../src/fetch/index.ts'
 import { HTTP_DEFAULTS, HTTP_SERVER_DEFAULTS } from '../../src/http/index.ts'
 import { OPENAPI } from '../../src/http/openapi/openapi.ts'
-import { METRICS } from '../../src/metrics/definitions.ts'
+import { METRICS, PROXY_METRICS } from '../../src/metrics/definitions.ts'
 import { METRICS_DEFAULTS } from '../../src/metrics/index.ts'
 import { PROFILES } from '../../src/profiles.ts'
+import { PROXY_DEFAULTS } from '../../src/proxy/options.ts'
 import { REGISTRY_DEFAULTS } from '../../src/registry/options.ts'
 import { TRACKER_DEFAULTS } from '../../src/tracker/options.ts'
 import { MESH_DEFAULTS, NODE_DEFAULTS } from '../../src/transports/libp2p/options.ts'
@@ -97,6 +101,33 @@ describe('options', () => {
 })
 
 test.each([
+  ['calling', 'Options of a call', 'src/fetch/options.ts', ['RequestOptions'], {}],
+  [
+    'calling',
+    'Options for all calls',
+    'src/fetch/options.ts',
+    ['CallerOptions', 'FetchOptions'],
+    CALLER_DEFAULTS,
+  ],
+  ['proxy', 'Routes', 'src/proxy/route-table.ts', ['ProxyRoute'], {}],
+  ['proxy', 'Options', 'src/proxy/options.ts', ['ProxyOptions'], PROXY_DEFAULTS],
+  ['docker', 'Options', 'src/docker/options.ts', ['RegistrarOptions'], REGISTRAR_DEFAULTS],
+])('%s: the table "%s" has every option and its default', async (page, heading, file, names, defaults) => {
+  const listed = secondByFirst(tableUnder(readPage(`docs/${page}.md`), heading))
+  const declared = await Promise.all(names.map((name) => membersOf(file, name)))
+  expect(Object.keys(listed)).toEqual(declared.flat())
+  expect(listed).toMatchObject(printedAll(defaults))
+})
+
+test.each([
+  ['docker', 'Labels', [...LABELS, 'metadata.*'].map((label) => `rollcall.${label}`)],
+  ['calling', 'Tracing', Object.values(CALL_CHANNELS)],
+  ['proxy', 'Metrics', Object.keys(PROXY_METRICS).map((name) => `rollcall_${name}`)],
+])('%s: the table "%s" is complete', (page, heading, names) => {
+  expect(tableUnder(readPage(`docs/${page}.md`), heading).map(([name]) => name)).toEqual(names)
+})
+
+test.each([
   ['Registry events', 'src/registry/events.ts', 'RegistryEvents'],
   ['Tracker events', 'src/tracker/types.ts', 'TrackerEvents'],
 ])('%s', async (heading, file, name) => {
@@ -127,7 +158,7 @@ test('options of metrics', () => {
 test('every error code and every metric that a page names exists', () => {
   const known = new Set<string>([
     ...Object.keys(ERROR_CODES),
-    ...Object.keys(METRICS).map((name) => `rollcall_${name}`),
+    ...Object.keys({ ...METRICS, ...PROXY_METRICS }).map((name) => `rollcall_${name}`),
   ])
   const ofEnvironment = /^ROLLCALL_(?:TOKEN|READ_TOKEN|JOIN|TEST_|SOAK_|FUZZ_)/
   const unknown = [...readPages(), readPage('CONTRIBUTING.md')].flatMap(({ path, text }) =>
@@ -201,7 +232,7 @@ describe('the command', () => {
 
   test('commands and their flags', async () => {
     const { out } = await runCommand(['--help'])
-    const [, list = ''] = /^Commands:\n([^]*?)\n\n/m.exec(out) ?? []
+    const [, list = ''] = /^Commands:\n([^]*?)\n\S/m.exec(out) ?? []
     const commands = [...list.matchAll(/^ {2}(\w+)/gm)].map(([, name = '']) => name)
     const rows = tableUnder(reference('command'), 'Commands')
     expect(rows.map(([usage = '']) => usage.split(' ')[0])).toEqual(
