@@ -55,7 +55,8 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   const { caller: callerOptions, plan } = resolveFetchOptions(registry, defaults)
   const caller = new Caller(registry, callerOptions)
   const parts = { registry, caller, domain: defaults.domain }
-
+  // Taken now, because the program may put the result in its place.
+  const { fetch } = globalThis
   const plain = new GenerationCache<ServiceRef, ServiceDispatcher>(MAX_DISPATCHERS)
 
   /** Calls without options of their own share a dispatcher for each service. */

@@ -2,7 +2,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { setTimeout } from 'node:timers/promises'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import {
   CALL_CHANNELS,
@@ -81,6 +81,13 @@ describe('URLs', () => {
     await expect(fetch('http://web.rollcall/x')).rejects.toThrow('"Web" and "WEB" have the same host name')
     twin.unregister()
     expect(await textOf(fetch('http://web.rollcall/x'))).toBe('GET /x')
+  })
+
+  test('the result can replace the global fetch', async () => {
+    const { fetch } = await setUp([echoes])
+    vi.stubGlobal('fetch', fetch)
+    onTestFinished(() => void vi.unstubAllGlobals())
+    expect(await textOf(globalThis.fetch('service://Web/x'))).toBe('GET /x')
   })
 
   test('a relative redirect stays in the service, and cookies stay apart', async () => {
