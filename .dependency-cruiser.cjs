@@ -101,7 +101,7 @@ module.exports = {
     ]),
     only('http', [
       REGISTRY_API,
-      '^src/registry/(forwarded-events|definition/definition|registration/(drain|handle))\\.ts$',
+      '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain|handle))\\.ts$',
       TOOLS,
       '^src/rate-limiter\\.ts$',
       '^src/tracker/(ports|types|monitors/monitor)\\.ts$',

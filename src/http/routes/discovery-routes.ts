@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
+import { FILTER_FIELDS } from '../../registry/lookup/query.ts'
 import type { FilterOptions } from '../../registry/lookup/types.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Instance } from '../../registry/types.ts'
@@ -9,10 +10,9 @@ import { prometheusTargets } from '../discovery/prometheus.ts'
 import { traefikConfiguration } from '../discovery/traefik.ts'
 import { readOptions, readQueryString, type QueryString } from '../requests/query-string.ts'
 import { json, type HttpResponse } from '../responses/response.ts'
-import { FILTERS } from './read-routes.ts'
 import type { Routes } from './route.ts'
 
-const SELECTION = ['version', ...FILTERS]
+const SELECTION = ['version', ...FILTER_FIELDS]
 
 /** More would let one request block the event loop. Envoy asks for one name in each request. */
 const MAX_RESOURCE_NAMES = 100
@@ -47,7 +47,7 @@ export function discoveryRoutes(registry: Registry): Routes {
 /** The matching instances of one service, or of all. Cost: proportional to all instances. */
 function select(registry: Registry, query: QueryString, service = query.get('service')): readonly Instance[] {
   // The registry checks the values.
-  const filters = readOptions(query, FILTERS) as FilterOptions | undefined
+  const filters = readOptions(query, FILTER_FIELDS) as FilterOptions | undefined
   const find = (name: string): readonly Instance[] => registry.lookupAll(name, query.get('version'), filters)
   if (service !== undefined) return byId(find(service))
   const names = new Set(registry.services().map(({ name }) => name))

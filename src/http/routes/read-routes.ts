@@ -1,3 +1,4 @@
+import { FILTER_FIELDS, LOOKUP_FIELDS } from '../../registry/lookup/query.ts'
 import type { FilterOptions, LookupError, LookupOptions } from '../../registry/lookup/types.ts'
 import type { Registry } from '../../registry/registry.ts'
 import { argumentError } from '../../tracker/validation.ts'
@@ -7,29 +8,7 @@ import { problem } from '../responses/problem.ts'
 import { readOptions } from '../requests/query-string.ts'
 import type { Route, Routes } from './route.ts'
 
-/** Query parameters that decide which instances may be returned. */
-export const FILTERS = [
-  'node',
-  'function',
-  'state',
-  'capability',
-  'metadata',
-  'prerelease',
-] as const satisfies readonly (keyof FilterOptions)[]
-
-const OPTIONS = [
-  ...FILTERS,
-  'versions',
-  'minShare',
-  'zone',
-  'minZoneInstances',
-  'balance',
-  'key',
-  'stale',
-  'maxStaleMs',
-] as const satisfies readonly (keyof LookupOptions)[]
-
-const LOOKUP = ['version', ...OPTIONS]
+const LOOKUP = ['version', ...LOOKUP_FIELDS]
 
 /** Services, lookups, nodes and diagnostics as JSON. */
 export function readRoutes(registry: Registry): Routes {
@@ -42,22 +21,22 @@ export function readRoutes(registry: Registry): Routes {
       const services = registry.services(undefined, { node: query.get('node') })
       return json({ node: { id, name }, degraded: registry.degraded, services })
     }),
-    '/v1/services/:name': read(['version', 'zone', ...FILTERS], ({ parameter, query }) => {
+    '/v1/services/:name': read(['version', 'zone', ...FILTER_FIELDS], ({ parameter, query }) => {
       const zone = query.get('zone')
       if (zone === '') throw argumentError('The parameter zone', zone, 'must not be empty')
       // The registry checks the values.
-      const options = readOptions(query, FILTERS) as FilterOptions | undefined
+      const options = readOptions(query, FILTER_FIELDS) as FilterOptions | undefined
       const found = registry.lookupAll(parameter, query.get('version'), options)
       const instances = zone === undefined ? found : found.filter((instance) => instance.zone === zone)
       return json({ service: parameter, degraded: registry.degraded, instances })
     }),
     '/v1/lookup/:name': read(LOOKUP, ({ parameter, query }) => {
-      const options = readOptions(query, OPTIONS) as LookupOptions | undefined
+      const options = readOptions(query, LOOKUP_FIELDS) as LookupOptions | undefined
       const result = registry.lookup(parameter, query.get('version'), options)
       return result.ok ? json(result) : missResponse(result.error, result.degraded)
     }),
     '/v1/explain/:name': read(LOOKUP, ({ parameter, query }) => {
-      const options = readOptions(query, OPTIONS) as LookupOptions | undefined
+      const options = readOptions(query, LOOKUP_FIELDS) as LookupOptions | undefined
       const explanations = registry.explain(parameter, query.get('version'), options)
       return json({ service: parameter, explanations })
     }),

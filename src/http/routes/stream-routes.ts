@@ -1,11 +1,11 @@
+import { FILTER_FIELDS } from '../../registry/lookup/query.ts'
 import type { FilterOptions, StaleOptions } from '../../registry/lookup/types.ts'
 import { COMMON_HEADERS } from '../responses/response.ts'
 import { readOptions } from '../requests/query-string.ts'
-import { FILTERS } from './read-routes.ts'
 import type { RouteRequest, Routes } from './route.ts'
 import type { Streams } from '../streams/streams.ts'
 
-const OPTIONS = [...FILTERS, 'stale', 'maxStaleMs'] as const
+const OPTIONS = [...FILTER_FIELDS, 'stale', 'maxStaleMs'] as const
 
 /** Watches and events as server-sent events. */
 export const streamRoutes = (streams: Streams): Routes => ({
