@@ -15,36 +15,32 @@ interface Field {
   readonly key: string
   /** The text before the value, such as `{"version":` or `,"address":`. */
   readonly prefix: string
-  readonly value: Json
+  /** The last value of this field. The next meta often has the same. */
+  value: Json
   /** The value as JSON. */
-  readonly text: string
+  text: string
 }
 
 /**
- * Decodes the metas of one message. Most of them differ only in an address, a version or a time. So an earlier meta is
+ * Decodes the metas of one stream or message. Most of them differ only in an address, a version or a time. So an earlier meta is
  * kept as a model, and only the values that differ from it are parsed.
  */
 export class SimilarMetas {
-  readonly #limits: WireLimits
   #model: readonly Field[] = []
   #parsed = 0
 
-  constructor(limits: WireLimits) {
-    this.#limits = limits
-  }
-
   /** Returns and throws the same as `decodeMeta`. */
-  decode(text: string): Json {
-    const similar = this.#decodeSimilar(text)
+  decode(text: string, limits: WireLimits): Json {
+    const isWorthIt = this.#model.length > 0 && !isLonger(text, limits.maxMetaBytes)
+    const similar = isWorthIt ? this.#decodeSimilar(text) : undefined
     if (similar !== undefined) return similar
-    const meta = decodeMeta(text, this.#limits)
+    const meta = decodeMeta(text, limits)
     if (++this.#parsed % PARSED_PER_MODEL === 0) this.#model = fieldsOf(meta)
     return meta
   }
 
   /** Returns undefined unless the text has the fields of the model, each with the same value or with a plain one. */
   #decodeSimilar(text: string): Json | undefined {
-    if (this.#model.length === 0 || isLonger(text, this.#limits.maxMetaBytes)) return undefined
     const meta: Record<string, Json> = {}
     let end = 0
     for (const field of this.#model) {
@@ -54,10 +50,13 @@ export class SimilarMetas {
       const isPlain = PLAIN_VALUE.test(text)
       end = isPlain ? PLAIN_VALUE.lastIndex : start + field.text.length
       const value = text.slice(start, end)
-      if (value === field.text) meta[field.key] = field.value
-      // `JSON.parse` copies a string. A slice would keep the whole text in memory.
-      else if (isPlain) meta[field.key] = JSON.parse(value) as Json
-      else return undefined
+      if (value !== field.text) {
+        if (!isPlain) return undefined
+        // `JSON.parse` copies a string. A slice would keep the whole text in memory.
+        field.value = JSON.parse(value) as Json
+        field.text = value
+      }
+      meta[field.key] = field.value
     }
     return text.slice(end) === '}' ? Object.freeze(meta) : undefined
   }

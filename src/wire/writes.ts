@@ -6,7 +6,6 @@ import type { Put as WirePut, Write as WireWrite } from './generated/rollcall.ts
 import { allocateLeaves, LEAF_BYTES, leafOf } from './hash.ts'
 import type { WireLimits } from './limits.ts'
 import { RecentMetas } from './recent-metas.ts'
-import { SimilarMetas } from './similar-metas.ts'
 import { UniqueRefs } from './unique-refs.ts'
 
 /** Upper bound of a write without its texts, bytes: five lengths of 5 bytes, two numbers of 8 bytes, seven tags. */
@@ -102,7 +101,6 @@ export function decodeWrites(
   recent = new RecentMetas(),
 ): HashedWrites {
   const refs = new UniqueRefs()
-  const metas = new SimilarMetas(limits)
   const decoded: Write<Json>[] = []
   const leaves = allocateLeaves(writes.length)
   let last = from
@@ -125,7 +123,7 @@ export function decodeWrites(
       // A short message could otherwise bring very many long metas.
       if (metaUnits > maxMetaUnits)
         throw aboveLimit(`the metas of one message are longer than ${maxMetaUnits} units`)
-      const put = decodePut(change.value, metas.decode(meta), version, ref, topic, limits)
+      const put = decodePut(change.value, recent.similar.decode(meta, limits), version, ref, topic, limits)
       topic = put.topic
       leaves.write(leafOf(put, meta), decoded.length * LEAF_BYTES, 'binary')
       decoded.push(put)

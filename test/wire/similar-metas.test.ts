@@ -7,10 +7,11 @@ import { SimilarMetas } from '../../src/wire/similar-metas.ts'
 import { effort } from '../effort.ts'
 
 /** A decoder that has this text as its model. */
-function after(model: string): SimilarMetas {
-  const metas = new SimilarMetas(WIRE_LIMITS)
-  for (let count = 0; count < 4; count++) metas.decode(model)
-  return metas
+function after(model: string) {
+  const metas = new SimilarMetas()
+  const decode = (text: string): Json => metas.decode(text, WIRE_LIMITS)
+  for (let count = 0; count < 4; count++) decode(model)
+  return { decode }
 }
 
 function outcomeOf(decode: () => Json) {
@@ -24,7 +25,9 @@ function outcomeOf(decode: () => Json) {
 
 function expectSameAsParsed(model: string, text: string): void {
   const metas = after(model)
-  expect(outcomeOf(() => metas.decode(text))).toEqual(outcomeOf(() => decodeMeta(text, WIRE_LIMITS)))
+  // Each text may change the model.
+  for (const each of [text, model, text])
+    expect(outcomeOf(() => metas.decode(each))).toEqual(outcomeOf(() => decodeMeta(each, WIRE_LIMITS)))
 }
 
 test('values that are as in the model are not parsed again', () => {
