@@ -1,13 +1,12 @@
-import type { Entry, NodeId } from '../../core/frame.ts'
+import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import { SERVICE_TOPIC } from '../definition/instance.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
-import { classifyJoin, classifyJoins, editRecords } from './service-changes.ts'
-import type { Records, ServiceChange } from './service-changes.ts'
-import type { Instance } from '../types.ts'
+import { classifyJoin, classifyJoins } from './service-changes.ts'
+import type { ServiceChange } from './service-changes.ts'
 
-/** Revision of records that are not visible yet. */
-const NOT_SHOWN = 0
+/** The valid services of one snapshot. Most names have one entry, and a list for each would take 40 bytes. */
+export type EntriesByName = Map<string, ServiceEntry | ServiceEntry[]>
 
 /**
  * Prepares the services of a snapshot while its parts arrive. Readers see them when the diff shows the whole
@@ -15,32 +14,18 @@ const NOT_SHOWN = 0
  * takes.
  */
 export class IncomingServices {
-  readonly #toInstance: (entry: ServiceEntry) => Instance
-  readonly #records: Records = new Map()
-  #changes: ServiceChange[] = []
-
-  constructor(toInstance: (entry: ServiceEntry) => Instance) {
-    this.#toInstance = toInstance
-  }
-
-  /** Records by name that contain only the services of this snapshot. */
-  get records(): Records {
-    return this.#records
-  }
+  readonly byName: EntriesByName = new Map()
+  readonly #changes: ServiceChange[] = []
 
   add(part: readonly Entry<Json>[]): void {
-    const [first] = part
-    if (first === undefined) return
-    const changes = classifyJoins(part)
-    editRecords(this.#records, first.node, changes, this.#toInstance, NOT_SHOWN)
-    for (const change of changes) this.#changes.push(change)
+    for (const change of classifyJoins(part)) this.#append(change)
   }
 
   /**
-   * Adjusts the records to the entries that finally join, because the owner may have written more in the meantime.
+   * Adjusts `byName` to the entries that finally join, because the owner may have written more in the meantime.
    * Returns the changes for readers. Cost: one comparison per entry, plus the differences.
    */
-  settle(node: NodeId, joins: readonly Entry<Json>[]): readonly ServiceChange[] {
+  settle(joins: readonly Entry<Json>[]): readonly ServiceChange[] {
     const arrived = this.#changes
     let same = 0
     let at = 0
@@ -49,26 +34,33 @@ export class IncomingServices {
       if (join !== undefined && join === arrived[same]?.entry) same++
       else if (join?.topic === SERVICE_TOPIC) break
     }
-    if (at < joins.length || same < arrived.length) this.#rewrite(node, same, joins.slice(at))
+    if (at < joins.length || same < arrived.length) this.#rewrite(same, joins.slice(at))
     return this.#changes
   }
 
   /** Replaces the entries from `start` on by those of `joins`. */
-  #rewrite(node: NodeId, start: number, joins: readonly Entry<Json>[]): void {
+  #rewrite(start: number, joins: readonly Entry<Json>[]): void {
     const known = new Map<Entry<Json>, ServiceChange>()
-    for (const change of this.#changes.splice(start)) known.set(change.entry, change)
-    const edits: ServiceChange[] = []
-    for (const join of joins) {
-      if (join.topic !== SERVICE_TOPIC) continue
-      const read = known.get(join)
-      const change = read ?? classifyJoin(join)
-      this.#changes.push(change)
-      if (read === undefined) edits.push(change)
-      else known.delete(join)
+    for (const change of this.#changes.splice(start)) {
+      known.set(change.entry, change)
+      if (change.kind === 'up') this.#dropLast(change.entry.key)
     }
-    for (const { kind, entry } of known.values()) {
-      if (kind === 'up') edits.push({ kind: 'down', entry, why: undefined })
-    }
-    editRecords(this.#records, node, edits, this.#toInstance, NOT_SHOWN)
+    for (const join of joins)
+      if (join.topic === SERVICE_TOPIC) this.#append(known.get(join) ?? classifyJoin(join))
+  }
+
+  #append(change: ServiceChange): void {
+    this.#changes.push(change)
+    if (change.kind !== 'up') return
+    const { entry } = change
+    const known = this.byName.get(entry.key)
+    if (Array.isArray(known)) known.push(entry)
+    else this.byName.set(entry.key, known === undefined ? entry : [known, entry])
+  }
+
+  #dropLast(name: string): void {
+    const known = this.byName.get(name)
+    if (Array.isArray(known) && known.length > 1) known.pop()
+    else this.byName.delete(name)
   }
 }

@@ -1,12 +1,15 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { Clock, Timer } from '../../tracker/ports.ts'
+import type { ServiceEntry } from '../definition/instance.ts'
+import type { Instance } from '../types.ts'
+import type { EntriesByName } from './incoming-services.ts'
 import type { Records, ServiceChange } from './service-changes.ts'
-import type { ServiceRecord } from './service-record.ts'
+import { ServiceRecord } from './service-record.ts'
 
-/** The records of one snapshot that are visible, but not merged yet. */
+/** The services of one snapshot that are visible, but not merged yet. */
 interface Batch {
   readonly node: NodeId
-  readonly records: Records
+  readonly byName: EntriesByName
   readonly revision: number
 }
 
@@ -26,12 +29,14 @@ const NAMES_PER_TURN = 4_000
  */
 export class RecordTable {
   readonly #clock: Clock
+  readonly #toInstance: (entry: ServiceEntry) => Instance
   readonly #merged: Records = new Map()
   /** Oldest first. */
   #batches: Batch[] = []
   #timer: Timer | undefined
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, toInstance: (entry: ServiceEntry) => Instance) {
+    this.#toInstance = toInstance
     this.#clock = clock
   }
 
@@ -62,15 +67,15 @@ export class RecordTable {
     return this.#merged
   }
 
-  /** Makes the records of a snapshot visible, and keeps the map. Cost: one search for each name of the smaller map. */
-  add(node: NodeId, records: Records, revision: number): void {
-    const batch = { node, records, revision }
-    if (records.size < DEFER_FROM) {
-      for (const name of records.keys()) this.#take(batch, name, this.get(name))
+  /** Makes the services of a snapshot visible, and keeps the map. Cost: one search for each name of the smaller map. */
+  add(node: NodeId, byName: EntriesByName, revision: number): void {
+    const batch = { node, byName, revision }
+    if (byName.size < DEFER_FROM) {
+      for (const name of byName.keys()) this.#take(batch, name, this.get(name))
       return
     }
     // A selector keeps its record, and does not ask this table again. So merged records must change now.
-    const smaller = records.size < this.#merged.size ? records : this.#merged
+    const smaller = byName.size < this.#merged.size ? byName : this.#merged
     for (const name of smaller.keys()) {
       const known = this.#merged.get(name)
       if (known !== undefined) this.#take(batch, name, known)
@@ -96,7 +101,7 @@ export class RecordTable {
   #mergeSome(limit: number): void {
     let count = 0
     for (let batch = this.#batches[0]; batch !== undefined; batch = this.#batches[0]) {
-      for (const name of batch.records.keys()) {
+      for (const name of batch.byName.keys()) {
         if (count++ === limit) return
         this.#merge(name)
       }
@@ -113,19 +118,16 @@ export class RecordTable {
 
   /** Moves the instances of a name from a batch to its merged record, which is `known` or new. Returns that record. */
   #take(
-    { node, records, revision }: Batch,
+    { node, byName, revision }: Batch,
     name: string,
     known: ServiceRecord | undefined,
   ): ServiceRecord | undefined {
-    const record = records.get(name)
-    if (record === undefined) return known
-    records.delete(name)
-    if (known !== undefined) {
-      known.edit(node, { replaced: undefined, added: record.entries.slice() }, revision)
-      return known
-    }
-    record.show(revision)
-    this.#merged.set(name, record)
+    const entries = byName.get(name)
+    if (entries === undefined) return known
+    byName.delete(name)
+    const record = known ?? new ServiceRecord(this.#toInstance)
+    record.edit(node, { replaced: undefined, added: Array.isArray(entries) ? entries : [entries] }, revision)
+    if (known === undefined) this.#merged.set(name, record)
     return record
   }
 }

@@ -39,7 +39,7 @@ export class ServiceIndex {
 
   constructor(nodes: NodeView, clock: Clock, ports: StaleInstancesPorts, authorizer?: Authorizer) {
     this.nodes = nodes
-    this.#records = new RecordTable(clock)
+    this.#records = new RecordTable(clock, this.#toInstance)
     this.#authorizer = authorizer
     this.staleInstances = new StaleInstances(ports)
   }
@@ -107,7 +107,7 @@ export class ServiceIndex {
   prepare(part: readonly Entry<Json>[], first: Entry<Json>): void {
     let incoming = this.#incoming.get(first)
     if (incoming === undefined) {
-      incoming = new IncomingServices(this.#toInstance)
+      incoming = new IncomingServices()
       this.#incoming.set(first, incoming)
     }
     incoming.add(part)
@@ -144,11 +144,11 @@ export class ServiceIndex {
     const revision = this.#revisions.next()
     const incoming = this.#takeIncoming(joins[0]) ?? this.#takeIncoming(updates[0]?.entry)
     // Entries that replace others could not be prepared.
-    const prepared = leaves.length === 0 && updates.length === 0 ? incoming?.settle(node, joins) : undefined
+    const prepared = leaves.length === 0 && updates.length === 0 ? incoming?.settle(joins) : undefined
     const written = prepared ?? classify(diff)
     const changes = this.#authorizer?.review(node, written) ?? written
     if (incoming === undefined || changes !== prepared) this.#edit(node, changes, revision)
-    else this.#records.add(node, incoming.records, revision)
+    else this.#records.add(node, incoming.byName, revision)
     return changes
   }
 

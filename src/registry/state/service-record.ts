@@ -78,11 +78,6 @@ export class ServiceRecord {
     return this.#hits?.[at]?.service ?? this.#toInstance(entry)
   }
 
-  /** Makes the record visible from this revision on. */
-  show(revision: number): void {
-    this.#changedAt = revision
-  }
-
   /** Drops the prepared answers. */
   invalidate(): void {
     this.#revision++

@@ -68,29 +68,29 @@ const isSame = ([one, other]: readonly unknown[]): boolean => JSON.stringify(one
 
 test('the names of large snapshots are merged after a pause, some in each turn', async () => {
   const registry = new TestRegistry()
-  using show = vi.spyOn(ServiceRecord.prototype, 'show')
+  using edit = vi.spyOn(ServiceRecord.prototype, 'edit')
   using setTimer = vi.spyOn(registry.clock, 'setTimer')
   receive(registry, snapshotOf('n1', [], 5_000))
   await registry.clock.advance(900)
   receive(registry, snapshotOf('n2', [], 5_000))
   await registry.clock.advance(900)
-  expect(show).toHaveBeenCalledTimes(0)
+  expect(edit).toHaveBeenCalledTimes(0)
 
   setTimer.mockClear()
   await registry.clock.advance(200)
-  expect(show).toHaveBeenCalledTimes(10_000)
+  expect(edit).toHaveBeenCalledTimes(10_000)
   // Three turns of at most 4,000 names.
   expect(setTimer).toHaveBeenCalledTimes(2)
 })
 
 test('snapshots that keep coming do not postpone the merge for ever', async () => {
   const registry = new TestRegistry()
-  using show = vi.spyOn(ServiceRecord.prototype, 'show')
+  using edit = vi.spyOn(ServiceRecord.prototype, 'edit')
   for (let node = 0; node < 17; node++) {
     receive(registry, snapshotOf(`n${node}`, [], 1_000))
     await registry.clock.advance(900)
   }
-  expect(show).toHaveBeenCalledTimes(17_000)
+  expect(edit).toHaveBeenCalledTimes(17_000)
 })
 
 test('clear leaves no name and no timer', async () => {
