@@ -24,21 +24,24 @@ export interface SignedFrame {
  *
  * The chunks are encoded on demand, so a sender that waits for a slow peer holds only one of them.
  *
+ * @param maxBytes - a function is called for each chunk
  * @param recent - the metas that were sent before in this stream. Default: each chunk stands alone
  */
 export function* encodeChunks(
   { owner, frame, head }: SignedFrame,
-  maxBytes: number,
+  maxBytes: number | (() => number),
   recent?: RecentMetas,
 ): Iterable<Uint8Array> {
   const { incarnation, from, to } = frame
-  const room = maxBytes - itemBytes(owner)
+  const nextRoom = (): number => (typeof maxBytes === 'number' ? maxBytes : maxBytes()) - itemBytes(owner)
+  let room = nextRoom()
   let batch = new WriteBatch(recent)
   for (const write of frame.writes) {
     const prepared = prepareWrite(write)
     if (batch.writes.length > 0 && batch.maxBytes + prepared.maxBytes > room) {
       yield encodeChunk({ owner, incarnation, from, to, writes: batch.writes, head: undefined })
       batch = new WriteBatch(recent)
+      room = nextRoom()
     }
     batch.add(prepared)
   }

@@ -18,6 +18,12 @@ import type { MemoryBudget } from '../trust/memory-budget.ts'
  * The first one takes ten times as long, because the code is not compiled yet.
  */
 export const CHUNK_BYTES = 64 * 1024
+/**
+ * Later chunks grow, because each message costs libp2p about 0.5 ms. They grow by this part of the bytes that were sent, so
+ * the receiver has compiled its code by then.
+ */
+const CHUNK_GROWTH = 1 / 8
+const MAX_CHUNK_BYTES = 160 * 1024
 
 /** Messages up to this size share a turn of the event loop, bytes. */
 const SMALL_BYTES = 4 * 1024
@@ -94,6 +100,8 @@ export class SyncSession {
   #arriving = 0
   /** Small messages that were read or sent in this turn. */
   #smallInTurn = 0
+  /** Bytes of all chunks that were sent. */
+  #sentChunkBytes = 0
   /** Proofs that the peer has sent. */
   #laterCount = 0
   /** Owner of the frame that is being dropped. */
@@ -134,8 +142,7 @@ export class SyncSession {
     for (const want of await this.#wants.take()) {
       const signed = this.#offered.has(want.owner) ? this.#source.frameFor(want) : undefined
       if (signed === undefined || signed.frame.from === signed.frame.to) await this.#endTurn(NOTHING)
-      else
-        for (const bytes of encodeChunks(signed, this.#chunkBytes, this.#sentMetas)) await this.#send(bytes)
+      else await this.#sendFrame(signed)
     }
     await this.#channel.send(encodeSyncMessage({ kind: 'done' }))
   }
@@ -151,6 +158,15 @@ export class SyncSession {
     const { wants, later } = await this.#compareHeads()
     for (const { owner } of wants) this.#wanted.add(owner)
     for (const bytes of encodeWants(wants, later, this.#chunkBytes)) await this.#send(bytes)
+  }
+
+  async #sendFrame(signed: SignedFrame): Promise<void> {
+    const maxBytes = (): number =>
+      Math.min(CHUNK_BYTES + CHUNK_GROWTH * this.#sentChunkBytes, MAX_CHUNK_BYTES, this.#limits.maxChunkBytes)
+    for (const bytes of encodeChunks(signed, maxBytes, this.#sentMetas)) {
+      this.#sentChunkBytes += bytes.length
+      await this.#send(bytes)
+    }
   }
 
   async #send(bytes: Uint8Array): Promise<void> {

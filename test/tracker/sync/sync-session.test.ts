@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { Channel } from '../../../src/tracker/ports.ts'
@@ -173,4 +174,19 @@ test('a peer cannot send proofs for ever', async () => {
   const later = nodes.map((node) => node.head(0))
   const part = { kind: 'wants', wants: [], later, more: true } as const
   await expect(countPerTurn([NO_HEADS, part, part])).rejects.toMatchObject({ code: 'ROLLCALL_FRAME_LIMIT' })
+})
+
+test('the first chunks of a sync are small, and later ones grow up to a limit', async () => {
+  const owner = new RemoteNode('owner')
+  for (let n = 0; n < 1_000; n++) owner.join(`key ${n}`, randomBytes(1_000).toString('hex'))
+  const source = { ...IDLE, heads: () => [owner.head(0)], frameFor: () => owner.sent(0) }
+  const wants = [{ owner: owner.id, incarnation: 0, version: 0 }]
+  const said = [NO_HEADS, { kind: 'wants', wants, later: [], more: false }, { kind: 'done' }] as const
+  const kibibytes: number[] = []
+  await sync(source, said.map(encodeSyncMessage), ({ length }) => {
+    if (length > 1_024) kibibytes.push(length / 1_024)
+    return Promise.resolve()
+  })
+  expect(kibibytes[0]).toBeLessThanOrEqual(64)
+  expect(Math.max(...kibibytes)).toSatisfy((largest: number) => largest > 150 && largest <= 160)
 })
