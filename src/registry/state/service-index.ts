@@ -20,7 +20,7 @@ import type { Instance } from '../types.ts'
  * All instances by service name, updated by the tracker's diffs. Invalid and unauthorized services are left out.
  *
  * A replica can hold a million entries, and this node asks for few of them. So an entry takes only a reference here,
- * plus about 140 bytes per name. The instance that readers see is made on first use.
+ * plus about 100 bytes per name. The instance that readers see is made on first use.
  */
 export class ServiceIndex {
   readonly #records: RecordTable

@@ -11,7 +11,7 @@ export interface RecordEdit {
    * node never exist at the same time.
    */
   replaced: Map<number, ServiceEntry | undefined> | undefined
-  /** The record may keep this array. */
+  /** The record may reorder this array. */
   readonly added: ServiceEntry[]
 }
 
@@ -27,7 +27,8 @@ const TRIM_BELOW = 64
  */
 export class ServiceRecord {
   readonly #toInstance: (entry: ServiceEntry) => Instance
-  #entries: ServiceEntry[] = []
+  /** A single entry gets its list when somebody reads it. Most names are never read, and a list takes 56 bytes. */
+  #stored: ServiceEntry | ServiceEntry[] | undefined
   /** Prepared answers, at the index of their entry. */
   #hits: (LookupHit | undefined)[] | undefined
   #revision = 0
@@ -48,7 +49,12 @@ export class ServiceRecord {
   }
 
   get size(): number {
-    return this.#entries.length
+    return this.#stored === undefined ? 0 : Array.isArray(this.#stored) ? this.#stored.length : 1
+  }
+
+  get #entries(): ServiceEntry[] {
+    const stored = this.#stored
+    return Array.isArray(stored) ? stored : (this.#stored = stored === undefined ? [] : [stored])
   }
 
   /** Read it at once: the next change modifies the array. */
@@ -90,14 +96,13 @@ export class ServiceRecord {
     const newEntries = replaced === undefined ? added : added.concat(this.#replace(node, replaced))
     const [only] = newEntries
     if (only === undefined) return
-    if (this.#entries.length === 0 && newEntries.length === 1) {
-      // Most services have one instance, and 100,000 can appear at once.
-      this.#entries = newEntries
+    if (this.size === 0 && newEntries.length === 1) {
+      this.#stored = only
       return
     }
     if (newEntries.length === 1) this.#insert(only)
     else this.#merge(newEntries)
-    if (this.#entries.length < TRIM_BELOW) this.#entries = this.#entries.slice()
+    if (this.#entries.length < TRIM_BELOW) this.#stored = this.#entries.slice()
   }
 
   /** Returns the entries with a new version: they have to move. */
@@ -158,7 +163,7 @@ export class ServiceRecord {
       hits?.push(undefined)
     }
     copyTo(before.length)
-    this.#entries = entries
+    this.#stored = entries
     this.#hits = hits
   }
 
