@@ -98,14 +98,19 @@ export class Call {
     return result.service
   }
 
-  /** Time until the deadline, ms. It may be Infinity. */
-  get leftMs(): number {
+  /** When the whole call times out, on the clock of `performance.now()`. It may be Infinity. */
+  get deadline(): number {
+    return this.#deadline
+  }
+
+  /** Time until the deadline, ms. */
+  get #leftMs(): number {
     return Math.max(0, Math.ceil(this.#deadline - performance.now()))
   }
 
-  /** How long the running attempt may wait for the instance from now on, ms. */
-  get timeoutMs(): number {
-    return Math.min(this.#running?.options.timeoutMs ?? 0, this.leftMs)
+  /** When the running attempt times out, if it waits for the instance from `since` on. Default: from its start. */
+  attemptDueAt(since = this.#running?.startedAt ?? 0): number {
+    return Math.min(since + (this.#running?.options.timeoutMs ?? 0), this.#deadline)
   }
 
   /** A response begins. Returns the pause before the next attempt, ms. Undefined: the caller gets this response. */
@@ -164,7 +169,7 @@ export class Call {
 
   /** Picks an instance that was not tried yet, if there is one. That adds no load, so it is not a retry. */
   #failOver(): boolean {
-    if (this.#failovers === MAX_FAILOVERS || this.leftMs === 0) return false
+    if (this.#failovers === MAX_FAILOVERS || this.#leftMs === 0) return false
     const pick = this.#acquire()
     const id = pick.service?.id
     if (id === undefined || this.#event.attempts.some(({ instance }) => instance.id === id)) {
@@ -179,7 +184,7 @@ export class Call {
   /** Returns the pause before a retry, if the limit, the deadline and the budget allow one. */
   #takeRetry({ options: { retry } }: Running, askedMs = 0): number | undefined {
     const pauseMs = Math.max(retry.afterMs, askedMs)
-    if (this.#retries >= retry.limit || pauseMs >= this.leftMs) return undefined
+    if (this.#retries >= retry.limit || pauseMs >= this.#leftMs) return undefined
     if (!this.#context.budgetOf(this.#event.service).takeRetry(performance.now())) return undefined
     this.#retries++
     return pauseMs
@@ -192,7 +197,7 @@ export class Call {
     const ms = performance.now() - startedAt
     // A deadline of the caller says nothing about the instance. The source of a stream may have used up the time.
     const hadItsTime = !this.#request.isStreamed && ms >= options.timeoutMs - 1
-    const isCutShort = why === 'timeout' && this.leftMs <= 1 && !hadItsTime
+    const isCutShort = why === 'timeout' && this.#leftMs <= 1 && !hadItsTime
     if (why === 'answered' || outcomeOf(status) === 'error') pick.report(outcomeOf(status))
     else if (why === 'aborted' || isCutShort) pick.release()
     else pick.report('error')

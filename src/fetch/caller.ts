@@ -9,6 +9,7 @@ import { Exchange, isStream, type HttpRequest } from './exchange.ts'
 import type { CallPlan, ResolvedCallerOptions } from './options.ts'
 import { Pools } from './pools.ts'
 import { RetryBudget } from './retry-budget.ts'
+import { RunningCalls } from './running-calls.ts'
 
 /** RFC 9110, section 9.2.2. */
 const IDEMPOTENT_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE'])
@@ -23,7 +24,7 @@ const MAX_BUDGETS = 1_024
 export class Caller {
   readonly #context: CallContext
   readonly #pools: Pools
-  readonly #running = new Set<Exchange>()
+  readonly #running = new RunningCalls<Exchange>(() => this.#onIdle())
   #agent: Agent | undefined
   #closing: Promise<void> | undefined
   #onIdle = (): void => undefined
@@ -47,7 +48,7 @@ export class Caller {
     const isStreamed = !isReplayed && isReadOnce(body)
     const isRepeatable = isIdempotent && !isStreamed
     const call = new Call(this.#context, { service, plan, method, path, headers, isRepeatable, isStreamed })
-    const exchange = new Exchange(call, this.#pools, request, handler, this.#onEnd)
+    const exchange = new Exchange(call, this.#pools, request, handler, this.#running)
     this.#running.add(exchange)
     if (this.#closing !== undefined || this.#context.registry.closed)
       exchange.abort(new RollcallError('ROLLCALL_CLOSED', 'The registry or this caller is closed'))
@@ -74,14 +75,9 @@ export class Caller {
   /** Like `close`, but aborts the running calls. */
   destroy(reason: Error = new RollcallError('ROLLCALL_CLOSED', 'The caller was destroyed')): Promise<void> {
     const closing = this.close()
-    for (const exchange of this.#running) exchange.abort(reason)
+    for (const exchange of this.#running.list()) exchange.abort(reason)
     void this.#agent?.destroy(reason)
     return closing
-  }
-
-  readonly #onEnd = (exchange: Exchange): void => {
-    this.#running.delete(exchange)
-    if (this.#running.size === 0) this.#onIdle()
   }
 }
 

@@ -51,6 +51,7 @@ export class ServiceDispatcher extends Dispatcher {
   /** @internal */
   readonly bound: BoundOrigin | undefined
   private last: { readonly origin: string; readonly label?: string | undefined } = { origin: '' }
+  private hostNames: HostNames | undefined
 
   /** @internal Use `dispatcher`. */
   constructor(parts: DispatcherParts, plan: CallPlan, bound?: BoundOrigin) {
@@ -98,7 +99,8 @@ export class ServiceDispatcher extends Dispatcher {
     if (domain === undefined) return undefined
     // Calls to one service often follow each other.
     if (text !== this.last.origin) this.last = { origin: text, label: labelOf(text, domain) }
-    return this.last.label === undefined ? undefined : HostNames.of(registry).serviceOf(this.last.label)
+    const { label } = this.last
+    return label === undefined ? undefined : (this.hostNames ??= HostNames.of(registry)).serviceOf(label)
   }
 }
 

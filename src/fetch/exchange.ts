@@ -1,7 +1,9 @@
 import type { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
 import type { Call } from './call.ts'
+import { poolHandler } from './legacy-handler.ts'
 import type { Pools } from './pools.ts'
+import type { RunningCall, RunningCalls } from './running-calls.ts'
 
 type Handler = Dispatcher.DispatchHandler
 type Controller = Dispatcher.DispatchController
@@ -31,19 +33,21 @@ const toError = (reason: unknown): Error => (reason instanceof Error ? reason : 
  * Runs the attempts of one call with undici. To the handler of the caller they look like a single request: it starts once, and
  * gets one response or one error.
  */
-export class Exchange implements Controller {
+export class Exchange implements Controller, RunningCall {
   rawHeaders: NonNullable<Controller['rawHeaders']> | null = null
   rawTrailers: NonNullable<Controller['rawTrailers']> | null = null
   reason: Error | null = null
+  index = 0
+  dueAt = Infinity
   readonly #call: Call
   readonly #pools: Pools
   readonly #handler: Handler
-  readonly #onEnd: (exchange: Exchange) => void
+  readonly #running: RunningCalls<Exchange>
   #request: HttpRequest
   /** Undefined between two attempts, and after the end. */
   #attempt: AttemptHandler | undefined
-  /** For the time-out of an attempt, or for the pause after one. */
-  #timer: NodeJS.Timeout | undefined
+  /** For the pause after an attempt. */
+  #pauseTimer: NodeJS.Timeout | undefined
   #hasResponse = false
   #isOver = false
 
@@ -52,13 +56,13 @@ export class Exchange implements Controller {
     pools: Pools,
     request: HttpRequest,
     handler: Handler,
-    onEnd: (exchange: Exchange) => void,
+    running: RunningCalls<Exchange>,
   ) {
     this.#call = call
     this.#pools = pools
     this.#request = request
     this.#handler = handler
-    this.#onEnd = onEnd
+    this.#running = running
   }
 
   /** @param isReplayed - reads a streamed body into memory first, so that it can be sent again */
@@ -114,34 +118,35 @@ export class Exchange implements Controller {
       }
       const { pool, prefix } = target
       this.#attempt = new AttemptHandler(this)
-      this.#startTimer(this.#call.timeoutMs)
+      this.#setDueAt(this.#call.attemptDueAt())
       // A pool knows its origin.
       const request = prefix === '' ? this.#request : { ...this.#request, path: prefix + this.#request.path }
-      pool.dispatch(request as Dispatcher.DispatchOptions, this.#attempt)
+      pool.dispatch(request as Dispatcher.DispatchOptions, poolHandler(this.#attempt, this.#handler))
     } catch (error) {
       this.abort(toError(error))
     }
   }
 
-  #startTimer(ms: number): void {
-    clearTimeout(this.#timer)
-    if (ms === Infinity || this.#hasResponse || this.#isOver) return
-    this.#timer = setTimeout(() => {
-      this.#attempt?.cancel(new Error('no response came in time'))
-      this.failed('timeout')
-    }, ms)
+  #setDueAt(dueAt: number): void {
+    if (this.#attempt !== undefined && !this.#hasResponse) this.#running.setDueAt(this, dueAt)
+  }
+
+  /** @internal */
+  timedOut(): void {
+    this.#attempt?.cancel(new Error('no response came in time'))
+    this.failed('timeout')
   }
 
   /** Stops the time-out while the source has no bytes. Otherwise a slow source would count against the instance. */
   async *#timed(body: AsyncIterable<unknown>): AsyncIterable<unknown> {
     try {
-      this.#startTimer(this.#call.leftMs)
+      this.#setDueAt(this.#call.deadline)
       for await (const chunk of body) {
-        this.#startTimer(this.#call.timeoutMs)
+        this.#setDueAt(this.#call.attemptDueAt(performance.now()))
         yield chunk
-        this.#startTimer(this.#call.leftMs)
+        this.#setDueAt(this.#call.deadline)
       }
-      this.#startTimer(this.#call.timeoutMs)
+      this.#setDueAt(this.#call.attemptDueAt(performance.now()))
     } catch (error) {
       this.abort(toError(error))
       throw error
@@ -156,8 +161,8 @@ export class Exchange implements Controller {
         this.#retry(pauseMs)
         return false
       }
+      this.#setDueAt(Infinity)
       this.#hasResponse = true
-      clearTimeout(this.#timer)
     }
     this.rawHeaders = controller.rawHeaders ?? null
     this.#handler.onResponseStart?.(this, status, headers, statusText)
@@ -195,17 +200,17 @@ export class Exchange implements Controller {
   }
 
   #retry(pauseMs: number): void {
+    this.#setDueAt(Infinity)
     this.#attempt = undefined
-    clearTimeout(this.#timer)
-    this.#timer = setTimeout(() => this.#begin(), pauseMs)
+    this.#pauseTimer = setTimeout(() => this.#begin(), pauseMs)
   }
 
   #end(error?: Error): void {
     this.#isOver = true
     this.#attempt = undefined
-    clearTimeout(this.#timer)
+    if (this.#pauseTimer !== undefined) clearTimeout(this.#pauseTimer)
     this.#call.end(error)
-    this.#onEnd(this)
+    this.#running.delete(this)
   }
 }
 
@@ -267,7 +272,7 @@ class AttemptHandler implements Handler {
   #finish(): Exchange | undefined {
     const exchange = this.#exchange
     this.#exchange = undefined
-    clearTimeout(this.#discardTimer)
+    if (this.#discardTimer !== undefined) clearTimeout(this.#discardTimer)
     return exchange
   }
 }

@@ -34,9 +34,9 @@ export class HostNames {
 
   /** Returns `label` itself for an unknown service. Throws `ROLLCALL_INVALID_ARGUMENT` if two services fit. */
   serviceOf(label: string): string {
-    const [name = this.#gone.get(label) ?? label, other] = this.#names.get(label) ?? []
-    if (other === undefined) return name
-    const both = `${JSON.stringify(name)} and ${JSON.stringify(other)}`
+    const names = this.#names.get(label) ?? []
+    if (names.length < 2) return names[0] ?? this.#gone.get(label) ?? label
+    const both = `${JSON.stringify(names[0])} and ${JSON.stringify(names[1])}`
     throw new RollcallError(
       'ROLLCALL_INVALID_ARGUMENT',
       `The services ${both} have the same host name: call one of them by a service:// URL`,
