@@ -6,7 +6,7 @@ export const EXIT = { ok: 0, failed: 1, usage: 2, ended: 3, absent: 4, untrusted
 
 export type Exit = (typeof EXIT)[keyof typeof EXIT]
 
-/** Texts for `--help` and the documentation. After a change run `npm run generate`. */
+/** Texts for `--exit-codes` and the documentation. After a change run `npm run generate`. */
 export const EXIT_MEANINGS: Readonly<Record<Exit, string>> = {
   0: 'success, or you ended the session',
   1: 'any other error',

@@ -19,7 +19,7 @@ export function formatHelp(command: Command, helper: Help): string {
               .visibleCommands(command)
               .map((each) => [helper.subcommandTerm(each).replace(' [options]', ''), each.summary()]),
           ),
-          ...formatRows('Exit codes', Object.entries(EXIT_MEANINGS)),
+          'See also: rollcall <command> --help, rollcall --exit-codes',
         ]
       : [
           `Usage: ${helper.commandUsage(command)}`,
@@ -32,6 +32,10 @@ export function formatHelp(command: Command, helper: Help): string {
         ]
   return `${lines.join('\n')}\n`
 }
+
+/** The text of `--exit-codes`. */
+export const formatExitCodes = (): string =>
+  `${formatRows('Exit codes', Object.entries(EXIT_MEANINGS)).join('\n')}\n`
 
 function formatRows(title: string, rows: readonly Row[]): string[] {
   const width = Math.max(...rows.map(([term]) => term.length))

@@ -1,9 +1,9 @@
-import { Command } from 'commander'
+import { Command, CommanderError } from 'commander'
 import { LIBRARY_VERSION } from '../version.ts'
 import { addAgents } from './agent/agent-command.ts'
 import type { AgentFlags } from './agent/agent-config.ts'
 import type { ConsoleQuery } from './query-console.ts'
-import { formatHelp } from './help.ts'
+import { formatExitCodes, formatHelp } from './help.ts'
 import { addQueryCommands } from './commands.ts'
 import type { DefineCommand } from './commands.ts'
 
@@ -23,6 +23,11 @@ export function buildProgram(actions: CommandActions): Command {
     .helpOption('-h, --help', 'show this text')
     .exitOverride()
     .configureHelp({ formatHelp })
+  program.option('--exit-codes', 'list the exit codes').on('option:exit-codes', () => {
+    program.configureOutput().writeOut?.(formatExitCodes())
+    // The parser ends `--version` in the same way.
+    throw new CommanderError(0, 'rollcall.exitCodes', '')
+  })
   const define: DefineCommand = (usage, summary, ...details) =>
     program
       .command(usage)

@@ -29,9 +29,15 @@ describe('help', () => {
     },
   )
 
-  test('lists all commands and exit codes', async () => {
+  test('lists all commands', async () => {
     const { out } = await runCommand(['--help'])
     for (const command of COMMANDS) expect(out).toMatch(new RegExp(`^  ${command}\\b.* {2}\\S`, 'm'))
+  })
+
+  test('names the flag that lists the exit codes', async () => {
+    expect((await runCommand(['--help'])).out).toContain('--exit-codes')
+    const { code: exit, out } = await runCommand(['--exit-codes'])
+    expect(exit).toBe(EXIT.ok)
     for (const [code, meaning] of Object.entries(EXIT_MEANINGS))
       expect(out).toContain(`  ${code}  ${meaning}\n`)
     expect(Object.keys(EXIT_MEANINGS)).toEqual(Object.values(EXIT).map(String))
