@@ -67,8 +67,8 @@ module.exports = {
       '^src/(create|create-options|signals|version)\\.ts$',
       '^src/registry/(registry|types|(lookup|watch)/types)\\.ts$',
       TOOLS,
-      '^node_modules/commander/',
-      '^(node:)?(events|fs/promises)$',
+      '^node_modules/(commander|eventsource-parser)/',
+      '^(node:)?(events|https?|fs/promises)$',
     ]),
     only('fetch', [
       REGISTRY_API,

@@ -64,6 +64,11 @@ export const ERROR_CODES = {
   ROLLCALL_CONSOLE_ENDED: 'The process ended or closed its console before the result was complete.',
   ROLLCALL_CONSOLE_FAILED:
     'A console command failed because of an unexpected error in the process that ran it.',
+  ROLLCALL_URL_NO_ROUTE: 'The command cannot run over HTTP, so it does not take --url.',
+  ROLLCALL_URL_UNREACHABLE: 'The command got no connection to the URL.',
+  ROLLCALL_URL_TIMEOUT: 'The node at the URL did not answer the command in time.',
+  ROLLCALL_URL_PROTOCOL: 'The server at the URL is not the HTTP API of rollcall.',
+  ROLLCALL_URL_ENDED: 'The node at the URL ended, or the connection broke, before the result was complete.',
   ROLLCALL_CONFIG_FILE: 'A file with options, a secret or a token cannot be read, or its content is invalid.',
   ROLLCALL_METRICS_ABSENT: 'The process has no package prom-client. Install it there to use metrics.',
   ROLLCALL_HTTP_NOT_FOUND: 'HTTP: this path or id does not exist.',

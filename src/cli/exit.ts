@@ -12,7 +12,7 @@ export const EXIT_MEANINGS: Readonly<Record<Exit, string>> = {
   1: 'any other error',
   2: 'invalid arguments, or several consoles are open',
   3: 'the process ended or closed its console',
-  4: 'no open console found',
+  4: 'no open console found, or no answer from the URL',
   5: 'other users control the socket or its folder',
   6: 'no instance matches the lookup',
 }
@@ -29,6 +29,10 @@ const EXIT_BY_CODE: Partial<Record<RollcallErrorCode, Exit>> = {
   ROLLCALL_CONSOLE_ENDED: EXIT.ended,
   ROLLCALL_CONSOLE_ABSENT: EXIT.absent,
   ROLLCALL_CONSOLE_UNTRUSTED: EXIT.untrusted,
+  ROLLCALL_URL_NO_ROUTE: EXIT.usage,
+  ROLLCALL_URL_ENDED: EXIT.ended,
+  ROLLCALL_URL_UNREACHABLE: EXIT.absent,
+  ROLLCALL_URL_TIMEOUT: EXIT.absent,
 }
 
 export function exitOf(error: unknown): Exit {

@@ -11,7 +11,7 @@ export function formatHelp(command: Command, helper: Help): string {
   const lines =
     command.parent === null
       ? [
-          'Usage: rollcall [--help | --version] <command> [options]',
+          'Usage: rollcall [--help | --version] [--url <url>] <command> [options]',
           command.description(),
           ...formatRows(
             'Commands',

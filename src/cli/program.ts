@@ -6,6 +6,7 @@ import type { ConsoleQuery } from './query-console.ts'
 import { formatExitCodes, formatHelp } from './help.ts'
 import { addQueryCommands } from './commands.ts'
 import type { DefineCommand } from './commands.ts'
+import { addRemoteFlags } from './remote/remote-node.ts'
 
 /** What the commands do. If `path` is undefined, they use the only open console. */
 export interface CommandActions {
@@ -17,10 +18,12 @@ export interface CommandActions {
 /** Builds the parser of the command line. */
 export function buildProgram(actions: CommandActions): Command {
   const program = new Command('rollcall')
-    .description('Queries a process that has an open console (see openConsole), or runs a node.')
+    .description('Asks a node through its console (see openConsole) or over HTTP, or runs a node.')
     .version(LIBRARY_VERSION)
     .helpCommand(false)
     .helpOption('-h, --help', 'show this text')
+    // A command can have a flag of the same name as the program.
+    .enablePositionalOptions()
     .exitOverride()
     .configureHelp({ formatHelp })
   program.option('--exit-codes', 'list the exit codes').on('option:exit-codes', () => {
@@ -44,5 +47,6 @@ export function buildProgram(actions: CommandActions): Command {
     'use Ctrl-\\. Piped input runs line by line and prints plain text.',
   ).action((path: string | undefined) => actions.attach(path))
   addAgents(define, (flags) => actions.runAgent(flags))
+  addRemoteFlags(program)
   return program
 }

@@ -1,4 +1,3 @@
-import { call } from '../console/client/call.ts'
 import type { CommandName } from '../console/server/remote-commands.ts'
 import type { LiveEvent } from '../console/server/live-events.ts'
 import {
@@ -26,17 +25,24 @@ export interface ConsoleQuery {
   readonly count?: number | undefined
 }
 
+/** Runs a command in a node, over its console or over HTTP, and yields each value of the result. */
+export type CallNode = (
+  command: CommandName,
+  args: ConsoleQuery['args'],
+  signal?: AbortSignal,
+) => AsyncIterable<unknown>
+
 type Node = ReturnType<Registry['nodes']>[number]
 
 /**
- * Runs a command in the process that has the console at `path`, and prints the result. Resolves with the exit code.
+ * Runs a command in a node, and prints the result. Resolves with the exit code.
  * Rejects with the errors of `call`.
  */
-export async function queryConsole(path: string, query: ConsoleQuery, printer: Printer): Promise<Exit> {
+export async function queryConsole(call: CallNode, query: ConsoleQuery, printer: Printer): Promise<Exit> {
   const { command, args } = query
-  if (command === 'watch' || command === 'events') return await printUpdates(path, query, printer)
+  if (command === 'watch' || command === 'events') return await printUpdates(call, query, printer)
   const values: unknown[] = []
-  for await (const value of call(path, command, args)) values.push(value)
+  for await (const value of call(command, args)) values.push(value)
   const [first] = values
   switch (command) {
     case 'services':
@@ -57,7 +63,7 @@ export async function queryConsole(path: string, query: ConsoleQuery, printer: P
 
 /** Prints each value as it arrives, until `count` is reached or the user presses Ctrl-C. */
 async function printUpdates(
-  path: string,
+  call: CallNode,
   { command, args, count = Infinity }: ConsoleQuery,
   printer: Printer,
 ): Promise<Exit> {
@@ -66,7 +72,7 @@ async function printUpdates(
   void interrupt.received.then(() => abort.abort())
   try {
     let left = count
-    for await (const value of call(path, command, args, abort.signal)) {
+    for await (const value of call(command, args, abort.signal)) {
       if (printer.json) await printer.writeJson(value)
       else if (command === 'watch') await printer.write(`${printSnapshot(value as Snapshot)}\n`)
       else await printer.write(`${printEvent(value as LiveEvent, printer.hasColours)}\n`)

@@ -1,9 +1,13 @@
 import { CommanderError } from 'commander'
 import type { AttachOptions } from '../console/client/attach.ts'
 import { attach } from '../console/client/attach.ts'
+import { call } from '../console/client/call.ts'
 import { hasListener, listSockets } from '../console/socket-file.ts'
 import { RollcallError } from '../errors.ts'
 import { queryConsole } from './query-console.ts'
+import type { CallNode } from './query-console.ts'
+import { remoteNodeOf } from './remote/remote-node.ts'
+import type { RemoteNode } from './remote/remote-node.ts'
 import { EXIT, exitOf, UsageError } from './exit.ts'
 import type { Exit } from './exit.ts'
 import { Printer } from './printer.ts'
@@ -16,9 +20,10 @@ export type Streams = AttachOptions & PrinterStreams
 export async function run(args: readonly string[], streams: Streams): Promise<Exit> {
   const printer = new Printer(streams, args.includes('--json'))
   let exit: Exit = EXIT.ok
+  let remote: RemoteNode | undefined
   const program = buildProgram({
     queryConsole: async (query, path) => {
-      exit = await queryConsole(path ?? (await findSocket()), query, printer)
+      exit = await queryConsole(await callerOf(remote, path), query, printer)
     },
     attach: async (path) => {
       exit = await runSession(path ?? (await findSocket()), streams, printer)
@@ -32,6 +37,9 @@ export async function run(args: readonly string[], streams: Streams): Promise<Ex
         exit = EXIT.failed
       }
     },
+  })
+  program.hook('preAction', async (_program, command) => {
+    remote = await remoteNodeOf(command, process.env)
   })
   for (const each of [program, ...program.commands]) {
     each.configureOutput({ writeOut: (text) => void streams.output.write(text), writeErr: () => undefined })
@@ -52,6 +60,16 @@ export async function run(args: readonly string[], streams: Streams): Promise<Ex
 /** Turns the parser's error into one line, without its prefix "error: ". */
 const usageErrorOf = ({ message }: CommanderError): UsageError =>
   new UsageError(`${message.replace(/^error: /, '').replaceAll('\n', ' ')}; see rollcall --help`)
+
+/** Returns the way to the node: HTTP, the console at `path`, or the only open console. */
+async function callerOf(remote: RemoteNode | undefined, path: string | undefined): Promise<CallNode> {
+  if (remote !== undefined) {
+    const { callUrl } = await import('./remote/call-url.ts')
+    return (...query) => callUrl(remote, ...query)
+  }
+  const socket = path ?? (await findSocket())
+  return (...query) => call(socket, ...query)
+}
 
 /**
  * Returns the socket of the only open console.

@@ -160,7 +160,7 @@ test('every error code and every metric that a page names exists', () => {
     ...Object.keys(ERROR_CODES),
     ...Object.keys({ ...METRICS, ...PROXY_METRICS }).map((name) => `rollcall_${name}`),
   ])
-  const ofEnvironment = /^ROLLCALL_(?:TOKEN|READ_TOKEN|JOIN|TEST_|SOAK_|FUZZ_)/
+  const ofEnvironment = /^ROLLCALL_(?:TOKEN|READ_TOKEN|ADMIN_TOKEN|URL$|JOIN|TEST_|SOAK_|FUZZ_)/
   const unknown = [...readPages(), readPage('CONTRIBUTING.md')].flatMap(({ path, text }) =>
     [...text.matchAll(/(?<!-)\b(?:ROLLCALL_[A-Z_]+|rollcall_\w+)\b/g)]
       .map(([name]) => name)
@@ -242,7 +242,7 @@ describe('the command', () => {
       const [name = ''] = usage.split(' ')
       if (name === 'agent') continue
       const listed = [...flags.matchAll(/--[\w-]+/g)].map(([flag]) => flag)
-      const common = ['--socket', '--json', '--help']
+      const common = ['--socket', '--json', '--url', '--token-file', '--http-timeout-ms', '--help']
       expect(listed, name).toEqual((await flagsOf(name)).filter((flag) => !common.includes(flag)))
     }
   })

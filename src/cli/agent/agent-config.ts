@@ -103,8 +103,8 @@ async function readConfig(path: string): Promise<Readonly<Record<string, unknown
   return config
 }
 
-/** Reads a secret or a token. Ignores a line break at its end. */
-async function readSecret(path: string | undefined): Promise<string | undefined> {
+/** Reads a secret or a token. Ignores a line break at its end. Rejects with `ROLLCALL_CONFIG_FILE`. */
+export async function readSecret(path: string | undefined): Promise<string | undefined> {
   if (path === undefined) return undefined
   const secret = (await readText(path)).replace(/\r?\n$/, '')
   if (secret === '') throw fileError(path, 'must not be empty')

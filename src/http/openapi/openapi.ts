@@ -128,16 +128,21 @@ export const OPENAPI: OpenApi = {
   servers: [{ url: '.' }],
   paths: {
     '/v1/services': {
-      get: readOperation('services', 'Lists all instances, in every state.', [NODE], {
-        '200': jsonResponse(
-          'Sorted by name, then by version, highest first.',
-          object({
-            node: object({ id: text, name: text }),
-            degraded: flag,
-            services: listOf(ref('Instance')),
-          }),
-        ),
-      }),
+      get: readOperation(
+        'services',
+        'Lists all instances, in every state.',
+        [queryParameter('name', 'Returns only instances of this service.'), NODE],
+        {
+          '200': jsonResponse(
+            'Sorted by name, then by version, highest first.',
+            object({
+              node: object({ id: text, name: text }),
+              degraded: flag,
+              services: listOf(ref('Instance')),
+            }),
+          ),
+        },
+      ),
     },
     '/v1/services/{name}': {
       get: readOperation(

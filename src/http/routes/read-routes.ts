@@ -16,9 +16,9 @@ export function readRoutes(registry: Registry): Routes {
     GET: { access: 'read', queryParameters, handle },
   })
   return {
-    '/v1/services': read(['node'], ({ query }) => {
+    '/v1/services': read(['name', 'node'], ({ query }) => {
       const { id, name } = registry.tracker
-      const services = registry.services(undefined, { node: query.get('node') })
+      const services = registry.services(query.get('name'), { node: query.get('node') })
       return json({ node: { id, name }, degraded: registry.degraded, services })
     }),
     '/v1/services/:name': read(['version', 'zone', ...FILTER_FIELDS], ({ parameter, query }) => {
