@@ -1,4 +1,4 @@
-import { Command, CommanderError } from 'commander'
+import { Argument, Command, CommanderError } from 'commander'
 import { LIBRARY_VERSION } from '../version.ts'
 import { addAgents } from './agent/agent-command.ts'
 import type { AgentFlags } from './agent/agent-config.ts'
@@ -6,6 +6,8 @@ import type { ConsoleQuery } from './query-console.ts'
 import { formatExitCodes, formatHelp } from './help.ts'
 import { addQueryCommands } from './commands.ts'
 import type { DefineCommand } from './commands.ts'
+import { completionScript, SHELLS } from './completion.ts'
+import type { Shell } from './completion.ts'
 import { addRemoteFlags } from './remote/remote-node.ts'
 
 /** What the commands do. If `path` is undefined, they use the only open console. */
@@ -47,6 +49,13 @@ export function buildProgram(actions: CommandActions): Command {
     'use Ctrl-\\. Piped input runs line by line and prints plain text.',
   ).action((path: string | undefined) => actions.attach(path))
   addAgents(define, (flags) => actions.runAgent(flags))
+  define(
+    'completion',
+    'print the script that completes commands',
+    'For example: source <(rollcall completion bash)',
+  )
+    .addArgument(new Argument('<shell>').choices(SHELLS))
+    .action((shell: Shell) => program.configureOutput().writeOut?.(completionScript(program, shell)))
   addRemoteFlags(program)
   return program
 }

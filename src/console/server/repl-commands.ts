@@ -29,7 +29,8 @@ registry                             the registry itself, with its whole API
 help()                               this text
 .exit, Ctrl-D                        leave; the process keeps running
 
-Tables are plain data: try services()[0].version`
+Tables are plain data: try services()[0].version
+Tab completes the names of services and nodes: try lookup(' and Tab`
 
 /** The functions and variables that a session offers in addition to JavaScript. */
 export class ReplCommands {

@@ -9,6 +9,7 @@ import { backgroundClock } from '../../tracker/time/system.ts'
 import { failureOf, runCommand } from './remote-commands.ts'
 import { ReplCommands } from './repl-commands.ts'
 import { reportOpenCommands, withoutPrefix, writerFor } from './repl-errors.ts'
+import { completeNames } from './name-completion.ts'
 import { PipedLines } from './piped-lines.ts'
 import { CLIENT_SCHEMA, encodeMessage, MAX_LINE_LENGTH, MessageReader, OTHER_PROTOCOL } from '../message.ts'
 import type { Call, ClientMessage, ConsoleMessage, TerminalInfo, TerminalSize } from '../message.ts'
@@ -145,6 +146,7 @@ export class Session {
       },
     })
     stopWatchesOnInterrupt(repl, commands)
+    completeNames(repl, this.#registry)
   }
 
   /** Prints above the line that the user is typing. */
