@@ -5,7 +5,7 @@ const TOOLS = '^src/tracker/(emitter|uncaught|validation|time/system)\\.ts$'
 
 /** What the parts outside the registry may know of it: its public types, and its checks. */
 const REGISTRY_API =
-  '^src/registry/(check|registry|types|(lookup|watch)/types|definition/(address|validation))\\.ts$'
+  '^src/registry/(check|registry|types|(lookup|watch)/types|journal/types|definition/(address|validation))\\.ts$'
 
 /** The parts that only a sub-path of the package, or the command, loads. */
 const FACES = 'metrics|console|http|cli|fetch|grpc|proxy|docker'
@@ -53,7 +53,7 @@ module.exports = {
       '^(node:)?events$',
     ]),
     only('console', [
-      '^src/registry/(diagnostics|forwarded-events|registry|types|(lookup|watch)/types)\\.ts$',
+      '^src/registry/(diagnostics|forwarded-events|registry|types|(lookup|watch)/types|journal/types)\\.ts$',
       TOOLS,
       '^src/tracker/types\\.ts$',
       '^src/metrics/collect\\.ts$',
@@ -65,7 +65,7 @@ module.exports = {
       '^src/http/(options|server)\\.ts$',
       '^src/(proxy/(proxy|options|route-table)|docker/registrar|metrics/proxy)\\.ts$',
       '^src/(create|create-options|signals|version)\\.ts$',
-      '^src/registry/(registry|types|(lookup|watch)/types)\\.ts$',
+      '^src/registry/(registry|types|(lookup|watch)/types|journal/types)\\.ts$',
       TOOLS,
       '^node_modules/(commander|eventsource-parser)/',
       '^(node:)?(events|https?|fs/promises)$',

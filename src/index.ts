@@ -19,6 +19,12 @@ export type { Check, HealthOptions, ProbeOptions, ProbeRun } from './health/type
 export { PROFILES } from './profiles.ts'
 export type { Profile, ProfileOptions } from './profiles.ts'
 export type { CachedResolver, CachedResolverOptions } from './registry/lookup/cached-resolver.ts'
+export type {
+  HistoryOptions,
+  JournalKind,
+  JournalRecord,
+  UnavailableService,
+} from './registry/journal/types.ts'
 export type { LookupOutcome } from './registry/lookup/lookup-counts.ts'
 export { REGISTRY_DEFAULTS } from './registry/options.ts'
 export type { RegistryBehaviour, RegistryOptions, ReloadOptions } from './registry/options.ts'

@@ -40,6 +40,8 @@ export interface RegistryBehaviour {
   readonly stale?: StalePolicy | undefined
   /** With `keep-last`: how long a stale instance is returned, ms. Higher bridges longer outages, and calls dead instances for longer. */
   readonly maxStaleMs?: number | undefined
+  /** Memory of the journal, as an estimate in bytes. Higher lets `history` and `why` look further back. 0: no journal. */
+  readonly maxJournalBytes?: number | undefined
 }
 
 /** Rules that can change while the node runs. */
@@ -63,6 +65,7 @@ export const REGISTRY_DEFAULTS = {
   maxOutlierBackoffMs: 120_000,
   stale: 'fail-closed',
   maxStaleMs: 60_000,
+  maxJournalBytes: 4_194_304,
 } as const satisfies RegistryBehaviour
 
 /** The registry's own options, checked, with every default filled in. */
@@ -70,6 +73,7 @@ export interface ResolvedRegistryBehaviour {
   readonly log: RegistryLog
   readonly authorize: Authorize | undefined
   readonly outliers: OutlierRules
+  readonly maxJournalBytes: number
   readonly queries: QueryContext
   readonly zone: string | undefined
   readonly clock: Clock
@@ -92,6 +96,7 @@ export function splitRegistryOptions({
   maxOutlierBackoffMs = REGISTRY_DEFAULTS.maxOutlierBackoffMs,
   stale = REGISTRY_DEFAULTS.stale,
   maxStaleMs = REGISTRY_DEFAULTS.maxStaleMs,
+  maxJournalBytes = REGISTRY_DEFAULTS.maxJournalBytes,
   ...trackerOptions
 }: RegistryOptions): {
   readonly behaviour: ResolvedRegistryBehaviour
@@ -126,12 +131,19 @@ export function splitRegistryOptions({
   checkOption(STALE_POLICIES.includes(stale), 'stale', stale, `must be one of ${STALE_POLICIES.join(', ')}`)
   const fault = numberFault(maxStaleMs, 1, MAX_TIMER_MS)
   checkOption(fault === undefined, 'maxStaleMs', maxStaleMs, fault ?? '')
+  checkOption(
+    Number.isSafeInteger(maxJournalBytes) && maxJournalBytes >= 0,
+    'maxJournalBytes',
+    maxJournalBytes,
+    'must be a whole number, at least 0',
+  )
   const { zone, clock = systemClock, random = systemRandom } = trackerOptions
   const behaviour = {
     log: new RegistryLog(logger, clock),
     authorize,
     outliers: { outlierErrors, outlierBackoffMs, maxOutlierBackoffMs },
     queries: { requirements: new Requirements(compat), prerelease, stale, maxStaleMs },
+    maxJournalBytes,
     zone,
     clock,
     random,

@@ -5,6 +5,8 @@ import type { NodeInfo } from '../tracker/types.ts'
 import { callOptionsOf } from './definition/definition.ts'
 import { diagnose, type RegistryDiagnostics } from './diagnostics.ts'
 import { REGISTRY_EVENTS, type RegistryEvents } from './events.ts'
+import { readHistory } from './journal/history.ts'
+import type { HistoryOptions, JournalRecord, UnavailableService } from './journal/types.ts'
 import type { CachedResolver, CachedResolverOptions } from './lookup/cached-resolver.ts'
 import type {
   Explanation,
@@ -166,6 +168,22 @@ export class Registry extends Emitter<RegistryEvents> {
   /** Why `lookup` would or would not return each known instance. Slow if many nodes are down. Throws as `lookup`. */
   explain(service: ServiceRef, requirement?: string, options?: LookupOptions): readonly Explanation[] {
     return this.#parts.lookups.explain(service, requirement, options)
+  }
+
+  /**
+   * The last records of the journal, oldest first: all, or those about the instances of one service. Throws
+   * `ROLLCALL_INVALID_ARGUMENT`.
+   */
+  history(name?: string, options?: HistoryOptions): readonly JournalRecord[] {
+    return readHistory(this.#parts.services.journal, name, options)
+  }
+
+  /**
+   * Services without a ready instance, the longest first. A service without any instance is listed for an hour. At most
+   * 1,024 are listed.
+   */
+  unavailable(): readonly UnavailableService[] {
+    return this.#parts.services.unavailable.list()
   }
 
   /** This node first, then every other known node: up, or down and not yet purged. */

@@ -299,7 +299,7 @@ describe('services of other nodes', () => {
     emit('diff', { node, joins, leaves: [], updates: [], reason: undefined })
     expect(a.services(undefined, { node: 'late' })).toMatchObject([{ node, nodeName: 'late' }])
     emit('diff', { node, joins: [], leaves: joins, updates: [], reason: 'silent' })
-    emit('node_purged', { node: { id: node } })
+    emit('node_purged', { node: { id: node, name: 'late' } })
     expect(a.services(undefined, { node: 'late' })).toEqual([])
   })
 

@@ -93,6 +93,8 @@ const REGISTRY = {
     ({ registry }) => registry.services(undefined, { node: 5 as never }),
   ],
   explain: withOptions(({ registry }, options) => registry.explain('S', undefined, options)),
+  history: withOptions(({ registry }, options) => registry.history('S', options)),
+  unavailable: NONE,
   nodes: NONE,
   diagnostics: NONE,
   reauthorize: NONE,

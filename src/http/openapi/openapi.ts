@@ -1,4 +1,5 @@
 import { LIBRARY_VERSION } from '../../version.ts'
+import { JOURNAL_PATHS } from './journal-paths.ts'
 import {
   COMMON_ERRORS,
   jsonResponse,
@@ -179,6 +180,7 @@ export const OPENAPI: OpenApi = {
         ),
       }),
     },
+    ...JOURNAL_PATHS,
     '/v1/nodes': {
       get: readOperation('nodes', 'Lists the known nodes.', [], {
         '200': jsonResponse('The node that answers comes first.', object({ nodes: listOf(ref('Node')) })),

@@ -49,7 +49,14 @@ export function readOptions(
   return options
 }
 
-const NUMBERS: ReadonlySet<string> = new Set(['minShare', 'minZoneInstances', 'maxStaleMs'])
+const NUMBERS: ReadonlySet<string> = new Set([
+  'minShare',
+  'minZoneInstances',
+  'maxStaleMs',
+  'at',
+  'since',
+  'limit',
+])
 
 function readValue(name: string, text: string): unknown {
   if (name !== 'metadata') return NUMBERS.has(name) ? readNumber(name, text) : text

@@ -9,6 +9,7 @@ import { readOptions } from '../requests/query-string.ts'
 import type { Route, Routes } from './route.ts'
 
 const LOOKUP = ['version', ...LOOKUP_FIELDS]
+const HISTORY = ['since', 'limit']
 
 /** Services, lookups, nodes and diagnostics as JSON. */
 export function readRoutes(registry: Registry): Routes {
@@ -40,6 +41,10 @@ export function readRoutes(registry: Registry): Routes {
       const explanations = registry.explain(parameter, query.get('version'), options)
       return json({ service: parameter, explanations })
     }),
+    '/v1/history': read(['service', ...HISTORY], ({ query }) =>
+      json({ records: registry.history(query.get('service'), readOptions(query, HISTORY)) }),
+    ),
+    '/v1/unavailable': read([], () => json({ services: registry.unavailable() })),
     '/v1/nodes': read([], () => json({ nodes: registry.nodes() })),
     '/v1/diagnostics': read([], () => json(registry.diagnostics())),
   }

@@ -20,7 +20,7 @@ interface CallTrackerParts {
   readonly clock: Clock
   readonly rules: OutlierRules
   /** An instance of this service became an outlier, or is no longer one. */
-  readonly changed: (service: string) => void
+  readonly changed: (service: string, instance: string, isOutlier: boolean) => void
 }
 
 /**
@@ -105,7 +105,7 @@ export class CallTracker {
     record.timer = clock.setTimer(() => this.#readmit(record), avoidMs)
     this.#outliers++
     this.#outlierChanges++
-    changed(record.name)
+    changed(record.name, record.id, true)
   }
 
   #readmit(record: CallRecord): void {
@@ -113,6 +113,6 @@ export class CallTracker {
     record.timer = undefined
     this.#outliers--
     this.#outlierChanges++
-    this.#parts.changed(record.name)
+    this.#parts.changed(record.name, record.id, false)
   }
 }

@@ -122,6 +122,9 @@ export const instanceId = ({
 /** The incarnation of the node in an id of `instanceId`. */
 export const incarnationOf = (id: string): number => Number(id.split('/').at(-2))
 
+/** The node in an id of `instanceId`. */
+export const ownerOf = (id: string): string => id.split('/').slice(0, -2).join('/')
+
 export const metadataOf = (meta: ServiceMeta): JsonObject => meta.metadata ?? NOTHING
 
 export const stateOf = (meta: ServiceMeta): string => meta.state ?? SERVICE_DEFAULTS.state

@@ -50,7 +50,10 @@ export class Lookups {
     this.#calls = new CallTracker({
       clock,
       rules: outliers,
-      changed: (service) => services.index.get(service)?.invalidate(),
+      changed: (service, instance, isOutlier) => {
+        services.index.get(service)?.invalidate()
+        services.journal.outlierChanged(service, instance, isOutlier)
+      },
     })
     this.#pool = new SelectorPool(services.index, queries, random, this.#calls, this.counts)
     this.#waiters = new Waiters(clock)

@@ -96,7 +96,8 @@ const RULES = {
 
 const EVENTS = { up: 'service_up', changed: 'service_changed', down: 'service_down' } as const
 
-function downReason({ why, entry }: DownChange, { reason, reasons }: Cause): ServiceDownReason {
+/** Why an instance is gone. */
+export function downReason({ why, entry }: DownChange, { reason, reasons }: Cause): ServiceDownReason {
   const own = reasons?.get(entry.ref)
   return why ?? reason ?? REMOVAL_REASONS.find((each) => each === own) ?? 'unregistered'
 }

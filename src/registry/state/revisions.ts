@@ -17,6 +17,11 @@ export class Revisions {
     return this.#oldest
   }
 
+  /** The revision of the last change. */
+  get latest(): number {
+    return this.#latest
+  }
+
   /** Starts a change and returns its revision. */
   next(): number {
     return ++this.#latest

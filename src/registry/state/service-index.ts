@@ -54,6 +54,11 @@ export class ServiceIndex {
     return this.#records.get(name)?.changedAt ?? this.#revisions.lastOf(name)
   }
 
+  /** Revision of the last change of any service. */
+  get revision(): number {
+    return this.#revisions.latest
+  }
+
   /** Revisions below this one may have been dropped. */
   get oldestRevision(): number {
     return this.#revisions.oldest
@@ -120,12 +125,17 @@ export class ServiceIndex {
     return changes
   }
 
-  /** Asks about all services of nodes that are up again. Returns the changes for readers. */
-  reauthorize(): readonly ServiceChange[] {
+  /**
+   * Asks about all services of nodes that are up again. Returns the changes for readers.
+   *
+   * @param applied - called after the changes of each node
+   */
+  reauthorize(applied?: (node: NodeId, changes: readonly ServiceChange[]) => void): readonly ServiceChange[] {
     const all: ServiceChange[] = []
     for (const [node, changes] of this.#authorizer?.reauthorize() ?? []) {
       this.#edit(node, changes, this.#revisions.next())
       this.staleInstances.apply({ node, reason: undefined }, changes)
+      applied?.(node, changes)
       for (const change of changes) all.push(change)
     }
     return all

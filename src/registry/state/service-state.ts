@@ -5,6 +5,8 @@ import type { Clock } from '../../tracker/ports.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { Diff } from '../../tracker/types.ts'
 import { instanceId, readEntry, SERVICE_TOPIC } from '../definition/instance.ts'
+import { Journal } from '../journal/journal.ts'
+import { UnavailableServices } from '../journal/unavailable.ts'
 import { checkName } from '../lookup/query.ts'
 import type { Authorize, Instance } from '../types.ts'
 import type { DegradedReason, RegistryEvents } from '../events.ts'
@@ -21,6 +23,7 @@ export interface ServiceStatePorts {
   readonly clock: Clock
   readonly log: RegistryLog
   readonly authorize: Authorize | undefined
+  readonly maxJournalBytes: number
   /**
    * Services changed, or their stale instances did. Called before the events about them, so that a lookup inside a listener
    * agrees with the event.
@@ -42,6 +45,8 @@ export interface ServiceStatePorts {
  */
 export class ServiceState {
   readonly index: ServiceIndex
+  readonly journal: Journal
+  readonly unavailable: UnavailableServices
   readonly #ports: ServiceStatePorts
   readonly #subscription: TrackerSubscription
   readonly #announcer: Announcer
@@ -57,12 +62,18 @@ export class ServiceState {
     this.#subscription = new TrackerSubscription(tracker, {
       snapshotPart: (part, first) => this.index.prepare(part, first),
       applied: (diff) => this.#apply(diff),
-      suspicionChanged: (node) => this.index.suspicionChanged(tracker.entriesOf(node)),
-      lost: (node) => ports.changed(this.index.staleInstances.forget(node)),
+      suspicionChanged: (node) => {
+        this.index.suspicionChanged(tracker.entriesOf(node))
+        this.journal.reviewSuspicion(node)
+      },
+      lost: (node) => {
+        this.journal.reviewSuspicion(node)
+        ports.changed(this.#forgetStale(node))
+      },
       settled: (isSilent) => {
-        const { staleInstances } = this.index
-        for (const node of staleInstances.nodes()) {
-          if (!isSilent(node)) ports.changed(staleInstances.forget(node))
+        for (const node of this.journal.suspicions.keys()) this.journal.reviewSuspicion(node)
+        for (const node of this.index.staleInstances.nodes()) {
+          if (!isSilent(node)) ports.changed(this.#forgetStale(node))
         }
       },
       reauthorize: () => this.#reauthorize(),
@@ -97,6 +108,8 @@ export class ServiceState {
       },
       this.#authorizer,
     )
+    this.journal = new Journal({ ...ports, index: this.index, incarnation: () => this.incarnation })
+    this.unavailable = new UnavailableServices(this.index, clock)
     const instanceOf = this.index.instanceOf.bind(this.index)
     const isRejected = (node: string, name: string): boolean =>
       this.entries(name).some(
@@ -124,6 +137,7 @@ export class ServiceState {
   /** Reads what the tracker already holds, and follows it from then on. */
   start(): void {
     this.#ports.log.follow(this.#ports.tracker)
+    this.journal.start()
     this.#subscription.start()
     this.#audit.follow(this.#ports.tracker)
     // No two lives of a node share an incarnation, and no two nodes share an id.
@@ -137,6 +151,8 @@ export class ServiceState {
 
   stop(): void {
     this.#subscription.stop()
+    this.journal.stop()
+    this.unavailable.clear()
     this.#ports.log.stop()
   }
 
@@ -244,8 +260,9 @@ export class ServiceState {
   }
 
   #apply(diff: Diff): void {
-    const hidden = diff.reason === 'silent' ? [] : this.index.staleInstances.forget(diff.node)
+    const hidden = diff.reason === 'silent' ? [] : this.#forgetStale(diff.node)
     const changes = this.index.apply(diff)
+    this.#record(diff.node, changes, diff)
     if (hidden.length > 0) {
       const present = new Set(changes.map(({ entry }) => instanceId(entry)))
       this.#ports.changed(hidden.filter(({ entry }) => !present.has(instanceId(entry))))
@@ -257,10 +274,24 @@ export class ServiceState {
   #reauthorize(): void {
     const { tracker, changed } = this.#ports
     if (tracker.closed) return
-    const changes = this.index.reauthorize()
+    const changes = this.index.reauthorize((node, ofNode) =>
+      this.#record(node, ofNode, { reason: undefined }),
+    )
     changed(this.index.reauthorizeStale())
     changed(changes)
     this.#announce(changes, { reason: undefined, isRule: true })
+  }
+
+  #record(node: string, changes: readonly ServiceChange[], cause: Cause): void {
+    this.journal.applied(node, changes, cause)
+    this.unavailable.applied(changes)
+  }
+
+  /** Drops the stale instances of a silent node, and returns them. */
+  #forgetStale(node: string): readonly ServiceChange[] {
+    const hidden = this.index.staleInstances.forget(node)
+    if (hidden.length > 0) this.journal.staleEnded(node)
+    return hidden
   }
 
   #announce(changes: readonly ServiceChange[], cause: Cause): void {
@@ -274,6 +305,7 @@ export class ServiceState {
   #setDegraded(event: 'degraded' | 'restored', reason: DegradedReason): void {
     // Prepared answers contain the old value of `degraded`.
     this.index.invalidate()
+    this.journal.degradedChanged(event, reason)
     this.#ports.degradedChanged()
     this.#ports.dispatch(event, { reason })
   }

@@ -1,0 +1,60 @@
+import { JOURNAL_KINDS } from '../../registry/journal/types.ts'
+import { jsonResponse, queryParameter, readOperation } from './operations.ts'
+import { listOf, object, oneOf, text } from './schemas.ts'
+import type { OpenApi, Schema } from './types.ts'
+
+const count: Schema = { type: 'integer', minimum: 0 }
+const time: Schema = { type: 'number', minimum: 0, description: 'Milliseconds since 1970.' }
+
+const records = listOf(
+  object(
+    {
+      at: time,
+      revision: count,
+      incarnation: count,
+      kind: oneOf(...JOURNAL_KINDS),
+      service: text,
+      instance: text,
+      version: text,
+      node: text,
+      nodeName: text,
+      from: text,
+      to: text,
+      reason: text,
+      silentMs: count,
+      text,
+    },
+    ['service', 'instance', 'version', 'from', 'to', 'reason', 'silentMs'],
+  ),
+)
+
+/** The paths that read the journal. */
+export const JOURNAL_PATHS: OpenApi['paths'] = {
+  '/v1/history': {
+    get: readOperation(
+      'history',
+      'Lists the last changes of instances, and the last verdicts about nodes.',
+      [
+        queryParameter('service', 'Returns only records about instances of this service.'),
+        queryParameter('since', 'Returns only records of this moment or later, in ms since 1970.', time),
+        queryParameter(
+          'limit',
+          'Returns only so many of the newest records, at most 10,000. Default: 1,000.',
+          {
+            type: 'integer',
+            minimum: 1,
+          },
+        ),
+      ],
+      { '200': jsonResponse('Oldest first.', object({ records })) },
+    ),
+  },
+  '/v1/unavailable': {
+    get: readOperation('unavailable', 'Lists the services without a ready instance.', [], {
+      '200': jsonResponse(
+        'The longest outage comes first.',
+        object({ services: listOf(object({ name: text, forMs: count, instances: count })) }),
+      ),
+    }),
+  },
+}

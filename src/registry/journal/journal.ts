@@ -1,0 +1,179 @@
+import type { NodeId } from '../../core/frame.ts'
+import type { Clock } from '../../tracker/ports.ts'
+import type { Tracker } from '../../tracker/tracker.ts'
+import type { NodeInfo, Suspicion } from '../../tracker/types.ts'
+import { incarnationOf, ownerOf } from '../definition/instance.ts'
+import type { DegradedReason } from '../events.ts'
+import type { Cause } from '../state/announcer.ts'
+import type { ServiceChange } from '../state/service-changes.ts'
+import type { ServiceIndex } from '../state/service-index.ts'
+import { BoundedLog } from './bounded-log.ts'
+import { sizeOfChanges, STEP_BYTES, VERDICT_EVENTS } from './steps.ts'
+import type { NodeVerdict, Stamp, Step } from './steps.ts'
+
+/** Verdicts have their own part of the memory. So many changes of services cannot push them out, nor the reverse. */
+const VERDICT_SHARE = 1 / 4
+
+export interface JournalPorts {
+  readonly tracker: Tracker
+  readonly clock: Clock
+  readonly index: ServiceIndex
+  readonly maxJournalBytes: number
+  /** The incarnation of this node. */
+  readonly incarnation: () => number
+}
+
+/** The payload of the events in `VERDICT_EVENTS`. */
+interface VerdictEvent {
+  readonly node: NodeInfo
+  readonly reason?: NodeVerdict['reason']
+}
+
+/**
+ * Keeps the last steps of what lookups see, and the last verdicts about nodes. It makes one object for each diff, none for
+ * an entry, and no text. `history.ts` and `why.ts` read it.
+ */
+export class Journal {
+  readonly #ports: JournalPorts
+  readonly #steps: BoundedLog<Step>
+  readonly #verdicts: BoundedLog<NodeVerdict>
+  /** The suspicions after the last step. */
+  readonly #suspicions = new Map<NodeId, Suspicion>()
+  /** Since when each present reason for `degraded` has applied, ms since the epoch. */
+  readonly #degradedSince = new Map<DegradedReason, number>()
+  #horizon: Pick<Stamp, 'at' | 'revision'>
+  #order = 0
+  #unfollow: () => void = () => undefined
+
+  constructor(ports: JournalPorts) {
+    const { maxJournalBytes, clock } = ports
+    this.#ports = ports
+    this.#horizon = { at: clock.wallNow(), revision: 0 }
+    this.#verdicts = new BoundedLog(maxJournalBytes * VERDICT_SHARE)
+    this.#steps = new BoundedLog(maxJournalBytes * (1 - VERDICT_SHARE), ({ at, revision }) => {
+      this.#horizon = { at, revision }
+    })
+  }
+
+  /** The earliest state that the steps lead back to. */
+  get horizon(): Pick<Stamp, 'at' | 'revision'> {
+    return this.#horizon
+  }
+
+  /** The present suspicions, as lookups see them. */
+  get suspicions(): ReadonlyMap<NodeId, Suspicion> {
+    return this.#suspicions
+  }
+
+  /** The present reasons for `degraded`, each with its start in ms since the epoch. */
+  get degradedSince(): ReadonlyMap<DegradedReason, number> {
+    return this.#degradedSince
+  }
+
+  /** A new list, oldest first. */
+  steps(): Step[] {
+    return this.#steps.list()
+  }
+
+  /** A new list, oldest first. */
+  verdicts(): NodeVerdict[] {
+    return this.#verdicts.list()
+  }
+
+  /** Keeps the verdicts of the tracker, until `stop`. */
+  start(): void {
+    const { tracker } = this.#ports
+    const listeners = VERDICT_EVENTS.map((kind) => {
+      const listener = (event: VerdictEvent): void => this.#judged(kind, event)
+      tracker.on(kind, listener)
+      return { kind, listener }
+    })
+    this.#unfollow = () => {
+      for (const { kind, listener } of listeners) tracker.off(kind, listener)
+    }
+  }
+
+  /** Drops everything. */
+  stop(): void {
+    this.#unfollow()
+    this.#steps.clear()
+    this.#verdicts.clear()
+    this.#suspicions.clear()
+    this.#horizon = this.#stamp(0)
+  }
+
+  /** The index has applied these changes of one node. Cost: one pass over them. */
+  applied(node: NodeId, changes: readonly ServiceChange[], cause: Cause): void {
+    // A suspicion ends without an event when its node goes down.
+    this.reviewSuspicion(node)
+    if (changes.length === 0) return
+    const { index, maxJournalBytes } = this.#ports
+    const { reason, reasons } = cause
+    const { order, at, revision, bytes } = this.#stamp(sizeOfChanges(changes, cause, maxJournalBytes))
+    const nodeName = index.nodes.nameOf(node)
+    // Field by field: `...` is slower, and a diff as the cause would keep its lists alive.
+    this.#steps.add({
+      kind: 'services',
+      order,
+      at,
+      revision,
+      bytes,
+      node,
+      nodeName,
+      changes,
+      reason,
+      reasons,
+    })
+  }
+
+  /** The suspicion about a node may have changed. A node that is forgotten has none. */
+  reviewSuspicion(node: NodeId): void {
+    const { nodes } = this.#ports.index
+    const before = this.#suspicions.get(node)
+    const after = nodes.nameOf(node) === '' ? undefined : nodes.suspicionOf(node)
+    if (after === before) return
+    if (after === undefined) this.#suspicions.delete(node)
+    else this.#suspicions.set(node, after)
+    this.#steps.add({ kind: 'suspicion', node, before, ...this.#stamp(STEP_BYTES) })
+  }
+
+  /** The instances of a silent node can no longer be returned as stale ones. */
+  staleEnded(node: NodeId): void {
+    this.#steps.add({ kind: 'stale_ended', node, ...this.#stamp(STEP_BYTES) })
+  }
+
+  /** This process began or ended to avoid an instance, given by its id. */
+  outlierChanged(service: string, instance: string, isOutlier: boolean): void {
+    const node = ownerOf(instance)
+    this.#steps.add({
+      kind: isOutlier ? 'outlier' : 'outlier_ended',
+      service,
+      instance,
+      node,
+      nodeName: this.#ports.index.nodes.nameOf(node),
+      incarnation: incarnationOf(instance),
+      ...this.#stamp(STEP_BYTES + service.length + instance.length),
+    })
+  }
+
+  /** An isolation or a freeze began or ended. */
+  degradedChanged(kind: 'degraded' | 'restored', reason: DegradedReason): void {
+    const { tracker, incarnation } = this.#ports
+    const stamp = this.#stamp(STEP_BYTES)
+    if (kind === 'degraded') this.#degradedSince.set(reason, stamp.at)
+    else this.#degradedSince.delete(reason)
+    const self = { node: tracker.id, nodeName: tracker.name, incarnation: incarnation() }
+    this.#steps.add({ kind, reason, ...self, ...stamp })
+  }
+
+  #judged(kind: NodeVerdict['kind'], { node: info, reason }: VerdictEvent): void {
+    const { id: node, name: nodeName, incarnation, silentMs } = info
+    const { order, at, revision, bytes } = this.#stamp(STEP_BYTES + nodeName.length)
+    this.#verdicts.add({ kind, order, at, revision, bytes, node, nodeName, incarnation, reason, silentMs })
+  }
+
+  #stamp(bytes: number): Stamp {
+    const { clock, index } = this.#ports
+    return { order: ++this.#order, at: clock.wallNow(), revision: index.revision, bytes }
+  }
+}
