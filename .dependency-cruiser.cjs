@@ -53,6 +53,7 @@ module.exports = {
       '^(node:)?events$',
     ]),
     only('console', [
+      '^src/registry/levers/(describe|types)\\.ts$',
       '^src/registry/(diagnostics|forwarded-events|registry|types|(lookup|watch)/types|journal/types)\\.ts$',
       TOOLS,
       '^src/tracker/types\\.ts$',
@@ -61,6 +62,7 @@ module.exports = {
       '^(node:)?(events|fs/promises|fs|net|os|path|readline|repl|stream|string_decoder|util)$',
     ]),
     only('cli', [
+      '^src/registry/levers/types\\.ts$',
       '^src/console/',
       '^src/http/(options|server)\\.ts$',
       '^src/(proxy/(proxy|options|route-table)|docker/registrar|metrics/proxy)\\.ts$',
@@ -100,6 +102,7 @@ module.exports = {
       '^(node:)?(events|fs|https?|os|path|stream/consumers|timers/promises|util)$',
     ]),
     only('http', [
+      '^src/registry/levers/(shares|types)\\.ts$',
       REGISTRY_API,
       '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain|handle))\\.ts$',
       TOOLS,

@@ -60,7 +60,13 @@ const NETWORK_OPTIONS = [
   'stateFile',
 ]
 const TRACKER_OPTIONS = [...Object.keys(TRACKER_DEFAULTS), 'transport', 'name', 'zone', 'clock', 'random']
-const REGISTRY_OPTIONS = [...TRACKER_OPTIONS, ...Object.keys(REGISTRY_DEFAULTS), 'logger', 'authorize']
+const REGISTRY_OPTIONS = [
+  ...TRACKER_OPTIONS,
+  ...Object.keys(REGISTRY_DEFAULTS),
+  'logger',
+  'authorize',
+  'administrators',
+]
 
 /** Separates the options of a tracker from those of the network. Throws `ROLLCALL_INVALID_OPTION`. */
 export const splitCreateTrackerOptions = (

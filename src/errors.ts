@@ -41,6 +41,11 @@ export const ERROR_CODES = {
     'A peer registered a service with invalid fields. Reported by an event, never thrown.',
   ROLLCALL_SERVICE_UNAUTHORIZED:
     'The option authorize refuses a service of a peer, so it is hidden. Reported by an event, never thrown.',
+  ROLLCALL_LEVER_FORBIDDEN:
+    'The option administrators does not list the node that pulls or releases a lever. For a peer it is reported by an event.',
+  ROLLCALL_LEVER_INVALID:
+    'An administrator sent a lever with invalid fields. Reported by an event, never thrown.',
+  ROLLCALL_LEVER_UNKNOWN: 'No lever with this id is in force.',
   ROLLCALL_CALL_NOSERVICE: 'A call found no instance of its service.',
   ROLLCALL_CALL_NOVERSION: 'A call found instances, but none has a matching version.',
   ROLLCALL_CALL_NOFUNCTION: 'A call found instances with a matching version, but none offers the function.',

@@ -79,9 +79,27 @@ export type {
   AuditEvent,
   DegradedReason,
   RegistryEvents,
+  RejectedLever,
   RejectedService,
   ServiceDownReason,
 } from './registry/events.ts'
+export type {
+  AddInstanceSpec,
+  FreezeSpec,
+  IgnoreProbeSpec,
+  Lever,
+  LeverAuthor,
+  LeverEndReason,
+  LeverKind,
+  LeverMark,
+  Levers,
+  LeverScope,
+  LeverSpec,
+  LeverTerms,
+  LimitRemovalSpec,
+  OutOfServiceSpec,
+  ShiftSpec,
+} from './registry/levers/types.ts'
 export type { ServiceWatch, Since, Snapshot, WatchOptions } from './registry/watch/types.ts'
 export type {
   DialDiagnostics,

@@ -7,7 +7,8 @@ import type { ConsoleQuery } from './query-console.ts'
 /** Adds a command. `details` are further lines of its help text. */
 export type DefineCommand = (usage: string, summary: string, ...details: readonly string[]) => Command
 
-type SendQuery = (query: ConsoleQuery, path: string | undefined) => Promise<void>
+/** Runs a command in a node and prints its result. `path`: the socket of the console. */
+export type SendQuery = (query: ConsoleQuery, path: string | undefined) => Promise<void>
 
 const REQUIREMENT = 'A requirement is a version range: 2.1.0 (any 2.x), "~> 2.1", ">=2.1 <3".'
 
@@ -75,22 +76,25 @@ interface Flags extends Pick<LookupOptions, 'zone' | 'state' | 'function' | 'cap
 
 /** Makes the command send a query with its options and its arguments. `names` are the names of the arguments. */
 function queryOnRun(command: Command, names: readonly string[], sendQuery: SendQuery): void {
+  withConsoleFlags(command).action(async (...values: readonly unknown[]) => {
+    const { socket, count, node, graceMs, settleMs, ...filters } = command.opts<Flags>()
+    const { zone, state, function: fn, capability } = filters
+    const args = {
+      ...Object.fromEntries(names.map((name, at) => [name, values[at]])),
+      ...(names.includes('requirement') && { options: { zone, state, function: fn, capability } }),
+      node,
+      graceMs,
+      settleMs,
+    }
+    await sendQuery({ command: command.name() as CommandName, args, count }, socket)
+  })
+}
+
+/** Adds the flags of every command that asks a node. */
+export const withConsoleFlags = (command: Command): Command =>
   command
     .option('--socket <path>', 'socket of the console. Default: the only one found')
     .option('--json', 'print JSON, also for errors')
-    .action(async (...values: readonly unknown[]) => {
-      const { socket, count, node, graceMs, settleMs, ...filters } = command.opts<Flags>()
-      const { zone, state, function: fn, capability } = filters
-      const args = {
-        ...Object.fromEntries(names.map((name, at) => [name, values[at]])),
-        ...(names.includes('requirement') && { options: { zone, state, function: fn, capability } }),
-        node,
-        graceMs,
-        settleMs,
-      }
-      await sendQuery({ command: command.name() as CommandName, args, count }, socket)
-    })
-}
 
 const withFilters = (command: Command): Command =>
   command

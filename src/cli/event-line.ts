@@ -42,9 +42,12 @@ function printField(field: string, value: unknown): string {
   switch (field) {
     case 'instance':
       return printInstance(value)
+    case 'lever':
+      return `${text(value, 'kind')} ${text(value, 'id')} (${text(value, 'reason')})`
     case 'previous':
       return `was ${text(value, 'state')}`
     case 'node':
+    case 'by':
     case 'older':
     case 'newer':
       return `${text(value, 'name')} (${text(value, 'id')})`

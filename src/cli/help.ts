@@ -13,18 +13,14 @@ export function formatHelp(command: Command, helper: Help): string {
       ? [
           'Usage: rollcall [--help | --version] [--url <url>] <command> [options]',
           command.description(),
-          ...formatRows(
-            'Commands',
-            helper
-              .visibleCommands(command)
-              .map((each) => [helper.subcommandTerm(each).replace(' [options]', ''), each.summary()]),
-          ),
+          ...formatCommands(command, helper),
           'See also: rollcall <command> --help, rollcall --exit-codes',
         ]
       : [
           `Usage: ${helper.commandUsage(command)}`,
           command.description(),
           '',
+          ...(command.commands.length > 0 ? formatCommands(command, helper) : []),
           ...formatRows(
             'Options',
             helper.visibleOptions(command).map((each) => [helper.optionTerm(each), each.description]),
@@ -36,6 +32,14 @@ export function formatHelp(command: Command, helper: Help): string {
 /** The text of `--exit-codes`. */
 export const formatExitCodes = (): string =>
   `${formatRows('Exit codes', Object.entries(EXIT_MEANINGS)).join('\n')}\n`
+
+const formatCommands = (command: Command, helper: Help): string[] =>
+  formatRows(
+    'Commands',
+    helper
+      .visibleCommands(command)
+      .map((each) => [helper.subcommandTerm(each).replace(' [options]', ''), each.summary()]),
+  )
 
 function formatRows(title: string, rows: readonly Row[]): string[] {
   const width = Math.max(...rows.map(([term]) => term.length))

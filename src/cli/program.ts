@@ -4,6 +4,7 @@ import { addAgents } from './agent/agent-command.ts'
 import type { AgentFlags } from './agent/agent-config.ts'
 import type { ConsoleQuery } from './query-console.ts'
 import { formatExitCodes, formatHelp } from './help.ts'
+import { addLeverCommands } from './lever-commands.ts'
 import { addQueryCommands } from './commands.ts'
 import type { DefineCommand } from './commands.ts'
 import { completionScript, SHELLS } from './completion.ts'
@@ -41,6 +42,7 @@ export function buildProgram(actions: CommandActions): Command {
       .allowExcessArguments(false)
 
   addQueryCommands(define, (query, path) => actions.queryConsole(query, path))
+  addLeverCommands(define, (query, path) => actions.queryConsole(query, path))
   define(
     'console [path]',
     'open an interactive session in the process',

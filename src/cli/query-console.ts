@@ -7,6 +7,8 @@ import {
   printServices,
   printSnapshot,
 } from '../console/output/views.ts'
+import { printLevers } from '../console/output/lever-views.ts'
+import type { Lever } from '../registry/levers/types.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/types.ts'
 import type { Explanation, LookupResult } from '../registry/lookup/types.ts'
@@ -53,6 +55,14 @@ export async function queryConsole(call: CallNode, query: ConsoleQuery, printer:
       return await printList(values as Explanation[], printExplanations, printer)
     case 'drain':
       return await printList(values as Instance[], printDrained, printer)
+    case 'levers':
+      return await printList(values as Lever[], printLevers, printer)
+    case 'pull':
+    case 'release':
+      if (printer.json) await printer.writeJson(first)
+      else await printer.writeTable(printLevers([first as Lever], printer.width))
+      if (command === 'release' && !printer.json) await printer.write('released\n')
+      return EXIT.ok
     case 'lookup':
       return await printResult(first as LookupResult, printer)
     case 'metrics':

@@ -41,7 +41,7 @@ export async function run(args: readonly string[], streams: Streams): Promise<Ex
   program.hook('preAction', async (_program, command) => {
     remote = await remoteNodeOf(command, process.env)
   })
-  for (const each of [program, ...program.commands]) {
+  for (const each of [program, ...program.commands.flatMap((command) => [command, ...command.commands])]) {
     each.configureOutput({ writeOut: (text) => void streams.output.write(text), writeErr: () => undefined })
   }
   try {

@@ -24,12 +24,23 @@ export interface HealthPorts {
   readonly onChange: (report: HealthReport) => void
   /** The startup or the liveness probe failed `fall` times in a row. `run` is the last failure. */
   readonly onGone: (run: ProbeRun) => void
+  /** Whether a failing verdict of this probe counts as passing. Call `reviewIgnored` when the answer changes. */
+  readonly isIgnored?: ((probe: string) => boolean) | undefined
   /** A probe has run. Called before `onChange` and `onGone`. */
   readonly onProbeRun?: ((run: ProbeRun) => void) | undefined
 }
 
 /** Called when the verdict of a probe changes: with the reason of the failure, or undefined when the probe passes. */
 type VerdictHandler = (failure: FailureReason | undefined) => void
+
+/** A running probe. */
+interface RunningProbe {
+  readonly probe: Probe
+  readonly onVerdict: VerdictHandler
+  /** The run that gave the present verdict. Undefined until there is one. */
+  decidingRun: ProbeRun | undefined
+  isIgnored: boolean
+}
 
 /**
  * Runs the probes of one instance and reports its health.
@@ -43,7 +54,8 @@ type VerdictHandler = (failure: FailureReason | undefined) => void
 export class Health {
   readonly #options: ResolvedHealthOptions
   readonly #ports: HealthPorts
-  readonly #probes = new Set<Probe>()
+  /** By name. */
+  readonly #probes = new Map<string, RunningProbe>()
   readonly #capabilities: Map<string, CapabilityState>
   #lifecycle: Lifecycle = INITIAL_LIFECYCLE
   #report: HealthReport
@@ -109,6 +121,18 @@ export class Health {
   /** Changes the state to `draining` and stops the probes. Only `stop` ends this state. */
   drain(): void {
     this.#handle({ kind: 'drain' })
+  }
+
+  /** Asks the port `isIgnored` again. A probe that fails and is no longer ignored counts at once. */
+  reviewIgnored(): void {
+    // A verdict may stop the other probes. The loop then skips them.
+    for (const [name, running] of this.#probes) {
+      const isIgnored = this.#ports.isIgnored?.(name) === true
+      if (isIgnored === running.isIgnored) continue
+      running.isIgnored = isIgnored
+      countVerdict(running)
+      this.#publish(running.decidingRun)
+    }
   }
 
   #handle(event: LifecycleEvent): void {
@@ -182,18 +206,23 @@ export class Health {
       clock,
       random,
       onRun: (run, isNewVerdict) => {
-        if (isNewVerdict) onVerdict(run.result === 'passed' ? undefined : run.result)
+        if (isNewVerdict) {
+          running.decidingRun = run
+          countVerdict(running)
+        }
         this.#refresh()
         this.#notify(this.#ports.onProbeRun, run)
         this.#publish(run)
       },
     })
-    this.#probes.add(probe)
+    const isIgnored = this.#ports.isIgnored?.(name) === true
+    const running: RunningProbe = { probe, onVerdict, decidingRun: undefined, isIgnored }
+    this.#probes.set(name, running)
     probe.start()
   }
 
   #stopProbes(): void {
-    for (const probe of this.#probes) probe.stop()
+    for (const { probe } of this.#probes.values()) probe.stop()
     this.#probes.clear()
   }
 
@@ -218,6 +247,11 @@ export class Health {
       throwUncaught(error)
     }
   }
+}
+
+function countVerdict({ decidingRun, isIgnored, onVerdict }: RunningProbe): void {
+  if (decidingRun === undefined) return
+  onVerdict(isIgnored || decidingRun.result === 'passed' ? undefined : decidingRun.result)
 }
 
 /** Returns `previous` when nothing has changed. */

@@ -12,6 +12,7 @@ import { HttpError, problemFromError } from './responses/problem.ts'
 import { Sender } from './responses/sender.ts'
 import { discoveryRoutes } from './routes/discovery-routes.ts'
 import { healthRoutes, Readiness } from './routes/health-routes.ts'
+import { leverRoutes } from './routes/lever-routes.ts'
 import { metricsRoutes } from './routes/metrics-routes.ts'
 import { LeasedRegistrations } from './routes/leased-registrations.ts'
 import { readRoutes } from './routes/read-routes.ts'
@@ -60,6 +61,7 @@ export class HttpApi {
       ...readRoutes(registry),
       ...discoveryRoutes(registry),
       ...registrationRoutes(this.#registrations),
+      ...leverRoutes(registry),
       ...streamRoutes(this.#streams),
       ...healthRoutes(registry, this.#readiness),
       ...openapiRoutes(),

@@ -14,6 +14,8 @@ export interface HttpOptions {
   readonly token?: string | undefined
   /** Bearer token for reads only. Default: none, so reads need no token. */
   readonly readToken?: string | undefined
+  /** Bearer token for levers and reads. It must differ from the other tokens. Default: none, so nobody can pull a lever over HTTP. */
+  readonly adminToken?: string | undefined
   /** Serves the status page at `/`. Default true. */
   readonly page?: boolean | undefined
   /**
@@ -93,6 +95,7 @@ export const HTTP_SERVER_DEFAULTS = {
 export interface ResolvedHttpOptions {
   readonly token: string | undefined
   readonly readToken: string | undefined
+  readonly adminToken: string | undefined
   readonly page: boolean
   readonly metrics: MetricsSource | false
   readonly hosts: readonly string[] | undefined
@@ -126,6 +129,7 @@ const OPTIONS = [
   'maxRegistrationsPerAddress',
   'token',
   'readToken',
+  'adminToken',
   'hosts',
   'clock',
 ]
@@ -136,10 +140,14 @@ const MAX_TIMER_MS = 2_147_483_647
 /** Checks the options and fills in the defaults. Throws `ROLLCALL_INVALID_ARGUMENT`. */
 export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {
   checkOptions(options, OPTIONS)
-  const { token, readToken, hosts, clock = backgroundClock } = options
+  const { token, readToken, adminToken, hosts, clock = backgroundClock } = options
   const { page = HTTP_DEFAULTS.page, metrics = HTTP_DEFAULTS.metrics } = options
   checkToken('token', token)
   checkToken('readToken', readToken)
+  checkToken('adminToken', adminToken)
+  if (adminToken !== undefined && [token, readToken].includes(adminToken)) {
+    throw argumentError('The option adminToken', '…', 'must differ from token and readToken')
+  }
   if (typeof page !== 'boolean') throw argumentError('The option page', page, 'must be true or false')
   if (metrics !== false && !isMetricsSource(metrics)) {
     throw argumentError('The option metrics', metrics, 'must be a Registry from prom-client, or false')
@@ -150,6 +158,7 @@ export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {
   return {
     token,
     readToken,
+    adminToken,
     page,
     metrics,
     hosts: hosts?.map((host) => host.toLowerCase()),

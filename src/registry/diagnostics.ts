@@ -15,6 +15,12 @@ export interface RegistryDiagnostics extends TrackerDiagnostics {
     /** Instances that this process avoids now because calls to them failed. */
     readonly outliers: number
   }
+  readonly levers: {
+    /** Levers in force on this node. */
+    readonly inForce: number
+    /** Orders of peers that were invalid, or did not come from an administrator, since the start. */
+    readonly rejected: number
+  }
   /** Subscriptions of watches: `for await` loops and listeners. */
   readonly watches: {
     readonly readers: number
@@ -38,6 +44,7 @@ export function diagnose(tracker: Tracker, parts: RegistryParts): RegistryDiagno
   return Object.freeze({
     ...tracker.diagnostics(),
     services: Object.freeze({ registrations: parts.registrations.size, rejected, unauthorized, outliers }),
+    levers: Object.freeze({ inForce: parts.levers.list().length, rejected: parts.levers.rejected }),
     watches: Object.freeze({ readers, snapshots, coalesced, lateMs }),
     lookups: Object.freeze({ ...counts }),
   })

@@ -2,6 +2,7 @@ import type { NodeId } from '../core/frame.ts'
 import type { RollcallErrorCode } from '../errors.ts'
 import type { ProbeRun } from '../health/types.ts'
 import type { DownReason } from '../tracker/types.ts'
+import type { Lever, LeverAuthor, LeverEndReason } from './levers/types.ts'
 import type { Instance } from './types.ts'
 
 /** Reasons that an owner can send with the removal of an instance. Any other removal is reported as `unregistered`. */
@@ -45,6 +46,12 @@ export interface RegistryEvents {
   service_probed: [event: { readonly instance: Instance; readonly run: ProbeRun }]
   /** Lookups or watches of this service with `stale: 'keep-last'` have started to return stale instances. Emitted once per episode. */
   service_stale: [event: { readonly name: string }]
+  /** A lever came into force on this node. */
+  lever_pulled: [event: { readonly lever: Lever }]
+  /** A lever has ended on this node. `by` is the node that released it, or else the one that pulled it. */
+  lever_ended: [event: { readonly lever: Lever; readonly reason: LeverEndReason; readonly by: LeverAuthor }]
+  /** A node published a lever that is invalid, or the node is no administrator. The lever has no effect. */
+  lever_rejected: [event: RejectedLever]
   /** From now on, everything this node knows may be old. Emitted per reason. */
   degraded: [event: { readonly reason: DegradedReason }]
   /** The reason no longer applies. After a freeze, the events of the changes that were held back follow. */
@@ -61,6 +68,9 @@ export const REGISTRY_EVENTS = Object.keys({
   service_unhealthy: true,
   service_probed: true,
   service_stale: true,
+  lever_pulled: true,
+  lever_ended: true,
+  lever_rejected: true,
   degraded: true,
   restored: true,
 } satisfies Record<keyof RegistryEvents, true>) as (keyof RegistryEvents)[]
@@ -74,6 +84,8 @@ export type DegradedReason = 'isolated' | 'frozen'
  * - `reject`: an instance is hidden, because it is invalid or not authorized
  * - `authorize`: an instance appeared or changed because of `registry.reauthorize()` or `registry.reload()`
  * - `node_up`, `node_down`: a node came up or went down
+ * - `lever_pull`, `lever_end`: a lever came into force or ended. These are never left out
+ * - `lever_reject`: a lever of a peer is ignored
  * - `omit`: more events than the limit happened within one second
  */
 export type AuditAction =
@@ -84,6 +96,9 @@ export type AuditAction =
   | 'authorize'
   | 'node_up'
   | 'node_down'
+  | 'lever_pull'
+  | 'lever_end'
+  | 'lever_reject'
   | 'omit'
 
 /** One change that this node applied. Frozen. */
@@ -91,7 +106,7 @@ export interface AuditEvent {
   /** Ms since the epoch, on the clock of this node. */
   readonly at: number
   readonly action: AuditAction
-  /** The node that owns the instance, or that came up or went down. For `omit`: this node. */
+  /** The node that owns the instance, or that came up or went down, or that pulled or released the lever. For `omit`: this node. */
   readonly node: NodeId
   /** Name of the node; '' while it is not known yet. */
   readonly nodeName: string
@@ -100,10 +115,19 @@ export interface AuditEvent {
   readonly version: string | undefined
   /** Id of the instance. */
   readonly instance: string | undefined
-  /** Why the instance or the node is gone, or why the instance was rejected. */
+  /** Why the instance or the node is gone, or why the instance was rejected. Why a lever was pulled, or why it ended. */
   readonly reason: string | undefined
   /** For `omit`: how many events were left out. Otherwise 0. */
   readonly omitted: number
+  /** Only for `lever_pull` and `lever_end`. It says what, why and until when. */
+  readonly lever?: Lever
+}
+
+/** A lever of a peer that this node ignores. */
+export interface RejectedLever {
+  readonly node: NodeId
+  readonly code: 'ROLLCALL_LEVER_FORBIDDEN' | 'ROLLCALL_LEVER_INVALID'
+  readonly message: string
 }
 
 export interface RejectedService {

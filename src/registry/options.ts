@@ -23,6 +23,8 @@ export interface RegistryBehaviour {
    * refused, and the error becomes an uncaught exception. Default: every node may publish everything.
    */
   readonly authorize?: Authorize | undefined
+  /** Ids of the nodes whose levers this node obeys. A node needs its own id here to pull one for the cluster. Default: none. */
+  readonly administrators?: readonly string[] | undefined
   /** What a bare version such as `2.1.0` means in a lookup. `semver`: any version with the same major number. Or a requirement. */
   readonly compat?: Compat | undefined
   /** Whether a requirement that names no pre-release matches one. */
@@ -48,6 +50,8 @@ export interface RegistryBehaviour {
 export interface ReloadOptions extends AccessOptions {
   /** Replaces the option `authorize`. To allow everything again: `() => true`. */
   readonly authorize?: Authorize | undefined
+  /** Replaces the option `administrators`. The levers of nodes that it no longer lists end. */
+  readonly administrators?: readonly string[] | undefined
 }
 
 export interface RegistryOptions extends TrackerOptions, RegistryBehaviour {}
@@ -72,6 +76,7 @@ export const REGISTRY_DEFAULTS = {
 export interface ResolvedRegistryBehaviour {
   readonly log: RegistryLog
   readonly authorize: Authorize | undefined
+  readonly administrators: ReadonlySet<string>
   readonly outliers: OutlierRules
   readonly maxJournalBytes: number
   readonly queries: QueryContext
@@ -89,6 +94,7 @@ const LEVELS = ['debug', 'info', 'warn', 'error'] as const
 export function splitRegistryOptions({
   logger,
   authorize,
+  administrators = [],
   compat = REGISTRY_DEFAULTS.compat,
   prerelease = REGISTRY_DEFAULTS.prerelease,
   outlierErrors = REGISTRY_DEFAULTS.outlierErrors,
@@ -141,6 +147,7 @@ export function splitRegistryOptions({
   const behaviour = {
     log: new RegistryLog(logger, clock),
     authorize,
+    administrators: readAdministrators(administrators),
     outliers: { outlierErrors, outlierBackoffMs, maxOutlierBackoffMs },
     queries: { requirements: new Requirements(compat), prerelease, stale, maxStaleMs },
     maxJournalBytes,
@@ -151,15 +158,23 @@ export function splitRegistryOptions({
   return { behaviour, trackerOptions }
 }
 
-/** Separates `authorize` from the options of the tracker. Throws `ROLLCALL_INVALID_ARGUMENT` or `ROLLCALL_INVALID_OPTION`. */
+/** Separates the options of the registry from the options of the tracker. Throws `ROLLCALL_INVALID_ARGUMENT` or `ROLLCALL_INVALID_OPTION`. */
 export function splitReloadOptions(changes: ReloadOptions): {
   readonly authorize: Authorize | undefined
+  readonly administrators: ReadonlySet<string> | undefined
   readonly access: AccessOptions
 } {
-  checkOptions(changes, ['secret', 'allow', 'authorize'])
-  const { authorize, ...access } = changes
+  checkOptions(changes, ['secret', 'allow', 'authorize', 'administrators'])
+  const { authorize, administrators, ...access } = changes
   checkAuthorize(authorize)
-  return { authorize, access }
+  const listed = administrators === undefined ? undefined : readAdministrators(administrators)
+  return { authorize, administrators: listed, access }
+}
+
+function readAdministrators(ids: readonly string[]): ReadonlySet<string> {
+  const isValid = Array.isArray(ids) && ids.every((id) => typeof id === 'string' && /^[!-~]+$/.test(id))
+  checkOption(isValid, 'administrators', ids, 'must be a list of node ids')
+  return new Set(ids)
 }
 
 function checkAuthorize(authorize: unknown): void {

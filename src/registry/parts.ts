@@ -1,5 +1,6 @@
 import type { RollcallError } from '../errors.ts'
 import type { Tracker } from '../tracker/tracker.ts'
+import { LeverDesk } from './levers/lever-desk.ts'
 import { Lookups } from './lookup/lookups.ts'
 import type { ResolvedRegistryBehaviour } from './options.ts'
 import { Registrations } from './registration/registrations.ts'
@@ -12,6 +13,7 @@ export interface RegistryParts {
   readonly lookups: Lookups
   readonly watches: Watches
   readonly registrations: Registrations
+  readonly levers: LeverDesk
 }
 
 /** Creates the parts, and connects them with each other. `services.start()` starts them. */
@@ -39,19 +41,21 @@ export function createParts(
     probed: (instance, run) => ports.dispatch('service_probed', { instance, run }),
     failed: (instance, run) => ports.dispatch('service_unhealthy', { instance, run }),
   })
-  return { services, lookups, watches, registrations }
+  const levers = new LeverDesk({ ...options, ...ports, tracker, services, registrations })
+  return { services, lookups, watches, registrations, levers }
 }
 
 /** Closes the tracker and all parts. Those who still wait for an instance get `reason`. */
 export async function closeParts(
   tracker: Tracker,
-  { services, lookups, watches, registrations }: RegistryParts,
+  { services, lookups, watches, registrations, levers }: RegistryParts,
   reason: RollcallError,
 ): Promise<void> {
   services.endAudit()
   lookups.rejectWaiters(reason)
   watches.close()
   await tracker.close()
+  levers.stop()
   services.stop()
   registrations.end()
   services.index.clear()

@@ -7,6 +7,7 @@ import { diagnose, type RegistryDiagnostics } from './diagnostics.ts'
 import { REGISTRY_EVENTS, type RegistryEvents } from './events.ts'
 import { readHistory } from './journal/history.ts'
 import type { HistoryOptions, JournalRecord, UnavailableService } from './journal/types.ts'
+import type { Levers } from './levers/types.ts'
 import type { CachedResolver, CachedResolverOptions } from './lookup/cached-resolver.ts'
 import type {
   Explanation,
@@ -43,6 +44,12 @@ export class Registry extends Emitter<RegistryEvents> {
       dispatch: (event, ...payload) => void this.dispatch(event, ...payload),
     })
     this.#parts.services.start()
+    this.#parts.levers.start()
+  }
+
+  /** Temporary overrides for an incident, on this node or on all. See `Levers`. */
+  get levers(): Levers {
+    return this.#parts.levers
   }
 
   /** Addresses at which other nodes can join this one. */
@@ -60,7 +67,7 @@ export class Registry extends Emitter<RegistryEvents> {
     return this.#parts.services.rejected
   }
 
-  /** True from `freeze` until `unfreeze`: readers see the state of that moment. */
+  /** True from `freeze` until `unfreeze`, and during a lever `freeze`: readers see the state of its first moment. */
   get frozen(): boolean {
     return this.#parts.services.frozen
   }
@@ -206,7 +213,7 @@ export class Registry extends Emitter<RegistryEvents> {
   }
 
   /**
-   * Changes the options `secret`, `allow` and `authorize` while the node runs. Options that are not given stay.
+   * Changes the options `secret`, `allow`, `authorize` and `administrators` while the node runs. Options that are not given stay.
    *
    * Connections stay open, except those to nodes that `allow` no longer lists. Those nodes go down within one broadcast
    * period. A new `authorize` is asked about all instances, as in `reauthorize`.
@@ -215,9 +222,10 @@ export class Registry extends Emitter<RegistryEvents> {
    * the default node: with a `transport` that cannot change them, they are invalid.
    */
   reload(changes: ReloadOptions): void {
-    const { authorize, access } = splitReloadOptions(changes)
+    const { authorize, administrators, access } = splitReloadOptions(changes)
     this.tracker.reload(access)
     if (authorize !== undefined) this.#parts.services.changeAuthorize(authorize)
+    if (administrators !== undefined) this.#parts.levers.changeAdministrators(administrators)
   }
 
   /**
@@ -226,12 +234,12 @@ export class Registry extends Emitter<RegistryEvents> {
    * Idempotent. Does nothing after `close`.
    */
   freeze(): void {
-    this.#parts.services.freeze()
+    this.#parts.services.freeze('caller')
   }
 
-  /** Ends `freeze`. Events report the difference, but no instance that came and went meanwhile. Idempotent. */
+  /** Ends `freeze`, but not a lever. Events report the difference, but no instance that came and went meanwhile. Idempotent. */
   unfreeze(): void {
-    this.#parts.services.unfreeze()
+    this.#parts.services.unfreeze('caller')
   }
 
   /**

@@ -1,6 +1,7 @@
 import type { NodeId } from '../core/frame.ts'
 import type { JsonObject } from '../core/json.ts'
 import type { NodeInfo } from '../tracker/types.ts'
+import type { LeverMark } from './levers/types.ts'
 
 /** States that this version knows. A later version may send others; such an instance is not `ready`. */
 export const INSTANCE_STATES = ['starting', 'ready', 'unready', 'draining'] as const
@@ -121,6 +122,8 @@ export interface Instance<Service = string> extends Omit<ServiceDefinition, 'sta
   readonly state: InstanceState | (string & {})
   /** Time of registration, ms since the epoch, on the clock of its node. */
   readonly registeredAt: number
+  /** The levers that act on this instance, oldest first. Absent if there are none. */
+  readonly levers?: readonly LeverMark[]
 }
 
 /**

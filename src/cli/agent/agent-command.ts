@@ -22,7 +22,11 @@ const REGISTRY_FLAGS = [
 interface Flags
   extends
     Options,
-    Pick<AgentFlags, 'config' | 'secretFile' | 'tokenFile' | 'readTokenFile' | 'console' | 'logLevel'> {
+    Pick<
+      AgentFlags,
+      'config' | 'secretFile' | 'tokenFile' | 'readTokenFile' | 'adminTokenFile' | 'console' | 'logLevel'
+    > {
+  readonly administrator?: readonly string[]
   readonly httpHost?: string
   readonly httpPort?: number
   readonly page: boolean
@@ -73,10 +77,12 @@ function addNodeFlags(command: Command, run: Run, roleOf: RoleOf): void {
     .option('--identity-file <file>', 'keeps the node id across restarts')
     .option('--state-file <file>', 'keeps the addresses of other nodes across restarts')
     .option('--secret-file <file>', 'file with the secret of the cluster, or one per line')
+    .option('--administrator <id>', 'node whose levers this node obeys; repeatable', append)
     .option('--http-host <host>', 'HTTP host. Default 127.0.0.1')
     .option('--http-port <port>', 'HTTP port. Default 7780. 0: any free port', readPort)
     .option('--token-file <file>', 'token for HTTP writes. Default: $ROLLCALL_TOKEN')
     .option('--read-token-file <file>', 'token for HTTP reads. Default: $ROLLCALL_READ_TOKEN')
+    .option('--admin-token-file <file>', 'token for levers. Default: $ROLLCALL_ADMIN_TOKEN')
     .option('--no-page', 'do not serve the web page at /')
     .option('--console [path]', 'open a console, at this path or the default path')
     .option('--log-level <level>', 'debug, info, warn or error. Default info', readLevel)
@@ -85,7 +91,7 @@ function addNodeFlags(command: Command, run: Run, roleOf: RoleOf): void {
     .addHelpOption(new Option('-h, --help').hideHelp())
   command.action(async () => {
     const options = command.opts<Flags>()
-    const { config, secretFile, tokenFile, readTokenFile, console, logLevel } = options
+    const { config, secretFile, tokenFile, readTokenFile, adminTokenFile, console, logLevel } = options
     const { httpHost, httpPort, page } = options
     await run({
       role: roleOf(options),
@@ -93,9 +99,13 @@ function addNodeFlags(command: Command, run: Run, roleOf: RoleOf): void {
       secretFile,
       tokenFile,
       readTokenFile,
+      adminTokenFile,
       console,
       logLevel,
-      registry: Object.fromEntries(REGISTRY_FLAGS.map((name) => [name, options[name]])),
+      registry: {
+        ...Object.fromEntries(REGISTRY_FLAGS.map((name) => [name, options[name]])),
+        administrators: options.administrator,
+      },
       http: { host: httpHost, port: httpPort, page: page ? undefined : false },
     })
   })

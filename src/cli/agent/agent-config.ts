@@ -25,6 +25,7 @@ export interface AgentFlags {
   readonly secretFile: string | undefined
   readonly tokenFile: string | undefined
   readonly readTokenFile: string | undefined
+  readonly adminTokenFile?: string | undefined
   /** The path of the socket. True: the default path. */
   readonly console: string | true | undefined
   readonly logLevel: LogLevel | undefined
@@ -65,14 +66,17 @@ export async function readAgentConfig(flags: AgentFlags, env: NodeJS.ProcessEnv)
   checkFileOptions(registryInFile)
   checkFileOptions(httpInFile)
   const secret = await readClusterSecret(flags.secretFile)
-  const { ROLLCALL_TOKEN, ROLLCALL_READ_TOKEN } = env
+  const { ROLLCALL_TOKEN, ROLLCALL_READ_TOKEN, ROLLCALL_ADMIN_TOKEN } = env
   const token = (await readSecret(flags.tokenFile)) ?? ROLLCALL_TOKEN
   const readToken = (await readSecret(flags.readTokenFile)) ?? ROLLCALL_READ_TOKEN
+  const adminToken = (await readSecret(flags.adminTokenFile)) ?? ROLLCALL_ADMIN_TOKEN
   // A node with a role often runs beside an agent, which has the default port.
   const hasHttp = role === undefined || http !== undefined || flags.http['port'] !== undefined
   return {
     registry: { ...registryInFile, ...withoutUndefined({ ...flags.registry, secret }) },
-    http: hasHttp ? { ...httpInFile, ...withoutUndefined({ ...flags.http, token, readToken }) } : undefined,
+    http: hasHttp
+      ? { ...httpInFile, ...withoutUndefined({ ...flags.http, token, readToken, adminToken }) }
+      : undefined,
     role: role && {
       ...role,
       options: { ...sectionOf(role.name, others[role.name]), ...withoutUndefined(role.options) },

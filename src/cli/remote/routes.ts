@@ -56,6 +56,11 @@ const ROUTES: Readonly<Partial<Record<CommandName, Route | string>>> = {
     valueOfEvent: (event, data) =>
       event === 'begin' ? undefined : { event, at: systemClock.wallNow(), data },
   },
+  levers: { request: () => ({ path: '/v1/levers' }), list: 'levers' },
+  pull: { request: ({ spec }) => ({ method: 'POST', path: '/v1/levers', body: spec }) },
+  release: {
+    request: ({ id }) => ({ method: 'DELETE', path: `/v1/levers/${encodeURIComponent(String(id))}` }),
+  },
   metrics: { request: () => ({ path: '/metrics' }), type: 'text/plain' },
   drain: 'Run it on the machine of the process, or use "rollcall lever out-of-service"',
 }

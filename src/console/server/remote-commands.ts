@@ -1,6 +1,7 @@
 import { RollcallError } from '../../errors.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Instance } from '../../registry/types.ts'
+import type { LeverSpec } from '../../registry/levers/types.ts'
 import type { LookupOptions } from '../../registry/lookup/types.ts'
 import type { Snapshot, WatchOptions } from '../../registry/watch/types.ts'
 import { argumentError, checkKeys } from '../../tracker/validation.ts'
@@ -16,6 +17,8 @@ interface Args {
   readonly options?: LookupOptions
   readonly graceMs?: number
   readonly settleMs?: number
+  readonly spec?: unknown
+  readonly id?: string
 }
 
 type Result = Iterable<unknown> | AsyncIterable<unknown>
@@ -44,6 +47,9 @@ const COMMANDS = {
   watch: { fields: LOOKUP_FIELDS, run: watch },
   events: { fields: [], run: (registry, _args, signal) => liveEvents(registry, signal) },
   drain: { fields: ['name', 'graceMs', 'settleMs'], run: drain },
+  levers: { fields: [], run: ({ levers }) => levers.list() },
+  pull: { fields: ['spec'], run: ({ levers }, { spec }) => [levers.pull(spec as LeverSpec)] },
+  release: { fields: ['id'], run: ({ levers }, { id = '' }) => [levers.release(id)] },
   metrics: { fields: [], run: async (registry) => [await printMetrics(registry)] },
 } as const satisfies Readonly<Record<string, Command>>
 

@@ -2,6 +2,8 @@ import type { Registry } from '../../registry/registry.ts'
 import type { Instance } from '../../registry/types.ts'
 import type { Explanation, LookupResult, LookupOptions } from '../../registry/lookup/types.ts'
 import type { WatchOptions } from '../../registry/watch/types.ts'
+import type { LeverSpec } from '../../registry/levers/types.ts'
+import { viewLever, viewLevers } from '../output/lever-views.ts'
 import {
   printSnapshot,
   viewLookup,
@@ -24,6 +26,8 @@ lookup('X', '~> 2.1')                look up an instance of a service
 explain('X', '~> 2.1')               why each instance is returned or not
 nodes()                              this node and all nodes that it knows
 watch('X')                           a line per change, until Ctrl-C or .stop
+levers()                             the levers in force
+pull({ kind, reason, forMs })        pull a lever; release('id') ends it
 diagnostics()                        the internal state of this node
 registry                             the registry itself, with its whole API
 help()                               this text
@@ -58,6 +62,9 @@ export class ReplCommands {
       nodes: () => viewNodes(registry.nodes(), output.width),
       watch: (name: string, requirement?: string, options?: WatchOptions): void =>
         this.#watch(name, requirement, options),
+      levers: () => viewLevers(registry.levers.list(), output.width),
+      pull: (spec: LeverSpec) => viewLever(registry.levers.pull(spec), output.width),
+      release: (id: string) => viewLever(registry.levers.release(id), output.width),
       diagnostics: () => viewDiagnostics(registry.diagnostics()),
       help: (): void => output.print(HELP),
     }

@@ -1,4 +1,5 @@
 import { endpointOf, type Endpoint } from '../../registry/definition/address.ts'
+import { divide, isShifted } from '../../registry/levers/shares.ts'
 import type { Instance } from '../../registry/types.ts'
 
 /** An instance as a load balancer needs it. */
@@ -16,12 +17,13 @@ export function serversOf(
   instances: readonly Instance[],
   isUsable: (endpoint: Endpoint) => boolean,
 ): Server[] {
-  const usable = instances.flatMap((instance) => {
+  const declared = instances.flatMap((instance) => {
     const endpoint = endpointOf(instance.address)
     return endpoint !== undefined && isUsable(endpoint)
       ? [{ instance, endpoint, weight: instance.weight }]
       : []
   })
+  const usable = declared.some(({ instance }) => isShifted(instance)) ? shifted(declared) : declared
   const highest = usable.reduce((max, { weight }) => Math.max(max, weight), 0)
   if (highest === 0) return usable.map((server) => ({ ...server, weight: 1 }))
   const isWhole = highest <= MAX_WEIGHT && usable.every(({ weight }) => Number.isInteger(weight))
@@ -30,6 +32,17 @@ export function serversOf(
   return usable
     .filter(({ weight }) => weight > 0)
     .map((server) => ({ ...server, weight: scaled(server.weight) }))
+}
+
+/** Replaces the weights, so that each part of a lever `shift` gets its share. */
+function shifted(servers: readonly Server[]): Server[] {
+  return divide(servers, ({ instance }) => instance).flatMap(({ items, share }) => {
+    const total = items.reduce((sum, { weight }) => sum + weight, 0)
+    return items.map((server) => ({
+      ...server,
+      weight: share * (total === 0 ? 1 / items.length : server.weight / total),
+    }))
+  })
 }
 
 export function groupBy<Item>(items: readonly Item[], keyOf: (item: Item) => string): Map<string, Item[]> {

@@ -1,5 +1,6 @@
 import { LIBRARY_VERSION } from '../../version.ts'
 import { JOURNAL_PATHS } from './journal-paths.ts'
+import { LEVER_PATHS } from './lever-paths.ts'
 import {
   COMMON_ERRORS,
   jsonResponse,
@@ -265,6 +266,7 @@ export const OPENAPI: OpenApi = {
         },
       ),
     },
+    ...LEVER_PATHS,
     '/v1/sd/prometheus': {
       get: readOperation(
         'prometheus',

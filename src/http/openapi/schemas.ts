@@ -63,6 +63,25 @@ const spec = {
   capabilities: mapOf(text),
 } as const satisfies Readonly<Record<string, Schema>>
 
+const leverKind = oneOf('freeze', 'ignore-probe', 'out-of-service', 'add-instance', 'shift', 'limit-removal')
+const percent: Schema = { type: 'number', minimum: 0, maximum: 100 }
+
+/** The kind of a lever decides which of these fields it has. */
+const leverTarget = {
+  service: text,
+  probe: text,
+  instance: text,
+  node: text,
+  version: text,
+  address: text,
+  zone: text,
+  percent,
+  maxShare: { type: 'number', minimum: 0, maximum: 1 },
+  windowMs: ms,
+} as const satisfies Readonly<Record<string, Schema>>
+
+const lever = { kind: leverKind, reason: text, forMs: ms, scope: oneOf('cluster', 'node'), ...leverTarget }
+
 const instance = {
   id: text,
   node: text,
@@ -71,11 +90,22 @@ const instance = {
   functions: mapOf(object(callOptions)),
   state: { ...text, description: 'starting, ready, unready or draining. Later versions may add states.' },
   registeredAt: { type: 'number', description: 'Time of the registration, in milliseconds since 1970.' },
+  levers: listOf(
+    object(
+      { id: text, kind: leverKind, reason: text, shift: object({ of: oneOf('version', 'zone'), percent }) },
+      ['shift'],
+    ),
+  ),
 } as const satisfies Readonly<Record<string, Schema>>
 
 /** Component schemas of the document, by name. */
 export const SCHEMAS: Readonly<Record<string, Schema>> = {
-  Instance: object(instance, ['address', 'zone', 'reason']),
+  Instance: object(instance, ['address', 'zone', 'reason', 'levers']),
+  Lever: object(
+    { id: text, ...lever, by: object({ id: text, name: text }), at: ms, leftMs: ms, until: ms },
+    Object.keys(leverTarget),
+  ),
+  LeverBody: { ...object(lever, ['scope', ...Object.keys(leverTarget)]), additionalProperties: false },
   Node: object(
     {
       id: text,
@@ -111,6 +141,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
       reason: oneOf(
         ...['returned', 'stale', 'version', 'function', 'node', 'state', 'capability', 'metadata', 'schema'],
         ...['older', 'weight', 'outlier', 'zone', 'suspected', 'flapping', 'down', 'invalid', 'unauthorized'],
+        ...['out-of-service', 'shift'],
       ),
       text,
     },
@@ -192,6 +223,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
     awareness: count,
     dials: listOf(object({ where: text, failures: count, nextInMs: orNull(ms), lastFailure: orNull(text) })),
     services: object({ registrations: count, rejected: count, unauthorized: count, outliers: count }),
+    levers: object({ inForce: count, rejected: count }),
     watches: object({ readers: count, snapshots: count, coalesced: count, lateMs: ms }),
     lookups: mapOf(count),
   }),

@@ -2,11 +2,12 @@ import { createHash, timingSafeEqual } from 'node:crypto'
 import { HttpError } from '../responses/problem.ts'
 
 /** Who may use a route. `open`: everybody, without a token. */
-export type Access = 'open' | 'read' | 'write'
+export type Access = 'open' | 'read' | 'write' | 'admin'
 
 export interface Tokens {
   readonly token: string | undefined
   readonly readToken: string | undefined
+  readonly adminToken?: string | undefined
 }
 
 const CHALLENGE = { 'WWW-Authenticate': 'Bearer realm="rollcall"' }
@@ -15,10 +16,12 @@ const CHALLENGE = { 'WWW-Authenticate': 'Bearer realm="rollcall"' }
 export class Auth {
   readonly #write: Buffer | undefined
   readonly #read: Buffer | undefined
+  readonly #admin: Buffer | undefined
 
-  constructor({ token, readToken }: Tokens) {
+  constructor({ token, readToken, adminToken }: Tokens) {
     this.#write = token === undefined ? undefined : digest(token)
     this.#read = readToken === undefined ? undefined : digest(readToken)
+    this.#admin = adminToken === undefined ? undefined : digest(adminToken)
   }
 
   /**
@@ -28,24 +31,25 @@ export class Auth {
    */
   check(access: Access, header: string | undefined): void {
     if (access === 'open' || (access === 'read' && this.#read === undefined)) return
-    if (access === 'write' && this.#write === undefined) {
-      throw new HttpError(
-        'ROLLCALL_HTTP_FORBIDDEN',
-        403,
-        'Writes are disabled: set the option token to allow them',
-      )
-    }
+    if (access === 'write' && this.#write === undefined)
+      throw forbidden('Writes are disabled: set the option token to allow them')
+    if (access === 'admin' && this.#admin === undefined)
+      throw forbidden('Levers are disabled over HTTP: set the option adminToken to allow them')
     const given = bearerOf(header)
     if (given === undefined)
       throw unauthorized('A bearer token is required: send Authorization: Bearer <token>')
-    // Always compare with both tokens, so that the response time does not reveal which one nearly matched.
+    // Always compare with all tokens, so that the response time does not reveal which one nearly matched.
     const mayWrite = isSame(given, this.#write)
     const mayRead = isSame(given, this.#read)
-    if (mayWrite || (access === 'read' && mayRead)) return
-    if (mayRead) throw new HttpError('ROLLCALL_HTTP_FORBIDDEN', 403, 'This token allows reads only')
-    throw unauthorized('The bearer token is wrong')
+    const isAdmin = isSame(given, this.#admin)
+    if (!mayWrite && !mayRead && !isAdmin) throw unauthorized('The bearer token is wrong')
+    if (access === 'admin' && !isAdmin) throw forbidden('Levers need the token of the option adminToken')
+    if (access === 'write' && !mayWrite)
+      throw forbidden(isAdmin ? 'This token allows levers and reads only' : 'This token allows reads only')
   }
 }
+
+const forbidden = (detail: string): HttpError => new HttpError('ROLLCALL_HTTP_FORBIDDEN', 403, detail)
 
 const unauthorized = (detail: string): HttpError =>
   new HttpError('ROLLCALL_HTTP_UNAUTHORIZED', 401, detail, CHALLENGE)

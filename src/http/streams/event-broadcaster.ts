@@ -13,6 +13,8 @@ const EVENTS: readonly ForwardedEvent[] = [
   'service_down',
   'service_changed',
   'service_stale',
+  'lever_pulled',
+  'lever_ended',
   'degraded',
   'restored',
   'node_up',

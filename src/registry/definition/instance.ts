@@ -29,7 +29,8 @@ export type ServiceMeta = {
   readonly registeredAt?: number
 }
 
-export type ServiceEntry = Entry<ServiceMeta>
+/** `levers` is set only by this node. It is outside the meta, so that no peer can write it. */
+export type ServiceEntry = Entry<ServiceMeta> & Pick<Instance, 'levers'>
 
 /** The fields of an entry that an instance is made from. */
 export type InstanceSource = Omit<ServiceEntry, 'topic' | 'version'>
@@ -70,9 +71,9 @@ function entryFault(meta: Json, valid: Readonly<Record<string, unknown>> = NOTHI
 
 /** Makes the instance that readers see. It takes about 1 µs and 200 bytes, so it is made on first use. */
 export function toInstance(entry: InstanceSource, nodeName: string): Instance {
-  const { node, key, meta } = entry
+  const { node, key, meta, levers } = entry
   const { timeoutMs = SERVICE_DEFAULTS.timeoutMs, retry = SERVICE_DEFAULTS.retry } = meta
-  return Object.freeze<Instance>({
+  const instance: Instance = {
     id: instanceId(entry),
     name: key,
     version: meta.version,
@@ -89,7 +90,8 @@ export function toInstance(entry: InstanceSource, nodeName: string): Instance {
     retry,
     capabilities: meta.capabilities ?? NOTHING,
     metadata: metadataOf(meta),
-  })
+  }
+  return Object.freeze(levers === undefined ? instance : { ...instance, levers })
 }
 
 type Functions = NonNullable<ServiceMeta['functions']>
@@ -128,6 +130,10 @@ export const ownerOf = (id: string): string => id.split('/').slice(0, -2).join('
 export const metadataOf = (meta: ServiceMeta): JsonObject => meta.metadata ?? NOTHING
 
 export const stateOf = (meta: ServiceMeta): string => meta.state ?? SERVICE_DEFAULTS.state
+
+/** Whether a lever `out-of-service` acts on an entry or instance. */
+export const isOutOfService = ({ levers }: Pick<Instance, 'levers'>): boolean =>
+  levers?.some(({ kind }) => kind === 'out-of-service') === true
 
 export const hasFunction = (meta: ServiceMeta, fn: string): boolean =>
   meta.functions !== undefined && Object.hasOwn(meta.functions, fn)

@@ -1,4 +1,5 @@
 import type { CallTracker } from '../balance/call-tracker.ts'
+import { divide, isShifted, withoutZeroShare, type Part } from '../levers/shares.ts'
 import { judge } from './query.ts'
 import type { NodeView, Query, Verdict } from './query.ts'
 import type { ServiceRecord } from '../state/service-record.ts'
@@ -31,11 +32,17 @@ const MISSES: Record<Exclude<Verdict, 'eligible'>, { readonly rank: number; read
   schema: { rank: 3, miss: miss('noinstance') },
 }
 
-/** The instances that a lookup chooses from, and the answer when there are none. */
-export interface Candidates {
+/** The instances that a lookup chooses from. */
+export interface Choice {
   readonly hits: readonly LookupHit[]
+  /** Under a lever `shift`: the same instances in the same order, with their shares. */
+  readonly parts: readonly Part<LookupHit>[] | undefined
   /** The lowest version that may get calls. Undefined when nothing matches. */
   readonly lowestVersion: string | undefined
+}
+
+/** A choice, and the answer when it has no instance. */
+export interface Candidates extends Choice {
   readonly miss: LookupMiss
 }
 
@@ -60,7 +67,7 @@ export function findCandidates(
   const trusted: LookupHit[] = []
   const suspected: LookupHit[] = []
   const degraded = nodes.isDegraded()
-  const needsAllVersions = query.versions === 'all' || query.minShare > 0
+  const needsAllVersions = query.versions === 'all' || query.minShare > 0 || record.entries.some(isShifted)
   let furthest = MISSES.version
   for (const [at, entry] of record.entries.entries()) {
     const { version } = entry.meta
@@ -75,16 +82,34 @@ export function findCandidates(
     if (nodes.suspicionOf(entry.node) === undefined) trusted.push(hit)
     else suspected.push(hit)
   }
-  const inUse = withVersions(query, trusted.length > 0 ? trusted : suspected)
-  const lowestVersion = inUse.at(-1)?.service.version
-  return { hits: choose(query, inUse, calls), lowestVersion, miss: missOf(furthest.miss, nodes) }
+  const { hits, parts, lowestVersion } = narrow(query, trusted.length > 0 ? trusted : suspected, calls)
+  return { hits, parts, lowestVersion, miss: missOf(furthest.miss, nodes) }
 }
 
+/** Narrows matching instances down to those that get calls. They must be sorted, the highest version first. */
+export function narrow(query: Query, hits: readonly LookupHit[], calls: CallTracker): Choice {
+  if (hits.some(({ service }) => isShifted(service))) return narrowShifted(query, hits, calls)
+  const inUse = withVersions(query, hits)
+  return { hits: choose(query, inUse, calls), parts: undefined, lowestVersion: inUse.at(-1)?.service.version }
+}
+
+/** Narrows each part down by itself. A part whose calls all fail loses its share. */
+function narrowShifted(query: Query, hits: readonly LookupHit[], calls: CallTracker): Choice {
+  const usable = withoutOutliers(calls, withoutZeroShare(hits, instanceOf))
+  const parts = divide(usable, instanceOf).map(({ items, share }) => ({
+    items: choose(query, withVersions(query, items), calls),
+    share,
+  }))
+  const chosen = parts.flatMap(({ items }) => items)
+  const isChosen = new Set(chosen)
+  const lowestVersion = hits.findLast((hit) => isChosen.has(hit))?.service.version
+  return { hits: chosen, parts: parts.length > 1 ? parts : undefined, lowestVersion }
+}
+
+const instanceOf = ({ service }: LookupHit): Instance => service
+
 /** Keeps the instances of the versions that get calls. They must be sorted, the highest version first. */
-export function withVersions(
-  { versions, minShare }: Query,
-  hits: readonly LookupHit[],
-): readonly LookupHit[] {
+function withVersions({ versions, minShare }: Query, hits: readonly LookupHit[]): readonly LookupHit[] {
   if (versions === 'all') return hits
   const highest = hits.filter(({ service }) => hasVersion(hits[0], service.version))
   return highest.length / hits.length >= minShare ? highest : hits
@@ -95,7 +120,7 @@ const hasVersion = (hit: LookupHit | undefined, version: string): boolean =>
   hit === undefined || compareVersions(hit.service.version, version) === 0
 
 /** Narrows instances down: by weight first, then outliers, then zone. A condition that no instance meets is ignored. */
-export const choose = (query: Query, hits: readonly LookupHit[], calls: CallTracker): readonly LookupHit[] =>
+const choose = (query: Query, hits: readonly LookupHit[], calls: CallTracker): readonly LookupHit[] =>
   inZone(query, withoutOutliers(calls, withWeight(query, hits)))
 
 function withWeight({ balance }: Query, hits: readonly LookupHit[]): readonly LookupHit[] {

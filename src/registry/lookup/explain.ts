@@ -1,16 +1,18 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
-import { findCandidates } from './candidates.ts'
-import { readEntry } from '../definition/instance.ts'
+import { findCandidates, findEligible } from './candidates.ts'
+import { isOutOfService, readEntry } from '../definition/instance.ts'
 import { metadataFault } from '../definition/schema.ts'
+import { describeLevers } from '../levers/describe.ts'
+import { divide, isShifted } from '../levers/shares.ts'
 import { failingField } from './metadata-filter.ts'
 import { judge } from './query.ts'
 import type { NodeView, Query } from './query.ts'
 import type { ServiceRecord } from '../state/service-record.ts'
 import type { Suspicion } from '../../tracker/types.ts'
 import type { Instance } from '../types.ts'
-import type { Balance, ExplainReason, Explanation } from './types.ts'
+import type { Balance, ExplainReason, Explanation, LookupHit } from './types.ts'
 import { compareVersions, versionOf } from '../versions/version.ts'
 
 /** Reasons for instances on nodes that are up. */
@@ -30,20 +32,27 @@ export function explainInstances(
   staleInstances: ReadonlySet<string> = NOBODY,
 ): Explanation[] {
   const { hits, lowestVersion } = findCandidates(query, record, nodes, calls)
+  const peersOf = sharePeers(query, record, nodes, hits)
   const chosen = new Set(hits.map(({ service }) => service.id))
-  const best = hits[0]?.service
   return record.entries.map((entry, at) => {
     const instance = record.instance(at)
+    const peers = peersOf?.get(instance.id)
+    const best = peers?.best ?? hits[0]?.service
+    const lowest = peers?.lowest ?? lowestVersion
     const verdict = judge(query, entry, versionOf(entry.meta.version), nodes)
     const suspicion = nodes.suspicionOf(entry.node)
     let reason: VisibleReason
-    if (verdict !== 'eligible') reason = staleInstances.has(instance.id) ? 'stale' : verdict
+    if (verdict === 'state' && entry.meta.state === 'unready' && isOutOfService(entry))
+      reason = 'out-of-service'
+    else if (verdict !== 'eligible') reason = staleInstances.has(instance.id) ? 'stale' : verdict
     else if (chosen.has(instance.id)) reason = 'returned'
     else if (suspicion !== undefined && best !== undefined && nodes.suspicionOf(best.node) === undefined) {
       reason = suspicion === 'flapping' ? 'flapping' : 'suspected'
-    } else
+    } else if (peersOf !== undefined && peers === undefined)
+      reason = calls.isOutlier(instance.id) ? 'outlier' : 'shift'
+    else
       reason =
-        best !== undefined && compareVersions(instance.version, lowestVersion ?? best.version) >= 0
+        best !== undefined && compareVersions(instance.version, lowest ?? best.version) >= 0
           ? whyNotChosen(instance, best, query, calls)
           : 'older'
     return {
@@ -51,9 +60,39 @@ export function explainInstances(
       node: entry.node,
       returned: reason === 'returned' || reason === 'stale',
       reason,
-      text: describe(reason, instance, query, best, suspicion),
+      text: describe(reason, instance, query, best, suspicion) + describeLevers(instance),
     }
   })
+}
+
+/** The chosen instances that have one share of the lookups. */
+interface Peers {
+  readonly best: Instance
+  /** Their lowest version. */
+  readonly lowest: string
+}
+
+/**
+ * Under a lever `shift`: for each matching instance, by id, the chosen ones of its share. An instance is missing if its
+ * part gets no lookups. Undefined without such a lever.
+ */
+function sharePeers(
+  query: Query,
+  record: ServiceRecord,
+  nodes: NodeView,
+  hits: readonly LookupHit[],
+): ReadonlyMap<string, Peers> | undefined {
+  const matching = record.entries.some(isShifted) ? findEligible(query, record, nodes) : []
+  if (!matching.some(isShifted)) return undefined
+  const chosen = new Set(hits.map(({ service }) => service.id))
+  const peers = new Map<string, Peers>()
+  for (const { items } of divide(matching, (instance) => instance)) {
+    const [best, ...others] = items.filter(({ id }) => chosen.has(id))
+    if (best === undefined) continue
+    const ofPart = { best, lowest: (others.at(-1) ?? best).version }
+    for (const { id } of items) peers.set(id, ofPart)
+  }
+  return peers
 }
 
 /** Explains entries under the name of the service that are not valid services. */
@@ -132,6 +171,10 @@ function describe(
       return `${subject} is not on ${query.node ?? ''}`
     case 'state':
       return `${subject} is ${state}, not ${query.state}`
+    case 'out-of-service':
+      return `${subject} is out of service`
+    case 'shift':
+      return `${subject} matches, but a lever gives all lookups to others`
     case 'capability':
       return `${subject} is not ready for ${query.capability ?? ''}`
     case 'metadata':

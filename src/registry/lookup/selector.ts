@@ -3,6 +3,7 @@ import { AcquiredPick } from '../balance/pick.ts'
 import type { Balancer } from '../balance/balancer.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
 import { createBalancer } from '../balance/create-balancer.ts'
+import { Shifted } from '../balance/shifted.ts'
 import { findCandidates, findEligible, noCandidates } from './candidates.ts'
 import { argumentError, isRecord } from '../check.ts'
 import type { LookupCounts } from './lookup-counts.ts'
@@ -21,7 +22,10 @@ export class Selector implements ServiceSelector {
   readonly #calls: CallTracker
   readonly #counts: LookupCounts
   readonly #random: Random
-  readonly #balancer: Balancer
+  /** The balancer of the query. */
+  readonly #usual: Balancer
+  /** The balancer of `#hits`: another one under a lever `shift`. */
+  #balancer: Balancer
   /** Retries have their own turns. Otherwise the instance after a broken one would be skipped each time. */
   #retryBalancer: Balancer | undefined
   #record: ServiceRecord | undefined
@@ -40,7 +44,7 @@ export class Selector implements ServiceSelector {
     this.#calls = calls
     this.#counts = counts
     this.#random = random
-    this.#balancer = createBalancer(query.balance, random, calls)
+    this.#balancer = this.#usual = createBalancer(query.balance, random, calls)
     this.#miss = noCandidates(index.nodes)
   }
 
@@ -70,9 +74,15 @@ export class Selector implements ServiceSelector {
     const record = this.#index.get(this.query.name)
     if (tried.length === 0 || record === undefined) return undefined
     this.#checkKey(key)
-    const { hits } = findCandidates(this.query, record, this.#index.nodes, this.#calls, tried)
+    const { hits, parts } = findCandidates(this.query, record, this.#index.nodes, this.#calls, tried)
     if (hits.length === 0) return undefined
     this.#counts.found++
+    if (parts !== undefined)
+      return hits[
+        this.#newShifted()
+          .over(parts)
+          .pick(hits, key ?? '')
+      ]
     this.#retryBalancer ??= createBalancer(this.query.balance, this.#random, this.#calls)
     return hits[this.#retryBalancer.pick(hits, key ?? '')]
   }
@@ -105,8 +115,16 @@ export class Selector implements ServiceSelector {
     // Stale instances expire, so each call has to check them.
     this.#revision = staleChoice === undefined ? (record?.revision ?? -1) : -1
     this.#staleChoice = staleChoice
-    this.#hits = staleChoice?.hits ?? hits
+    this.#hits = staleChoice?.choice.hits ?? hits
+    const parts = (staleChoice?.choice ?? found)?.parts
+    if (parts === undefined) this.#balancer = this.#usual
+    else
+      this.#balancer = (this.#balancer instanceof Shifted ? this.#balancer : this.#newShifted()).over(parts)
     this.#miss = found?.miss ?? noCandidates(nodes)
+  }
+
+  #newShifted(): Shifted {
+    return new Shifted(this.query.balance, this.#random, this.#calls)
   }
 
   #findStaleChoice(): StaleChoice | undefined {

@@ -1,5 +1,5 @@
 import type { CallTracker } from '../balance/call-tracker.ts'
-import { choose, findCandidates, withVersions } from './candidates.ts'
+import { findCandidates, narrow, type Choice } from './candidates.ts'
 import { judge } from './query.ts'
 import type { Query } from './query.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
@@ -50,16 +50,11 @@ export function findStale(query: Query, index: ServiceIndex): StaleSet | undefin
 }
 
 /** Narrows stale instances down, as a lookup does with matching ones. */
-function chooseStale(
-  query: Query,
-  { instances }: StaleSet,
-  degraded: boolean,
-  calls: CallTracker,
-): readonly LookupHit[] {
+function chooseStale(query: Query, { instances }: StaleSet, degraded: boolean, calls: CallTracker): Choice {
   const hits = instances.map((service) =>
     Object.freeze<LookupHit>({ ok: true, service, stale: true, degraded }),
   )
-  return choose(query, withVersions(query, hits), calls)
+  return narrow(query, hits, calls)
 }
 
 /** Ids of the instances that a lookup would return as stale. */
@@ -67,13 +62,13 @@ export function staleIds(query: Query, index: ServiceIndex, calls: CallTracker):
   const record = index.get(query.name)
   const finds = record !== undefined && findCandidates(query, record, index.nodes, calls).hits.length > 0
   const staleInstances = finds || query.stale === 'fail-closed' ? undefined : findStale(query, index)
-  const hits = staleInstances === undefined ? [] : chooseStale(query, staleInstances, false, calls)
+  const hits = staleInstances === undefined ? [] : chooseStale(query, staleInstances, false, calls).hits
   return new Set(hits.map(({ service }) => service.id))
 }
 
 /** The stale instances of a selector, cached while they are valid. */
 export class StaleChoice {
-  readonly hits: readonly LookupHit[]
+  readonly choice: Choice
   readonly #index: ServiceIndex
   readonly #calls: CallTracker
   readonly #outlierChanges: number
@@ -92,7 +87,7 @@ export class StaleChoice {
     this.#staleRevision = index.staleInstances.revision
     this.#degraded = index.nodes.isDegraded()
     this.#until = staleInstances.until
-    this.hits = chooseStale(query, staleInstances, this.#degraded, calls)
+    this.choice = chooseStale(query, staleInstances, this.#degraded, calls)
   }
 
   /** Whether the choice is still valid. `record` is the present record of the service. Allocates nothing. */

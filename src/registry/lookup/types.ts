@@ -177,6 +177,8 @@ export type ExplainReason =
   | 'node'
   /** It is in another state. */
   | 'state'
+  /** A lever has put it out of service. */
+  | 'out-of-service'
   /** It does not have the capability, or the capability is not `ready`. */
   | 'capability'
   /** Its metadata does not have the requested values. */
@@ -185,6 +187,8 @@ export type ExplainReason =
   | 'schema'
   /** It matches, but so does an instance of a higher version. */
   | 'older'
+  /** It matches, but a lever `shift` gives all lookups to other instances. */
+  | 'shift'
   /** It matches, but the balance uses weights, and its weight is 0. */
   | 'weight'
   /** It matches, but calls of this process to it failed, and there are other instances. */

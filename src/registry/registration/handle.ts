@@ -25,6 +25,8 @@ export interface RegistrationHost {
   readonly incarnation: () => number
   /** Sends pending writes now. */
   readonly flush: () => void
+  /** Whether a lever ignores this probe of this service. */
+  readonly isIgnored: (service: string, probe: string) => boolean
   readonly probed: (instance: Instance, run: ProbeRun) => void
   /** The liveness or startup probe failed, and the instance was removed. */
   readonly failed: (instance: Instance, run: ProbeRun) => void
@@ -101,6 +103,7 @@ export class RegistrationHandle implements AsyncDisposable {
         monitor.close('unhealthy')
         host.failed(this.instance, run)
       },
+      isIgnored: (probe) => host.isIgnored(this.#definition.name, probe),
       onProbeRun: (run) => host.probed(this.instance, run),
     })
     const fault = FIELD_FAULTS.capabilities(health.report.capabilities)
@@ -200,6 +203,11 @@ export class RegistrationHandle implements AsyncDisposable {
     this.#draining = new Promise((resolve) => (begin = () => resolve(this.#drain(options))))
     begin()
     return this.#draining
+  }
+
+  /** @internal The levers that ignore probes have changed. */
+  reviewIgnoredProbes(): void {
+    this.#health?.reviewIgnored()
   }
 
   /** @internal */

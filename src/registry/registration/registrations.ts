@@ -8,6 +8,7 @@ import { untilDrained, type DrainOptions } from './drain.ts'
 import { RegistrationHandle } from './handle.ts'
 import type { RegistrationHost } from './handle.ts'
 import { defineService } from '../definition/definition.ts'
+import type { IgnoreProbeSpec } from '../levers/types.ts'
 import type { RegistryLog } from '../state/registry-log.ts'
 import type { Instance, ServiceSpec } from '../types.ts'
 
@@ -44,6 +45,7 @@ export class Registrations {
   // monitors of callers alive.
   readonly #registrations = new Set<RegistrationHandle>()
   readonly #ended = new AbortController()
+  #ignored: readonly IgnoreProbeSpec[] = []
 
   constructor(parts: RegistrationsParts) {
     this.#parts = parts
@@ -51,6 +53,8 @@ export class Registrations {
       ...parts,
       // At the end of this turn, so that changes of many registrations make one message.
       flush: () => queueMicrotask(() => parts.tracker.flush()),
+      isIgnored: (name, probe) =>
+        this.#ignored.some((spec) => spec.service === name && (spec.probe ?? probe) === probe),
       ended: (registration) => this.#registrations.delete(registration),
     }
   }
@@ -92,6 +96,13 @@ export class Registrations {
       lease?.close()
       throw error
     }
+  }
+
+  /** Replaces the levers that ignore probes. */
+  ignoreProbes(specs: readonly IgnoreProbeSpec[]): void {
+    if (specs.length + this.#ignored.length === 0) return
+    this.#ignored = specs
+    for (const registration of this.#registrations) registration.reviewIgnoredProbes()
   }
 
   /** Drains all registrations together: `until` is called once, and each step is one message. An error of `until` is logged. */

@@ -7,9 +7,10 @@ import { REMOVAL_REASONS } from '../events.ts'
 import type { Instance } from '../types.ts'
 import type { RegistryEvents, RejectedService, ServiceDownReason } from '../events.ts'
 
-/** What caused a change: a diff, or the option `authorize`. */
+/** What caused a change: a diff, the option `authorize`, or a lever. */
 export interface Cause extends Pick<Diff, 'reason' | 'reasons'> {
   readonly isRule?: boolean
+  readonly isLever?: boolean
 }
 
 export interface AnnouncerPorts {
@@ -55,7 +56,7 @@ export class Announcer {
     }
     if (isHeard('audit')) {
       const reason = change.kind === 'down' ? downReason(change, cause) : undefined
-      audit.change(change, reason, cause.isRule === true)
+      audit.change(change, cause.isLever === true ? 'lever' : reason, cause.isRule === true)
     }
     // Up to 100,000 instances can appear at once: make no objects that nobody will read.
     if (!isHeard(EVENTS[change.kind]) && (log.silent || change.kind === 'changed')) return

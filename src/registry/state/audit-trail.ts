@@ -4,7 +4,8 @@ import type { Tracker } from '../../tracker/tracker.ts'
 import type { NodeInfo, TrackerEvents } from '../../tracker/types.ts'
 import { isRecord } from '../check.ts'
 import { instanceId } from '../definition/instance.ts'
-import type { AuditAction, AuditEvent } from '../events.ts'
+import type { AuditAction, AuditEvent, RejectedLever } from '../events.ts'
+import type { Lever } from '../levers/types.ts'
 import type { ServiceChange } from './service-changes.ts'
 
 /** Events in one second. A log can take them, and a large node that joins does not flood it. */
@@ -61,6 +62,18 @@ export class AuditTrail {
     })
   }
 
+  /** Not limited: a flood of other changes must not hide who did what. */
+  lever(action: 'lever_pull' | 'lever_end', lever: Lever, by: Node, reason: string): void {
+    const service = 'service' in lever ? lever.service : undefined
+    const version = 'version' in lever ? lever.version : undefined
+    const instance = 'instance' in lever ? lever.instance : undefined
+    this.#emit(action, by, { service, version, instance, reason, lever })
+  }
+
+  leverRejected({ node, message }: RejectedLever): void {
+    this.#add('lever_reject', this.#node(node), { reason: message })
+  }
+
   /** Reports how many events were left out until now, and ends. */
   stop(): void {
     this.#unfollow()
@@ -93,7 +106,7 @@ export class AuditTrail {
 
   #emit(action: AuditAction, { id, name }: Node, details: Partial<AuditEvent>): void {
     const { clock, dispatch } = this.#ports
-    const { service, version, instance, reason, omitted = 0 } = details
+    const { service, version, instance, reason, omitted = 0, lever } = details
     const at = clock.wallNow()
     dispatch(
       Object.freeze({
@@ -106,6 +119,7 @@ export class AuditTrail {
         instance,
         reason,
         omitted,
+        ...(lever && { lever }),
       }),
     )
   }

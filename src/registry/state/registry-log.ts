@@ -5,7 +5,9 @@ import type { Tracker } from '../../tracker/tracker.ts'
 import type { TrackerEvents } from '../../tracker/types.ts'
 import { throwUncaught } from '../../tracker/uncaught.ts'
 import type { Instance, Logger } from '../types.ts'
-import type { RejectedService, ServiceDownReason } from '../events.ts'
+import type { RejectedLever, RejectedService, ServiceDownReason } from '../events.ts'
+import { describeLever } from '../levers/describe.ts'
+import type { Lever, LeverAuthor, LeverEndReason } from '../levers/types.ts'
 import { RepeatedWarnings, type Warning } from './repeated-warnings.ts'
 
 /** What to do about an error that a peer or the network causes. */
@@ -20,6 +22,8 @@ const ADVICE: Partial<Record<RollcallErrorCode, string>> = {
   ROLLCALL_SERVICE_INVALID:
     'Correct the program on that node, or run the same version of rollcall on all nodes',
   ROLLCALL_SERVICE_UNAUTHORIZED: 'If the node may publish it, change the option authorize',
+  ROLLCALL_LEVER_FORBIDDEN: 'If the node may pull levers, add its id to the option administrators',
+  ROLLCALL_LEVER_INVALID: 'Run the same version of rollcall on all nodes',
   ROLLCALL_STATE_FILE: 'Check the path and its permissions. The node works without the file',
 }
 
@@ -129,6 +133,24 @@ export class RegistryLog {
       text: () => withAdvice('', { code, message }),
       goesOn,
     })
+  }
+
+  leverPulled(lever: Lever): void {
+    const { id, by, leftMs, reason } = lever
+    const time = `for ${Math.ceil(leftMs / 1_000)} s`
+    this.#write(
+      'warn',
+      `${by.name} (${by.id}) pulled the lever ${id} ${time}: ${describeLever(lever)}. Reason: ${reason}`,
+    )
+  }
+
+  leverEnded({ id, kind }: Lever, reason: LeverEndReason, by: LeverAuthor): void {
+    const cause = reason === 'released' ? `released by ${by.name} (${by.id})` : reason
+    this.#write('info', `the lever ${id} (${kind}) has ended: ${cause}`)
+  }
+
+  leverRejected(event: RejectedLever): void {
+    this.#warn({ kind: 'lever_rejected', where: event.node, text: () => withAdvice('', event) })
   }
 
   stale(name: string): void {

@@ -79,6 +79,19 @@ const invalid = (entry: Entry<Json>, fault: string): ServiceChange => ({
   fault,
 })
 
+/** Keeps the order of the changes of each node. */
+export function groupByNode(
+  changes: readonly ServiceChange[],
+): ReadonlyMap<NodeId, readonly ServiceChange[]> {
+  const byNode = new Map<NodeId, ServiceChange[]>()
+  for (const change of changes) {
+    const ofNode = byNode.get(change.entry.node)
+    if (ofNode === undefined) byNode.set(change.entry.node, [change])
+    else ofNode.push(change)
+  }
+  return byNode
+}
+
 /** Records by service name. In a `Map`, `__proto__` is an ordinary name. */
 export type Records = Map<string, ServiceRecord>
 

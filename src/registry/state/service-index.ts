@@ -8,6 +8,7 @@ import { SERVICE_TOPIC, toInstance } from '../definition/instance.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
 import { StaleInstances } from './stale-instances.ts'
 import type { StaleInstancesPorts } from './stale-instances.ts'
+import { Overlay } from '../levers/overlay.ts'
 import type { NodeView } from '../lookup/query.ts'
 import { RecordTable } from './record-table.ts'
 import { Revisions } from './revisions.ts'
@@ -35,6 +36,8 @@ export class ServiceIndex {
   readonly #hidden = new WeakMap<ServiceEntry, Instance>()
   readonly nodes: NodeView
   readonly staleInstances: StaleInstances
+  /** The effect of the levers. It comes after the option `authorize`. */
+  readonly overlay: Overlay
   readonly #authorizer: Authorizer | undefined
 
   constructor(nodes: NodeView, clock: Clock, ports: StaleInstancesPorts, authorizer?: Authorizer) {
@@ -42,6 +45,11 @@ export class ServiceIndex {
     this.#records = new RecordTable(clock, this.#toInstance)
     this.#authorizer = authorizer
     this.staleInstances = new StaleInstances(ports)
+    this.overlay = new Overlay({
+      nameOf: nodes.nameOf,
+      now: ports.now,
+      entries: (name) => this.entries(name),
+    })
   }
 
   /** Undefined for a name without instances. */
@@ -69,9 +77,10 @@ export class ServiceIndex {
     return this.#records.all()
   }
 
-  /** All entries that readers see. */
-  *entries(): Generator<ServiceEntry> {
-    for (const { entries } of this.#records.all()) yield* entries
+  /** The entries that readers see: of one service, or of all. */
+  *entries(name?: string): Generator<ServiceEntry> {
+    if (name !== undefined) yield* this.#records.get(name)?.entries ?? []
+    else for (const { entries } of this.#records.all()) yield* entries
   }
 
   /** The suspicion about the owner of these entries changed: drops the prepared answers of their services. */
@@ -88,6 +97,7 @@ export class ServiceIndex {
     this.invalidate()
     this.#records.clear()
     this.#authorizer?.clear()
+    this.overlay.clear()
     this.staleInstances.clear()
   }
 
@@ -132,13 +142,19 @@ export class ServiceIndex {
    */
   reauthorize(applied?: (node: NodeId, changes: readonly ServiceChange[]) => void): readonly ServiceChange[] {
     const all: ServiceChange[] = []
-    for (const [node, changes] of this.#authorizer?.reauthorize() ?? []) {
-      this.#edit(node, changes, this.#revisions.next())
-      this.staleInstances.apply({ node, reason: undefined }, changes)
+    for (const [node, authorized] of this.#authorizer?.reauthorize() ?? []) {
+      const changes = this.overlay.review(authorized)
+      this.override(node, changes)
       applied?.(node, changes)
       for (const change of changes) all.push(change)
     }
     return all
+  }
+
+  /** Applies changes of the instances of one node that a rule of this node has caused, not their owner. */
+  override(node: NodeId, changes: readonly ServiceChange[]): void {
+    this.#edit(node, changes, this.#revisions.next())
+    this.staleInstances.apply({ node, reason: undefined }, changes)
   }
 
   /** Asks about the services of silent nodes again. Returns those that are no longer the same. */
@@ -146,7 +162,10 @@ export class ServiceIndex {
     const authorizer = this.#authorizer
     return authorizer === undefined
       ? []
-      : this.staleInstances.review((entry) => authorizer.reviewSilent(entry))
+      : this.staleInstances.review((shown) => {
+          const entry = authorizer.reviewSilent(this.overlay.writtenOf(shown))
+          return entry && this.overlay.show(entry, shown)
+        })
   }
 
   #apply(diff: Diff): readonly ServiceChange[] {
@@ -156,7 +175,7 @@ export class ServiceIndex {
     // Entries that replace others could not be prepared.
     const prepared = leaves.length === 0 && updates.length === 0 ? incoming?.settle(joins) : undefined
     const written = prepared ?? classify(diff)
-    const changes = this.#authorizer?.review(node, written) ?? written
+    const changes = this.overlay.review(this.#authorizer?.review(node, written) ?? written)
     if (incoming === undefined || changes !== prepared) this.#edit(node, changes, revision)
     else this.#records.add(node, incoming.byName, revision)
     return changes

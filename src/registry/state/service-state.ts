@@ -1,19 +1,20 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import type { RollcallError } from '../../errors.ts'
-import type { Clock } from '../../tracker/ports.ts'
+import type { Clock, Timer } from '../../tracker/ports.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { Diff } from '../../tracker/types.ts'
 import { instanceId, readEntry, SERVICE_TOPIC } from '../definition/instance.ts'
 import { Journal } from '../journal/journal.ts'
 import { UnavailableServices } from '../journal/unavailable.ts'
+import type { Order } from '../levers/order-book.ts'
 import { checkName } from '../lookup/query.ts'
 import type { Authorize, Instance } from '../types.ts'
 import type { DegradedReason, RegistryEvents } from '../events.ts'
 import { Announcer, type Cause } from './announcer.ts'
 import { AuditTrail } from './audit-trail.ts'
 import { Authorizer } from './authorizer.ts'
-import type { ServiceChange } from './service-changes.ts'
+import { groupByNode, type ServiceChange } from './service-changes.ts'
 import { ServiceIndex } from './service-index.ts'
 import type { RegistryLog } from './registry-log.ts'
 import { TrackerSubscription } from './tracker-subscription.ts'
@@ -39,6 +40,11 @@ export interface ServiceStatePorts {
   ) => void
 }
 
+/** Who wants a freeze. It lasts while one of them does. */
+type Freezer = 'caller' | 'lever'
+
+const BY_LEVER: Cause = { reason: undefined, isLever: true }
+
 /**
  * Everything this node knows of services. Diffs of the tracker go in; an index for lookups, and events, come out.
  * While it is frozen, readers see the state of the moment at which the freeze began.
@@ -47,14 +53,17 @@ export class ServiceState {
   readonly index: ServiceIndex
   readonly journal: Journal
   readonly unavailable: UnavailableServices
+  readonly audit: AuditTrail
   readonly #ports: ServiceStatePorts
   readonly #subscription: TrackerSubscription
   readonly #announcer: Announcer
-  readonly #audit: AuditTrail
   readonly #authorizer: Authorizer
   #epoch = ''
   /** Ms on the clock. */
   #frozenAt: number | undefined
+  readonly #freezers = new Set<Freezer>()
+  /** Fires when a lever `limit-removal` lets further instances leave. */
+  #limitTimer: Timer | undefined
 
   constructor(ports: ServiceStatePorts) {
     const { tracker, clock, log, authorize, isHeard, dispatch } = ports
@@ -116,7 +125,7 @@ export class ServiceState {
         (entry) =>
           entry.node === node && (typeof readEntry(entry) === 'string' || this.#authorizer.isRefused(entry)),
       )
-    this.#audit = new AuditTrail({
+    this.audit = new AuditTrail({
       clock,
       self: tracker.id,
       nodeName,
@@ -125,7 +134,7 @@ export class ServiceState {
     })
     this.#announcer = new Announcer({
       log,
-      audit: this.#audit,
+      audit: this.audit,
       instanceOf,
       nodeName,
       isRejected,
@@ -139,18 +148,19 @@ export class ServiceState {
     this.#ports.log.follow(this.#ports.tracker)
     this.journal.start()
     this.#subscription.start()
-    this.#audit.follow(this.#ports.tracker)
+    this.audit.follow(this.#ports.tracker)
     // No two lives of a node share an incarnation, and no two nodes share an id.
     this.#epoch = `${this.#ports.tracker.id}/${this.incarnation}`
   }
 
   /** The registry begins to close: reports how many audit events were left out. */
   endAudit(): void {
-    this.#audit.stop()
+    this.audit.stop()
   }
 
   stop(): void {
     this.#subscription.stop()
+    this.#limitTimer?.cancel()
     this.journal.stop()
     this.unavailable.clear()
     this.#ports.log.stop()
@@ -184,19 +194,38 @@ export class ServiceState {
     return this.frozen || this.#ports.tracker.isolated
   }
 
-  freeze(): void {
+  freeze(by: Freezer): void {
+    this.#freezers.add(by)
     if (this.#ports.tracker.closed || this.frozen) return
     this.#frozenAt = this.#ports.clock.now()
     this.#subscription.hold()
     this.#setDegraded('degraded', 'frozen')
   }
 
-  unfreeze(): void {
+  unfreeze(by: Freezer): void {
     const { tracker } = this.#ports
-    if (tracker.closed || !this.frozen) return
+    this.#freezers.delete(by)
+    if (tracker.closed || !this.frozen || this.#freezers.size > 0) return
     this.#frozenAt = undefined
     this.#setDegraded('restored', 'frozen')
     this.#release()
+  }
+
+  /** Calls back between two diffs, also during a freeze. Never after `close`. */
+  betweenDiffs(callback: () => void): void {
+    this.#subscription.betweenDiffs(() => {
+      if (!this.#ports.tracker.closed) callback()
+    })
+  }
+
+  /** Replaces the levers that act, also during a freeze. Call it within `betweenDiffs`. */
+  obey(orders: readonly Order[]): void {
+    const { overlay, staleInstances } = this.index
+    const changes = overlay.obey(orders)
+    const stale = staleInstances.review((shown) => overlay.show(overlay.writtenOf(shown), shown))
+    this.#override(changes, stale)
+    if (orders.some(({ spec }) => spec.kind === 'freeze')) this.freeze('lever')
+    else this.unfreeze('lever')
   }
 
   reauthorize(): void {
@@ -206,7 +235,7 @@ export class ServiceState {
   /** Replaces the option `authorize`, and asks about everything again. Does nothing after `close`. */
   changeAuthorize(authorize: Authorize): void {
     if (this.#ports.tracker.closed) return
-    this.#authorizer.change(authorize, this.index.entries())
+    this.#authorizer.change(authorize, this.index.overlay.written())
     this.reauthorize()
   }
 
@@ -269,6 +298,7 @@ export class ServiceState {
     }
     this.#ports.changed(changes)
     this.#announce(changes, diff)
+    this.#settleLimits(changes)
   }
 
   #reauthorize(): void {
@@ -280,6 +310,30 @@ export class ServiceState {
     changed(this.index.reauthorizeStale())
     changed(changes)
     this.#announce(changes, { reason: undefined, isRule: true })
+    this.#settleLimits(changes)
+  }
+
+  #settleLimits(cause?: readonly ServiceChange[]): void {
+    const { overlay } = this.index
+    if (overlay.hasLimits && !this.#ports.tracker.closed) this.#override(overlay.settle(cause))
+  }
+
+  /** Applies and reports the changes that levers have caused. `stale`: those of instances on silent nodes. */
+  #override(changes: readonly ServiceChange[], stale: readonly ServiceChange[] = []): void {
+    const { clock, changed } = this.#ports
+    const leftMs = this.index.overlay.dueAt - this.index.staleInstances.now
+    this.#limitTimer?.cancel()
+    if (leftMs < Infinity) {
+      // The windows stand still during a freeze, so a short rest must not make the timer spin.
+      const waitMs = Math.max(leftMs, this.frozen ? 1_000 : 0)
+      this.#limitTimer = clock.setTimer(() => this.betweenDiffs(() => this.#settleLimits()), waitMs)
+    }
+    for (const [node, ofNode] of groupByNode(changes)) {
+      this.index.override(node, ofNode)
+      this.#record(node, ofNode, BY_LEVER)
+    }
+    changed([...stale, ...changes])
+    this.#announce(changes, BY_LEVER)
   }
 
   #record(node: string, changes: readonly ServiceChange[], cause: Cause): void {

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { Diff } from '../../tracker/types.ts'
-import { instanceId, hasCapability, hasFunction, stateOf } from '../definition/instance.ts'
+import { instanceId, hasCapability, hasFunction, isOutOfService, stateOf } from '../definition/instance.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
 import type { Query } from '../lookup/query.ts'
 import type { ServiceChange } from './service-changes.ts'
@@ -137,11 +137,11 @@ export class StaleInstances {
 
   /**
    * The last moment at which a query matched an instance that now fails only by its state, a capability, or a silent
-   * node. `hiddenAt`: when its node went down. Undefined: the query never matched it, or the instance is draining.
+   * node. `hiddenAt`: when its node went down. Undefined: the query never matched it, or the instance is draining or out of service.
    */
   lastFoundAt(query: Query, entry: ServiceEntry, hiddenAt = Infinity): number | undefined {
     const state = stateOf(entry.meta)
-    if (state === 'draining') return undefined
+    if (state === 'draining' || isOutOfService(entry)) return undefined
     const loss = this.#lostAbilities.size === 0 ? undefined : this.#lostAbilities.get(instanceId(entry))
     let at = hiddenAt
     if (query.state !== 'any' && query.state !== state) {

@@ -48,6 +48,8 @@ export class TrackerSubscription {
   #releasing = false
   /** `reauthorize` was called during a hold or a release. */
   #mustReauthorize = false
+  /** Callbacks of `betweenDiffs` that wait for the end of a release. */
+  readonly #afterRelease: (() => void)[] = []
   #incarnation = 0
   #detach: () => void = () => undefined
 
@@ -127,6 +129,14 @@ export class TrackerSubscription {
     })
   }
 
+  /** Calls back between two diffs, also during a hold: now, or after the events that are being dispatched. */
+  betweenDiffs(callback: () => void): void {
+    this.#tracker.afterEvents(() => {
+      if (this.#releasing) this.#afterRelease.push(callback)
+      else callback()
+    })
+  }
+
   /** Holds back all changes until `release`. */
   hold(): void {
     this.#suspicions = new Map(this.#tracker.nodes().map(({ id }) => [id, this.suspicionOf(id)]))
@@ -150,6 +160,7 @@ export class TrackerSubscription {
     }
     this.#releasing = false
     if (!this.#isHeld) this.#forgetNodes()
+    for (const callback of this.#afterRelease.splice(0)) this.betweenDiffs(callback)
   }
 
   #receive(diff: Diff): void {

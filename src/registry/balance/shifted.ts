@@ -1,0 +1,63 @@
+import type { Random } from '../../tracker/ports.ts'
+import type { Part } from '../levers/shares.ts'
+import type { Balance, LookupHit } from '../lookup/types.ts'
+import type { Balancer } from './balancer.ts'
+import type { CallTracker } from './call-tracker.ts'
+import { createBalancer } from './create-balancer.ts'
+import { hashText } from './hash.ts'
+
+/** Steps of the golden ratio cover the range from 0 to 1 evenly, after any number of steps. */
+const STEP = (Math.sqrt(5) - 1) / 2
+
+/** Another seed than those of `Rendezvous`, so that the part says nothing about the instance. */
+const SEED = 0x5f3759df
+
+interface Section {
+  readonly hits: readonly LookupHit[]
+  readonly balancer: Balancer
+  /** Index of its first instance in the list of all parts. */
+  readonly start: number
+  /** Its share, plus those of the sections before it. */
+  readonly upTo: number
+}
+
+/**
+ * Chooses under a lever `shift`: first a part by its share, then an instance of it by the balance of the caller. With
+ * the balance `hash` the key chooses the part too, so a key stays with its instance.
+ */
+export class Shifted implements Balancer {
+  readonly #create: () => Balancer
+  readonly #isHashed: boolean
+  #sections: readonly Section[] = []
+  /** From 0 to 1. In an array, because V8 may allocate for a fraction in a field. */
+  readonly #point: Float64Array
+
+  constructor(balance: Balance, random: Random, calls: CallTracker) {
+    this.#create = () => createBalancer(balance, random, calls)
+    this.#isHashed = balance === 'hash'
+    this.#point = Float64Array.of(random.next())
+  }
+
+  /** From now on, `pick` returns an index into the instances of these parts, one part after the other. */
+  over(parts: readonly Part<LookupHit>[]): this {
+    let end = 0
+    let upTo = 0
+    this.#sections = parts.map(({ items: hits, share }, at) => {
+      const balancer = this.#sections[at]?.balancer ?? this.#create()
+      end += hits.length
+      // The sum of all shares may be a little below 1.
+      upTo = at === parts.length - 1 ? Infinity : upTo + share
+      return { hits, balancer, start: end - hits.length, upTo }
+    })
+    return this
+  }
+
+  pick(_: readonly LookupHit[], key: string): number {
+    let point = this.#isHashed ? hashText(key, SEED) / 2 ** 32 : (this.#point[0] ?? 0) + STEP
+    if (point >= 1) point -= 1
+    this.#point[0] = point
+    for (const section of this.#sections)
+      if (point < section.upTo) return section.start + section.balancer.pick(section.hits, key)
+    return 0
+  }
+}

@@ -1,0 +1,42 @@
+import type { Instance } from '../types.ts'
+import type { LeverMark, LeverSpec } from './types.ts'
+
+/** What a lever does, in words: `version 2.1.0 gets 10 % of Billing`. */
+export function describeLever(spec: LeverSpec): string {
+  switch (spec.kind) {
+    case 'freeze':
+      return 'lookups keep their present state'
+    case 'ignore-probe':
+      return `${spec.service} ignores ${spec.probe === undefined ? 'all its probes' : `its probe ${spec.probe}`}`
+    case 'out-of-service': {
+      const { service, version, instance, node } = spec
+      const what = [service, version, instance && `instance ${instance}`].filter((part) => part !== undefined)
+      return `${what.join(' ') || 'everything'}${node === undefined ? '' : ` on ${node}`} is out of service`
+    }
+    case 'add-instance':
+      return `${spec.service} ${spec.version} has an instance at ${spec.address}`
+    case 'shift': {
+      const target = spec.version === undefined ? `zone ${spec.zone ?? ''}` : `version ${spec.version}`
+      return `${target} gets ${spec.percent} % of ${spec.service ?? 'every service'}`
+    }
+    case 'limit-removal':
+      return `${spec.service} loses at most ${Number((spec.maxShare * 100).toFixed(4))} % in ${spec.windowMs / 1_000} s`
+  }
+}
+
+/** One sentence for each lever that acts on an instance, to append to an explanation. '' without levers. */
+export const describeLevers = ({ levers = [] }: Instance): string =>
+  levers.map((mark) => `. The lever ${mark.id} ${effectOf(mark)} (${mark.reason})`).join('')
+
+function effectOf({ kind, shift }: LeverMark): string {
+  return shift === undefined
+    ? (EFFECTS[kind] ?? kind)
+    : `gives its ${shift.of} ${shift.percent} % of the lookups`
+}
+
+const EFFECTS: Partial<Record<LeverMark['kind'], string>> = {
+  'ignore-probe': 'ignores failing probes',
+  'out-of-service': 'overrides its state',
+  'add-instance': 'has added it',
+  'limit-removal': 'keeps it in rotation, though its owner says unready',
+}
