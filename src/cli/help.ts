@@ -19,7 +19,6 @@ export function formatHelp(command: Command, helper: Help): string {
       : [
           `Usage: ${helper.commandUsage(command)}`,
           command.description(),
-          '',
           ...(command.commands.length > 0 ? formatCommands(command, helper) : []),
           ...formatRows(
             'Options',
