@@ -55,6 +55,7 @@ export default defineConfig({
           { text: 'Security', link: '/security' },
           { text: 'Upgrading', link: '/upgrading' },
           { text: 'Troubleshooting', link: '/troubleshooting' },
+          { text: 'Levers', link: '/levers' },
           { text: 'Command and agent', link: '/command' },
           { text: 'Console', link: '/console' },
           { text: 'HTTP', link: '/http' },

@@ -26,7 +26,7 @@ test('each event is read from the object that emits it', () => {
   expect(received).toEqual(
     FORWARDED_EVENTS.map((event) => [
       event,
-      { by: /^(service_.*|degraded|restored)$/.test(event) ? 'registry' : 'tracker' },
+      { by: /^(service_.*|lever_.*|degraded|restored)$/.test(event) ? 'registry' : 'tracker' },
     ]),
   )
 })

@@ -133,6 +133,7 @@ const HANDLE = {
   drain: withOptions(({ handle }, options) => handle.drain(options)),
   unregister: NONE,
   end: NONE,
+  reviewIgnoredProbes: NONE,
 } satisfies Record<string, Calls>
 
 const TRACKER = {

@@ -5,6 +5,7 @@ import { OPENAPI } from '../../../src/http/openapi/openapi.ts'
 import { discoveryRoutes } from '../../../src/http/routes/discovery-routes.ts'
 import { healthRoutes, Readiness } from '../../../src/http/routes/health-routes.ts'
 import { LeasedRegistrations } from '../../../src/http/routes/leased-registrations.ts'
+import { leverRoutes } from '../../../src/http/routes/lever-routes.ts'
 import { metricsRoutes } from '../../../src/http/routes/metrics-routes.ts'
 import { readRoutes } from '../../../src/http/routes/read-routes.ts'
 import { registrationRoutes } from '../../../src/http/routes/registration-routes.ts'
@@ -24,8 +25,11 @@ const metrics = {
   contentType: 'text/plain; version=0.0.4; charset=utf-8',
   metrics: () => Promise.resolve('up 1\n'),
 }
-const tokens = { token: 'write-me', readToken: 'read-me', metrics }
+const tokens = { token: 'write-me', readToken: 'read-me', adminToken: 'pull-me', metrics }
 const writer = bearer('write-me')
+const admin = bearer('pull-me')
+const LEVER = { kind: 'shift', zone: 'a', percent: 5, reason: 'test', forMs: 1_000, scope: 'node' }
+const headersOf = (line: string): typeof writer => (line.includes('/levers') ? admin : writer)
 
 interface Operation {
   readonly line: string
@@ -54,7 +58,7 @@ const withBody = operations.filter(({ takesBody }) => takesBody)
 async function sendEach(send: Send, operations: readonly Operation[], status: number): Promise<void> {
   for (const { line, takesBody } of operations) {
     const body = !takesBody ? undefined : line.startsWith('PUT') ? MAIL : {}
-    expect((await send(line, { headers: writer, body })).status, line).toBe(status)
+    expect((await send(line, { headers: headersOf(line), body })).status, line).toBe(status)
   }
 }
 
@@ -71,9 +75,12 @@ describe('every documented status occurs, with the documented body', () => {
       expect((await send('PUT /v1/registrations/mail', { headers: writer, body: MAIL })).status).toBe(201)
       for (const { line } of operations) {
         const body = line.startsWith('PUT') ? MAIL : line.includes('discovery') ? DISCOVERY : undefined
-        if (!line.startsWith('DELETE'))
+        if (!line.startsWith('DELETE') && line !== 'POST /v1/levers')
           expect((await send(line, { headers: writer, body })).status).toBeLessThan(300)
       }
+      expect((await send('POST /v1/levers', { headers: admin, body: LEVER })).status).toBe(201)
+      const release = `DELETE /v1/levers/${registry.levers.list()[0]?.id}`
+      for (const status of [200, 404]) expect((await send(release, { headers: admin })).status).toBe(status)
       const other = { ...MAIL, version: '2.0.0' }
       expect((await send('PUT /v1/registrations/mail', { headers: writer, body: other })).status).toBe(409)
       expect((await send('DELETE /v1/registrations/mail', { headers: writer })).status).toBe(204)
@@ -122,8 +129,11 @@ describe('every documented status occurs, with the documented body', () => {
           413,
         )
         for (const { line } of withBody) {
-          expect((await send(line, { headers: writer, body: { state: 'ready' } })).status, line).toBe(413)
-          const headers = { ...writer, 'content-type': 'text/plain' }
+          expect(
+            (await send(line, { headers: headersOf(line), body: { state: 'ready' } })).status,
+            line,
+          ).toBe(413)
+          const headers = { ...headersOf(line), 'content-type': 'text/plain' }
           expect((await send(line, { headers, body: '{}' })).status, line).toBe(415)
         }
       },
@@ -207,6 +217,7 @@ test('the document lists exactly the paths, methods and parameters of the routes
       ...readRoutes(registry),
       ...discoveryRoutes(registry),
       ...streamRoutes(streams),
+      ...leverRoutes(registry),
       ...registrationRoutes(
         new LeasedRegistrations(registry, {
           maxRegistrations: 0,
@@ -222,7 +233,7 @@ test('the document lists exactly the paths, methods and parameters of the routes
     const actual = Object.entries(routes).flatMap(([path, methods]) =>
       Object.entries(methods).map(([method, { queryParameters = [], access }]) => {
         const template = path.replace(/\/:(\w+)/, '/{$1}')
-        return [`${method} ${template}`, access, [...queryParameters].sort()]
+        return [`${method} ${template}`, access === 'admin' ? 'write' : access, [...queryParameters].sort()]
       }),
     )
     const documented = Object.entries(OPENAPI.paths).flatMap(([path, methods]) =>
