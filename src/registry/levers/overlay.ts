@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import { instanceId, type ServiceEntry } from '../definition/instance.ts'
+import { instanceId, stateOf, type ServiceEntry } from '../definition/instance.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
 import type { Order } from './order-book.ts'
 import { RemovalLimit } from './removal-limit.ts'
@@ -37,6 +37,8 @@ export class Overlay {
   readonly #written = new WeakMap<ServiceEntry, ServiceEntry>()
   /** Instances that levers have added, by the id of the lever. */
   readonly #added = new Map<string, ServiceEntry>()
+  /** Ids of instances that a limit has let go, and that readers may still see as ready. */
+  readonly #letGo: string[] = []
 
   constructor(ports: OverlayPorts) {
     this.#ports = ports
@@ -101,7 +103,8 @@ export class Overlay {
     const gone = new Set(added.flatMap(({ kind, entry }) => (kind === 'down' ? [entry.node] : [])))
     this.#renewLimits()
     this.#count(added)
-    for (const { removals } of this.#limits.values()) removals.settle(this.#ports.now())
+    // The pass below finds them.
+    this.#letGo.length = 0
     const changes = added.map((change) => this.#review(change))
     const services = new Set([...[...ended, ...begun].map(({ service }) => service), ...this.#limits.keys()])
     for (const service of services.has(undefined) ? [undefined] : services)
@@ -110,17 +113,13 @@ export class Overlay {
     return changes
   }
 
-  /**
-   * Lets waiting instances leave the rotation, as far as their limits allow. Returns the changes for readers.
-   *
-   * @param cause - looks only at the services of these changes. Default: at all that have a limit
-   */
-  settle(cause?: readonly ServiceChange[]): ServiceChange[] {
+  /** Lets waiting instances leave the rotation, as far as their limits allow. Returns the changes for readers. */
+  settle(): ServiceChange[] {
     const changes: ServiceChange[] = []
-    for (const [service, { removals }] of this.#limits) {
-      if (cause?.some(({ entry }) => entry.key === service) === false) continue
-      removals.settle(this.#ports.now())
-      for (const shown of this.#ports.entries(service)) this.#compare(shown, changes)
+    this.#settleLimits()
+    for (const id of this.#letGo.splice(0)) {
+      const shown = this.#shown.get(id)
+      if (shown !== undefined) this.#compare(shown, changes)
     }
     return changes
   }
@@ -146,8 +145,9 @@ export class Overlay {
 
   #review(change: ServiceChange): ServiceChange {
     if (change.kind === 'rejected') return change
-    // Most entries have no lever. They need no id, which is a new string.
-    const before = this.#shown.size === 0 ? undefined : this.#shown.get(instanceId(change.entry))
+    // An id is a new string, and 100,000 entries can join at once.
+    const before =
+      change.kind === 'up' || this.#shown.size === 0 ? undefined : this.#shown.get(instanceId(change.entry))
     if (change.kind === 'down') {
       if (before === undefined) return change
       this.#shown.delete(instanceId(before))
@@ -204,28 +204,29 @@ export class Overlay {
         known?.rule === rule ? known : { rule, removals: new RemovalLimit(spec) },
       )
     }
-    for (const [service, { removals }] of this.#limits) {
-      removals.fleet.clear()
-      for (const shown of this.#ports.entries(service)) this.#enlist(removals, this.writtenOf(shown))
-    }
+    for (const [service, { removals }] of this.#limits)
+      for (const shown of this.#ports.entries(service)) this.#note(removals, this.writtenOf(shown))
   }
 
   /** Tells the limits of these changes. An instance that may leave then does so with its own change. */
   #count(changes: readonly ServiceChange[]): void {
-    const touched = new Set<RemovalLimit>()
     for (const change of changes) {
       const removals = this.#limits.get(change.entry.key)?.removals
       if (removals === undefined || change.kind === 'rejected') continue
-      touched.add(removals)
-      removals.fleet.delete(instanceId(change.entry))
-      if (change.kind !== 'down') this.#enlist(removals, change.entry)
+      if (change.kind === 'down') removals.note(instanceId(change.entry), undefined)
+      else this.#note(removals, change.entry)
     }
-    for (const removals of touched) removals.settle(this.#ports.now())
+    this.#settleLimits()
   }
 
-  #enlist({ fleet }: RemovalLimit, entry: ServiceEntry): void {
+  #note(removals: RemovalLimit, entry: ServiceEntry): void {
     const isOut = (rule: Rule): boolean =>
       rule.spec.kind === 'out-of-service' && actsOn(rule, entry, this.#ports.nameOf)
-    if (!this.#rules.some(isOut)) fleet.set(instanceId(entry), entry)
+    removals.note(instanceId(entry), this.#rules.some(isOut) ? undefined : stateOf(entry.meta))
+  }
+
+  #settleLimits(): void {
+    for (const { removals } of this.#limits.values())
+      for (const id of removals.settle(this.#ports.now())) this.#letGo.push(id)
   }
 }

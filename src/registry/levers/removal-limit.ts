@@ -1,4 +1,3 @@
-import { stateOf, type ServiceEntry } from '../definition/instance.ts'
 import type { LimitRemovalSpec } from './types.ts'
 
 /** 0.29 × 100 is a little less than 29. */
@@ -6,23 +5,27 @@ const ROUNDING = 1e-9
 
 /**
  * Decides which unready instances of one service leave the rotation. The others wait, and readers see them as ready.
- * An instance counts once in a window, however often it changes.
+ * An instance counts once in a window, however often it changes. Instances are given by their ids.
+ *
+ * A bad probe changes a whole fleet, one diff after the other. So a change costs O(1) unless it lets waiting ones leave.
  */
 export class RemovalLimit {
-  /** The instances of the service as their owners wrote them, by id. Without those that are out of service. */
-  readonly fleet = new Map<string, ServiceEntry>()
   readonly #spec: LimitRemovalSpec
-  /** Unready instances that have left the rotation. */
+  readonly #ready = new Set<string>()
+  /** Unready, and still in the rotation. */
+  readonly #waiting = new Set<string>()
+  /** Unready, and out of the rotation. */
   readonly #out = new Set<string>()
-  /** When instances left within the last window, ms. By id, oldest first. */
+  /** When instances left within the last window, ms. Oldest first. */
   readonly #leftAt = new Map<string, number>()
-  #waiting: ReadonlySet<string> = new Set()
+  /** Waiting instances that have already left once in this window. */
+  readonly #counted = new Set<string>()
 
   constructor(spec: LimitRemovalSpec) {
     this.#spec = spec
   }
 
-  /** Whether the last `settle` keeps this unready instance in the rotation. */
+  /** Whether this unready instance stays in the rotation. */
   keeps(id: string): boolean {
     return this.#waiting.has(id)
   }
@@ -33,28 +36,37 @@ export class RemovalLimit {
     return this.#waiting.size === 0 ? Infinity : oldest + this.#spec.windowMs
   }
 
-  /** Lets as many instances leave as the limit allows at `now`. Cost: one pass over the fleet. */
-  settle(now: number): void {
+  /** Takes in the state that the owner wrote. Undefined: the instance is gone, or out of service. */
+  note(id: string, state: string | undefined): void {
+    if (state === 'unready' && (this.#waiting.has(id) || this.#out.has(id))) return
+    for (const ids of [this.#ready, this.#waiting, this.#out, this.#counted]) ids.delete(id)
+    if (state === 'ready') this.#ready.add(id)
+    if (state !== 'unready') return
+    this.#waiting.add(id)
+    if (this.#leftAt.has(id)) this.#counted.add(id)
+  }
+
+  /** Lets as many instances leave as the limit allows at `now`. Returns them. */
+  settle(now: number): string[] {
     const { maxShare, windowMs } = this.#spec
-    for (const [id, at] of this.#leftAt) if (at + windowMs <= now) this.#leftAt.delete(id)
-    const unready = new Set<string>()
-    let ready = 0
-    for (const [id, { meta }] of this.fleet) {
-      if (stateOf(meta) === 'unready') unready.add(id)
-      else if (stateOf(meta) === 'ready') ready++
+    for (const [id, at] of this.#leftAt) {
+      if (at + windowMs > now) break
+      this.#leftAt.delete(id)
+      this.#counted.delete(id)
     }
-    for (const id of this.#out) if (!unready.has(id)) this.#out.delete(id)
-    const allowed = Math.floor(maxShare * (ready + unready.size) + ROUNDING)
+    const inRotation = this.#ready.size + this.#waiting.size
+    const allowed = Math.floor(maxShare * (inRotation + this.#out.size) + ROUNDING)
+    const places = allowed - this.#leftAt.size
     // Sorted, so that nodes with the same knowledge choose the same instances.
-    const waiting = new Set([...unready].filter((id) => !this.#out.has(id)).sort())
-    for (const id of waiting) {
-      if (ready + waiting.size === 1) break
-      if (!this.#leftAt.has(id) && this.#leftAt.size >= allowed) continue
-      waiting.delete(id)
+    const next = places > 0 ? [...this.#waiting].filter((id) => !this.#counted.has(id)).sort() : []
+    const leaving = [...this.#counted, ...next.slice(0, places)].slice(0, Math.max(0, inRotation - 1))
+    for (const id of leaving) {
+      this.#waiting.delete(id)
+      this.#counted.delete(id)
       this.#out.add(id)
       this.#leftAt.delete(id)
       this.#leftAt.set(id, now)
     }
-    this.#waiting = waiting
+    return leaving
   }
 }

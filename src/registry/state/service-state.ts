@@ -298,7 +298,7 @@ export class ServiceState {
     }
     this.#ports.changed(changes)
     this.#announce(changes, diff)
-    this.#settleLimits(changes)
+    this.#settleLimits()
   }
 
   #reauthorize(): void {
@@ -310,12 +310,12 @@ export class ServiceState {
     changed(this.index.reauthorizeStale())
     changed(changes)
     this.#announce(changes, { reason: undefined, isRule: true })
-    this.#settleLimits(changes)
+    this.#settleLimits()
   }
 
-  #settleLimits(cause?: readonly ServiceChange[]): void {
+  #settleLimits(): void {
     const { overlay } = this.index
-    if (overlay.hasLimits && !this.#ports.tracker.closed) this.#override(overlay.settle(cause))
+    if (overlay.hasLimits && !this.#ports.tracker.closed) this.#override(overlay.settle())
   }
 
   /** Applies and reports the changes that levers have caused. `stale`: those of instances on silent nodes. */
