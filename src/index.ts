@@ -100,6 +100,20 @@ export type {
   OutOfServiceSpec,
   ShiftSpec,
 } from './registry/levers/types.ts'
+export type {
+  Examination,
+  ExaminedNode,
+  ExamineOptions,
+  Finding,
+  FindingCode,
+  NoAnswerReason,
+  Severity,
+  UnansweredNode,
+  View,
+  ViewedNode,
+  ViewedOptions,
+  ViewedService,
+} from './registry/doctor/types.ts'
 export type { ServiceWatch, Since, Snapshot, WatchOptions } from './registry/watch/types.ts'
 export type {
   DialDiagnostics,
@@ -116,6 +130,7 @@ export type { LeaseOptions, MonitorOptions } from './tracker/monitors/monitor.ts
 export { TRACKER_DEFAULTS } from './tracker/options.ts'
 export type { TrackerOptions } from './tracker/options.ts'
 export type {
+  AccessFingerprints,
   AccessOptions,
   Channel,
   ChannelPurpose,

@@ -54,6 +54,7 @@ export default defineConfig({
           { text: 'Sizing', link: '/sizing' },
           { text: 'Security', link: '/security' },
           { text: 'Upgrading', link: '/upgrading' },
+          { text: 'The doctor', link: '/doctor' },
           { text: 'Troubleshooting', link: '/troubleshooting' },
           { text: 'Levers', link: '/levers' },
           { text: 'Command and agent', link: '/command' },

@@ -46,6 +46,16 @@ export function addQueryCommands(define: DefineCommand, sendQuery: SendQuery): v
 
   queryOnRun(withCount(define('events', 'print each new event, until Ctrl-C')), [], sendQuery)
 
+  const doctor = define(
+    'doctor',
+    'ask all nodes, and list what is wrong',
+    'The exit code is 8 after a critical finding, and 7 after a warning.',
+  )
+    .option('--timeout-ms <ms>', 'longest time to wait. Default 10,000', readMs)
+    .option('--watch', 'print each change of the findings, until Ctrl-C')
+    .option('--count <n>', 'watch, and exit after this many results', readCount)
+  queryOnRun(doctor, [], sendQuery)
+
   const drain = define(
     'drain [name]',
     'remove services without interrupting calls',
@@ -72,12 +82,14 @@ interface Flags extends Pick<LookupOptions, 'zone' | 'state' | 'function' | 'cap
   readonly node?: string
   readonly graceMs?: number
   readonly settleMs?: number
+  readonly timeoutMs?: number
+  readonly watch?: boolean
 }
 
 /** Makes the command send a query with its options and its arguments. `names` are the names of the arguments. */
 function queryOnRun(command: Command, names: readonly string[], sendQuery: SendQuery): void {
   withConsoleFlags(command).action(async (...values: readonly unknown[]) => {
-    const { socket, count, node, graceMs, settleMs, ...filters } = command.opts<Flags>()
+    const { socket, count, watch, timeoutMs, node, graceMs, settleMs, ...filters } = command.opts<Flags>()
     const { zone, state, function: fn, capability } = filters
     const args = {
       ...Object.fromEntries(names.map((name, at) => [name, values[at]])),
@@ -85,8 +97,9 @@ function queryOnRun(command: Command, names: readonly string[], sendQuery: SendQ
       node,
       graceMs,
       settleMs,
+      timeoutMs,
     }
-    await sendQuery({ command: command.name() as CommandName, args, count }, socket)
+    await sendQuery({ command: command.name() as CommandName, args, count, watch }, socket)
   })
 }
 
@@ -103,11 +116,13 @@ const withFilters = (command: Command): Command =>
     .option('--capability <name>', 'only instances with this capability ready')
 
 const withCount = (command: Command): Command =>
-  command.option('--count <n>', 'exit after this many lines', (text) => {
-    const count = Number(text)
-    if (Number.isSafeInteger(count) && count >= 1) return count
-    throw new InvalidArgumentError('It must be a whole number, at least 1.')
-  })
+  command.option('--count <n>', 'exit after this many lines', readCount)
+
+function readCount(text: string): number {
+  const count = Number(text)
+  if (Number.isSafeInteger(count) && count >= 1) return count
+  throw new InvalidArgumentError('It must be a whole number, at least 1.')
+}
 
 function readMs(text: string): number {
   const ms = Number(text)

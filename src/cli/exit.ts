@@ -2,7 +2,17 @@ import { RollcallError } from '../errors.ts'
 import type { RollcallErrorCode } from '../errors.ts'
 
 /** The exit codes of the command. */
-export const EXIT = { ok: 0, failed: 1, usage: 2, ended: 3, absent: 4, untrusted: 5, notFound: 6 } as const
+export const EXIT = {
+  ok: 0,
+  failed: 1,
+  usage: 2,
+  ended: 3,
+  absent: 4,
+  untrusted: 5,
+  notFound: 6,
+  warning: 7,
+  critical: 8,
+} as const
 
 export type Exit = (typeof EXIT)[keyof typeof EXIT]
 
@@ -15,6 +25,8 @@ export const EXIT_MEANINGS: Readonly<Record<Exit, string>> = {
   4: 'no open console found, or no answer from the URL',
   5: 'other users control the socket or its folder',
   6: 'no instance matches the lookup',
+  7: 'the doctor found warnings, and nothing critical',
+  8: 'the doctor found something critical',
 }
 
 /** The command line is invalid. The message is for people. */

@@ -13,6 +13,7 @@ import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/types.ts'
 import type { Explanation, LookupResult } from '../registry/lookup/types.ts'
 import type { Snapshot } from '../registry/watch/types.ts'
+import { runDoctor, watchDoctor } from './doctor.ts'
 import { printEvent } from './event-line.ts'
 import { EXIT } from './exit.ts'
 import type { Exit } from './exit.ts'
@@ -23,7 +24,9 @@ import { firstSignal } from '../signals.ts'
 export interface ConsoleQuery {
   readonly command: CommandName
   readonly args: Readonly<Record<string, unknown>>
-  /** `watch` and `events` end after this many values. Default: no limit. */
+  /** `doctor` repeats its examination. */
+  readonly watch?: boolean | undefined
+  /** `watch`, `events` and `doctor --watch` end after this many values. Default: no limit. */
   readonly count?: number | undefined
 }
 
@@ -43,6 +46,11 @@ type Node = ReturnType<Registry['nodes']>[number]
 export async function queryConsole(call: CallNode, query: ConsoleQuery, printer: Printer): Promise<Exit> {
   const { command, args } = query
   if (command === 'watch' || command === 'events') return await printUpdates(call, query, printer)
+  if (command === 'doctor') {
+    const examine = (signal?: AbortSignal) => call(command, args, signal)
+    const { watch = query.count !== undefined, count = Infinity } = query
+    return await (watch ? watchDoctor(examine, count, printer) : runDoctor(examine, printer))
+  }
   const values: unknown[] = []
   for await (const value of call(command, args)) values.push(value)
   const [first] = values

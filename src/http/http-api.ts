@@ -10,6 +10,7 @@ import { readQueryString } from './requests/query-string.ts'
 import { RateLimiter } from '../rate-limiter.ts'
 import { HttpError, problemFromError } from './responses/problem.ts'
 import { Sender } from './responses/sender.ts'
+import { clusterRoutes } from './routes/cluster-routes.ts'
 import { discoveryRoutes } from './routes/discovery-routes.ts'
 import { healthRoutes, Readiness } from './routes/health-routes.ts'
 import { leverRoutes } from './routes/lever-routes.ts'
@@ -59,6 +60,7 @@ export class HttpApi {
     this.#streams = new Streams(registry, options)
     this.#router = new Router<Methods>({
       ...readRoutes(registry),
+      ...clusterRoutes(registry),
       ...discoveryRoutes(registry),
       ...registrationRoutes(this.#registrations),
       ...leverRoutes(registry),

@@ -1,6 +1,7 @@
 import type { RollcallError } from '../errors.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { LeverDesk } from './levers/lever-desk.ts'
+import { Doctor } from './doctor/doctor.ts'
 import { Lookups } from './lookup/lookups.ts'
 import type { ResolvedRegistryBehaviour } from './options.ts'
 import { Registrations } from './registration/registrations.ts'
@@ -14,6 +15,7 @@ export interface RegistryParts {
   readonly watches: Watches
   readonly registrations: Registrations
   readonly levers: LeverDesk
+  readonly doctor: Doctor
 }
 
 /** Creates the parts, and connects them with each other. `services.start()` starts them. */
@@ -42,7 +44,8 @@ export function createParts(
     failed: (instance, run) => ports.dispatch('service_unhealthy', { instance, run }),
   })
   const levers = new LeverDesk({ ...options, ...ports, tracker, services, registrations })
-  return { services, lookups, watches, registrations, levers }
+  const doctor = new Doctor(tracker, options.clock, services)
+  return { services, lookups, watches, registrations, levers, doctor }
 }
 
 /** Closes the tracker and all parts. Those who still wait for an instance get `reason`. */

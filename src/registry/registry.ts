@@ -4,6 +4,7 @@ import type { Tracker } from '../tracker/tracker.ts'
 import type { NodeInfo } from '../tracker/types.ts'
 import { callOptionsOf } from './definition/definition.ts'
 import { diagnose, type RegistryDiagnostics } from './diagnostics.ts'
+import type { Examination, ExamineOptions } from './doctor/types.ts'
 import { REGISTRY_EVENTS, type RegistryEvents } from './events.ts'
 import { readHistory } from './journal/history.ts'
 import type { HistoryOptions, JournalRecord, UnavailableService } from './journal/types.ts'
@@ -201,6 +202,17 @@ export class Registry extends Emitter<RegistryEvents> {
   /** What this node knows of its own work. Cost: proportional to the number of known nodes. */
   diagnostics(): RegistryDiagnostics {
     return diagnose(this.tracker, this.#parts)
+  }
+
+  /**
+   * Asks all nodes what they believe, and lists what is wrong. Changes nothing. If anything differs, it asks again after
+   * two broadcast periods. Calls with the same timeout share a running examination.
+   *
+   * Rejects with `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_CLOSED` or the signal's reason. Rejects with
+   * `ROLLCALL_LIMIT_EXCEEDED` while four examinations with other timeouts run.
+   */
+  examine(options: ExamineOptions = {}): Promise<Examination> {
+    return this.#parts.doctor.examine(options)
   }
 
   /**

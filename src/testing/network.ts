@@ -35,6 +35,7 @@ export interface Traffic {
   readonly gossip: { readonly messages: number; readonly bytes: number }
   readonly sync: { readonly messages: number; readonly bytes: number }
   readonly probe: { readonly messages: number; readonly bytes: number }
+  readonly view: { readonly messages: number; readonly bytes: number }
   /** Dials, flow control, resets and keep-alives. */
   readonly control: { readonly messages: number; readonly bytes: number }
 }
@@ -69,6 +70,7 @@ export class SimulatedNetwork {
     gossip: { messages: 0, bytes: 0 },
     sync: { messages: 0, bytes: 0 },
     probe: { messages: 0, bytes: 0 },
+    view: { messages: 0, bytes: 0 },
     control: { messages: 0, bytes: 0 },
   }
 

@@ -21,6 +21,7 @@ import { Syncer } from './sync/syncer.ts'
 import { Ticker } from './time/ticker.ts'
 import { OwnHead } from './trust/own-head.ts'
 import type { Report, TrackerEvents } from './types.ts'
+import { Views } from './views/views.ts'
 
 export interface EnginePorts {
   readonly report: Report
@@ -36,6 +37,7 @@ export interface EnginePorts {
  */
 export class Engine {
   readonly known: KnownNodes
+  readonly views: Views
   /** Number of dropped messages of peers, by error code. */
   readonly rejected = new Map<RollcallErrorCode, number>()
   readonly #options: ResolvedTrackerOptions
@@ -104,6 +106,12 @@ export class Engine {
       beatRequest: () => beatRequests.receive(),
     }
     this.#receiver = new GossipReceiver(options, this.#gossipTraffic, handlers, report)
+    this.views = new Views(options, {
+      diagnose: () => this.diagnose(),
+      isIsolated: () => this.isolated,
+      nodes: () => known.directory.all(),
+      report,
+    })
     this.#ticker = new Ticker(clock, options.broadcastPeriodMs, (now, lateMs) => this.#tick(now, lateMs))
   }
 
@@ -133,6 +141,7 @@ export class Engine {
     this.#state = 'stopped'
     this.#ticker.stop()
     this.#broadcaster.stop()
+    this.views.close()
     if (goodbye) await this.#waitAtMost(this.#options.leaveTimeoutMs, this.#broadcaster.leave())
     this.#syncer.close()
     this.#detector.close()
@@ -207,6 +216,7 @@ export class Engine {
       channelOpened: (peer, purpose, channel) => {
         if (!running()) channel.abort(new RollcallError('ROLLCALL_CLOSED', 'the node is not running'))
         else if (purpose === 'probe') void this.#detector.answer(peer, channel)
+        else if (purpose === 'view') void this.views.accept(peer, channel)
         else void this.#syncer.accept(peer, channel)
       },
       connected: (peer) => {
@@ -215,6 +225,7 @@ export class Engine {
       disconnected: (peer) => {
         this.#syncer.disconnected(peer)
         this.#detector.disconnected(peer)
+        this.views.disconnected(peer)
       },
       dead: (peer, reason) => {
         if (running()) this.#members.markDead(peer, reason)

@@ -39,8 +39,11 @@ export interface Channel {
   abort(reason: Error): void
 }
 
-/** Purpose of a channel. `sync`: exchange of entries. `probe`: check that processes are alive. */
-export type ChannelPurpose = 'sync' | 'probe'
+/**
+ * Purpose of a channel. `sync`: exchange of entries. `probe`: check that processes are alive. `view`: ask what a node
+ * believes.
+ */
+export type ChannelPurpose = 'sync' | 'probe' | 'view'
 
 /** A node or address that the transport could not connect to, or a seed that has not answered yet. */
 export interface DialState {
@@ -103,6 +106,14 @@ export interface AccessOptions {
   readonly allow?: readonly string[]
 }
 
+/** Short hashes with which nodes compare their `AccessOptions`. */
+export interface AccessFingerprints {
+  /** One for each secret, in their order. */
+  readonly secrets: readonly string[]
+  /** Undefined if every node is allowed. */
+  readonly allow: string | undefined
+}
+
 /** Connects a node with others. Implemented by `transports/memory` and `transports/libp2p`. */
 export interface Transport {
   /** Id of this node. Known before `start`. */
@@ -118,7 +129,10 @@ export interface Transport {
   publish(message: Uint8Array): Promise<void>
   /** Resolves when the neighbours have read all published messages, or when the transport stops. Never rejects. */
   flush(): Promise<void>
-  /** Opens a channel to a neighbour. Rejects with `ROLLCALL_PEER_UNREACHABLE`. */
+  /**
+   * Opens a channel to a neighbour. Rejects with `ROLLCALL_PEER_UNREACHABLE`. Its cause is `ROLLCALL_PROTOCOL_MISMATCH`
+   * if the neighbour does not know the purpose.
+   */
   open(peer: NodeId, purpose: ChannelPurpose, signal: AbortSignal): Promise<Channel>
   /** Peers that gossip and `open` reach now. */
   neighbours(): readonly NodeId[]
@@ -159,6 +173,13 @@ export interface Transport {
   hangUp(peer: NodeId, why: string): void
   /** Addresses and nodes that do not answer, and seeds that have not answered yet. Optional, for diagnosis. */
   dials?(): readonly DialState[]
+  /**
+   * Whether anything accepts a connection at an address of the node, even if the node is a neighbour. Changes nothing.
+   * Undefined if it cannot be checked now. Never rejects. Optional, for diagnosis.
+   */
+  checkAddresses?(peer: NodeId): Promise<boolean | undefined>
+  /** Undefined if the transport does not control who may connect. Optional, for diagnosis. */
+  accessFingerprints?(): AccessFingerprints | undefined
   /**
    * Changes who may connect. Optional. Options that are not given stay. Throws `ROLLCALL_INVALID_OPTION`, and then
    * changes nothing.

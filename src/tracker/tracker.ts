@@ -17,6 +17,7 @@ import {
 import type { AccessOptions } from './ports.ts'
 import { TRACKER_EVENTS, type NodeInfo, type Suspicion, type TrackerEvents } from './types.ts'
 import { checkOptions } from './validation.ts'
+import type { Views } from './views/views.ts'
 
 /** A new meta, or a function that returns it from the current one. */
 export type MetaUpdate = Json | ((meta: Json) => Json)
@@ -253,6 +254,11 @@ export class Tracker extends Emitter<TrackerEvents> {
   /** This node first, then all others that are up, or down and not yet purged. */
   nodes(): NodeInfo[] {
     return this.#engine.known.directory.all()
+  }
+
+  /** @internal Asks other nodes what they believe, and answers them. */
+  get views(): Views {
+    return this.#engine.views
   }
 
   /** Diagnostics of this node. Cost: proportional to the number of known nodes. */

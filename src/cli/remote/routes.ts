@@ -61,6 +61,7 @@ const ROUTES: Readonly<Partial<Record<CommandName, Route | string>>> = {
   release: {
     request: ({ id }) => ({ method: 'DELETE', path: `/v1/levers/${encodeURIComponent(String(id))}` }),
   },
+  doctor: { request: (query) => ({ path: '/v1/cluster', query }) },
   metrics: { request: () => ({ path: '/metrics' }), type: 'text/plain' },
   drain: 'Run it on the machine of the process, or use "rollcall lever out-of-service"',
 }

@@ -19,6 +19,7 @@ interface Args {
   readonly settleMs?: number
   readonly spec?: unknown
   readonly id?: string
+  readonly timeoutMs?: number
 }
 
 type Result = Iterable<unknown> | AsyncIterable<unknown>
@@ -50,6 +51,10 @@ const COMMANDS = {
   levers: { fields: [], run: ({ levers }) => levers.list() },
   pull: { fields: ['spec'], run: ({ levers }, { spec }) => [levers.pull(spec as LeverSpec)] },
   release: { fields: ['id'], run: ({ levers }, { id = '' }) => [levers.release(id)] },
+  doctor: {
+    fields: ['timeoutMs'],
+    run: async (registry, { timeoutMs }, signal) => [await registry.examine({ timeoutMs, signal })],
+  },
   metrics: { fields: [], run: async (registry) => [await printMetrics(registry)] },
 } as const satisfies Readonly<Record<string, Command>>
 

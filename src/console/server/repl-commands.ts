@@ -1,9 +1,11 @@
+import type { ExamineOptions } from '../../registry/doctor/types.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Instance } from '../../registry/types.ts'
 import type { Explanation, LookupResult, LookupOptions } from '../../registry/lookup/types.ts'
 import type { WatchOptions } from '../../registry/watch/types.ts'
 import type { LeverSpec } from '../../registry/levers/types.ts'
 import { viewLever, viewLevers } from '../output/lever-views.ts'
+import { viewExamination } from '../output/examination.ts'
 import {
   printSnapshot,
   viewLookup,
@@ -28,6 +30,7 @@ nodes()                              this node and all nodes that it knows
 watch('X')                           a line per change, until Ctrl-C or .stop
 levers()                             the levers in force
 pull({ kind, reason, forMs })        pull a lever; release('id') ends it
+await examine()                      ask all nodes, and list what is wrong
 diagnostics()                        the internal state of this node
 registry                             the registry itself, with its whole API
 help()                               this text
@@ -65,6 +68,7 @@ export class ReplCommands {
       levers: () => viewLevers(registry.levers.list(), output.width),
       pull: (spec: LeverSpec) => viewLever(registry.levers.pull(spec), output.width),
       release: (id: string) => viewLever(registry.levers.release(id), output.width),
+      examine: async (options?: ExamineOptions) => viewExamination(await registry.examine(options)),
       diagnostics: () => viewDiagnostics(registry.diagnostics()),
       help: (): void => output.print(HELP),
     }

@@ -1,4 +1,5 @@
 import { LIBRARY_VERSION } from '../../version.ts'
+import { EXAMINE } from './cluster.ts'
 import { JOURNAL_PATHS } from './journal-paths.ts'
 import { LEVER_PATHS } from './lever-paths.ts'
 import {
@@ -192,6 +193,7 @@ export const OPENAPI: OpenApi = {
         '200': jsonResponse('Counters start at 0 when the node starts.', ref('Diagnostics')),
       }),
     },
+    '/v1/cluster': { get: EXAMINE },
     '/v1/watch/{name}': {
       get: readOperation(
         'watch',

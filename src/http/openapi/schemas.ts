@@ -3,8 +3,8 @@ import type { Schema } from './types.ts'
 
 export const text: Schema = { type: 'string' }
 export const flag: Schema = { type: 'boolean' }
-const count: Schema = { type: 'integer', minimum: 0 }
-const ms: Schema = { type: 'number', minimum: 0, description: 'Milliseconds.' }
+export const count: Schema = { type: 'integer', minimum: 0 }
+export const ms: Schema = { type: 'number', minimum: 0, description: 'Milliseconds.' }
 
 export const oneOf = (...values: readonly string[]): Schema => ({ type: 'string', enum: values })
 export const listOf = (items: Schema): Schema => ({ type: 'array', items })
@@ -14,7 +14,7 @@ function explained(meanings: Readonly<Record<string, string>>): Schema {
   const texts = Object.entries(meanings).map(([value, meaning]) => `${value}: ${meaning}.`)
   return { ...oneOf(...Object.keys(meanings)), description: texts.join(' ') }
 }
-const orNull = (schema: Schema): Schema => ({ anyOf: [schema, { type: 'null' }] })
+export const orNull = (schema: Schema): Schema => ({ anyOf: [schema, { type: 'null' }] })
 const mapOf = (values: Schema): Schema => ({ type: 'object', additionalProperties: values })
 
 /** An object with these properties. All are required, except those in `optional`. */
@@ -32,7 +32,7 @@ const metadata: Schema = { type: 'object', additionalProperties: true }
 const amount = object({ messages: count, bytes: count })
 const traffic = object({ sent: amount, received: amount })
 const sync = object({ begun: count, failed: count, frames: count })
-const head = object({ incarnation: count, version: count })
+export const head = object({ incarnation: count, version: count })
 export const state: Schema = oneOf('starting', 'ready', 'unready', 'draining')
 const downReason = explained({
   silent: 'not heard for too long',

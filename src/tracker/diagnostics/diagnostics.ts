@@ -238,7 +238,7 @@ const dialOf = ({ where, failures, nextInMs, lastFailure }: DialState): DialDiag
 const toTenths = (ms: number): number => Math.round(ms * 10) / 10
 
 /** Freezes plain data, including nested objects. */
-function freeze<T>(value: T): T {
+export function freeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null) return value
   for (const inner of Object.values(value)) freeze(inner)
   return Object.freeze(value)

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError } from '../../errors.ts'
 import type {
+  AccessFingerprints,
   Channel,
   ChannelPurpose,
   DialState,
@@ -23,6 +24,7 @@ import { Watchdog } from './mesh/watchdog.ts'
 import type { ResolvedMesh } from './options.ts'
 import { ProblemReports, type RefusalListener } from './problem-reports.ts'
 import type { Access } from './stack/access.ts'
+import { fingerprintsOf } from './stack/fingerprints.ts'
 import { adaptToSize, missingLimits } from './stack/gossip-settings.ts'
 import { Keys } from './stack/keys.ts'
 import { listenToNode } from './stack/node-events.ts'
@@ -309,6 +311,14 @@ export class Libp2pTransport implements Transport {
 
   dials(): readonly DialState[] {
     return [...this.#mesh.dials(), ...(this.#savedPeers?.dials() ?? [])]
+  }
+
+  checkAddresses(peer: NodeId): Promise<boolean | undefined> {
+    return this.#connections.checkAddresses(peer)
+  }
+
+  accessFingerprints(): AccessFingerprints | undefined {
+    return this.#access && fingerprintsOf(this.#access.rules, this.id)
   }
 
   /** Closes the connections to all peers that are not allowed any more. */

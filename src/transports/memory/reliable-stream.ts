@@ -19,7 +19,7 @@ export interface LinkEnd {
 
 /** A message of the node, as the link policy sees it. Other pieces only maintain the connection. */
 export interface MessageInfo {
-  readonly kind: 'sync' | 'probe'
+  readonly kind: 'sync' | 'probe' | 'view'
   readonly payload: Uint8Array
 }
 

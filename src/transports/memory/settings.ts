@@ -7,7 +7,7 @@ export interface LinkMessage {
   /** Address of the receiver. */
   readonly to: string
   /** `gossip`, a message of a `sync` or `probe` channel, or `control`: dials, credits, resets and keep-alives. */
-  readonly kind: 'gossip' | 'sync' | 'probe' | 'control'
+  readonly kind: 'gossip' | 'sync' | 'probe' | 'view' | 'control'
   /** The message as the node sent it. Undefined for `control`. Do not modify it. */
   readonly payload: Uint8Array | undefined
 }

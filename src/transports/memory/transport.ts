@@ -193,6 +193,14 @@ export class MemoryTransport implements Transport {
     return this.#redialler.dials()
   }
 
+  async checkAddresses(peer: NodeId): Promise<boolean | undefined> {
+    const target = this.#known.get(peer)
+    if (this.#listener.state !== 'running' || target === undefined) return undefined
+    // Nobody has the empty id, so no connection opens.
+    const outcome = await new Promise((resolve) => this.#dialler.dial({ ...target, peer: '' }, resolve))
+    return outcome === 'replaced'
+  }
+
   hangUp(peer: NodeId): void {
     this.sever(peer)
   }

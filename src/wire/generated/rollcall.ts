@@ -187,6 +187,29 @@ export interface Proof {
   readonly signature: Uint8Array;
 }
 
+/**
+ * One message of a view stream. The node that opened the stream sends one request. The other node sends pages and a
+ * signature, or a refusal.
+ */
+export interface ViewMessage {
+  readonly kind: { readonly $case: "request"; readonly value: ViewRequest } | //
+  /** A part of the view, which is JSON in UTF-8. */
+  { readonly $case: "page"; readonly value: Uint8Array } | //
+  /** Ed25519, 64 bytes. It follows the last page. */
+  { readonly $case: "signature"; readonly value: Uint8Array } | //
+  /** Why there is no view, in one word. */
+  { readonly $case: "refusal"; readonly value: string } | undefined;
+}
+
+export interface ViewRequest {
+  /** Random text of the node that asks. The signature covers it. */
+  readonly nonce: string;
+  /** The further nodes on the way. The last one is asked for its view. Empty means the receiver. */
+  readonly path: readonly string[];
+  /** Largest view that the asking node accepts. */
+  readonly maxBytes: number;
+}
+
 function createBaseGossip(): Gossip {
   return { kind: undefined };
 }
@@ -1638,6 +1661,155 @@ export const Proof: MessageFns<Proof> = {
             }
 
             message.signature = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseViewMessage(): ViewMessage {
+  return { kind: undefined };
+}
+
+export const ViewMessage: MessageFns<ViewMessage> = {
+  encode(message: ViewMessage, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.kind?.$case) {
+      case "request":
+        ViewRequest.encode(message.kind.value, writer.uint32(10).fork()).join();
+        break;
+      case "page":
+        writer.uint32(18).bytes(message.kind.value);
+        break;
+      case "signature":
+        writer.uint32(26).bytes(message.kind.value);
+        break;
+      case "refusal":
+        writer.uint32(34).string(message.kind.value);
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ViewMessage {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseViewMessage() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kind = { $case: "request", value: ViewRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.kind = { $case: "page", value: reader.bytes() };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.kind = { $case: "signature", value: reader.bytes() };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.kind = { $case: "refusal", value: reader.string() };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseViewRequest(): ViewRequest {
+  return { nonce: "", path: [], maxBytes: 0 };
+}
+
+export const ViewRequest: MessageFns<ViewRequest> = {
+  encode(message: ViewRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.nonce !== "") {
+      writer.uint32(10).string(message.nonce);
+    }
+    for (const v of message.path) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.maxBytes !== 0) {
+      writer.uint32(24).uint32(message.maxBytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ViewRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseViewRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.nonce = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.path.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.maxBytes = reader.uint32();
             continue;
           }
         }

@@ -2,6 +2,7 @@ import { Validator } from '@seriousme/openapi-schema-validator'
 import { describe, expect, test, vi } from 'vitest'
 import { RollcallError } from '../../../src/errors.ts'
 import { OPENAPI } from '../../../src/http/openapi/openapi.ts'
+import { clusterRoutes } from '../../../src/http/routes/cluster-routes.ts'
 import { discoveryRoutes } from '../../../src/http/routes/discovery-routes.ts'
 import { healthRoutes, Readiness } from '../../../src/http/routes/health-routes.ts'
 import { LeasedRegistrations } from '../../../src/http/routes/leased-registrations.ts'
@@ -215,6 +216,7 @@ test('the document lists exactly the paths, methods and parameters of the routes
     })
     const routes: Routes = {
       ...readRoutes(registry),
+      ...clusterRoutes(registry),
       ...discoveryRoutes(registry),
       ...streamRoutes(streams),
       ...leverRoutes(registry),

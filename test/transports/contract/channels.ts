@@ -12,6 +12,8 @@ export function channelTests(fixture: Fixture): void {
         [b, a, 'sync'],
         [a, b, 'probe'],
         [b, a, 'probe'],
+        [a, b, 'view'],
+        [b, a, 'view'],
       ] as const) {
         const [near, far] = await channel(from, to, purpose)
         const echo = (async () => {

@@ -1,4 +1,5 @@
 import type { NodeId } from '../../../core/frame.ts'
+import { RollcallError } from '../../../errors.ts'
 import type { Channel, ChannelPurpose } from '../../../tracker/ports.ts'
 import type { ConnectionLike, NodeLike } from '../stack/libp2p-node.ts'
 import type { CheckedStack } from '../stack/stack-check.ts'
@@ -6,7 +7,7 @@ import { StreamAdapter } from '../stack/stream-adapter.ts'
 import { FramedChannel, type ByteStream, type ChannelLimits } from './framed-channel.ts'
 import { protocolOf } from './protocols.ts'
 
-const PURPOSES: readonly ChannelPurpose[] = ['sync', 'probe']
+const PURPOSES: readonly ChannelPurpose[] = ['sync', 'probe', 'view']
 /** Open channels per peer, purpose and direction. The tracker opens a handful; the rest is for channels that close slowly. */
 const MAX_CHANNELS = 64
 
@@ -51,7 +52,13 @@ export class Channels {
 
   /** Opens a channel on a connection. Rejects when the peer does not accept it, or when the signal aborts first. */
   async open(connection: ConnectionLike, purpose: ChannelPurpose, signal: AbortSignal): Promise<Channel> {
-    return this.#add(await this.#adapter.open(connection, this.protocolOf(purpose), MAX_CHANNELS, signal))
+    const protocol = this.protocolOf(purpose)
+    try {
+      return this.#add(await this.#adapter.open(connection, protocol, MAX_CHANNELS, signal))
+    } catch (error) {
+      if (!(error instanceof Error) || error.name !== 'UnsupportedProtocolError') throw error
+      throw new RollcallError('ROLLCALL_PROTOCOL_MISMATCH', `the peer lacks ${protocol}`, { cause: error })
+    }
   }
 
   /** Resolves when the peer has read everything that was sent over the connection, or on `stop`. Never rejects. */

@@ -15,7 +15,7 @@ import {
   type Endpoint,
 } from './addresses.ts'
 import { dialFailure, dialMessage, type DialResult } from './dial-result.ts'
-import { checkProcess } from './tcp-check.ts'
+import { checkProcess, isAnyPortOpen } from './tcp-check.ts'
 import type { ConnectionLike } from '../stack/libp2p-node.ts'
 import type { PeerBook } from './peer-book.ts'
 import type { CheckedStack } from '../stack/stack-check.ts'
@@ -192,6 +192,23 @@ export class Connections {
           if (result.ok) return 'connected'
           return result.failure === 'other-identity' ? 'other-identity' : 'failed'
         },
+      }),
+    )
+  }
+
+  /**
+   * Whether anything listens at an address of the peer. It costs no handshake. False if this node may dial none of them.
+   * Undefined if the peer has no address, or if this node has dialled too many unproven addresses.
+   */
+  async checkAddresses(peer: NodeId): Promise<boolean | undefined> {
+    const addresses = this.#book.addresses(peer).length === 0 ? undefined : this.#book.takeAddresses(peer)
+    if (addresses === undefined) return undefined
+    const announced = this.#announcedAddresses()
+    const endpoints = addresses.flatMap((address) => endpointOf(address) ?? [])
+    return this.#withTimeout(CHECK_TIMEOUT_MS, (signal) =>
+      isAnyPortOpen(endpoints, signal, {
+        mayDialName: (host, found) => mayDialName(host, found, announced),
+        mayRepeat: (endpoint) => this.#book.takeRepeatedDial(peer, endpoint),
       }),
     )
   }

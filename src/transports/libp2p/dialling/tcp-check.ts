@@ -101,6 +101,20 @@ async function checkAddress(
   return 'unknown'
 }
 
+/** Resolves with true as soon as one endpoint accepts a connection. */
+export async function isAnyPortOpen(
+  endpoints: readonly Endpoint[],
+  signal: AbortSignal,
+  limits: CheckLimits,
+): Promise<boolean> {
+  return new Promise((resolve) => {
+    const checks = endpoints.map(async (endpoint) => {
+      if ((await checkPort(endpoint, signal, limits)) === 'open') resolve(true)
+    })
+    void Promise.allSettled(checks).then(() => resolve(false))
+  })
+}
+
 export interface ProcessCheck extends CheckLimits {
   /** Endpoints whose refusal proves something about the peer. Empty: the result is `unknown`. */
   readonly endpoints: readonly Endpoint[]

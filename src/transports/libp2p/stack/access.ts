@@ -21,6 +21,10 @@ export class Access {
     return this.#rules.secrets
   }
 
+  get rules(): AccessRules {
+    return this.#rules
+  }
+
   /** Rises with every change. */
   get version(): number {
     return this.#version

@@ -1,0 +1,42 @@
+import type { Survey } from '../../tracker/views/types.ts'
+import { LINK_CHECKS } from './link-checks.ts'
+import { Look } from './look.ts'
+import { NODE_CHECKS } from './node-checks.ts'
+import { REPLICA_CHECKS } from './replica-checks.ts'
+import { SETUP_CHECKS } from './setup-checks.ts'
+import { FINDING_CODES, type Finding, type Severity } from './types.ts'
+
+const CHECKS = [...NODE_CHECKS, ...LINK_CHECKS, ...REPLICA_CHECKS, ...SETUP_CHECKS]
+const SEVERITIES: readonly Severity[] = ['critical', 'warning', 'info']
+const MAX_FINDINGS_PER_CODE = 20
+const MAX_EVIDENCE = 8
+
+/**
+ * The problems that both surveys show, the gravest first. Pure. With the same survey twice, every difference counts.
+ *
+ * Cost: proportional to the size of the views, plus the square of their number.
+ */
+export function findProblems(first: Survey, second: Survey): Finding[] {
+  const earlier = new Look(first)
+  const later = second === first ? earlier : new Look(second)
+  return CHECKS.flatMap((check) => limited(check(earlier, later).sort(byGravity))).sort(byGravity)
+}
+
+const byGravity = (a: Finding, b: Finding): number =>
+  SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity) ||
+  FINDING_CODES.indexOf(a.code) - FINDING_CODES.indexOf(b.code)
+
+/** The first findings of one code, with the first lines of their evidence. Each list says how many are left out. */
+function limited(findings: readonly Finding[]): Finding[] {
+  const others = findings.length - MAX_FINDINGS_PER_CODE
+  return findings.slice(0, MAX_FINDINGS_PER_CODE).map((finding, at) => {
+    const evidence = finding.evidence.slice(0, MAX_EVIDENCE)
+    const more = finding.evidence.length - MAX_EVIDENCE
+    const isCut = others > 0 && at === MAX_FINDINGS_PER_CODE - 1
+    return {
+      ...finding,
+      summary: isCut ? `${finding.summary} (and ${others} more findings of this kind)` : finding.summary,
+      evidence: more > 0 ? [...evidence, `and ${more} more`] : evidence,
+    }
+  })
+}

@@ -1,0 +1,185 @@
+import type { Head, NodeId } from '../core/frame.ts'
+import { utf8Length } from '../core/name.ts'
+import { invalid } from './check.ts'
+import { amount, flag, listOf, objectOf, orNull, text } from './shape.ts'
+
+/** The options that should be the same on all nodes of a cluster. */
+export interface ViewedOptions {
+  readonly broadcastPeriodMs: number
+  readonly downPeriodMs: number
+  readonly permdownPeriodMs: number
+  readonly maxEntriesPerNode: number
+  readonly maxWritesPerSecond: number
+  readonly maxMetaBytes: number
+  readonly maxKeyBytes: number
+  readonly maxFrameBytes: number
+  readonly maxSyncChunkBytes: number
+  /** One label for each secret, in their order. Equal secrets have equal labels. Null if the transport does not tell. */
+  readonly secrets: readonly string[] | null
+  /** A label of the list `allow`, with the node itself added. Null without a list. */
+  readonly allow: string | null
+}
+
+/** What one node believes of another. Later versions may add values to each text field. */
+export interface ViewedNode {
+  readonly id: NodeId
+  readonly name: string
+  /** `up`, `down` or `joining`. */
+  readonly status: string
+  /** A `DownReason`. Null if the node is up, or never was. */
+  readonly reason: string | null
+  /** A `Suspicion`. Null if the node is not suspected. */
+  readonly suspicion: string | null
+  readonly silentMs: number
+  /** The writes of the node that the viewer has. Null if it has none. */
+  readonly head: Head | null
+  /** How long the viewer has known that writes are missing. */
+  readonly behindMs: number
+  /** Whether the addresses of the node take a connection: `accepted`, `failed` or `pending`. Null if not checked. */
+  readonly dial: string | null
+}
+
+/** A service as the lookups of one node see it. */
+export interface ViewedService {
+  readonly name: string
+  /** Instances by state. `other`: states of later versions. */
+  readonly counts: Readonly<Record<'starting' | 'ready' | 'unready' | 'draining' | 'other', number>>
+  /** Changes whenever an instance changes. Each node counts for itself. */
+  readonly revision: number
+  /** How long the service has had no ready instance. Null if it has one, or if the time is unknown. */
+  readonly unavailableMs: number | null
+}
+
+/** What a node says about itself and the cluster. */
+export interface View {
+  readonly name: string
+  readonly zone: string | null
+  readonly library: string
+  readonly addresses: readonly string[]
+  readonly options: ViewedOptions
+  /** The node's own writes. */
+  readonly head: Head
+  readonly isolated: boolean
+  readonly frozen: boolean
+  /** The longest delay of its last 64 ticks. A long one means that its event loop was blocked. */
+  readonly stalledMs: number
+  readonly neighbours: readonly NodeId[]
+  /** Other nodes. Those with a problem come first. */
+  readonly nodes: readonly ViewedNode[]
+  /** Those without a ready instance come first. */
+  readonly services: readonly ViewedService[]
+  /** Number of rows that did not fit into the view. */
+  readonly omitted: { readonly nodes: number; readonly services: number }
+}
+
+/** A view as it travels. */
+export interface TimedView {
+  readonly view: View
+  /** The wall clock of the node when the request arrived, ms since the epoch. */
+  readonly wallMs: number
+  /** Time from the request to the answer. */
+  readonly heldMs: number
+}
+
+/** Most addresses, and most secrets, in a view. */
+export const MAX_LISTED = 8
+
+const head = objectOf<Head>({ incarnation: amount, version: amount })
+
+const options = objectOf<ViewedOptions>({
+  broadcastPeriodMs: amount,
+  downPeriodMs: amount,
+  permdownPeriodMs: amount,
+  maxEntriesPerNode: amount,
+  maxWritesPerSecond: amount,
+  maxMetaBytes: amount,
+  maxKeyBytes: amount,
+  maxFrameBytes: amount,
+  maxSyncChunkBytes: amount,
+  secrets: orNull(listOf(text, MAX_LISTED)),
+  allow: orNull(text),
+})
+
+const node = objectOf<ViewedNode>({
+  id: text,
+  name: text,
+  status: text,
+  reason: orNull(text),
+  suspicion: orNull(text),
+  silentMs: amount,
+  head: orNull(head),
+  behindMs: amount,
+  dial: orNull(text),
+})
+
+const service = objectOf<ViewedService>({
+  name: text,
+  counts: objectOf({ starting: amount, ready: amount, unready: amount, draining: amount, other: amount }),
+  revision: amount,
+  unavailableMs: orNull(amount),
+})
+
+const timedView = objectOf<TimedView>({
+  view: objectOf<View>({
+    name: text,
+    zone: orNull(text),
+    library: text,
+    addresses: listOf(text, MAX_LISTED),
+    options,
+    head,
+    isolated: flag,
+    frozen: flag,
+    stalledMs: amount,
+    neighbours: listOf(text),
+    nodes: listOf(node),
+    services: listOf(service),
+    omitted: objectOf({ nodes: amount, services: amount }),
+  }),
+  wallMs: amount,
+  heldMs: amount,
+})
+
+/** Room for the digits of `omitted`, bytes. */
+const SPARE_BYTES = 32
+
+/** Encodes a view in at most `maxBytes`. Leaves out the last rows of each list, and counts them in `omitted`. */
+export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
+  const { view } = timed
+  const facts = { ...timed, view: { ...view, neighbours: [], nodes: [], services: [] } }
+  let room = maxBytes - SPARE_BYTES - utf8Length(JSON.stringify(facts))
+  /** The first rows that fit into a share of the room that is left. */
+  const take = <Row>(rows: readonly Row[], share: number): readonly Row[] => {
+    const keep = room * (1 - share)
+    let count = 0
+    for (const row of rows) {
+      const bytes = utf8Length(JSON.stringify(row)) + 1
+      if (room - bytes < keep) break
+      room -= bytes
+      count++
+    }
+    return rows.slice(0, count)
+  }
+  const neighbours = take(view.neighbours, 1 / 3)
+  const nodes = take(view.nodes, 1 / 2)
+  const services = take(view.services, 1)
+  const omitted = {
+    nodes: view.omitted.nodes + view.nodes.length - nodes.length,
+    services: view.omitted.services + view.services.length - services.length,
+  }
+  return new TextEncoder().encode(
+    JSON.stringify({ ...timed, view: { ...view, neighbours, nodes, services, omitted } }),
+  )
+}
+
+const utf8 = new TextDecoder('utf-8', { fatal: true })
+
+/** Decodes and checks a view. The result is frozen. Throws `ROLLCALL_FRAME_INVALID` only. */
+export function decodeView(bytes: Uint8Array): TimedView {
+  let value: unknown
+  try {
+    value = JSON.parse(utf8.decode(bytes))
+  } catch (error) {
+    throw invalid('the view is not JSON in UTF-8', error)
+  }
+  return timedView(value, 'the view')
+}
