@@ -23,6 +23,8 @@ export type {
   HistoryOptions,
   JournalKind,
   JournalRecord,
+  PastLookup,
+  WhyOptions,
   UnavailableService,
 } from './registry/journal/types.ts'
 export type { LookupOutcome } from './registry/lookup/lookup-counts.ts'

@@ -1,7 +1,9 @@
 import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
+import { readMoment } from '../console/moment.ts'
 import type { CommandName } from '../console/server/remote-commands.ts'
 import type { LookupOptions } from '../registry/lookup/types.ts'
+import { systemClock } from '../tracker/time/system.ts'
 import type { ConsoleQuery } from './query-console.ts'
 
 /** Adds a command. `details` are further lines of its help text. */
@@ -11,6 +13,8 @@ export type DefineCommand = (usage: string, summary: string, ...details: readonl
 export type SendQuery = (query: ConsoleQuery, path: string | undefined) => Promise<void>
 
 const REQUIREMENT = 'A requirement is a version range: 2.1.0 (any 2.x), "~> 2.1", ">=2.1 <3".'
+
+const MOMENT = 'A time is 13:02 (local), 13:02:30Z (UTC), 5m (ago), or 2026-01-31T13:02Z.'
 
 /** Adds the commands that query the console of a process. */
 export function addQueryCommands(define: DefineCommand, sendQuery: SendQuery): void {
@@ -31,10 +35,21 @@ export function addQueryCommands(define: DefineCommand, sendQuery: SendQuery): v
     'show why each instance is returned or not',
     REQUIREMENT,
   )
-  for (const command of [lookup, explain]) {
+  const why = define(
+    'why <name> [requirement]',
+    'explain the lookups of a past moment',
+    'The exit code is 1 if the journal of the node does not reach back so far.',
+    MOMENT,
+  ).option('--at <time>', 'the moment. Default: now', readTime)
+  for (const command of [lookup, explain, why]) {
     command.option('--zone <zone>', 'prefer instances in this zone')
     queryOnRun(withFilters(command), ['name', 'requirement'], sendQuery)
   }
+
+  const history = define('history [name]', 'list the last changes, with their reasons', MOMENT)
+    .option('--since <time>', 'only changes since this moment', readTime)
+    .option('--limit <n>', 'only so many of the newest. Default 1,000', readCount)
+  queryOnRun(history, ['name'], sendQuery)
 
   const watch = define(
     'watch <name> [requirement]',
@@ -80,6 +95,9 @@ interface Flags extends Pick<LookupOptions, 'zone' | 'state' | 'function' | 'cap
   readonly socket?: string
   readonly count?: number
   readonly node?: string
+  readonly at?: number
+  readonly since?: number
+  readonly limit?: number
   readonly graceMs?: number
   readonly settleMs?: number
   readonly timeoutMs?: number
@@ -90,10 +108,12 @@ interface Flags extends Pick<LookupOptions, 'zone' | 'state' | 'function' | 'cap
 function queryOnRun(command: Command, names: readonly string[], sendQuery: SendQuery): void {
   withConsoleFlags(command).action(async (...values: readonly unknown[]) => {
     const { socket, count, watch, timeoutMs, node, graceMs, settleMs, ...filters } = command.opts<Flags>()
-    const { zone, state, function: fn, capability } = filters
+    const { zone, state, function: fn, capability, at, since, limit } = filters
     const args = {
-      ...Object.fromEntries(names.map((name, at) => [name, values[at]])),
-      ...(names.includes('requirement') && { options: { zone, state, function: fn, capability } }),
+      ...Object.fromEntries(names.map((name, place) => [name, values[place]])),
+      ...(names.includes('requirement') && { options: { zone, state, function: fn, capability, at } }),
+      since,
+      limit,
       node,
       graceMs,
       settleMs,
@@ -114,6 +134,8 @@ const withFilters = (command: Command): Command =>
     .option('--state <state>', 'only in this state, or "any". Default: ready')
     .option('--function <name/arity>', 'only instances that offer this function')
     .option('--capability <name>', 'only instances with this capability ready')
+
+const readTime = (text: string): number => readMoment(text, systemClock.wallNow())
 
 const withCount = (command: Command): Command =>
   command.option('--count <n>', 'exit after this many lines', readCount)

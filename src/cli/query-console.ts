@@ -9,6 +9,8 @@ import {
 } from '../console/output/views.ts'
 import { printLevers } from '../console/output/lever-views.ts'
 import type { Lever } from '../registry/levers/types.ts'
+import { printHistory, printPastLookup } from '../console/output/journal.ts'
+import type { JournalRecord, PastLookup } from '../registry/journal/types.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/types.ts'
 import type { Explanation, LookupResult } from '../registry/lookup/types.ts'
@@ -61,6 +63,10 @@ export async function queryConsole(call: CallNode, query: ConsoleQuery, printer:
       return await printList(values as Node[], printNodes, printer)
     case 'explain':
       return await printList(values as Explanation[], printExplanations, printer)
+    case 'why':
+      return await printPast(first as PastLookup, printer)
+    case 'history':
+      return await printList(values as JournalRecord[], printHistory, printer)
     case 'drain':
       return await printList(values as Instance[], printDrained, printer)
     case 'levers':
@@ -111,6 +117,11 @@ async function printList<T>(
   if (printer.json) await printer.writeJson(list)
   else await printer.writeTable(print(list, printer.width))
   return EXIT.ok
+}
+
+async function printPast(past: PastLookup, printer: Printer): Promise<Exit> {
+  await (printer.json ? printer.writeJson(past) : printer.writeTable(printPastLookup(past, printer.width)))
+  return past.known ? EXIT.ok : EXIT.failed
 }
 
 const printDrained = (instances: readonly Instance[], width: number): string =>

@@ -7,8 +7,14 @@ import { diagnose, type RegistryDiagnostics } from './diagnostics.ts'
 import type { Examination, ExamineOptions } from './doctor/types.ts'
 import { REGISTRY_EVENTS, type RegistryEvents } from './events.ts'
 import { readHistory } from './journal/history.ts'
-import type { HistoryOptions, JournalRecord, UnavailableService } from './journal/types.ts'
 import type { Levers } from './levers/types.ts'
+import type {
+  HistoryOptions,
+  JournalRecord,
+  PastLookup,
+  UnavailableService,
+  WhyOptions,
+} from './journal/types.ts'
 import type { CachedResolver, CachedResolverOptions } from './lookup/cached-resolver.ts'
 import type {
   Explanation,
@@ -176,6 +182,14 @@ export class Registry extends Emitter<RegistryEvents> {
   /** Why `lookup` would or would not return each known instance. Slow if many nodes are down. Throws as `lookup`. */
   explain(service: ServiceRef, requirement?: string, options?: LookupOptions): readonly Explanation[] {
     return this.#parts.lookups.explain(service, requirement, options)
+  }
+
+  /**
+   * `explain` for the past moment `at`, and what has changed since. If the journal does not reach back so far, `known` is
+   * false. Cost: one pass over the journal. Throws as `lookup`.
+   */
+  why(service: ServiceRef, requirement?: string, options?: WhyOptions): PastLookup {
+    return this.#parts.lookups.why(service, requirement, options)
   }
 
   /**

@@ -8,6 +8,8 @@ const COMMANDS = [
   'nodes',
   'lookup',
   'explain',
+  'why',
+  'history',
   'watch',
   'events',
   'drain',

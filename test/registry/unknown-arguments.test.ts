@@ -94,6 +94,7 @@ const REGISTRY = {
   ],
   explain: withOptions(({ registry }, options) => registry.explain('S', undefined, options)),
   history: withOptions(({ registry }, options) => registry.history('S', options)),
+  why: withOptions(({ registry }, options) => registry.why('S', undefined, options)),
   unavailable: NONE,
   nodes: NONE,
   diagnostics: NONE,

@@ -49,6 +49,11 @@ const ROUTES: Readonly<Partial<Record<CommandName, Route | string>>> = {
       degraded === undefined ? undefined : { ok: false, error: code, degraded },
   },
   explain: { request: lookupRequest('explain'), list: 'explanations' },
+  why: { request: lookupRequest('why') },
+  history: {
+    request: ({ name, since, limit }) => ({ path: '/v1/history', query: { service: name, since, limit } }),
+    list: 'records',
+  },
   watch: { request: lookupRequest('watch'), type: 'text/event-stream' },
   events: {
     request: () => ({ path: '/v1/events' }),

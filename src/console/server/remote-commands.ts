@@ -15,6 +15,8 @@ interface Args {
   readonly node?: string
   readonly requirement?: string
   readonly options?: LookupOptions
+  readonly since?: number
+  readonly limit?: number
   readonly graceMs?: number
   readonly settleMs?: number
   readonly spec?: unknown
@@ -44,6 +46,14 @@ const COMMANDS = {
   explain: {
     fields: LOOKUP_FIELDS,
     run: (registry, { name = '', requirement, options }) => registry.explain(name, requirement, options),
+  },
+  why: {
+    fields: LOOKUP_FIELDS,
+    run: (registry, { name = '', requirement, options }) => [registry.why(name, requirement, options)],
+  },
+  history: {
+    fields: ['name', 'since', 'limit'],
+    run: (registry, { name, since, limit }) => registry.history(name, { since, limit }),
   },
   watch: { fields: LOOKUP_FIELDS, run: watch },
   events: { fields: [], run: (registry, _args, signal) => liveEvents(registry, signal) },

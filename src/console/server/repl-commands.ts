@@ -6,6 +6,10 @@ import type { WatchOptions } from '../../registry/watch/types.ts'
 import type { LeverSpec } from '../../registry/levers/types.ts'
 import { viewLever, viewLevers } from '../output/lever-views.ts'
 import { viewExamination } from '../output/examination.ts'
+import type { HistoryOptions, JournalRecord, PastLookup, WhyOptions } from '../../registry/journal/types.ts'
+import { systemClock } from '../../tracker/time/system.ts'
+import { readMoment } from '../moment.ts'
+import { viewHistory, viewPastLookup } from '../output/journal.ts'
 import {
   printSnapshot,
   viewLookup,
@@ -22,10 +26,19 @@ export interface CommandOutput {
   print(text: string): void
 }
 
+/** Options in which people may write a moment as a text, such as `'13:02'`. */
+type WithMoment<Options, Field extends string> = Omit<Options, Field> &
+  Partial<Record<Field, number | string>>
+
+const msOf = (moment: number | string | undefined): number | undefined =>
+  typeof moment === 'string' ? readMoment(moment, systemClock.wallNow()) : moment
+
 const HELP = `services(), services('X')            all services, or the instances of one
 services(undefined, { node: 'a' })   the services of one node
 lookup('X', '~> 2.1')                look up an instance of a service
 explain('X', '~> 2.1')               why each instance is returned or not
+why('X', '2.1.0', { at: '13:02' })   what lookups returned then, and what changed
+history(), history('X')              the last changes, with their reasons
 nodes()                              this node and all nodes that it knows
 watch('X')                           a line per change, until Ctrl-C or .stop
 levers()                             the levers in force
@@ -62,6 +75,10 @@ export class ReplCommands {
         viewLookup(registry.lookup(name, requirement, options), output.width),
       explain: (name: string, requirement?: string, options?: LookupOptions): readonly Explanation[] =>
         viewExplanations(registry.explain(name, requirement, options), output.width),
+      why: (name: string, requirement?: string, options: WithMoment<WhyOptions, 'at'> = {}): PastLookup =>
+        viewPastLookup(registry.why(name, requirement, { ...options, at: msOf(options.at) }), output.width),
+      history: (name?: string, options: WithMoment<HistoryOptions, 'since'> = {}): readonly JournalRecord[] =>
+        viewHistory(registry.history(name, { ...options, since: msOf(options.since) })),
       nodes: () => viewNodes(registry.nodes(), output.width),
       watch: (name: string, requirement?: string, options?: WatchOptions): void =>
         this.#watch(name, requirement, options),

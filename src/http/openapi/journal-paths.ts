@@ -1,7 +1,7 @@
 import { JOURNAL_KINDS } from '../../registry/journal/types.ts'
 import { jsonResponse, queryParameter, readOperation } from './operations.ts'
-import { listOf, object, oneOf, text } from './schemas.ts'
-import type { OpenApi, Schema } from './types.ts'
+import { flag, listOf, object, oneOf, ref, text } from './schemas.ts'
+import type { OpenApi, Parameter, Schema } from './types.ts'
 
 const count: Schema = { type: 'integer', minimum: 0 }
 const time: Schema = { type: 'number', minimum: 0, description: 'Milliseconds since 1970.' }
@@ -28,8 +28,35 @@ const records = listOf(
   ),
 )
 
-/** The paths that read the journal. */
-export const JOURNAL_PATHS: OpenApi['paths'] = {
+const pastLookup = object({
+  service: text,
+  at: time,
+  known: flag,
+  knownSince: time,
+  revision: count,
+  degraded: flag,
+  explanations: listOf(ref('Explanation')),
+  before: records,
+  changes: records,
+  omitted: count,
+  text,
+})
+
+/** The paths that read the journal. `lookup`: the parameters of a lookup. */
+export const journalPaths = (lookup: readonly Parameter[]): OpenApi['paths'] => ({
+  '/v1/why/{name}': {
+    get: readOperation(
+      'why',
+      'Explains what a lookup returned at a past moment, and what has changed since.',
+      [
+        ...lookup,
+        queryParameter('at', 'The moment, in ms since 1970, on the clock of the node. Default: now.', time),
+      ],
+      {
+        '200': jsonResponse('If the journal does not reach back to the moment, known is false.', pastLookup),
+      },
+    ),
+  },
   '/v1/history': {
     get: readOperation(
       'history',
@@ -57,4 +84,4 @@ export const JOURNAL_PATHS: OpenApi['paths'] = {
       ),
     }),
   },
-}
+})

@@ -1,7 +1,7 @@
 import { LIBRARY_VERSION } from '../../version.ts'
 import { EXAMINE } from './cluster.ts'
-import { JOURNAL_PATHS } from './journal-paths.ts'
 import { LEVER_PATHS } from './lever-paths.ts'
+import { journalPaths } from './journal-paths.ts'
 import {
   COMMON_ERRORS,
   jsonResponse,
@@ -182,7 +182,7 @@ export const OPENAPI: OpenApi = {
         ),
       }),
     },
-    ...JOURNAL_PATHS,
+    ...journalPaths(LOOKUP),
     '/v1/nodes': {
       get: readOperation('nodes', 'Lists the known nodes.', [], {
         '200': jsonResponse('The node that answers comes first.', object({ nodes: listOf(ref('Node')) })),

@@ -9,6 +9,7 @@ import { readOptions } from '../requests/query-string.ts'
 import type { Route, Routes } from './route.ts'
 
 const LOOKUP = ['version', ...LOOKUP_FIELDS]
+const WHY = ['at', ...LOOKUP_FIELDS]
 const HISTORY = ['since', 'limit']
 
 /** Services, lookups, nodes and diagnostics as JSON. */
@@ -41,6 +42,9 @@ export function readRoutes(registry: Registry): Routes {
       const explanations = registry.explain(parameter, query.get('version'), options)
       return json({ service: parameter, explanations })
     }),
+    '/v1/why/:name': read(['version', ...WHY], ({ parameter, query }) =>
+      json(registry.why(parameter, query.get('version'), readOptions(query, WHY))),
+    ),
     '/v1/history': read(['service', ...HISTORY], ({ query }) =>
       json({ records: registry.history(query.get('service'), readOptions(query, HISTORY)) }),
     ),

@@ -16,6 +16,9 @@ export interface CallRecord {
   timer: Timer | undefined
 }
 
+/** What lookups need to know about calls. */
+export type Outliers = Pick<CallTracker, 'outliers' | 'isOutlier'>
+
 interface CallTrackerParts {
   readonly clock: Clock
   readonly rules: OutlierRules

@@ -2,8 +2,15 @@ import type { NodeId } from '../../core/frame.ts'
 import { checkGiven, checkOptions } from '../check.ts'
 import { checkName } from '../lookup/query.ts'
 import type { Journal } from './journal.ts'
-import { recordOfChange, recordOfDegraded, recordOfOutlier, recordOfVerdict } from './records.ts'
-import type { NodeVerdict, Step } from './steps.ts'
+import {
+  recordOfChange,
+  recordOfDegraded,
+  recordOfLever,
+  recordOfOutlier,
+  recordOfVerdict,
+  serviceOf,
+} from './records.ts'
+import type { Note, Step } from './steps.ts'
 import type { HistoryOptions, JournalRecord } from './types.ts'
 
 const DEFAULT_LIMIT = 1_000
@@ -17,8 +24,8 @@ export interface Selection {
   readonly service: string | undefined
   /** Whether verdicts about this node are wanted. */
   readonly hasNode: (node: NodeId) => boolean
-  /** Whether isolations and freezes are wanted. */
-  readonly hasDegraded: boolean
+  /** Whether isolations, freezes and levers without a service are wanted. */
+  readonly hasGeneral: boolean
 }
 
 /** Makes a record. Records that are only counted cost no text. */
@@ -36,8 +43,8 @@ export function readHistory(
   checkGiven('since', since, momentFault)
   checkGiven('limit', limit, limitFault)
   const isAll = service === undefined
-  const items = inOrder(journal.steps(), journal.verdicts()).filter(({ at }) => at >= since)
-  return lastRecords(items, { service, hasNode: () => isAll, hasDegraded: isAll }, limit)
+  const items = inOrder(journal.steps(), journal.notes()).filter(({ at }) => at >= since)
+  return lastRecords(items, { service, hasNode: () => isAll, hasGeneral: isAll }, limit)
 }
 
 /** Why this is not a moment; undefined when it is one. */
@@ -49,13 +56,13 @@ const limitFault = (limit: number): string | undefined =>
     ? undefined
     : `must be a whole number from 1 to ${MAX_LIMIT}`
 
-/** Steps and verdicts in the order in which they happened. */
-export const inOrder = (steps: readonly Step[], verdicts: readonly NodeVerdict[]): (Step | NodeVerdict)[] =>
-  [...steps, ...verdicts].sort((a, b) => a.order - b.order)
+/** Steps and notes in the order in which they happened. */
+export const inOrder = (steps: readonly Step[], notes: readonly Note[]): (Step | Note)[] =>
+  [...steps, ...notes].sort((a, b) => a.order - b.order)
 
 /** The newest records of these items, oldest first. Frozen. */
 export function lastRecords(
-  items: readonly (Step | NodeVerdict)[],
+  items: readonly (Step | Note)[],
   selection: Selection,
   limit: number,
 ): readonly JournalRecord[] {
@@ -68,9 +75,9 @@ export function lastRecords(
   return Object.freeze(records.reverse())
 }
 
-/** The wanted records of a step or a verdict, oldest first. */
-export function recordsOf(item: Step | NodeVerdict, selection: Selection): LazyRecord[] {
-  const { service, hasNode, hasDegraded } = selection
+/** The wanted records of a step or a note, oldest first. */
+export function recordsOf(item: Step | Note, selection: Selection): LazyRecord[] {
+  const { service, hasNode, hasGeneral } = selection
   const isWanted = (name: string): boolean => service === undefined || name === service
   if ('silentMs' in item) return hasNode(item.node) ? [() => recordOfVerdict(item)] : []
   switch (item.kind) {
@@ -81,12 +88,18 @@ export function recordsOf(item: Step | NodeVerdict, selection: Selection): LazyR
     case 'outlier':
     case 'outlier_ended':
       return isWanted(item.service) ? [() => recordOfOutlier(item)] : []
+    case 'lever_pulled':
+    case 'lever_ended': {
+      const name = serviceOf(item)
+      return (name === undefined ? hasGeneral : isWanted(name)) ? [() => recordOfLever(item)] : []
+    }
     case 'degraded':
     case 'restored':
-      return hasDegraded ? [() => recordOfDegraded(item)] : []
-    // The verdict about the node tells the same.
+      return hasGeneral ? [() => recordOfDegraded(item)] : []
+    // Only `why` needs them. A verdict or a change of the same moment tells the cause.
     case 'suspicion':
     case 'stale_ended':
+    case 'stale_replaced':
       return []
   }
 }

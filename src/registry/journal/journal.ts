@@ -1,18 +1,20 @@
 import type { NodeId } from '../../core/frame.ts'
+import { entrySizeOf } from '../../core/heap-size.ts'
 import type { Clock } from '../../tracker/ports.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { NodeInfo, Suspicion } from '../../tracker/types.ts'
-import { incarnationOf, ownerOf } from '../definition/instance.ts'
+import { incarnationOf, ownerOf, type ServiceEntry } from '../definition/instance.ts'
 import type { DegradedReason } from '../events.ts'
+import type { Lever, LeverAuthor, LeverEndReason } from '../levers/types.ts'
 import type { Cause } from '../state/announcer.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import { BoundedLog } from './bounded-log.ts'
 import { sizeOfChanges, STEP_BYTES, VERDICT_EVENTS } from './steps.ts'
-import type { NodeVerdict, Stamp, Step } from './steps.ts'
+import type { NodeVerdict, Note, Stamp, Step } from './steps.ts'
 
-/** Verdicts have their own part of the memory. So many changes of services cannot push them out, nor the reverse. */
-const VERDICT_SHARE = 1 / 4
+/** Notes have their own part of the memory. So many changes of services cannot push them out, nor the reverse. */
+const NOTE_SHARE = 1 / 4
 
 export interface JournalPorts {
   readonly tracker: Tracker
@@ -30,17 +32,16 @@ interface VerdictEvent {
 }
 
 /**
- * Keeps the last steps of what lookups see, and the last verdicts about nodes. It makes one object for each diff, none for
+ * Keeps the last steps of what lookups see, and the last verdicts and levers. It makes one object for each diff, none for
  * an entry, and no text. `history.ts` and `why.ts` read it.
  */
 export class Journal {
   readonly #ports: JournalPorts
   readonly #steps: BoundedLog<Step>
-  readonly #verdicts: BoundedLog<NodeVerdict>
+  readonly #notes: BoundedLog<Note>
   /** The suspicions after the last step. */
   readonly #suspicions = new Map<NodeId, Suspicion>()
-  /** Since when each present reason for `degraded` has applied, ms since the epoch. */
-  readonly #degradedSince = new Map<DegradedReason, number>()
+  readonly #degraded = new Set<DegradedReason>()
   #horizon: Pick<Stamp, 'at' | 'revision'>
   #order = 0
   #unfollow: () => void = () => undefined
@@ -49,8 +50,8 @@ export class Journal {
     const { maxJournalBytes, clock } = ports
     this.#ports = ports
     this.#horizon = { at: clock.wallNow(), revision: 0 }
-    this.#verdicts = new BoundedLog(maxJournalBytes * VERDICT_SHARE)
-    this.#steps = new BoundedLog(maxJournalBytes * (1 - VERDICT_SHARE), ({ at, revision }) => {
+    this.#notes = new BoundedLog(maxJournalBytes * NOTE_SHARE)
+    this.#steps = new BoundedLog(maxJournalBytes * (1 - NOTE_SHARE), ({ at, revision }) => {
       this.#horizon = { at, revision }
     })
   }
@@ -65,9 +66,9 @@ export class Journal {
     return this.#suspicions
   }
 
-  /** The present reasons for `degraded`, each with its start in ms since the epoch. */
-  get degradedSince(): ReadonlyMap<DegradedReason, number> {
-    return this.#degradedSince
+  /** The present reasons for `degraded`. */
+  get degraded(): ReadonlySet<DegradedReason> {
+    return this.#degraded
   }
 
   /** A new list, oldest first. */
@@ -76,8 +77,8 @@ export class Journal {
   }
 
   /** A new list, oldest first. */
-  verdicts(): NodeVerdict[] {
-    return this.#verdicts.list()
+  notes(): Note[] {
+    return this.#notes.list()
   }
 
   /** Keeps the verdicts of the tracker, until `stop`. */
@@ -97,7 +98,7 @@ export class Journal {
   stop(): void {
     this.#unfollow()
     this.#steps.clear()
-    this.#verdicts.clear()
+    this.#notes.clear()
     this.#suspicions.clear()
     this.#horizon = this.#stamp(0)
   }
@@ -108,7 +109,7 @@ export class Journal {
     this.reviewSuspicion(node)
     if (changes.length === 0) return
     const { index, maxJournalBytes } = this.#ports
-    const { reason, reasons } = cause
+    const { reason, reasons, isLever = false } = cause
     const { order, at, revision, bytes } = this.#stamp(sizeOfChanges(changes, cause, maxJournalBytes))
     const nodeName = index.nodes.nameOf(node)
     // Field by field: `...` is slower, and a diff as the cause would keep its lists alive.
@@ -123,6 +124,7 @@ export class Journal {
       changes,
       reason,
       reasons,
+      isLever,
     })
   }
 
@@ -142,6 +144,11 @@ export class Journal {
     this.#steps.add({ kind: 'stale_ended', node, ...this.#stamp(STEP_BYTES) })
   }
 
+  /** A rule of this node changed an instance of a silent node, or dropped it. */
+  staleReplaced(entry: ServiceEntry, by: ServiceEntry | undefined): void {
+    this.#steps.add({ kind: 'stale_replaced', entry, by, ...this.#stamp(STEP_BYTES + entrySizeOf(entry)) })
+  }
+
   /** This process began or ended to avoid an instance, given by its id. */
   outlierChanged(service: string, instance: string, isOutlier: boolean): void {
     const node = ownerOf(instance)
@@ -159,17 +166,29 @@ export class Journal {
   /** An isolation or a freeze began or ended. */
   degradedChanged(kind: 'degraded' | 'restored', reason: DegradedReason): void {
     const { tracker, incarnation } = this.#ports
-    const stamp = this.#stamp(STEP_BYTES)
-    if (kind === 'degraded') this.#degradedSince.set(reason, stamp.at)
-    else this.#degradedSince.delete(reason)
+    if (kind === 'degraded') this.#degraded.add(reason)
+    else this.#degraded.delete(reason)
     const self = { node: tracker.id, nodeName: tracker.name, incarnation: incarnation() }
-    this.#steps.add({ kind, reason, ...self, ...stamp })
+    this.#steps.add({ kind, reason, ...self, ...this.#stamp(STEP_BYTES) })
+  }
+
+  /** A lever came into force, or it ended for this reason. */
+  leverChanged(lever: Lever, { id: node, name: nodeName }: LeverAuthor, reason?: LeverEndReason): void {
+    this.#notes.add({
+      kind: reason === undefined ? 'lever_pulled' : 'lever_ended',
+      lever,
+      reason,
+      node,
+      nodeName,
+      incarnation: this.#ports.tracker.nodeInfo(node)?.incarnation ?? 0,
+      ...this.#stamp(STEP_BYTES + 2 * JSON.stringify(lever).length),
+    })
   }
 
   #judged(kind: NodeVerdict['kind'], { node: info, reason }: VerdictEvent): void {
     const { id: node, name: nodeName, incarnation, silentMs } = info
     const { order, at, revision, bytes } = this.#stamp(STEP_BYTES + nodeName.length)
-    this.#verdicts.add({ kind, order, at, revision, bytes, node, nodeName, incarnation, reason, silentMs })
+    this.#notes.add({ kind, order, at, revision, bytes, node, nodeName, incarnation, reason, silentMs })
   }
 
   #stamp(bytes: number): Stamp {

@@ -1,9 +1,10 @@
 import { isRecord } from '../check.ts'
-import { instanceId, stateOf, type ServiceMeta } from '../definition/instance.ts'
+import { instanceId, stateOf, type ServiceEntry, type ServiceMeta } from '../definition/instance.ts'
 import type { DegradedReason } from '../events.ts'
+import { describeLever } from '../levers/describe.ts'
 import { downReason } from '../state/announcer.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
-import type { DegradedStep, NodeVerdict, OutlierStep, ServicesStep } from './steps.ts'
+import type { DegradedStep, LeverNote, NodeVerdict, OutlierStep, ServicesStep } from './steps.ts'
 import type { JournalRecord } from './types.ts'
 
 type Details = Pick<JournalRecord, 'kind' | 'text' | 'from' | 'to' | 'reason'>
@@ -28,7 +29,7 @@ export function recordOfChange(step: ServicesStep, change: ServiceChange): Journ
     node,
     nodeName,
     ...details,
-    text: `${subject} ${text}`,
+    text: `${subject} ${text}${step.isLever === true ? ', because of a lever' : ''}`,
   })
 }
 
@@ -42,7 +43,10 @@ function describeChange(change: ServiceChange, step: ServicesStep): Details {
     case 'changed': {
       const [{ meta }, { meta: was }] = [change.entry, change.previous]
       const [from, to] = [stateOf(was), stateOf(meta)]
-      const text = from === to ? describeFields(was, meta) : `went from ${from} to ${to}${because(meta)}`
+      const text =
+        from === to
+          ? describeFields(change.previous, change.entry)
+          : `went from ${from} to ${to}${because(meta)}`
       return { kind: 'service_changed', from, to, ...reasonOf(meta), text }
     }
     case 'down': {
@@ -75,8 +79,10 @@ const FIELDS = [
   'metadata',
 ] as const satisfies readonly (keyof ServiceMeta)[]
 
-function describeFields(was: ServiceMeta, meta: ServiceMeta): string {
-  const changed = FIELDS.filter((field) => JSON.stringify(was[field]) !== JSON.stringify(meta[field]))
+function describeFields(was: ServiceEntry, entry: ServiceEntry): string {
+  const differ = (a: unknown, b: unknown): boolean => JSON.stringify(a) !== JSON.stringify(b)
+  const changed: string[] = FIELDS.filter((field) => differ(was.meta[field], entry.meta[field]))
+  if (differ(was.levers, entry.levers)) changed.push('levers')
   return changed.length === 0 ? 'was written again' : `changed its ${changed.join(', ')}`
 }
 
@@ -121,6 +127,24 @@ export function recordOfOutlier(step: OutlierStep): JournalRecord {
   const text = `${service} on ${nodeName || node} ${what}`
   return Object.freeze({ at, revision, incarnation, kind, service, instance, node, nodeName, text })
 }
+
+/** Puts the start or the end of a lever into words. */
+export function recordOfLever(note: LeverNote): JournalRecord {
+  const { at, revision, incarnation, kind, node, nodeName, lever, reason = lever.reason } = note
+  const service = serviceOf(note)
+  const who = nodeName || node
+  const what = `the lever ${lever.id} (${describeLever(lever)})`
+  const text =
+    kind === 'lever_pulled'
+      ? `${who} pulled ${what}: ${reason}`
+      : `${what} has ended: ${reason === 'released' ? `released by ${who}` : reason}`
+  const common = { at, revision, incarnation, kind, node, nodeName, reason, text }
+  return Object.freeze({ ...common, ...(service !== undefined && { service }) })
+}
+
+/** The service that a lever names. Undefined: it may act on all. */
+export const serviceOf = ({ lever }: LeverNote): string | undefined =>
+  'service' in lever ? lever.service : undefined
 
 const DEGRADATIONS: Readonly<Record<DegradedStep['kind'], Readonly<Record<DegradedReason, string>>>> = {
   degraded: {

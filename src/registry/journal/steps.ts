@@ -1,7 +1,9 @@
 import type { NodeId } from '../../core/frame.ts'
 import { entrySizeOf } from '../../core/heap-size.ts'
 import type { DownReason, Suspicion, SuspicionReason } from '../../tracker/types.ts'
+import type { ServiceEntry } from '../definition/instance.ts'
 import type { DegradedReason } from '../events.ts'
+import type { Lever, LeverEndReason } from '../levers/types.ts'
 import type { Cause } from '../state/announcer.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
 import type { Sized } from './bounded-log.ts'
@@ -41,6 +43,13 @@ interface StaleEndStep extends Stamp {
   readonly node: NodeId
 }
 
+/** The option `authorize` or a lever changed an instance of a silent node, or dropped it. */
+interface StaleReplacementStep extends Stamp {
+  readonly kind: 'stale_replaced'
+  readonly entry: ServiceEntry
+  readonly by: ServiceEntry | undefined
+}
+
 /** This process began or ended to avoid an instance. */
 export interface OutlierStep extends Stamp, Subject {
   readonly kind: 'outlier' | 'outlier_ended'
@@ -54,8 +63,14 @@ export interface DegradedStep extends Stamp, Subject {
   readonly reason: DegradedReason
 }
 
-/** A change of what lookups depend on. Each step can be undone, so the present and the steps give every past state. */
-export type Step = ServicesStep | SuspicionStep | StaleEndStep | OutlierStep | DegradedStep
+/** A change of what lookups depend on. The present and the steps together give every past state. */
+export type Step =
+  | ServicesStep
+  | SuspicionStep
+  | StaleEndStep
+  | StaleReplacementStep
+  | OutlierStep
+  | DegradedStep
 
 /** The events of the tracker that judge a node. */
 export const VERDICT_EVENTS = [
@@ -74,6 +89,17 @@ export interface NodeVerdict extends Stamp, Subject {
   readonly reason: DownReason | SuspicionReason | undefined
   readonly silentMs: number
 }
+
+/** A lever came into force or ended. The subject is the node that did it. */
+export interface LeverNote extends Stamp, Subject {
+  readonly kind: 'lever_pulled' | 'lever_ended'
+  readonly lever: Lever
+  /** Why it ended. */
+  readonly reason: LeverEndReason | undefined
+}
+
+/** A decision that explains steps. Lookups do not depend on it. */
+export type Note = NodeVerdict | LeverNote
 
 /** A step or a verdict with its numbers, a node id and a name, bytes. */
 export const STEP_BYTES = 400

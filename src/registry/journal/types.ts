@@ -16,6 +16,8 @@ export const JOURNAL_KINDS = [
   'node_suspected',
   'node_flapping',
   'node_recovered',
+  'lever_pulled',
+  'lever_ended',
   'degraded',
   'restored',
 ] as const
@@ -37,7 +39,7 @@ export interface JournalRecord {
   /** Id of the instance. */
   readonly instance?: string
   readonly version?: string
-  /** The owner of the instance, or the node that was judged. For `degraded` and `restored`: this node. */
+  /** The owner of the instance, the node that was judged, or the one that moved a lever. For `degraded` and `restored`: this node. */
   readonly node: NodeId
   /** The name that the node had then; '' if it was not known. */
   readonly nodeName: string

@@ -127,6 +127,7 @@ export class LeverDesk implements Levers {
 
   #began(lever: Lever): void {
     const { log, services, dispatch } = this.#parts
+    services.journal.leverChanged(lever, lever.by)
     this.#apply(() => {
       log.leverPulled(lever)
       services.audit.lever('lever_pull', lever, lever.by, lever.reason)
@@ -137,6 +138,7 @@ export class LeverDesk implements Levers {
   #ended(lever: Lever, reason: LeverEndReason, by: LeverAuthor): void {
     const { tracker, log, services, dispatch } = this.#parts
     if (lever.by.id === tracker.id) this.#own.withdraw(lever.id, reason)
+    services.journal.leverChanged(lever, by, reason)
     this.#apply(() => {
       log.leverEnded(lever, reason, by)
       services.audit.lever('lever_end', lever, by, reason)

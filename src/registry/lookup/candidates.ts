@@ -1,4 +1,4 @@
-import type { CallTracker } from '../balance/call-tracker.ts'
+import type { Outliers } from '../balance/call-tracker.ts'
 import { divide, isShifted, withoutZeroShare, type Part } from '../levers/shares.ts'
 import { judge } from './query.ts'
 import type { NodeView, Query, Verdict } from './query.ts'
@@ -61,7 +61,7 @@ export function findCandidates(
   query: Query,
   record: ServiceRecord,
   nodes: NodeView,
-  calls: CallTracker,
+  calls: Outliers,
   tried: readonly Pick<Instance, 'id'>[] = [],
 ): Candidates {
   const trusted: LookupHit[] = []
@@ -87,14 +87,14 @@ export function findCandidates(
 }
 
 /** Narrows matching instances down to those that get calls. They must be sorted, the highest version first. */
-export function narrow(query: Query, hits: readonly LookupHit[], calls: CallTracker): Choice {
+export function narrow(query: Query, hits: readonly LookupHit[], calls: Outliers): Choice {
   if (hits.some(({ service }) => isShifted(service))) return narrowShifted(query, hits, calls)
   const inUse = withVersions(query, hits)
   return { hits: choose(query, inUse, calls), parts: undefined, lowestVersion: inUse.at(-1)?.service.version }
 }
 
 /** Narrows each part down by itself. A part whose calls all fail loses its share. */
-function narrowShifted(query: Query, hits: readonly LookupHit[], calls: CallTracker): Choice {
+function narrowShifted(query: Query, hits: readonly LookupHit[], calls: Outliers): Choice {
   const usable = withoutOutliers(calls, withoutZeroShare(hits, instanceOf))
   const parts = divide(usable, instanceOf).map(({ items, share }) => ({
     items: choose(query, withVersions(query, items), calls),
@@ -120,7 +120,7 @@ const hasVersion = (hit: LookupHit | undefined, version: string): boolean =>
   hit === undefined || compareVersions(hit.service.version, version) === 0
 
 /** Narrows instances down: by weight first, then outliers, then zone. A condition that no instance meets is ignored. */
-const choose = (query: Query, hits: readonly LookupHit[], calls: CallTracker): readonly LookupHit[] =>
+const choose = (query: Query, hits: readonly LookupHit[], calls: Outliers): readonly LookupHit[] =>
   inZone(query, withoutOutliers(calls, withWeight(query, hits)))
 
 function withWeight({ balance }: Query, hits: readonly LookupHit[]): readonly LookupHit[] {
@@ -129,7 +129,7 @@ function withWeight({ balance }: Query, hits: readonly LookupHit[]): readonly Lo
   return weighty.length > 0 ? weighty : hits
 }
 
-function withoutOutliers(calls: CallTracker, hits: readonly LookupHit[]): readonly LookupHit[] {
+function withoutOutliers(calls: Outliers, hits: readonly LookupHit[]): readonly LookupHit[] {
   if (calls.outliers === 0) return hits
   const others = hits.filter(({ service }) => !calls.isOutlier(service.id))
   return others.length > 0 ? others : hits

@@ -1,6 +1,6 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
-import type { CallTracker } from '../balance/call-tracker.ts'
+import type { Outliers } from '../balance/call-tracker.ts'
 import { findCandidates, findEligible } from './candidates.ts'
 import { isOutOfService, readEntry } from '../definition/instance.ts'
 import { metadataFault } from '../definition/schema.ts'
@@ -28,7 +28,7 @@ export function explainInstances(
   query: Query,
   record: ServiceRecord,
   nodes: NodeView,
-  calls: CallTracker,
+  calls: Outliers,
   staleInstances: ReadonlySet<string> = NOBODY,
 ): Explanation[] {
   const { hits, lowestVersion } = findCandidates(query, record, nodes, calls)
@@ -142,7 +142,7 @@ function whyNotChosen(
   instance: Instance,
   best: Instance,
   { balance }: Query,
-  calls: CallTracker,
+  calls: Outliers,
 ): VisibleReason {
   const usesWeights = balance === 'weighted' || balance === 'hash'
   if (usesWeights && instance.weight === 0 && best.weight > 0) return 'weight'

@@ -3,6 +3,8 @@ import type { Clock, Random } from '../../tracker/ports.ts'
 import { CallTracker } from '../balance/call-tracker.ts'
 import type { OutlierRules } from '../balance/outlier.ts'
 import { checkOptions } from '../check.ts'
+import type { PastLookup, WhyOptions } from '../journal/types.ts'
+import { explainPast } from '../journal/why.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
 import type { ServiceState } from '../state/service-state.ts'
 import type { Instance, ServiceRef } from '../types.ts'
@@ -139,6 +141,10 @@ export class Lookups {
       ...explainRefused(services.refusedInstances(name)),
       ...explainInvalid(services.entries(name)),
     ]
+  }
+
+  why(service: ServiceRef, requirement?: string, options?: WhyOptions): PastLookup {
+    return explainPast({ ...this.#parts, calls: this.#calls }, service, requirement, options)
   }
 
   services(name?: string, options: Pick<FilterOptions, 'node'> = {}): readonly Instance[] {

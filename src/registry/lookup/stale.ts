@@ -1,4 +1,4 @@
-import type { CallTracker } from '../balance/call-tracker.ts'
+import type { CallTracker, Outliers } from '../balance/call-tracker.ts'
 import { findCandidates, narrow, type Choice } from './candidates.ts'
 import { judge } from './query.ts'
 import type { Query } from './query.ts'
@@ -50,7 +50,7 @@ export function findStale(query: Query, index: ServiceIndex): StaleSet | undefin
 }
 
 /** Narrows stale instances down, as a lookup does with matching ones. */
-function chooseStale(query: Query, { instances }: StaleSet, degraded: boolean, calls: CallTracker): Choice {
+function chooseStale(query: Query, { instances }: StaleSet, degraded: boolean, calls: Outliers): Choice {
   const hits = instances.map((service) =>
     Object.freeze<LookupHit>({ ok: true, service, stale: true, degraded }),
   )
@@ -58,7 +58,7 @@ function chooseStale(query: Query, { instances }: StaleSet, degraded: boolean, c
 }
 
 /** Ids of the instances that a lookup would return as stale. */
-export function staleIds(query: Query, index: ServiceIndex, calls: CallTracker): ReadonlySet<string> {
+export function staleIds(query: Query, index: ServiceIndex, calls: Outliers): ReadonlySet<string> {
   const record = index.get(query.name)
   const finds = record !== undefined && findCandidates(query, record, index.nodes, calls).hits.length > 0
   const staleInstances = finds || query.stale === 'fail-closed' ? undefined : findStale(query, index)

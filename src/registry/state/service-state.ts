@@ -107,6 +107,7 @@ export class ServiceState {
       {
         // Nothing ages during a freeze.
         now: () => this.#frozenAt ?? clock.now(),
+        replaced: (entry, by) => this.journal.staleReplaced(entry, by),
         // Not synchronously: a lookup is running. After the call of `close` there are no events about services.
         returned: (name) =>
           queueMicrotask(() => {

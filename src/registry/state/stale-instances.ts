@@ -25,6 +25,8 @@ export interface StaleInstancesPorts {
   readonly now: () => number
   /** Lookups of this service have started to return stale instances. Called once per episode. */
   readonly returned: (service: string) => void
+  /** `review` has replaced an instance of a silent node, or dropped it. */
+  readonly replaced?: (entry: ServiceEntry, by: ServiceEntry | undefined) => void
 }
 
 /**
@@ -85,6 +87,7 @@ export class StaleInstances {
         const entry = review(change.entry)
         if (entry === change.entry) return [change]
         replaced.push(change)
+        this.#ports.replaced?.(change.entry, entry)
         if (entry !== undefined) return [{ ...change, entry }]
         this.#lostAbilities.delete(instanceId(change.entry))
         return []

@@ -59,6 +59,9 @@ describe('the output and the exit code equal those of the console', () => {
     [EXIT.usage, 'lookup|Orders|~> x'],
     [EXIT.usage, 'lookup|Orders|--state|tired'],
     [EXIT.ok, 'explain|Orders|1.0.0'],
+    [EXIT.failed, 'why|Orders|1.0.0|--at|2020-01-01T00:00Z'],
+    [EXIT.usage, 'why|Orders|--at|noon'],
+    [EXIT.ok, 'history|Orders|--since|1h|--limit|1'],
     [EXIT.ok, 'watch|Orders|--count|1'],
     [EXIT.usage, 'watch|Orders|~> x'],
   ])('%i: %s', async (code, line) => {

@@ -131,3 +131,24 @@ test.each([
   const [a] = await cluster(1, { net })
   expect(() => a!.registry.history(name, options as never)).toThrow(text)
 })
+
+test('a lever is recorded with its author and reason, and so is its effect', async () => {
+  using net = new SimulatedNetwork({ seed: 1 })
+  const [a] = (await cluster(2, { net })) as Two
+  a.registry.register(BILLING)
+  const terms = { reason: 'bad build', forMs: 5_000, scope: 'node' } as const
+  a.registry.levers.pull({ kind: 'out-of-service', service: 'Billing', ...terms })
+  a.registry.levers.pull({ kind: 'shift', service: 'Mail', zone: 'east', percent: 0, ...terms })
+  await net.run(6_000)
+  expect(
+    a.registry
+      .history('Billing', { limit: 4 })
+      .map(({ text }) => text)
+      .sort(),
+  ).toEqual([
+    expect.stringMatching(/^Billing 2.1.0 on a went from ready to unready.*, because of a lever$/),
+    'Billing 2.1.0 on a went from unready to ready, because of a lever',
+    expect.stringMatching(/^a pulled the lever .*Billing.*: bad build$/),
+    expect.stringMatching(/^the lever .* has ended: expired$/),
+  ])
+})
