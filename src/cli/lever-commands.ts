@@ -84,9 +84,14 @@ export function addLeverCommands(define: DefineCommand, sendQuery: SendQuery): v
   withConsoleFlags(defineKind('release <id>', 'end a lever before its time')).action(
     (id: string, { socket }: Flags) => sendQuery({ command: 'release', args: { id } }, socket),
   )
-  lever.allowExcessArguments().action(() => {
-    throw new UsageError(`lever needs one of ${Object.keys(KINDS).join(', ')}, release; see rollcall --help`)
-  })
+  lever
+    .allowExcessArguments()
+    .allowUnknownOption()
+    .action(() => {
+      throw new UsageError(
+        `lever needs one of ${Object.keys(KINDS).join(', ')}, release; see rollcall --help`,
+      )
+    })
 }
 
 function specOf(kind: string, flags: Flags): Readonly<Record<string, unknown>> {

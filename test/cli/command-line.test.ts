@@ -14,6 +14,8 @@ const COMMANDS = [
   'events',
   'drain',
   'metrics',
+  'levers',
+  'lever',
   'console',
   'agent',
 ]
@@ -28,6 +30,15 @@ describe('help', () => {
       const lines = out.split('\n')
       expect(lines.length).toBeLessThanOrEqual(24)
       for (const line of lines) expect(line.length, line).toBeLessThanOrEqual(80)
+    },
+  )
+
+  test.each(['ignore-probe', 'out-of-service', 'add-instance', 'shift', 'limit-removal', 'release'])(
+    'the help of the lever %s fits into 80 columns',
+    async (kind) => {
+      const { out } = await runCommand(['lever', kind, '--help'])
+      expect(out).toContain(`Usage: rollcall lever ${kind}`)
+      for (const line of out.split('\n')) expect(line.length, line).toBeLessThanOrEqual(80)
     },
   )
 

@@ -145,3 +145,15 @@ describe('invalid files and options are rejected', () => {
     )
   })
 })
+
+test('the administrators come from the config file, and the token for levers from a file or the environment', async () => {
+  const config = await createFile('config.json', { administrators: ['a'], http: { adminToken: 'config' } })
+  const env = { ROLLCALL_ADMIN_TOKEN: 'env' }
+  const adminTokenFile = await createFile('token', 'file\n')
+  expect(await read({ config })).toMatchObject({
+    registry: { administrators: ['a'] },
+    http: { adminToken: 'config' },
+  })
+  expect((await read({ config }, env)).http).toEqual({ adminToken: 'env' })
+  expect((await read({ config, adminTokenFile }, env)).http).toEqual({ adminToken: 'file' })
+})

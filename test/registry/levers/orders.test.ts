@@ -172,14 +172,47 @@ describe('L3 L4: a lever ends by itself, and does not come back', () => {
       pull(admin, FREEZE)
       await net.run(34_000)
       const late = await join(nodes)
-      await net.run(10_000)
-      expect([late.registry.frozen, readyVersions(late).length]).toEqual([true, 4])
+      await net.run(TOLD_MS)
+      late.registry.register({ name: 'Billing', version: '1.0.0' })
+      await net.run(8_000)
+      expect([late.registry.frozen, readyVersions(late).length]).toEqual([true, 5])
       // Without the administrator, only its own clock can end the lever.
       net.isolate(admin)
       await net.run(15_000)
       expect(late.registry.frozen).toBe(true)
       await net.run(1_000 + REFRESH_MS)
       expect([late.registry.frozen, endings(late)]).toEqual([false, ['expired']])
+    })
+  })
+})
+
+describe('a node that joins after the administrator fell silent', () => {
+  test('does not count that silence as time of the lever', async () => {
+    await withCluster(async (nodes) => {
+      const { net, admin } = nodes
+      pull(admin, FREEZE)
+      await net.run(TOLD_MS)
+      net.isolate(admin)
+      admin.stall(10 * MINUTE_MS)
+      await net.run(20_000)
+      const late = await join(nodes)
+      await net.run(TOLD_MS)
+      expect(late.registry.levers.list()).toMatchObject([{ by: { name: 'admin' } }])
+      await net.run(MINUTE_MS - 20_000)
+      expect(endings(late)).toEqual(['expired'])
+    })
+  })
+
+  test('does not get the lever if the administrator is down by then', async () => {
+    await withCluster(async (nodes) => {
+      const { net, admin } = nodes
+      pull(admin, { ...FREEZE, forMs: 10 * MINUTE_MS })
+      await net.run(TOLD_MS)
+      admin.crash()
+      await net.run(MINUTE_MS)
+      const late = await join(nodes)
+      await net.run(MINUTE_MS)
+      expect(late.events('lever_pulled')).toEqual([])
     })
   })
 })

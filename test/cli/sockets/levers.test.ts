@@ -1,0 +1,109 @@
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { EXIT } from '../../../src/cli/exit.ts'
+import { ReplCommands } from '../../../src/console/server/repl-commands.ts'
+import { openConsole } from '../../../src/console/server/console.ts'
+import type { Lever } from '../../../src/registry/levers/types.ts'
+import { inspect } from 'node:util'
+import { CLUSTER } from '../../cluster-name.ts'
+import { makeFolder, startRegistry } from '../../console/fixtures.ts'
+import { waitFor } from '../../wait-for.ts'
+import { linesOf, runCommand } from '../run-command.ts'
+import { startSidecar } from '../sidecar.ts'
+
+const TERMS = '--reason test --for 15m'
+
+/** Starts an administrator with a console. `run` takes a command line. */
+async function open() {
+  const registry = await startRegistry()
+  registry.reload({ administrators: [registry.tracker.id] })
+  const { path } = await openConsole(registry, { path: join(await makeFolder(), 'c.sock') })
+  return { registry, run: (line: string) => runCommand([...line.split(' '), '--socket', path]) }
+}
+
+test.each([
+  ['freeze --scope node', { scope: 'node' }, 'lookups keep their present state'],
+  ['ignore-probe --service A --probe liveness', { probe: 'liveness' }, 'A ignores its probe liveness'],
+  ['out-of-service --service A --version 1.0.0 --node b', { node: 'b' }, 'A 1.0.0 on b is out of service'],
+  ['out-of-service --instance b/1/2', { instance: 'b/1/2' }, 'instance b/1/2 is out of service'],
+  [
+    'add-instance --service A --version 1.0.0 --address h:1 --zone z',
+    { zone: 'z' },
+    'A 1.0.0 has an instance at h:1',
+  ],
+  ['shift --zone z --percent 2.5', { percent: 2.5 }, 'zone z gets 2.5 % of every service'],
+  [
+    'limit-removal --service A --max-share 0.29 --window 1.5m',
+    { windowMs: 90_000 },
+    'A loses at most 29 % in 90 s',
+  ],
+])('lever %s: is pulled, listed and released', async (line, fields, effect) => {
+  const { registry, run } = await open()
+  const lever = JSON.parse((await run(`lever ${line} ${TERMS} --json`)).out) as Lever
+  expect(registry.levers.list()).toMatchObject([{ id: lever.id, reason: 'test', forMs: 900_000, ...fields }])
+  expect(linesOf((await run('levers')).out).map((row) => row.split(/ {2,}/))).toEqual([
+    ['id', 'scope', 'by', 'left', 'reason', 'effect'],
+    [lever.id, lever.scope, 'billing-1', expect.stringMatching(/^1\d min$/), 'test', effect],
+  ])
+  expect(linesOf((await run(`lever release ${lever.id}`)).out).at(-1)).toBe('released')
+  expect(await run('levers')).toEqual({ code: EXIT.ok, out: '(no levers)\n', errors: '' })
+})
+
+test.each([
+  ['lever freeze --for 1m', EXIT.usage, "required option '--reason <text>'"],
+  ['lever freeze --reason test', EXIT.usage, "required option '--for <duration>'"],
+  ['lever freeze --reason test --for 60', EXIT.usage, 'with the unit ms, s, m or h'],
+  ['lever freeze --reason test --for 25h', EXIT.usage, 'forMs is 90000000'],
+  [`lever freeze --service A ${TERMS}`, EXIT.usage, "unknown option '--service'"],
+  [`lever out-of-service ${TERMS}`, EXIT.usage, 'needs service, instance or node'],
+  [`lever unfreeze ${TERMS}`, EXIT.usage, 'lever needs one of freeze, ignore-probe'],
+  ['lever release 0000000a', EXIT.failed, 'ROLLCALL_LEVER_UNKNOWN'],
+])('%s fails with one line', async (line, code, message) => {
+  const { registry, run } = await open()
+  const result = await run(line)
+  expect([result.code, linesOf(result.errors)]).toEqual([code, [expect.stringContaining(message)]])
+  expect(registry.levers.list()).toEqual([])
+})
+
+test('the console pulls, lists and releases, and escapes the reason', async () => {
+  const registry = await startRegistry()
+  const { pull, levers, release } = new ReplCommands(registry, { width: 200, print: () => undefined })
+    .globals as Record<'pull' | 'levers' | 'release', (argument?: unknown) => Lever>
+  const { id } = pull({ kind: 'freeze', reason: 'a\u202eb', forMs: 7_500_000, scope: 'node' })
+  expect(inspect(levers())).toMatch(new RegExp(`\n${id} +node +billing-1 +2 h \\d min +a\\\\u\\{202e\\}b`))
+  expect(registry.frozen).toBe(true)
+  release(id)
+  expect(registry.frozen).toBe(false)
+})
+
+test('a lever goes from the command, over HTTP and an administrator, to another agent', async () => {
+  const folder = await makeFolder()
+  const tokenFile = join(folder, 'token')
+  await writeFile(tokenFile, 'pull-me\n')
+  const own = ['--cluster', CLUSTER, '--identity-file', join(folder, 'id'), '--admin-token-file', tokenFile]
+  const first = await startSidecar(own)
+  first.child.kill('SIGTERM')
+  await first.code
+  const listed = ['--administrator', first.ready.node]
+  const { ready: admin } = await startSidecar([...own, ...listed])
+  const { ready: other } = await startSidecar([
+    '--cluster',
+    CLUSTER,
+    ...listed,
+    '--join',
+    admin.addresses[0] ?? '',
+  ])
+  const asAdmin = (line: string) =>
+    runCommand(['--url', admin.url, '--token-file', tokenFile, ...line.split(' ')])
+  const lookup = async () => (await runCommand(['--url', other.url, 'lookup', 'A'])).code
+
+  const { out } = await asAdmin(
+    `lever add-instance --service A --version 1.0.0 --address h:1 ${TERMS} --json`,
+  )
+  await waitFor(async () => expect(await lookup()).toBe(EXIT.ok))
+  const { id } = JSON.parse(out) as Lever
+  expect((await runCommand(['--url', other.url, 'levers'])).out).toContain(id)
+  expect((await asAdmin(`lever release ${id}`)).code).toBe(EXIT.ok)
+  await waitFor(async () => expect(await lookup()).toBe(EXIT.notFound))
+})
