@@ -61,7 +61,7 @@ describe('options', () => {
       TRACKER_DEFAULTS,
       { name: 'end of the node id', zone: 'none', clock: 'system clock', random: 'system random' },
     ],
-    ['Registry', REGISTRY_DEFAULTS, { logger: 'none', authorize: 'none' }],
+    ['Registry', REGISTRY_DEFAULTS, { logger: 'none', authorize: 'none', administrators: 'none' }],
   ])('%s: every default is right', (heading, defaults, others) => {
     expect(secondByFirst(tableUnder(page, heading))).toEqual({ ...printedAll(defaults), ...others })
   })
@@ -181,7 +181,7 @@ describe('HTTP', () => {
 
   test('options', () => {
     expect(secondByFirst(tableUnder(reference('http'), 'Options'))).toEqual({
-      ...{ token: 'none', readToken: 'none', hosts: 'see below', clock: 'system clock' },
+      ...{ token: 'none', readToken: 'none', adminToken: 'none', hosts: 'see below', clock: 'system clock' },
       maxStreamsPerAddress: 'half of `maxStreams`',
       maxRegistrationsPerAddress: 'half of `maxRegistrations`',
       maxConnectionsPerAddress: 'half of `maxConnections`',
@@ -249,7 +249,10 @@ describe('the command', () => {
 
   test('flags of the agent', async () => {
     const listed = tableUnder(reference('command'), 'Agent').map(([flag]) => flag)
-    expect(listed).toEqual((await flagsOf('agent')).filter((flag) => flag !== '--help'))
+    // The help names the flags for levers in a sentence, because its table is full.
+    const inText =
+      /^For levers: .*/m.exec((await runCommand(['agent', '--help'])).out)?.[0].match(/--[\w-]+/g) ?? []
+    expect(listed).toEqual([...(await flagsOf('agent')).filter((flag) => flag !== '--help'), ...inText])
   })
 })
 

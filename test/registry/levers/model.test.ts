@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { RegistrationHandle } from '../../../src/registry/registration/handle.ts'
-import type { Instance } from '../../../src/registry/types.ts'
+import type { Authorize, Instance } from '../../../src/registry/types.ts'
 import type { SimNode } from '../../../src/testing/index.ts'
 import { onSeeds } from '../../cluster/scenario.ts'
 import { leverCluster, leverIds, MINUTE_MS, pull, type ShortSpec } from './lever-cluster.ts'
@@ -74,7 +74,8 @@ test('under random levers, writes and splits, events and lookups agree; in the e
       () => pull(any([admin, deputy]), { ...any(SPECS), forMs: any([3_000, 20_000, MINUTE_MS]) }),
       () => pull(caller, { ...any(SPECS), scope: 'node', forMs: 10_000 }),
       () => leverIds(admin).length > 0 && admin.registry.levers.release(any(leverIds(admin))),
-      () => caller.registry.reload({ authorize: any([() => true, ({ name }) => name !== 'owner']) }),
+      () =>
+        caller.registry.reload({ authorize: any<Authorize>([() => true, ({ name }) => name !== 'owner']) }),
       () => (random.next() < 0.5 ? net.isolate(any(all)) : net.heal()),
     ]
     for (let step = 0; step < 100; step++) {

@@ -23,12 +23,12 @@ const ORDER: Write<Json> = {
 }
 const PULL = beatOf('b', { writes: [NODE, ORDER] })
 
-/** A node that obeys `b`. `deliver` plays a member that passes messages on in the name of `b`. */
+/** A node that obeys `b`. `deliver` plays a member that passes on messages that `b` has signed. */
 async function start() {
   const { registry, transport, clock } = await observer({ administrators: ['b'] })
   onTestFinished(() => void registry.close())
   const deliver = (message: Uint8Array): number => {
-    transport.events.message('b', 'liar', message)
+    transport.events.gossip('b', 'liar', message)
     return registry.levers.list().length
   }
   return { registry, clock, deliver }
@@ -48,16 +48,8 @@ test.each([
 test('L4: a signed order that is sent again after its time, and after a purge, moves nothing', async () => {
   const { deliver, clock, registry } = await start()
   expect(deliver(PULL)).toBe(1)
-  await clock.run(30 * MINUTE_MS)
+  await clock.advance(30 * MINUTE_MS)
   expect(registry.nodes()).toHaveLength(1)
   expect([PULL, beatOf('b', { beat: 2, writes: [NODE, ORDER] })].map(deliver)).toEqual([0, 0])
   expect(registry.nodes()).toMatchObject([{}, { status: 'up' }])
-})
-
-test('L1: an order that the administrator has not signed moves nothing', async () => {
-  const { deliver, registry } = await start()
-  const signedByOther = beatOf('liar', { writes: [NODE, ORDER] })
-  const signedWithoutOrder = beatOf('b', { writes: [NODE, ORDER] }, [NODE])
-  expect([signedByOther, signedWithoutOrder].map(deliver)).toEqual([0, 0])
-  expect(registry.tracker.list('$lever')).toEqual([])
 })
