@@ -11,6 +11,7 @@ import { createApi } from './handler.ts'
 import { defaultHosts } from './requests/hosts.ts'
 import { HTTP_DEFAULTS, splitServerOptions } from './options.ts'
 import type { HttpServerOptions, ListenOptions } from './options.ts'
+import { Turns } from './turns.ts'
 
 /** A running HTTP server for the API of one registry. */
 export interface HttpServer extends AsyncDisposable {
@@ -47,8 +48,12 @@ export async function serveHttp(registry: Registry, options: HttpServerOptions =
   const { listen, handlerOptions } = splitServerOptions(options)
   const { hosts = defaultHosts(listen.host), clock = backgroundClock } = handlerOptions
   const api = createApi(registry, { ...handlerOptions, hosts })
+  // More requests than connections wait only if a client sends several at once.
+  const turns = new Turns(listen.maxConnections)
   const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS }, (request, response) =>
-    api.handle(request, response, undefined),
+    turns.run(() => {
+      if (!request.destroyed) api.handle(request, response, undefined)
+    }),
   )
   server.on('checkContinue', (request, response) =>
     api.handle(request, response, undefined, () => response.writeContinue()),

@@ -5,6 +5,7 @@ import type { FilterOptions, StaleOptions } from '../../registry/lookup/types.ts
 import type { Clock, Timer } from '../../tracker/ports.ts'
 import { backgroundClock } from '../../tracker/time/system.ts'
 import { AddressLimit } from '../requests/address-limit.ts'
+import { Turns } from '../turns.ts'
 import { EventBroadcaster } from './event-broadcaster.ts'
 import { EventStream } from './event-stream.ts'
 import { lastEventId } from './sse.ts'
@@ -36,6 +37,8 @@ export class Streams {
   readonly #streams = new Set<EventStream>()
   readonly #perAddress: AddressLimit
   readonly #stopWatches = new Set<() => void>()
+  /** Each watch has at most one waiting task. */
+  readonly #turns = new Turns(Infinity)
   #heartbeat: Timer | undefined
   #closed = false
 
@@ -71,7 +74,7 @@ export class Streams {
     const last = lastEventId(request)
     const watch = this.#registry.watch(name, requirement, { ...options, since: last && sinceOf(last) })
     this.#open(request, response, (stream) => {
-      const stop = streamWatch(watch, stream)
+      const stop = streamWatch(watch, stream, this.#turns)
       this.#stopWatches.add(stop)
       stream.onClose(() => this.#stopWatches.delete(stop))
     })

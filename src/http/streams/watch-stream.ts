@@ -1,4 +1,5 @@
 import type { ServiceWatch, Since, Snapshot } from '../../registry/watch/types.ts'
+import type { Turns } from '../turns.ts'
 import type { EventStream } from './event-stream.ts'
 import { encodeEvent, type EventId } from './sse.ts'
 
@@ -11,19 +12,24 @@ const encodedSnapshots = new WeakMap<Snapshot, Buffer>()
  *
  * @returns a function that ends the stream earlier, after the snapshot being sent.
  */
-export function streamWatch(watch: ServiceWatch, stream: EventStream): () => void {
+export function streamWatch(watch: ServiceWatch, stream: EventStream, turns: Turns): () => void {
   const snapshots = watch[Symbol.asyncIterator]()
   const stop = (): void => void snapshots.return?.()
   stream.onClose(stop)
-  void sendAll(snapshots, stream)
+  void sendAll(snapshots, stream, turns)
   return stop
 }
 
-async function sendAll(snapshots: AsyncIterator<Snapshot, undefined>, stream: EventStream): Promise<void> {
+async function sendAll(
+  snapshots: AsyncIterator<Snapshot, undefined>,
+  stream: EventStream,
+  turns: Turns,
+): Promise<void> {
   for (;;) {
     const { value } = await snapshots.next()
     if (value === undefined) break
-    await stream.send(encode(value))
+    // A change wakes all watches of its service at once.
+    await new Promise<void>((resolve) => turns.run(() => resolve(stream.send(encode(value)))))
   }
   stream.end()
 }

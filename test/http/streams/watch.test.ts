@@ -13,6 +13,17 @@ const snapshots = (reader: SseClient): Snapshot[] =>
 const versions = (reader: SseClient): string[] =>
   snapshots(reader).map(({ instances }) => instances.map(({ version }) => version).join())
 
+test('a change reaches many watches over several turns of the event loop', async () => {
+  await using fixture = await StreamsFixture.open()
+  const readers = Array.from({ length: 300 }, () => fixture.request('/v1/watch/s'))
+  const countWith = (events: number) => readers.filter((reader) => reader.events.length === events).length
+  await until(() => countWith(1) === readers.length)
+  fixture.registry.register(S)
+  await new Promise(setImmediate)
+  expect(countWith(2)).toBeLessThanOrEqual(100)
+  await until(() => countWith(2) === readers.length)
+})
+
 describe('a watch', () => {
   test('sends the current snapshot of the registry as JSON, then one after every change', async () => {
     await using fixture = await StreamsFixture.open()

@@ -1,0 +1,47 @@
+/** A request needs up to 0.3 ms while its code is cold, and a write to a socket 0.05 ms. So a turn stays below 20 ms. */
+const TASKS_PER_TURN = 50
+
+/**
+ * Spreads a burst of small tasks over several turns of the event loop, so that timers and peers do not wait for all of
+ * them. Tasks run in order. Without a burst, each runs at once. Cost of a task: constant.
+ */
+export class Turns {
+  readonly #maxWaiting: number
+  readonly #waiting = new Set<() => void>()
+  /** Tasks that have run in this turn. */
+  #count = 0
+
+  /** @param maxWaiting - beyond this number, the oldest task runs at once */
+  constructor(maxWaiting: number) {
+    this.#maxWaiting = maxWaiting
+  }
+
+  /** Runs the task now, or in a later turn. Give each function only once. It must not throw. */
+  run(task: () => void): void {
+    if (this.#count < TASKS_PER_TURN && this.#waiting.size === 0) {
+      this.#start(task)
+      return
+    }
+    this.#waiting.add(task)
+    if (this.#waiting.size > this.#maxWaiting) this.#startWaiting(1)
+  }
+
+  #start(task: () => void): void {
+    if (this.#count++ === 0) setImmediate(this.#nextTurn)
+    task()
+  }
+
+  #startWaiting(count: number): void {
+    let left = count
+    for (const task of this.#waiting) {
+      if (left-- === 0) return
+      this.#waiting.delete(task)
+      this.#start(task)
+    }
+  }
+
+  readonly #nextTurn = (): void => {
+    this.#count = 0
+    this.#startWaiting(TASKS_PER_TURN)
+  }
+}

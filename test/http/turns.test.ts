@@ -1,0 +1,25 @@
+import { setImmediate } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { Turns } from '../../src/http/turns.ts'
+
+function burst(turns: Turns, count: number): number[] {
+  const done: number[] = []
+  for (let at = 0; at < count; at++) turns.run(() => done.push(at))
+  return done
+}
+
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at)
+
+test('a burst runs in order, 50 tasks in each turn, and a later task runs at once', async () => {
+  const turns = new Turns(Infinity)
+  const done = burst(turns, 120)
+  for (const count of [50, 100, 120, 120]) {
+    expect(done).toEqual(upTo(count))
+    await setImmediate()
+  }
+  expect(burst(turns, 50)).toEqual(upTo(50))
+})
+
+test('no more tasks wait than the limit', () => {
+  expect(burst(new Turns(10), 120)).toEqual(upTo(110))
+})
