@@ -105,6 +105,9 @@ module.exports = {
       '^(node:)?(events|fs|https?|os|path|stream/consumers|timers/promises|util)$',
     ]),
     only('http', [
+      '^src/registry/(doctor|journal)/types\\.ts$',
+      // Only for `page/client`, which has its own rule.
+      '^(node_modules/preact/|src/tracker/diagnostics/diagnostics\\.ts$)',
       '^src/registry/levers/(shares|types)\\.ts$',
       REGISTRY_API,
       '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain|handle))\\.ts$',
@@ -116,7 +119,12 @@ module.exports = {
       '^(node:)?(crypto|http|net)$',
     ]),
     // It runs in a browser: of the rest it knows types alone.
-    only('http/page/client', ['^src/registry/(lookup/)?types\\.ts$', '^src/tracker/(ports|types)\\.ts$']),
+    only('http/page/client', [
+      '^src/registry/((lookup|doctor|journal|levers)/)?types\\.ts$',
+      '^src/tracker/(ports|types|diagnostics/diagnostics)\\.ts$',
+      '^src/http/streams/status\\.ts$',
+      '^node_modules/preact/',
+    ]),
     {
       name: 'nobody-imports-what-runs-in-a-browser',
       severity: 'error',

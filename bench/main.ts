@@ -14,6 +14,7 @@ const BENCHES = [
   'memory',
   'simulation',
   'http',
+  'page',
   'calls',
   'proxy',
   'docker',

@@ -27,14 +27,19 @@ export const PAGE_FILES: Readonly<
 > = {
 `
 
-/** Bundles the scripts into one file. It is not minified, so that it stays readable in the browser. */
+/** Bundles the scripts into one file. Our own code is not minified, so that it stays readable in the browser. */
 async function bundle(): Promise<string> {
   const { outputFiles } = await build({
-    entryPoints: [`${FOLDER}/client/main.ts`],
+    entryPoints: [`${FOLDER}/client/main.tsx`],
     bundle: true,
     format: 'esm',
     target: 'es2022',
     charset: 'utf8',
+    // The module must not depend on where the packages are installed.
+    preserveSymlinks: true,
+    banner: {
+      js: `/*! This file contains Preact.\n\n${await readFile('node_modules/preact/LICENSE', 'utf8')}*/`,
+    },
     write: false,
   })
   return outputFiles.map(({ text }) => text).join('')

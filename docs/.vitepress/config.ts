@@ -60,6 +60,7 @@ export default defineConfig({
           { text: 'Command and agent', link: '/command' },
           { text: 'Console', link: '/console' },
           { text: 'HTTP', link: '/http' },
+          { text: 'The status page', link: '/page' },
           { text: 'What happened?', link: '/journal' },
           { text: 'Metrics', link: '/metrics' },
         ],

@@ -12,7 +12,7 @@ export const createStreamServer = (streams: Streams): Server =>
     try {
       const { pathname, searchParams } = new URL(request.url ?? '', 'http://localhost')
       const [, name] = /^\/v1\/watch\/(.*)$/.exec(pathname) ?? []
-      if (name === undefined) streams.events(request, response)
+      if (name === undefined) streams.events(request, response, searchParams.has('status'))
       else {
         const requirement = searchParams.get('version') ?? undefined
         streams.watch(request, response, decodeURIComponent(name), requirement, {})

@@ -100,6 +100,12 @@ const LAST_EVENT_ID = queryParameter(
   'Continues after this event. The header Last-Event-ID does the same and has priority.',
 )
 
+const WITH_STATUS = queryParameter(
+  'status',
+  'Adds the event status every 1.5 s. It shows that the node still runs, and says whether it is frozen or isolated.',
+  { type: 'boolean' },
+)
+
 const SELECTION = [
   queryParameter('service', 'Returns only instances of this service. Default: all services.'),
   VERSION,
@@ -208,7 +214,7 @@ export const OPENAPI: OpenApi = {
       ),
     },
     '/v1/events': {
-      get: readOperation('events', 'Streams the events of the cluster.', [LAST_EVENT_ID], {
+      get: readOperation('events', 'Streams the events of the cluster.', [WITH_STATUS, LAST_EVENT_ID], {
         '200': streamResponse(
           'Events such as service_up and node_down, each with its payload as data. A new client first receives begin. The event ' +
             'reset means that events are missing: read all data again.',

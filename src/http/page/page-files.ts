@@ -21,723 +21,1645 @@ export const PAGE_FILES: Readonly<
     <script type="module" src="page.js"></script>
   </head>
   <body>
-    <a class="skip" href="#services">Skip to the services</a>
-
-    <header>
-      <div class="title">
-        <h1>rollcall</h1>
-        <p class="self">as seen by <span id="self" class="text">…</span></p>
-        <p class="state" aria-live="polite">
-          <span id="status">Connecting</span> <span id="status-reason"></span>
-        </p>
-      </div>
-      <nav aria-label="Sections">
-        <a href="#nodes">Nodes</a>
-        <a href="#services">Services</a>
-        <a href="#explain">Explain</a>
-        <a href="#events">Events</a>
-      </nav>
-    </header>
-
-    <main>
-      <noscript><p class="banner">This page needs JavaScript.</p></noscript>
-      <p id="degraded" class="banner" role="status" hidden>
-        Degraded: this node is isolated or frozen. Its data about other nodes may be out of date.
-      </p>
-      <p id="problem" class="banner" role="status"></p>
-      <form id="token-form" class="banner" hidden>
-        <label for="token">Read token</label>
-        <input
-          id="token"
-          type="password"
-          autocomplete="current-password"
-          required
-          pattern="[!-~]+"
-          title="A token has no spaces"
-        />
-        <button type="submit">Use token</button>
-        <span id="token-error" role="alert"></span>
-      </form>
-
-      <dl class="counts">
-        <div>
-          <dt>Services</dt>
-          <dd id="count-services" class="none">–</dd>
-        </div>
-        <div>
-          <dt>Ready</dt>
-          <dd id="count-ready" class="none">–</dd>
-        </div>
-        <div class="warn">
-          <dt>Not ready</dt>
-          <dd id="count-notReady" class="none">–</dd>
-        </div>
-        <div>
-          <dt>Nodes up</dt>
-          <dd id="count-up" class="none">–</dd>
-        </div>
-        <div class="warn">
-          <dt>Nodes suspected</dt>
-          <dd id="count-suspected" class="none">–</dd>
-        </div>
-        <div class="bad">
-          <dt>Nodes down</dt>
-          <dd id="count-down" class="none">–</dd>
-        </div>
-      </dl>
-
-      <div class="parts">
-        <section id="nodes" aria-labelledby="nodes-title" tabindex="-1">
-          <h2 id="nodes-title">Nodes</h2>
-          <table role="table" aria-labelledby="nodes-title">
-            <thead role="rowgroup">
-              <tr role="row">
-                <th role="columnheader" scope="col">Node</th>
-                <th role="columnheader" scope="col">Status</th>
-                <th role="columnheader" scope="col">Silent for</th>
-                <th role="columnheader" scope="col">Zone</th>
-                <th role="columnheader" scope="col">Entries</th>
-                <th role="columnheader" scope="col">Addresses</th>
-                <th role="columnheader" scope="col">Library</th>
-              </tr>
-            </thead>
-            <tbody id="nodes-body" role="rowgroup"></tbody>
-          </table>
-        </section>
-
-        <section id="services" aria-labelledby="services-title" tabindex="-1">
-          <div class="heading">
-            <h2 id="services-title">Services</h2>
-            <p id="filter-result" role="status"></p>
-            <div class="filter" role="search">
-              <label for="filter">Filter</label>
-              <input
-                id="filter"
-                type="text"
-                autocomplete="off"
-                spellcheck="false"
-                placeholder="name, node, version, state"
-                aria-keyshortcuts="/"
-              />
-              <kbd aria-hidden="true">/</kbd>
-            </div>
-          </div>
-          <table role="table" aria-labelledby="services-title">
-            <thead role="rowgroup">
-              <tr role="row">
-                <th role="columnheader" scope="col">Service</th>
-                <th role="columnheader" scope="col">Version</th>
-                <th role="columnheader" scope="col">State</th>
-                <th role="columnheader" scope="col">Node</th>
-                <th role="columnheader" scope="col">Address</th>
-                <th role="columnheader" scope="col">Zone</th>
-                <th role="columnheader" scope="col">Registered</th>
-              </tr>
-            </thead>
-            <tbody id="services-body" role="rowgroup"></tbody>
-          </table>
-        </section>
-
-        <div class="side">
-          <section aria-labelledby="explain-title">
-            <h2 id="explain-title">Explain</h2>
-            <form id="explain" tabindex="-1" aria-labelledby="explain-title">
-              <label for="explain-name">Service</label>
-              <input id="explain-name" type="text" required autocomplete="off" spellcheck="false" />
-              <label for="explain-requirement">Requirement</label>
-              <input
-                id="explain-requirement"
-                type="text"
-                autocomplete="off"
-                spellcheck="false"
-                placeholder="any version, or ~> 2.1"
-              />
-              <button type="submit">Explain</button>
-            </form>
-            <p id="explain-summary" role="status"></p>
-            <ul id="explanations"></ul>
-          </section>
-
-          <section id="events" aria-labelledby="events-title" tabindex="-1">
-            <h2 id="events-title">Events</h2>
-            <ol id="event-list" reversed aria-labelledby="events-title" tabindex="0"></ol>
-          </section>
-        </div>
-      </div>
-    </main>
+    <noscript><p class="banner">This page needs JavaScript.</p></noscript>
+    <div id="page"></div>
   </body>
 </html>
 `,
   },
   '/page.css': {
     type: 'text/css; charset=utf-8',
-    body: `:root {
+    body: `/* Colours. A tone sets --ink for text, --tint behind that text, and --fill for shapes. */
+
+:root {
   color-scheme: light dark;
-  --ground: #f4f6f8;
-  --surface: #ffffff;
-  --line: #d5dbe2;
-  --edge: #7c8794;
-  --text: #1a2028;
-  --soft: #535e6b;
-  --link: #0b5cad;
-  --good: #0f6636;
-  --good-ground: #e1f4e8;
-  --warn: #744800;
-  --warn-ground: #fdf0d3;
-  --bad: #a01c1a;
-  --bad-ground: #fde6e5;
-  --neutral: #434d59;
-  --neutral-ground: #e8ecf0;
+  --ground: light-dark(#f4f6f8, #11151a);
+  --surface: light-dark(#ffffff, #1a2027);
+  --hover: light-dark(#f0f4f9, #222a33);
+  --line: light-dark(#dde2e8, #323b46);
+  --edge: light-dark(#7c8794, #7d8996);
+  --text: light-dark(#1a2028, #e6eaef);
+  --soft: light-dark(#535e6b, #a5b0bd);
+  --link: light-dark(#0b5cad, #84bdff);
+  --alarm: light-dark(#a01c1a, #ffa39d);
   font:
-    15px/1.45 system-ui,
+    14px/1.45 system-ui,
     sans-serif;
+  font-variant-numeric: tabular-nums;
+}
+.good {
+  --ink: light-dark(#0f6636, #86dba8);
+  --tint: light-dark(#e1f4e8, #143322);
+  --fill: light-dark(#2b9359, #46b575);
+  --sign: '✓';
+}
+.warn {
+  --ink: light-dark(#744800, #f2c572);
+  --tint: light-dark(#fdf0d3, #382a0e);
+  --fill: light-dark(#c47f00, #e0a83c);
+  --sign: '!';
+}
+.bad {
+  --ink: var(--alarm);
+  --tint: light-dark(#fde6e5, #431a1a);
+  --fill: light-dark(#d13a35, #f06a63);
+  --sign: '×';
+}
+.neutral {
+  --ink: light-dark(#434d59, #bac4cf);
+  --tint: light-dark(#e8ecf0, #2b333d);
+  --fill: var(--edge);
+  --sign: '○';
+}
+.series-0 {
+  --fill: light-dark(#2f6fc0, #6aa9f5);
+}
+.series-1 {
+  --fill: light-dark(#a569d6, #c79bf0);
+}
+.series-2 {
+  --fill: light-dark(#14919b, #4fcbd3);
+}
+.series-3 {
+  --fill: light-dark(#8a6d4b, #c2a583);
 }
 
-@media (prefers-color-scheme: dark) {
+@media (prefers-contrast: more) {
   :root {
-    --ground: #11151a;
-    --surface: #1a2027;
-    --line: #323b46;
-    --edge: #7d8996;
-    --text: #e6eaef;
-    --soft: #a5b0bd;
-    --link: #84bdff;
-    --good: #86dba8;
-    --good-ground: #143322;
-    --warn: #f2c572;
-    --warn-ground: #382a0e;
-    --bad: #ffa39d;
-    --bad-ground: #431a1a;
-    --neutral: #bac4cf;
-    --neutral-ground: #2b333d;
+    --text: light-dark(#000, #fff);
+    --soft: var(--text);
+    --line: var(--edge);
+    --link: light-dark(#003b7a, #b8d9ff);
+  }
+  .tag,
+  .banner {
+    --ink: var(--text);
+    outline: 1px solid var(--fill);
   }
 }
+
+/* Elements */
 
 *,
 *::before,
 *::after {
   box-sizing: border-box;
 }
-
-[hidden] {
-  display: none !important;
-}
-
 body {
-  margin: 0 auto;
-  padding: 1rem 1.25rem 2rem;
-  max-width: 110rem;
+  margin: 0;
   background: var(--ground);
   color: var(--text);
+  overflow-wrap: anywhere;
 }
-
 h1,
 h2,
+h3,
 p,
 dl,
 dd,
 ol,
-ul {
+ul,
+pre {
   margin: 0;
   padding: 0;
 }
-
 h1 {
-  font-size: 1.4rem;
+  font-size: 1.5rem;
+  line-height: 1.25;
 }
-
 h2 {
   font-size: 1.05rem;
 }
-
+h3 {
+  margin-bottom: 0.4rem;
+  font-size: 1rem;
+}
+* + h3 {
+  margin-top: 1rem;
+}
 a {
   color: var(--link);
 }
-
-:focus-visible {
-  outline: 3px solid var(--link);
-  outline-offset: 2px;
-  border-radius: 2px;
+code,
+pre,
+kbd {
+  font:
+    0.92rem/1.45 ui-monospace,
+    monospace;
 }
-
-section:focus,
-form:focus {
-  outline: none;
+pre {
+  padding: 0.6rem 0.8rem;
+  border-radius: 6px;
+  background: var(--ground);
+  white-space: pre-wrap;
 }
-
-section,
-form {
-  scroll-margin-top: 0.75rem;
-}
-
-.skip {
-  position: absolute;
-  left: -100vw;
-}
-
-.skip:focus {
-  left: 1rem;
-  top: 0.5rem;
-  padding: 0.5rem 1rem;
+kbd {
+  padding: 0 0.3rem;
+  border: 1px solid var(--line);
+  border-radius: 4px;
   background: var(--surface);
-  z-index: 2;
 }
-
-/* Names from other nodes may be written right to left, and may be long without a space. */
-.text,
-.note,
-.name,
-.tag {
-  unicode-bidi: isolate;
-  overflow-wrap: anywhere;
-}
-
-input,
-button {
-  font: inherit;
-  color: inherit;
-  background: var(--surface);
-  border: 1px solid var(--edge);
-  border-radius: 0.3rem;
-  padding: 0.35rem 0.6rem;
-  min-width: 0;
-}
-
-input::placeholder {
-  color: var(--soft);
-  opacity: 1;
-}
-
-button {
+summary {
+  padding: 0.3rem 0;
   cursor: pointer;
 }
+:focus-visible {
+  outline: 2px solid var(--link);
+  outline-offset: 1px;
+}
+h1:focus-visible {
+  outline: none;
+}
+input,
+select,
+button,
+.button {
+  min-height: 2.3rem;
+  padding: 0.35rem 0.7rem;
+  border: 1px solid var(--edge);
+  border-radius: 6px;
+  background: var(--surface);
+  color: var(--text);
+  font: inherit;
+}
+input::placeholder {
+  color: var(--soft);
+}
+button,
+.button {
+  display: inline-flex;
+  align-items: center;
+  gap: 0.3rem;
+  white-space: nowrap;
+  text-decoration: none;
+  cursor: pointer;
+}
+button:hover,
+.button:hover {
+  background: var(--hover);
+}
+button[aria-disabled='true'] {
+  cursor: progress;
+}
+button.primary,
+button.danger {
+  border-color: transparent;
+  background: var(--link);
+  color: var(--surface);
+  font-weight: 600;
+}
+button.danger {
+  background: var(--alarm);
+}
+label {
+  display: grid;
+  grid-template-columns: minmax(0, 1fr);
+  gap: 0.15rem;
+  color: var(--soft);
+  font-size: 0.9rem;
+}
+label > * {
+  font-size: 1rem;
+}
+.soft {
+  color: var(--soft);
+}
+.error {
+  color: var(--alarm);
+}
 
-button.name {
+/* The frame */
+
+header {
+  display: flex;
+  flex-wrap: wrap;
+  align-items: center;
+  gap: 0 2rem;
+  padding: 0 max(1.25rem, 50% - 50rem + 1.25rem);
+  border-bottom: 1px solid var(--line);
+  background: var(--surface);
+}
+.skip {
+  position: absolute;
+  top: 0.5rem;
+  left: 0.5rem;
+  z-index: 3;
+}
+.skip:not(:focus) {
+  top: -5rem;
+}
+.brand {
+  max-width: 22rem;
+  overflow: hidden;
+  color: var(--soft);
+  text-overflow: ellipsis;
+  white-space: nowrap;
+}
+.brand strong {
+  margin-right: 0.3rem;
+  color: var(--text);
+  font-size: 1.25rem;
+}
+nav {
+  display: flex;
+}
+nav a {
+  padding: 1rem 0.9rem 0.8rem;
+  border-bottom: 3px solid transparent;
+  color: var(--soft);
+  font-weight: 600;
+  text-decoration: none;
+  white-space: nowrap;
+  outline-offset: -3px;
+}
+nav a:hover,
+nav a[aria-current] {
+  color: var(--text);
+}
+nav a[aria-current] {
+  border-color: var(--link);
+}
+.badge {
+  display: inline-block;
+  min-width: 1.3rem;
+  margin-left: 0.3rem;
+  padding: 0 0.3rem;
+  border-radius: 1rem;
+  background: var(--alarm);
+  color: var(--surface);
+  font-size: 0.8rem;
+  text-align: center;
+}
+.freshness {
+  display: flex;
+  align-items: center;
+  gap: 0.6rem;
+  margin-left: auto;
+}
+main {
+  display: grid;
+  grid-template-columns: minmax(0, 1fr);
+  gap: 1rem;
+  max-width: 100rem;
+  margin: 0 auto;
+  padding: 1.25rem;
+}
+footer {
+  padding: 0 1.25rem 1.25rem;
+  color: var(--soft);
+  text-align: center;
+}
+#banners {
+  display: grid;
+  gap: 0.5rem;
+}
+/* A live region must stay in the page while it is empty. */
+#banners:empty {
+  position: absolute;
+}
+.banner {
+  padding: 0.6rem 0.9rem;
+  border-left: 4px solid var(--fill);
+  border-radius: 6px;
+  background: var(--tint);
+  color: var(--ink);
+}
+.banner a {
+  color: inherit;
+}
+.view-title,
+.panel-title,
+.doctor {
+  display: flex;
+  flex-wrap: wrap;
+  align-items: center;
+  gap: 0.5rem 0.75rem;
+}
+.view-title > :is(.button, .doctor),
+.panel-title > h2 + * {
+  margin-left: auto;
+}
+.panel {
+  display: grid;
+  grid-template-columns: minmax(0, 1fr);
+  align-content: start;
+  gap: 0.75rem;
+  padding: 1rem;
+  border: 1px solid var(--line);
+  border-radius: 10px;
+  background: var(--surface);
+}
+.columns {
+  display: grid;
+  grid-template-columns: repeat(auto-fit, minmax(min(28rem, 100%), 1fr));
+  align-items: start;
+  gap: 1rem;
+}
+.columns:has(> .panel) {
+  align-items: stretch;
+}
+.empty {
+  padding: 1.5rem 1rem;
+  color: var(--soft);
+  text-align: center;
+}
+
+/* Small parts */
+
+.tag {
+  display: inline-block;
+  padding: 0.05rem 0.55rem;
+  border: 1px solid transparent;
+  border-radius: 1rem;
+  background: var(--tint);
+  color: var(--ink);
+  font-size: 0.9rem;
+  font-weight: 600;
+  white-space: nowrap;
+}
+.tag::before {
+  margin-right: 0.3rem;
+  content: var(--sign) / '';
+}
+.counts {
+  display: grid;
+  grid-template-columns: repeat(4, 1fr);
+  gap: 1rem;
+}
+.counts div {
+  display: grid;
+  align-content: space-between;
+  padding: 0.7rem 1rem;
+  border: 1px solid var(--fill, var(--line));
+  border-radius: 10px;
+  background: var(--tint, var(--surface));
+  color: var(--ink, var(--text));
+}
+.counts dt,
+.counts small {
+  color: var(--ink, var(--soft));
+  font-size: 1rem;
+  font-weight: 400;
+}
+.counts dd {
+  font-size: 1.6rem;
+  font-weight: 700;
+}
+.facts {
+  display: grid;
+  grid-template-columns: fit-content(45%) minmax(0, 1fr);
+  align-content: start;
+  align-items: baseline;
+  gap: 0.4rem 1.25rem;
+}
+.facts > div {
+  display: contents;
+}
+.facts dt {
+  color: var(--soft);
+}
+.facts ul {
+  padding-left: 1.1rem;
+}
+.copyable {
+  display: flex;
+  align-items: center;
+  gap: 0.2rem;
+}
+.copyable code {
+  overflow: hidden;
+  text-overflow: ellipsis;
+  white-space: nowrap;
+}
+.copy {
+  flex: none;
+  align-self: center;
+  gap: 0;
+  min-height: 26px;
+  padding: 0 5px;
+  border-color: transparent;
+  background: none;
+  color: var(--soft);
+  font-size: 0.9rem;
+  font-weight: 400;
+  vertical-align: middle;
+}
+.copy span:not(:empty) {
+  margin-left: 0.3rem;
+}
+.copy svg {
+  width: 16px;
+  fill: none;
+  stroke: currentColor;
+  stroke-width: 1.3;
+  stroke-linejoin: round;
+}
+.freshness .copy svg {
+  margin-right: 0.3rem;
+}
+.bar {
+  display: flex;
+  gap: 2px;
+  height: 7px;
+  overflow: hidden;
+  border-radius: 4px;
+}
+.bar i {
+  min-width: 4px;
+  background: var(--fill);
+}
+.legend {
+  margin-top: 2px;
+  color: var(--soft);
+  font-size: 0.87rem;
+}
+.legend span {
+  margin-right: 0.5rem;
+}
+.legend span::before,
+.dot::before {
+  display: inline-block;
+  width: 8px;
+  height: 8px;
+  margin-right: 0.3rem;
+  border-radius: 2px;
+  background: var(--fill);
+  content: '';
+}
+.summary .bar {
+  height: 14px;
+  margin-bottom: 0.4rem;
+}
+.summary .legend {
+  font-size: 1rem;
+}
+.lines {
+  list-style: none;
+}
+.lines li {
+  display: flex;
+  align-items: baseline;
+  gap: 0.6rem;
+  padding: 0.3rem 0;
+  border-top: 1px solid var(--line);
+}
+.lines li > :first-child {
+  flex: none;
+}
+.lines time {
+  color: var(--soft);
+}
+.scrolls {
+  max-height: 13.5rem;
+  overflow-y: auto;
+}
+.timeline {
+  display: flex;
+  flex-wrap: wrap;
+  justify-content: space-between;
+  color: var(--soft);
+  font-size: 0.87rem;
+}
+.timeline div {
+  position: relative;
+  width: 100%;
+  height: 26px;
+  border: solid transparent;
+  border-width: 0 5px 0 1px;
+  border-radius: 4px;
+  background: var(--ground);
+}
+.timeline i {
+  position: absolute;
+  top: 3px;
+  bottom: 3px;
+  width: 4px;
+  border-radius: 2px;
+  background: var(--fill);
+}
+.timeline .bad {
+  z-index: 1;
+  top: 12px;
+}
+
+/* Forms */
+
+.filters,
+.fields {
+  display: flex;
+  flex-wrap: wrap;
+  align-items: end;
+  gap: 0.5rem 0.75rem;
+}
+.words {
+  flex: 1 1 12rem;
+  max-width: 26rem;
+}
+.filters select {
+  width: 8.5rem;
+}
+.filters p {
+  margin-left: auto;
+  padding-bottom: 0.4rem;
+  color: var(--soft);
+}
+.fields .error {
+  flex-basis: 100%;
+}
+.lever {
+  display: grid;
+  grid-template-columns: 1fr 1fr;
+  align-items: end;
+  gap: 0.75rem;
+}
+.whole {
+  grid-column: 1 / -1;
+}
+.levers li {
+  display: flex;
+  align-items: start;
+  justify-content: space-between;
+  gap: 1rem;
+  padding: 0.7rem 0;
+  border-top: 1px solid var(--line);
+}
+dialog {
+  width: 34rem;
+  padding: 1.25rem;
+  border: 1px solid var(--edge);
+  border-radius: 10px;
+  background: var(--surface);
+  color: inherit;
+}
+dialog::backdrop {
+  background: #0009;
+}
+dialog > * + :not(:empty) {
+  margin-top: 1rem;
+}
+.answers {
+  display: flex;
+  justify-content: end;
+  gap: 0.75rem;
+}
+
+/* Tables. The script sets --row, the height of a row, and the tracks --wide and --narrow. */
+
+.table {
+  margin: 0 -1rem -0.5rem;
+  overflow: hidden auto;
+  overflow-anchor: none;
+  scroll-padding-top: var(--row);
+}
+[role='rowgroup'] {
+  position: relative;
+  contain: strict;
+}
+[role='row'] {
+  position: absolute;
+  display: grid;
+  grid-template-columns: var(--wide);
+  align-items: center;
+  width: 100%;
+  height: var(--row);
+  padding: 0 0.5rem;
+  border-bottom: 1px solid var(--line);
+}
+[role='row']:last-child {
+  border-bottom: 0;
+}
+[role='row'] > * {
+  min-width: 0;
+  padding: 3px 0.5rem;
+  overflow: hidden;
+  text-overflow: ellipsis;
+  white-space: nowrap;
+}
+[role='row']:not(.head):is(:hover, :focus-within, [aria-current]) {
+  background: var(--hover);
+}
+[role='row'][aria-current] {
+  box-shadow: inset 3px 0 var(--link);
+}
+[role='cell'] > a {
+  display: block;
+  padding: 0.4rem 0;
+  overflow: hidden;
+  font-weight: 600;
+  text-decoration: none;
+  text-overflow: ellipsis;
+}
+[role='cell'] > a:hover {
+  text-decoration: underline;
+}
+[role='cell'] .tag {
+  max-width: 100%;
+  overflow: hidden;
+  text-overflow: ellipsis;
+  vertical-align: middle;
+}
+.panel > .legend span {
+  display: inline-block;
+}
+[role='cell'] .legend {
+  overflow: hidden;
+  text-overflow: ellipsis;
+}
+.head[role='row'] {
+  position: sticky;
+  top: 0;
+  z-index: 1;
+  height: 2.6rem;
+  background: var(--surface);
+  color: var(--soft);
+  font-size: 0.9rem;
+  font-weight: 600;
+}
+.head button {
+  min-height: 24px;
   padding: 0;
   border: 0;
   background: none;
-  color: var(--link);
-  text-align: start;
-  font-weight: 600;
+  color: inherit;
 }
-
-button.name:hover {
-  text-decoration: underline;
-}
-
-kbd {
-  padding: 0 0.4rem;
-  border: 1px solid var(--edge);
-  border-radius: 0.3rem;
-  color: var(--soft);
-  font-family: inherit;
-}
-
-/* Header */
-
-header,
-.title,
-nav {
-  display: flex;
-  flex-wrap: wrap;
-  align-items: baseline;
-  gap: 0.25rem 1rem;
-}
-
-header {
-  justify-content: space-between;
-}
-
-.self,
-#status-reason {
-  color: var(--soft);
-}
-
-#status::before {
-  content: '';
-  display: inline-block;
-  width: 0.6rem;
-  height: 0.6rem;
-  margin-inline-end: 0.4rem;
-  border-radius: 50%;
-  background: var(--edge);
-}
-
-#status[data-kind='live']::before {
-  background: var(--good);
-}
-
-#status[data-kind='lost'] {
-  color: var(--bad);
-  font-weight: 600;
-}
-
-#status[data-kind='lost']::before {
-  background: var(--bad);
-}
-
-.banner {
-  display: flex;
-  flex-wrap: wrap;
-  align-items: baseline;
-  gap: 0.5rem;
-  margin-top: 0.75rem;
-  padding: 0.6rem 0.9rem;
-  border-radius: 0.4rem;
-  background: var(--warn-ground);
-  color: var(--warn);
-}
-
-.banner:empty {
-  display: none;
-}
-
-.banner input,
-.banner button {
+.head [aria-sort] {
   color: var(--text);
 }
-
-.counts {
-  display: flex;
-  flex-wrap: wrap;
-  gap: 0.6rem;
-  margin: 0.9rem 0;
+[aria-sort='ascending'] button::after {
+  content: '↑' / '';
+}
+[aria-sort='descending'] button::after {
+  content: '↓' / '';
 }
 
-.counts > div {
-  flex: 1 1 6.5rem;
-  display: flex;
-  flex-direction: column-reverse;
-  justify-content: flex-end;
-  padding: 0.5rem 0.9rem;
-  background: var(--surface);
-  border: 1px solid var(--line);
-  border-radius: 0.4rem;
-}
+/* The doctor */
 
-.counts dt {
-  color: var(--soft);
+.finding {
+  padding-top: 0.5rem;
+  border-top: 1px solid var(--line);
 }
-
-.counts dd {
-  font-size: 1.5rem;
+.finding summary {
   font-weight: 600;
-  line-height: 1.2;
-  font-variant-numeric: tabular-nums;
 }
-
-.counts .warn dd:not(.none) {
-  color: var(--warn);
+.finding .facts {
+  margin: 0.5rem 0 0 1rem;
 }
-
-.counts .bad dd:not(.none) {
-  color: var(--bad);
-}
-
-/* Sections */
-
-.parts {
-  display: grid;
-  grid-template-columns: minmax(0, 1fr) minmax(18rem, 22rem);
-  gap: 1rem;
-  align-items: start;
-}
-
-section {
-  min-width: 0;
-  padding: 0.9rem 1rem;
-  background: var(--surface);
-  border: 1px solid var(--line);
-  border-radius: 0.4rem;
-}
-
-#nodes {
-  grid-column: 1 / -1;
-}
-
-.side {
-  display: grid;
-  gap: 1rem;
-  position: sticky;
-  top: 1rem;
-  min-width: 0;
-}
-
-.heading {
-  display: flex;
-  flex-wrap: wrap;
-  align-items: baseline;
-  gap: 0.4rem 0.9rem;
-}
-
-.heading p {
-  color: var(--soft);
-}
-
-.filter {
-  display: flex;
-  align-items: baseline;
-  gap: 0.5rem;
-  margin-inline-start: auto;
-}
-
-.filter input {
-  width: 17rem;
-}
-
-table {
-  width: 100%;
-  table-layout: fixed;
-  margin-top: 0.5rem;
-  border-collapse: collapse;
-}
-
-th,
-td {
-  padding: 0.4rem 0.8rem 0.4rem 0;
-  border-bottom: 1px solid var(--line);
-  text-align: start;
-  vertical-align: top;
-  font-weight: normal;
-  font-variant-numeric: tabular-nums;
-}
-
-tr:last-child > * {
-  border-bottom: 0;
-}
-
-thead th {
-  color: var(--soft);
-  font-size: 0.87rem;
-  white-space: nowrap;
-  border-bottom: 1px solid var(--line) !important;
-}
-
-td .text {
-  white-space: pre-line;
-}
-
-#services th:nth-child(2) {
-  width: 10%;
-}
-
-#services th:nth-child(3),
-#services th:nth-child(6) {
-  width: 12%;
-}
-
-#services th:nth-child(4) {
-  width: 13%;
-}
-
-#services th:nth-child(5) {
-  width: 21%;
-}
-
-#services th:nth-child(7) {
-  width: 5.8rem;
-}
-
-#nodes th:nth-child(2) {
-  width: 10rem;
-}
-
-#nodes th:nth-child(3),
-#nodes th:nth-child(4) {
-  width: 8.2rem;
-}
-
-#services td:nth-child(7) {
-  padding-inline-end: 0;
-  font-size: 0.87rem;
-}
-
-#nodes th:nth-child(5),
-#nodes th:nth-child(7) {
-  width: 5.5rem;
-}
-
-#nodes th:nth-child(6) {
-  width: 28%;
-}
-
-.tag {
+.finding a {
   display: inline-block;
-  margin-inline-end: 0.35rem;
-  padding: 0 0.45rem;
-  border-radius: 0.7rem;
-  font-size: 0.87rem;
+  min-height: 24px;
+  margin-right: 0.4rem;
+}
+.graph {
+  width: 100%;
+  max-height: 36rem;
+  font-size: 12px;
+}
+.graph .link {
+  fill: none;
+  stroke: var(--edge);
+  stroke-opacity: 0.55;
+}
+.graph .doubted {
+  stroke: var(--alarm);
+  stroke-dasharray: 5 4;
+  stroke-opacity: 1;
+  stroke-width: 1.5;
+}
+.graph circle {
+  fill: var(--fill);
+  stroke: var(--surface);
+  stroke-width: 2;
+}
+.graph text {
+  fill: var(--text);
+  dominant-baseline: central;
+}
+.graph .zone {
+  fill: var(--soft);
+  font-size: 0.85em;
+}
+.graph .sign {
+  fill: var(--surface);
+  font-size: 1.3em;
+  font-weight: 700;
+  text-anchor: middle;
+}
+.graph a:hover text:not(.sign) {
+  text-decoration: underline;
+}
+.dense {
+  font-size: 8px;
+}
+.dense circle {
+  stroke-width: 0;
+}
+.dense .link:not(.doubted) {
+  stroke-opacity: 0.4;
+  stroke-width: 0.3;
 }
 
-.text + .tag {
-  margin-inline-start: 0.4rem;
-}
-
-.tag.good {
-  color: var(--good);
-  background: var(--good-ground);
-}
-
-.tag.warn {
-  color: var(--warn);
-  background: var(--warn-ground);
-}
-
-.tag.bad {
-  color: var(--bad);
-  background: var(--bad-ground);
-}
-
-.tag.neutral {
-  color: var(--neutral);
-  background: var(--neutral-ground);
-}
-
-.note {
-  display: block;
-  color: var(--soft);
-  font-size: 0.8rem;
-}
-
-#explain {
-  display: grid;
-  grid-template-columns: auto minmax(0, 1fr);
-  align-items: baseline;
-  gap: 0.4rem 0.7rem;
-  margin-top: 0.5rem;
-}
-
-#explain button {
-  grid-column: 2;
-  justify-self: start;
-}
-
-#explain-summary {
-  margin-top: 0.6rem;
-  font-weight: 600;
-}
-
-#explanations {
-  max-height: 40vh;
-  overflow-y: auto;
-  list-style: none;
-}
-
-#explanations li {
-  padding: 0.35rem 0;
-  border-bottom: 1px solid var(--line);
-}
-
-#event-list {
-  max-height: 45vh;
-  overflow-y: auto;
-  margin-top: 0.5rem;
-  list-style: none;
-}
-
-#event-list:empty::before {
-  content: 'None since the page was opened.';
-  color: var(--soft);
-}
-
-#event-list li {
-  padding: 0.3rem 0;
-  border-bottom: 1px solid var(--line);
-}
-
-#event-list time {
-  margin-inline-end: 0.5rem;
-  color: var(--soft);
-  font-variant-numeric: tabular-nums;
-}
-
-.subject {
-  margin-inline-end: 0.4rem;
-  font-weight: 600;
-}
-
-@media (max-width: 64rem) {
-  .parts {
-    grid-template-columns: minmax(0, 1fr);
+@media (max-width: 800px) {
+  header {
+    gap: 0 0.5rem;
+    padding: 0.5rem 0.75rem 0;
   }
-
-  .side {
-    position: static;
+  .brand {
+    flex: 1 1 0;
   }
-}
-
-/* On a narrow page each row is a card, and each cell shows its column name. */
-@media (max-width: 46rem) {
-  body {
+  nav {
+    order: 1;
+    justify-content: space-between;
+    width: 100%;
+    overflow-x: auto;
+  }
+  nav a {
+    padding: 0.7rem 0.15rem 0.5rem;
+    font-size: 0.93rem;
+  }
+  .badge {
+    margin-left: 0.15rem;
+  }
+  main {
+    gap: 0.75rem;
     padding: 0.75rem;
   }
-
-  .counts > div {
-    flex-basis: 28%;
-    padding: 0.4rem 0.6rem;
-  }
-
-  .filter,
-  .filter input {
-    width: 100%;
-  }
-
-  .filter kbd,
-  thead {
+  footer,
+  .wide-only,
+  [role='cell'] .since {
     display: none;
   }
-
-  table,
-  tbody,
-  tr,
-  th,
-  td {
-    display: block;
+  .counts {
+    grid-template-columns: 1fr 1fr;
+    gap: 0.5rem;
   }
-
-  tr {
-    padding: 0.5rem 0;
-    border-bottom: 1px solid var(--line);
+  .counts div {
+    padding: 0.4rem 0.7rem;
   }
-
-  tr:last-child {
-    border-bottom: 0;
-  }
-
-  th,
-  td {
-    padding: 0.1rem 0;
-    border: 0;
-  }
-
-  td {
-    display: grid;
-    grid-template-columns: 6rem minmax(0, 1fr);
-    gap: 0 0.5rem;
-    align-items: baseline;
-    justify-items: start;
-  }
-
-  td:empty {
-    display: none;
-  }
-
-  td::before {
-    content: attr(data-label);
-    grid-row: span 3;
-    color: var(--soft);
+  .counts dt {
     font-size: 0.87rem;
   }
+  .counts dd {
+    font-size: 1.25rem;
+  }
+  .filters label {
+    flex: 1 1 20%;
+  }
+  .filters .words {
+    flex-basis: 100%;
+    max-width: none;
+  }
+  .filters select {
+    width: 100%;
+    padding-inline: 0.3rem;
+  }
+  .filters p {
+    padding: 0;
+  }
+  [role='row'] {
+    grid-template-columns: var(--narrow);
+  }
+  [role='row'] > * {
+    padding-inline: 0.25rem;
+  }
+  .finding .facts {
+    grid-template-columns: minmax(0, 1fr);
+    gap: 0.15rem;
+    margin-left: 0;
+  }
+  .finding dd {
+    margin-bottom: 0.4rem;
+  }
+  .graph:not(.dense) {
+    font-size: 15px;
+  }
+}
 
-  .text + .tag {
-    margin-inline-start: 0;
+/* The system chooses the colours. Bars keep theirs, because they are data. */
+@media (forced-colors: active) {
+  .bar i,
+  .timeline i,
+  .legend span::before,
+  .dot::before {
+    forced-color-adjust: none;
+  }
+  .banner,
+  .badge,
+  .timeline div {
+    border: 1px solid;
+  }
+  nav a:not([aria-current]) {
+    border-color: Canvas;
+  }
+  .graph text:not(.sign),
+  .graph .zone {
+    fill: CanvasText;
+  }
+  [role='row'][aria-current] {
+    border-left: 3px solid Highlight;
   }
 }
 `,
   },
   '/page.js': {
     type: 'text/javascript; charset=utf-8',
-    body: `// src/http/page/client/read-error.ts
+    body: `/*! This file contains Preact.
+
+The MIT License (MIT)
+
+Copyright (c) 2015-present Jason Miller
+
+Permission is hereby granted, free of charge, to any person obtaining a copy
+of this software and associated documentation files (the "Software"), to deal
+in the Software without restriction, including without limitation the rights
+to use, copy, modify, merge, publish, distribute, sublicense, and/or sell
+copies of the Software, and to permit persons to whom the Software is
+furnished to do so, subject to the following conditions:
+
+The above copyright notice and this permission notice shall be included in all
+copies or substantial portions of the Software.
+
+THE SOFTWARE IS PROVIDED "AS IS", WITHOUT WARRANTY OF ANY KIND, EXPRESS OR
+IMPLIED, INCLUDING BUT NOT LIMITED TO THE WARRANTIES OF MERCHANTABILITY,
+FITNESS FOR A PARTICULAR PURPOSE AND NONINFRINGEMENT. IN NO EVENT SHALL THE
+AUTHORS OR COPYRIGHT HOLDERS BE LIABLE FOR ANY CLAIM, DAMAGES OR OTHER
+LIABILITY, WHETHER IN AN ACTION OF CONTRACT, TORT OR OTHERWISE, ARISING FROM,
+OUT OF OR IN CONNECTION WITH THE SOFTWARE OR THE USE OR OTHER DEALINGS IN THE
+SOFTWARE.
+*/
+
+// node_modules/preact/dist/preact.module.js
+var n;
+var l;
+var u;
+var t;
+var i;
+var r;
+var o;
+var e;
+var f;
+var c;
+var a;
+var s;
+var h;
+var p;
+var v;
+var y;
+var d = {};
+var w = [];
+var _ = /acit|ex(?:s|g|n|p|$)|rph|grid|ows|mnc|ntw|ine[ch]|zoo|^ord|itera/i;
+var g = Array.isArray;
+function m(n2, l3) {
+  for (var u4 in l3) n2[u4] = l3[u4];
+  return n2;
+}
+function b(n2) {
+  n2 && n2.parentNode && n2.parentNode.removeChild(n2);
+}
+function k(l3, u4, t3) {
+  var i3, r3, o3, e3 = {};
+  for (o3 in u4) "key" == o3 ? i3 = u4[o3] : "ref" == o3 ? r3 = u4[o3] : e3[o3] = u4[o3];
+  if (arguments.length > 2 && (e3.children = arguments.length > 3 ? n.call(arguments, 2) : t3), "function" == typeof l3 && null != l3.defaultProps) for (o3 in l3.defaultProps) void 0 === e3[o3] && (e3[o3] = l3.defaultProps[o3]);
+  return x(l3, e3, i3, r3, null);
+}
+function x(n2, t3, i3, r3, o3) {
+  var e3 = { type: n2, props: t3, key: i3, ref: r3, __k: null, __: null, __b: 0, __e: null, __c: null, constructor: void 0, __v: null == o3 ? ++u : o3, __i: -1, __u: 0 };
+  return null == o3 && null != l.vnode && l.vnode(e3), e3;
+}
+function S(n2) {
+  return n2.children;
+}
+function C(n2, l3) {
+  this.props = n2, this.context = l3;
+}
+function $(n2, l3) {
+  if (null == l3) return n2.__ ? $(n2.__, n2.__i + 1) : null;
+  for (var u4; l3 < n2.__k.length; l3++) if (null != (u4 = n2.__k[l3]) && null != u4.__e) return u4.__e;
+  return "function" == typeof n2.type ? $(n2) : null;
+}
+function I(n2) {
+  if (n2.__P && n2.__d) {
+    var u4 = n2.__v, t3 = u4.__e, i3 = [], r3 = [], o3 = m({}, u4);
+    o3.__v = u4.__v + 1, l.vnode && l.vnode(o3), q(n2.__P, o3, u4, n2.__n, n2.__P.namespaceURI, 32 & u4.__u ? [t3] : null, i3, null == t3 ? $(u4) : t3, !!(32 & u4.__u), r3), o3.__v = u4.__v, o3.__.__k[o3.__i] = o3, D(i3, o3, r3), u4.__e = u4.__ = null, o3.__e != t3 && P(o3);
+  }
+}
+function P(n2) {
+  if (null != (n2 = n2.__) && null != n2.__c) return n2.__e = n2.__c.base = null, n2.__k.some(function(l3) {
+    if (null != l3 && null != l3.__e) return n2.__e = n2.__c.base = l3.__e;
+  }), P(n2);
+}
+function A(n2) {
+  (!n2.__d && (n2.__d = true) && i.push(n2) && !H.__r++ || r != l.debounceRendering) && ((r = l.debounceRendering) || o)(H);
+}
+function H() {
+  try {
+    for (var n2, l3 = 1; i.length; ) i.length > l3 && i.sort(e), n2 = i.shift(), l3 = i.length, I(n2);
+  } finally {
+    i.length = H.__r = 0;
+  }
+}
+function L(n2, l3, u4, t3, i3, r3, o3, e3, f4, c3, a3) {
+  var s3, h3, p3, v3, y3, _3, g3 = t3 && t3.__k || w, m3 = l3.length;
+  for (f4 = T(u4, l3, g3, f4, m3), s3 = 0; s3 < m3; s3++) null != (p3 = u4.__k[s3]) && (h3 = -1 != p3.__i && g3[p3.__i] || d, p3.__i = s3, _3 = q(n2, p3, h3, i3, r3, o3, e3, f4, c3, a3), v3 = p3.__e, p3.ref && h3.ref != p3.ref && (h3.ref && J(h3.ref, null, p3), a3.push(p3.ref, p3.__c || v3, p3)), null == y3 && null != v3 && (y3 = v3), 4 & p3.__u ? (f4 = j(p3, f4, n2), h3.__e && (h3.__e = null)) : "function" == typeof p3.type && void 0 !== _3 ? f4 = _3 : v3 && (f4 = v3.nextSibling), p3.__u &= -7);
+  return u4.__e = y3, f4;
+}
+function T(n2, l3, u4, t3, i3) {
+  var r3, o3, e3, f4, c3, a3 = u4.length, s3 = a3, h3 = 0;
+  for (n2.__k = new Array(i3), r3 = 0; r3 < i3; r3++) null != (o3 = l3[r3]) && "boolean" != typeof o3 && "function" != typeof o3 ? ("string" == typeof o3 || "number" == typeof o3 || "bigint" == typeof o3 || o3.constructor == String ? o3 = n2.__k[r3] = x(null, o3, null, null, null) : g(o3) ? o3 = n2.__k[r3] = x(S, { children: o3 }, null, null, null) : void 0 === o3.constructor && o3.__b > 0 ? o3 = n2.__k[r3] = x(o3.type, o3.props, o3.key, o3.ref ? o3.ref : null, o3.__v) : n2.__k[r3] = o3, f4 = r3 + h3, o3.__ = n2, o3.__b = n2.__b + 1, e3 = null, -1 != (c3 = o3.__i = O(o3, u4, f4, s3)) && (s3--, (e3 = u4[c3]) && (e3.__u |= 2)), null == e3 || null == e3.__v ? (-1 == c3 && (i3 > a3 ? h3-- : i3 < a3 && h3++), "function" != typeof o3.type && (o3.__u |= 4)) : c3 != f4 && (c3 == f4 - 1 ? h3-- : c3 == f4 + 1 ? h3++ : (c3 > f4 ? h3-- : h3++, o3.__u |= 4))) : n2.__k[r3] = null;
+  if (s3) for (r3 = 0; r3 < a3; r3++) null != (e3 = u4[r3]) && 0 == (2 & e3.__u) && (e3.__e == t3 && (t3 = $(e3)), K(e3, e3));
+  return t3;
+}
+function j(n2, l3, u4) {
+  var t3, i3;
+  if ("function" == typeof n2.type) {
+    for (t3 = n2.__k, i3 = 0; t3 && i3 < t3.length; i3++) t3[i3] && (t3[i3].__ = n2, l3 = j(t3[i3], l3, u4));
+    return l3;
+  }
+  n2.__e != l3 && (l3 && n2.type && !l3.parentNode && (l3 = $(n2)), l3 = u4.insertBefore(n2.__e, l3 || null));
+  do {
+    l3 = l3 && l3.nextSibling;
+  } while (null != l3 && 8 == l3.nodeType);
+  return l3;
+}
+function O(n2, l3, u4, t3) {
+  var i3, r3, o3, e3 = n2.key, f4 = n2.type, c3 = l3[u4], a3 = null != c3 && 0 == (2 & c3.__u);
+  if (null === c3 && null == e3 || a3 && e3 == c3.key && f4 == c3.type) return u4;
+  if (t3 > (a3 ? 1 : 0)) {
+    for (i3 = u4 - 1, r3 = u4 + 1; i3 >= 0 || r3 < l3.length; ) if (null != (c3 = l3[o3 = i3 >= 0 ? i3-- : r3++]) && 0 == (2 & c3.__u) && e3 == c3.key && f4 == c3.type) return o3;
+  }
+  return -1;
+}
+function z(n2, l3, u4) {
+  "-" == l3[0] ? n2.setProperty(l3, null == u4 ? "" : u4) : n2[l3] = null == u4 ? "" : "number" != typeof u4 || _.test(l3) ? u4 : u4 + "px";
+}
+function N(n2, l3, u4, t3, i3) {
+  var r3, o3;
+  n: if ("style" == l3) if ("string" == typeof u4) n2.style.cssText = u4;
+  else {
+    if ("string" == typeof t3 && (n2.style.cssText = t3 = ""), t3) for (l3 in t3) u4 && l3 in u4 || z(n2.style, l3, "");
+    if (u4) for (l3 in u4) t3 && u4[l3] == t3[l3] || z(n2.style, l3, u4[l3]);
+  }
+  else if ("o" == l3[0] && "n" == l3[1]) r3 = l3 != (l3 = l3.replace(s, "$1")), o3 = l3.toLowerCase(), l3 = o3 in n2 || "onFocusOut" == l3 || "onFocusIn" == l3 ? o3.slice(2) : l3.slice(2), n2.l || (n2.l = {}), n2.l[l3 + r3] = u4, u4 ? t3 ? u4[a] = t3[a] : (u4[a] = h, n2.addEventListener(l3, r3 ? v : p, r3)) : n2.removeEventListener(l3, r3 ? v : p, r3);
+  else {
+    if ("http://www.w3.org/2000/svg" == i3) l3 = l3.replace(/xlink(H|:h)/, "h").replace(/sName$/, "s");
+    else if ("width" != l3 && "height" != l3 && "href" != l3 && "list" != l3 && "form" != l3 && "tabIndex" != l3 && "download" != l3 && "rowSpan" != l3 && "colSpan" != l3 && "role" != l3 && "popover" != l3 && l3 in n2) try {
+      n2[l3] = null == u4 ? "" : u4;
+      break n;
+    } catch (n3) {
+    }
+    "function" == typeof u4 || (null == u4 || false === u4 && "-" != l3[4] ? n2.removeAttribute(l3) : n2.setAttribute(l3, "popover" == l3 && 1 == u4 ? "" : u4));
+  }
+}
+function V(n2) {
+  return function(u4) {
+    if (this.l) {
+      var t3 = this.l[u4.type + n2];
+      if (null == u4[c]) u4[c] = h++;
+      else if (u4[c] < t3[a]) return;
+      return t3(l.event ? l.event(u4) : u4);
+    }
+  };
+}
+function q(n2, u4, t3, i3, r3, o3, e3, f4, c3, a3) {
+  var s3, h3, p3, v3, y3, d3, _3, k3, x3, M, I2, P2, A3, H2, T3, j3, F = u4.type;
+  if (void 0 !== u4.constructor) return null;
+  128 & t3.__u && (c3 = !!(32 & t3.__u), o3 = [f4 = u4.__e = t3.__e]), (s3 = l.__b) && s3(u4);
+  n: if ("function" == typeof F) {
+    h3 = e3.length;
+    try {
+      if (x3 = u4.props, M = F.prototype && F.prototype.render, I2 = (s3 = F.contextType) && i3[s3.__c], P2 = s3 ? I2 ? I2.props.value : s3.__ : i3, t3.__c ? k3 = (p3 = u4.__c = t3.__c).__ = p3.__E : (M ? u4.__c = p3 = new F(x3, P2) : (u4.__c = p3 = new C(x3, P2), p3.constructor = F, p3.render = Q), I2 && I2.sub(p3), p3.state || (p3.state = {}), p3.__n = i3, v3 = p3.__d = true, p3.__h = [], p3._sb = []), M && null == p3.__s && (p3.__s = p3.state), M && null != F.getDerivedStateFromProps && (p3.__s == p3.state && (p3.__s = m({}, p3.__s)), m(p3.__s, F.getDerivedStateFromProps(x3, p3.__s))), y3 = p3.props, d3 = p3.state, p3.__v = u4, v3) M && null == F.getDerivedStateFromProps && null != p3.componentWillMount && p3.componentWillMount(), M && null != p3.componentDidMount && p3.__h.push(p3.componentDidMount);
+      else {
+        if (M && null == F.getDerivedStateFromProps && x3 !== y3 && null != p3.componentWillReceiveProps && p3.componentWillReceiveProps(x3, P2), u4.__v == t3.__v || !p3.__e && null != p3.shouldComponentUpdate && false === p3.shouldComponentUpdate(x3, p3.__s, P2)) {
+          u4.__v != t3.__v && (p3.props = x3, p3.state = p3.__s, p3.__d = false), u4.__e = t3.__e, u4.__k = t3.__k, u4.__k.some(function(n3) {
+            n3 && (n3.__ = u4);
+          }), w.push.apply(p3.__h, p3._sb), p3._sb = [], p3.__h.length && e3.push(p3), f4 = $(t3);
+          break n;
+        }
+        null != p3.componentWillUpdate && p3.componentWillUpdate(x3, p3.__s, P2), M && null != p3.componentDidUpdate && p3.__h.push(function() {
+          p3.componentDidUpdate(y3, d3, _3);
+        });
+      }
+      if (p3.context = P2, p3.props = x3, p3.__P = n2, p3.__e = false, A3 = l.__r, H2 = 0, M) p3.state = p3.__s, p3.__d = false, A3 && A3(u4), s3 = p3.render(p3.props, p3.state, p3.context), w.push.apply(p3.__h, p3._sb), p3._sb = [];
+      else do {
+        p3.__d = false, A3 && A3(u4), s3 = p3.render(p3.props, p3.state, p3.context), p3.state = p3.__s;
+      } while (p3.__d && ++H2 < 25);
+      p3.state = p3.__s, null != p3.getChildContext && (i3 = m(m({}, i3), p3.getChildContext())), M && !v3 && null != p3.getSnapshotBeforeUpdate && (_3 = p3.getSnapshotBeforeUpdate(y3, d3)), T3 = null != s3 && s3.type === S && null == s3.key ? E(s3.props.children) : s3, f4 = L(n2, g(T3) ? T3 : [T3], u4, t3, i3, r3, o3, e3, f4, c3, a3), p3.base = u4.__e, u4.__u &= -161, p3.__h.length && e3.push(p3), k3 && (p3.__E = p3.__ = null);
+    } catch (n3) {
+      if (e3.length = h3, u4.__v = null, c3 || null != o3) {
+        if (n3.then) {
+          for (u4.__u |= c3 ? 160 : 128; f4 && 8 == f4.nodeType && f4.nextSibling; ) f4 = f4.nextSibling;
+          null != o3 && (o3[o3.indexOf(f4)] = null), u4.__e = f4;
+        } else if (null != o3) for (j3 = o3.length; j3--; ) b(o3[j3]);
+      } else u4.__e = t3.__e;
+      null == u4.__k && (u4.__k = t3.__k || []), n3.then || B(u4), l.__e(n3, u4, t3);
+    }
+  } else null == o3 && u4.__v == t3.__v ? (u4.__k = t3.__k, u4.__e = t3.__e) : f4 = u4.__e = G(t3.__e, u4, t3, i3, r3, o3, e3, c3, a3);
+  return (s3 = l.diffed) && s3(u4), 128 & u4.__u ? void 0 : f4;
+}
+function B(n2) {
+  n2 && (n2.__c && (n2.__c.__e = true), n2.__k && n2.__k.some(B));
+}
+function D(n2, u4, t3) {
+  for (var i3 = 0; i3 < t3.length; i3++) J(t3[i3], t3[++i3], t3[++i3]);
+  l.__c && l.__c(u4, n2), n2.some(function(u5) {
+    try {
+      n2 = u5.__h, u5.__h = [], n2.some(function(n3) {
+        n3.call(u5);
+      });
+    } catch (n3) {
+      l.__e(n3, u5.__v);
+    }
+  });
+}
+function E(n2) {
+  return "object" != typeof n2 || null == n2 || n2.__b > 0 ? n2 : g(n2) ? n2.map(E) : void 0 !== n2.constructor ? null : m({}, n2);
+}
+function G(u4, t3, i3, r3, o3, e3, f4, c3, a3) {
+  var s3, h3, p3, v3, y3, w3, _3, m3 = i3.props || d, k3 = t3.props, x3 = t3.type;
+  if ("svg" == x3 ? o3 = "http://www.w3.org/2000/svg" : "math" == x3 ? o3 = "http://www.w3.org/1998/Math/MathML" : o3 || (o3 = "http://www.w3.org/1999/xhtml"), null != e3) {
+    for (s3 = 0; s3 < e3.length; s3++) if ((y3 = e3[s3]) && "setAttribute" in y3 == !!x3 && (x3 ? y3.localName == x3 : 3 == y3.nodeType)) {
+      u4 = y3, e3[s3] = null;
+      break;
+    }
+  }
+  if (null == u4) {
+    if (null == x3) return document.createTextNode(k3);
+    u4 = document.createElementNS(o3, x3, k3.is && k3), c3 && (l.__m && l.__m(t3, e3), c3 = false), e3 = null;
+  }
+  if (null == x3) m3 === k3 || c3 && u4.data == k3 || (u4.data = k3);
+  else {
+    if (e3 = "textarea" == x3 && null != k3.defaultValue ? null : e3 && n.call(u4.childNodes), !c3 && null != e3) for (m3 = {}, s3 = 0; s3 < u4.attributes.length; s3++) m3[(y3 = u4.attributes[s3]).name] = y3.value;
+    for (s3 in m3) y3 = m3[s3], "dangerouslySetInnerHTML" == s3 ? p3 = y3 : "children" == s3 || s3 in k3 || "value" == s3 && "defaultValue" in k3 || "checked" == s3 && "defaultChecked" in k3 || N(u4, s3, null, y3, o3);
+    for (s3 in k3) y3 = k3[s3], "children" == s3 ? v3 = y3 : "dangerouslySetInnerHTML" == s3 ? h3 = y3 : "value" == s3 ? w3 = y3 : "checked" == s3 ? _3 = y3 : c3 && "function" != typeof y3 || m3[s3] === y3 || N(u4, s3, y3, m3[s3], o3);
+    if (h3) c3 || p3 && (h3.__html == p3.__html || h3.__html == u4.innerHTML) || (u4.innerHTML = h3.__html), t3.__k = [];
+    else if (p3 && (u4.innerHTML = ""), L("template" == t3.type ? u4.content : u4, g(v3) ? v3 : [v3], t3, i3, r3, "foreignObject" == x3 ? "http://www.w3.org/1999/xhtml" : o3, e3, f4, e3 ? e3[0] : i3.__k && $(i3, 0), c3, a3), null != e3) for (s3 = e3.length; s3--; ) b(e3[s3]);
+    c3 && "textarea" != x3 || (s3 = "value", "progress" == x3 && null == w3 ? u4.removeAttribute("value") : null != w3 && (w3 !== u4[s3] || "progress" == x3 && !w3 || "option" == x3 && w3 != m3[s3]) && N(u4, s3, w3, m3[s3], o3), s3 = "checked", null != _3 && _3 != u4[s3] && N(u4, s3, _3, m3[s3], o3));
+  }
+  return u4;
+}
+function J(n2, u4, t3) {
+  try {
+    if ("function" == typeof n2) {
+      var i3 = "function" == typeof n2.__u;
+      i3 && n2.__u(), i3 && null == u4 || (n2.__u = n2(u4));
+    } else n2.current = u4;
+  } catch (n3) {
+    l.__e(n3, t3);
+  }
+}
+function K(n2, u4, t3) {
+  var i3, r3;
+  if (l.unmount && l.unmount(n2), (i3 = n2.ref) && (i3.current && i3.current != n2.__e || J(i3, null, u4)), null != (i3 = n2.__c)) {
+    if (i3.componentWillUnmount) try {
+      i3.componentWillUnmount();
+    } catch (n3) {
+      l.__e(n3, u4);
+    }
+    i3.base = i3.__P = i3.__n = null;
+  }
+  if (i3 = n2.__k) for (r3 = 0; r3 < i3.length; r3++) i3[r3] && K(i3[r3], u4, t3 || "function" != typeof n2.type);
+  t3 || b(n2.__e), n2.__c = n2.__ = n2.__e = void 0;
+}
+function Q(n2, l3, u4) {
+  return this.constructor(n2, u4);
+}
+function R(u4, t3, i3) {
+  var r3, o3, e3, f4;
+  t3 == document && (t3 = document.documentElement), l.__ && l.__(u4, t3), o3 = (r3 = "function" == typeof i3) ? null : i3 && i3.__k || t3.__k, e3 = [], f4 = [], q(t3, u4 = (!r3 && i3 || t3).__k = k(S, null, [u4]), o3 || d, d, t3.namespaceURI, !r3 && i3 ? [i3] : o3 ? null : t3.firstChild ? n.call(t3.childNodes) : null, e3, !r3 && i3 ? i3 : o3 ? o3.__e : t3.firstChild, r3, f4), D(e3, u4, f4), u4.props.children = null;
+}
+function X(n2) {
+  function l3(n3) {
+    var u4, t3;
+    return this.getChildContext || (u4 = /* @__PURE__ */ new Set(), (t3 = {})[l3.__c] = this, this.getChildContext = function() {
+      return t3;
+    }, this.componentWillUnmount = function() {
+      u4 = null;
+    }, this.shouldComponentUpdate = function(n4) {
+      this.props.value != n4.value && u4.forEach(function(n5) {
+        n5.__e = true, A(n5);
+      });
+    }, this.sub = function(n4) {
+      u4.add(n4);
+      var l4 = n4.componentWillUnmount;
+      n4.componentWillUnmount = function() {
+        u4 && u4.delete(n4), l4 && l4.call(n4);
+      };
+    }), n3.children;
+  }
+  return l3.__c = "__cC" + y++, l3.__ = n2, l3.Provider = l3.__l = (l3.Consumer = function(n3, l4) {
+    return n3.children(l4);
+  }).contextType = l3, l3;
+}
+n = w.slice, l = { __e: function(n2, l3, u4, t3) {
+  for (var i3, r3, o3; l3 = l3.__; ) if ((i3 = l3.__c) && !i3.__) try {
+    if ((r3 = i3.constructor) && null != r3.getDerivedStateFromError && (i3.setState(r3.getDerivedStateFromError(n2)), o3 = i3.__d), null != i3.componentDidCatch && (i3.componentDidCatch(n2, t3 || {}), o3 = i3.__d), o3) return i3.__E = i3;
+  } catch (l4) {
+    n2 = l4;
+  }
+  throw n2;
+} }, u = 0, t = function(n2) {
+  return null != n2 && void 0 === n2.constructor;
+}, C.prototype.setState = function(n2, l3) {
+  var u4;
+  u4 = null != this.__s && this.__s != this.state ? this.__s : this.__s = m({}, this.state), "function" == typeof n2 && (n2 = n2(m({}, u4), this.props)), n2 && m(u4, n2), null != n2 && this.__v && (l3 && this._sb.push(l3), A(this));
+}, C.prototype.forceUpdate = function(n2) {
+  this.__v && (this.__e = true, n2 && this.__h.push(n2), A(this));
+}, C.prototype.render = S, i = [], o = "function" == typeof Promise ? Promise.prototype.then.bind(Promise.resolve()) : setTimeout, e = function(n2, l3) {
+  return n2.__v.__b - l3.__v.__b;
+}, H.__r = 0, f = Math.random().toString(8), c = "__d" + f, a = "__a" + f, s = /(PointerCapture)$|Capture$/i, h = 0, p = V(false), v = V(true), y = 0;
+
+// node_modules/preact/hooks/dist/hooks.module.js
+var t2;
+var r2;
+var u2;
+var i2;
+var o2 = 0;
+var f2 = [];
+var c2 = l;
+var e2 = c2.__b;
+var a2 = c2.__r;
+var v2 = c2.diffed;
+var l2 = c2.__c;
+var m2 = c2.unmount;
+var p2 = c2.__;
+function s2(n2, t3) {
+  c2.__h && c2.__h(r2, n2, o2 || t3), o2 = 0;
+  var u4 = r2.__H || (r2.__H = { __: [], __h: [] });
+  return n2 >= u4.__.length && u4.__.push({}), u4.__[n2];
+}
+function d2(n2) {
+  return o2 = 1, y2(D2, n2);
+}
+function y2(n2, u4, i3) {
+  var o3 = s2(t2++, 2);
+  if (o3.t = n2, !o3.__c && (o3.__ = [i3 ? i3(u4) : D2(void 0, u4), function(n3) {
+    var t3 = o3.__N ? o3.__N[0] : o3.__[0], r3 = o3.t(t3, n3);
+    t3 !== r3 && (o3.__N = [r3, o3.__[1]], o3.__c.setState({}));
+  }], o3.__c = r2, !r2.__f)) {
+    var f4 = function(n3, t3, r3) {
+      if (!o3.__c.__H) return true;
+      var u5 = false, i4 = o3.__c.props !== n3;
+      if (o3.__c.__H.__.some(function(n4) {
+        if (n4.__N) {
+          u5 = true;
+          var t4 = n4.__[0];
+          n4.__ = n4.__N, n4.__N = void 0, t4 !== n4.__[0] && (i4 = true);
+        }
+      }), c3) {
+        var f5 = c3.call(this, n3, t3, r3);
+        return u5 ? f5 || i4 : f5;
+      }
+      return !u5 || i4;
+    };
+    r2.__f = true;
+    var c3 = r2.shouldComponentUpdate, e3 = r2.componentWillUpdate;
+    r2.componentWillUpdate = function(n3, t3, r3) {
+      if (this.__e) {
+        var u5 = c3;
+        c3 = void 0, f4(n3, t3, r3), c3 = u5;
+      }
+      e3 && e3.call(this, n3, t3, r3);
+    }, r2.shouldComponentUpdate = f4;
+  }
+  return o3.__N || o3.__;
+}
+function h2(n2, u4) {
+  var i3 = s2(t2++, 3);
+  !c2.__s && C2(i3.__H, u4) && (i3.__ = n2, i3.u = u4, r2.__H.__h.push(i3));
+}
+function _2(n2, u4) {
+  var i3 = s2(t2++, 4);
+  !c2.__s && C2(i3.__H, u4) && (i3.__ = n2, i3.u = u4, r2.__h.push(i3));
+}
+function A2(n2) {
+  return o2 = 5, T2(function() {
+    return { current: n2 };
+  }, []);
+}
+function T2(n2, r3) {
+  var u4 = s2(t2++, 7);
+  return C2(u4.__H, r3) && (u4.__ = n2(), u4.__H = r3, u4.__h = n2), u4.__;
+}
+function x2(n2) {
+  var u4 = r2.context[n2.__c], i3 = s2(t2++, 9);
+  return i3.c = n2, u4 ? (null == i3.__ && (i3.__ = true, u4.sub(r2)), u4.props.value) : n2.__;
+}
+function g2() {
+  var n2 = s2(t2++, 11);
+  if (!n2.__) {
+    for (var u4 = r2.__v; null !== u4 && !u4.__m && null !== u4.__; ) u4 = u4.__;
+    var i3 = u4.__m || (u4.__m = [0, 0]);
+    n2.__ = "P" + i3[0] + "-" + i3[1]++;
+  }
+  return n2.__;
+}
+function j2() {
+  for (var n2; n2 = f2.shift(); ) {
+    var t3 = n2.__H;
+    if (n2.__P && t3) try {
+      t3.__h.some(z2), t3.__h.some(B2), t3.__h = [];
+    } catch (r3) {
+      t3.__h = [], c2.__e(r3, n2.__v);
+    }
+  }
+}
+c2.__b = function(n2) {
+  r2 = null, e2 && e2(n2);
+}, c2.__ = function(n2, t3) {
+  n2 && t3.__k && t3.__k.__m && (n2.__m = t3.__k.__m), p2 && p2(n2, t3);
+}, c2.__r = function(n2) {
+  a2 && a2(n2), t2 = 0;
+  var i3 = (r2 = n2.__c).__H;
+  i3 && (u2 === r2 ? (i3.__h = [], r2.__h = [], i3.__.some(function(n3) {
+    n3.__N && (n3.__ = n3.__N), n3.u = n3.__N = void 0;
+  })) : (i3.__h.some(z2), i3.__h.some(B2), i3.__h = [], t2 = 0)), u2 = r2;
+}, c2.diffed = function(n2) {
+  v2 && v2(n2);
+  var t3 = n2.__c;
+  t3 && t3.__H && (t3.__H.__h.length && (1 !== f2.push(t3) && i2 === c2.requestAnimationFrame || ((i2 = c2.requestAnimationFrame) || w2)(j2)), t3.__H.__.some(function(n3) {
+    n3.u && (n3.__H = n3.u, n3.u = void 0);
+  })), u2 = r2 = null;
+}, c2.__c = function(n2, t3) {
+  t3.some(function(n3) {
+    try {
+      n3.__h.some(z2), n3.__h = n3.__h.filter(function(n4) {
+        return !n4.__ || B2(n4);
+      });
+    } catch (r3) {
+      t3.some(function(n4) {
+        n4.__h && (n4.__h = []);
+      }), t3 = [], c2.__e(r3, n3.__v);
+    }
+  }), l2 && l2(n2, t3);
+}, c2.unmount = function(n2) {
+  m2 && m2(n2);
+  var t3, r3 = n2.__c;
+  r3 && r3.__H && (r3.__H.__.some(function(n3) {
+    try {
+      z2(n3);
+    } catch (n4) {
+      t3 = n4;
+    }
+  }), r3.__H = void 0, t3 && c2.__e(t3, r3.__v));
+};
+var k2 = "function" == typeof requestAnimationFrame;
+function w2(n2) {
+  var t3, r3 = function() {
+    clearTimeout(u4), k2 && cancelAnimationFrame(t3), setTimeout(n2);
+  }, u4 = setTimeout(r3, 35);
+  k2 && (t3 = requestAnimationFrame(r3));
+}
+function z2(n2) {
+  var t3 = r2, u4 = n2.__c;
+  "function" == typeof u4 && (n2.__c = void 0, u4()), r2 = t3;
+}
+function B2(n2) {
+  var t3 = r2;
+  n2.__c = n2.__(), r2 = t3;
+}
+function C2(n2, t3) {
+  return !n2 || n2.length !== t3.length || t3.some(function(t4, r3) {
+    return t4 !== n2[r3];
+  });
+}
+function D2(n2, t3) {
+  return "function" == typeof t3 ? t3(n2) : t3;
+}
+
+// src/http/page/client/data/format.ts
+var MAX_DATE_MS = 864e13;
+var twoDigits = (part) => String(part).padStart(2, "0");
+function dayAndTime(ms) {
+  if (!(ms > 0 && ms <= MAX_DATE_MS)) return "";
+  const date = new Date(ms);
+  const day = \`\${date.getFullYear()}-\${twoDigits(date.getMonth() + 1)}-\${twoDigits(date.getDate())}\`;
+  return \`\${day} \${timeOfDay(ms)}\`;
+}
+function timeOfDay(ms) {
+  const date = new Date(ms);
+  return [date.getHours(), date.getMinutes(), date.getSeconds()].map(twoDigits).join(":");
+}
+function duration(ms) {
+  const seconds = ms / 1e3;
+  if (seconds < 10) return \`\${seconds.toFixed(1)} s\`;
+  if (seconds < 120) return \`\${Math.round(seconds)} s\`;
+  if (seconds < 7200) return \`\${Math.round(seconds / 60)} min\`;
+  if (seconds < 172800) return \`\${Math.round(seconds / 3600)} h\`;
+  return \`\${Math.round(seconds / 86400)} d\`;
+}
+var NUMBERS = new Intl.NumberFormat("en");
+var number = (value) => NUMBERS.format(value);
+var counted = (count, noun) => \`\${number(count)} \${noun}\${count === 1 ? "" : "s"}\`;
+var nodeLabel = (id, name) => name || \`…\${id.slice(-8)}\`;
+var compareText = new Intl.Collator("en", { numeric: true }).compare;
+
+// src/http/page/client/data/catalog.ts
+function servicesOf(instances, stale, nodes, unavailable) {
+  const nodesById = new Map(nodes.map((node) => [node.id, node]));
+  const hidden = new Map(stale.map((instance) => [instance.id, instance]));
+  const byName2 = new Map(unavailable.map((name) => [name, []]));
+  const add = (instance, isStale, isHidden) => {
+    const node = nodesById.get(instance.node);
+    const nodeName = nodeLabel(instance.node, node?.name || instance.nodeName);
+    const row = { instance, nodeName, doubt: isHidden ? "down" : node?.suspicion, isStale };
+    const rows = byName2.get(instance.name);
+    if (rows === void 0) byName2.set(instance.name, [row]);
+    else rows.push(row);
+  };
+  for (const instance of instances) add(instance, hidden.delete(instance.id), false);
+  for (const instance of hidden.values()) add(instance, true, true);
+  return [...byName2.keys()].sort(compareText).map((name) => {
+    const rows = byName2.get(name) ?? [];
+    return { name, rows, health: healthOf(rows) };
+  });
+}
+var stateOf = ({ instance, doubt }) => doubt === "down" ? doubt : instance.state;
+var readyCount = (rows) => rows.reduce((count, row) => count + Number(stateOf(row) === "ready"), 0);
+var HEALTHY = { tone: "good", text: "all ready" };
+function healthOf(rows) {
+  const ready = readyCount(rows);
+  if (ready === 0)
+    return { tone: "bad", text: rows.some(({ isStale }) => isStale) ? "only stale" : "none ready" };
+  if (ready < rows.length) return { tone: "warn", text: \`\${number(rows.length - ready)} not ready\` };
+  const doubted = rows.filter(({ doubt }) => doubt !== void 0).length;
+  return doubted === 0 ? HEALTHY : { tone: "warn", text: \`\${number(doubted)} suspected\` };
+}
+var GRAVITY = { bad: 0, warn: 1, neutral: 2, good: 3 };
+var STATE_TONES = /* @__PURE__ */ new Map([
+  ["ready", "good"],
+  ["starting", "neutral"],
+  ["draining", "warn"]
+]);
+var toneOfState = (state) => STATE_TONES.get(state) ?? "bad";
+function sharesOf(rows, valueOf) {
+  const counts = /* @__PURE__ */ new Map();
+  for (const row of rows) counts.set(valueOf(row), (counts.get(valueOf(row)) ?? 0) + 1);
+  return [...counts];
+}
+var statesOf = (rows) => sharesOf(rows, stateOf).sort(([a3], [b2]) => GRAVITY[toneOfState(b2)] - GRAVITY[toneOfState(a3)]);
+var versionsOf = (rows) => sharesOf(rows, ({ instance }) => instance.version).sort(([a3], [b2]) => compareVersions(b2, a3));
+function compareVersions(a3, b2) {
+  if (a3 === b2) return 0;
+  const [[coreA = "", preA], [coreB = "", preB]] = [a3.split("-", 2), b2.split("-", 2)];
+  return compareText(coreA, coreB) || Number(preA === void 0) - Number(preB === void 0) || compareText(a3, b2);
+}
+var instanceCount = (services) => services.reduce((count, { rows }) => count + rows.length, 0);
+var describeSize = (services) => \`\${counted(services.length, "service")}, \${counted(instanceCount(services), "instance")}\`;
+
+// src/http/page/client/data/route.ts
+function parseRoute(hash) {
+  const [, view = "", subject = "", query = ""] = /^#\\/([^/?]*)\\/?([^?]*)\\??(.*)$/s.exec(hash) ?? [];
+  return {
+    view: view || "services",
+    subject: decode(subject),
+    params: Object.fromEntries(new URLSearchParams(query))
+  };
+}
+function hrefOf(view, subject = "", params = {}) {
+  const query = new URLSearchParams();
+  for (const [name, value] of Object.entries(params)) if (value) query.set(name, value);
+  return \`#/\${view}\${subject && \`/\${encodeURIComponent(subject)}\`}\${query.size > 0 ? \`?\${query.toString()}\` : ""}\`;
+}
+function decode(text) {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}
+
+// node_modules/preact/jsx-runtime/dist/jsxRuntime.module.js
+var f3 = 0;
+function u3(e3, t3, n2, o3, i3, u4) {
+  t3 || (t3 = {});
+  var a3, c3, p3 = t3;
+  if ("ref" in p3) for (c3 in p3 = {}, t3) "ref" == c3 ? a3 = t3[c3] : p3[c3] = t3[c3];
+  var l3 = { type: e3, props: p3, key: n2, ref: a3, __k: null, __: null, __b: 0, __e: null, __c: null, constructor: void 0, __v: --f3, __i: -1, __u: 0, __source: i3, __self: u4 };
+  if ("function" == typeof e3 && (a3 = e3.defaultProps)) for (c3 in a3) void 0 === p3[c3] && (p3[c3] = a3[c3]);
+  return l.vnode && l.vnode(l3), l3;
+}
+
+// src/http/page/client/ui/parts.tsx
+var TabIndex = X(0);
+var Tag = ({ tone, children }) => /* @__PURE__ */ u3("span", { class: \`tag \${tone}\`, children });
+var Link = ({ href, children }) => /* @__PURE__ */ u3("a", { href, tabIndex: x2(TabIndex), title: typeof children === "string" ? children : void 0, children: /* @__PURE__ */ u3("bdi", { children }) });
+var ServiceLink = ({ name }) => /* @__PURE__ */ u3(Link, { href: hrefOf("services", name), children: name });
+var NodeLink = ({ id, name }) => /* @__PURE__ */ u3(Link, { href: hrefOf("nodes", id), children: name });
+var ViewTitle = ({ title, children }) => /* @__PURE__ */ u3("div", { class: "view-title", children: [
+  /* @__PURE__ */ u3("h1", { tabIndex: -1, children: /* @__PURE__ */ u3("bdi", { children: title }) }),
+  children
+] });
+function Panel({
+  title,
+  aside,
+  children
+}) {
+  const id = g2();
+  return /* @__PURE__ */ u3("section", { class: "panel", "aria-labelledby": id, children: [
+    /* @__PURE__ */ u3("div", { class: "panel-title", children: [
+      /* @__PURE__ */ u3("h2", { id, children: title }),
+      aside
+    ] }),
+    children
+  ] });
+}
+var Empty = ({ children }) => /* @__PURE__ */ u3("p", { class: "empty", children });
+var Facts = ({
+  facts
+}) => /* @__PURE__ */ u3("dl", { class: "facts", children: facts.map(
+  ([name, value]) => value !== void 0 && /* @__PURE__ */ u3("div", { children: [
+    /* @__PURE__ */ u3("dt", { children: name }),
+    /* @__PURE__ */ u3("dd", { children: value })
+  ] }, name)
+) });
+var MAX_SHARES = 4;
+function ShareBar({
+  shares,
+  classOf: classOf2,
+  labelOf
+}) {
+  const parts = shares.slice(0, MAX_SHARES).map(([value, count], at) => ({ count, color: classOf2(value, at), label: labelOf(value, number(count)) }));
+  const rest = shares.slice(MAX_SHARES);
+  if (rest.length > 0) {
+    parts.push({
+      count: rest.reduce((sum, [, count]) => sum + count, 0),
+      color: "neutral",
+      label: \`\${number(rest.length)} more\`
+    });
+  }
+  return /* @__PURE__ */ u3("div", { class: "shares", title: parts.map(({ label }) => label).join(", "), children: [
+    /* @__PURE__ */ u3("div", { class: "bar", children: parts.map(({ count, color }) => /* @__PURE__ */ u3("i", { class: color, style: { flexGrow: count } })) }),
+    /* @__PURE__ */ u3("div", { class: "legend", children: parts.map(({ color, label }) => /* @__PURE__ */ u3("span", { class: color, children: [
+      label,
+      " "
+    ] })) })
+  ] });
+}
+function Copy({ text, what }) {
+  const [result, setResult] = d2("");
+  h2(() => {
+    const timeout = result === "" ? void 0 : setTimeout(() => setResult(""), 2e3);
+    return () => clearTimeout(timeout);
+  }, [result]);
+  const copy = async () => setResult(await copyText(text ?? location.href) ? "Copied" : "Not copied");
+  return /* @__PURE__ */ u3(
+    "button",
+    {
+      type: "button",
+      class: "copy",
+      "aria-label": \`Copy \${what}\`,
+      title: \`Copy \${what}\`,
+      tabIndex: x2(TabIndex),
+      onClick: () => void copy(),
+      children: [
+        /* @__PURE__ */ u3("svg", { viewBox: "0 0 16 16", "aria-hidden": "true", children: /* @__PURE__ */ u3("path", { d: "M5.5 5.5h8v8h-8zM10.5 3.5v-1h-8v8h1" }) }),
+        text === void 0 && "Link",
+        /* @__PURE__ */ u3("span", { role: "status", children: result })
+      ]
+    }
+  );
+}
+var Copyable = ({ text, what }) => /* @__PURE__ */ u3("span", { class: "copyable", children: [
+  /* @__PURE__ */ u3("code", { title: text, children: text }),
+  /* @__PURE__ */ u3(Copy, { text, what })
+] });
+async function copyText(text) {
+  if (isSecureContext)
+    return await navigator.clipboard.writeText(text).then(
+      () => true,
+      () => false
+    );
+  const fill = (event) => {
+    event.clipboardData?.setData("text/plain", text);
+    event.preventDefault();
+  };
+  document.addEventListener("copy", fill);
+  const isCopied = document.execCommand("copy");
+  document.removeEventListener("copy", fill);
+  return isCopied;
+}
+
+// src/http/page/client/ui/header.tsx
+var TABS = ["Services", "Nodes", "Cluster", "Levers", "Events"];
+function Header({
+  state,
+  view,
+  alerts
+}) {
+  const node = state.status?.node;
+  const [tone, text] = freshnessOf(state);
+  return /* @__PURE__ */ u3("header", { children: [
+    /* @__PURE__ */ u3("button", { type: "button", class: "skip", onClick: () => document.querySelector("h1")?.focus(), children: "Skip to the content" }),
+    /* @__PURE__ */ u3("p", { class: "brand", children: [
+      /* @__PURE__ */ u3("strong", { children: "rollcall" }),
+      " ",
+      node && /* @__PURE__ */ u3("span", { children: [
+        "as seen by ",
+        /* @__PURE__ */ u3("bdi", { children: nodeLabel(node.id, node.name) })
+      ] })
+    ] }),
+    /* @__PURE__ */ u3("nav", { "aria-label": "Views", children: TABS.map((tab, at) => {
+      const count = alerts[tab] ?? 0;
+      return /* @__PURE__ */ u3(
+        "a",
+        {
+          href: hrefOf(tab.toLowerCase()),
+          "aria-current": view === tab.toLowerCase() ? "page" : void 0,
+          "aria-keyshortcuts": String(at + 1),
+          children: [
+            tab,
+            count > 0 && /* @__PURE__ */ u3("span", { class: "badge", title: "Need attention", children: [
+              " ",
+              number(count)
+            ] })
+          ]
+        }
+      );
+    }) }),
+    /* @__PURE__ */ u3("p", { class: "freshness", children: [
+      /* @__PURE__ */ u3("span", { id: "status", class: \`tag \${tone}\`, role: "status", children: text }),
+      /* @__PURE__ */ u3(Copy, { what: "the link to this view" })
+    ] })
+  ] });
+}
+function freshnessOf({ link, isSynced }) {
+  switch (link.kind) {
+    case "open":
+      return isSynced ? ["good", "Live"] : ["neutral", "Loading"];
+    case "connecting":
+      return ["neutral", "Connecting"];
+    case "paused":
+      return ["neutral", "Paused"];
+    case "unauthorized":
+      return ["bad", "A token is required"];
+    case "lost":
+      return ["bad", \`Offline since \${timeOfDay(link.since)}\`];
+  }
+}
+function Banners({ state: { link, problem, status } }) {
+  return /* @__PURE__ */ u3("div", { id: "banners", role: "status", children: [
+    link.kind === "lost" && /* @__PURE__ */ u3("p", { class: "banner bad", children: [
+      "The node does not answer: ",
+      link.reason,
+      ". What you see may be out of date. The page keeps trying."
+    ] }),
+    link.kind === "open" && problem !== "" && /* @__PURE__ */ u3("p", { class: "banner bad", children: [
+      "The page cannot read from the node: ",
+      problem
+    ] }),
+    status?.isolated && /* @__PURE__ */ u3("p", { class: "banner warn", children: "This node is isolated: most other nodes are silent. Its data about them may be out of date." }),
+    status?.frozen && /* @__PURE__ */ u3("p", { class: "banner warn", children: "This node is frozen: its lookups and this page show the services of an earlier moment." })
+  ] });
+}
+
+// src/http/page/client/ui/page-context.ts
+var PageContext = X(void 0);
+function usePage() {
+  const page = x2(PageContext);
+  if (page === void 0) throw new Error("usePage needs a PageContext");
+  return page;
+}
+
+// src/http/page/client/ui/token-form.tsx
+var STORAGE_KEY = "rollcall.token";
+var readToken = () => sessionStorage.getItem(STORAGE_KEY) ?? void 0;
+var keepReadToken = (token) => sessionStorage.setItem(STORAGE_KEY, token);
+function TokenForm({
+  label,
+  error,
+  takesFocus,
+  onToken
+}) {
+  const input = A2(null);
+  h2(() => {
+    if (takesFocus) input.current?.focus();
+  }, [takesFocus]);
+  const submit = (event) => {
+    event.preventDefault();
+    if (input.current === null) return;
+    onToken(input.current.value);
+    input.current.value = "";
+  };
+  return /* @__PURE__ */ u3("form", { class: "fields", onSubmit: submit, children: [
+    /* @__PURE__ */ u3("label", { children: [
+      label,
+      /* @__PURE__ */ u3(
+        "input",
+        {
+          ref: input,
+          type: "password",
+          autocomplete: "current-password",
+          required: true,
+          pattern: "[!-~]+",
+          title: "A token has no spaces"
+        }
+      )
+    ] }),
+    /* @__PURE__ */ u3("button", { type: "submit", class: "primary", children: "Use token" }),
+    /* @__PURE__ */ u3("p", { class: "error", role: "alert", children: error })
+  ] });
+}
+
+// src/http/page/client/data/read-error.ts
 var ReadError = class extends Error {
   name = "ReadError";
   /** HTTP status. 0: the request was not sent. */
@@ -748,16 +1670,1865 @@ var ReadError = class extends Error {
   }
 };
 var isUnauthorized = (error) => error instanceof ReadError && error.status === 401;
+var messageOf = (error) => error instanceof Error ? error.message : String(error);
 
-// src/http/page/client/api.ts
-var READ_TIMEOUT_MS = 1e4;
+// src/http/page/client/ui/clock.ts
+var clock = {
+  now: () => performance.now(),
+  wallNow: () => Date.now(),
+  setTimer(callback, ms) {
+    const timeout = setTimeout(callback, ms);
+    return { cancel: () => clearTimeout(timeout) };
+  }
+};
+
+// src/http/page/client/ui/use-doctor.ts
+function useDoctor(api2) {
+  const [state, setState] = d2({ isRunning: false });
+  const startedAt = A2(-Infinity);
+  const run = (maxAgeMs = 0) => {
+    if (state.isRunning || clock.now() - startedAt.current < maxAgeMs) return;
+    startedAt.current = clock.now();
+    setState({ ...state, isRunning: true });
+    api2.examine().then(
+      (value) => setState({ value, isRunning: false }),
+      (error) => setState({ value: state.value, error: messageOf(error), isRunning: false })
+    );
+  };
+  return { ...state, run };
+}
+
+// src/http/page/client/data/refresher.ts
+var Refresher = class {
+  #options;
+  #isRequested = false;
+  #isReading = false;
+  #isStopped = false;
+  #startedAt = -Infinity;
+  #timer;
+  constructor(options) {
+    this.#options = options;
+  }
+  /** Requests a read that starts after this call. */
+  request() {
+    this.#isRequested = true;
+    if (!this.#isReading) this.#schedule(this.#options.minIntervalMs);
+  }
+  /** Starts no further read. */
+  stop() {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+  /** Starts the next read \`intervalMs\` after the start of the last one, or now when that time is over. */
+  #schedule(intervalMs) {
+    const { clock: clock2 } = this.#options;
+    this.#timer?.cancel();
+    this.#timer = void 0;
+    if (this.#isStopped || intervalMs === Infinity) return;
+    const waitMs = this.#startedAt + intervalMs - clock2.now();
+    if (waitMs <= 0) void this.#read();
+    else this.#timer = clock2.setTimer(() => void this.#read(), waitMs);
+  }
+  async #read() {
+    const { read, onError, clock: clock2 } = this.#options;
+    this.#isRequested = false;
+    this.#isReading = true;
+    this.#startedAt = clock2.now();
+    await read().catch(onError);
+    this.#scheduleNext();
+  }
+  #scheduleNext() {
+    const { minIntervalMs, maxIntervalMs } = this.#options;
+    this.#isReading = false;
+    this.#schedule(this.#isRequested ? minIntervalMs : maxIntervalMs);
+  }
+};
+
+// src/http/page/client/ui/use-read.ts
+var RETRY_MS = 3e3;
+function useRead(read, { key, revision, everyMs = Infinity }) {
+  const [reading, setReading] = d2({});
+  const latest = A2(read);
+  latest.current = read;
+  const refresher = A2();
+  h2(() => {
+    if (key === void 0) return void 0;
+    let isCurrent = true;
+    const own = new Refresher({
+      async read() {
+        if (document.hidden && everyMs !== Infinity) return;
+        const value = await latest.current();
+        if (isCurrent) setReading({ key, value });
+      },
+      onError(error) {
+        if (isCurrent) setReading({ key, error: messageOf(error) });
+        const isFinal = error instanceof ReadError && error.status < 500 && error.status !== 429;
+        if (!isFinal) clock.setTimer(() => own.request(), RETRY_MS);
+      },
+      clock,
+      minIntervalMs: 1e3,
+      maxIntervalMs: everyMs
+    });
+    refresher.current = own;
+    return () => {
+      isCurrent = false;
+      own.stop();
+    };
+  }, [key, everyMs]);
+  h2(() => refresher.current?.request(), [key, everyMs, revision]);
+  return reading.key === key ? reading : {};
+}
+
+// src/http/page/client/ui/use-route.ts
+function useRoute() {
+  const [hash, setHash] = d2(location.hash);
+  const route = T2(() => parseRoute(hash), [hash]);
+  _2(() => {
+    addEventListener("hashchange", () => setHash(location.hash));
+    addEventListener("keydown", handleShortcut);
+  }, []);
+  const isFirst = A2(true);
+  _2(() => {
+    if (!isFirst.current) {
+      scrollTo(0, 0);
+      document.querySelector("h1")?.focus({ preventScroll: true });
+    }
+    isFirst.current = false;
+  }, [route.view, route.subject]);
+  h2(() => {
+    document.title = \`\${document.querySelector("h1")?.textContent ?? ""} · rollcall\`;
+  });
+  const setParams = (changes2) => {
+    const { view, subject, params } = parseRoute(location.hash);
+    const next = hrefOf(view, subject, { ...params, ...changes2 });
+    setHash(next);
+    history.replaceState(null, "", next);
+  };
+  return [route, setParams];
+}
+function handleShortcut(event) {
+  const isTyping = event.target instanceof Element && event.target.closest("input, select, dialog") !== null;
+  if (isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
+  const tab = TABS[Number(event.key) - 1];
+  if (tab !== void 0) location.hash = hrefOf(tab.toLowerCase());
+  const filter = document.querySelector("#filter");
+  if (event.key !== "/" || filter === null) return;
+  event.preventDefault();
+  filter.focus();
+  filter.select();
+}
+
+// src/http/page/client/data/graph.ts
+var MAX_NODES = 100;
+function graphOf({ views, unanswered }) {
+  const viewsById = new Map(views.map((view) => [view.id, view]));
+  const names = new Map([...unanswered, ...views].map(({ id, name }) => [id, name]));
+  const zones = new Map([...unanswered, ...views].map(({ id, zone }) => [id, zone]));
+  const doubters = /* @__PURE__ */ new Map();
+  for (const view of views) {
+    for (const { id, name, status, reason, suspicion } of view.nodes) {
+      if (status === "up" && !suspicion || reason === "left" || reason === "replaced") continue;
+      doubters.set(id, (doubters.get(id) ?? /* @__PURE__ */ new Set()).add(view.id));
+      if (!names.has(id)) names.set(id, name);
+    }
+  }
+  const all = [...names].map(([id, name]) => {
+    const [count, hasAnswered] = [doubters.get(id)?.size ?? 0, viewsById.has(id)];
+    const others = views.length - Number(hasAnswered);
+    const tone = count === 0 ? hasAnswered ? "good" : "neutral" : 2 * count >= others ? "bad" : "warn";
+    return {
+      id,
+      name: nodeLabel(id, name),
+      zone: zones.get(id) ?? "",
+      tone,
+      doubters: count,
+      hasAnswered
+    };
+  });
+  const drawn = all.sort((a3, b2) => GRAVITY[a3.tone] - GRAVITY[b2.tone]).slice(0, MAX_NODES).sort((a3, b2) => compareText(a3.zone, b2.zone) || compareText(a3.name, b2.name));
+  const nodes = drawn.map((node, at) => ({ ...node, angle: 2 * Math.PI * (at + 0.5) / drawn.length }));
+  const links = nodes.flatMap(
+    (from, at) => nodes.slice(at + 1).flatMap((to) => {
+      const ends = [
+        viewsById.get(from.id)?.neighbours.includes(to.id),
+        viewsById.get(to.id)?.neighbours.includes(from.id)
+      ];
+      if (!ends.includes(true)) return [];
+      const isDoubted = ends.includes(false) || doubters.get(from.id)?.has(to.id) === true || doubters.get(to.id)?.has(from.id) === true;
+      return [{ from, to, isDoubted }];
+    })
+  );
+  return { nodes, links, omitted: all.length - nodes.length };
+}
+
+// src/http/page/client/views/findings.tsx
+var MAX_AGE_MS = 3e4;
+var MAX_FINDINGS = 50;
+var MAX_NODE_LINKS = 10;
+var TONES = {
+  critical: "bad",
+  warning: "warn",
+  info: "neutral"
+};
+function DoctorControl() {
+  const { value, error, isRunning, run } = usePage().doctor;
+  h2(() => run(MAX_AGE_MS), []);
+  const last = value && \`\${number(value.views.length)} of \${number(value.views.length + value.unanswered.length)} nodes answered at \${timeOfDay(value.at)}, in \${duration(value.tookMs)}\${value.confirmed ? "" : ". There was no time to ask twice."}\`;
+  return /* @__PURE__ */ u3("p", { class: "doctor", children: [
+    /* @__PURE__ */ u3("span", { role: "status", class: error && !isRunning ? "error" : "soft", children: isRunning ? "Asking all nodes…" : error ?? last }),
+    /* @__PURE__ */ u3("button", { type: "button", "aria-disabled": isRunning, onClick: () => run(), children: "Run the doctor" })
+  ] });
+}
+function Findings({ findings }) {
+  const { nodes } = usePage();
+  const linkTo = (id) => /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(NodeLink, { id, name: nodeLabel(id, nodes.find((node) => node.id === id)?.name ?? "") }),
+    " "
+  ] });
+  return /* @__PURE__ */ u3(S, { children: [
+    findings.slice(0, MAX_FINDINGS).map(({ code, severity, summary, evidence, cause, advice, nodes: ids, service, runbook }, at) => /* @__PURE__ */ u3("details", { class: "finding", open: at === 0, children: [
+      /* @__PURE__ */ u3("summary", { children: [
+        /* @__PURE__ */ u3(Tag, { tone: TONES[severity], children: severity }),
+        " ",
+        /* @__PURE__ */ u3("bdi", { children: summary })
+      ] }),
+      /* @__PURE__ */ u3(
+        Facts,
+        {
+          facts: [
+            [
+              "Evidence",
+              /* @__PURE__ */ u3("ul", { children: evidence.map((line) => /* @__PURE__ */ u3("li", { children: /* @__PURE__ */ u3("bdi", { children: line }) })) })
+            ],
+            ["Likely cause", cause],
+            ["What to do", advice],
+            ["Service", service && /* @__PURE__ */ u3(ServiceLink, { name: service })],
+            [
+              "Nodes",
+              ids.length === 0 ? void 0 : /* @__PURE__ */ u3(S, { children: [
+                ids.slice(0, MAX_NODE_LINKS).map(linkTo),
+                ids.length > MAX_NODE_LINKS && \`and \${number(ids.length - MAX_NODE_LINKS)} more\`
+              ] })
+            ],
+            ["Runbook", runbook && /* @__PURE__ */ u3("code", { children: [
+              "docs/runbooks/",
+              runbook,
+              ".md"
+            ] })],
+            ["Code", /* @__PURE__ */ u3("code", { children: code })]
+          ]
+        }
+      )
+    ] })),
+    findings.length > MAX_FINDINGS && /* @__PURE__ */ u3("p", { class: "soft", children: [
+      "The command ",
+      /* @__PURE__ */ u3("code", { children: "rollcall doctor" }),
+      " lists ",
+      number(findings.length - MAX_FINDINGS),
+      " more."
+    ] })
+  ] });
+}
+
+// src/http/page/client/views/cluster.tsx
+function ClusterView() {
+  const { value: examination, isRunning } = usePage().doctor;
+  const waiting = /* @__PURE__ */ u3(Empty, { children: isRunning ? "The doctor asks every node for its view." : "The doctor has no result yet." });
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(ViewTitle, { title: "Cluster", children: /* @__PURE__ */ u3(DoctorControl, {}) }),
+    /* @__PURE__ */ u3("div", { class: "columns", children: [
+      /* @__PURE__ */ u3(Panel, { title: "Findings", children: examination === void 0 ? waiting : examination.findings.length === 0 ? /* @__PURE__ */ u3(Empty, { children: [
+        /* @__PURE__ */ u3(Tag, { tone: "good", children: "healthy" }),
+        " The doctor found nothing wrong."
+      ] }) : /* @__PURE__ */ u3(Findings, { findings: examination.findings }) }),
+      /* @__PURE__ */ u3(Panel, { title: "Connections", children: examination ? /* @__PURE__ */ u3(Picture, { examination }) : waiting })
+    ] })
+  ] });
+}
+var RADIUS = 150;
+var MAX_ROOMY_NODES = 20;
+var MAX_LABEL_LENGTH = 13;
+var SIGNS = { good: "", warn: "!", bad: "×", neutral: "?" };
+var pointAt = (angle, radius = RADIUS) => [
+  radius * Math.sin(angle),
+  -radius * Math.cos(angle)
+];
+function Picture({ examination }) {
+  const { nodes, links, omitted } = T2(() => graphOf(examination), [examination]);
+  const pathOf = (isDoubted) => links.filter((link) => link.isDoubted === isDoubted).map(({ from, to }) => \`M\${pointAt(from.angle).join()}L\${pointAt(to.angle).join()}\`).join("");
+  const isRoomy = nodes.length <= MAX_ROOMY_NODES;
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(
+      "svg",
+      {
+        class: isRoomy ? "graph" : "graph dense",
+        viewBox: isRoomy ? "-270 -205 540 410" : "-240 -240 480 480",
+        role: "group",
+        "aria-label": \`\${counted(nodes.length, "node")} with \${counted(links.length, "connection")}\`,
+        children: [
+          /* @__PURE__ */ u3("path", { class: "link", d: pathOf(false) }),
+          /* @__PURE__ */ u3("path", { class: "link doubted", d: pathOf(true) }),
+          nodes.map((node) => /* @__PURE__ */ u3(Dot, { node, isRoomy }, node.id))
+        ]
+      }
+    ),
+    /* @__PURE__ */ u3("p", { class: "legend", children: [
+      /* @__PURE__ */ u3("span", { class: "good", children: "nobody doubts it" }),
+      " ",
+      /* @__PURE__ */ u3("span", { class: "warn", children: "! some doubt it" }),
+      " ",
+      /* @__PURE__ */ u3("span", { class: "bad", children: "× half or more doubt it" }),
+      " ",
+      /* @__PURE__ */ u3("span", { class: "neutral", children: "? no answer" })
+    ] }),
+    /* @__PURE__ */ u3("p", { class: "soft", children: [
+      "A dashed line is a connection that one end doubts or does not know.",
+      omitted > 0 && \` The picture leaves out \${counted(omitted, "node")} with the least doubt.\`
+    ] })
+  ] });
+}
+function Dot({ node, isRoomy }) {
+  const { id, name, zone, tone, doubters, hasAnswered, angle } = node;
+  const title = [
+    name,
+    zone,
+    doubters > 0 && \`doubted by \${counted(doubters, "node")}\`,
+    !hasAnswered && "did not answer"
+  ].filter(Boolean).join(", ");
+  const [x3, y3] = pointAt(angle);
+  const isLeft = angle > Math.PI;
+  const [labelX, labelY] = pointAt(angle, RADIUS + (isRoomy ? 20 + 12 * Math.abs(Math.cos(angle)) : 9));
+  const turn = isRoomy ? 0 : angle * 180 / Math.PI + (isLeft ? 90 : -90);
+  const short = (text) => text.length > MAX_LABEL_LENGTH ? \`…\${text.slice(1 - MAX_LABEL_LENGTH)}\` : text;
+  return /* @__PURE__ */ u3("a", { href: hrefOf("nodes", id), class: tone, "aria-label": title, children: [
+    /* @__PURE__ */ u3("title", { children: title }),
+    /* @__PURE__ */ u3("circle", { cx: x3, cy: y3, r: isRoomy ? 12 : tone === "good" ? 4 : 7 }),
+    /* @__PURE__ */ u3("text", { class: "sign", x: x3, y: y3, children: SIGNS[tone] }),
+    /* @__PURE__ */ u3(
+      "text",
+      {
+        transform: \`translate(\${labelX} \${isRoomy && zone !== "" ? labelY - 7 : labelY}) rotate(\${turn})\`,
+        "text-anchor": isRoomy && Math.abs(x3) < 1 ? "middle" : isLeft ? "end" : "start",
+        children: [
+          short(name),
+          isRoomy && /* @__PURE__ */ u3("tspan", { class: "zone", x: 0, dy: 14, children: short(zone) })
+        ]
+      }
+    )
+  ] });
+}
+
+// src/http/page/client/data/filter.ts
+var FILTER_FIELDS = ["q", "state", "version", "zone", "node"];
+var isFiltering = (filter) => FILTER_FIELDS.some((field) => filter[field]?.trim());
+function lowerCaseMatcher(q2 = "") {
+  const words = q2.toLowerCase().split(/\\s+/);
+  return (text) => words.every((word) => text.includes(word));
+}
+function wordMatcher(q2) {
+  const hasWords = lowerCaseMatcher(q2);
+  return (text) => hasWords(text.toLowerCase());
+}
+var searchTexts = /* @__PURE__ */ new WeakMap();
+function searchTextOf(row) {
+  let text = searchTexts.get(row);
+  if (text === void 0) {
+    const { name, version, state, address, zone } = row.instance;
+    text = [name, version, state, row.nodeName, address, zone, row.doubt, row.isStale ? "stale" : ""].join(" ").toLowerCase();
+    searchTexts.set(row, text);
+  }
+  return text;
+}
+function rowMatcher({ q: q2, state, version, zone, node }) {
+  const hasWords = lowerCaseMatcher(q2);
+  return (row) => {
+    const { instance, nodeName } = row;
+    if (state && stateOf(row) !== state) return false;
+    if (version && instance.version !== version || zone && instance.zone !== zone) return false;
+    if (node && instance.node !== node && nodeName !== node) return false;
+    return !q2 || hasWords(searchTextOf(row));
+  };
+}
+function filterServices(services, filter) {
+  if (!isFiltering(filter)) return services;
+  const [matches, hasWords] = [rowMatcher(filter), wordMatcher(filter.q)];
+  const isWordsOnly = !isFiltering({ ...filter, q: "" });
+  const found = [];
+  for (const service of services) {
+    if (isWordsOnly && hasWords(service.name)) {
+      found.push(service);
+      continue;
+    }
+    const rows = service.rows.filter(matches);
+    if (rows.length > 0) found.push({ ...service, rows });
+  }
+  return found;
+}
+
+// src/http/page/client/ui/filter-bar.tsx
+var MAX_CHOICES = 200;
+var FIELDS = [
+  { field: "state", label: "State", read: stateOf, compare: compareText },
+  {
+    field: "version",
+    label: "Version",
+    read: ({ instance }) => instance.version,
+    compare: (a3, b2) => compareVersions(b2, a3)
+  },
+  {
+    field: "zone",
+    label: "Zone",
+    read: ({ instance }) => instance.zone,
+    compare: compareText
+  },
+  { field: "node", label: "Node", read: ({ nodeName }) => nodeName, compare: compareText }
+];
+function FilterBar({
+  rows,
+  hint,
+  result
+}) {
+  const {
+    route: { params },
+    setParams
+  } = usePage();
+  const clear = () => {
+    setParams(Object.fromEntries(FILTER_FIELDS.map((field) => [field, ""])));
+    document.getElementById("filter")?.focus();
+  };
+  return /* @__PURE__ */ u3("div", { class: "filters", role: "search", children: [
+    /* @__PURE__ */ u3("label", { class: "words", children: [
+      "Filter",
+      /* @__PURE__ */ u3(
+        "input",
+        {
+          id: "filter",
+          type: "text",
+          autocomplete: "off",
+          spellcheck: false,
+          placeholder: hint,
+          "aria-keyshortcuts": "/",
+          value: params["q"] ?? "",
+          onInput: ({ currentTarget }) => setParams({ q: currentTarget.value }),
+          onKeyDown: ({ key }) => key === "Escape" && setParams({ q: "" })
+        }
+      )
+    ] }),
+    rows && FIELDS.map((field) => /* @__PURE__ */ u3(Choice, { rows, ...field })),
+    isFiltering(params) && /* @__PURE__ */ u3("button", { type: "button", onClick: clear, children: "Clear" }),
+    /* @__PURE__ */ u3("p", { role: "status", children: result })
+  ] });
+}
+function Choice({
+  rows,
+  field,
+  label,
+  read,
+  compare
+}) {
+  const { route, setParams } = usePage();
+  const chosen = route.params[field] ?? "";
+  const options = T2(() => {
+    const values = /* @__PURE__ */ new Set([chosen]);
+    for (const row of rows) if (values.add(read(row) ?? "").size > MAX_CHOICES) break;
+    values.delete("");
+    return [...values].sort(compare).map((value) => /* @__PURE__ */ u3("option", { value, children: value }, value));
+  }, [rows, chosen]);
+  return /* @__PURE__ */ u3("label", { children: [
+    label,
+    /* @__PURE__ */ u3(
+      "select",
+      {
+        "aria-label": label,
+        value: chosen,
+        onChange: ({ currentTarget }) => setParams({ [field]: currentTarget.value }),
+        children: [
+          /* @__PURE__ */ u3("option", { value: "", children: "all" }),
+          options
+        ]
+      }
+    )
+  ] });
+}
+
+// src/http/page/client/views/events.tsx
+function EventsView() {
+  const { events, route } = usePage();
+  const hasWords = wordMatcher(route.params["q"]);
+  const shown = events.filter(({ name, subject, detail }) => hasWords(\`\${name} \${subject} \${detail}\`));
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(ViewTitle, { title: "Events" }),
+    /* @__PURE__ */ u3("div", { class: "panel", children: [
+      /* @__PURE__ */ u3(FilterBar, { hint: "event, service, node", result: counted(shown.length, "event") }),
+      shown.length === 0 && /* @__PURE__ */ u3(Empty, { children: events.length > 0 ? "No event matches the filter." : "Nothing has changed since you opened this page. The view of a service shows its last hour." }),
+      /* @__PURE__ */ u3("ol", { id: "events", class: "lines", reversed: true, children: shown.map(({ number: number2, at, name, tone, subject, detail }) => /* @__PURE__ */ u3("li", { children: [
+        /* @__PURE__ */ u3("time", { children: timeOfDay(at) }),
+        /* @__PURE__ */ u3("span", { children: [
+          /* @__PURE__ */ u3(Tag, { tone, children: name }),
+          " ",
+          /* @__PURE__ */ u3("strong", { children: /* @__PURE__ */ u3("bdi", { children: subject }) }),
+          " ",
+          /* @__PURE__ */ u3("bdi", { children: detail })
+        ] })
+      ] }, number2)) })
+    ] })
+  ] });
+}
+
+// src/http/page/client/data/lever-kinds.ts
+var SERVICE = { name: "service", label: "Service" };
+var VERSION = { name: "version", label: "Version" };
+var ZONE = { name: "zone", label: "Zone" };
+var required = (field) => ({ ...field, isRequired: true });
+var LEVER_KINDS = /* @__PURE__ */ new Map([
+  [
+    "out-of-service",
+    {
+      title: "Take out of service",
+      help: "Lookups treat the matching instances as unready, whatever their nodes say. Fill in at least one field. A version needs a service.",
+      fields: [SERVICE, VERSION, { name: "node", label: "Node" }, { name: "instance", label: "Instance id" }]
+    }
+  ],
+  [
+    "shift",
+    {
+      title: "Shift lookups",
+      help: "One version or one zone gets this share of the lookups. Use it for a canary, or to drain a zone.",
+      fields: [SERVICE, VERSION, ZONE, required({ name: "percent", label: "Percent", unit: 1 })]
+    }
+  ],
+  [
+    "ignore-probe",
+    {
+      title: "Ignore a probe",
+      help: "The probes of the service still run, but do not count. A probe is startup, liveness, readiness or capabilities.<name>. Default: all.",
+      fields: [required(SERVICE), { name: "probe", label: "Probe" }]
+    }
+  ],
+  [
+    "limit-removal",
+    {
+      title: "Limit removals",
+      help: "Within the window, at most this share of the instances leaves the rotation because of readiness.",
+      fields: [
+        required(SERVICE),
+        required({ name: "maxShare", label: "Largest share, in percent", unit: 0.01 }),
+        required({ name: "windowMs", label: "Window, in seconds", unit: 1e3 })
+      ]
+    }
+  ],
+  [
+    "add-instance",
+    {
+      title: "Add an instance",
+      help: "Lookups return this address as a ready instance. Nobody probes it.",
+      fields: [required(SERVICE), required(VERSION), required({ name: "address", label: "Address" }), ZONE]
+    }
+  ],
+  [
+    "freeze",
+    {
+      title: "Freeze",
+      help: "Lookups keep the instances of this moment, and see no further change.",
+      fields: []
+    }
+  ]
+]);
+var valuesOf = (lever) => new Map(Object.entries(lever));
+function specOf(kind, values) {
+  const fields = (LEVER_KINDS.get(kind)?.fields ?? []).flatMap(({ name, unit }) => {
+    const text = values[name]?.trim();
+    return text ? [[name, unit === void 0 ? text : Number((Number(text) * unit).toPrecision(12))]] : [];
+  });
+  return { kind, ...Object.fromEntries(fields) };
+}
+function textOf(lever, field) {
+  const value = valuesOf(lever).get(field);
+  return typeof value === "string" ? value : void 0;
+}
+function describeLever(lever, nameOf) {
+  const kind = LEVER_KINDS.get(lever.kind);
+  const values = valuesOf(lever);
+  const parts = (kind?.fields ?? []).flatMap(({ name }) => {
+    const value = values.get(name);
+    if (typeof value === "string") return [\`\${name} \${name === "node" ? nameOf(value) : value}\`];
+    if (typeof value !== "number") return [];
+    return [
+      name === "windowMs" ? \`within \${duration(value)}\` : name === "maxShare" ? \`at most \${number(value * 100)} %\` : \`to \${value} %\`
+    ];
+  });
+  return [kind?.title ?? lever.kind, parts.join(", ")].filter(Boolean).join(": ");
+}
+function impactOf(spec, services) {
+  if (spec.kind !== "out-of-service") return void 0;
+  const [service, version, node, id] = ["service", "version", "node", "instance"].map(
+    (field) => textOf(spec, field)
+  );
+  let taken = 0;
+  const emptied = [];
+  for (const { name, rows } of services) {
+    if (service !== void 0 && name !== service) continue;
+    const count = readyCount(
+      rows.filter(
+        ({ instance, nodeName }) => (id ?? instance.id) === instance.id && (version ?? instance.version) === instance.version && (node === void 0 || node === instance.node || node === nodeName)
+      )
+    );
+    taken += count;
+    if (count > 0 && count === readyCount(rows)) emptied.push(name);
+  }
+  const names = emptied.length > 3 ? counted(emptied.length, "service") : emptied.join(", ");
+  const text = taken === 0 ? "No ready instance matches now." : \`It takes out \${counted(taken, "ready instance")}.\`;
+  return {
+    text: names === "" ? text : \`\${text} \${names} will have no ready instance.\`,
+    isGrave: names !== ""
+  };
+}
+
+// src/http/page/client/ui/question.tsx
+function Question({
+  action,
+  onClose
+}) {
+  const dialog = A2(null);
+  const [error, setError] = d2("");
+  const [isRunning, setRunning] = d2(false);
+  _2(() => dialog.current?.showModal(), []);
+  const close = () => dialog.current?.close();
+  const run = () => {
+    if (isRunning) return;
+    setRunning(true);
+    action.run().then(close, (thrown) => {
+      setError(messageOf(thrown));
+      setRunning(false);
+    });
+  };
+  return /* @__PURE__ */ u3("dialog", { ref: dialog, "aria-labelledby": "question", onClose, children: [
+    /* @__PURE__ */ u3("h2", { id: "question", children: action.question }),
+    action.details,
+    /* @__PURE__ */ u3("p", { class: "error", role: "alert", children: error }),
+    /* @__PURE__ */ u3("p", { class: "answers", children: [
+      /* @__PURE__ */ u3("button", { type: "button", autofocus: true, onClick: close, children: "Cancel" }),
+      /* @__PURE__ */ u3("button", { type: "button", class: "danger", "aria-disabled": isRunning, onClick: run, children: action.answer })
+    ] })
+  ] });
+}
+
+// src/http/page/client/views/levers.tsx
+var MINUTES = [5, 15, 30, 60, 240];
+var DEFAULT_MINUTES = "15";
+function useDescription() {
+  const { nodes } = usePage();
+  return (lever) => describeLever(lever, (id) => nodes.find((node) => node.id === id)?.name || id);
+}
+var whereOf = ({ scope }) => scope === "node" ? "on this node only" : "in the whole cluster";
+function LeversView() {
+  const { api: api2, levers, adminToken, setAdminToken } = usePage();
+  const describe = useDescription();
+  const [action, setAction] = d2();
+  const [refusal, setRefusal] = d2("");
+  const [done, setDone] = d2("");
+  const ask = (next, result) => {
+    const run = () => next.run().then(
+      () => setDone(result),
+      (error) => {
+        if (!(error instanceof ReadError && [401, 403].includes(error.status))) throw error;
+        setRefusal(error.message);
+        setAdminToken("");
+      }
+    );
+    setDone("");
+    setAction({ ...next, run });
+  };
+  const release = (lever) => ask(
+    {
+      question: "Release this lever?",
+      details: /* @__PURE__ */ u3(
+        Facts,
+        {
+          facts: [
+            ["What", describe(lever)],
+            ["Pulled for", lever.reason]
+          ]
+        }
+      ),
+      answer: "Release the lever",
+      run: () => api2.release(lever.id, adminToken)
+    },
+    "The lever is released."
+  );
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(ViewTitle, { title: "Levers", children: /* @__PURE__ */ u3("p", { role: "status", class: "soft", children: done }) }),
+    /* @__PURE__ */ u3("div", { class: "columns", children: [
+      /* @__PURE__ */ u3(Panel, { title: "In force", children: levers.value?.length ? /* @__PURE__ */ u3("ul", { class: "levers", children: levers.value.map((lever) => /* @__PURE__ */ u3("li", { children: [
+        /* @__PURE__ */ u3(LeverText, { lever }),
+        adminToken !== "" && /* @__PURE__ */ u3("button", { type: "button", onClick: () => release(lever), children: "Release…" })
+      ] }, lever.id)) }) : /* @__PURE__ */ u3(Empty, { children: levers.error ?? (levers.value ? "No lever is in force. Lookups follow what the nodes say." : "Reading the levers…") }) }),
+      /* @__PURE__ */ u3(
+        Panel,
+        {
+          title: "Pull a lever",
+          aside: adminToken !== "" && /* @__PURE__ */ u3("button", { type: "button", onClick: () => setAdminToken(""), children: "Forget the token" }),
+          children: adminToken === "" ? /* @__PURE__ */ u3(S, { children: [
+            /* @__PURE__ */ u3("p", { class: "soft", children: [
+              "Levers need the option ",
+              /* @__PURE__ */ u3("code", { children: "adminToken" }),
+              " of this node. The page forgets the token when you reload or close it."
+            ] }),
+            /* @__PURE__ */ u3(
+              TokenForm,
+              {
+                label: "Admin token",
+                error: refusal,
+                takesFocus: refusal !== "" && action === void 0,
+                onToken: (token) => {
+                  setRefusal("");
+                  setAdminToken(token);
+                }
+              }
+            )
+          ] }) : /* @__PURE__ */ u3(LeverForm, { onAsk: (next) => ask(next, "The lever is pulled.") })
+        }
+      )
+    ] }),
+    action && /* @__PURE__ */ u3(Question, { action, onClose: () => setAction(void 0) })
+  ] });
+}
+function LeverText({ lever }) {
+  const { reason, by, at, until } = lever;
+  const left = Math.max(0, until - usePage().status.at);
+  return /* @__PURE__ */ u3("div", { children: [
+    /* @__PURE__ */ u3("strong", { children: /* @__PURE__ */ u3("bdi", { children: useDescription()(lever) }) }),
+    /* @__PURE__ */ u3("p", { children: /* @__PURE__ */ u3("bdi", { children: reason }) }),
+    /* @__PURE__ */ u3("p", { class: "soft", children: [
+      "Pulled by ",
+      /* @__PURE__ */ u3("bdi", { children: nodeLabel(by.id, by.name) }),
+      " at ",
+      timeOfDay(at),
+      ", ",
+      whereOf(lever),
+      ". Ends in",
+      " ",
+      duration(left),
+      "."
+    ] })
+  ] });
+}
+function LeverNotes({
+  service,
+  rows
+}) {
+  const describe = useDescription();
+  const acting = T2(
+    () => new Set(rows.flatMap(({ instance }) => instance.levers?.map(({ id }) => id) ?? [])),
+    [rows]
+  );
+  const levers = usePage().levers.value?.filter((lever) => acting.has(lever.id) || textOf(lever, "service") === service) ?? [];
+  return /* @__PURE__ */ u3(S, { children: levers.map((lever) => /* @__PURE__ */ u3("p", { class: "banner warn", children: [
+    /* @__PURE__ */ u3("a", { href: hrefOf("levers"), children: "A lever is in force" }),
+    ". ",
+    /* @__PURE__ */ u3("bdi", { children: describe(lever) }),
+    ". Reason:",
+    " ",
+    /* @__PURE__ */ u3("bdi", { children: lever.reason })
+  ] }, lever.id)) });
+}
+function LeverForm({ onAsk }) {
+  const {
+    api: api2,
+    services,
+    adminToken,
+    route: { params },
+    setParams
+  } = usePage();
+  const describe = useDescription();
+  const { kind = "out-of-service", reason = "", minutes = DEFAULT_MINUTES, scope = "cluster" } = params;
+  const bind = (name, value = params[name] ?? "") => ({
+    value,
+    onInput: ({ currentTarget }) => setParams({ [name]: currentTarget.value })
+  });
+  const submit = (event) => {
+    event.preventDefault();
+    const spec = { ...specOf(kind, params), scope, reason, forMs: Number(minutes) * 6e4 };
+    const impact = impactOf(spec, services);
+    onAsk({
+      question: \`Pull this lever \${whereOf(spec)}?\`,
+      details: /* @__PURE__ */ u3(S, { children: [
+        /* @__PURE__ */ u3(
+          Facts,
+          {
+            facts: [
+              ["What", describe(spec)],
+              ["Why", reason],
+              ["Ends after", duration(spec.forMs)]
+            ]
+          }
+        ),
+        impact && /* @__PURE__ */ u3("p", { class: \`banner \${impact.isGrave ? "bad" : "neutral"}\`, children: impact.text })
+      ] }),
+      answer: "Pull the lever",
+      run: () => api2.pull(spec, adminToken)
+    });
+  };
+  return /* @__PURE__ */ u3("form", { class: "lever", onSubmit: submit, children: [
+    /* @__PURE__ */ u3("label", { class: "whole", children: [
+      "Lever",
+      /* @__PURE__ */ u3("select", { "aria-label": "Lever", required: true, ...bind("kind", kind), children: [...LEVER_KINDS].map(([value, { title }]) => /* @__PURE__ */ u3("option", { value, children: title })) })
+    ] }),
+    /* @__PURE__ */ u3("p", { class: "whole soft", children: LEVER_KINDS.get(kind)?.help }),
+    LEVER_KINDS.get(kind)?.fields.map(({ name, label, isRequired, unit }) => /* @__PURE__ */ u3("label", { children: [
+      label,
+      !isRequired && " (optional)",
+      /* @__PURE__ */ u3(
+        "input",
+        {
+          type: "text",
+          autocomplete: "off",
+          spellcheck: false,
+          required: isRequired,
+          ...unit !== void 0 && {
+            inputMode: "decimal",
+            pattern: "\\\\d+(\\\\.\\\\d+)?",
+            title: "A number"
+          },
+          ...bind(name)
+        }
+      )
+    ] }, name)),
+    /* @__PURE__ */ u3("label", { class: "whole", children: [
+      "Reason, for the audit log",
+      /* @__PURE__ */ u3("input", { type: "text", required: true, ...bind("reason") })
+    ] }),
+    /* @__PURE__ */ u3("label", { children: [
+      "Ends after",
+      /* @__PURE__ */ u3("select", { "aria-label": "Ends after", required: true, ...bind("minutes", minutes), children: MINUTES.map((each) => /* @__PURE__ */ u3("option", { value: each, children: duration(each * 6e4) })) })
+    ] }),
+    /* @__PURE__ */ u3("label", { children: [
+      "Where",
+      /* @__PURE__ */ u3("select", { "aria-label": "Where", required: true, ...bind("scope", scope), children: [
+        /* @__PURE__ */ u3("option", { value: "cluster", children: "the whole cluster" }),
+        /* @__PURE__ */ u3("option", { value: "node", children: "this node only" })
+      ] })
+    ] }),
+    /* @__PURE__ */ u3("p", { class: "whole", children: /* @__PURE__ */ u3("button", { type: "submit", class: "primary", children: "Review…" }) })
+  ] });
+}
+
+// src/http/page/client/ui/table.tsx
+var ROW_PX = 44;
+var SPARE_ROWS = 2;
+var PAGE_ROWS = 10;
+var SURROUNDING_PX = 336;
+var MIN_HEIGHT_PX = 280;
+function Table({
+  label,
+  columns,
+  rows: unsorted,
+  keyOf,
+  empty,
+  sortedBy,
+  selected
+}) {
+  const { route, setParams } = usePage();
+  const sort = sortedBy === void 0 ? "" : route.params["sort"] ?? sortedBy.toLowerCase();
+  const rows = T2(() => sorted(unsorted, columns, sort), [unsorted, columns, sort]);
+  const [firstSeen, setFirstSeen] = d2(0);
+  const { element, current, ...handlers } = useCurrentRow(rows, keyOf);
+  const maxHeight = Math.max(MIN_HEIGHT_PX, innerHeight - SURROUNDING_PX);
+  const seenRows = Math.ceil(maxHeight / ROW_PX);
+  const from = Math.max(0, Math.min(firstSeen, rows.length - seenRows) - SPARE_ROWS);
+  const isDrawn = (at) => at === current || at >= from && at < from + seenRows + 2 * SPARE_ROWS;
+  const drawn = [];
+  rows.forEach((row, at) => {
+    if (!isDrawn(at)) return;
+    const key = keyOf(row);
+    drawn.push(
+      /* @__PURE__ */ u3(
+        "div",
+        {
+          role: "row",
+          "aria-rowindex": at + 2,
+          "aria-current": key === selected || void 0,
+          style: { top: \`\${at * ROW_PX}px\` },
+          children: /* @__PURE__ */ u3(TabIndex.Provider, { value: at === current ? 0 : -1, children: columns.map((column) => /* @__PURE__ */ u3("div", { role: "cell", class: classOf(column), children: column.cell(row) })) })
+        },
+        key
+      )
+    );
+  });
+  if (rows.length === 0) return /* @__PURE__ */ u3(Empty, { children: empty });
+  const style = {
+    maxHeight: \`\${maxHeight}px\`,
+    "--row": \`\${ROW_PX}px\`,
+    "--wide": columns.map(({ width }) => width).join(" "),
+    "--narrow": columns.map(({ narrow = "" }) => narrow).join(" ")
+  };
+  return /* @__PURE__ */ u3(
+    "div",
+    {
+      ref: element,
+      class: "table",
+      role: "table",
+      "aria-label": label,
+      "aria-rowcount": rows.length + 1,
+      style,
+      onScroll: ({ currentTarget }) => setFirstSeen(Math.floor(currentTarget.scrollTop / ROW_PX)),
+      children: [
+        /* @__PURE__ */ u3("div", { role: "row", class: "head", "aria-rowindex": 1, children: columns.map((column) => /* @__PURE__ */ u3(Heading, { column, sort, onSort: (next) => setParams({ sort: next }) })) }),
+        /* @__PURE__ */ u3("div", { role: "rowgroup", style: { height: \`\${rows.length * ROW_PX}px\` }, ...handlers, children: drawn })
+      ]
+    }
+  );
+}
+var classOf = ({ narrow }) => narrow === void 0 ? "wide-only" : void 0;
+function sorted(rows, columns, sort) {
+  const compare = columns.find(({ title }) => title.toLowerCase() === sort.replace(/^-/, ""))?.compare;
+  if (compare === void 0) return rows;
+  return rows.toSorted(sort.startsWith("-") ? (a3, b2) => compare(b2, a3) : compare);
+}
+function Heading({
+  column,
+  sort,
+  onSort
+}) {
+  const name = column.title.toLowerCase();
+  const order = sort === name ? "ascending" : sort === \`-\${name}\` ? "descending" : void 0;
+  return /* @__PURE__ */ u3("div", { role: "columnheader", class: classOf(column), "aria-sort": order, children: column.compare === void 0 ? column.title : /* @__PURE__ */ u3("button", { type: "button", onClick: () => onSort(sort === name ? \`-\${name}\` : name), children: column.title }) });
+}
+var STEPS = /* @__PURE__ */ new Map([
+  ["ArrowDown", 1],
+  ["ArrowUp", -1],
+  ["PageDown", PAGE_ROWS],
+  ["PageUp", -PAGE_ROWS],
+  ["End", Infinity],
+  ["Home", -Infinity]
+]);
+function useCurrentRow(rows, keyOf) {
+  const element = A2(null);
+  const [chosen, setChosen] = d2();
+  const isMoving = A2(false);
+  const hadFocus = element.current?.lastElementChild?.contains(document.activeElement) === true;
+  const clamp = (at) => Math.max(0, Math.min(at, rows.length - 1));
+  const found = T2(
+    () => chosen ? rows.findIndex((row) => keyOf(row) === chosen.key) : 0,
+    [rows, chosen]
+  );
+  const current = found >= 0 ? found : hadFocus ? clamp(chosen?.at ?? 0) : 0;
+  const choose = (at) => {
+    const row = rows[at];
+    if (row !== void 0) setChosen({ key: keyOf(row), at });
+  };
+  _2(() => {
+    const isLost = hadFocus && document.activeElement === document.body;
+    if (!isMoving.current && !isLost) return;
+    const link = element.current?.querySelector(\`[aria-rowindex="\${current + 2}"] a\`);
+    link?.focus({ preventScroll: true });
+    if (isMoving.current) link?.closest("[role=row]")?.scrollIntoView({ block: "nearest" });
+    isMoving.current = false;
+  });
+  return {
+    element,
+    current,
+    onFocusIn({ target }) {
+      choose(Number(target.closest("[role=row]")?.ariaRowIndex) - 2);
+    },
+    onKeyDown(event) {
+      const step = STEPS.get(event.key);
+      if (step === void 0 || event.altKey || event.ctrlKey || event.metaKey) return;
+      event.preventDefault();
+      isMoving.current = true;
+      choose(clamp(current + step));
+    }
+  };
+}
+
+// src/http/page/client/views/instances.tsx
+var gravityOf = (row) => Math.min(GRAVITY[toneOfState(stateOf(row))], row.doubt ? GRAVITY.warn : GRAVITY.good);
+var byText = (textOf2) => (a3, b2) => compareText(textOf2(a3) ?? "", textOf2(b2) ?? "");
+var BY_NODE = {
+  title: "Node",
+  width: "2fr",
+  narrow: "1.2fr",
+  compare: byText(({ nodeName }) => nodeName),
+  cell: (row) => /* @__PURE__ */ u3(DetailLink, { row, text: row.nodeName })
+};
+var BY_SERVICE = {
+  title: "Service",
+  width: "2fr",
+  narrow: "1.2fr",
+  compare: byText(({ instance }) => instance.name),
+  cell: (row) => /* @__PURE__ */ u3(DetailLink, { row, text: row.instance.name })
+};
+var COLUMNS = [
+  {
+    title: "Version",
+    width: "1.2fr",
+    narrow: "1fr",
+    cell: ({ instance }) => instance.version,
+    compare: (a3, b2) => compareVersions(a3.instance.version, b2.instance.version)
+  },
+  {
+    title: "State",
+    width: "3fr",
+    narrow: "7.2rem",
+    cell: (row) => /* @__PURE__ */ u3(State, { row }),
+    compare: (a3, b2) => gravityOf(a3) - gravityOf(b2)
+  },
+  {
+    title: "Address",
+    width: "3fr",
+    cell: ({ instance: { address } }) => address && /* @__PURE__ */ u3(Copyable, { text: address, what: "the address" })
+  },
+  {
+    title: "Zone",
+    width: "1.2fr",
+    cell: ({ instance }) => instance.zone,
+    compare: byText(({ instance }) => instance.zone)
+  }
+];
+function Instances({
+  rows,
+  first,
+  last,
+  empty
+}) {
+  const { params } = usePage().route;
+  const columns = T2(() => [first, ...COLUMNS, ...last ? [last] : []], [first, last]);
+  const ordered = T2(() => rows.toSorted(first.compare), [rows, first]);
+  const shown = T2(() => ordered.filter(rowMatcher(params)), [ordered, params]);
+  const chosen = params["instance"];
+  const worst = T2(() => ordered.find((row) => gravityOf(row) === GRAVITY.bad) ?? ordered[0], [ordered]);
+  const detailed = chosen === void 0 ? worst : rows.find(({ instance }) => instance.id === chosen);
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(Panel, { title: "Instances", children: [
+      rows.length > 0 && /* @__PURE__ */ u3(
+        FilterBar,
+        {
+          rows,
+          hint: "version, node, address",
+          result: \`\${isFiltering(params) ? \`\${number(shown.length)} of \` : ""}\${counted(rows.length, "instance")}\`
+        }
+      ),
+      /* @__PURE__ */ u3(
+        Table,
+        {
+          label: "Instances",
+          columns,
+          rows: shown,
+          keyOf: ({ instance }) => instance.id,
+          sortedBy: "State",
+          selected: detailed?.instance.id,
+          empty: rows.length > 0 ? "No instance matches the filter. Change it, or clear it." : empty
+        }
+      )
+    ] }),
+    (detailed ?? chosen) !== void 0 && /* @__PURE__ */ u3(Details, { row: detailed, chosen })
+  ] });
+}
+function DetailLink({ row, text }) {
+  const { view, subject, params } = usePage().route;
+  return /* @__PURE__ */ u3(Link, { href: hrefOf(view, subject, { ...params, instance: row.instance.id }), children: text });
+}
+function State({ row }) {
+  const {
+    instance: { reason, levers },
+    doubt,
+    isStale
+  } = row;
+  const state = stateOf(row);
+  return /* @__PURE__ */ u3("span", { title: reason, children: [
+    /* @__PURE__ */ u3(Tag, { tone: toneOfState(state), children: state }),
+    isStale && /* @__PURE__ */ u3(S, { children: [
+      " ",
+      /* @__PURE__ */ u3(Tag, { tone: "bad", children: "stale" })
+    ] }),
+    doubt && doubt !== state && /* @__PURE__ */ u3(S, { children: [
+      " ",
+      /* @__PURE__ */ u3(Tag, { tone: "warn", children: doubt })
+    ] }),
+    levers && /* @__PURE__ */ u3(S, { children: [
+      " ",
+      /* @__PURE__ */ u3(Tag, { tone: "neutral", children: "lever" })
+    ] }),
+    reason && reason !== state && /* @__PURE__ */ u3(S, { children: [
+      " ",
+      /* @__PURE__ */ u3("bdi", { class: "soft since", children: reason })
+    ] })
+  ] });
+}
+var describeCalls = ({ timeoutMs, retry }) => \`timeout \${number(timeoutMs)} ms, \${retry.limit === 0 ? "no retry" : \`retry \${retry.limit} × after \${number(retry.afterMs)} ms\`}\`;
+function Details({
+  row,
+  chosen
+}) {
+  const element = A2(null);
+  _2(() => {
+    if (chosen !== void 0) element.current?.scrollIntoView({ block: "nearest" });
+  }, [chosen]);
+  if (row === void 0)
+    return /* @__PURE__ */ u3("div", { ref: element, children: /* @__PURE__ */ u3(Panel, { title: "Instance", children: /* @__PURE__ */ u3(Empty, { children: "The chosen instance is gone." }) }) });
+  const { instance } = row;
+  const functions = Object.entries(instance.functions);
+  const capabilities = Object.entries(instance.capabilities).map(([name, state]) => \`\${name}: \${state}\`);
+  const metadata = JSON.stringify(instance.metadata, void 0, 2);
+  const lever = hrefOf("levers", "", {
+    kind: "out-of-service",
+    service: instance.name,
+    instance: instance.id
+  });
+  return /* @__PURE__ */ u3("div", { ref: element, children: /* @__PURE__ */ u3(
+    Panel,
+    {
+      title: "Instance",
+      aside: /* @__PURE__ */ u3("a", { class: "button", href: lever, children: "Take out of service…" }),
+      children: /* @__PURE__ */ u3("div", { class: "columns", children: [
+        /* @__PURE__ */ u3(
+          Facts,
+          {
+            facts: [
+              [
+                "Service",
+                /* @__PURE__ */ u3(S, { children: [
+                  /* @__PURE__ */ u3(ServiceLink, { name: instance.name }),
+                  " ",
+                  instance.version
+                ] })
+              ],
+              [
+                "Node",
+                instance.node.startsWith("lever:") ? "none: a lever has added it" : /* @__PURE__ */ u3(NodeLink, { id: instance.node, name: row.nodeName })
+              ],
+              ["Levers", instance.levers?.map(({ kind, reason }) => \`\${kind} (\${reason})\`).join(", ")],
+              ["State", /* @__PURE__ */ u3(State, { row })],
+              ["Address", instance.address && /* @__PURE__ */ u3(Copyable, { text: instance.address, what: "the address" })],
+              ["Zone", instance.zone],
+              ["Weight", instance.weight],
+              ["Capabilities", capabilities.join(", ") || void 0],
+              ["Registered", dayAndTime(instance.registeredAt) || void 0],
+              ["Id", /* @__PURE__ */ u3(Copyable, { text: instance.id, what: "the id of the instance" })]
+            ]
+          }
+        ),
+        /* @__PURE__ */ u3("div", { children: [
+          /* @__PURE__ */ u3("h3", { children: "Functions and call options" }),
+          /* @__PURE__ */ u3(
+            Facts,
+            {
+              facts: [
+                ...functions.map(([name, options]) => [name, describeCalls(options)]),
+                [functions.length > 0 ? "Any other" : "Any function", describeCalls(instance)]
+              ]
+            }
+          ),
+          /* @__PURE__ */ u3("h3", { children: [
+            "Metadata ",
+            metadata !== "{}" && /* @__PURE__ */ u3(Copy, { text: metadata, what: "the metadata" })
+          ] }),
+          metadata === "{}" ? /* @__PURE__ */ u3("p", { class: "soft", children: "None." }) : /* @__PURE__ */ u3("pre", { children: metadata })
+        ] })
+      ] })
+    }
+  ) });
+}
+
+// src/http/page/client/views/nodes.tsx
+var NODE_REFRESH_MS = 5e3;
+function healthOfNode({ status, reason, suspicion }) {
+  if (status === "up") return suspicion ? { tone: "warn", text: suspicion } : { tone: "good", text: "up" };
+  if (reason === "left" || reason === "replaced") return { tone: "neutral", text: reason };
+  return reason ? { tone: "bad", text: \`down: \${reason}\` } : { tone: "warn", text: status };
+}
+function NodeHealth({ of }) {
+  const { tone, text } = healthOfNode(of);
+  return /* @__PURE__ */ u3(Tag, { tone, children: text });
+}
+function useFreshNodes() {
+  const { store: store2 } = usePage();
+  useRead(() => Promise.resolve().then(() => store2.refreshNodes()), {
+    key: "nodes",
+    everyMs: NODE_REFRESH_MS
+  });
+}
+var byName = (a3, b2) => compareText(a3.name, b2.name);
+var COLUMNS2 = [
+  {
+    title: "Node",
+    width: "2fr",
+    narrow: "1fr",
+    cell: ({ id, name }) => /* @__PURE__ */ u3(NodeLink, { id, name: nodeLabel(id, name) }),
+    compare: byName
+  },
+  {
+    title: "Status",
+    width: "1.6fr",
+    narrow: "10.2rem",
+    cell: (node) => /* @__PURE__ */ u3(NodeHealth, { of: node }),
+    compare: (a3, b2) => GRAVITY[healthOfNode(a3).tone] - GRAVITY[healthOfNode(b2).tone]
+  },
+  {
+    title: "Silent",
+    width: "1.1fr",
+    narrow: "5.5rem",
+    cell: ({ self, silentMs }) => self ? "this node" : duration(silentMs),
+    compare: (a3, b2) => a3.silentMs - b2.silentMs
+  },
+  {
+    title: "Zone",
+    width: "1.2fr",
+    cell: ({ zone }) => zone,
+    compare: (a3, b2) => compareText(a3.zone ?? "", b2.zone ?? "")
+  },
+  {
+    title: "Entries",
+    width: "1fr",
+    cell: ({ entries }) => number(entries),
+    compare: (a3, b2) => a3.entries - b2.entries
+  },
+  {
+    title: "Library",
+    width: "1fr",
+    cell: ({ library }) => library,
+    compare: (a3, b2) => compareVersions(a3.library, b2.library)
+  },
+  {
+    title: "Address",
+    width: "4fr",
+    cell: ({ addresses: [first] }) => first && /* @__PURE__ */ u3(Copyable, { text: first, what: "the address" })
+  }
+];
+function NodesView() {
+  const { nodes, route } = usePage();
+  useFreshNodes();
+  const q2 = route.params["q"];
+  const shown = T2(() => {
+    const hasWords = wordMatcher(q2);
+    return nodes.filter(
+      (node) => hasWords(
+        [node.name, node.id, healthOfNode(node).text, node.zone, node.library, ...node.addresses].join(" ")
+      )
+    ).sort(byName);
+  }, [nodes, q2]);
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(ViewTitle, { title: "Nodes" }),
+    /* @__PURE__ */ u3("div", { class: "panel", children: [
+      /* @__PURE__ */ u3(
+        FilterBar,
+        {
+          hint: "name, id, status, zone, address",
+          result: \`\${q2 ? \`\${number(shown.length)} of \` : ""}\${counted(nodes.length, "node")}\`
+        }
+      ),
+      /* @__PURE__ */ u3(
+        Table,
+        {
+          label: "Nodes",
+          columns: COLUMNS2,
+          rows: shown,
+          keyOf: ({ id }) => id,
+          sortedBy: "Status",
+          empty: "No node matches the filter. Change it, or clear it."
+        }
+      )
+    ] })
+  ] });
+}
+
+// src/http/page/client/views/node.tsx
+function NodeView({ id }) {
+  const node = usePage().nodes.find((each) => each.id === id);
+  useFreshNodes();
+  if (node !== void 0) return /* @__PURE__ */ u3(KnownNode, { node });
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(ViewTitle, { title: "Unknown node" }),
+    /* @__PURE__ */ u3(Empty, { children: [
+      "This node knows no node with the id ",
+      /* @__PURE__ */ u3("code", { children: id }),
+      ". It forgets a node some time after that has gone down."
+    ] })
+  ] });
+}
+function KnownNode({ node }) {
+  const { id, name, self, zone, library, addresses, silentMs } = node;
+  const {
+    services,
+    doctor: { value: examination }
+  } = usePage();
+  const rows = T2(
+    () => services.flatMap((service) => service.rows.filter(({ instance }) => instance.node === id)),
+    [services, id]
+  );
+  const pairs = T2(() => examination ? pairsOf(examination, id) : [], [examination, id]);
+  const view = examination?.views.find((each) => each.id === id);
+  const why = examination?.unanswered.find((each) => each.id === id)?.why;
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(ViewTitle, { title: nodeLabel(id, name), children: [
+      /* @__PURE__ */ u3("p", { children: /* @__PURE__ */ u3(NodeHealth, { of: node }) }),
+      /* @__PURE__ */ u3("a", { class: "button", href: hrefOf("levers", "", { kind: "out-of-service", node: id }), children: "Take out of service…" })
+    ] }),
+    /* @__PURE__ */ u3("div", { class: "columns", children: [
+      /* @__PURE__ */ u3(Panel, { title: "Node", children: /* @__PURE__ */ u3(
+        Facts,
+        {
+          facts: [
+            ["Id", /* @__PURE__ */ u3(Copyable, { text: id, what: "the id of the node" })],
+            [
+              "Addresses",
+              addresses.length === 0 ? "none" : addresses.map((address) => /* @__PURE__ */ u3(Copyable, { text: address, what: "the address" }))
+            ],
+            ["Zone", zone],
+            ["Library", library],
+            ["Last heard", self ? "It serves this page." : \`\${duration(silentMs)} ago\`],
+            ["Probes", self ? void 0 : /* @__PURE__ */ u3(Probes, { id })]
+          ]
+        }
+      ) }),
+      /* @__PURE__ */ u3(Panel, { title: "What it says of itself", children: view ? /* @__PURE__ */ u3(OwnReport, { view }) : /* @__PURE__ */ u3(Empty, { children: examination ? \`It did not answer the doctor\${why ? \`: \${why}\` : ""}.\` : "The doctor has not asked it yet." }) })
+    ] }),
+    /* @__PURE__ */ u3(Panel, { title: "Who believes what", aside: /* @__PURE__ */ u3(DoctorControl, {}), children: [
+      /* @__PURE__ */ u3(Findings, { findings: examination?.findings.filter(({ nodes }) => nodes.includes(id)) ?? [] }),
+      pairs.length > 0 && /* @__PURE__ */ u3("p", { class: "soft", children: [
+        "Each row has what ",
+        /* @__PURE__ */ u3("bdi", { children: nodeLabel(id, name) }),
+        " believes of another node, and then what that node believes of it."
+      ] }),
+      /* @__PURE__ */ u3(
+        Table,
+        {
+          label: "Who believes what",
+          columns: PAIR_COLUMNS,
+          rows: pairs,
+          keyOf: (pair) => pair.id,
+          empty: examination ? "The doctor found no other node." : "The doctor has not asked the nodes yet."
+        }
+      )
+    ] }),
+    /* @__PURE__ */ u3(
+      Instances,
+      {
+        rows,
+        first: BY_SERVICE,
+        empty: node.status === "up" ? "This node has registered no service." : "This node is down, so its instances are hidden."
+      }
+    )
+  ] });
+}
+function Probes({ id }) {
+  const { api: api2 } = usePage();
+  const { value, error } = useRead(() => api2.diagnostics(), { key: id, everyMs: NODE_REFRESH_MS });
+  const probes = value?.nodes.find((each) => each.id === id)?.probes;
+  if (!probes) return /* @__PURE__ */ u3(S, { children: error ?? (value ? "None: it has no connection to the node of this page." : "…") });
+  const { asked, unanswered, roundTripMs } = probes;
+  return /* @__PURE__ */ u3(S, { children: [
+    number(asked),
+    " sent, ",
+    unanswered,
+    " unanswered in a row",
+    roundTripMs !== null && \`, round trip \${number(roundTripMs)} ms\`
+  ] });
+}
+var milliseconds = (ms) => ms === null ? void 0 : \`\${number(Math.round(ms))} ms\`;
+var OwnReport = ({ view }) => /* @__PURE__ */ u3(S, { children: [
+  /* @__PURE__ */ u3(
+    Facts,
+    {
+      facts: [
+        [
+          "State",
+          view.isolated || view.frozen ? /* @__PURE__ */ u3(Tag, { tone: "warn", children: [view.isolated && "isolated", view.frozen && "frozen"].filter(Boolean).join(", ") }) : "neither isolated nor frozen"
+        ],
+        ["Connections", number(view.neighbours.length)],
+        ["Longest stall", milliseconds(view.stalledMs)],
+        ["Clock offset", milliseconds(view.clockOffsetMs)]
+      ]
+    }
+  ),
+  /* @__PURE__ */ u3("details", { children: [
+    /* @__PURE__ */ u3("summary", { children: "Options" }),
+    /* @__PURE__ */ u3(
+      Facts,
+      {
+        facts: Object.entries(view.options).map(([name, value]) => [
+          name,
+          /* @__PURE__ */ u3("code", { children: value === null ? "none" : String(value) })
+        ])
+      }
+    )
+  ] })
+] });
+var whyMissing = (view) => view === void 0 ? "no answer" : view.omitted.nodes > 0 ? "not in the answer" : "not known";
+function pairsOf({ views }, id) {
+  const viewsById = new Map(views.map((view) => [view.id, view]));
+  const own = viewsById.get(id);
+  const beliefs = new Map(own?.nodes.map((peer) => [peer.id, peer]));
+  const names = new Map([...own?.nodes ?? [], ...views].map((other) => [other.id, other.name]));
+  names.delete(id);
+  const pairs = [...names].map(([other, name]) => {
+    const view = viewsById.get(other);
+    return {
+      id: other,
+      name: nodeLabel(other, name),
+      ofOther: beliefs.get(other) ?? whyMissing(own),
+      byOther: view?.nodes.find((peer) => peer.id === id) ?? whyMissing(view),
+      isConnected: own?.neighbours.includes(other) === true || view?.neighbours.includes(id) === true
+    };
+  });
+  const gravityOf2 = (belief) => GRAVITY[typeof belief === "string" ? "neutral" : healthOfNode(belief).tone];
+  const worstOf = ({ ofOther, byOther }) => Math.min(gravityOf2(ofOther), gravityOf2(byOther));
+  return pairs.sort((a3, b2) => worstOf(a3) - worstOf(b2) || compareText(a3.name, b2.name));
+}
+function beliefCell(belief) {
+  if (typeof belief === "string") return /* @__PURE__ */ u3("span", { class: "soft", children: belief });
+  const { silentMs, head, behindMs } = belief;
+  const notes = [
+    \`silent \${duration(silentMs)}\`,
+    head && \`has write \${head.version}\`,
+    behindMs > 0 && \`behind for \${duration(behindMs)}\`
+  ];
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(NodeHealth, { of: belief }),
+    " ",
+    /* @__PURE__ */ u3("span", { class: "soft since", children: notes.filter(Boolean).join(", ") })
+  ] });
+}
+var PAIR_COLUMNS = [
+  {
+    title: "Other node",
+    width: "2fr",
+    narrow: "1fr",
+    cell: ({ id, name }) => /* @__PURE__ */ u3(NodeLink, { id, name })
+  },
+  { title: "Its belief", width: "4fr", narrow: "1.2fr", cell: ({ ofOther }) => beliefCell(ofOther) },
+  { title: "Their belief", width: "4fr", narrow: "1.2fr", cell: ({ byOther }) => beliefCell(byOther) },
+  {
+    title: "Connection",
+    width: "1.4fr",
+    cell: ({ isConnected }) => isConnected ? "direct" : /* @__PURE__ */ u3("span", { class: "soft", children: "none" })
+  }
+];
+
+// src/http/page/client/views/services.tsx
+function Zones({ rows }) {
+  const zones = [...new Set(rows.map(({ instance }) => instance.zone))].filter((zone) => zone !== void 0);
+  return /* @__PURE__ */ u3("span", { title: zones.sort(compareText).join(", "), children: zones.length > 1 ? counted(zones.length, "zone") : zones[0] });
+}
+var COLUMNS3 = [
+  {
+    title: "Service",
+    width: "3fr",
+    narrow: "1fr",
+    cell: ({ name }) => /* @__PURE__ */ u3(FilteredLink, { name }),
+    compare: (a3, b2) => compareText(a3.name, b2.name)
+  },
+  {
+    title: "Health",
+    width: "2.9fr",
+    narrow: "9rem",
+    cell: (service) => /* @__PURE__ */ u3(Health, { service }),
+    compare: (a3, b2) => GRAVITY[a3.health.tone] - GRAVITY[b2.health.tone]
+  },
+  {
+    title: "Ready",
+    width: "1.3fr",
+    narrow: "5rem",
+    cell: ({ rows }) => \`\${number(readyCount(rows))} / \${number(rows.length)}\`,
+    compare: (a3, b2) => readyCount(a3.rows) - readyCount(b2.rows)
+  },
+  { title: "States", width: "3.4fr", cell: ({ rows }) => /* @__PURE__ */ u3(StatesBar, { rows }) },
+  { title: "Versions", width: "3.4fr", cell: ({ rows }) => /* @__PURE__ */ u3(VersionsBar, { rows }) },
+  {
+    title: "Zones",
+    width: "1.5fr",
+    cell: ({ rows }) => /* @__PURE__ */ u3(Zones, { rows })
+  }
+];
+function ServicesView() {
+  const {
+    services,
+    nodes,
+    route: { params }
+  } = usePage();
+  const rows = T2(() => services.flatMap((service) => service.rows), [services]);
+  const ready = T2(() => readyCount(rows), [rows]);
+  const shown = T2(() => filterServices(services, params), [services, params]);
+  const withTone = (tone) => services.filter(({ health }) => health.tone === tone).length;
+  const up = nodes.filter(({ status }) => status === "up").length;
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(ViewTitle, { title: "Services" }),
+    /* @__PURE__ */ u3("dl", { class: "counts", children: [
+      /* @__PURE__ */ u3(Count, { label: "Services with none ready", count: withTone("bad"), of: services.length, alarm: "bad" }),
+      /* @__PURE__ */ u3(Count, { label: "Services partly ready", count: withTone("warn"), of: services.length, alarm: "warn" }),
+      /* @__PURE__ */ u3(Count, { label: "Instances ready", count: ready, of: instanceCount(services) }),
+      /* @__PURE__ */ u3(Count, { label: "Nodes up", count: up, of: nodes.length })
+    ] }),
+    /* @__PURE__ */ u3("div", { class: "panel", children: [
+      /* @__PURE__ */ u3(
+        FilterBar,
+        {
+          rows,
+          hint: "name, version, node, address",
+          result: \`\${describeSize(shown)}\${isFiltering(params) ? " found" : ""}\`
+        }
+      ),
+      /* @__PURE__ */ u3(
+        Table,
+        {
+          label: "Services",
+          columns: COLUMNS3,
+          rows: shown,
+          keyOf: ({ name }) => name,
+          sortedBy: "Health",
+          empty: services.length > 0 ? "No service matches the filter. Change it, or clear it." : nodes.length > 1 ? "No node that is up has registered a service." : "No service is registered here, and this node has met no other node. If it should have, check its seeds and its secret."
+        }
+      )
+    ] })
+  ] });
+}
+var Count = ({
+  label,
+  count,
+  of,
+  alarm
+}) => /* @__PURE__ */ u3("div", { class: count > 0 ? alarm : void 0, children: [
+  /* @__PURE__ */ u3("dt", { children: label }),
+  /* @__PURE__ */ u3("dd", { children: [
+    number(count),
+    " ",
+    /* @__PURE__ */ u3("small", { children: [
+      "of ",
+      number(of)
+    ] })
+  ] })
+] });
+function FilteredLink({ name }) {
+  const { params } = usePage().route;
+  const kept = FILTER_FIELDS.filter((field) => field !== "q").map((field) => [field, params[field]]);
+  return /* @__PURE__ */ u3(Link, { href: hrefOf("services", name, Object.fromEntries(kept)), children: name });
+}
+function Health({ service: { name, health } }) {
+  const forMs = usePage().status.unavailable.find((each) => each.name === name)?.forMs;
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(Tag, { tone: health.tone, children: health.text }),
+    health.tone === "bad" && forMs !== void 0 && /* @__PURE__ */ u3("span", { class: "soft since", children: [
+      " for ",
+      duration(forMs)
+    ] })
+  ] });
+}
+var StatesBar = ({ rows }) => /* @__PURE__ */ u3(ShareBar, { shares: statesOf(rows), classOf: toneOfState, labelOf: (state, count) => \`\${count} \${state}\` });
+var VersionsBar = ({ rows }) => /* @__PURE__ */ u3(
+  ShareBar,
+  {
+    shares: versionsOf(rows),
+    classOf: (_3, at) => \`series-\${at}\`,
+    labelOf: (version, count) => \`\${version} ×\${count}\`
+  }
+);
+
+// src/http/page/client/views/timeline.tsx
+var HOUR_MS = 36e5;
+var MAX_RECORDS = 100;
+var TONES2 = {
+  service_down: "bad",
+  node_down: "bad",
+  node_dead: "bad",
+  service_rejected: "warn",
+  outlier: "warn",
+  node_suspected: "warn",
+  node_flapping: "warn",
+  degraded: "warn"
+};
+var toneOf = ({ kind, to }) => TONES2[kind] ?? (to === void 0 ? "neutral" : toneOfState(to));
+function Timeline({
+  service,
+  revision
+}) {
+  const { api: api2, status } = usePage();
+  const since = Math.max(0, Math.floor(status.at - HOUR_MS));
+  const { value, error } = useRead(() => api2.history(service, since, MAX_RECORDS), { key: service, revision });
+  const records = value?.filter(({ at }) => at >= since) ?? [];
+  const count = records.length === MAX_RECORDS ? \`the newest \${MAX_RECORDS} changes\` : counted(records.length, "change");
+  return /* @__PURE__ */ u3(Panel, { title: "The last hour", aside: records.length > 0 && /* @__PURE__ */ u3("span", { class: "soft", children: count }), children: records.length === 0 ? /* @__PURE__ */ u3(Empty, { children: error ?? (value ? "The journal of this node has no change of this service in the last hour." : "Reading the journal…") }) : /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3("div", { class: "timeline", "aria-hidden": "true", children: [
+      /* @__PURE__ */ u3("div", { children: records.map((record) => /* @__PURE__ */ u3(
+        "i",
+        {
+          class: toneOf(record),
+          title: \`\${timeOfDay(record.at)} \${record.text}\`,
+          style: { left: \`\${Math.min(100, (record.at - since) / HOUR_MS * 100).toFixed(1)}%\` }
+        }
+      )) }),
+      /* @__PURE__ */ u3("span", { children: timeOfDay(since).slice(0, 5) }),
+      /* @__PURE__ */ u3("span", { children: timeOfDay(since + HOUR_MS / 2).slice(0, 5) }),
+      /* @__PURE__ */ u3("span", { children: "now" })
+    ] }),
+    /* @__PURE__ */ u3("ol", { class: "lines scrolls", reversed: true, tabIndex: 0, "aria-label": "Changes, newest first", children: records.toReversed().map((record) => /* @__PURE__ */ u3("li", { children: [
+      /* @__PURE__ */ u3("time", { class: \`dot \${toneOf(record)}\`, children: timeOfDay(record.at) }),
+      " ",
+      /* @__PURE__ */ u3("bdi", { children: record.text })
+    ] })) })
+  ] }) });
+}
+
+// src/http/page/client/views/service.tsx
+var MAX_FOLLOWED_INSTANCES = 100;
+var MAX_EXAMPLES = 8;
+var NO_ROWS = [];
+function ServiceView({ name }) {
+  const { api: api2, services, status, route } = usePage();
+  const service = services.find((each) => each.name === name);
+  const rows = service?.rows ?? NO_ROWS;
+  const revision = useRevision(rows);
+  const requirement = route.params["requirement"]?.trim() ?? "";
+  const [asked, setAsked] = d2(0);
+  const isFollowed = rows.length <= MAX_FOLLOWED_INSTANCES;
+  const explained = useRead(() => api2.explain(name, requirement === "" ? {} : { version: requirement }), {
+    key: isFollowed || asked > 0 || requirement !== "" ? requirement : void 0,
+    revision: isFollowed ? \`\${asked} \${revision} \${status.levers.join()}\` : asked
+  });
+  const [statesBar, versionsBar] = T2(
+    () => [/* @__PURE__ */ u3(StatesBar, { rows }), /* @__PURE__ */ u3(VersionsBar, { rows })],
+    [rows]
+  );
+  const verdicts = T2(() => explained.value && verdictColumn(explained.value), [explained.value]);
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(ViewTitle, { title: name, children: [
+      /* @__PURE__ */ u3(Copy, { text: name, what: "the name" }),
+      service && /* @__PURE__ */ u3("p", { children: /* @__PURE__ */ u3(Health, { service }) }),
+      /* @__PURE__ */ u3("a", { class: "button", href: hrefOf("levers", "", { kind: "shift", service: name }), children: "Pull a lever…" })
+    ] }),
+    /* @__PURE__ */ u3(LeverNotes, { service: name, rows }),
+    rows.length > 0 && /* @__PURE__ */ u3("div", { class: "columns summary", children: [
+      /* @__PURE__ */ u3(Panel, { title: "States", children: statesBar }),
+      /* @__PURE__ */ u3(Panel, { title: "Versions", children: versionsBar })
+    ] }),
+    /* @__PURE__ */ u3("div", { class: "columns", children: [
+      /* @__PURE__ */ u3(Panel, { title: "What a lookup returns", children: [
+        /* @__PURE__ */ u3(RequirementForm, { onAsk: () => setAsked(asked + 1) }),
+        /* @__PURE__ */ u3(Verdicts, { explained, isFollowed })
+      ] }),
+      /* @__PURE__ */ u3(Timeline, { service: name, revision })
+    ] }),
+    /* @__PURE__ */ u3(
+      Instances,
+      {
+        rows,
+        first: BY_NODE,
+        last: verdicts,
+        empty: "No node that is up has an instance of this service. The last hour shows what happened."
+      }
+    )
+  ] });
+}
+function useRevision(rows) {
+  const [last] = d2({ rows, revision: 0 });
+  return T2(() => {
+    const isSame = (row, at) => row.instance === last.rows[at]?.instance && row.doubt === last.rows[at].doubt;
+    if (rows.length !== last.rows.length || !rows.every(isSame)) last.revision++;
+    last.rows = rows;
+    return last.revision;
+  }, [rows]);
+}
+function RequirementForm({ onAsk }) {
+  const { route, setParams } = usePage();
+  const current = route.params["requirement"] ?? "";
+  const [draft, setDraft] = d2();
+  const submit = (event) => {
+    event.preventDefault();
+    setParams({ requirement: draft ?? current });
+    setDraft(void 0);
+    onAsk();
+  };
+  return /* @__PURE__ */ u3("form", { class: "fields", onSubmit: submit, children: [
+    /* @__PURE__ */ u3("label", { class: "words", children: [
+      "Requirement",
+      /* @__PURE__ */ u3(
+        "input",
+        {
+          type: "text",
+          autocomplete: "off",
+          spellcheck: false,
+          placeholder: "any version, or ~> 2.1",
+          value: draft ?? current,
+          onInput: ({ currentTarget }) => setDraft(currentTarget.value)
+        }
+      )
+    ] }),
+    /* @__PURE__ */ u3("button", { type: "submit", children: "Explain" })
+  ] });
+}
+var Verdict = ({
+  explanation: { returned, reason, text }
+}) => /* @__PURE__ */ u3("span", { title: text, children: /* @__PURE__ */ u3(Tag, { tone: returned ? "good" : "neutral", children: reason }) });
+function verdictColumn(explanations) {
+  const byId = new Map(explanations.map((each) => [each.instance?.id, each]));
+  const cell = ({ instance }) => {
+    const explanation = byId.get(instance.id);
+    return explanation && /* @__PURE__ */ u3(Verdict, { explanation });
+  };
+  return { title: "Lookup", width: "1.4fr", cell };
+}
+function Verdicts({
+  explained: { value, error },
+  isFollowed
+}) {
+  const groups = T2(() => {
+    const byKind = /* @__PURE__ */ new Map();
+    for (const example of value ?? []) {
+      const kind = \`\${example.reason} \${example.instance?.version ?? ""}\`;
+      const group = byKind.get(kind) ?? { example, count: 0 };
+      byKind.set(kind, group);
+      group.count++;
+    }
+    return [...byKind.values()].sort((a3, b2) => Number(b2.example.returned) - Number(a3.example.returned));
+  }, [value]);
+  const returned = groups.reduce((sum, { example, count }) => sum + (example.returned ? count : 0), 0);
+  const summary = value === void 0 ? "" : value.length === 0 ? "No instance of this service is known." : \`A lookup on this node can return \${number(returned)} of \${counted(value.length, "instance")}.\`;
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3("p", { id: "explain-summary", role: "status", class: error && "error", children: error ?? summary }),
+    !isFollowed && /* @__PURE__ */ u3("p", { class: "soft", children: "This service is large. Press Explain for the current answer." }),
+    /* @__PURE__ */ u3("ul", { class: "lines", id: "explanations", children: groups.slice(0, MAX_EXAMPLES).map(({ example, count }) => /* @__PURE__ */ u3("li", { children: [
+      /* @__PURE__ */ u3(Verdict, { explanation: example }),
+      /* @__PURE__ */ u3("span", { children: [
+        /* @__PURE__ */ u3("bdi", { children: example.text }),
+        count > 1 && /* @__PURE__ */ u3("span", { class: "soft", children: [
+          " (and ",
+          number(count - 1),
+          " more)"
+        ] })
+      ] })
+    ] })) })
+  ] });
+}
+
+// src/http/page/client/app.tsx
+function App({
+  api: api2,
+  store: store2,
+  state
+}) {
+  const { link, status, instances, stale, nodes, events } = state;
+  const [route, setParams] = useRoute();
+  const [adminToken, setAdminToken] = d2("");
+  const doctor = useDoctor(api2);
+  const levers = useRead(() => api2.levers(), { key: status?.node.id, revision: status?.levers.join() });
+  const unavailable = status?.unavailable.map(({ name }) => name) ?? [];
+  const services = T2(
+    () => instances && nodes && servicesOf(instances, stale, nodes, unavailable),
+    [instances, stale, nodes, unavailable.join("\\n")]
+  );
+  const alerts = {
+    Services: services?.filter(({ health }) => health.tone === "bad").length,
+    Nodes: nodes?.filter((node) => ["bad", "warn"].includes(healthOfNode(node).tone)).length,
+    Levers: status?.levers.length
+  };
+  const onToken = (token) => {
+    keepReadToken(token);
+    store2.start();
+  };
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(Header, { state, view: route.view, alerts }),
+    /* @__PURE__ */ u3("main", { children: [
+      /* @__PURE__ */ u3(Banners, { state }),
+      link.kind === "unauthorized" ? /* @__PURE__ */ u3(S, { children: [
+        /* @__PURE__ */ u3(ViewTitle, { title: "Sign in" }),
+        /* @__PURE__ */ u3(Panel, { title: "This node shows its data only with a token", children: /* @__PURE__ */ u3(
+          TokenForm,
+          {
+            label: "Read token",
+            error: readToken() === void 0 ? "" : "The server rejected this token.",
+            takesFocus: true,
+            onToken
+          }
+        ) })
+      ] }) : status && services && nodes ? /* @__PURE__ */ u3(
+        PageContext.Provider,
+        {
+          value: {
+            api: api2,
+            store: store2,
+            status,
+            services,
+            nodes,
+            events,
+            levers,
+            doctor,
+            adminToken,
+            setAdminToken,
+            route,
+            setParams
+          },
+          children: /* @__PURE__ */ u3(View, { route }, hrefOf(route.view, route.subject))
+        }
+      ) : /* @__PURE__ */ u3(S, { children: [
+        /* @__PURE__ */ u3(ViewTitle, { title: "Loading" }),
+        /* @__PURE__ */ u3(Empty, { children: "The page waits for the first data of the node." })
+      ] })
+    ] }),
+    /* @__PURE__ */ u3("footer", { children: [
+      /* @__PURE__ */ u3("kbd", { children: "1" }),
+      "–",
+      /* @__PURE__ */ u3("kbd", { children: "5" }),
+      " views · ",
+      /* @__PURE__ */ u3("kbd", { children: "/" }),
+      " filter · ",
+      /* @__PURE__ */ u3("kbd", { children: "↑" }),
+      " ",
+      /* @__PURE__ */ u3("kbd", { children: "↓" }),
+      " rows ·",
+      " ",
+      /* @__PURE__ */ u3("kbd", { children: "Enter" }),
+      " open"
+    ] })
+  ] });
+}
+function View({ route: { view, subject } }) {
+  if (view === "services") return subject === "" ? /* @__PURE__ */ u3(ServicesView, {}) : /* @__PURE__ */ u3(ServiceView, { name: subject });
+  if (view === "nodes") return subject === "" ? /* @__PURE__ */ u3(NodesView, {}) : /* @__PURE__ */ u3(NodeView, { id: subject });
+  if (view === "cluster") return /* @__PURE__ */ u3(ClusterView, {});
+  if (view === "levers") return /* @__PURE__ */ u3(LeversView, {});
+  if (view === "events") return /* @__PURE__ */ u3(EventsView, {});
+  return /* @__PURE__ */ u3(S, { children: [
+    /* @__PURE__ */ u3(ViewTitle, { title: "Not found" }),
+    /* @__PURE__ */ u3(Empty, { children: [
+      "The page has no view at this address. ",
+      /* @__PURE__ */ u3("a", { href: hrefOf("services"), children: "Show the services" }),
+      "."
+    ] })
+  ] });
+}
+
+// src/http/page/client/data/api.ts
+var TIMEOUT_MS = 3e4;
+var EXAMINE_TIMEOUT_MS = 12e4;
 var Api = class {
   #getToken;
   constructor(getToken) {
     this.#getToken = getToken;
   }
-  services() {
-    return this.#read("services");
+  async services() {
+    return (await this.#read("services")).services;
+  }
+  diagnostics() {
+    return this.#read("diagnostics");
+  }
+  /** Runs the doctor, which asks every node. */
+  examine() {
+    return this.#read("cluster", EXAMINE_TIMEOUT_MS);
+  }
+  /** The newest records of a service since a time in ms since the epoch, oldest first. */
+  async history(service, since, limit) {
+    const search = new URLSearchParams({ service, since: String(since), limit: String(limit) }).toString();
+    return (await this.#read(\`history?\${search}\`)).records;
+  }
+  async levers() {
+    return (await this.#read("levers")).levers;
+  }
+  /** The server checks the spec. */
+  async pull(spec, adminToken) {
+    const headers = { "content-type": "application/json" };
+    await this.#fetch("levers", { method: "POST", headers, body: JSON.stringify(spec) }, adminToken);
+  }
+  async release(id, adminToken) {
+    await this.#fetch(\`levers/\${pathSegment(id)}\`, { method: "DELETE" }, adminToken);
   }
   async nodes() {
     return (await this.#read("nodes")).nodes;
@@ -779,22 +3550,23 @@ var Api = class {
    */
   async events(lastId, signal) {
     const headers = { accept: "text/event-stream", ...lastId && { "last-event-id": lastId } };
-    const { body } = await this.#fetch("events", headers, signal);
+    const { body } = await this.#fetch("events?status=true", { headers, signal });
     if (body === null) throw new ReadError(200, "the event stream has no body");
     return body;
   }
-  async #read(path) {
-    const signal = AbortSignal.timeout(READ_TIMEOUT_MS);
-    const response = await this.#fetch(path, { accept: "application/json" }, signal);
+  async #read(path, timeoutMs = TIMEOUT_MS) {
+    const response = await this.#fetch(path, {
+      headers: { accept: "application/json" },
+      signal: AbortSignal.timeout(timeoutMs)
+    });
     return await response.json();
   }
-  async #fetch(path, headers, signal) {
-    const token = this.#getToken();
+  async #fetch(path, request, token = this.#getToken()) {
     const authorization = token === void 0 ? {} : { authorization: \`Bearer \${token}\` };
     const response = await fetch(\`v1/\${path}\`, {
-      headers: { ...headers, ...authorization },
-      cache: "no-store",
-      signal
+      signal: AbortSignal.timeout(TIMEOUT_MS),
+      ...request,
+      headers: { ...request.headers, ...authorization }
     });
     if (!response.ok) throw await readError(response);
     return response;
@@ -814,7 +3586,7 @@ function pathSegment(name) {
   return encodeURIComponent(name);
 }
 
-// src/http/page/client/event-parser.ts
+// src/http/page/client/data/event-parser.ts
 var LINE_END = /\\r\\n|\\n|\\r(?!$)/;
 var EventParser = class {
   #incompleteLine = "";
@@ -844,8 +3616,8 @@ var EventParser = class {
   }
 };
 
-// src/http/page/client/connection.ts
-var MAX_SILENCE_MS = 6e4;
+// src/http/page/client/data/connection.ts
+var MAX_SILENCE_MS = 4e3;
 var MIN_BACKOFF_MS = 1e3;
 var MAX_BACKOFF_MS = 15e3;
 var backoffMs = (failures, random) => Math.min(MIN_BACKOFF_MS * 2 ** (failures - 1), MAX_BACKOFF_MS) * (1 - random / 2);
@@ -853,134 +3625,78 @@ var Connection = class {
   #options;
   #lastId = "";
   #failures = 0;
-  #isRunning = false;
+  /** Aborted by \`stop\`. Undefined while the connection does not run. */
+  #running;
   constructor(options) {
     this.#options = options;
   }
-  /** Idempotent. */
+  /** Idempotent. After \`stop\`, it continues after the last event. */
   start() {
-    if (this.#isRunning) return;
-    this.#isRunning = true;
-    void this.#run();
+    if (this.#running !== void 0) return;
+    this.#running = new AbortController();
+    void this.#run(this.#running.signal);
   }
-  async #run() {
+  /** Closes the stream until the next \`start\`. Idempotent. */
+  stop() {
+    this.#running?.abort();
+    this.#running = void 0;
+  }
+  async #run(stopped) {
     const { clock: clock2, random, onLost, onUnauthorized } = this.#options;
-    for (; ; ) {
-      try {
-        await this.#readStream();
-        onLost("the server ended the stream");
-      } catch (error) {
-        if (isUnauthorized(error)) break;
-        onLost(error instanceof Error ? error.message : String(error));
+    do {
+      const error = await this.#readStream(stopped).catch((thrown) => thrown);
+      if (stopped.aborted) return;
+      if (isUnauthorized(error)) {
+        this.stop();
+        onUnauthorized();
+        return;
       }
-      this.#failures++;
-      const waitMs = backoffMs(this.#failures, random.next());
+      onLost(messageOf(error));
+      const waitMs = backoffMs(++this.#failures, random.next());
       await new Promise((resolve) => clock2.setTimer(resolve, waitMs));
-    }
-    this.#isRunning = false;
-    onUnauthorized();
+    } while (this.#running?.signal === stopped);
   }
-  /** Resolves when the stream ends. */
-  async #readStream() {
-    const { open, clock: clock2, onOpen, onEvent } = this.#options;
+  /** Rejects with the reason why the stream has ended. */
+  async #readStream(stopped) {
+    const { open, clock: clock2, onEvent } = this.#options;
     const attempt = new AbortController();
-    const startTimeout = () => clock2.setTimer(() => attempt.abort(new Error("the server stopped sending data")), MAX_SILENCE_MS);
-    let timeout = startTimeout();
+    const abort = () => attempt.abort(new Error("the server stopped sending data"));
+    stopped.addEventListener("abort", abort);
+    let timeout = clock2.setTimer(abort, MAX_SILENCE_MS);
     try {
       const reader = (await open(this.#lastId, attempt.signal)).getReader();
       this.#failures = 0;
-      onOpen();
       const parser = new EventParser();
       const decoder = new TextDecoder();
       for (; ; ) {
         const { done, value } = await reader.read();
-        if (done) return;
+        if (done) throw new Error("the server ended the stream");
         timeout.cancel();
-        timeout = startTimeout();
+        timeout = clock2.setTimer(abort, MAX_SILENCE_MS);
         for (const event of parser.push(decoder.decode(value, { stream: true }))) {
-          this.#lastId = event.id;
+          if (event.id !== "") this.#lastId = event.id;
           onEvent(event);
         }
       }
     } finally {
       timeout.cancel();
-      attempt.abort();
+      stopped.removeEventListener("abort", abort);
+      abort();
     }
   }
 };
 
-// src/http/page/client/time-format.ts
-var MAX_DATE_MS = 864e13;
-var twoDigits = (part) => String(part).padStart(2, "0");
-function dayAndTime(ms) {
-  if (!(ms > 0 && ms <= MAX_DATE_MS)) return "";
-  const date = new Date(ms);
-  const day = \`\${date.getFullYear()}-\${twoDigits(date.getMonth() + 1)}-\${twoDigits(date.getDate())}\`;
-  return \`\${day} \${timeOfDay(ms)}\`;
-}
-function timeOfDay(ms) {
-  const date = new Date(ms);
-  return [date.getHours(), date.getMinutes(), date.getSeconds()].map(twoDigits).join(":");
-}
-function duration(ms) {
-  const seconds = ms / 1e3;
-  if (seconds < 10) return \`\${seconds.toFixed(1)} s\`;
-  if (seconds < 120) return \`\${Math.round(seconds)} s\`;
-  if (seconds < 7200) return \`\${Math.round(seconds / 60)} min\`;
-  if (seconds < 172800) return \`\${Math.round(seconds / 3600)} h\`;
-  return \`\${Math.round(seconds / 86400)} d\`;
-}
-
-// src/http/page/client/node-row.ts
-var NODE_COLUMNS = [
-  "Node",
-  "Status",
-  "Silent for",
-  "Zone",
-  "Entries",
-  "Addresses",
-  "Library"
-];
-var SUSPICIONS = {
-  unanswered: "does not answer",
-  unreachable: "cannot be reached",
-  flooding: "writes too fast, so its last state stays",
-  flapping: "goes down too often"
-};
-function nodeCells(node) {
-  const { id, name, self, silentMs, zone, entries, addresses, library } = node;
-  return [
-    { text: nodeLabel(id, name), note: id },
-    { tags: statusTags(node), note: node.reason ?? (node.suspicion && SUSPICIONS[node.suspicion]) },
-    { text: self ? "this node" : duration(silentMs) },
-    { text: zone },
-    { text: String(entries) },
-    // The first cell already shows the id.
-    { text: addresses.map((address) => address.replace(\`/p2p/\${id}\`, "")).join("\\n") },
-    { text: library }
-  ];
-}
-var nodeLabel = (id, name) => name || \`…\${id.slice(-8)}\`;
-var nodeFilter = ({ id, name }, nodes) => name !== "" && nodes.every((other) => other.id === id || !other.name.includes(name)) ? name : id;
-var isSuspected = ({ status, suspicion }) => status === "up" && suspicion !== void 0;
-function statusTags({ status, suspicion }) {
-  if (status === "down") return [{ text: "down", tone: "bad" }];
-  const tags = [{ text: "up", tone: "good" }];
-  if (suspicion !== void 0) tags.push({ text: suspicion, tone: "warn" });
-  return tags;
-}
-
-// src/http/page/client/describe-event.ts
+// src/http/page/client/data/describe-event.ts
 function describeEvent(name, data) {
   const payload = JSON.parse(data);
   return {
     name,
-    tone: TONES.get(name) ?? "neutral",
+    tone: TONES3.get(name) ?? "neutral",
     subject: subjectOf(payload),
     detail: detailOf(name, payload)
   };
 }
-var TONES = /* @__PURE__ */ new Map([
+var TONES3 = /* @__PURE__ */ new Map([
   ["service_up", "good"],
   ["service_down", "bad"],
   ["service_stale", "bad"],
@@ -1031,391 +3747,37 @@ function printShort(value) {
   return typeof value === "string" || typeof value === "number" ? String(value) : void 0;
 }
 
-// src/http/page/client/dom.ts
-function element(name, className = "", text = "") {
-  const created = document.createElement(name);
-  if (className !== "") created.className = className;
-  created.textContent = text;
-  return created;
-}
-function find(id, kind) {
-  const found = document.getElementById(id);
-  if (found instanceof kind) return found;
-  throw new Error(\`the page has no \${kind.name} #\${id}\`);
-}
-function setText(node, text) {
-  if (node.textContent !== text) node.textContent = text;
-}
-var tagElement = ({ text, tone }) => element("span", \`tag \${tone}\`, text);
-
-// src/http/page/client/event-list.ts
-var MAX_LINES = 200;
-var EventList = class {
+// src/http/page/client/data/replica.ts
+var Replica = class {
+  #instances;
+  /** Changes since the request of the snapshot, by id. Undefined: no snapshot is on its way. */
+  #missed;
   #list;
-  constructor(list) {
-    this.#list = list;
+  /** The same array until the next change. Undefined until the first snapshot has arrived. */
+  get instances() {
+    return this.#list ??= this.#instances && [...this.#instances.values()];
   }
-  /** @param atMs - when the event arrived, in ms since the epoch. */
-  add({ name, tone, subject, detail }, atMs) {
-    const line = element("li");
-    line.append(
-      element("time", "", timeOfDay(atMs)),
-      tagElement({ text: name, tone }),
-      element("span", "text subject", subject),
-      element("span", "text", detail)
-    );
-    this.#list.prepend(line);
-    if (this.#list.childElementCount > MAX_LINES) this.#list.lastElementChild?.remove();
-  }
-};
-
-// src/http/page/client/explain-form.ts
-var ExplainForm = class {
-  #api;
-  #name = find("explain-name", HTMLInputElement);
-  #requirement = find("explain-requirement", HTMLInputElement);
-  #summary = find("explain-summary", HTMLElement);
-  #explanations = find("explanations", HTMLUListElement);
-  /** Number of the latest request. */
-  #latest = 0;
-  constructor(api2) {
-    this.#api = api2;
-    find("explain", HTMLFormElement).addEventListener("submit", (event) => {
-      event.preventDefault();
-      void this.#submit();
-    });
-  }
-  /** Fills in the service, submits the form and moves the focus to it. */
-  explain(service) {
-    this.#name.value = service;
-    this.#requirement.focus();
-    void this.#submit();
-  }
-  async #submit() {
-    const request = ++this.#latest;
-    const name = this.#name.value;
-    const requirement = this.#requirement.value.trim();
-    const query = requirement === "" ? {} : { version: requirement };
-    let explanations = [];
-    let summary;
+  /** Replaces everything by a snapshot. Only one call may run at a time. Rejects as \`read\`, and keeps the old data then. */
+  async load(read) {
+    const missed = this.#missed = /* @__PURE__ */ new Map();
     try {
-      explanations = await this.#api.explain(name, query);
-      summary = summarize(explanations);
-    } catch (error) {
-      summary = error instanceof Error ? error.message : String(error);
+      this.#instances = new Map((await read()).map((instance) => [instance.id, instance]));
+      this.#list = void 0;
+    } finally {
+      this.#missed = void 0;
     }
-    if (request !== this.#latest) return;
-    setText(this.#summary, summary);
-    this.#explanations.replaceChildren(...explanations.map(explanationItem));
+    for (const [id, instance] of missed) this.set(id, instance);
   }
-};
-function summarize(explanations) {
-  if (explanations.length === 0) return "No instance of this service is known.";
-  const returned = explanations.filter((explanation) => explanation.returned).length;
-  return \`A lookup can return \${returned} of \${explanations.length} instances.\`;
-}
-function explanationItem({ returned, reason, text }) {
-  const item = element("li");
-  item.append(
-    tagElement({ text: reason, tone: returned ? "good" : "neutral" }),
-    element("span", "text", text)
-  );
-  return item;
-}
-
-// src/http/page/client/keyed-table.ts
-var PAGE_ROWS = 10;
-var KeyedTable = class {
-  #options;
-  /** By key, in the order of the table. */
-  #rows = /* @__PURE__ */ new Map();
-  /** Index of the row that Tab reaches. */
-  #tabStop = 0;
-  constructor(options) {
-    this.#options = options;
-    options.body.addEventListener("keydown", (event) => this.#moveFocus(event));
-    options.body.addEventListener("focusin", ({ target }) => {
-      const index = this.#buttons().findIndex((button) => button === target);
-      if (index >= 0) this.#setTabStop(index);
-    });
-  }
-  show(items) {
-    const { body, key } = this.#options;
-    const tabStop = this.#buttons()[this.#tabStop];
-    const hadFocus = body.contains(document.activeElement);
-    const itemsByKey = new Map(items.map((item) => [key(item), item]));
-    for (const [itemKey, row] of this.#rows) if (!itemsByKey.has(itemKey)) row.element.remove();
-    const rows = /* @__PURE__ */ new Map();
-    let next = body.firstElementChild;
-    for (const [itemKey, item] of itemsByKey) {
-      const row = this.#rows.get(itemKey) ?? this.#createRow(item);
-      rows.set(itemKey, row);
-      this.#updateRow(row, item);
-      if (row.element === next) next = next.nextElementSibling;
-      else body.insertBefore(row.element, next);
-    }
-    this.#rows = rows;
-    const buttons = this.#buttons();
-    const index = tabStop === void 0 ? -1 : buttons.indexOf(tabStop);
-    this.#setTabStop(index >= 0 ? index : Math.min(this.#tabStop, Math.max(buttons.length - 1, 0)));
-    if (hadFocus && !body.contains(document.activeElement)) {
-      buttons[this.#tabStop]?.focus({ preventScroll: true });
-    }
-  }
-  #createRow(item) {
-    const { columns, action, onSelect } = this.#options;
-    const tr = element("tr");
-    tr.setAttribute("role", "row");
-    const button = element("button", "name");
-    button.type = "button";
-    button.title = action;
-    const cells = columns.map((column, index) => {
-      const cell = element(index === 0 ? "th" : "td");
-      cell.setAttribute("role", index === 0 ? "rowheader" : "cell");
-      cell.dataset["label"] = column;
-      tr.append(cell);
-      return cell;
-    });
-    cells[0]?.append(button);
-    const row = { element: tr, button, cells, item, contents: [] };
-    button.addEventListener("click", () => onSelect(row.item));
-    return row;
-  }
-  /** Updates only the cells that have changed. */
-  #updateRow(row, item) {
-    const cells = this.#options.cells(item);
-    const contents = cells.map((cell) => JSON.stringify(cell));
-    for (const [index, cell] of cells.entries()) {
-      const cellElement = row.cells[index];
-      if (cellElement === void 0 || contents[index] === row.contents[index]) continue;
-      if (index > 0) cellElement.replaceChildren(...textElements(cell), ...extraElements(cell));
-      else {
-        row.button.textContent = cell.text ?? "";
-        for (const old of [...cellElement.children].slice(1)) old.remove();
-        cellElement.append(...extraElements(cell));
-      }
-    }
-    row.item = item;
-    row.contents = contents;
-  }
-  #buttons() {
-    return [...this.#rows.values()].map(({ button }) => button);
-  }
-  #setTabStop(tabStop) {
-    this.#tabStop = tabStop;
-    for (const [index, button] of this.#buttons().entries()) button.tabIndex = index === tabStop ? 0 : -1;
-  }
-  #moveFocus(event) {
-    const step = KEY_STEPS.get(event.key);
-    if (step === void 0 || event.ctrlKey || event.metaKey || event.altKey) return;
-    event.preventDefault();
-    const buttons = this.#buttons();
-    const index = Math.min(Math.max(this.#tabStop + step, 0), buttons.length - 1);
-    buttons[index]?.focus();
-  }
-};
-var KEY_STEPS = /* @__PURE__ */ new Map([
-  ["ArrowDown", 1],
-  ["ArrowUp", -1],
-  ["PageDown", PAGE_ROWS],
-  ["PageUp", -PAGE_ROWS],
-  ["Home", -Infinity],
-  ["End", Infinity]
-]);
-var textElements = ({ text }) => text ? [element("span", "text", text)] : [];
-var extraElements = ({ tags = [], note }) => [
-  ...tags.map(tagElement),
-  ...note ? [element("span", "note", note)] : []
-];
-
-// src/http/page/client/overview-data.ts
-function countsOf(rows, nodes) {
-  const instances = rows.filter(({ suspicion }) => suspicion !== "down").map(({ instance }) => instance);
-  const ready = instances.filter(({ state }) => state === "ready").length;
-  const up = nodes.filter(({ status }) => status === "up").length;
-  return {
-    services: new Set(instances.map(({ name }) => name)).size,
-    ready,
-    notReady: instances.length - ready,
-    up,
-    suspected: nodes.filter(isSuspected).length,
-    down: nodes.length - up
-  };
-}
-
-// src/http/page/client/service-row.ts
-function serviceRows(instances, staleInstances2, nodes) {
-  const staleIds = new Set(staleInstances2.map(({ id }) => id));
-  const visibleIds = new Set(instances.map(({ id }) => id));
-  const hidden = staleInstances2.filter(({ id }) => !visibleIds.has(id));
-  const nodesById = new Map(nodes.map((node) => [node.id, node]));
-  return [...instances, ...hidden].sort((a, b) => compare(a.name, b.name)).map((instance) => ({
-    instance,
-    stale: staleIds.has(instance.id),
-    suspicion: suspicionOf(nodesById.get(instance.node))
-  }));
-}
-var SERVICE_COLUMNS = [
-  "Service",
-  "Version",
-  "State",
-  "Node",
-  "Address",
-  "Zone",
-  "Registered"
-];
-function serviceCells({ instance, stale, suspicion }) {
-  const { name, version, state, reason, node, nodeName, address, zone, registeredAt } = instance;
-  const tags = [{ text: state, tone: STATE_TONES.get(state) ?? "warn" }];
-  if (stale) tags.push({ text: "stale", tone: "bad" });
-  return [
-    { text: name },
-    { text: version },
-    { tags, note: reason === state ? void 0 : reason },
-    {
-      text: nodeLabel(node, nodeName),
-      tags: suspicion === void 0 ? [] : [{ text: suspicion, tone: suspicion === "down" ? "bad" : "warn" }]
-    },
-    { text: address },
-    { text: zone },
-    { text: dayAndTime(registeredAt) }
-  ];
-}
-function matchesFilter(filter, { instance, stale, suspicion }) {
-  const { name, version, state, node, nodeName, address, zone } = instance;
-  const fields = [name, version, state, node, nodeName, address, zone, stale ? "stale" : "", suspicion];
-  const texts = fields.map((field) => field?.toLowerCase() ?? "");
-  const words = filter.toLowerCase().split(/\\s+/);
-  return words.every((word) => texts.some((text) => text.includes(word)));
-}
-var STATE_TONES = /* @__PURE__ */ new Map([
-  ["ready", "good"],
-  ["starting", "neutral"],
-  ["draining", "neutral"]
-]);
-var compare = (a, b) => a < b ? -1 : a > b ? 1 : 0;
-function suspicionOf(node) {
-  if (node?.status !== "up") return node?.status;
-  return node.suspicion;
-}
-
-// src/http/page/client/overview.ts
-var Overview = class {
-  #filter = find("filter", HTMLInputElement);
-  #filterResult = find("filter-result", HTMLElement);
-  #self = find("self", HTMLElement);
-  #services;
-  #nodes;
-  #data;
-  /** @param explain - called when the user selects a service. */
-  constructor(explain) {
-    this.#services = new KeyedTable({
-      body: find("services-body", HTMLTableSectionElement),
-      columns: SERVICE_COLUMNS,
-      key: ({ instance }) => instance.id,
-      cells: serviceCells,
-      action: "Explain lookups of this service",
-      onSelect: ({ instance }) => explain(instance.name)
-    });
-    this.#nodes = new KeyedTable({
-      body: find("nodes-body", HTMLTableSectionElement),
-      columns: NODE_COLUMNS,
-      key: ({ id }) => id,
-      cells: nodeCells,
-      action: "Show only the services of this node",
-      onSelect: (node) => this.#setFilter(nodeFilter(node, this.#data?.nodes ?? []))
-    });
-    this.#filter.addEventListener("input", () => this.#showServices());
-    this.#addShortcuts();
-  }
-  show(data) {
-    this.#data = data;
-    const { id, name } = data.self;
-    setText(this.#self, nodeLabel(id, name));
-    this.#showCounts(data);
-    this.#nodes.show(data.nodes);
-    this.#showServices();
-  }
-  #showCounts({ services, nodes }) {
-    for (const [name, count] of Object.entries(countsOf(services, nodes))) {
-      const element2 = find(\`count-\${name}\`, HTMLElement);
-      setText(element2, count.toLocaleString("en"));
-      element2.classList.toggle("none", count === 0);
-    }
-  }
-  #setFilter(text) {
-    this.#filter.value = text;
-    this.#filter.focus();
-    this.#showServices();
-  }
-  #showServices() {
-    const all = this.#data?.services ?? [];
-    const matching = all.filter((row) => matchesFilter(this.#filter.value, row));
-    this.#services.show(matching);
-    const count = all.length.toLocaleString("en");
-    setText(
-      this.#filterResult,
-      matching.length === all.length ? \`\${count} in total\` : \`\${matching.length} of \${count}\`
-    );
-  }
-  /** \`/\` moves the focus to the filter. Escape clears the filter. */
-  #addShortcuts() {
-    document.addEventListener("keydown", (event) => {
-      const isTyping = event.target instanceof HTMLInputElement;
-      if (event.key !== "/" || isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
-      event.preventDefault();
-      this.#filter.focus();
-      this.#filter.select();
-    });
-    this.#filter.addEventListener("keydown", (event) => {
-      if (event.key !== "Escape" || this.#filter.value === "") return;
-      event.preventDefault();
-      this.#filter.value = "";
-      this.#showServices();
-    });
+  /** Applies an event. Undefined: the instance is gone. */
+  set(id, instance) {
+    this.#missed?.set(id, instance);
+    this.#list = void 0;
+    if (instance === void 0) this.#instances?.delete(id);
+    else this.#instances?.set(id, instance);
   }
 };
 
-// src/http/page/client/refresher.ts
-var Refresher = class {
-  #options;
-  #isRequested = false;
-  #isReading = false;
-  #startedAt = -Infinity;
-  #timer;
-  constructor(options) {
-    this.#options = options;
-  }
-  /** Requests a read that starts after this call. */
-  request() {
-    this.#isRequested = true;
-    if (!this.#isReading) this.#schedule(this.#options.minIntervalMs);
-  }
-  /** Starts the next read \`intervalMs\` after the start of the last one, or now when that time is over. */
-  #schedule(intervalMs) {
-    const { clock: clock2 } = this.#options;
-    this.#timer?.cancel();
-    this.#timer = void 0;
-    const waitMs = this.#startedAt + intervalMs - clock2.now();
-    if (waitMs <= 0) void this.#read();
-    else this.#timer = clock2.setTimer(() => void this.#read(), waitMs);
-  }
-  async #read() {
-    const { read, onError, clock: clock2 } = this.#options;
-    this.#isRequested = false;
-    this.#isReading = true;
-    this.#startedAt = clock2.now();
-    await read().catch(onError);
-    this.#scheduleNext();
-  }
-  #scheduleNext() {
-    const { minIntervalMs, maxIntervalMs } = this.#options;
-    this.#isReading = false;
-    this.#schedule(this.#isRequested ? minIntervalMs : maxIntervalMs);
-  }
-};
-
-// src/http/page/client/stale-instances.ts
+// src/http/page/client/data/stale-instances.ts
 var MAX_SERVICES = 100;
 var StaleInstances = class {
   #services = /* @__PURE__ */ new Set();
@@ -1438,128 +3800,163 @@ var StaleInstances = class {
       this.add(service);
       throw error;
     });
-    const staleInstances2 = explanations.flatMap(
+    const staleInstances = explanations.flatMap(
       ({ reason, instance }) => reason === "stale" && instance !== void 0 ? [instance] : []
     );
-    if (staleInstances2.length > 0) this.add(service);
-    return staleInstances2;
+    if (staleInstances.length > 0) this.add(service);
+    return staleInstances;
   }
 };
 
-// src/http/page/client/status-line.ts
-var StatusLine = class {
-  #status = find("status", HTMLElement);
-  #reason = find("status-reason", HTMLElement);
-  #problem = find("problem", HTMLElement);
-  #degraded = find("degraded", HTMLElement);
-  /** When the event stream was lost, in ms since the epoch. */
-  #lostAt;
-  showLive() {
-    this.#lostAt = void 0;
-    this.#show("live", "Live", "");
-  }
-  showReconnecting(reason, nowMs) {
-    this.#lostAt ??= nowMs;
-    this.#show("lost", \`Reconnecting since \${timeOfDay(this.#lostAt)}\`, reason);
-  }
-  showTokenNeeded() {
-    this.#lostAt = void 0;
-    this.#show("lost", "A token is required", "");
-  }
-  /** Shows why the data cannot be refreshed. '': there is no problem. */
-  setProblem(message) {
-    setText(this.#problem, message);
-  }
-  setDegraded(isDegraded) {
-    this.#degraded.hidden = !isDegraded;
-  }
-  #show(kind, text, reason) {
-    this.#status.dataset["kind"] = kind;
-    setText(this.#status, text);
-    setText(this.#reason, reason);
-  }
+// src/http/page/client/data/store.ts
+var MAX_EVENTS = 200;
+var PUBLISH_MS = 200;
+var INITIAL_STATE = {
+  link: { kind: "connecting" },
+  isSynced: false,
+  problem: "",
+  status: void 0,
+  instances: void 0,
+  stale: [],
+  nodes: void 0,
+  events: []
 };
-
-// src/http/page/client/token-form.ts
-var STORAGE_KEY = "rollcall.token";
-var readToken = () => sessionStorage.getItem(STORAGE_KEY) ?? void 0;
-var TokenForm = class {
-  #form = find("token-form", HTMLFormElement);
-  #input = find("token", HTMLInputElement);
-  #error = find("token-error", HTMLElement);
-  constructor(onSubmit) {
-    this.#form.addEventListener("submit", (event) => {
-      event.preventDefault();
-      sessionStorage.setItem(STORAGE_KEY, this.#input.value);
-      this.#input.value = "";
-      this.#form.hidden = true;
-      onSubmit();
+var Store = class {
+  #options;
+  #connection;
+  #replica = new Replica();
+  #staleInstances;
+  #readers;
+  #publisher;
+  /** Messages of the reads that failed, by reader. */
+  #problems = /* @__PURE__ */ new Map();
+  #state = INITIAL_STATE;
+  /** Number of events \`begin\` and \`reset\`. */
+  #resets = 0;
+  constructor(options) {
+    const { api: api2, clock: clock2, random } = options;
+    this.#options = options;
+    this.#staleInstances = new StaleInstances((service) => api2.explain(service, { stale: "keep-last" }));
+    this.#readers = {
+      instances: this.#reader("instances", 2e3, Infinity, () => this.#readInstances()),
+      // Events tell of most changes of a node, but not of its name or the end of its flapping.
+      nodes: this.#reader("nodes", 1e3, 3e4, async () => this.#set({ nodes: await api2.nodes() })),
+      stale: this.#reader("stale", 1e3, 1e4, () => this.#readStale())
+    };
+    this.#publisher = new Refresher({
+      read: () => Promise.resolve().then(() => this.#publish()),
+      onError: (error) => this.#problems.set("page", messageOf(error)),
+      clock: clock2,
+      minIntervalMs: PUBLISH_MS,
+      maxIntervalMs: Infinity
+    });
+    this.#connection = new Connection({
+      open: (lastId, signal) => api2.events(lastId, signal),
+      clock: clock2,
+      random,
+      onEvent: (event) => this.#receive(event),
+      onLost: (reason) => {
+        const { link } = this.#state;
+        this.#set({
+          link: { kind: "lost", since: link.kind === "lost" ? link.since : clock2.wallNow(), reason }
+        });
+      },
+      onUnauthorized: () => this.#set({ link: { kind: "unauthorized" } })
     });
   }
-  show() {
-    setText(this.#error, readToken() === void 0 ? "" : "The server rejected this token.");
-    this.#form.hidden = false;
-    this.#input.focus();
+  /** Starts, or continues after \`pause\` or with a new token. */
+  start() {
+    this.#set({ link: { kind: "connecting" } });
+    this.#connection.start();
+  }
+  /** Closes the stream and reads nothing. A browser has only six connections to a server, for all its tabs together. */
+  pause() {
+    this.#connection.stop();
+    this.#set({ link: { kind: "paused" } });
+  }
+  /** Reads the nodes again. Their times of silence change without an event. */
+  refreshNodes() {
+    this.#readers.nodes.request();
+  }
+  #receive({ name, data }) {
+    const { instances, nodes, stale } = this.#readers;
+    if (this.#state.link.kind !== "open") {
+      this.#set({ link: { kind: "open" } });
+      nodes.request();
+      if (this.#resets > 0 && !this.#state.isSynced) instances.request();
+    }
+    if (name === "status") {
+      this.#set({ status: JSON.parse(data) });
+      return;
+    }
+    if (name === "begin" || name === "reset") {
+      this.#resets++;
+      this.#set({ isSynced: false });
+      instances.request();
+      if (name === "begin") return;
+    }
+    const line = describeEvent(name, data);
+    const { instance } = JSON.parse(data);
+    if (instance !== void 0) this.#replica.set(instance.id, name === "service_down" ? void 0 : instance);
+    else if (name === "service_stale") this.#staleInstances.add(line.subject);
+    else nodes.request();
+    stale.request();
+    const { events } = this.#state;
+    const added = { ...line, number: (events[0]?.number ?? 0) + 1, at: this.#options.clock.wallNow() };
+    this.#set({ events: [added, ...events.slice(0, MAX_EVENTS - 1)] });
+  }
+  async #readInstances() {
+    const resets = this.#resets;
+    if (this.#state.isSynced) return;
+    await this.#replica.load(() => this.#options.api.services());
+    this.#set({ isSynced: resets === this.#resets });
+  }
+  async #readStale() {
+    const stale = await this.#staleInstances.read();
+    if (stale.length > 0 || this.#state.stale.length > 0) this.#set({ stale });
+  }
+  /** A reader that works only while the stream is open, and repeats a read that has failed. */
+  #reader(name, minIntervalMs, maxIntervalMs, read) {
+    const reader = new Refresher({
+      read: async () => {
+        await Promise.resolve();
+        if (this.#state.link.kind !== "open") return;
+        await read();
+        if (this.#problems.delete(name)) this.#publisher.request();
+      },
+      onError: (error) => {
+        this.#problems.set(name, messageOf(error));
+        this.#publisher.request();
+        reader.request();
+      },
+      clock: this.#options.clock,
+      minIntervalMs,
+      maxIntervalMs
+    });
+    return reader;
+  }
+  #set(changes2) {
+    this.#state = { ...this.#state, ...changes2 };
+    this.#publisher.request();
+  }
+  #publish() {
+    const [problem = ""] = this.#problems.values();
+    this.#options.onChange({ ...this.#state, instances: this.#replica.instances, problem });
   }
 };
 
-// src/http/page/client/main.ts
-var clock = {
-  now: () => performance.now(),
-  wallNow: () => Date.now(),
-  setTimer(callback, ms) {
-    const timeout = setTimeout(callback, ms);
-    return { cancel: () => clearTimeout(timeout) };
-  }
-};
+// src/http/page/client/main.tsx
+var root = document.getElementById("page") ?? document.body;
 var api = new Api(readToken);
-var explainForm = new ExplainForm(api);
-var overview = new Overview((service) => explainForm.explain(service));
-var eventList = new EventList(find("event-list", HTMLOListElement));
-var staleInstances = new StaleInstances((service) => api.explain(service, { stale: "keep-last" }));
-var statusLine = new StatusLine();
-var refresher = new Refresher({
-  async read() {
-    if (document.hidden) return;
-    const [{ node, degraded, services }, nodes, stale] = await Promise.all([
-      api.services(),
-      api.nodes(),
-      staleInstances.read()
-    ]);
-    overview.show({ self: node, services: serviceRows(services, stale, nodes), nodes });
-    statusLine.setDegraded(degraded);
-    statusLine.setProblem("");
-  },
-  onError: (error) => statusLine.setProblem(error instanceof Error ? error.message : String(error)),
-  clock,
-  minIntervalMs: 500,
-  maxIntervalMs: 1e4
-});
-document.addEventListener("visibilitychange", () => refresher.request());
-var connection = new Connection({
-  open: (lastId, signal) => api.events(lastId, signal),
+var store = new Store({
+  api,
   clock,
   random: { next: () => Math.random() },
-  onOpen() {
-    statusLine.showLive();
-    refresher.request();
-  },
-  onEvent({ name, data }) {
-    if (name !== "begin") {
-      const line = describeEvent(name, data);
-      eventList.add(line, clock.wallNow());
-      if (name === "service_stale") staleInstances.add(line.subject);
-    }
-    refresher.request();
-  },
-  onLost: (reason) => statusLine.showReconnecting(reason, clock.wallNow()),
-  onUnauthorized() {
-    statusLine.showTokenNeeded();
-    tokenForm.show();
-  }
+  onChange: (state) => R(/* @__PURE__ */ u3(App, { api, store, state }), root)
 });
-var tokenForm = new TokenForm(() => connection.start());
-connection.start();
+var followVisibility = () => document.hidden ? store.pause() : store.start();
+document.addEventListener("visibilitychange", followVisibility);
+followVisibility();
 `,
   },
 }

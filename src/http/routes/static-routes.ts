@@ -20,6 +20,8 @@ const CONTENT_SECURITY_POLICY = [
   "base-uri 'none'",
   "form-action 'none'",
   "frame-ancestors 'none'",
+  // The browser then refuses to turn any text into HTML.
+  "require-trusted-types-for 'script'",
 ].join('; ')
 
 /** The status page. Its files need no token. If reads need one, the page asks for it. */

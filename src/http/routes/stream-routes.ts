@@ -1,5 +1,6 @@
 import { FILTER_FIELDS } from '../../registry/lookup/query.ts'
 import type { FilterOptions, StaleOptions } from '../../registry/lookup/types.ts'
+import { argumentError } from '../../tracker/validation.ts'
 import { COMMON_HEADERS } from '../responses/response.ts'
 import { readOptions } from '../requests/query-string.ts'
 import type { RouteRequest, Routes } from './route.ts'
@@ -24,10 +25,14 @@ export const streamRoutes = (streams: Streams): Routes => ({
   '/v1/events': {
     GET: {
       access: 'read',
-      queryParameters: ['lastEventId'],
-      handle: ({ request, response }) => {
+      queryParameters: ['status', 'lastEventId'],
+      handle: ({ query, request, response }) => {
+        const status = query.get('status') ?? 'false'
+        if (status !== 'true' && status !== 'false') {
+          throw argumentError('The parameter status', status, 'must be true or false')
+        }
         setCommonHeaders(response)
-        streams.events(request, response)
+        streams.events(request, response, status === 'true')
         return undefined
       },
     },

@@ -57,12 +57,16 @@ export class EventStream {
     }
   }
 
+  /** Sends the text, unless the client is still receiving earlier data. So it never interrupts a `send`. Returns whether it did. */
+  offer(text: string): boolean {
+    if (!this.isOpen || this.#response.writableNeedDrain) return false
+    this.#response.write(text)
+    return true
+  }
+
   /** Sends a heartbeat, or disconnects a client that has read nothing since the previous one. */
   heartbeat(): void {
-    if (this.isOpen && !this.#response.writableNeedDrain) {
-      this.#response.write(HEARTBEAT)
-      return
-    }
+    if (this.offer(HEARTBEAT)) return
     this.#missedHeartbeats++
     if (this.#missedHeartbeats >= MAX_MISSED_HEARTBEATS) this.abort()
   }

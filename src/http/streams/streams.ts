@@ -9,6 +9,7 @@ import { Turns } from '../turns.ts'
 import { EventBroadcaster } from './event-broadcaster.ts'
 import { EventStream } from './event-stream.ts'
 import { lastEventId } from './sse.ts'
+import { StatusBroadcaster } from './status-broadcaster.ts'
 import { sinceOf, streamWatch } from './watch-stream.ts'
 
 export interface StreamsOptions {
@@ -34,6 +35,7 @@ export class Streams {
   readonly #options: StreamsOptions
   readonly #clock: Clock
   readonly #events: EventBroadcaster
+  readonly #status: StatusBroadcaster
   readonly #streams = new Set<EventStream>()
   readonly #perAddress: AddressLimit
   readonly #stopWatches = new Set<() => void>()
@@ -48,6 +50,7 @@ export class Streams {
     this.#clock = options.clock ?? backgroundClock
     this.#perAddress = new AddressLimit(options.maxStreamsPerAddress)
     this.#events = new EventBroadcaster(registry, options.maxBufferBytes, this.#clock)
+    this.#status = new StatusBroadcaster(registry, this.#clock)
     registry.tracker.once('close', this.#close)
   }
 
@@ -85,11 +88,16 @@ export class Streams {
    * - `begin`: the first event of a new client. Data read from the registry after it includes all earlier changes.
    * - `reset`: events are missing, because the last id is unknown or a burst was larger than the log.
    *
+   * With `withStatus`, the client also receives the event `status` (see `NodeStatus`): first of all, and then every 1.5 s.
+   *
    * Throws `ROLLCALL_HTTP_BUSY` and `ROLLCALL_CLOSED`. After an error nothing has been written.
    */
-  events(request: IncomingMessage, response: ServerResponse): void {
+  events(request: IncomingMessage, response: ServerResponse, withStatus = false): void {
     this.#checkRoom(request)
-    this.#open(request, response, (stream) => this.#events.addReader(stream, lastEventId(request)))
+    this.#open(request, response, (stream) => {
+      if (withStatus) this.#status.add(stream)
+      this.#events.addReader(stream, lastEventId(request))
+    })
   }
 
   /** Ends every stream, after the events that are being sent. Idempotent. Also happens when the registry closes. */

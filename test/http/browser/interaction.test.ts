@@ -1,197 +1,163 @@
 import { expect, test } from 'vitest'
-import { describePage } from './page-fixture.ts'
 import { waitFor } from '../../wait-for.ts'
-import { startStopwatch } from '../../stopwatch.ts'
+import { describePage } from './page-fixture.ts'
 
 describePage('the page can be used', (fixture) => {
-  test('the filter shows only matching services, also when services are registered later', async () => {
-    const { other } = fixture()
-    for (const name of ['Mail', 'Mailbox', 'Bills']) other.register({ name, version: '1.2.0' })
+  test('filters and sort order are in the address, so a colleague sees the same rows', async () => {
+    const { hub, other } = fixture()
+    for (const name of ['Mail', 'Mailbox', 'Bills']) other.register({ name, version: '1.2.0', zone: 'eu' })
+    hub.register({ name: 'Mail', version: '2.0.0', zone: 'us', state: 'unready' })
     const driver = await fixture().open()
-    const filter = driver.page.getByLabel('Filter')
-    await filter.fill('mail OTHER')
-    await waitFor(async () => expect(await driver.names()).toEqual(['Mail', 'Mailbox']))
-    expect(await driver.page.locator('#filter-result').textContent()).toBe('2 of 3')
+    const expectNames = (...names: string[]) =>
+      waitFor(async () => expect(await driver.names()).toEqual(names))
+    await expectNames('Mail', 'Bills', 'Mailbox')
+    for (const [label, value] of [
+      ['State', 'unready'],
+      ['Version', '2.0.0'],
+      ['Zone', 'us'],
+      ['Node', 'hub'],
+    ] as const) {
+      await driver.page.getByLabel(label, { exact: true }).selectOption(value)
+      await expectNames('Mail')
+      expect(await driver.text('.filters p')).toBe('1 service, 1 instance found')
+      await driver.click('button', 'Clear')
+    }
+    await driver.page.keyboard.type('mail OTHER')
+    await driver.click('button', 'Service')
+    await driver.click('button', 'Service')
     other.register({ name: 'Mailing', version: '2.0.0' })
-    other.register({ name: 'Alms', version: '2.0.0' })
-    await waitFor(async () => expect(await driver.names()).toEqual(['Mail', 'Mailbox', 'Mailing']))
-    await filter.fill('2.0.0 ready')
-    expect(await driver.names()).toEqual(['Alms', 'Mailing'])
-    await filter.fill('hub')
-    expect(await driver.names()).toEqual([])
-    await driver.page.getByRole('button', { name: 'other' }).click()
-    expect(await driver.page.locator('#filter-result').textContent()).toBe('5 in total')
+    await expectNames('Mailing', 'Mailbox', 'Mail')
+    const colleague = await fixture().open({ url: driver.page.url() })
+    await waitFor(async () => expect(await colleague.names()).toEqual(['Mailing', 'Mailbox', 'Mail']))
+    await driver.click('link', 'Mailbox')
+    await waitFor(async () => expect(await driver.page.title()).toBe('Mailbox · rollcall'))
+    await driver.page.goBack()
+    await expectNames('Mailing', 'Mailbox', 'Mail')
+    await driver.page.getByLabel('Filter').fill('nothing')
+    await waitFor(async () => expect(await driver.text('.empty')).toContain('No service matches the filter'))
   })
 
-  test('explains lookups for a name and a requirement, and for a selected row', async () => {
+  test('the view of a service explains lookups, and shows its last hour and each instance', async () => {
     const { other } = fixture()
-    for (const version of ['1.2.0', '1.3.0', '2.0.0']) other.register({ name: 'Mail', version })
-    const driver = await fixture().open()
-    const answers = async (): Promise<string[]> =>
-      await driver.page.locator('#explanations .tag').allTextContents()
-    await driver.page.getByLabel('Service', { exact: true }).fill('Mail')
-    await driver.page.getByLabel('Requirement').fill('~> 1.2')
-    await driver.page.getByRole('button', { name: 'Explain', exact: true }).click()
-    await waitFor(async () => expect((await answers()).sort()).toEqual(['older', 'returned', 'version']))
-    expect(await driver.page.locator('#explain-summary').textContent()).toBe(
-      'A lookup can return 1 of 3 instances.',
+    const functions = { 'send/2': { timeoutMs: 250, retry: { limit: 2, afterMs: 10 } } }
+    const first = other.register({ name: 'Mail', version: '1.2.0' })
+    const second = other.register({ name: 'Mail', version: '1.3.0', functions, metadata: { team: 'post' } })
+    other.register({ name: 'Mail', version: '2.0.0' })
+    const driver = await fixture().open({ hash: '#/services/Mail?sort=version' })
+    const expectVerdicts = (...verdicts: (string | undefined)[]) =>
+      waitFor(async () => expect((await driver.rows('Instances')).map((row) => row[5])).toEqual(verdicts))
+    await expectVerdicts('older', 'older', 'returned')
+    await driver.enter('Requirement', '~> 1.2')
+    await expectVerdicts('older', 'returned', 'version')
+    expect(await driver.panel('What a lookup returns')).toMatch(
+      /can return 1 of 3 instances.*but 1.3.0 is newer/,
     )
-    expect(await driver.page.locator('#explanations').textContent()).toContain('but 1.3.0 is newer')
-    await driver.page.getByLabel('Requirement').fill('')
-    await driver.page.getByRole('button', { name: 'Mail' }).first().click()
-    await waitFor(async () => expect((await answers()).sort()).toEqual(['older', 'older', 'returned']))
-    await driver.page.getByLabel('Requirement').fill('~> ?')
-    await driver.page.keyboard.press('Enter')
-    await waitFor(async () => {
-      expect(await driver.page.locator('#explain-summary').textContent()).toContain('"~> ?"')
-      expect(await answers()).toEqual([])
-    })
-    await driver.page.getByLabel('Service', { exact: true }).fill('Nothing')
-    await driver.page.getByLabel('Requirement').fill('')
-    await driver.page.keyboard.press('Enter')
+    await driver.page.getByRole('row', { name: '1.3.0' }).getByRole('link').click()
     await waitFor(async () =>
-      expect(await driver.page.locator('#explain-summary').textContent()).toBe(
-        'No instance of this service is known.',
+      expect(await driver.panel('Instance')).toMatch(
+        /send\/2 timeout 250 ms, retry 2 × after 10 ms.*"team": "post"/,
       ),
     )
-    await driver.page.getByLabel('Service', { exact: true }).fill('..')
-    await driver.page.keyboard.press('Enter')
+    second.setState('unready', { reason: 'disk full' })
+    await expectVerdicts('returned', 'state', 'version')
     await waitFor(async () =>
-      expect(await driver.page.locator('#explain-summary').textContent()).toBe(
-        'a browser cannot request a service named ..',
-      ),
+      expect(await driver.text('.scrolls li:first-child')).toMatch(/1\.3\.0.*unready.*disk full/),
+    )
+    second.unregister()
+    await waitFor(async () => expect(await driver.panel('Instance')).toContain('The chosen instance is gone'))
+    first.unregister()
+    await driver.enter('Requirement', '~> ?')
+    await waitFor(async () => expect(await driver.text('#explain-summary')).toContain('"~> ?"'))
+    await driver.go('#/services/Nothing', 'Nothing')
+    await waitFor(async () =>
+      expect(await driver.text('#explain-summary')).toBe('No instance of this service is known.'),
+    )
+    expect(await driver.panel('Instances')).toContain('No node that is up has an instance')
+    await driver.go('#/services/..', '..')
+    await waitFor(async () =>
+      expect(await driver.text('#explain-summary')).toBe('a browser cannot request a service named ..'),
     )
   })
 
   test('a late response does not replace the response to a newer request', async () => {
-    const { other } = fixture()
-    for (const name of ['Slow', 'Fast']) other.register({ name, version: '1.0.0' })
-    const driver = await fixture().open()
+    fixture().other.register({ name: 'Mail', version: '1.0.0' })
+    const driver = await fixture().open({ hash: '#/services/Mail' })
     let release = (): void => undefined
     const released = new Promise<void>((resolve) => (release = resolve))
-    await driver.page.route('**/v1/explain/Slow', async (route) => {
-      await released
-      await route.continue()
-    })
-    const ask = async (name: string): Promise<void> => {
-      await driver.page.getByLabel('Service', { exact: true }).fill(name)
-      await driver.page.keyboard.press('Enter')
-    }
-    const answers = driver.page.locator('#explanations')
-    const late = driver.page.waitForResponse('**/v1/explain/Slow')
-    await ask('Slow')
-    await ask('Fast')
-    await waitFor(async () => expect(await answers.textContent()).toContain('Fast 1.0.0'))
+    const SLOW = /explain\/Mail\?version=1\.0\.0/
+    await driver.page.route(SLOW, (route) => released.then(() => route.continue()))
+    await Promise.all([driver.page.waitForRequest(SLOW), driver.enter('Requirement', '1.0.0')])
+    await driver.enter('Requirement', '2.0.0')
+    await waitFor(async () => expect(await driver.text('#explain-summary')).toContain('0 of 1'))
+    const late = driver.page.waitForEvent('requestfinished', (request) => SLOW.test(request.url()))
     release()
-    await (await late).finished()
-    await driver.page.waitForTimeout(100)
-    expect(await answers.textContent()).toContain('Fast 1.0.0')
+    await late
+    await driver.page.evaluate('new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))')
+    expect(await driver.text('#explain-summary')).toContain('0 of 1')
   })
 
-  test('everything can be reached with the keyboard', async () => {
-    const { other } = fixture()
-    for (const name of ['A', 'B', 'C', 'D']) other.register({ name, version: '1.0.0' })
-    const driver = await fixture().open()
-    const press = async (...keys: string[]): Promise<string> => {
-      for (const key of keys) await driver.page.keyboard.press(key)
-      return await driver.focused()
-    }
-    await waitFor(async () => expect(await driver.names()).toHaveLength(4))
-    expect(await press('Tab')).toBe('Skip to the services')
-    expect(await driver.page.locator('.skip').boundingBox()).toMatchObject({ x: 15 })
-    await press('Enter')
-    expect(await press('Tab')).toBe('Filter')
-    expect(await press('Tab')).toBe('A')
-    const outline = `getComputedStyle(document.activeElement).outlineStyle`
-    expect(await driver.page.evaluate<string>(outline)).toBe('solid')
-    expect(await press('ArrowDown', 'ArrowDown')).toBe('C')
-    expect(await press('End')).toBe('D')
-    expect(await press('ArrowDown', 'ArrowUp')).toBe('C')
-    expect(await press('Home')).toBe('A')
-    expect(await press('PageDown')).toBe('D')
-    expect(await press('PageUp', 'ArrowDown')).toBe('B')
-    // Each table has one tab stop. Shift+Tab returns to the same row.
-    expect(await press('Tab')).toBe('Service')
-    expect(await press('Shift+Tab')).toBe('B')
-    expect(await press('Enter')).toBe('Requirement')
-    await waitFor(async () =>
-      expect(await driver.page.locator('#explain-summary').textContent()).toBe(
-        'A lookup can return 1 of 1 instances.',
-      ),
+  test('the keyboard reaches every row of a long table, of which only those in sight are drawn', async () => {
+    const { hub } = fixture()
+    const handles = Array.from({ length: 2_000 }, (_, at) =>
+      hub.register({ name: `s${at}`, version: '1.0.0' }),
     )
-    expect(await press('/')).toBe('Requirement')
-    expect(await press('Tab')).toBe('Explain')
+    const driver = await fixture().open()
+    const press = async (keys: string, focused: string): Promise<void> => {
+      for (const key of keys.split(' ')) await driver.page.keyboard.press(key)
+      await waitFor(async () => expect(await driver.focused()).toBe(focused))
+    }
+    await waitFor(async () => expect(await driver.names()).toContain('s0'))
+    await press('Tab', 'Skip to the content')
+    await press('Enter Tab', 'Filter')
+    await press('Tab Tab Tab Tab Tab Tab Tab Tab', 's0')
+    await press('ArrowDown ArrowDown PageDown ArrowUp', 's11')
+    await press('End', 's1999')
+    expect(
+      await driver.page.evaluate<number>('document.activeElement.getBoundingClientRect().bottom'),
+    ).toBeLessThan(800)
+    await waitFor(async () => expect(await driver.names()).toContain('s1990'))
+    expect(await driver.page.locator('*').count()).toBeLessThan(1_000)
+    // The table has one tab stop, and it stays while the user scrolls.
+    await driver.page
+      .locator('.table')
+      .evaluate((table: { scrollTop: number }) => (table.scrollTop = 44 * 1_000))
+    await waitFor(async () => expect(await driver.names()).toContain('s1005'))
+    await press('Shift+Tab', 'Ready')
+    await press('Tab', 's1999')
+    await press('Home ArrowDown ArrowDown ArrowDown', 's3')
+    // The focus follows a row that moves.
+    handles[3]!.setState('unready')
+    await waitFor(async () => expect((await driver.names())[0]).toBe('s3'))
+    expect(await driver.focused()).toBe('s3')
+    await press('/ s 7 7 7', 'Filter')
+    await waitFor(async () => expect(await driver.names()).toEqual(['s777']))
+    await press('Escape Shift+Tab 2', 'Nodes')
+    await press('Tab Tab Tab Tab Tab Tab Tab Tab Enter', 'hub')
+    expect(await driver.text('h1')).toBe('hub')
   })
 
-  test('a row keeps the focus while others change, and the next row gets it when the row disappears', async () => {
-    const { other } = fixture()
-    const [, , c] = ['A', 'B', 'C', 'D'].map((name) => other.register({ name, version: '1.0.0' }))
-    const driver = await fixture().open()
-    await waitFor(async () => expect(await driver.names()).toHaveLength(4))
-    await driver.page.getByRole('button', { name: 'C' }).focus()
-    const first = other.register({ name: 'AA', version: '1.0.0' })
-    await waitFor(async () => expect(await driver.names()).toHaveLength(5))
-    c!.setState('unready')
-    await waitFor(async () => expect((await driver.services())[3]?.[2]).toBe('unready manual'))
-    expect(await driver.focused()).toBe('C')
-    c!.unregister()
-    await waitFor(async () => expect(await driver.focused()).toBe('D'))
-    first.unregister()
-    await waitFor(async () => expect(await driver.names()).toEqual(['A', 'B', 'D']))
-    expect(await driver.focused()).toBe('D')
-    await driver.page.keyboard.press('/')
-    expect(await driver.focused()).toBe('Filter')
-    await driver.page.keyboard.type('b')
-    expect(await driver.names()).toEqual(['B'])
-    await driver.page.keyboard.press('Escape')
-    expect(await driver.names()).toEqual(['A', 'B', 'D'])
+  test('the next row gets the focus when the row that has it disappears', async () => {
+    const { hub } = fixture()
+    const [, second] = ['A', 'B', 'C'].map((name) => hub.register({ name, version: '1.0.0' }))
+    const driver = await fixture().open({ hash: `#/nodes/${encodeURIComponent(hub.tracker.id)}` })
+    await driver.page.getByRole('link', { name: 'B', exact: true }).focus()
+    second!.unregister()
+    await waitFor(async () => expect(await driver.focused()).toBe('C'))
   })
 
-  test('a row keeps the focus when it moves', async () => {
-    const { other } = fixture()
-    for (const version of ['1.0.0', '2.0.0']) other.register({ name: 'Mail', version })
-    const driver = await fixture().open()
-    await waitFor(async () => expect(await driver.names()).toHaveLength(2))
-    const versions = async () => (await driver.services()).map(([, version]) => version)
-    const [first, last] = await versions()
-    await driver.page.getByRole('button', { name: 'Mail' }).last().focus()
-    await driver.page.route('**/v1/services', async (route) => {
-      const response = await route.fetch()
-      const answer = (await response.json()) as { readonly services: readonly object[] }
-      await route.fulfill({ response, json: { ...answer, services: answer.services.toReversed() } })
+  test.each([true, false])('copies an address and the link (secure context: %s)', async (isSecure) => {
+    fixture().other.register({ name: 'Mail', version: '1.0.0', address: 'http://10.0.0.1:80' })
+    const driver = await fixture().open({
+      hash: '#/services/Mail',
+      permissions: ['clipboard-read', 'clipboard-write'],
     })
-    other.register({ name: 'Zeal', version: '1.0.0' })
-    await waitFor(async () => expect(await versions()).toEqual([last, first, '1.0.0']))
-    const row = 'document.activeElement.closest("tr").cells[1].textContent'
-    expect(await driver.page.evaluate<string>(row)).toBe(last)
-  })
-
-  test('the page stays fast with 1,000 instances, and shows the latest 200 events', async () => {
-    const { hub, other } = fixture()
-    for (let n = 0; n < 1_000; n++) other.register({ name: `service ${n % 100}`, version: `1.0.${n}` })
-    await waitFor(() => expect(hub.services()).toHaveLength(1_000))
-    const driver = await fixture().open()
-    await waitFor(async () => expect(await driver.names()).toHaveLength(1_000))
-    await driver.page.evaluate(`globalThis.changes = 0
-      new MutationObserver((seen) => (changes += seen.length))
-        .observe(document.querySelector('#services-body'), { childList: true, subtree: true, characterData: true })`)
-    for (let n = 0; n < 300; n++) other.register({ name: 'zz', version: `1.0.${n}` })
-    await waitFor(async () => expect(await driver.names()).toHaveLength(1_300))
-    const shownEvents = driver.page.locator('#event-list li')
-    await waitFor(async () => expect(await shownEvents.first().textContent()).toContain('zz 1.0.299'))
-    expect(await shownEvents.count()).toBe(200)
-    // Existing rows were not touched.
-    expect(await driver.page.evaluate<number>('changes')).toBe(300)
-    for (const key of ['/', 'Tab', 'PageDown', 'PageDown', 'PageDown']) await driver.page.keyboard.press(key)
-    // Page Down must move the focus, but must not scroll the window as well.
-    await driver.page.waitForTimeout(300)
-    expect(await driver.focused()).toBe('service 11')
-    const top = await driver.page.evaluate<number>('document.activeElement.getBoundingClientRect().top')
-    expect(top).toBeGreaterThan(0)
-    await driver.page.keyboard.press('/')
-    const elapsedMs = startStopwatch()
-    await driver.page.keyboard.type('service 1.0.77')
-    expect(await driver.names()).toHaveLength(11)
-    expect(elapsedMs()).toBeLessThan(3_000)
+    await driver.page.evaluate(`Object.defineProperty(window, 'isSecureContext', { value: ${isSecure} }), 0`)
+    const expectCopied = (text: string) =>
+      waitFor(async () => expect(await driver.page.evaluate('navigator.clipboard.readText()')).toBe(text))
+    await driver.click('button', 'Copy the address')
+    await expectCopied('http://10.0.0.1:80')
+    await driver.page.getByLabel('Filter').fill('10.0')
+    await driver.click('button', 'Copy the link to this view')
+    await expectCopied(`${fixture().server.url.replace(/\/$/, '')}/#/services/Mail?q=10.0`)
   })
 })

@@ -1,4 +1,6 @@
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
+import { expect } from 'vitest'
+import { waitFor } from '../../wait-for.ts'
 
 /** Reads and controls one open page, and collects its problems. */
 export class PageDriver {
@@ -33,26 +35,47 @@ export class PageDriver {
     return driver
   }
 
-  /** Rows of the services table, as the texts of their cells. */
-  async services(): Promise<string[][]> {
-    return await this.#rows('#services-body')
+  /** The rows of a table that are drawn, as the texts of their cells. */
+  async rows(table: string): Promise<string[][]> {
+    return await this.page.evaluate<string[][]>(
+      `[...document.querySelectorAll('[aria-label="${table}"] [role=rowgroup] > *')]
+        .map((row) => [...row.children].map((cell) => cell.textContent.trim()))`,
+    )
   }
 
-  /** Service names, one per row. */
-  async names(): Promise<(string | undefined)[]> {
-    return (await this.services()).map(([name]) => name)
+  /** The first cell of each row that is drawn. */
+  async names(table = 'Services'): Promise<(string | undefined)[]> {
+    return (await this.rows(table)).map(([name]) => name)
   }
 
-  /** Rows of the nodes table, as the texts of their cells. */
-  async nodes(): Promise<string[][]> {
-    return await this.#rows('#nodes-body')
+  /** The text of all elements that match. '': there is none. */
+  async text(selector: string): Promise<string> {
+    return (await this.page.locator(selector).allTextContents()).join('\n')
   }
 
-  /** Lines of the event list without their times, newest first. */
-  async events(): Promise<string[]> {
-    const lines = await this.page.locator('#event-list li').all()
-    const words = await Promise.all(lines.map((line) => line.locator('span').allTextContents()))
-    return words.map((line) => line.join(' ').trim())
+  /** The text of the part of a view that has this title. */
+  async panel(title: string): Promise<string> {
+    return (await this.page.getByRole('region', { name: title, exact: true }).allInnerTexts())
+      .join()
+      .replaceAll(/\s+/g, ' ')
+  }
+
+  /** Clicks the first link or button with this name. */
+  async click(role: 'link' | 'button', name: string | RegExp): Promise<void> {
+    await this.page.getByRole(role, { name, exact: true }).first().click()
+  }
+
+  /** Types into a field, and presses Enter. */
+  async enter(label: string, text: string): Promise<void> {
+    const field = this.page.getByLabel(label, { exact: true })
+    await field.fill(text)
+    await field.press('Enter')
+  }
+
+  /** Goes to another address of the page, and waits for the title of its view. */
+  async go(hash: string, title: string): Promise<void> {
+    await this.page.evaluate(`location.hash = ${JSON.stringify(hash)}`)
+    await waitFor(async () => expect(await this.text('h1')).toBe(title))
   }
 
   /** Status of the event stream. */
@@ -63,7 +86,7 @@ export class PageDriver {
   /** Label or text of the element that has the focus. */
   async focused(): Promise<string> {
     return await this.page.evaluate<string>(
-      `((e) => e.labels?.[0]?.textContent || e.textContent)(document.activeElement)`,
+      `((e) => e.ariaLabel || e.labels?.[0]?.textContent || e.textContent)(document.activeElement)`,
     )
   }
 
@@ -78,12 +101,5 @@ export class PageDriver {
     // The page may be making a request that the test answers. That would fail as soon as the page is closed.
     await this.page.unrouteAll({ behavior: 'ignoreErrors' })
     await this.page.context().close()
-  }
-
-  async #rows(body: string): Promise<string[][]> {
-    return await this.page.evaluate<string[][]>(
-      `[...document.querySelector('${body}').rows].map((row) => [...row.cells].map((cell) =>
-        [...cell.querySelectorAll('.name, .text, .tag, .note')].map((e) => e.textContent).join(' ')))`,
-    )
   }
 }

@@ -11,9 +11,11 @@ import { PageDriver } from './page-driver.ts'
 interface OpenOptions extends BrowserContextOptions {
   /** Default: the URL of the server. */
   readonly url?: string
+  /** The part of the address from the `#`. */
+  readonly hash?: string
 }
 
-/** Two nodes, `hub` and `other`. `hub` serves the page. */
+/** Two nodes, `hub` and `other`. `hub` serves the page, and is the administrator. */
 export class PageFixture {
   readonly #browser: Browser
   readonly #network = new MemoryNetwork()
@@ -51,9 +53,15 @@ export class PageFixture {
     this.#server = await serveHttp(this.#hub, { port: 0, ...options })
   }
 
+  /** Replaces the server. */
+  async restart(options: HttpServerOptions): Promise<void> {
+    await this.#server.close()
+    await this.serve(options)
+  }
+
   /** Opens the page in a new browser session. */
-  async open({ url = this.#server.url, ...options }: OpenOptions = {}): Promise<PageDriver> {
-    const page = await PageDriver.open(this.#browser, url, options)
+  async open({ url = this.#server.url, hash = '', ...options }: OpenOptions = {}): Promise<PageDriver> {
+    const page = await PageDriver.open(this.#browser, url + hash, options)
     this.#pages.push(page)
     return page
   }
@@ -70,9 +78,13 @@ export class PageFixture {
   }
 
   async #start(name: string): Promise<Registry> {
-    const transport = memoryTransport(this.#network, { address: `/memory/${name}`, join: ['/memory/hub'] })
+    const transport = memoryTransport(this.#network, {
+      id: `id-${name}`,
+      address: `/memory/${name}`,
+      join: ['/memory/hub'],
+    })
     this.#transports.set(name, transport)
-    return await createRegistry({ transport, name, flush: 'eager' })
+    return await createRegistry({ transport, name, flush: 'eager', administrators: ['id-hub'] })
   }
 }
 

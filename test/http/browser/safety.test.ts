@@ -4,81 +4,65 @@ import { describePage, HOSTILE } from './page-fixture.ts'
 import { waitFor } from '../../wait-for.ts'
 
 describePage('the page is safe and accessible', (fixture) => {
-  test('C44: hostile names are shown as text in tables, events and explanations', async () => {
-    const { other } = fixture()
+  test('C44: hostile names are shown as text in every view', async () => {
+    const { hub, other } = fixture()
     const driver = await fixture().open()
     await waitFor(async () => expect(await driver.status()).toBe('Live'))
     const reason = '<b onclick=alert(4)>'
-    for (const name of HOSTILE) other.register({ name, version: '1.0.0', reason })
+    for (const name of HOSTILE)
+      other.register({
+        name,
+        version: '1.0.0',
+        state: 'unready',
+        reason,
+        zone: reason,
+        address: 'javascript://a:1',
+        metadata: { [name]: reason },
+      })
+    hub.levers.pull({ kind: 'ignore-probe', service: HOSTILE[0]!, reason, forMs: 600_000 })
     await waitFor(async () => expect((await driver.names()).sort()).toEqual([...HOSTILE].sort()))
-    await waitFor(async () =>
-      expect(await driver.events()).toEqual(
-        HOSTILE.map((n) => `service_up ${n} 1.0.0 on other, ready`).reverse(),
-      ),
-    )
-    for (const name of HOSTILE) {
-      await driver.page.getByLabel('Service', { exact: true }).fill(name)
-      await driver.page.keyboard.press('Enter')
-      await waitFor(async () =>
-        expect(await driver.page.locator('#explanations .text').allTextContents()).toEqual([
-          `${name} 1.0.0 on other is returned, in turn with the others`,
-        ]),
-      )
+    const expectOnlyText = async (selector: string, text: string): Promise<void> => {
+      await waitFor(async () => expect(await driver.text(selector)).toContain(text))
+      expect(await driver.page.locator('img, b, body script, a:not([href^="#/"])').count()).toBe(0)
     }
-    const made = 'document.querySelectorAll("img, main script, main a").length'
-    expect(await driver.page.evaluate<number>(made)).toBe(0)
+    const links = await driver.page.evaluate<[string, string][]>(
+      `[...document.querySelectorAll('[role=cell] a')].map((a) => [a.hash, a.textContent])`,
+    )
+    for (const [hash, name] of links) {
+      await driver.go(hash, name)
+      await expectOnlyText('#explanations', `${name} 1.0.0 on other is unready`)
+    }
+    await driver.go('#/events', 'Events')
+    await expectOnlyText('#events', HOSTILE[0]!)
+    await driver.go('#/cluster', 'Cluster')
+    await expectOnlyText('.finding', HOSTILE[0]!)
+    await driver.go('#/levers', 'Levers')
+    await expectOnlyText('.levers', reason)
     expect(await driver.page.evaluate<boolean>('({}).onerror === undefined')).toBe(true)
     expect(driver.problems).toEqual([])
   })
 
-  test('the content security policy blocks injected scripts', async () => {
+  test('the content security policy blocks injected HTML', async () => {
     const driver = await fixture().open()
-    await driver.page.evaluate(
-      `document.body.insertAdjacentHTML('beforeend', '<img src=x onerror="document.title = 1">')`,
-    )
-    await waitFor(() => expect(driver.problems.join()).toContain('Content Security Policy'))
-    expect(await driver.page.title()).not.toBe('1')
-  })
-
-  test('the page fits the width of a phone', async () => {
-    const { other } = fixture()
-    for (const name of HOSTILE) {
-      other.register({ name, version: `1.0.0-${'x'.repeat(100)}`, address: `http://${'h'.repeat(200)}:80` })
-    }
-    const driver = await fixture().open({ viewport: { width: 390, height: 844 } })
-    await waitFor(async () => expect(await driver.names()).toHaveLength(HOSTILE.length))
-    other.register({ name: 'n'.repeat(256), version: '1.0.0' })
-    await driver.page.getByLabel('Service', { exact: true }).fill('w'.repeat(256))
-    await driver.page.keyboard.press('Enter')
-    await waitFor(async () => {
-      expect(await driver.page.locator('#explanations li').count()).toBe(1)
-      expect(await driver.page.locator('#event-list li').count()).toBe(1)
-    })
-    expect(await driver.horizontalOverflow()).toBe(0)
-    const label = `getComputedStyle(document.querySelector('#services-body td'), '::before').content`
-    expect(await driver.page.evaluate<string>(label)).toContain('Version')
-    await driver.page.setViewportSize({ width: 1280, height: 800 })
-    expect(await driver.horizontalOverflow()).toBe(0)
+    await expect(
+      driver.page.evaluate(
+        `document.body.insertAdjacentHTML('beforeend', '<img src=x onerror="document.title = 1">')`,
+      ),
+    ).rejects.toThrow('TrustedHTML')
   })
 
   test('asks for a token when reads need one, and keeps it only for this tab', async () => {
-    const { other } = fixture()
-    await fixture().server.close()
-    await fixture().serve({ readToken: 'right' })
-    other.register({ name: 'Mail', version: '1.0.0' })
+    await fixture().restart({ readToken: 'right' })
+    fixture().other.register({ name: 'Mail', version: '1.0.0' })
     const driver = await fixture().open()
     const field = driver.page.getByLabel('Read token')
-    await waitFor(async () => expect(await field.isVisible()).toBe(true))
     expect(await field.getAttribute('type')).toBe('password')
     expect(await driver.names()).toEqual([])
-    expect(await driver.page.locator('.counts dd').allTextContents()).toEqual(Array(6).fill('–'))
-    await field.fill('wrong')
-    await field.press('Enter')
+    await driver.enter('Read token', 'wrong')
     await waitFor(async () =>
-      expect(await driver.page.locator('#token-error').textContent()).toBe('The server rejected this token.'),
+      expect(await driver.text('[role=alert]')).toBe('The server rejected this token.'),
     )
-    await field.fill('right')
-    await field.press('Enter')
+    await driver.enter('Read token', 'right')
     await waitFor(async () => expect(await driver.names()).toEqual(['Mail']))
     expect(await field.isVisible()).toBe(false)
     await driver.page.reload()
@@ -87,30 +71,51 @@ describePage('the page is safe and accessible', (fixture) => {
     expect(await driver.page.evaluate<string>(kept)).toBe('[0,1,""]')
   })
 
-  test.each(['light', 'dark'] as const)(
-    'meets WCAG 2.2 AA in %s mode, wide and narrow',
-    async (colorScheme) => {
-      const { hub, other } = fixture()
-      const states = ['ready', 'starting', 'unready', 'draining'] as const
-      for (const state of states)
-        other.register({ name: `Mail ${state}`, version: '1.0.0', state, reason: 'so' })
-      const driver = await fixture().open({ colorScheme })
-      await waitFor(async () => expect(await driver.names()).toHaveLength(4))
-      await fixture().crashOther()
-      await waitFor(async () => expect((await driver.nodes())[1]?.[1]).toBe('down refused'))
-      for (const state of states) hub.register({ name: `Mail ${state}`, version: '1.0.0', state })
-      hub.freeze()
-      await waitFor(async () => expect(await driver.page.locator('#degraded').isVisible()).toBe(true))
-      await driver.page.getByLabel('Service', { exact: true }).fill('Mail ready')
-      await driver.page.keyboard.press('Enter')
-      await driver.page.evaluate(axe.source)
-      for (const width of [1280, 390]) {
-        await driver.page.setViewportSize({ width, height: 844 })
-        const found = await driver.page.evaluate<axe.AxeResults>('axe.run()')
-        expect(
-          found.violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`)),
-        ).toEqual([])
-      }
-    },
-  )
+  test.each([
+    ['light, wide', { colorScheme: 'light' }],
+    ['dark, 390 px', { colorScheme: 'dark', viewport: { width: 390, height: 844 } }],
+    ['high contrast', { contrast: 'more' }],
+  ] as const)('every view fits the window and meets WCAG 2.2 AA: %s', async (_, options) => {
+    const { hub, other } = fixture()
+    await fixture().restart({ adminToken: 'admin' })
+    const long = 'w'.repeat(256)
+    other.register({
+      name: long,
+      version: `1.0.0-${'x'.repeat(100)}`,
+      state: 'unready',
+      address: `http://${'h'.repeat(200)}:80`,
+      metadata: { long },
+    })
+    const driver = await fixture().open(options)
+    await waitFor(async () => expect(await driver.status()).toBe('Live'))
+    for (const state of ['ready', 'starting', 'unready', 'draining'] as const) {
+      other.register({ name: 'Mail', version: '1.0.0', state, reason: 'so' })
+    }
+    hub.levers.pull({ kind: 'ignore-probe', service: long, reason: 'a test', forMs: 600_000 })
+    await driver.page.evaluate(axe.source)
+    const check = async (shown: string): Promise<void> => {
+      await driver.page.locator(shown).first().waitFor()
+      const { violations } = await driver.page.evaluate<axe.AxeResults>(
+        `axe.run({ resultTypes: ['violations'], rules: { 'target-size': { enabled: true } } })`,
+      )
+      expect(violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`))).toEqual([])
+      expect(await driver.horizontalOverflow(), shown).toBe(0)
+    }
+    await check('[role=cell] .warn')
+    for (const [hash, title, shown] of [
+      [`#/services/${long}`, long, '.timeline'],
+      ['#/nodes', 'Nodes', '.table'],
+      [`#/nodes/${encodeURIComponent(other.tracker.id)}`, 'other', '[aria-label="Who believes what"]'],
+      ['#/cluster', 'Cluster', '.finding'],
+      ['#/events', 'Events', '#events li'],
+    ] as const) {
+      await driver.go(hash, title)
+      await check(shown)
+    }
+    await driver.go('#/levers?service=Mail&reason=so', 'Levers')
+    await driver.enter('Admin token', 'admin')
+    await check('.lever')
+    await driver.click('button', 'Review…')
+    await check('dialog')
+  })
 })

@@ -9,144 +9,142 @@ import { describePage } from './page-fixture.ts'
 import { waitFor } from '../../wait-for.ts'
 
 describePage('the page shows the current data', (fixture) => {
-  test('shows services and nodes, and follows their changes', async () => {
+  test('follows changes, shows what is wrong first, and reads all instances only once', async () => {
     const { other } = fixture()
-    const mail = other.register({ name: 'Mail', version: '1.2.0', address: 'http://10.0.0.1:80', zone: 'eu' })
+    const mail = other.register({ name: 'Mail', version: '1.2.0', zone: 'eu' })
     const driver = await fixture().open()
     await waitFor(async () => {
-      const [row] = await driver.services()
-      expect(row?.slice(0, 6)).toEqual(['Mail', '1.2.0', 'ready', 'other', 'http://10.0.0.1:80', 'eu'])
-      expect(row?.[6]).toMatch(/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d$/)
-      expect((await driver.nodes()).map(([name, state]) => [name?.split(' ')[0], state])).toEqual([
-        ['hub', 'up'],
-        ['other', 'up'],
+      expect(await driver.rows('Services')).toEqual([
+        ['Mail', 'all ready', '1 / 1', '1 ready', '1.2.0 ×1', 'eu'],
       ])
       expect(await driver.status()).toBe('Live')
     })
-    const bills = other.register({ name: 'Bills', version: '2.0.0' })
+    const requests: string[] = []
+    driver.page.on('request', (request) => requests.push(request.url()))
+    other.register({ name: 'Bills', version: '2.0.0' })
+    const newer = other.register({ name: 'Mail', version: '1.10.0', zone: 'us' })
     await waitFor(async () => expect(await driver.names()).toEqual(['Bills', 'Mail']))
     mail.setState('unready', { reason: 'update' })
-    await waitFor(async () => expect((await driver.services())[1]?.[2]).toBe('unready update'))
-    bills.unregister()
-    await waitFor(async () => expect(await driver.names()).toEqual(['Mail']))
-    // The table may be read again just before the event arrives.
     await waitFor(async () =>
-      expect(await driver.events()).toEqual([
-        'service_down Bills 2.0.0 on other, unregistered',
+      expect((await driver.rows('Services'))[0]).toEqual([
+        'Mail',
+        '1 not ready',
+        '1 / 2',
+        '1 ready 1 unready',
+        '1.10.0 ×1 1.2.0 ×1',
+        '2 zones',
+      ]),
+    )
+    expect(await driver.text('.counts dd')).toBe('0 of 2\n1 of 2\n2 of 3\n2 of 2')
+    newer.unregister()
+    await waitFor(async () =>
+      expect((await driver.rows('Services'))[0]?.[1]).toMatch(/^none ready for [\d.]+ s$/),
+    )
+    await driver.click('link', 'Events')
+    await waitFor(async () =>
+      expect((await driver.text('#events li > span')).split('\n').slice(0, 2)).toEqual([
+        'service_down Mail 1.10.0 on other, unregistered',
         'service_changed Mail 1.2.0 on other: state ready → unready, reason none → update',
-        'service_up Bills 2.0.0 on other, ready',
       ]),
     )
     await fixture().crashOther()
-    await waitFor(async () => expect((await driver.nodes())[1]?.[1]).toBe('down refused'))
-    expect(await driver.names()).toEqual([])
-    const counts = ['services', 'ready', 'notReady', 'up', 'down', 'suspected']
-    const shown = counts.map((each) => driver.page.locator(`#count-${each}`).textContent())
-    expect(await Promise.all(shown)).toEqual(['0', '0', '0', '1', '1', '0'])
+    await driver.click('link', /^Nodes/)
+    await waitFor(async () =>
+      expect((await driver.rows('Nodes')).map((row) => row.slice(0, 2))).toEqual([
+        ['other', 'down: refused'],
+        ['hub', 'up'],
+      ]),
+    )
+    // A service that has lost all its instances must not just disappear.
+    await driver.click('link', /^Services/)
+    await waitFor(async () =>
+      expect((await driver.rows('Services')).map(([name, , ready]) => [name, ready])).toEqual([
+        ['Bills', '0 / 0'],
+        ['Mail', '0 / 0'],
+      ]),
+    )
+    expect(requests.filter((url) => url.endsWith('/v1/services'))).toEqual([])
     expect(driver.problems).toEqual([])
   })
 
-  test('marks stale instances, and shows when the node is degraded', async () => {
+  test('marks stale instances, and says when the node is frozen', async () => {
     const { hub, other } = fixture()
     const mail = other.register({ name: 'Mail', version: '1.2.0' })
     await hub.waitFor('Mail')
-    hub.lookup('Mail', undefined, { stale: 'keep-last' })
-    const driver = await fixture().open()
+    const driver = await fixture().open({ hash: '#/services/Mail' })
     await waitFor(async () => expect(await driver.status()).toBe('Live'))
     mail.setState('unready')
-    await waitFor(() => {
-      const result = hub.lookup('Mail', undefined, { stale: 'keep-last' })
-      expect(result.ok && result.stale).toBe(true)
-    })
-    await waitFor(async () => expect((await driver.services())[0]?.[2]).toBe('unready stale manual'))
-    expect(await driver.page.locator('#degraded').isVisible()).toBe(false)
+    await waitFor(() =>
+      expect(hub.lookup('Mail', undefined, { stale: 'keep-last' })).toMatchObject({ stale: true }),
+    )
+    await waitFor(async () => expect((await driver.rows('Instances'))[0]?.[2]).toBe('unready stale manual'))
+    expect(await driver.text('#banners')).toBe('')
     hub.freeze()
-    await waitFor(async () => expect(await driver.page.locator('#degraded').isVisible()).toBe(true))
+    await waitFor(async () => expect(await driver.text('#banners')).toContain('This node is frozen'))
     hub.unfreeze()
     mail.setState('ready')
     await waitFor(async () => {
-      expect((await driver.services())[0]?.[2]).toBe('ready manual')
-      expect(await driver.page.locator('#degraded').isVisible()).toBe(false)
+      expect((await driver.rows('Instances'))[0]?.[2]).toBe('ready manual')
+      expect(await driver.text('#banners')).toBe('')
     })
   })
 
-  test('shows why it cannot read, until a read succeeds', async () => {
-    const { other } = fixture()
+  test('says why it cannot read, and is not live until a read succeeds', async () => {
     const driver = await fixture().open()
-    await waitFor(async () => expect(await driver.nodes()).toHaveLength(2))
-    const problem = driver.page.locator('#problem')
-    await driver.page.route('**/v1/nodes', (route) =>
+    await driver.page.route('**/v1/services', (route) =>
       route.fulfill({ status: 503, contentType: 'application/problem+json', body: '{"detail": "not now"}' }),
     )
-    other.register({ name: 'Mail', version: '1.0.0' })
-    await waitFor(async () => expect(await problem.textContent()).toBe('not now'))
-    expect(await driver.status()).toBe('Live')
-    await driver.page.unroute('**/v1/nodes')
-    other.register({ name: 'Bills', version: '1.0.0' })
-    await waitFor(async () => {
-      expect(await driver.names()).toEqual(['Bills', 'Mail'])
-      expect(await problem.isVisible()).toBe(false)
-    })
+    await driver.page.reload()
+    await waitFor(async () => expect(await driver.text('#banners')).toContain('not now'))
+    expect(await driver.status()).toBe('Loading')
+    await driver.page.unroute('**/v1/services')
+    await waitFor(async () =>
+      expect(await driver.text('.empty')).toBe('No node that is up has registered a service.'),
+    )
+    await waitFor(async () =>
+      expect([await driver.status(), await driver.text('#banners')]).toEqual(['Live', '']),
+    )
   })
 
-  test('reads nothing while it is hidden, and immediately when it is visible again', async () => {
-    const { other } = fixture()
+  test('closes its stream while it is hidden, and catches up when it is visible again', async () => {
+    const { hub, other } = fixture()
     const driver = await fixture().open()
-    await waitFor(async () => expect(await driver.nodes()).toHaveLength(2))
+    await waitFor(async () => expect(await driver.status()).toBe('Live'))
     const hide = (hidden: boolean) =>
       driver.page
         .evaluate(`Object.defineProperty(document, 'hidden', { value: ${hidden}, configurable: true })
         document.dispatchEvent(new Event('visibilitychange'))`)
-    await hide(true)
-    let reads = 0
-    driver.page.on('request', () => reads++)
+    await Promise.all([
+      driver.page.waitForEvent('requestfailed', (request) => request.url().includes('/v1/events')),
+      hide(true),
+    ])
     other.register({ name: 'Mail', version: '1.0.0' })
-    await waitFor(async () => expect(await driver.events()).toHaveLength(1))
-    await driver.page.waitForTimeout(700)
-    expect(reads).toBe(0)
+    await hub.waitFor('Mail')
+    await waitFor(async () => expect(await driver.status()).toBe('Paused'))
     await hide(false)
     await waitFor(async () => expect(await driver.names()).toEqual(['Mail']))
   })
 
-  test('reconnects after a restart of the server, and shows the changes since', async () => {
+  test('says that it is offline, and shows the changes after a restart of the server', async () => {
     const { hub, other } = fixture()
     // This port must stay free while no server listens.
     const port = await freePort()
-    await fixture().server.close()
-    await fixture().serve({ port })
-    const mail = other.register({ name: 'Mail', version: '1.0.0' })
+    await fixture().restart({ port })
+    const old = other.register({ name: 'Mail', version: '1.0.0' })
     const driver = await fixture().open()
-    await waitFor(async () => expect(await driver.names()).toEqual(['Mail']))
+    const versions = async () => (await driver.rows('Services')).map((row) => row[4])
+    await waitFor(async () => expect(await versions()).toEqual(['1.0.0 ×1']))
     await fixture().server.close()
-    await waitFor(async () => expect(await driver.status()).toMatch(/^Reconnecting since \d\d:\d\d:\d\d$/))
-    const since = await driver.status()
-    // The next attempt fails when the clock shows a later second. This must not change the time on the page.
-    await driver.page.waitForTimeout(2_200)
-    expect(await driver.status()).toBe(since)
-    expect(await driver.names()).toEqual(['Mail'])
-    mail.unregister()
-    other.register({ name: 'Bills', version: '1.0.0' })
-    await hub.waitFor('Bills')
+    await waitFor(async () => expect(await driver.status()).toMatch(/^Offline since \d\d:\d\d:\d\d$/))
+    expect(await driver.text('#banners')).toContain('may be out of date')
+    expect(await versions()).toEqual(['1.0.0 ×1'])
+    old.unregister()
+    other.register({ name: 'Mail', version: '2.0.0' })
+    await hub.waitFor('Mail', '2.0.0')
     await fixture().serve({ port })
-    await waitFor(async () => {
-      expect(await driver.status()).toBe('Live')
-      expect(await driver.names()).toEqual(['Bills'])
-    })
-    expect((await driver.events())[0]).toBe('reset  earlier events may be missing')
-    other.register({ name: 'Orders', version: '1.0.0' })
-    await waitFor(async () => expect(await driver.names()).toEqual(['Bills', 'Orders']))
-  })
-
-  test('reads as soon as the event stream is open, without waiting for an event', async () => {
-    const { other } = fixture()
-    other.register({ name: 'Mail', version: '1.0.0' })
-    const driver = await fixture().open()
-    await driver.page.route('**/v1/events', (route) =>
-      route.fulfill({ contentType: 'text/event-stream', body: ': nothing yet\n\n' }),
+    await waitFor(async () =>
+      expect([await driver.status(), await versions()]).toEqual(['Live', ['2.0.0 ×1']]),
     )
-    await driver.page.reload()
-    await waitFor(async () => expect(await driver.names()).toEqual(['Mail']))
-    expect(await driver.events()).toEqual([])
   })
 
   test.each(['/the/path', '/the/path/'])('works at the path %s of an Express app', async (path) => {

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest'
-import { backoffMs, Connection } from '../../../src/http/page/client/connection.ts'
-import { ReadError } from '../../../src/http/page/client/read-error.ts'
+import { backoffMs, Connection } from '../../../src/http/page/client/data/connection.ts'
+import { ReadError } from '../../../src/http/page/client/data/read-error.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 
 /** An event stream controlled by the test. */
@@ -45,11 +45,11 @@ beforeEach(() => {
       if (openError !== undefined) return Promise.reject(openError)
       const stream = new FakeStream(lastId, signal)
       streams.push(stream)
+      calls.push(`${clock.now()} opened`)
       return Promise.resolve(stream.body)
     },
     clock,
     random: { next: () => 0 },
-    onOpen: () => calls.push(`${clock.now()} opened`),
     onEvent({ name, data }) {
       if (name === 'bad') throw new Error('it cannot be read')
       calls.push(`${clock.now()} ${name} ${data}`)
@@ -61,7 +61,7 @@ beforeEach(() => {
 
 const UP = 'id: e:1\nevent: node_up\ndata: {}\n\n'
 
-test('reports the open stream and every event', async () => {
+test('reports every event', async () => {
   connection.start()
   await clock.advance(1)
   streams[0]!.write(UP + UP)
@@ -114,14 +114,43 @@ test('retries after 1, 2, 4, 8, 15, 15 s, and starts again at 1 s after a succes
   ])
 })
 
-test('reopens a stream that has received neither data nor heartbeats for a minute', async () => {
+test('reopens a stream that has received no data for 4 s', async () => {
   connection.start()
-  await clock.advance(59_000)
+  await clock.advance(3_900)
   streams[0]!.write(': beat\n\n')
-  await clock.advance(59_000)
+  await clock.advance(3_900)
   expect(calls).toEqual(['0 opened'])
+  await clock.advance(2_000)
+  expect(calls.slice(1)).toEqual(['7900 lost: the server stopped sending data', '8900 opened'])
+})
+
+test('stop closes the stream, and start continues after the last event that had an id', async () => {
+  connection.start()
+  for (const event of [UP, 'event: status\ndata: {}\n\n']) {
+    await clock.advance(1)
+    streams.at(-1)!.write(event)
+    await clock.advance(1)
+    connection.stop()
+    connection.start()
+  }
   await clock.advance(3_000)
-  expect(calls.slice(1)).toEqual(['119000 lost: the server stopped sending data', '120000 opened'])
+  expect(streams.map(({ lastId, signal }) => [lastId, signal.aborted])).toEqual([
+    ['', true],
+    ['e:1', true],
+    ['e:1', false],
+  ])
+  expect(calls.join()).not.toContain('lost')
+})
+
+test('a stop and a start during the wait before a retry open only one stream', async () => {
+  connection.start()
+  await clock.advance(1)
+  streams[0]!.end()
+  await clock.advance(1)
+  connection.stop()
+  connection.start()
+  await clock.advance(3_000)
+  expect(streams).toHaveLength(2)
 })
 
 test('closes a stream that has ended', async () => {

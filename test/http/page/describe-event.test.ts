@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { describeEvent } from '../../../src/http/page/client/describe-event.ts'
+import { describeEvent } from '../../../src/http/page/client/data/describe-event.ts'
 import { instance, node } from './sample-data.ts'
 
 const before = instance({ weight: 1, metadata: { a: 1 } })

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { EventParser } from '../../../src/http/page/client/event-parser.ts'
+import { EventParser } from '../../../src/http/page/client/data/event-parser.ts'
 
 const parse = (...pieces: string[]) => {
   const parser = new EventParser()

@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises'
+import { readdir, readFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { PAGE_FILES } from '../../../src/http/page/page-files.ts'
 
@@ -8,7 +8,7 @@ test('the embedded files are identical to the source files', async () => {
 })
 
 test('the page loads nothing from other servers and has no inline scripts or styles', () => {
-  const { '/': html, '/page.css': css, '/page.js': script } = PAGE_FILES
+  const { '/': html, '/page.css': css } = PAGE_FILES
   const addresses = [...html.body.matchAll(/\s(?:href|src|action)="([^"]*)"/g)].map(([, url]) => url)
   expect(addresses.filter((url) => !url!.startsWith('#') && !url!.startsWith('data:image/'))).toEqual([
     'page.css',
@@ -16,7 +16,19 @@ test('the page loads nothing from other servers and has no inline scripts or sty
   ])
   expect(html.body).not.toMatch(/<style|\sstyle=|\son\w+=|<script(?![^>]*\ssrc=)/)
   expect(css.body).not.toMatch(/@import|url\(/)
-  expect(script.body).not.toMatch(
-    /innerHTML|outerHTML|insertAdjacentHTML|document\.write|\beval\b|\bFunction\(/,
-  )
+})
+
+test('the code of the page never turns text into HTML or into code', async () => {
+  const folder = 'src/http/page/client'
+  const files = (await readdir(folder, { recursive: true })).filter((file) => /\.tsx?$/.test(file))
+  expect(files).toContain('main.tsx')
+  for (const file of files) {
+    expect(await readFile(`${folder}/${file}`, 'utf8'), file).not.toMatch(
+      /innerHTML|outerHTML|insertAdjacentHTML|document\.write|\beval\b|\bFunction\(/i,
+    )
+  }
+})
+
+test('the script has the licence of Preact', () => {
+  expect(PAGE_FILES['/page.js'].body).toMatch(/^\/\*! This file contains Preact\.\s+The MIT License/)
 })

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest'
-import { Refresher } from '../../../src/http/page/client/refresher.ts'
+import { Refresher } from '../../../src/http/page/client/data/refresher.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 
 let clock: VirtualClock

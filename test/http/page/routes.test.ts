@@ -31,7 +31,7 @@ test.each(['/', '/page.css', '/page.js'] as const)(
         'x-content-type-options': 'nosniff',
         'content-security-policy':
           "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; " +
-          "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+          "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
       })
       expect((await ask(path, 'HEAD')).payload).toBe('')
       expect((await ask(path, 'POST')).statusCode).toBe(405)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { StaleInstances } from '../../../src/http/page/client/stale-instances.ts'
+import { StaleInstances } from '../../../src/http/page/client/data/stale-instances.ts'
 import type { Explanation } from '../../../src/registry/lookup/types.ts'
 import { instance } from './sample-data.ts'
 

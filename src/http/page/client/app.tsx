@@ -1,0 +1,116 @@
+import type { VNode } from 'preact'
+import { useMemo, useState } from 'preact/hooks'
+import type { Api } from './data/api.ts'
+import { servicesOf } from './data/catalog.ts'
+import { hrefOf, type Route } from './data/route.ts'
+import type { PageState, Store } from './data/store.ts'
+import { Banners, Header } from './ui/header.tsx'
+import { PageContext } from './ui/page-context.ts'
+import { Empty, Panel, ViewTitle } from './ui/parts.tsx'
+import { keepReadToken, readToken, TokenForm } from './ui/token-form.tsx'
+import { useDoctor } from './ui/use-doctor.ts'
+import { useRead } from './ui/use-read.ts'
+import { useRoute } from './ui/use-route.ts'
+import { ClusterView } from './views/cluster.tsx'
+import { EventsView } from './views/events.tsx'
+import { LeversView } from './views/levers.tsx'
+import { NodeView } from './views/node.tsx'
+import { healthOfNode, NodesView } from './views/nodes.tsx'
+import { ServiceView } from './views/service.tsx'
+import { ServicesView } from './views/services.tsx'
+
+/** The whole page. */
+export function App({
+  api,
+  store,
+  state,
+}: {
+  readonly api: Api
+  readonly store: Store
+  readonly state: PageState
+}): VNode {
+  const { link, status, instances, stale, nodes, events } = state
+  const [route, setParams] = useRoute()
+  const [adminToken, setAdminToken] = useState('')
+  const doctor = useDoctor(api)
+  const levers = useRead(() => api.levers(), { key: status?.node.id, revision: status?.levers.join() })
+  const unavailable = status?.unavailable.map(({ name }) => name) ?? []
+  const services = useMemo(
+    () => instances && nodes && servicesOf(instances, stale, nodes, unavailable),
+    [instances, stale, nodes, unavailable.join('\n')],
+  )
+  const alerts = {
+    Services: services?.filter(({ health }) => health.tone === 'bad').length,
+    Nodes: nodes?.filter((node) => ['bad', 'warn'].includes(healthOfNode(node).tone)).length,
+    Levers: status?.levers.length,
+  }
+  const onToken = (token: string): void => {
+    keepReadToken(token)
+    store.start()
+  }
+  return (
+    <>
+      <Header state={state} view={route.view} alerts={alerts} />
+      <main>
+        <Banners state={state} />
+        {link.kind === 'unauthorized' ? (
+          <>
+            <ViewTitle title="Sign in" />
+            <Panel title="This node shows its data only with a token">
+              <TokenForm
+                label="Read token"
+                error={readToken() === undefined ? '' : 'The server rejected this token.'}
+                takesFocus
+                onToken={onToken}
+              />
+            </Panel>
+          </>
+        ) : status && services && nodes ? (
+          <PageContext.Provider
+            value={{
+              api,
+              store,
+              status,
+              services,
+              nodes,
+              events,
+              levers,
+              doctor,
+              adminToken,
+              setAdminToken,
+              route,
+              setParams,
+            }}
+          >
+            <View key={hrefOf(route.view, route.subject)} route={route} />
+          </PageContext.Provider>
+        ) : (
+          <>
+            <ViewTitle title="Loading" />
+            <Empty>The page waits for the first data of the node.</Empty>
+          </>
+        )}
+      </main>
+      <footer>
+        <kbd>1</kbd>–<kbd>5</kbd> views · <kbd>/</kbd> filter · <kbd>↑</kbd> <kbd>↓</kbd> rows ·{' '}
+        <kbd>Enter</kbd> open
+      </footer>
+    </>
+  )
+}
+
+function View({ route: { view, subject } }: { readonly route: Route }): VNode {
+  if (view === 'services') return subject === '' ? <ServicesView /> : <ServiceView name={subject} />
+  if (view === 'nodes') return subject === '' ? <NodesView /> : <NodeView id={subject} />
+  if (view === 'cluster') return <ClusterView />
+  if (view === 'levers') return <LeversView />
+  if (view === 'events') return <EventsView />
+  return (
+    <>
+      <ViewTitle title="Not found" />
+      <Empty>
+        The page has no view at this address. <a href={hrefOf('services')}>Show the services</a>.
+      </Empty>
+    </>
+  )
+}

@@ -1,0 +1,75 @@
+import type { Examination } from '../../../../registry/doctor/types.ts'
+import { GRAVITY } from './catalog.ts'
+import { compareText, nodeLabel, type Tone } from './format.ts'
+
+/** More nodes do not fit on the circle. Those in doubt are drawn first. */
+const MAX_NODES = 100
+
+export interface GraphNode {
+  readonly id: string
+  readonly name: string
+  readonly zone: string
+  /** `bad`: at least half of the others doubt it. `warn`: some do. `neutral`: none does, but it did not answer. */
+  readonly tone: Tone
+  /** Number of nodes that suspect it or have it as down. */
+  readonly doubters: number
+  readonly hasAnswered: boolean
+  /** Place on the circle, in radians. The nodes of one zone are together. */
+  readonly angle: number
+}
+
+export interface Graph {
+  readonly nodes: readonly GraphNode[]
+  /** `isDoubted`: one end doubts the other, or does not know of the connection. */
+  readonly links: readonly { readonly from: GraphNode; readonly to: GraphNode; readonly isDoubted: boolean }[]
+  /** Number of nodes that are not drawn. */
+  readonly omitted: number
+}
+
+/** Who is connected to whom, and who is in doubt. Nodes that have left are not included. Cost: one pass over all views. */
+export function graphOf({ views, unanswered }: Examination): Graph {
+  const viewsById = new Map(views.map((view) => [view.id, view]))
+  const names = new Map([...unanswered, ...views].map(({ id, name }) => [id, name]))
+  const zones = new Map([...unanswered, ...views].map(({ id, zone }) => [id, zone]))
+  const doubters = new Map<string, Set<string>>()
+  for (const view of views) {
+    for (const { id, name, status, reason, suspicion } of view.nodes) {
+      if ((status === 'up' && !suspicion) || reason === 'left' || reason === 'replaced') continue
+      doubters.set(id, (doubters.get(id) ?? new Set<string>()).add(view.id))
+      if (!names.has(id)) names.set(id, name)
+    }
+  }
+  const all = [...names].map(([id, name]) => {
+    const [count, hasAnswered] = [doubters.get(id)?.size ?? 0, viewsById.has(id)]
+    const others = views.length - Number(hasAnswered)
+    const tone: Tone = count === 0 ? (hasAnswered ? 'good' : 'neutral') : 2 * count >= others ? 'bad' : 'warn'
+    return {
+      id,
+      name: nodeLabel(id, name),
+      zone: zones.get(id) ?? '',
+      tone,
+      doubters: count,
+      hasAnswered,
+    }
+  })
+  const drawn = all
+    .sort((a, b) => GRAVITY[a.tone] - GRAVITY[b.tone])
+    .slice(0, MAX_NODES)
+    .sort((a, b) => compareText(a.zone, b.zone) || compareText(a.name, b.name))
+  const nodes = drawn.map((node, at) => ({ ...node, angle: (2 * Math.PI * (at + 0.5)) / drawn.length }))
+  const links = nodes.flatMap((from, at) =>
+    nodes.slice(at + 1).flatMap((to) => {
+      const ends = [
+        viewsById.get(from.id)?.neighbours.includes(to.id),
+        viewsById.get(to.id)?.neighbours.includes(from.id),
+      ]
+      if (!ends.includes(true)) return []
+      const isDoubted =
+        ends.includes(false) ||
+        doubters.get(from.id)?.has(to.id) === true ||
+        doubters.get(to.id)?.has(from.id) === true
+      return [{ from, to, isDoubted }]
+    }),
+  )
+  return { nodes, links, omitted: all.length - nodes.length }
+}

@@ -1,0 +1,194 @@
+import type { ComponentChildren, VNode } from 'preact'
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { usePage } from './page-context.ts'
+import { Empty, TabIndex } from './parts.tsx'
+
+/** All rows have this height, so the position of each is known without drawing it. */
+const ROW_PX = 44
+/** Rows drawn above and below those that are seen. */
+const SPARE_ROWS = 2
+const PAGE_ROWS = 10
+/** A long table leaves this much of the window for its filter and for what is above that. */
+const SURROUNDING_PX = 336
+const MIN_HEIGHT_PX = 280
+
+export interface Column<Row> {
+  readonly title: string
+  /** A track of a CSS grid, such as `2fr`. */
+  readonly width: string
+  /** The track on a narrow screen. Default: the column is hidden there. */
+  readonly narrow?: string
+  readonly cell: (row: Row) => ComponentChildren
+  /** Default: the column cannot be sorted. */
+  readonly compare?: (a: Row, b: Row) => number
+}
+
+export interface TableProps<Row> {
+  readonly label: string
+  readonly columns: readonly Column<Row>[]
+  readonly rows: readonly Row[]
+  readonly keyOf: (row: Row) => string
+  /** Shown when there is no row. */
+  readonly empty: ComponentChildren
+  /** Title of the column that sorts until the parameter `sort` of the address names another. Default: no sorting. */
+  readonly sortedBy?: string
+  /** Key of a row that is marked. */
+  readonly selected?: string | undefined
+}
+
+/**
+ * A table that draws only the rows that are seen. Tab reaches the links of one row, and the arrow keys choose that row.
+ * That row is always drawn, so that scrolling does not take the focus away.
+ */
+export function Table<Row>({
+  label,
+  columns,
+  rows: unsorted,
+  keyOf,
+  empty,
+  sortedBy,
+  selected,
+}: TableProps<Row>): VNode {
+  const { route, setParams } = usePage()
+  const sort = sortedBy === undefined ? '' : (route.params['sort'] ?? sortedBy.toLowerCase())
+  const rows = useMemo(() => sorted(unsorted, columns, sort), [unsorted, columns, sort])
+  const [firstSeen, setFirstSeen] = useState(0)
+  const { element, current, ...handlers } = useCurrentRow(rows, keyOf)
+  const maxHeight = Math.max(MIN_HEIGHT_PX, innerHeight - SURROUNDING_PX)
+  const seenRows = Math.ceil(maxHeight / ROW_PX)
+  const from = Math.max(0, Math.min(firstSeen, rows.length - seenRows) - SPARE_ROWS)
+  const isDrawn = (at: number): boolean =>
+    at === current || (at >= from && at < from + seenRows + 2 * SPARE_ROWS)
+  const drawn: VNode[] = []
+  rows.forEach((row, at) => {
+    if (!isDrawn(at)) return
+    const key = keyOf(row)
+    drawn.push(
+      <div
+        key={key}
+        role="row"
+        aria-rowindex={at + 2}
+        aria-current={key === selected || undefined}
+        style={{ top: `${at * ROW_PX}px` }}
+      >
+        <TabIndex.Provider value={at === current ? 0 : -1}>
+          {columns.map((column) => (
+            <div role="cell" class={classOf(column)}>
+              {column.cell(row)}
+            </div>
+          ))}
+        </TabIndex.Provider>
+      </div>,
+    )
+  })
+  if (rows.length === 0) return <Empty>{empty}</Empty>
+  const style = {
+    maxHeight: `${maxHeight}px`,
+    '--row': `${ROW_PX}px`,
+    '--wide': columns.map(({ width }) => width).join(' '),
+    '--narrow': columns.map(({ narrow = '' }) => narrow).join(' '),
+  }
+  return (
+    <div
+      ref={element}
+      class="table"
+      role="table"
+      aria-label={label}
+      aria-rowcount={rows.length + 1}
+      style={style}
+      onScroll={({ currentTarget }) => setFirstSeen(Math.floor(currentTarget.scrollTop / ROW_PX))}
+    >
+      <div role="row" class="head" aria-rowindex={1}>
+        {columns.map((column) => (
+          <Heading column={column} sort={sort} onSort={(next) => setParams({ sort: next })} />
+        ))}
+      </div>
+      <div role="rowgroup" style={{ height: `${rows.length * ROW_PX}px` }} {...handlers}>
+        {drawn}
+      </div>
+    </div>
+  )
+}
+
+const classOf = ({ narrow }: { readonly narrow?: string }): string | undefined =>
+  narrow === undefined ? 'wide-only' : undefined
+
+/** `sort` is the title of a column in lower case. A `-` before it reverses the order. */
+function sorted<Row>(rows: readonly Row[], columns: readonly Column<Row>[], sort: string): readonly Row[] {
+  const compare = columns.find(({ title }) => title.toLowerCase() === sort.replace(/^-/, ''))?.compare
+  if (compare === undefined) return rows
+  return rows.toSorted(sort.startsWith('-') ? (a, b) => compare(b, a) : compare)
+}
+
+function Heading<Row>({
+  column,
+  sort,
+  onSort,
+}: {
+  readonly column: Column<Row>
+  readonly sort: string
+  readonly onSort: (sort: string) => void
+}): VNode {
+  const name = column.title.toLowerCase()
+  const order = sort === name ? 'ascending' : sort === `-${name}` ? 'descending' : undefined
+  return (
+    <div role="columnheader" class={classOf(column)} aria-sort={order}>
+      {column.compare === undefined ? (
+        column.title
+      ) : (
+        <button type="button" onClick={() => onSort(sort === name ? `-${name}` : name)}>
+          {column.title}
+        </button>
+      )}
+    </div>
+  )
+}
+
+const STEPS: ReadonlyMap<string, number> = new Map([
+  ['ArrowDown', 1],
+  ['ArrowUp', -1],
+  ['PageDown', PAGE_ROWS],
+  ['PageUp', -PAGE_ROWS],
+  ['End', Infinity],
+  ['Home', -Infinity],
+])
+
+/** The row that has the focus, or would get it. It keeps the focus when it moves. When it is gone, the next row gets it. */
+function useCurrentRow<Row>(rows: readonly Row[], keyOf: (row: Row) => string) {
+  const element = useRef<HTMLDivElement>(null)
+  const [chosen, setChosen] = useState<{ readonly key: string; readonly at: number }>()
+  const isMoving = useRef(false)
+  const hadFocus = element.current?.lastElementChild?.contains(document.activeElement) === true
+  const clamp = (at: number): number => Math.max(0, Math.min(at, rows.length - 1))
+  const found = useMemo(
+    () => (chosen ? rows.findIndex((row) => keyOf(row) === chosen.key) : 0),
+    [rows, chosen],
+  )
+  const current = found >= 0 ? found : hadFocus ? clamp(chosen?.at ?? 0) : 0
+  const choose = (at: number): void => {
+    const row = rows[at]
+    if (row !== undefined) setChosen({ key: keyOf(row), at })
+  }
+  useLayoutEffect(() => {
+    const isLost = hadFocus && document.activeElement === document.body
+    if (!isMoving.current && !isLost) return
+    const link = element.current?.querySelector<HTMLElement>(`[aria-rowindex="${current + 2}"] a`)
+    link?.focus({ preventScroll: true })
+    if (isMoving.current) link?.closest('[role=row]')?.scrollIntoView({ block: 'nearest' })
+    isMoving.current = false
+  })
+  return {
+    element,
+    current,
+    onFocusIn({ target }: FocusEvent): void {
+      choose(Number((target as HTMLElement).closest('[role=row]')?.ariaRowIndex) - 2)
+    },
+    onKeyDown(event: KeyboardEvent): void {
+      const step = STEPS.get(event.key)
+      if (step === undefined || event.altKey || event.ctrlKey || event.metaKey) return
+      event.preventDefault()
+      isMoving.current = true
+      choose(clamp(current + step))
+    },
+  }
+}

@@ -1,0 +1,123 @@
+import type { VNode } from 'preact'
+import { useMemo } from 'preact/hooks'
+import type { Examination } from '../../../../registry/doctor/types.ts'
+import { counted, type Tone } from '../data/format.ts'
+import { graphOf, type GraphNode } from '../data/graph.ts'
+import { hrefOf } from '../data/route.ts'
+import { usePage } from '../ui/page-context.ts'
+import { Empty, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
+import { DoctorControl, Findings } from './findings.tsx'
+
+/** The findings of the doctor, and a picture of the connections. */
+export function ClusterView(): VNode {
+  const { value: examination, isRunning } = usePage().doctor
+  const waiting = (
+    <Empty>{isRunning ? 'The doctor asks every node for its view.' : 'The doctor has no result yet.'}</Empty>
+  )
+  return (
+    <>
+      <ViewTitle title="Cluster">
+        <DoctorControl />
+      </ViewTitle>
+      <div class="columns">
+        <Panel title="Findings">
+          {examination === undefined ? (
+            waiting
+          ) : examination.findings.length === 0 ? (
+            <Empty>
+              <Tag tone="good">healthy</Tag> The doctor found nothing wrong.
+            </Empty>
+          ) : (
+            <Findings findings={examination.findings} />
+          )}
+        </Panel>
+        <Panel title="Connections">{examination ? <Picture examination={examination} /> : waiting}</Panel>
+      </div>
+    </>
+  )
+}
+
+const RADIUS = 150
+/** With more nodes, names point away from the centre, and the nodes are too small for a finger. */
+const MAX_ROOMY_NODES = 20
+const MAX_LABEL_LENGTH = 13
+
+/** The sign inside a node, for people who do not see its colour. */
+const SIGNS: Readonly<Record<Tone, string>> = { good: '', warn: '!', bad: '×', neutral: '?' }
+
+const pointAt = (angle: number, radius = RADIUS): readonly [number, number] => [
+  radius * Math.sin(angle),
+  -radius * Math.cos(angle),
+]
+
+function Picture({ examination }: { readonly examination: Examination }): VNode {
+  const { nodes, links, omitted } = useMemo(() => graphOf(examination), [examination])
+  const pathOf = (isDoubted: boolean): string =>
+    links
+      .filter((link) => link.isDoubted === isDoubted)
+      .map(({ from, to }) => `M${pointAt(from.angle).join()}L${pointAt(to.angle).join()}`)
+      .join('')
+  const isRoomy = nodes.length <= MAX_ROOMY_NODES
+  return (
+    <>
+      <svg
+        class={isRoomy ? 'graph' : 'graph dense'}
+        viewBox={isRoomy ? '-270 -205 540 410' : '-240 -240 480 480'}
+        role="group"
+        aria-label={`${counted(nodes.length, 'node')} with ${counted(links.length, 'connection')}`}
+      >
+        <path class="link" d={pathOf(false)} />
+        <path class="link doubted" d={pathOf(true)} />
+        {nodes.map((node) => (
+          <Dot key={node.id} node={node} isRoomy={isRoomy} />
+        ))}
+      </svg>
+      <p class="legend">
+        <span class="good">nobody doubts it</span> <span class="warn">! some doubt it</span>{' '}
+        <span class="bad">× half or more doubt it</span> <span class="neutral">? no answer</span>
+      </p>
+      <p class="soft">
+        A dashed line is a connection that one end doubts or does not know.
+        {omitted > 0 && ` The picture leaves out ${counted(omitted, 'node')} with the least doubt.`}
+      </p>
+    </>
+  )
+}
+
+function Dot({ node, isRoomy }: { readonly node: GraphNode; readonly isRoomy: boolean }): VNode {
+  const { id, name, zone, tone, doubters, hasAnswered, angle } = node
+  const title = [
+    name,
+    zone,
+    doubters > 0 && `doubted by ${counted(doubters, 'node')}`,
+    !hasAnswered && 'did not answer',
+  ]
+    .filter(Boolean)
+    .join(', ')
+  const [x, y] = pointAt(angle)
+  const isLeft = angle > Math.PI
+  const [labelX, labelY] = pointAt(angle, RADIUS + (isRoomy ? 20 + 12 * Math.abs(Math.cos(angle)) : 9))
+  const turn = isRoomy ? 0 : (angle * 180) / Math.PI + (isLeft ? 90 : -90)
+  const short = (text: string): string =>
+    text.length > MAX_LABEL_LENGTH ? `…${text.slice(1 - MAX_LABEL_LENGTH)}` : text
+  return (
+    <a href={hrefOf('nodes', id)} class={tone} aria-label={title}>
+      <title>{title}</title>
+      <circle cx={x} cy={y} r={isRoomy ? 12 : tone === 'good' ? 4 : 7} />
+      <text class="sign" x={x} y={y}>
+        {SIGNS[tone]}
+      </text>
+      <text
+        transform={`translate(${labelX} ${isRoomy && zone !== '' ? labelY - 7 : labelY}) rotate(${turn})`}
+        text-anchor={isRoomy && Math.abs(x) < 1 ? 'middle' : isLeft ? 'end' : 'start'}
+      >
+        {short(name)}
+        {isRoomy && (
+          <tspan class="zone" x={0} dy={14}>
+            {short(zone)}
+          </tspan>
+        )}
+      </text>
+    </a>
+  )
+}

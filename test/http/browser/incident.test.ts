@@ -1,0 +1,127 @@
+import { expect, test } from 'vitest'
+import { waitFor } from '../../wait-for.ts'
+import { describePage } from './page-fixture.ts'
+
+describePage('the page helps in an incident', (fixture) => {
+  test('the doctor runs on a button, and its picture leads to what the nodes believe of each other', async () => {
+    const { other } = fixture()
+    const mail = other.register({ name: 'Mail', version: '1.0.0' })
+    const driver = await fixture().open({ hash: '#/cluster' })
+    await waitFor(async () =>
+      expect(await driver.panel('Findings')).toContain('The doctor found nothing wrong'),
+    )
+    expect(await driver.page.locator('.graph').getAttribute('aria-label')).toBe('2 nodes with 1 connection')
+    mail.setState('unready')
+    await waitFor(() => expect(fixture().hub.lookup('Mail').ok).toBe(false))
+    await waitFor(
+      async () => {
+        await driver.click('button', 'Run the doctor')
+        expect(await driver.panel('Findings')).toMatch(
+          /critical .*Mail.* Evidence .+ Likely cause .+ What to do .+ no-ready-instance/,
+        )
+      },
+      { interval: 500 },
+    )
+    await driver.page.locator('.graph a', { hasText: 'other' }).locator('circle').click()
+    await waitFor(async () =>
+      expect(await driver.rows('Who believes what')).toEqual([
+        ['hub', expect.stringMatching(/^up silent/), expect.stringMatching(/^up silent/), 'direct'],
+      ]),
+    )
+    expect(await driver.names('Instances')).toEqual(['Mail'])
+    await driver.page.getByText('Options', { exact: true }).click()
+    expect(await driver.panel('What it says of itself')).toContain('downPeriodMs 30000')
+    await waitFor(async () => expect(await driver.panel('Node')).toMatch(/Probes \d+ sent/))
+    await fixture().crashOther()
+    await waitFor(
+      async () => {
+        await driver.click('button', 'Run the doctor')
+        expect((await driver.rows('Who believes what'))[0]?.slice(1, 3)).toEqual([
+          'no answer',
+          expect.stringMatching(/^down: refused/),
+        ])
+      },
+      { interval: 500 },
+    )
+    await driver.click('link', 'Cluster')
+    await waitFor(async () =>
+      expect(await driver.text('.graph .bad title')).toBe('other, doubted by 1 node, did not answer'),
+    )
+    expect(driver.problems).toEqual([])
+  })
+
+  test('a lever needs the admin token and a yes, and so does its release', async () => {
+    const { hub, other } = fixture()
+    await fixture().restart({ adminToken: 'right' })
+    other.register({ name: 'Mail', version: '1.0.0' })
+    const driver = await fixture().open({ hash: '#/services/Mail' })
+    await driver.click('link', 'Take out of service…')
+    await waitFor(async () => expect(await driver.panel('In force')).toContain('No lever is in force'))
+    await driver.enter('Admin token', 'wrong')
+    await driver.enter('Reason, for the audit log', 'it loses mail')
+    await driver.click('button', 'Pull the lever')
+    await waitFor(async () => expect(await driver.text('.fields [role=alert]')).toContain('token is wrong'))
+    await driver.enter('Admin token', 'right')
+    await driver.click('button', 'Review…')
+    await waitFor(async () =>
+      expect(await driver.text('dialog')).toContain(
+        'It takes out 1 ready instance. Mail will have no ready instance.',
+      ),
+    )
+    // A second Enter cancels.
+    await driver.page.keyboard.press('Enter')
+    await waitFor(async () => expect(await driver.text('dialog')).toBe(''))
+    expect(hub.levers.list()).toEqual([])
+    await driver.click('button', 'Review…')
+    await driver.click('button', 'Pull the lever')
+    await waitFor(async () =>
+      expect(await driver.panel('In force')).toMatch(
+        /service Mail.* it loses mail Pulled by hub .* Ends in 15 min/,
+      ),
+    )
+    await waitFor(() => expect(other.lookup('Mail').ok).toBe(false))
+    expect(
+      await driver.page.evaluate('JSON.stringify([localStorage, sessionStorage, location.href])'),
+    ).not.toContain('right')
+    await driver.go('#/services/Mail', 'Mail')
+    await waitFor(async () => expect((await driver.rows('Instances'))[0]?.[2]).toMatch(/^unready/))
+    await driver.click('link', 'A lever is in force')
+    await driver.click('button', 'Release…')
+    expect(hub.levers.list()).toHaveLength(1)
+    await driver.click('button', 'Release the lever')
+    await waitFor(async () => expect(await driver.panel('In force')).toContain('No lever is in force'))
+    await driver.click('link', /^Services/)
+    await waitFor(async () => expect((await driver.rows('Services'))[0]?.[1]).toBe('all ready'))
+  })
+
+  test('the server accepts the form of every kind of lever, and the question shows why it refuses one', async () => {
+    const { hub } = fixture()
+    await fixture().restart({ adminToken: 'right' })
+    const driver = await fixture().open({
+      hash: '#/levers?reason=so&service=Mail&version=1.0.0&address=a:1&percent=10&maxShare=30&windowMs=60',
+    })
+    await driver.enter('Admin token', 'right')
+    const pull = async (kind: string): Promise<void> => {
+      await driver.page.getByLabel('Lever', { exact: true }).selectOption(kind)
+      await driver.click('button', 'Review…')
+      await driver.click('button', 'Pull the lever')
+    }
+    const expected = [
+      { kind: 'out-of-service', service: 'Mail', version: '1.0.0' },
+      { kind: 'shift', service: 'Mail', version: '1.0.0', percent: 10 },
+      { kind: 'ignore-probe', service: 'Mail' },
+      { kind: 'limit-removal', maxShare: 0.3, windowMs: 60_000 },
+      { kind: 'add-instance', address: 'a:1' },
+      { kind: 'freeze', reason: 'so' },
+    ]
+    for (const { kind } of expected) {
+      await pull(kind)
+      await waitFor(async () => expect(await driver.text('dialog')).toBe(''))
+    }
+    expect(hub.levers.list()).toMatchObject(expected)
+    await driver.page.getByLabel('Lever', { exact: true }).selectOption('shift')
+    await driver.page.getByLabel('Percent').fill('200')
+    await pull('shift')
+    await waitFor(async () => expect(await driver.text('dialog [role=alert]')).toContain('200'))
+  })
+})

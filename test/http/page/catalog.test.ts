@@ -1,0 +1,83 @@
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { compareVersions, servicesOf } from '../../../src/http/page/client/data/catalog.ts'
+import { filterServices } from '../../../src/http/page/client/data/filter.ts'
+import { dayAndTime, duration } from '../../../src/http/page/client/data/format.ts'
+import { impactOf, specOf } from '../../../src/http/page/client/data/lever-kinds.ts'
+import { hrefOf, parseRoute } from '../../../src/http/page/client/data/route.ts'
+import { instance, node } from './sample-data.ts'
+
+const services = servicesOf(
+  [
+    instance({ id: '1', name: 'Mail', zone: 'eu', address: 'a:1' }),
+    instance({ id: '2', name: 'Mail', version: '2.0.0', node: 'n2', nodeName: '' }),
+    instance({ id: '3', name: 'web-10', state: 'of-a-later-version' }),
+    instance({ id: '4', name: 'web-9' }),
+  ],
+  [instance({ id: '5', name: 'Old', node: 'n3', nodeName: 'gone' })],
+  [node(), node({ id: 'n2', name: 'post-2', suspicion: 'unanswered' })],
+  ['__proto__', 'web-10'],
+)
+
+test('each service has a health, also one without instances', () => {
+  expect(services.map(({ name, health }) => `${name}: ${health.tone}, ${health.text}`)).toEqual([
+    '__proto__: bad, none ready',
+    'Mail: warn, 1 suspected',
+    'Old: bad, only stale',
+    'web-9: good, all ready',
+    'web-10: bad, none ready',
+  ])
+})
+
+test.each([
+  [{ q: 'MAIL' }, ['Mail 1,2']],
+  [{ q: 'proto' }, ['__proto__ ']],
+  [{ q: 'a:1 mail' }, ['Mail 1']],
+  [{ q: 'unanswered' }, ['Mail 2']],
+  [{ q: 'mail', version: '2.0.0' }, ['Mail 2']],
+  [{ state: 'down' }, ['Old 5']],
+  [{ node: 'post-2' }, ['Mail 2']],
+  [{ node: 'n2' }, ['Mail 2']],
+  [{ zone: 'eu', version: '2.0.0' }, []],
+])('the filter %j finds %j', (filter, found) => {
+  const shown = filterServices(services, filter)
+  expect(shown.map(({ name, rows }) => `${name} ${rows.map((row) => row.instance.id).join()}`)).toEqual(found)
+})
+
+test.each([
+  [{ service: 'Mail', version: '2.0.0' }, 'It takes out 1 ready instance.'],
+  [{ node: 'post-1' }, 'It takes out 2 ready instances. web-9 will have no ready instance.'],
+  [{ instance: '3' }, 'No ready instance matches now.'],
+])('the question before out-of-service for %j says: %s', (values, text) => {
+  expect(impactOf(specOf('out-of-service', values), services)?.text).toBe(text)
+})
+
+test('versions are ordered by their numbers, and a pre-release comes before its release', () => {
+  const ordered = ['1.9.0', '1.10.0-rc.2', '1.10.0-rc.10', '1.10.0', '2.0.0']
+  expect(ordered.toReversed().sort(compareVersions)).toEqual(ordered)
+})
+
+test('any name and any filter survive the address, and no address makes the page fail', () => {
+  const text = fc.string({
+    unit: fc.constantFrom('a', '/', '?', '#', '%', '&', '=', '+', ' ', '.', '🦊'),
+    minLength: 1,
+  })
+  fc.assert(
+    fc.property(text, text, (subject, q) => {
+      const { hash } = new URL(hrefOf('services', subject, { q, zone: '' }), 'http://a')
+      expect(parseRoute(hash)).toEqual({ view: 'services', subject, params: { q } })
+      expect(parseRoute(`#/${subject}`).view).not.toBe('')
+    }),
+  )
+})
+
+test('times are shown in a fitting unit, and a time that is not valid is left out', () => {
+  expect([400, 12_000, 180_000, 7_200_000, 432_000_000].map(duration)).toEqual([
+    '0.4 s',
+    '12 s',
+    '3 min',
+    '2 h',
+    '5 d',
+  ])
+  expect([0, NaN, 1e20].map(dayAndTime)).toEqual(['', '', ''])
+})

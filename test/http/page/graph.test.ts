@@ -1,0 +1,60 @@
+import { expect, test } from 'vitest'
+import { graphOf } from '../../../src/http/page/client/data/graph.ts'
+import type { Examination } from '../../../src/registry/doctor/types.ts'
+
+/** A view with only the fields that the picture uses. */
+const view = (id: string, neighbours: string[], beliefs: Record<string, object> = {}): object => ({
+  id,
+  name: id,
+  zone: id === 'a' ? 'west' : 'east',
+  neighbours,
+  nodes: Object.entries(beliefs).map(([other, belief]) => ({
+    id: other,
+    name: other,
+    status: 'up',
+    ...belief,
+  })),
+})
+
+const examination = (views: object[], unanswered: object[] = []): Examination =>
+  ({ views, unanswered }) as unknown as Examination
+
+const SILENT = { status: 'down', reason: 'silent' }
+
+test('a node has the colour of the doubt of the others, and a link is marked when its ends disagree', () => {
+  const { nodes, links } = graphOf(
+    examination(
+      [
+        view('a', ['b', 'c', 'd'], {
+          b: { suspicion: 'unanswered' },
+          e: SILENT,
+          gone: { status: 'down', reason: 'left' },
+        }),
+        view('b', ['a'], { e: SILENT }),
+        view('c', ['a']),
+        view('d', []),
+      ],
+      [{ id: 'f', name: 'f', zone: 'east' }],
+    ),
+  )
+  expect(nodes.map(({ id, tone }) => `${id} ${tone}`)).toEqual([
+    'e bad',
+    'b warn',
+    'c good',
+    'd good',
+    'f neutral',
+    'a good',
+  ])
+  expect(links.map(({ from, to, isDoubted }) => `${from.id}-${to.id} ${isDoubted}`)).toEqual([
+    'b-a true',
+    'c-a false',
+    'd-a true',
+  ])
+})
+
+test('the picture of a large cluster has 100 nodes, among them those in doubt', () => {
+  const { nodes, omitted } = graphOf(
+    examination(Array.from({ length: 150 }, (_, at) => view(`n${at}`, [], { n149: SILENT }))),
+  )
+  expect([nodes.length, omitted, nodes.at(-1)?.id]).toEqual([100, 50, 'n149'])
+})
