@@ -8,7 +8,7 @@ const REGISTRY_API =
   '^src/registry/(check|registry|types|(lookup|watch)/types|journal/types|definition/(address|validation))\\.ts$'
 
 /** The parts that only a sub-path of the package, or the command, loads. */
-const FACES = 'metrics|console|http|cli|fetch|grpc|proxy|docker'
+const FACES = 'metrics|opentelemetry|console|http|cli|fetch|grpc|proxy|docker'
 
 const only = (from, allowed) => ({
   name: `${from}-imports-only`,
@@ -43,7 +43,15 @@ module.exports = {
       '^node_modules/',
       '^(node:)?(fs|net|dns|os|path|crypto|events|timers)(/promises)?$',
     ]),
+    only('opentelemetry', [
+      '^src/metrics/(definitions|event-counters|naming|samples|service-labels)\\.ts$',
+      '^src/registry/(check|registry)\\.ts$',
+      '^src/version\\.ts$',
+      TOOLS,
+      '^node_modules/@opentelemetry/api/',
+    ]),
     only('metrics', [
+      '^src/registry/((journal|levers)/types|balance/hash|definition/instance)\\.ts$',
       '^src/registry/(check|events|registry|types)\\.ts$',
       '^src/proxy/proxy\\.ts$',
       '^src/health/types\\.ts$',
@@ -63,6 +71,7 @@ module.exports = {
       '^(node:)?(events|fs/promises|fs|net|os|path|readline|repl|stream|string_decoder|util)$',
     ]),
     only('cli', [
+      '^src/registry/journal/log-position\\.ts$',
       '^src/registry/levers/types\\.ts$',
       '^src/console/',
       '^src/http/(options|server)\\.ts$',
@@ -135,7 +144,7 @@ module.exports = {
       name: 'nobody-imports-a-face',
       severity: 'error',
       from: { path: '^src/', pathNot: `^src/(${FACES})/` },
-      to: { path: `^(src/(${FACES})/|node_modules/(prom-client|undici|@grpc)/)` },
+      to: { path: `^(src/(${FACES})/|node_modules/(prom-client|@opentelemetry|undici|@grpc)/)` },
     },
     {
       name: 'only-the-libp2p-transport-imports-libp2p',

@@ -63,7 +63,10 @@ async function bundle(input: Readonly<Record<string, string>>, outDir: string): 
     logLevel: 'error',
     root: ROOT,
     // The first three are optional, and scripts must share them with the package. The others load files from their own folders.
-    ssr: { noExternal: true, external: ['prom-client', 'undici', '@grpc/grpc-js', 'moleculer', 'etcd3'] },
+    ssr: {
+      noExternal: true,
+      external: ['prom-client', '@opentelemetry/api', 'undici', '@grpc/grpc-js', 'moleculer', 'etcd3'],
+    },
     build: {
       ssr: true,
       outDir,

@@ -9,6 +9,7 @@ const NAMES = {
   docker: 'rollcall/docker',
   http: 'rollcall/http',
   metrics: 'rollcall/metrics',
+  opentelemetry: 'rollcall/opentelemetry',
   console: 'rollcall/console',
   testing: 'rollcall/testing',
   'transports/libp2p': 'rollcall/libp2p',

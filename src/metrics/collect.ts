@@ -4,12 +4,13 @@ import { RollcallError } from '../errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import { argumentError, checkRegistry } from '../registry/check.ts'
 import { EventCounters } from './event-counters.ts'
+import type { Exemplars } from './exemplars.ts'
 import { resolveMetricsOptions } from './options.ts'
 import type { MetricsOptions, ResolvedMetricsOptions } from './options.ts'
 import { readSamples } from './samples.ts'
 import type { Samples } from './samples.ts'
 import { ServiceLabels } from './service-labels.ts'
-import { METRICS } from './definitions.ts'
+import { METRIC_NAMES, METRICS } from './definitions.ts'
 import type { MetricKind, MetricName } from './definitions.ts'
 
 /** The metrics of one registry, registered with prom-client. */
@@ -17,8 +18,6 @@ export interface MetricsCollection {
   /** Removes the metrics from prom-client and stops counting. Idempotent. Also happens when the registry closes. */
   stop(): void
 }
-
-const NAMES = Object.keys(METRICS) as MetricName[]
 
 /**
  * Registers the metrics of a registry with prom-client. Event counters start at 0 now. Everything else is read at each scrape.
@@ -39,13 +38,15 @@ export function collectMetrics(registry: Registry, options: MetricsOptions = {})
   const resolved = resolveMetricsOptions(options)
   checkRegistry(registry)
   if (registry.closed) throw new RollcallError('ROLLCALL_CLOSED')
-  checkNamesAreFree(NAMES, resolved)
+  checkNamesAreFree(METRIC_NAMES, resolved)
 
   const { register, prefix, maxServices } = resolved
   const counters = new EventCounters(registry)
   const serviceLabels = new ServiceLabels(maxServices)
   const getSamples = oncePerTurn(() => readSamples(registry, counters, serviceLabels))
-  const metrics = NAMES.map((name) => [prefix + name, addMetric(name, resolved, getSamples)] as const)
+  const metrics = METRIC_NAMES.map(
+    (name) => [prefix + name, addMetric(name, resolved, getSamples, counters.exemplars)] as const,
+  )
 
   const stop = (): void => {
     registry.tracker.off('close', stop)
@@ -77,24 +78,39 @@ function addMetric(
   name: MetricName,
   { register, prefix }: ResolvedMetricsOptions,
   getSamples: () => Samples,
+  exemplars: Exemplars,
 ): Metric {
   const { type, help, labels }: MetricKind = METRICS[name]
   const definition = { name: prefix + name, help, labelNames: [...labels], registers: [register] }
-  return type === 'gauge'
-    ? new Gauge({
-        ...definition,
-        collect() {
-          this.reset()
-          for (const { labels, value } of getSamples()[name]) this.set(labels, value)
-        },
-      })
-    : new Counter({
-        ...definition,
-        collect() {
-          this.reset()
-          for (const { labels, value } of getSamples()[name]) this.inc(labels, value)
-        },
-      })
+  if (type === 'gauge') {
+    return new Gauge({
+      ...definition,
+      collect() {
+        this.reset()
+        for (const { labels, value } of getSamples()[name]) this.set(labels, value)
+      },
+    })
+  }
+  const counter = new Counter({
+    ...definition,
+    collect() {
+      this.reset()
+      for (const { labels, value } of getSamples()[name]) this.inc(labels, value)
+    },
+  })
+  // The exemplars of prom-client would have the time of the scrape. Only a register for OpenMetrics prints them.
+  const get = counter.get.bind(counter)
+  counter.get = async () => {
+    const metric = await get()
+    const values = metric.values.map((series) => {
+      const last = exemplars.of(name, series.labels['reason']?.toString())
+      if (last === undefined) return series
+      const { at, ...labelSet } = last
+      return { ...series, exemplar: { labelSet, value: 1, timestamp: at / 1_000 } }
+    })
+    return { ...metric, values }
+  }
+  return counter
 }
 
 /** A scrape collects all metrics in one turn of the event loop. They share one reading, so they are consistent and cheap. */

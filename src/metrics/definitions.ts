@@ -9,6 +9,12 @@ export interface MetricKind {
 export const METRICS = {
   services: { type: 'gauge', help: 'Services with at least one visible instance.', labels: [] },
   instances: { type: 'gauge', help: 'Visible instances.', labels: ['service', 'state'] },
+  service_unavailable_seconds: {
+    type: 'gauge',
+    help: 'How long a service has had no ready instance. A service without any instance counts for an hour.',
+    labels: ['service'],
+  },
+  levers: { type: 'gauge', help: 'Levers in force on this node.', labels: ['kind'] },
   outliers: {
     type: 'gauge',
     help: 'Instances that this process avoids because calls to them failed.',
@@ -20,6 +26,11 @@ export const METRICS = {
     type: 'gauge',
     help: 'Suspected nodes. Lookups prefer instances on other nodes.',
     labels: ['reason'],
+  },
+  membership_digest: {
+    type: 'gauge',
+    help: 'A hash of the nodes that are up here. Nodes with different values disagree on who is in the cluster.',
+    labels: [],
   },
   nodes_behind: { type: 'gauge', help: 'Other nodes whose latest writes are missing here.', labels: [] },
   writes_missing: { type: 'gauge', help: 'Writes of other nodes that are missing here.', labels: [] },
@@ -57,6 +68,21 @@ export const METRICS = {
     type: 'counter',
     help: 'Health probe runs in this process.',
     labels: ['probe', 'result'],
+  },
+  calls_total: {
+    type: 'counter',
+    help: 'Calls of this process to instances, by the result that the caller reported.',
+    labels: ['result'],
+  },
+  resolver_age_seconds: {
+    type: 'gauge',
+    help: 'Age of the oldest answer that a cached resolver gave in the last one to two minutes.',
+    labels: [],
+  },
+  resolver_stale_answers_total: {
+    type: 'counter',
+    help: 'Answers of cached resolvers that contained an instance that was gone.',
+    labels: [],
   },
   stale_services_total: {
     type: 'counter',
@@ -142,6 +168,11 @@ export const METRICS = {
     help: 'Times that this node heard of a node that the option allow does not list.',
     labels: [],
   },
+  rejected_levers_total: {
+    type: 'counter',
+    help: 'Levers of peers that were invalid, or did not come from an administrator.',
+    labels: [],
+  },
   rejected_services_total: {
     type: 'counter',
     help: 'Entries from peers that are not valid services.',
@@ -150,6 +181,9 @@ export const METRICS = {
 } as const satisfies Record<string, MetricKind>
 
 export type MetricName = keyof typeof METRICS
+
+/** The keys of `METRICS`. */
+export const METRIC_NAMES = Object.keys(METRICS) as MetricName[]
 
 /** The metrics of a proxy. */
 export const PROXY_METRICS = {

@@ -5,6 +5,7 @@ import type { Registry } from '../registry/registry.ts'
 import type { RegistryEvents, ServiceDownReason } from '../registry/events.ts'
 import type { Emitter } from '../tracker/emitter.ts'
 import type { DownReason, TrackerEvents } from '../tracker/types.ts'
+import { Exemplars } from './exemplars.ts'
 
 /** `capability`: the probes of all capabilities together. */
 type ProbeKind = 'startup' | 'liveness' | 'readiness' | 'capability'
@@ -48,18 +49,24 @@ export class EventCounters {
     readiness: noRuns(),
     capability: noRuns(),
   }
+  readonly exemplars: Exemplars
   readonly #removeListeners: readonly (() => void)[]
 
   constructor(registry: Registry) {
+    const exemplars = new Exemplars(registry)
+    this.exemplars = exemplars
     this.#removeListeners = [
       listen<RegistryEvents>(registry, {
-        service_up: () => {
+        service_up: ({ instance }) => {
+          exemplars.note('instance_ups_total', instance)
           this.instanceUps++
         },
-        service_down: ({ reason }) => {
+        service_down: ({ instance, reason }) => {
+          exemplars.note('instance_downs_total', instance, reason)
           this.instanceDowns[reason]++
         },
-        service_changed: () => {
+        service_changed: ({ instance }) => {
+          exemplars.note('instance_changes_total', instance)
           this.instanceChanges++
         },
         service_stale: () => {
@@ -70,10 +77,12 @@ export class EventCounters {
         },
       }),
       listen<TrackerEvents>(registry.tracker, {
-        node_up: () => {
+        node_up: ({ node }) => {
+          exemplars.note('node_ups_total', node)
           this.nodeUps++
         },
-        node_down: ({ reason }) => {
+        node_down: ({ node, reason }) => {
+          exemplars.note('node_downs_total', node, reason)
           this.nodeDowns[reason]++
         },
         node_purged: () => {

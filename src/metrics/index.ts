@@ -1,5 +1,6 @@
 export { collectMetrics } from './collect.ts'
 export type { MetricsCollection } from './collect.ts'
-export { METRICS_DEFAULTS } from './options.ts'
+export { METRICS_DEFAULTS } from './naming.ts'
+export type { NamingOptions } from './naming.ts'
 export type { MetricsOptions } from './options.ts'
 export { collectProxyMetrics } from './proxy.ts'

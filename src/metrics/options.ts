@@ -1,53 +1,28 @@
 import { register as globalRegister } from 'prom-client'
-import type { Registry as Register } from 'prom-client'
+import type { Registry, RegistryContentType } from 'prom-client'
 import { argumentError, checkOptions } from '../tracker/validation.ts'
+import { resolveNaming, type Naming, type NamingOptions } from './naming.ts'
 
-export interface MetricsOptions {
+/** In the format of Prometheus, or in OpenMetrics, which has exemplars. */
+type Register = Registry<RegistryContentType>
+
+export interface MetricsOptions extends NamingOptions {
   /** The prom-client registry for the metrics. Default: its global registry. */
   readonly register?: Register | undefined
-  /** Start of every metric name. Default `rollcall_`. Several registries that share one `register` need different prefixes. */
-  readonly prefix?: string | undefined
-  /**
-   * Number of services that get their own value of the label `service`. Default 100. Further services share the value `other`.
-   * Each value creates four time series.
-   */
-  readonly maxServices?: number | undefined
 }
 
-export interface ResolvedMetricsOptions {
+export interface ResolvedMetricsOptions extends Naming {
   readonly register: Register
-  readonly prefix: string
-  readonly maxServices: number
 }
-
-/** 100 services make 400 time series, which is few for one Prometheus target. */
-export const METRICS_DEFAULTS = {
-  prefix: 'rollcall_',
-  maxServices: 100,
-} as const satisfies MetricsOptions
 
 /** Checks the options and fills in the defaults. Throws `ROLLCALL_INVALID_ARGUMENT`. */
 export function resolveMetricsOptions(options: MetricsOptions): ResolvedMetricsOptions {
   checkOptions(options, ['register', 'prefix', 'maxServices'])
-  const {
-    register = globalRegister,
-    prefix = METRICS_DEFAULTS.prefix,
-    maxServices = METRICS_DEFAULTS.maxServices,
-  } = options
+  const { register = globalRegister } = options
   if (!isRegister(register)) {
     throw argumentError('The option register', register, 'must be a Registry from prom-client')
   }
-  if (typeof prefix !== 'string' || !/^[a-zA-Z_:][a-zA-Z0-9_:]*$/.test(prefix)) {
-    throw argumentError(
-      'The option prefix',
-      prefix,
-      'must be a valid start of a Prometheus metric name: letters, digits, _ and :, not a digit first',
-    )
-  }
-  if (!Number.isSafeInteger(maxServices) || maxServices < 0) {
-    throw argumentError('The option maxServices', maxServices, 'must be a whole number, at least 0')
-  }
-  return { register, prefix, maxServices }
+  return { register, ...resolveNaming(options) }
 }
 
 /** Checks the methods, not the class: the program may use another copy of prom-client. */

@@ -1,10 +1,13 @@
+import { hashText } from '../registry/balance/hash.ts'
+import type { UnavailableService } from '../registry/journal/types.ts'
+import type { Lever, LeverKind } from '../registry/levers/types.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance, InstanceState } from '../registry/types.ts'
 import type { NodeDiagnostics, TrafficDiagnostics } from '../tracker/diagnostics/diagnostics.ts'
 import type { SyncCause } from '../tracker/sync/sync-counts.ts'
 import type { Suspicion } from '../tracker/types.ts'
 import type { EventCounters } from './event-counters.ts'
-import type { ServiceLabels } from './service-labels.ts'
+import { OTHER, type ServiceLabels } from './service-labels.ts'
 import type { MetricName } from './definitions.ts'
 
 /** The value of one time series. */
@@ -29,6 +32,8 @@ export function readSamples(
   return {
     services: single(new Set(instances.map(({ name }) => name)).size),
     instances: instanceSamples(instances, serviceLabels),
+    service_unavailable_seconds: unavailableSamples(registry.unavailable(), serviceLabels),
+    levers: byLabel('kind', leverCounts(registry.levers.list())),
     outliers: single(services.outliers),
     registrations: single(services.registrations),
     nodes: byLabel('status', {
@@ -37,6 +42,7 @@ export function readSamples(
       joining: count(nodes, ({ status }) => status === 'joining'),
     }),
     nodes_suspected: byLabel('reason', suspicionCounts(nodes)),
+    membership_digest: single(digestOf([diagnostics.self, ...up])),
     nodes_behind: single(count(nodes, ({ behind }) => behind)),
     writes_missing: single(sum(nodes.map(missingWrites))),
     convergence_lag_seconds: single(max(nodes.map(({ behindMs }) => behindMs)) / 1_000),
@@ -55,6 +61,9 @@ export function readSamples(
     probe_runs_total: Object.entries(counters.probeRuns).flatMap(([probe, counts]) =>
       byLabel('result', counts).map(({ labels, value }) => ({ labels: { probe, ...labels }, value })),
     ),
+    calls_total: byLabel('result', diagnostics.calls),
+    resolver_age_seconds: single(diagnostics.resolvers.ageMs / 1_000),
+    resolver_stale_answers_total: single(diagnostics.resolvers.staleUses),
     stale_services_total: single(counters.staleServices),
     lookups_total: byLabel('result', diagnostics.lookups),
     watch_readers: single(watches.readers),
@@ -79,6 +88,7 @@ export function readSamples(
     rejected_messages_total: byLabel('code', diagnostics.rejected),
     unauthorized_services_total: single(services.unauthorized),
     disallowed_total: single(diagnostics.disallowed),
+    rejected_levers_total: single(diagnostics.levers.rejected),
     rejected_services_total: single(services.rejected),
   }
 }
@@ -113,6 +123,34 @@ function suspicionCounts(nodes: readonly NodeDiagnostics[]): Record<Suspicion, n
   const counts: Record<Suspicion, number> = { unanswered: 0, unreachable: 0, flooding: 0, flapping: 0 }
   for (const { suspicion } of nodes) if (suspicion !== null) counts[suspicion]++
   return counts
+}
+
+/** The same for the same nodes, in any order. */
+const digestOf = (nodes: readonly { readonly id: string }[]): number =>
+  sum(nodes.map(({ id }) => hashText(id, 0))) % 2 ** 32
+
+function leverCounts(levers: readonly Lever[]): Record<LeverKind, number> {
+  const counts: Record<LeverKind, number> = {
+    freeze: 0,
+    'ignore-probe': 0,
+    'out-of-service': 0,
+    'add-instance': 0,
+    shift: 0,
+    'limit-removal': 0,
+  }
+  for (const { kind } of levers) counts[kind]++
+  return counts
+}
+
+/** Services that share a label report the longest time. A service with a ready instance reports 0. */
+function unavailableSamples(services: readonly UnavailableService[], serviceLabels: ServiceLabels): Sample[] {
+  const seconds = new Map([...serviceLabels.assigned].map((label) => [label, 0]))
+  if (serviceLabels.isFull) seconds.set(OTHER, 0)
+  for (const { name, forMs } of services) {
+    const label = serviceLabels.labelOf(name)
+    seconds.set(label, Math.max(seconds.get(label) ?? 0, forMs / 1_000))
+  }
+  return [...seconds].map(([service, value]) => ({ labels: { service }, value }))
 }
 
 type StateCounts = Record<InstanceState | 'other', number>

@@ -1,5 +1,5 @@
 /** Label value shared by all services without their own. */
-const OTHER = 'other'
+export const OTHER = 'other'
 
 /**
  * Gives the first `max` services their own value of the label `service`. This limits the number of time series.
@@ -20,9 +20,14 @@ export class ServiceLabels {
     return this.#assigned
   }
 
+  /** Whether further services get the shared value. */
+  get isFull(): boolean {
+    return this.#assigned.size >= this.#max
+  }
+
   labelOf(service: string): string {
     if (service === OTHER || this.#assigned.has(service)) return service
-    if (this.#assigned.size >= this.#max) return OTHER
+    if (this.isFull) return OTHER
     this.#assigned.add(service)
     return service
   }

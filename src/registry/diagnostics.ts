@@ -1,6 +1,7 @@
 import type { TrackerDiagnostics } from '../tracker/diagnostics/diagnostics.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { LookupOutcome } from './lookup/lookup-counts.ts'
+import type { CallOutcome } from './lookup/types.ts'
 import type { RegistryParts } from './parts.ts'
 
 /** What a registry knows of its own work: the diagnostics of its tracker, and its own. Plain frozen data. */
@@ -33,12 +34,21 @@ export interface RegistryDiagnostics extends TrackerDiagnostics {
   }
   /** Results of lookups since the start, including those of selectors and `waitFor`. */
   readonly lookups: Readonly<Record<LookupOutcome, number>>
+  /** Results of calls that `pick.report` was told since the start. */
+  readonly calls: Readonly<Record<CallOutcome, number>>
+  /** All results of `cachedResolver` together. */
+  readonly resolvers: {
+    /** Age of the oldest answer that a cache gave in the last one to two minutes, ms. */
+    readonly ageMs: number
+    /** Cached answers since the start that contained an instance that was gone. */
+    readonly staleUses: number
+  }
 }
 
 /** Cost: proportional to the number of known nodes. */
 export function diagnose(tracker: Tracker, parts: RegistryParts): RegistryDiagnostics {
   const { rejected, unauthorized } = parts.services
-  const { outliers, counts } = parts.lookups
+  const { outliers, counts, calls, resolvers } = parts.lookups
   const { size: readers, lateMs } = parts.watches
   const { snapshots, coalesced } = parts.watches.counts
   return Object.freeze({
@@ -47,5 +57,7 @@ export function diagnose(tracker: Tracker, parts: RegistryParts): RegistryDiagno
     levers: Object.freeze({ inForce: parts.levers.list().length, rejected: parts.levers.rejected }),
     watches: Object.freeze({ readers, snapshots, coalesced, lateMs }),
     lookups: Object.freeze({ ...counts }),
+    calls: Object.freeze({ ...calls }),
+    resolvers: Object.freeze(resolvers),
   })
 }

@@ -69,6 +69,16 @@ export class Registry extends Emitter<RegistryEvents> {
     return this.#closing !== undefined || this.tracker.closed
   }
 
+  /** Counts the changes that this node has applied. Log lines and the records of `history` have the same numbers. */
+  get revision(): number {
+    return this.#parts.services.revision
+  }
+
+  /** Identifies this life of the node. It rises with every restart under the same id. */
+  get incarnation(): number {
+    return this.#parts.services.incarnation
+  }
+
   /** Number of entries of peers that were not a valid service. */
   get rejected(): number {
     return this.#parts.services.rejected

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { splitPosition } from '../../src/registry/journal/log-position.ts'
 import type { Logger } from '../../src/registry/types.ts'
 import { cluster, simAddress, simulate, SimNode } from '../../src/testing/index.ts'
 import { Monitor } from '../../src/tracker/monitors/monitor.ts'
@@ -8,11 +9,11 @@ import { PERIOD_MS, service, type Three } from './scenario.ts'
 
 const MIN_MS = 60_000
 
-/** Collects the warnings and errors of a node. */
+/** Collects the warnings and errors of a node, without their revision and incarnation. */
 function recordLog(): { readonly logger: Logger; readonly lines: string[] } {
   const lines: string[] = []
   const ignore = (): void => undefined
-  const write = (line: string): void => void lines.push(line)
+  const write = (line: string): void => void lines.push(splitPosition(line)[0])
   return { logger: { debug: ignore, info: ignore, warn: write, error: write }, lines }
 }
 

@@ -270,7 +270,7 @@ describe('limits', () => {
       expect(Object.keys(byService)).toHaveLength(11)
       expect(byService).toMatchObject({ Zebra: 1, other: 9_981 })
       expect(scraped.samples('instances')).toHaveLength(11 * 4)
-      expect(scraped.text.split('\n').length).toBeLessThan(300)
+      expect(scraped.text.split('\n').length).toBeLessThan(350)
     })
   })
 
@@ -333,7 +333,18 @@ describe('limits', () => {
       const { text } = await scrape()
       for (const { ids } of nodes) for (const id of ids) expect(text).not.toContain(`"${id}"`)
       expect(new Set(Object.values(METRICS).flatMap(({ labels }) => labels))).toEqual(
-        new Set(['service', 'state', 'status', 'reason', 'probe', 'result', 'code', 'cause', 'direction']),
+        new Set([
+          'service',
+          'state',
+          'status',
+          'reason',
+          'probe',
+          'result',
+          'code',
+          'cause',
+          'direction',
+          'kind',
+        ]),
       )
     })
   })

@@ -12,6 +12,7 @@ import { openConsole } from 'rollcall/console'
 import { serveHttp } from 'rollcall/http'
 import { libp2pTransport } from 'rollcall/libp2p'
 import { collectMetrics } from 'rollcall/metrics'
+import { observeMetrics } from 'rollcall/opentelemetry'
 import { cluster, simulate } from 'rollcall/testing'
 import { withUserProject } from './user-project.mjs'
 
@@ -23,6 +24,7 @@ const found = await b.waitFor('S', '~> 1.1', { timeoutMs: 60_000 })
 assert.equal(found.node, a.tracker.id)
 assert.throws(() => a.register({ name: 'S', version: '1' }), RollcallError)
 assert.equal(typeof collectMetrics(a).stop, 'function')
+assert.equal(typeof observeMetrics(a).stop, 'function')
 const server = await serveHttp(a, { port: 0 })
 const response = await fetch(`${server.url}/v1/lookup/S?version=1.0.0`)
 assert.equal((await response.json()).service.version, '1.2.0')

@@ -9,7 +9,7 @@ import { promisify } from 'node:util'
 const run = promisify(execFile)
 
 /** What users install themselves: the optional peer dependencies, and the types of Node. */
-const INSTALLED_BY_USERS = ['prom-client', 'undici', '@grpc/grpc-js', '@types/node']
+const INSTALLED_BY_USERS = ['prom-client', '@opentelemetry/api', 'undici', '@grpc/grpc-js', '@types/node']
 
 /** Calls `use` with the folder of the project, and removes the folder afterwards. */
 export async function withUserProject(use) {

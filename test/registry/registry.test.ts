@@ -2,6 +2,7 @@ import { EventEmitter, getEventListeners, once } from 'node:events'
 import { inspect } from 'node:util'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { RegistryOptions } from '../../src/registry/options.ts'
+import { splitPosition } from '../../src/registry/journal/log-position.ts'
 import { createRegistry } from '../../src/registry/create-registry.ts'
 import type { Registry } from '../../src/registry/registry.ts'
 import type { Instance, ServiceSpec } from '../../src/registry/types.ts'
@@ -346,7 +347,7 @@ describe('services of other nodes', () => {
     await waitFor(() => expect(info).toHaveBeenCalledTimes(4))
     const { id } = a.tracker
     expect(b.services()).toEqual([])
-    expect(new Set(info.mock.calls.map(([line]) => line))).toEqual(
+    expect(new Set(info.mock.calls.map(([line]) => splitPosition(line)[0]))).toEqual(
       new Set([
         `MasterData 2.1.0 became available on a (${id}, host:80)`,
         `MasterData 2.1.0 is no longer available on a (${id}, host:80): unregistered`,

@@ -1,4 +1,5 @@
 import { printable } from '../../console/output/table.ts'
+import { splitPosition, withPosition, type LogPosition } from '../../registry/journal/log-position.ts'
 import type { Logger } from '../../registry/types.ts'
 import { systemClock } from '../../tracker/time/system.ts'
 
@@ -10,13 +11,15 @@ export type LogLevel = (typeof LOG_LEVELS)[number]
 export const isLogLevel = (value: unknown): value is LogLevel =>
   (LOG_LEVELS as readonly unknown[]).includes(value)
 
-/** Writes one line per log message: text for people, or JSON with `time`, `level`, `message` and details. */
+/** Writes one line per log message: text for people, or JSON with `time`, `level`, `message`, `revision`, `incarnation` and details. */
 export class AgentLog implements Logger {
   readonly #output: NodeJS.WritableStream
   readonly #json: boolean
   readonly #lowest: number
   /** Details for the warnings of the registry. Set while a problem is reported. */
   problem: object | undefined
+  /** Gives its numbers to each line that has none. Set when the node has started. */
+  registry: LogPosition | undefined
 
   /** Drops messages below `level`. */
   constructor(output: NodeJS.WritableStream, json: boolean, level: LogLevel) {
@@ -57,10 +60,12 @@ export class AgentLog implements Logger {
   #write(level: LogLevel, message: string, details: object): void {
     if (LOG_LEVELS.indexOf(level) < this.#lowest) return
     const time = new Date(systemClock.wallNow()).toISOString()
+    const [text, position = this.registry] = splitPosition(message)
+    const { revision, incarnation } = position ?? {}
     this.#output.write(
       this.#json
-        ? `${JSON.stringify({ time, level, message, ...details })}\n`
-        : `${time} ${level} ${printable(message)}\n`,
+        ? `${JSON.stringify({ time, level, message: text, revision, incarnation, ...details })}\n`
+        : `${time} ${level} ${printable(position === undefined ? text : withPosition(text, position))}\n`,
     )
   }
 }

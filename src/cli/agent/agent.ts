@@ -32,6 +32,7 @@ export async function runAgent(
     // With `joinTimeoutMs`, the node may wait for long. It has no services yet, so the process can end at once.
     if (registry === undefined) process.exit()
     try {
+      log.registry = registry
       addProblemDetails(registry, log)
       await serve(registry, config, printer, signal.received, log)
     } finally {

@@ -226,5 +226,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
     levers: object({ inForce: count, rejected: count }),
     watches: object({ readers: count, snapshots: count, coalesced: count, lateMs: ms }),
     lookups: mapOf(count),
+    calls: object({ ok: count, error: count }),
+    resolvers: object({ ageMs: ms, staleUses: count }),
   }),
 }

@@ -31,6 +31,8 @@ interface CallTrackerParts {
  * not learn of it. It keeps a record only for instances with a call in flight or recent errors.
  */
 export class CallTracker {
+  /** Reported results since the start. */
+  readonly outcomes: Record<CallOutcome, number> = { ok: 0, error: 0 }
   readonly #parts: CallTrackerParts
   readonly #records = new Map<string, CallRecord>()
   #outliers = 0
@@ -77,6 +79,7 @@ export class CallTracker {
   /** Ends a call. Without an outcome it does not count for or against the instance. */
   end(record: CallRecord, outcome?: CallOutcome): void {
     record.pending--
+    if (outcome !== undefined) this.outcomes[outcome]++
     // The instance is gone, or it left and came back.
     if (this.#records.get(record.id) !== record) return
     if (outcome === 'ok') {

@@ -3,6 +3,7 @@ import { argumentError } from '../check.ts'
 import { numberFault } from '../definition/validation.ts'
 import type { ServiceView } from '../watch/service-view.ts'
 import type { Instance } from '../types.ts'
+import type { ResolverCounts } from './resolver-counts.ts'
 import type { FilterOptions } from './types.ts'
 
 export interface CachedResolverOptions extends FilterOptions {
@@ -20,6 +21,7 @@ export class CachedResolver {
   readonly #view: ServiceView
   readonly #clock: Clock
   readonly #ttlMs: number
+  readonly #counts: ResolverCounts
   #cached: readonly Instance[] = []
   #cachedAt = -Infinity
   /** The list with which the cached one was last compared, and the result. */
@@ -29,12 +31,13 @@ export class CachedResolver {
   #staleUses = 0
 
   /** Throws `ROLLCALL_INVALID_ARGUMENT` unless `ttlMs` is 0 or more. */
-  constructor(view: ServiceView, clock: Clock, ttlMs: number) {
+  constructor(view: ServiceView, clock: Clock, ttlMs: number, counts: ResolverCounts) {
     const fault = numberFault(ttlMs, 0, Number.MAX_SAFE_INTEGER)
     if (fault !== undefined) throw argumentError('The option ttlMs', ttlMs, fault)
     this.#view = view
     this.#clock = clock
     this.#ttlMs = ttlMs
+    this.#counts = counts
   }
 
   /** Number of cache misses. */
@@ -56,7 +59,11 @@ export class CachedResolver {
       this.#cached = this.#view.snapshot().instances
       return this.#cached
     }
-    if (this.#isStale()) this.#staleUses++
+    this.#counts.answered(now - this.#cachedAt, now)
+    if (this.#isStale()) {
+      this.#staleUses++
+      this.#counts.staleUses++
+    }
     return this.#cached
   }
 

@@ -9,6 +9,7 @@ import type { ServiceChange } from '../state/service-changes.ts'
 import type { ServiceState } from '../state/service-state.ts'
 import type { Instance, ServiceRef } from '../types.ts'
 import type {
+  CallOutcome,
   Explanation,
   FilterOptions,
   LookupOptions,
@@ -22,6 +23,7 @@ import { CachedResolver, type CachedResolverOptions } from './cached-resolver.ts
 import { explainHidden, explainInstances, explainInvalid, explainRefused } from './explain.ts'
 import { newLookupCounts, type LookupCounts } from './lookup-counts.ts'
 import { FILTER_FIELDS, nameOf, PRESENT_FIELDS, readQuery, type QueryContext } from './query.ts'
+import { ResolverCounts } from './resolver-counts.ts'
 import { SelectorPool } from './selector-pool.ts'
 import { serviceList } from './service-list.ts'
 import { staleIds } from './stale.ts'
@@ -45,6 +47,7 @@ export class Lookups {
   readonly #calls: CallTracker
   readonly #pool: SelectorPool
   readonly #waiters: Waiters
+  readonly #resolverCounts = new ResolverCounts()
 
   constructor(parts: LookupsParts) {
     const { services, clock, random, queries, outliers } = parts
@@ -64,6 +67,17 @@ export class Lookups {
   /** Number of instances that this process avoids because calls to them failed. */
   get outliers(): number {
     return this.#calls.outliers
+  }
+
+  /** Results that callers have reported since the start. */
+  get calls(): Readonly<Record<CallOutcome, number>> {
+    return this.#calls.outcomes
+  }
+
+  /** See `RegistryDiagnostics.resolvers`. */
+  get resolvers(): { readonly ageMs: number; readonly staleUses: number } {
+    const counts = this.#resolverCounts
+    return { ageMs: Math.round(counts.ageMs(this.#parts.clock.now())), staleUses: counts.staleUses }
   }
 
   // The types of a definition are a promise of the caller, which only its schema checks. So the results are cast.
@@ -121,7 +135,7 @@ export class Lookups {
     const { queries, services, clock } = this.#parts
     const query = readQuery(queries, name, requirement, { ...filters, stale: 'fail-closed' })
     const view = new ServiceView(query, services.index, () => services.epoch)
-    return new CachedResolver(view, clock, ttlMs)
+    return new CachedResolver(view, clock, ttlMs, this.#resolverCounts)
   }
 
   explain(service: ServiceRef, requirement?: string, options?: LookupOptions): readonly Explanation[] {

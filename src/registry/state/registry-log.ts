@@ -4,6 +4,8 @@ import type { Clock } from '../../tracker/ports.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { TrackerEvents } from '../../tracker/types.ts'
 import { throwUncaught } from '../../tracker/uncaught.ts'
+import { incarnationOf } from '../definition/instance.ts'
+import { withPosition, type LogPosition } from '../journal/log-position.ts'
 import type { Instance, Logger } from '../types.ts'
 import type { RejectedLever, RejectedService, ServiceDownReason } from '../events.ts'
 import { describeLever } from '../levers/describe.ts'
@@ -42,6 +44,7 @@ export class RegistryLog {
   readonly #clock: Clock
   readonly #warnings: RepeatedWarnings
   readonly #serviceLines = new TokenBucket(SERVICE_LINES.perSecond, SERVICE_LINES.burstSeconds)
+  #position: LogPosition = { revision: 0, incarnation: 0 }
   #unfollow: () => void = () => undefined
 
   constructor(logger: Logger | undefined, clock: Clock) {
@@ -54,8 +57,9 @@ export class RegistryLog {
     return this.#logger === undefined
   }
 
-  /** Logs the problems of a tracker from now on, until `stop`. */
-  follow(tracker: Tracker): void {
+  /** Logs the problems of a tracker from now on, until `stop`. `position` is read again for each line. */
+  follow(tracker: Tracker, position: LogPosition): void {
+    this.#position = position
     if (this.silent) return
     const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void =>
       this.#warn({
@@ -103,17 +107,20 @@ export class RegistryLog {
   }
 
   up(instance: Instance): void {
-    this.#writeAboutService(() => `${who(instance)} became available${where(instance)}`)
+    this.#writeAboutService(instance, () => `${who(instance)} became available${where(instance)}`)
   }
 
   down(instance: Instance, reason: ServiceDownReason): void {
-    this.#writeAboutService(() => `${who(instance)} is no longer available${where(instance)}: ${reason}`)
+    this.#writeAboutService(
+      instance,
+      () => `${who(instance)} is no longer available${where(instance)}: ${reason}`,
+    )
   }
 
-  #writeAboutService(line: () => string): void {
+  #writeAboutService({ id }: Instance, line: () => string): void {
     if (this.silent) return
     if (this.#serviceLines.take(1, this.#clock.now())) {
-      this.#write('info', line())
+      this.#write('info', line(), incarnationOf(id))
       return
     }
     const { perSecond } = SERVICE_LINES
@@ -176,9 +183,9 @@ export class RegistryLog {
     if (!this.silent) this.#warnings.warn(warning)
   }
 
-  #write(level: keyof Logger, line: string): void {
+  #write(level: keyof Logger, line: string, incarnation = this.#position.incarnation): void {
     try {
-      this.#logger?.[level](line)
+      this.#logger?.[level](withPosition(line, { revision: this.#position.revision, incarnation }))
     } catch (error) {
       throwUncaught(error)
     }

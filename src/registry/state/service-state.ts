@@ -146,7 +146,7 @@ export class ServiceState {
 
   /** Reads what the tracker already holds, and follows it from then on. */
   start(): void {
-    this.#ports.log.follow(this.#ports.tracker)
+    this.#ports.log.follow(this.#ports.tracker, this)
     this.journal.start()
     this.#subscription.start()
     this.audit.follow(this.#ports.tracker)
@@ -170,6 +170,11 @@ export class ServiceState {
   /** Identifies this life of the registry. Revisions count within it. */
   get epoch(): string {
     return this.#epoch
+  }
+
+  /** The revision of the last change of any service. */
+  get revision(): number {
+    return this.index.revision
   }
 
   /** The current incarnation of this node. */

@@ -65,7 +65,9 @@ test('the agent joins a cluster with a secret, and logs services at level debug 
     expect(lines).toContainEqual({
       time: expect.stringMatching(/^20\d\d-\d\d-\d\dT/) as string,
       level: 'debug',
-      message: expect.stringMatching(/^Orders 1\.2\.0 became available/) as string,
+      message: expect.stringMatching(/^Orders 1\.2\.0 became available.*\)$/) as string,
+      revision: expect.any(Number) as number,
+      incarnation: registry.incarnation,
     })
     expect(lines).toContainEqual(
       expect.objectContaining({

@@ -152,3 +152,30 @@ test('a lever is recorded with its author and reason, and so is its effect', asy
     expect.stringMatching(/^the lever .* has ended: expired$/),
   ])
 })
+
+test('each log line ends with the revision and the incarnation of its record', async () => {
+  using net = new SimulatedNetwork({ seed: 1 })
+  const lines: string[] = []
+  const write = (line: string): void => void lines.push(line)
+  const logger = { debug: write, info: write, warn: write, error: write }
+  const [a, b] = (await cluster(2, { net, each: (at) => (at === 0 ? { logger } : {}) })) as Two
+  const billing = b.registry.register(BILLING)
+  await net.run(5_000)
+  billing.unregister()
+  await net.run(5_000)
+  a.registry.levers.pull({
+    kind: 'ignore-probe',
+    service: 'Billing',
+    reason: 'x',
+    forMs: 5_000,
+    scope: 'node',
+  })
+  const records = a.registry.history('Billing')
+  expect(records.map(({ incarnation }) => incarnation)).toEqual(
+    [b, b, a].map(({ registry }) => registry.incarnation),
+  )
+  expect(records.at(-1)?.revision).toBe(a.registry.revision)
+  expect(lines.map((line) => /\[.*$/.exec(line)?.[0])).toEqual(
+    records.map(({ revision, incarnation }) => `[revision ${revision}, incarnation ${incarnation}]`),
+  )
+})

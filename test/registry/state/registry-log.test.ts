@@ -8,7 +8,7 @@ test('services that come and go all the time cannot fill the log', async () => {
   const write = (line: string): void => void lines.push(line)
   const clock = new VirtualClock()
   const log = new RegistryLog({ debug: write, info: write, warn: write, error: write }, clock)
-  const instance = { name: 'a', version: '1.0.0', node: 'n', nodeName: 'n' } as Instance
+  const instance = { id: 'n/1/2', name: 'a', version: '1.0.0', node: 'n', nodeName: 'n' } as Instance
   // Many services may come at once, for example when a large cluster is joined.
   for (let n = 0; n < 5_000; n++) {
     log.up(instance)

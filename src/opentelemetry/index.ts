@@ -1,0 +1,2 @@
+export { observeMetrics } from './observe.ts'
+export type { MetricsObservation, ObserveOptions } from './observe.ts'

@@ -1,0 +1,73 @@
+import { metrics } from '@opentelemetry/api'
+import type { BatchObservableCallback, Meter, Observable } from '@opentelemetry/api'
+import { RollcallError } from '../errors.ts'
+import { METRIC_NAMES, METRICS, type MetricKind, type MetricName } from '../metrics/definitions.ts'
+import { EventCounters } from '../metrics/event-counters.ts'
+import { resolveNaming, type NamingOptions } from '../metrics/naming.ts'
+import { readSamples } from '../metrics/samples.ts'
+import { ServiceLabels } from '../metrics/service-labels.ts'
+import { checkRegistry } from '../registry/check.ts'
+import type { Registry } from '../registry/registry.ts'
+import { argumentError, checkOptions, hasMethods } from '../tracker/validation.ts'
+import { LIBRARY_VERSION } from '../version.ts'
+
+/** Options of `observeMetrics`. */
+export interface ObserveOptions extends NamingOptions {
+  /** The meter for the metrics. Default: the meter `rollcall` of the global provider. Set that provider before. */
+  readonly meter?: Meter | undefined
+}
+
+/** The metrics of one registry, given to OpenTelemetry. */
+export interface MetricsObservation {
+  /** Stops observing and counting. Idempotent. Also happens when the registry closes. */
+  stop(): void
+}
+
+/**
+ * Gives the metrics of a registry to OpenTelemetry: the same ones that `collectMetrics` gives to prom-client. Event counters
+ * start at 0 now. Cost of a collection: proportional to the number of known instances and nodes.
+ *
+ * Throws `ROLLCALL_INVALID_ARGUMENT`, or `ROLLCALL_CLOSED` if the registry is closed.
+ */
+export function observeMetrics(registry: Registry, options: ObserveOptions = {}): MetricsObservation {
+  checkOptions(options, ['meter', 'prefix', 'maxServices'])
+  const { meter = metrics.getMeter('rollcall', LIBRARY_VERSION) } = options
+  if (!hasMethods(meter, ['addBatchObservableCallback'])) {
+    throw argumentError('The option meter', meter, 'must be a Meter of OpenTelemetry')
+  }
+  const { prefix, maxServices } = resolveNaming(options)
+  if (!/^[a-zA-Z]\w*$/.test(prefix)) {
+    throw argumentError('The option prefix', prefix, 'must begin with a letter, and must not contain a colon')
+  }
+  checkRegistry(registry)
+  if (registry.closed) throw new RollcallError('ROLLCALL_CLOSED')
+
+  const counters = new EventCounters(registry)
+  const serviceLabels = new ServiceLabels(maxServices)
+  const instruments = new Map(METRIC_NAMES.map((name) => [name, createInstrument(meter, prefix, name)]))
+  const observe: BatchObservableCallback = (result) => {
+    const samples = readSamples(registry, counters, serviceLabels)
+    for (const [name, instrument] of instruments) {
+      for (const { labels, value } of samples[name]) result.observe(instrument, value, labels)
+    }
+  }
+  const observables = [...instruments.values()]
+  meter.addBatchObservableCallback(observe, observables)
+
+  const stop = (): void => {
+    registry.tracker.off('close', stop)
+    counters.stop()
+    meter.removeBatchObservableCallback(observe, observables)
+  }
+  registry.tracker.once('close', stop)
+  return { stop }
+}
+
+/** OpenTelemetry names a counter without `_total`. Its exporters for Prometheus add that again. */
+function createInstrument(meter: Meter, prefix: string, name: MetricName): Observable {
+  const { type, help: description }: MetricKind = METRICS[name]
+  const options = { description, unit: name.endsWith('_seconds') ? 's' : '' }
+  return type === 'gauge'
+    ? meter.createObservableGauge(prefix + name, options)
+    : meter.createObservableCounter(prefix + name.replace(/_total$/, ''), options)
+}
