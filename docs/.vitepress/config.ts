@@ -66,6 +66,22 @@ export default defineConfig({
         ],
       },
       {
+        text: 'Runbooks',
+        collapsed: true,
+        items: [
+          { text: 'Overview and drills', link: '/runbooks/' },
+          { text: 'A zone is unreachable', link: '/runbooks/zone-unreachable' },
+          { text: 'Probes fail everywhere', link: '/runbooks/probes-failing' },
+          { text: 'A service has no endpoints', link: '/runbooks/zero-endpoints' },
+          { text: 'A drain does not end', link: '/runbooks/draining-stuck' },
+          { text: 'A secret or an identity is wrong', link: '/runbooks/secret-or-identity' },
+          { text: 'A rollout is bad', link: '/runbooks/bad-rollout' },
+          { text: 'A disk is full', link: '/runbooks/disk-full' },
+          { text: 'A long split heals', link: '/runbooks/split-brain' },
+          { text: 'A node comes and goes', link: '/runbooks/flapping-node' },
+        ],
+      },
+      {
         text: 'Reference',
         items: [
           { text: 'API', link: '/reference/api/' },

@@ -63,6 +63,7 @@ describe('the output and the exit code equal those of the console', () => {
     [EXIT.usage, 'why|Orders|--at|noon'],
     [EXIT.ok, 'history|Orders|--since|1h|--limit|1'],
     [EXIT.ok, 'watch|Orders|--count|1'],
+    [EXIT.ok, 'levers'],
     [EXIT.usage, 'watch|Orders|~> x'],
   ])('%i: %s', async (code, line) => {
     const { path, url } = await open()
@@ -74,6 +75,20 @@ describe('the output and the exit code equal those of the console', () => {
     }
   })
 })
+
+test.each(['doctor', 'why|Orders|1.0.0', 'why|Orders|--at|00:00'])(
+  '%s differs from the console only in its times',
+  async (line) => {
+    const { path, url } = await open()
+    const run = async (...flags: string[]) => {
+      const { code, out, errors } = await runCommand([...line.split('|'), ...flags])
+      return { code, text: (out + errors).replaceAll(/[\d.,]+/g, '0') }
+    }
+    const expected = await run('--socket', path)
+    expect(expected.text).not.toContain('ROLLCALL_')
+    expect(await run('--url', url)).toEqual(expected)
+  },
+)
 
 test('metrics prints the text of /metrics', async () => {
   const { url } = await open()

@@ -1,0 +1,101 @@
+import assert from 'node:assert/strict'
+import { setTimeout } from 'node:timers/promises'
+import { until, type Child } from '../../processes/fleet.ts'
+import { TOKEN } from '../cluster.ts'
+import type { CrowdCommands } from './crowd.ts'
+import { allCount, STORM, stormDrill } from './storm.ts'
+
+const FLEET = 200
+const WATCHES = 10_000
+const LARGE = { instances: 5_000, readers: 20 }
+/** The rounds take longer than a lease lasts. */
+const LEASES = { count: 1_000, leaseMs: 11_000, periodMs: 3_000, rounds: 4 }
+
+/** Waits until all watches are connected, and have the same snapshot. That must not be `old`. Returns its id. */
+async function allAgree(crowd: Child<CrowdCommands>, reconnections: number, old = ''): Promise<string> {
+  let seen = await crowd.ask('watched')
+  await until(
+    async () => {
+      seen = await crowd.ask('watched')
+      const isConnected = seen.reconnections >= reconnections && seen.fewestBytes > 0
+      return isConnected && seen.ids.length === 1 && seen.ids[0] !== old
+    },
+    { what: () => `all watches agree: ${JSON.stringify(seen)}`, ...STORM },
+  )
+  assert.equal(seen.resets, 0, 'watches could not continue')
+  return seen.ids[0]!
+}
+
+/** The storms, by name. */
+export const STORMS = {
+  /** Two processes with 100 registrations each are killed, and start again. */
+  'fleet-restart': stormDrill({
+    victims: ({ servers }) => servers.slice(1),
+    async prepare(cluster) {
+      const owners = cluster.servers.slice(1)
+      for (const { child } of owners) await child.ask('registerMany', 'Fleet', FLEET / owners.length)
+      await allCount(cluster, 'Fleet', FLEET)
+      return async () => {
+        await Promise.all(
+          owners.map(async (owner) => {
+            await cluster.restart(owner)
+            await owner.child.ask('watchLoop')
+            await owner.child.ask('registerMany', 'Fleet', FLEET / owners.length)
+          }),
+        )
+        await allCount(cluster, 'Fleet', FLEET)
+        await cluster.settle()
+      }
+    },
+  }),
+
+  /** All watches lose their connection and continue. Then the service changes, and each must get the change. */
+  'watches-reconnect': stormDrill({
+    async prepare({ ops, servers }, crowd) {
+      await crowd.ask('watch', `${ops.url}/v1/watch/Watched`, WATCHES)
+      const first = await allAgree(crowd, 0)
+      return async () => {
+        await crowd.ask('disconnect')
+        await allAgree(crowd, WATCHES)
+        await servers[0].child.ask('registerMany', 'Watched', 1)
+        await allAgree(crowd, WATCHES, first)
+      }
+    },
+  }),
+
+  /** A node restarts and needs all of a large service. At the same time, new watches ask for all of it. */
+  'large-snapshots': stormDrill({
+    victims: ({ servers }) => [servers[2]],
+    async prepare(cluster, crowd) {
+      const [owner, , newcomer] = cluster.servers
+      await owner.child.ask('registerMany', 'Large', LARGE.instances)
+      await allCount(cluster, 'Large', LARGE.instances)
+      return async () => {
+        await cluster.restart(newcomer)
+        await newcomer.child.ask('watchLoop')
+        await crowd.ask('watch', `${cluster.ops.url}/v1/watch/Large`, LARGE.readers)
+        await allAgree(crowd, 0)
+        // An instance takes more than 100 bytes.
+        assert((await crowd.ask('watched')).fewestBytes > 100 * LARGE.instances, 'a snapshot is incomplete')
+        await allCount(cluster, 'Large', LARGE.instances)
+      }
+    },
+  }),
+
+  /** All leases are renewed at the same moments, for longer than they last. None may expire. */
+  'leases-in-step': stormDrill({
+    async prepare(cluster, crowd) {
+      const { count, leaseMs, periodMs, rounds } = LEASES
+      const { url } = cluster.ops
+      const spec = { name: 'Leased', version: '1.0.0', leaseMs }
+      assert.deepEqual(await crowd.ask('leases', url, TOKEN, count, spec), [201])
+      return async () => {
+        for (let round = 0; round < rounds; round++) {
+          const [statuses] = await Promise.all([crowd.ask('leases', url, TOKEN, count), setTimeout(periodMs)])
+          assert.deepEqual(statuses, [200])
+        }
+        await allCount(cluster, 'Leased', count)
+      }
+    },
+  }),
+} as const

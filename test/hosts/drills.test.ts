@@ -1,0 +1,20 @@
+import { readdirSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { INCIDENTS } from '../drills/incidents/incidents.ts'
+import { describeFaults } from './suite.ts'
+
+test('each runbook has a drill', () => {
+  const pages = readdirSync('docs/runbooks').filter((file) => file !== 'index.md')
+  expect(pages.sort()).toEqual(
+    Object.keys(INCIDENTS)
+      .map((name) => `${name}.md`)
+      .sort(),
+  )
+})
+
+describeFaults('the commands of a runbook end its incident', () => {
+  test.each(Object.entries(INCIDENTS))('%s', async (_name, drill) => {
+    const { calls, failed } = await drill()
+    expect(failed).toBeLessThan(calls)
+  })
+})
