@@ -25,7 +25,7 @@ export function describeLever(spec: LeverSpec): string {
 }
 
 /** One sentence for each lever that acts on an instance, to append to an explanation. '' without levers. */
-export const describeLevers = ({ levers = [] }: Instance): string =>
+export const describeLevers = ({ levers = [] }: Pick<Instance, 'levers'>): string =>
   levers.map((mark) => `. The lever ${mark.id} ${effectOf(mark)} (${mark.reason})`).join('')
 
 function effectOf({ kind, shift }: LeverMark): string {
@@ -35,6 +35,7 @@ function effectOf({ kind, shift }: LeverMark): string {
 }
 
 const EFFECTS: Partial<Record<LeverMark['kind'], string>> = {
+  freeze: 'has frozen this state',
   'ignore-probe': 'ignores failing probes',
   'out-of-service': 'overrides its state',
   'add-instance': 'has added it',

@@ -23,7 +23,7 @@ export function withoutZeroShare<Item>(
 }
 
 /** Whether a lever `shift` gives the version or the zone of an instance 0 %. */
-export const hasZeroShare = ({ levers }: Marked): boolean =>
+const hasZeroShare = ({ levers }: Marked): boolean =>
   levers?.some(({ shift }) => shift?.percent === 0) === true
 
 /**

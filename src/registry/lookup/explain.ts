@@ -5,6 +5,8 @@ import { findCandidates, findEligible } from './candidates.ts'
 import { isOutOfService, readEntry } from '../definition/instance.ts'
 import { metadataFault } from '../definition/schema.ts'
 import { describeLevers } from '../levers/describe.ts'
+import type { Order } from '../levers/order-book.ts'
+import { toRule } from '../levers/rules.ts'
 import { divide, isShifted } from '../levers/shares.ts'
 import { failingField } from './metadata-filter.ts'
 import { judge } from './query.ts'
@@ -93,6 +95,16 @@ function sharePeers(
     for (const { id } of items) peers.set(id, ofPart)
   }
   return peers
+}
+
+/** Adds the lever `freeze` to explanations. It acts on all instances, so none of them has its mark. */
+export function withFreeze(
+  explanations: readonly Explanation[],
+  order: Order | undefined,
+): readonly Explanation[] {
+  if (order === undefined) return explanations
+  const note = describeLevers({ levers: [toRule(order).mark] })
+  return explanations.map((explanation) => ({ ...explanation, text: explanation.text + note }))
 }
 
 /** Explains entries under the name of the service that are not valid services. */

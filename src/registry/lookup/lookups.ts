@@ -20,7 +20,7 @@ import type {
 } from './types.ts'
 import { ServiceView } from '../watch/service-view.ts'
 import { CachedResolver, type CachedResolverOptions } from './cached-resolver.ts'
-import { explainHidden, explainInstances, explainInvalid, explainRefused } from './explain.ts'
+import { explainHidden, explainInstances, explainInvalid, explainRefused, withFreeze } from './explain.ts'
 import { newLookupCounts, type LookupCounts } from './lookup-counts.ts'
 import { FILTER_FIELDS, nameOf, PRESENT_FIELDS, readQuery, type QueryContext } from './query.ts'
 import { ResolverCounts } from './resolver-counts.ts'
@@ -150,7 +150,7 @@ export class Lookups {
     // During a freeze, lookups may still find an instance whose node is down by now.
     const known = new Set(visible.map(({ instance }) => instance?.id))
     return [
-      ...visible,
+      ...withFreeze(visible, services.freezeOrder),
       ...explainHidden(services.hiddenInstances(name, known), stale),
       ...explainRefused(services.refusedInstances(name)),
       ...explainInvalid(services.entries(name)),

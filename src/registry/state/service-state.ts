@@ -61,6 +61,7 @@ export class ServiceState {
   #epoch = ''
   /** Ms on the clock. */
   #frozenAt: number | undefined
+  #freezeOrder: Order | undefined
   readonly #freezers = new Set<Freezer>()
   /** Fires when a lever `limit-removal` lets further instances leave. */
   #limitTimer: Timer | undefined
@@ -196,6 +197,11 @@ export class ServiceState {
     return this.#frozenAt !== undefined
   }
 
+  /** The oldest lever `freeze` that acts. */
+  get freezeOrder(): Order | undefined {
+    return this.#freezeOrder
+  }
+
   get degraded(): boolean {
     return this.frozen || this.#ports.tracker.isolated
   }
@@ -230,8 +236,9 @@ export class ServiceState {
     const changes = overlay.obey(orders)
     const stale = staleInstances.review((shown) => overlay.show(overlay.writtenOf(shown), shown))
     this.#override(changes, stale)
-    if (orders.some(({ spec }) => spec.kind === 'freeze')) this.freeze('lever')
-    else this.unfreeze('lever')
+    this.#freezeOrder = orders.find(({ spec }) => spec.kind === 'freeze')
+    if (this.#freezeOrder === undefined) this.unfreeze('lever')
+    else this.freeze('lever')
   }
 
   reauthorize(): void {

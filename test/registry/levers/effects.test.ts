@@ -186,7 +186,7 @@ describe('freeze', () => {
     await withCluster(async ({ net, admin, owner, caller }) => {
       owner.registry.register(billing('2.0.0'))
       await net.run(TOLD_MS)
-      pull(admin, { kind: 'freeze' })
+      const id = pull(admin, { kind: 'freeze' })
       await net.run(TOLD_MS)
       owner.crash()
       pull(admin, { ...BAD_VERSION, forMs: 10_000 })
@@ -194,6 +194,9 @@ describe('freeze', () => {
       expect(states(caller)).toEqual(['unready'])
       await net.run(10_000)
       expect(states(caller)).toEqual(['ready'])
+      expect(caller.registry.explain('Billing')[0]?.text).toContain(
+        `The lever ${id} has frozen this state (incident 7)`,
+      )
       await net.run(MINUTE_MS)
       expect(states(caller)).toEqual([])
     })
