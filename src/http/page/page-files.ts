@@ -1664,12 +1664,16 @@ var ReadError = class extends Error {
   name = "ReadError";
   /** HTTP status. 0: the request was not sent. */
   status;
-  constructor(status, message) {
+  /** The \`code\` of the problem. '': the response had none. */
+  code;
+  constructor(status, message, code = "") {
     super(message);
     this.status = status;
+    this.code = code;
   }
 };
 var isUnauthorized = (error) => error instanceof ReadError && error.status === 401;
+var isTokenRefused = (error) => isUnauthorized(error) || error instanceof ReadError && error.code === "ROLLCALL_HTTP_FORBIDDEN";
 var messageOf = (error) => error instanceof Error ? error.message : String(error);
 
 // src/http/page/client/ui/clock.ts
@@ -2331,8 +2335,8 @@ function LeversView() {
     const run = () => next.run().then(
       () => setDone(result),
       (error) => {
-        if (!(error instanceof ReadError && [401, 403].includes(error.status))) throw error;
-        setRefusal(error.message);
+        if (!isTokenRefused(error)) throw error;
+        setRefusal(messageOf(error));
         setAdminToken("");
       }
     );
@@ -3577,7 +3581,8 @@ async function readError(response) {
   const { status } = response;
   return new ReadError(
     status,
-    typeof problem.detail === "string" ? problem.detail : \`the server responded with status \${status}\`
+    typeof problem.detail === "string" ? problem.detail : \`the server responded with status \${status}\`,
+    problem.code
   );
 }
 function pathSegment(name) {

@@ -123,5 +123,10 @@ describePage('the page helps in an incident', (fixture) => {
     await driver.page.getByLabel('Percent').fill('200')
     await pull('shift')
     await waitFor(async () => expect(await driver.text('dialog [role=alert]')).toContain('200'))
+    // The token is right, so the page keeps it.
+    await driver.page.keyboard.press('Escape')
+    hub.reload({ administrators: [] })
+    await pull('freeze')
+    await waitFor(async () => expect(await driver.text('dialog [role=alert]')).toContain('no administrator'))
   })
 })

@@ -59,3 +59,10 @@ test.each([
     expect([response.statusCode, response.headers.location]).toEqual([308, location])
   })
 })
+
+test('the parameter status of the events must be true or false', async () => {
+  await withNode({}, async (ask) => {
+    const { statusCode, payload } = await ask('/v1/events?status=yes')
+    expect([statusCode, payload]).toEqual([400, expect.stringContaining('must be true or false')])
+  })
+})

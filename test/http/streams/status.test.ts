@@ -31,11 +31,14 @@ test('the status never interrupts a long event of a slow client', async () => {
   await until(() => reader.events.length === 2)
   reader.pause()
   const metadata = { text: 'x'.repeat(15_000) }
-  for (let at = 0; at < 40; at++) fixture.registry.register({ name: `s${at}`, version: '1.0.0', metadata })
+  const handle = fixture.registry.register({ name: 'Mail', version: '1.0.0', metadata })
+  // Each of these events needs two writes. Their different lengths make the client stop at different places.
+  for (let at = 1; at <= 25; at++) handle.update({ metadata: { text: metadata.text.slice(at * 200) } })
   await fixture.clock.pass(BATCH_MS)
-  for (let turn = 0; turn < 3; turn++) await fixture.clock.pass(PERIOD_MS)
-  reader.resume()
-  await until(() => reader.names.filter((name) => name === 'service_up').length === 40)
+  while (reader.names.filter((name) => name === 'service_changed').length < 25) {
+    await fixture.clock.pass(PERIOD_MS)
+    await reader.readNext()
+  }
   for (const at of reader.events.keys()) expect(() => reader.data(at)).not.toThrow()
 })
 

@@ -109,11 +109,15 @@ export class Api {
 
 /** The message is the detail of the problem, or the status when there is no detail. */
 async function readError(response: Response): Promise<ReadError> {
-  const problem = (await response.json().catch(() => ({}))) as { readonly detail?: unknown }
+  const problem = (await response.json().catch(() => ({}))) as {
+    readonly detail?: unknown
+    readonly code?: string
+  }
   const { status } = response
   return new ReadError(
     status,
     typeof problem.detail === 'string' ? problem.detail : `the server responded with status ${status}`,
+    problem.code,
   )
 }
 

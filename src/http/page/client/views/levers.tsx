@@ -3,7 +3,7 @@ import { useMemo, useState } from 'preact/hooks'
 import type { Lever } from '../../../../registry/levers/types.ts'
 import { duration, nodeLabel, timeOfDay } from '../data/format.ts'
 import { describeLever, impactOf, LEVER_KINDS, specOf, textOf, type LeverData } from '../data/lever-kinds.ts'
-import { ReadError } from '../data/read-error.ts'
+import { isTokenRefused, messageOf } from '../data/read-error.ts'
 import { hrefOf } from '../data/route.ts'
 import type { InstanceRow } from '../data/catalog.ts'
 import { usePage } from '../ui/page-context.ts'
@@ -35,8 +35,8 @@ export function LeversView(): VNode {
       next.run().then(
         () => setDone(result),
         (error: unknown) => {
-          if (!(error instanceof ReadError && [401, 403].includes(error.status))) throw error
-          setRefusal(error.message)
+          if (!isTokenRefused(error)) throw error
+          setRefusal(messageOf(error))
           setAdminToken('')
         },
       )
