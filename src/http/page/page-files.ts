@@ -3159,7 +3159,7 @@ function ServicesView() {
     /* @__PURE__ */ u3(ViewTitle, { title: "Services" }),
     /* @__PURE__ */ u3("dl", { class: "counts", children: [
       /* @__PURE__ */ u3(Count, { label: "Services with none ready", count: withTone("bad"), of: services.length, alarm: "bad" }),
-      /* @__PURE__ */ u3(Count, { label: "Services partly ready", count: withTone("warn"), of: services.length, alarm: "warn" }),
+      /* @__PURE__ */ u3(Count, { label: "Services partly healthy", count: withTone("warn"), of: services.length, alarm: "warn" }),
       /* @__PURE__ */ u3(Count, { label: "Instances ready", count: ready, of: instanceCount(services) }),
       /* @__PURE__ */ u3(Count, { label: "Nodes up", count: up, of: nodes.length })
     ] }),

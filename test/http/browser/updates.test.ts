@@ -78,7 +78,7 @@ describePage('the page shows the current data', (fixture) => {
       expect(hub.lookup('Mail', undefined, { stale: 'keep-last' })).toMatchObject({ stale: true }),
     )
     await waitFor(async () => expect((await driver.rows('Instances'))[0]?.[2]).toBe('unready stale manual'))
-    expect(await driver.text('#banners')).toBe('')
+    await waitFor(async () => expect(await driver.text('#banners')).toBe(''))
     hub.freeze()
     await waitFor(async () => expect(await driver.text('#banners')).toContain('This node is frozen'))
     hub.unfreeze()
@@ -96,7 +96,7 @@ describePage('the page shows the current data', (fixture) => {
     )
     await driver.page.reload()
     await waitFor(async () => expect(await driver.text('#banners')).toContain('not now'))
-    expect(await driver.status()).toBe('Loading')
+    await waitFor(async () => expect(await driver.status()).toBe('Loading'))
     await driver.page.unroute('**/v1/services')
     await waitFor(async () =>
       expect(await driver.text('.empty')).toBe('No node that is up has registered a service.'),
@@ -161,6 +161,6 @@ describePage('the page shows the current data', (fixture) => {
       url: `http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`,
     })
     await waitFor(async () => expect(await driver.names()).toEqual(['Mail']))
-    expect(await driver.status()).toBe('Live')
+    await waitFor(async () => expect(await driver.status()).toBe('Live'))
   })
 })

@@ -77,7 +77,7 @@ export function ServicesView(): VNode {
       <ViewTitle title="Services" />
       <dl class="counts">
         <Count label="Services with none ready" count={withTone('bad')} of={services.length} alarm="bad" />
-        <Count label="Services partly ready" count={withTone('warn')} of={services.length} alarm="warn" />
+        <Count label="Services partly healthy" count={withTone('warn')} of={services.length} alarm="warn" />
         <Count label="Instances ready" count={ready} of={instanceCount(services)} />
         <Count label="Nodes up" count={up} of={nodes.length} />
       </dl>
