@@ -13,7 +13,7 @@ const LIMITS = { maxNodes: 20, maxEntriesPerNode: 50, maxReplicaBytes: 1024 * 10
 
 interface Messages {
   readonly peer: NodeId
-  readonly kind: 'gossip' | 'sync' | 'probe'
+  readonly kind: 'gossip' | 'sync' | 'probe' | 'view'
   readonly messages: readonly Uint8Array[]
 }
 
@@ -38,7 +38,7 @@ export class FuzzedNode {
   /** The next messages of a random peer: one gossip message, or all messages of a channel. */
   next(): Messages {
     const peer = this.#random.pick(OWNERS)
-    const kind = this.#random.pick(['gossip', 'gossip', 'gossip', 'sync', 'probe'] as const)
+    const kind = this.#random.pick(['gossip', 'gossip', 'gossip', 'sync', 'probe', 'view'] as const)
     this.#sent++
     const all = messagesOf(peer, 1 + Math.floor(this.#sent / INCARNATION_LIFE))[kind]
     const sent = kind === 'gossip' ? [this.#random.pick(all)] : all

@@ -2,6 +2,7 @@ import type { NodeId } from '../../src/core/frame.ts'
 import { encodeBeatRequest, encodeHint } from '../../src/wire/gossip.ts'
 import { encodeProbeMessage } from '../../src/wire/probe-message.ts'
 import { encodeSyncMessage } from '../../src/wire/sync-message.ts'
+import { encodeViewMessage } from '../../src/wire/view-message.ts'
 import { beatOf, headOf, heartbeatOf } from '../cluster/scripted.ts'
 
 /** Valid messages of a node, of every kind. The fuzzer changes them. */
@@ -50,6 +51,17 @@ export function messagesOf(owner: NodeId, incarnation = 1) {
       encodeSyncMessage({ ...chunk, writes: [first], head: undefined }),
       encodeSyncMessage({ ...chunk, writes: [second], head }),
       encodeSyncMessage({ kind: 'done' }),
+    ],
+    view: [
+      encodeViewMessage({
+        kind: 'request',
+        nonce: 'nonce',
+        path: owner === 'b' ? ['c'] : [],
+        maxBytes: 8_192,
+      }),
+      encodeViewMessage({ kind: 'page', bytes: Buffer.from('{}') }),
+      encodeViewMessage({ kind: 'signature', signature: head.signature }),
+      encodeViewMessage({ kind: 'refusal', reason: 'busy' }),
     ],
     probe: [
       encodeProbeMessage({ kind: 'ping', number: 1 }),

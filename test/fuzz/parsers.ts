@@ -7,7 +7,9 @@ import { decodeGossip } from '../../src/wire/gossip.ts'
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'
 import { decodeProbeMessage } from '../../src/wire/probe-message.ts'
 import { decodeSyncMessage } from '../../src/wire/sync-message.ts'
+import { decodeViewMessage } from '../../src/wire/view-message.ts'
 import { messagesOf } from './messages.ts'
+import { examineView, SAMPLE_VIEW } from './views.ts'
 
 /** A parser of untrusted bytes. */
 export interface Target {
@@ -17,7 +19,7 @@ export interface Target {
   readonly read: (bytes: Uint8Array) => unknown
 }
 
-const { gossip, sync, probe } = messagesOf('b')
+const { gossip, sync, probe, view } = messagesOf('b')
 const text = (value: string): Uint8Array => Buffer.from(value)
 
 /** All parsers, by name. */
@@ -25,6 +27,8 @@ export const PARSERS: Readonly<Record<string, Target>> = {
   gossip: { inputs: gossip, read: (bytes) => decodeGossip(bytes, WIRE_LIMITS) },
   sync: { inputs: sync, read: (bytes) => decodeSyncMessage(bytes, WIRE_LIMITS) },
   probe: { inputs: probe, read: decodeProbeMessage },
+  view: { inputs: view, read: decodeViewMessage },
+  findings: { inputs: [SAMPLE_VIEW], read: examineView },
   framing: { inputs: [framed(sync), framed(probe)], read: readFrames },
   query: {
     inputs: [text('name=payments&version=%7E%3E+2.0&zone=eu'), text('limit=10&&name=gr%C3%B6%C3%9Fe')],

@@ -157,6 +157,15 @@ const commands = {
 
   diagnostics: () => opened().tracker.diagnostics(),
 
+  examine: (timeoutMs: number) => opened().examine({ timeoutMs }),
+
+  freeze: (isFrozen: boolean): void => (isFrozen ? opened().freeze() : opened().unfreeze()),
+
+  /** From now on, the option `authorize` refuses only this service. */
+  refuse(service: string): void {
+    opened().reload({ authorize: (_, { name }) => name !== service })
+  },
+
   neighbours: () => transport?.neighbours(),
 
   /** All nodes that are up and all services, one per line. */

@@ -15,6 +15,8 @@ const MAX_TIMEOUT_MS = 600_000
 const DEFAULT_TIMEOUT_MS = 10_000
 /** Default time for each known node. Two surveys take a third of the time each. */
 const TIMEOUT_PER_NODE_MS = 30
+/** In a shorter survey, even healthy nodes may answer too late. */
+const MIN_SURVEY_MS = 500
 /** Examinations with different timeouts that may run at once. */
 const MAX_RUNNING = 4
 /** Time between the starts of two examinations. Other nodes would refuse more requests. */
@@ -50,9 +52,11 @@ export class Doctor {
   }
 
   #defaultTimeoutMs(): number {
-    const forPause = 3 * pauseMsOf(this.#tracker.views)
+    const { periods } = this.#tracker.views
+    // A request gets half of the time of its survey.
+    const forPeriods = pauseMsOf(periods) + 4 * periods.probeTimeoutMs + 2 * MIN_SURVEY_MS
     const forNodes = TIMEOUT_PER_NODE_MS * this.#tracker.nodes().length
-    return Math.min(MAX_TIMEOUT_MS, Math.max(DEFAULT_TIMEOUT_MS, forPause, forNodes))
+    return Math.min(MAX_TIMEOUT_MS, Math.max(DEFAULT_TIMEOUT_MS, forPeriods, forNodes))
   }
 
   #start(timeoutMs: number): Promise<Examination> {
@@ -73,8 +77,8 @@ export class Doctor {
     this.#startedAt = Math.max(calledAt, Math.min(this.#startedAt + SPACING_MS, calledAt + timeoutMs / 2))
     if (this.#startedAt > calledAt) await views.deadlines.wait(this.#startedAt - calledAt)
 
-    const pauseMs = pauseMsOf(views)
-    const canRepeat = leftMs() >= 1.5 * pauseMs
+    const pauseMs = pauseMsOf(views.periods)
+    const canRepeat = leftMs() >= pauseMs + 2 * MIN_SURVEY_MS
     const first = await this.#survey(canRepeat ? (leftMs() - pauseMs) / 2 : leftMs())
     let survey = first
     let findings = findProblems(first, first)

@@ -27,7 +27,7 @@ export async function askView(
   const verify = (signature: string): ExaminedNode => {
     const bytes = Buffer.concat(pages)
     if (!transport.verify(id, viewText(nonce, bytes), signature))
-      throw invalid(`the view of ${id} has a wrong signature`)
+      throw invalid(`the view of ${id} has a wrong signature: that node or one on the way is faulty`)
     const { view, wallMs, heldMs } = decodeView(bytes)
     const roundTripMs = Math.max(0, (answeredAt ?? askedAt) - askedAt - heldMs)
     const clockOffsetMs = Math.round(wallMs - askedWallMs - roundTripMs / 2) || 0
@@ -42,8 +42,6 @@ export async function askView(
     return result
   } catch (error) {
     if (signal.aborted) return 'timeout'
-    // A neighbour cannot check what it passes on. So it is blamed only for its own view.
-    const blame: Report = path.length === 0 ? report : () => undefined
-    return reportFault(blame, peer, error) ? 'invalid' : 'unreachable'
+    return reportFault(report, peer, error) ? 'invalid' : 'unreachable'
   }
 }

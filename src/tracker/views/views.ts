@@ -51,8 +51,8 @@ export class Views {
     this.#server = new ViewServer(options, this.deadlines, () => this.#ownView(), ports.report)
   }
 
-  get broadcastPeriodMs(): number {
-    return this.#options.broadcastPeriodMs
+  get periods(): Pick<ResolvedTrackerOptions, 'broadcastPeriodMs' | 'probeTimeoutMs'> {
+    return this.#options
   }
 
   /** Sets where the services of the view come from. A tracker without a registry has none. */

@@ -38,6 +38,19 @@ export function livenessTests(fixture: Fixture): void {
       expect(a.events.links).toEqual([])
     })
 
+    test('checkAddresses dials the addresses of a neighbour, and leaves its connection alone', async () => {
+      const [a, b] = await pair()
+      const gone = await start()
+      const elsewhere = gone.transport.addresses()
+      await crash(gone.transport)
+      a.transport.learn(b.id, b.transport.addresses())
+      expect(await a.transport.checkAddresses?.(b.id)).toBe(true)
+      a.transport.learn(b.id, elsewhere)
+      expect(await a.transport.checkAddresses?.(b.id)).toBe(false)
+      expect(await a.transport.checkAddresses?.(gone.id)).toBeUndefined()
+      expect(a.events.linksOf(b.id)).toBe('+')
+    })
+
     test('checkAlive distinguishes live, dead and unknown nodes', async () => {
       const [a, b] = await pair()
       const dead = await start()

@@ -1,0 +1,64 @@
+import { findProblems } from '../../src/registry/doctor/findings.ts'
+import { decodeView, encodeView, type View } from '../../src/wire/view.ts'
+
+const head = { incarnation: 1, version: 2 }
+const view: View = {
+  name: 'b',
+  zone: 'east',
+  library: '1.0.0',
+  addresses: ['/ip4/10.0.0.1/tcp/7400'],
+  options: {
+    broadcastPeriodMs: 1_500,
+    downPeriodMs: 30_000,
+    permdownPeriodMs: 1_200_000,
+    maxEntriesPerNode: 10_000,
+    maxWritesPerSecond: 5_000,
+    maxMetaBytes: 16_384,
+    maxKeyBytes: 256,
+    maxFrameBytes: 262_144,
+    maxSyncChunkBytes: 1_048_576,
+    secrets: ['12ab'],
+    allow: null,
+  },
+  head,
+  isolated: false,
+  frozen: false,
+  stalledMs: 3,
+  neighbours: ['a'],
+  nodes: [
+    {
+      id: 'a',
+      name: 'a',
+      status: 'up',
+      reason: null,
+      suspicion: null,
+      silentMs: 9,
+      head,
+      behindMs: 0,
+      dial: 'failed',
+    },
+  ],
+  services: [
+    {
+      name: 'Mail',
+      counts: { starting: 0, ready: 0, unready: 1, draining: 0, other: 0 },
+      revision: 4,
+      unavailableMs: 900,
+    },
+  ],
+  omitted: { nodes: 0, services: 0 },
+}
+
+/** A valid view, as it travels. */
+export const SAMPLE_VIEW = encodeView({ view, wallMs: 1e12, heldMs: 1 }, 4_096)
+
+/** Decodes the view of a peer, and runs all checks of the doctor on it. */
+export function examineView(bytes: Uint8Array): unknown {
+  const measured = { clockOffsetMs: 0, roundTripMs: 0 }
+  const views = [
+    { id: 'a', ...view, ...measured },
+    { id: 'b', ...decodeView(bytes).view, ...measured },
+  ]
+  const survey = { views, unanswered: [] }
+  return findProblems(survey, survey)
+}

@@ -1,0 +1,38 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { createRegistry } from '../../../src/index.ts'
+import { protocolOf } from '../../../src/transports/libp2p/channels/protocols.ts'
+import { CLUSTER } from '../../cluster-name.ts'
+import { waitFor } from '../../wait-for.ts'
+import { createV2, createV3, type TestTransport } from './harness.ts'
+
+async function start(name: string, { transport }: TestTransport) {
+  const registry = await createRegistry({ name, transport })
+  onTestFinished(() => registry.close())
+  return registry
+}
+
+test.each([
+  [2, createV2],
+  [3, createV3],
+])('on libp2p %i, a node without the view protocol is listed with that reason', async (_, create) => {
+  const asking = await start('new', await create())
+  const made = await createV2({ join: asking.addresses })
+  const old = await start('old', made)
+  await made.node.unhandle(protocolOf(CLUSTER, 'view'))
+  await waitFor(async () => {
+    const { unanswered, findings } = await asking.examine({ timeoutMs: 1_000 })
+    expect(unanswered).toMatchObject([{ id: old.tracker.id, name: 'old', reason: 'unsupported' }])
+    expect(findings).toContainEqual(expect.objectContaining({ code: 'no-answer', severity: 'info' }))
+  })
+})
+
+test('equal secrets and lists have equal fingerprints, of 16 bits for a secret', async () => {
+  const [one, other] = ['the first long secret', 'the second long secret']
+  const [a, b] = [await createV2({ secret: [one, other] }), await createV2({ secret: other })]
+  const [first, second] = [await start('a', a), await start('b', b)]
+  first.reload({ allow: [b.transport.id] })
+  second.reload({ allow: [b.transport.id, a.transport.id] })
+  const { secrets, allow } = a.transport.accessFingerprints!()!
+  expect(secrets.join()).toMatch(/^(\w{4}),(?!\1)\w{4}$/)
+  expect(b.transport.accessFingerprints!()).toEqual({ secrets: [secrets[1]], allow: allow ?? 'a hash' })
+})
