@@ -44,7 +44,7 @@ export function createParts(
     failed: (instance, run) => ports.dispatch('service_unhealthy', { instance, run }),
   })
   const levers = new LeverDesk({ ...options, ...ports, tracker, services, registrations })
-  const doctor = new Doctor(tracker, options.clock, services)
+  const doctor = new Doctor(tracker, options.clock, services, levers)
   return { services, lookups, watches, registrations, levers, doctor }
 }
 

@@ -18,6 +18,8 @@ export interface ViewedOptions {
   readonly secrets: readonly string[] | null
   /** A label of the list `allow`, with the node itself added. Null without a list. */
   readonly allow: string | null
+  /** A label of the list `administrators`. Null if it is empty. */
+  readonly administrators: string | null
 }
 
 /** What one node believes of another. Later versions may add values to each text field. */
@@ -98,6 +100,7 @@ const options = objectOf<ViewedOptions>({
   maxSyncChunkBytes: amount,
   secrets: orNull(listOf(text, MAX_LISTED)),
   allow: orNull(text),
+  administrators: orNull(text),
 })
 
 const node = objectOf<ViewedNode>({

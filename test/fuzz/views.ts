@@ -19,6 +19,7 @@ const view: View = {
     maxSyncChunkBytes: 1_048_576,
     secrets: ['12ab'],
     allow: null,
+    administrators: null,
   },
   head,
   isolated: false,

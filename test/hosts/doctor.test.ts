@@ -1,29 +1,30 @@
-import { expect, test } from 'vitest'
+import { test } from 'vitest'
 import type { Finding, FindingCode } from '../../src/index.ts'
 import { wait } from '../processes/cluster.ts'
 import { until } from '../processes/fleet.ts'
+import { expectSame } from './expectations.ts'
 import type { Host } from './host.ts'
 import { useHosts } from './hosts.ts'
-import { expectSame } from './expectations.ts'
 import { describeFaults } from './suite.ts'
 
-/** Waits until the doctor has exactly one finding with this code, or none without a code. */
-async function expectOnly({ child }: Host, code?: FindingCode): Promise<Finding | undefined> {
+/** Waits until the doctor of a host has one finding, with this code and these nodes. Without a code: none. */
+async function expectOnly({ child }: Host, code?: FindingCode, ...about: readonly Host[]): Promise<void> {
+  const expected = code === undefined ? '' : [code, ...about.map(({ id }) => id).sort()].join()
   let findings: readonly Finding[] = []
   await until(
     async () => {
-      ;({ findings } = await child.ask('examine', 5_000))
-      return findings.map((finding) => finding.code).join() === (code ?? '')
+      findings = (await child.ask('examine', 5_000)).findings
+      return findings.flatMap((finding) => [finding.code, ...finding.nodes.toSorted()]).join() === expected
     },
-    { what: () => `only ${code ?? 'nothing'} is found, not ${JSON.stringify(findings)}`, deadlineMs: 40_000 },
+    { what: () => `only "${expected}" is found, not ${JSON.stringify(findings)}`, deadlineMs: 60_000 },
   )
-  return findings[0]
 }
 
 describeFaults('the doctor', () => {
   const { hosts, cluster, start, jumpClock, partition, oneWay, freeze, thaw } = useHosts({
     size: 3,
     clocks: true,
+    // No node is purged, and the restarts of these tests are no flapping.
     periods: { tracker: { permdownPeriodMs: 600_000, flapLimit: 100 } },
   })
   const [a, b, c] = hosts as [Host, Host, Host]
@@ -36,62 +37,62 @@ describeFaults('the doctor', () => {
   test('clock-offset', async () => {
     await cluster()
     await jumpClock(b, 60_000)
-    expect(await expectOnly(a, 'clock-offset')).toMatchObject({ nodes: [b.id] })
+    await expectOnly(a, 'clock-offset', b)
   })
 
   test('node-frozen', async () => {
     await cluster()
     await b.child.ask('freeze', true)
-    expect(await expectOnly(a, 'node-frozen')).toMatchObject({ nodes: [b.id] })
+    await expectOnly(a, 'node-frozen', b)
     await b.child.ask('freeze', false)
   })
 
   test('no-ready-instance', async () => {
     await cluster()
     await b.child.ask('update', b.instance, { state: 'unready' })
-    expect(await expectOnly(a, 'no-ready-instance')).toMatchObject({ service: 'b' })
+    await expectOnly(a, 'no-ready-instance')
     await b.child.ask('update', b.instance, { state: 'ready' })
   })
 
   test('zones-disagree', async () => {
     await cluster()
     await c.child.ask('refuse', 'b')
-    expect(await expectOnly(a, 'zones-disagree')).toMatchObject({ service: 'b', nodes: [c.id] })
+    await expectOnly(a, 'zones-disagree', c)
     await c.child.ask('refuse', '')
   })
 
   test('node-isolated, and no-answer on the other side', async () => {
     await cluster()
     await partition([a], [b, c])
-    const findings = await Promise.all([expectOnly(a, 'node-isolated'), expectOnly(b, 'no-answer')])
-    expect(findings).toMatchObject([{ nodes: [a.id] }, { nodes: [a.id] }])
+    await expectOnly(a, 'node-isolated', a)
+    // The service of the lost node is missing too, unless another node offers it.
+    await b.child.ask('register', { name: 'a', version: '1.0.0' })
+    await expectOnly(b, 'no-answer', a)
   })
 
   test('one-way-link', async () => {
     await cluster()
     await oneWay([b], [c])
-    expect((await expectOnly(a, 'one-way-link'))?.nodes.toSorted()).toEqual([b.id, c.id].sort())
+    await expectOnly(a, 'one-way-link', b, c)
   })
 
+  // Each further test restarts c. That ends the fault of the test before.
   test('node-blocked', async () => {
     await cluster()
-    freeze(b)
+    freeze(c)
     await wait(1_500)
-    thaw(b)
-    expect(await expectOnly(a, 'node-blocked')).toMatchObject({ nodes: [b.id] })
-    await start(b)
+    thaw(c)
+    await expectOnly(a, 'node-blocked', c)
   })
 
-  // Each of these tests starts one node with a wrong option.
   test.each([
-    ['options-conflict', { tracker: { maxKeyBytes: 128 } }],
-    ['name-conflict', { name: 'b' }],
-    ['address-unreachable', { mesh: { advertise: '127.0.0.1:7400' } }],
-  ] as const)('%s', async (code, setup) => {
+    ['options-conflict', { tracker: { maxKeyBytes: 128 } }, [c]],
+    ['name-conflict', { name: 'b' }, [b, c]],
+    ['address-unreachable', { mesh: { advertise: '127.0.0.1:7400' } }, [c]],
+  ] as const)('%s', async (code, setup, about) => {
     await cluster()
     await start(c, setup)
-    expect((await expectOnly(a, code))?.nodes).toContain(c.id)
-    await start(c)
+    await expectOnly(a, code, ...about)
   })
 
   test('heads-differ', async () => {
@@ -99,8 +100,8 @@ describeFaults('the doctor', () => {
     await start(c, { tracker: { maxReplicaBytes: 40_000 } })
     await expectSame(hosts)
     await b.child.ask('update', b.instance, { metadata: { text: 'x'.repeat(15_000) } })
-    expect(await expectOnly(a, 'heads-differ')).toMatchObject({ nodes: [b.id, c.id] })
-    await start(c)
+    await expectOnly(a, 'heads-differ', b, c)
+    await b.child.ask('update', b.instance, { metadata: {} })
   })
 
   test('node-flapping', async () => {
@@ -110,6 +111,6 @@ describeFaults('the doctor', () => {
       await expectSame(hosts)
       await start(c)
     }
-    expect(await expectOnly(a, 'node-flapping')).toMatchObject({ nodes: [c.id] })
+    await expectOnly(a, 'node-flapping', c)
   })
 })

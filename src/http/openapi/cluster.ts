@@ -15,6 +15,7 @@ const options = object({
   maxSyncChunkBytes: count,
   secrets: orNull(listOf({ ...text, description: 'A label such as "secret 1", never the secret.' })),
   allow: orNull({ ...text, description: 'A hash of the list.' }),
+  administrators: orNull({ ...text, description: 'A hash of the list.' }),
 })
 
 const viewedNode = object({

@@ -4,6 +4,7 @@ import type { Tracker } from '../../tracker/tracker.ts'
 import type { Survey } from '../../tracker/views/types.ts'
 import { checkGiven, checkOptions, checkSignal } from '../check.ts'
 import { freeze } from '../../tracker/diagnostics/diagnostics.ts'
+import type { LeverDesk } from '../levers/lever-desk.ts'
 import type { ServiceState } from '../state/service-state.ts'
 import { findProblems } from './findings.ts'
 import { pauseMsOf } from './look.ts'
@@ -33,9 +34,13 @@ export class Doctor {
   readonly #running = new Map<number, Promise<Examination>>()
   #startedAt = -Infinity
 
-  constructor(tracker: Tracker, clock: Clock, services: ServiceState) {
+  constructor(tracker: Tracker, clock: Clock, services: ServiceState, levers: LeverDesk) {
     const counts = new ServiceCounts({ services, clock, deadlines: tracker.views.deadlines })
-    tracker.views.useServices(() => counts.view())
+    tracker.views.useServices(async () => ({
+      ...(await counts.view()),
+      frozen: services.frozen,
+      administrators: [...levers.administrators],
+    }))
     this.#tracker = tracker
     this.#clock = clock
   }

@@ -4,6 +4,8 @@ import type { ServicesView, ViewedService } from '../../tracker/views/types.ts'
 import type { ServiceRecord } from '../state/service-record.ts'
 import type { ServiceState } from '../state/service-state.ts'
 
+type Counted = Pick<ServicesView, 'services' | 'omitted'>
+
 /** A view of the largest size has room for about as many. */
 const MAX_SERVICES = 8_000
 /** Instances that are counted in one turn of the event loop. */
@@ -23,14 +25,14 @@ export interface ServiceCountsPorts {
 export class ServiceCounts {
   readonly #ports: ServiceCountsPorts
   /** The count that runs, or one that may be used again. */
-  #result: Promise<ServicesView> | undefined
+  #result: Promise<Counted> | undefined
 
   constructor(ports: ServiceCountsPorts) {
     this.#ports = ports
   }
 
   /** Those without a ready instance first, then by name. So all nodes leave out the same services. */
-  view(): Promise<ServicesView> {
+  view(): Promise<Counted> {
     if (this.#result !== undefined) return this.#result
     const { clock, deadlines } = this.#ports
     const startedAt = clock.now()
@@ -41,7 +43,7 @@ export class ServiceCounts {
     return this.#result
   }
 
-  async #count(): Promise<ServicesView> {
+  async #count(): Promise<Counted> {
     const { services, deadlines } = this.#ports
     const unavailable = new Map(
       services.unavailable.list().map(({ name, forMs }) => [name, Math.round(forMs)]),
@@ -59,7 +61,7 @@ export class ServiceCounts {
       await deadlines.wait(0)
     }
     const rows = first.sorted()
-    return { frozen: services.frozen, services: rows, omitted: first.added - rows.length }
+    return { services: rows, omitted: first.added - rows.length }
   }
 }
 

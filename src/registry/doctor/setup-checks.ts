@@ -30,6 +30,7 @@ const OPTION_GROUPS: readonly {
     effect: 'A node with a lower limit may reject writes of the others.',
   },
   { what: 'lists of allowed nodes', names: ['allow'], effect: 'A node ignores those that it does not list.' },
+  { what: 'administrators', names: ['administrators'], effect: 'A lever may act on only some nodes.' },
 ]
 
 /** The views outside of the largest group. */

@@ -112,6 +112,10 @@ export class LeverDesk implements Levers {
     return this.#book.list()
   }
 
+  get administrators(): ReadonlySet<NodeId> {
+    return this.#administrators
+  }
+
   /** Replaces the option `administrators`. The orders of nodes that it no longer lists end. */
   changeAdministrators(administrators: ReadonlySet<NodeId>): void {
     const before = this.#administrators

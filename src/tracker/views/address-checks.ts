@@ -2,17 +2,26 @@ import type { NodeId } from '../../core/frame.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Deadlines } from './deadlines.ts'
 
-/** Nodes whose addresses are checked in one round. */
+/** Nodes whose addresses are checked for one view. */
 const MAX_CHECKS = 16
-/** A view waits so long for the checks. A later view has the other results. */
+/** A view waits so long for a new check. A later view has the result. */
 const WAIT_MS = 200
 /** A lost first packet is sent again after 1 s. */
 const MIN_TIMEOUT_MS = 1_150
-/** Requests cause at most one round of checks in this time. */
-const ROUND_MS = 5_000
+/** Requests repeat a check at most once in this time. A failure is checked sooner, because it may be over. */
+const REPEAT_MS = { accepted: 5_000, failed: 1_000, pending: 1_000 }
+/** An older failure says nothing about the present. */
+const RECENT_MS = 15_000
 
 /** `pending`: there is no answer yet. */
 type Dial = 'accepted' | 'failed' | 'pending'
+
+interface Check {
+  readonly startedAt: number
+  /** Undefined if the transport could not check. */
+  dial: Dial | undefined
+  isRunning: boolean
+}
 
 /**
  * Checks whether other nodes accept connections at their addresses. An open connection does not show this, because the
@@ -21,46 +30,48 @@ type Dial = 'accepted' | 'failed' | 'pending'
 export class AddressChecks {
   readonly #options: ResolvedTrackerOptions
   readonly #deadlines: Deadlines
-  #dials = new Map<NodeId, Dial>()
-  #startedAt = -Infinity
-  #waited: Promise<void> = Promise.resolve()
+  #checks = new Map<NodeId, Check>()
 
   constructor(options: ResolvedTrackerOptions, deadlines: Deadlines) {
     this.#options = options
     this.#deadlines = deadlines
   }
 
-  get #ageMs(): number {
-    return this.#options.clock.now() - this.#startedAt
-  }
-
   /** The results by node. A check without an answer within `probeTimeoutMs` has failed. Never rejects. */
   async results(): Promise<ReadonlyMap<NodeId, Dial>> {
-    if (this.#ageMs >= ROUND_MS) this.#start()
-    await this.#waited
-    const isLate = this.#ageMs >= Math.max(MIN_TIMEOUT_MS, this.#options.probeTimeoutMs)
-    return new Map(
-      [...this.#dials].map(([node, dial]) => [node, dial === 'pending' && isLate ? 'failed' : dial]),
-    )
-  }
-
-  #start(): void {
-    const { clock, transport } = this.#options
-    // A round may begin between the two surveys of an examination. So a recent failure stays until there is a new result.
-    const recent = this.#ageMs < 3 * ROUND_MS ? this.#dials : undefined
-    const dials = new Map<NodeId, Dial>()
-    this.#dials = dials
-    this.#startedAt = clock.now()
+    const { clock, transport, probeTimeoutMs } = this.#options
     const failing = (transport.dials?.() ?? []).map(({ where }) => where)
     const nodes = [...new Set([...transport.neighbours(), ...failing])].slice(0, MAX_CHECKS)
-    const checks = nodes.map(async (node) => {
-      dials.set(node, (recent?.get(node) ?? 'accepted') === 'accepted' ? 'pending' : 'failed')
-      let isAccepted = await transport.checkAddresses?.(node)
-      // One lost packet is no failure.
-      if (isAccepted === false) isAccepted = (await transport.checkAddresses?.(node)) ?? false
-      if (isAccepted === undefined) dials.delete(node)
-      else dials.set(node, isAccepted ? 'accepted' : 'failed')
-    })
-    this.#waited = this.#deadlines.wait(WAIT_MS, Promise.allSettled(checks))
+    const started: Promise<void>[] = []
+    const checks = new Map(nodes.map((node) => [node, this.#checkOf(node, started)]))
+    this.#checks = checks
+    await this.#deadlines.wait(WAIT_MS, Promise.allSettled(started))
+    const lateAt = clock.now() - Math.max(MIN_TIMEOUT_MS, probeTimeoutMs)
+    const results = new Map<NodeId, Dial>()
+    for (const [node, { dial, startedAt }] of checks)
+      if (dial !== undefined) results.set(node, dial === 'pending' && startedAt <= lateAt ? 'failed' : dial)
+    return results
+  }
+
+  /** The last check of a node, or a new one if that is due. Adds a new one to `started`. */
+  #checkOf(node: NodeId, started: Promise<void>[]): Check {
+    const now = this.#options.clock.now()
+    const last = this.#checks.get(node)
+    const ageMs = now - (last?.startedAt ?? -Infinity)
+    if (last !== undefined && (last.isRunning || ageMs < REPEAT_MS[last.dial ?? 'pending'])) return last
+    // The new check may begin at the second survey of an examination. So a recent failure stays until it has a result.
+    const dial = last?.dial === 'failed' && ageMs < RECENT_MS ? 'failed' : 'pending'
+    const check: Check = { startedAt: now, dial, isRunning: true }
+    started.push(this.#run(node, check))
+    return check
+  }
+
+  async #run(node: NodeId, check: Check): Promise<void> {
+    const { transport } = this.#options
+    let isAccepted = await transport.checkAddresses?.(node)
+    // One lost packet is no failure.
+    if (isAccepted === false) isAccepted = (await transport.checkAddresses?.(node)) ?? false
+    check.dial = isAccepted === undefined ? undefined : isAccepted ? 'accepted' : 'failed'
+    check.isRunning = false
   }
 }

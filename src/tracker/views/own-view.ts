@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import { LIBRARY_VERSION } from '../../version.ts'
+import { sha256 } from '../../wire/hash.ts'
 import { MAX_LISTED } from '../../wire/view.ts'
 import type { NodeDiagnostics, TrackerDiagnostics } from '../diagnostics/diagnostics.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
@@ -17,14 +18,14 @@ export interface ViewSources {
 export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): View {
   const { name, zone = null, transport } = options
   const { self, nodes, lateTicks } = sources.diagnostics
-  const { frozen, services, omitted } = sources.services
+  const { frozen, services, omitted, administrators } = sources.services
   const rows = nodes.map((node) => rowOf(node, sources.dials.get(node.id) ?? null))
   return {
     name,
     zone,
     library: LIBRARY_VERSION,
     addresses: transport.addresses().slice(0, MAX_LISTED),
-    options: viewedOptions(options),
+    options: viewedOptions(options, administrators),
     head: { incarnation: self.incarnation, version: self.version },
     isolated: sources.isolated,
     frozen,
@@ -56,7 +57,7 @@ function rankOf({ status, reason, suspicion, behindMs, dial }: ViewedNode): numb
   return dial === null ? 2 : 1
 }
 
-function viewedOptions(options: ResolvedTrackerOptions): ViewedOptions {
+function viewedOptions(options: ResolvedTrackerOptions, administrators: readonly NodeId[]): ViewedOptions {
   const access = options.transport.accessFingerprints?.()
   return {
     broadcastPeriodMs: options.broadcastPeriodMs,
@@ -70,5 +71,7 @@ function viewedOptions(options: ResolvedTrackerOptions): ViewedOptions {
     maxSyncChunkBytes: options.maxSyncChunkBytes,
     secrets: access?.secrets.slice(0, MAX_LISTED) ?? null,
     allow: access?.allow ?? null,
+    administrators:
+      administrators.length === 0 ? null : sha256(administrators.toSorted().join(), 'hex').slice(0, 12),
   }
 }

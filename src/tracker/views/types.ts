@@ -44,4 +44,7 @@ export interface Survey {
 }
 
 /** The part of a view that the registry knows. `omitted`: number of further services. */
-export type ServicesView = Pick<View, 'frozen' | 'services'> & { readonly omitted: number }
+export type ServicesView = Pick<View, 'frozen' | 'services'> & {
+  readonly omitted: number
+  readonly administrators: readonly NodeId[]
+}

@@ -41,7 +41,8 @@ export class Views {
   readonly #ports: ViewsPorts
   readonly #server: ViewServer
   readonly #addressChecks: AddressChecks
-  #services = (): Promise<ServicesView> => Promise.resolve({ frozen: false, services: [], omitted: 0 })
+  #services = (): Promise<ServicesView> =>
+    Promise.resolve({ frozen: false, services: [], omitted: 0, administrators: [] })
 
   constructor(options: ResolvedTrackerOptions, ports: ViewsPorts) {
     this.#options = options

@@ -57,15 +57,23 @@ test('one-way-link: the packets from one node to another are lost', () =>
 
 test('one-way-link: a firewall lets connections through in one direction', () =>
   scenario(async ([a, b, c]) => {
-    b.transport.checkAddresses = (node) => Promise.resolve(node !== c.id)
+    let isBlocked = true
+    b.transport.checkAddresses = (node) => Promise.resolve(node !== c.id || !isBlocked)
     expect((await only(a, 'one-way-link')).evidence[0]).toBe(
       'connections from b to c fail, but the other direction works',
     )
+    isBlocked = false
+    expect(summariesOf(await examine(a))).toEqual([])
   }))
 
 test.each([
   ['periods', { downPeriodMs: 60_000 }, 'downPeriodMs is 60000 on c'],
   ['limits', { maxKeyBytes: 128 }, 'maxKeyBytes is 128 on c'],
+  [
+    'administrators',
+    { administrators: ['a-1'] },
+    expect.stringMatching(/^administrators is \w{12} on c$/) as string,
+  ],
 ])('options-conflict: different %s', (_, options, evidence) =>
   scenario(
     async ([a, , c]) => {

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { createRegistry } from '../../../src/index.ts'
 import { protocolOf } from '../../../src/transports/libp2p/channels/protocols.ts'
+import { libp2pTransport } from '../../../src/transports/libp2p/index.ts'
 import { CLUSTER } from '../../cluster-name.ts'
 import { waitFor } from '../../wait-for.ts'
 import { createV2, createV3, type TestTransport } from './harness.ts'
@@ -28,11 +29,11 @@ test.each([
 
 test('equal secrets and lists have equal fingerprints, of 16 bits for a secret', async () => {
   const [one, other] = ['the first long secret', 'the second long secret']
-  const [a, b] = [await createV2({ secret: [one, other] }), await createV2({ secret: other })]
-  const [first, second] = [await start('a', a), await start('b', b)]
-  first.reload({ allow: [b.transport.id] })
-  second.reload({ allow: [b.transport.id, a.transport.id] })
-  const { secrets, allow } = a.transport.accessFingerprints!()!
+  const [a, b] = [await libp2pTransport({ secret: [one, other] }), await libp2pTransport({ secret: other })]
+  onTestFinished(async () => void (await Promise.all([a.stop(), b.stop()])))
+  a.reload({ allow: [b.id] })
+  b.reload({ allow: [b.id, a.id] })
+  const { secrets, allow } = a.accessFingerprints!()!
   expect(secrets.join()).toMatch(/^(\w{4}),(?!\1)\w{4}$/)
-  expect(b.transport.accessFingerprints!()).toEqual({ secrets: [secrets[1]], allow: allow ?? 'a hash' })
+  expect(b.accessFingerprints!()).toEqual({ secrets: [secrets[1]], allow: allow ?? 'a hash' })
 })
