@@ -30,7 +30,7 @@ test.each([
 test('equal secrets and lists have equal fingerprints, of 16 bits for a secret', async () => {
   const [one, other] = ['the first long secret', 'the second long secret']
   const [a, b] = [await libp2pTransport({ secret: [one, other] }), await libp2pTransport({ secret: other })]
-  onTestFinished(async () => void (await Promise.all([a.stop(), b.stop()])))
+  for (const transport of [a, b]) onTestFinished(() => transport.stop())
   a.reload({ allow: [b.id] })
   b.reload({ allow: [b.id, a.id] })
   const { secrets, allow } = a.accessFingerprints!()!
