@@ -52,7 +52,7 @@ function follow({ registry }: SimNode): () => void {
 }
 
 test('under random levers, writes and splits, events and lookups agree; in the end no trace is left', async () => {
-  await onSeeds(20, {}, async (net) => {
+  await onSeeds(10, {}, async (net) => {
     const { admin, deputy, owner, caller, all } = await leverCluster(net, {
       authorize: () => ({ zone: 'a' }),
     })

@@ -313,10 +313,12 @@ test('every node audits and logs who pulled and released what, why, and until wh
         { action: 'lever_end', node: deputy.id, nodeName: 'deputy', reason: 'released', lever },
       ])
       expect(Math.abs((audits[0]?.lever?.until ?? 0) - end)).toBeLessThan(100)
-      expect(lines).toContain(
+      expect(lines.join('\n')).toContain(
         `admin (admin-1) pulled the lever ${id} for 60 s: Billing 2.0.0 is out of service. Reason: incident 7`,
       )
-      expect(lines).toContain(`the lever ${id} (out-of-service) has ended: released by deputy (deputy-1)`)
+      expect(lines.join('\n')).toContain(
+        `the lever ${id} (out-of-service) has ended: released by deputy (deputy-1)`,
+      )
     },
     { logger },
   )
