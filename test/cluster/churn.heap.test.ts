@@ -113,7 +113,13 @@ describe('C8: names that are used only once', () => {
   test('after the purge, nothing remains of hundreds of nodes that left, were killed or vanished', async () => {
     using net = new SimulatedNetwork({ seed: 1, logLimit: 10 })
     const random = net.random.fork('C8')
-    const options = { downPeriodMs: 6_000, permdownPeriodMs: 20_000, flush: 'eager', maxNodes: 50 } as const
+    const options = {
+      downPeriodMs: 6_000,
+      permdownPeriodMs: 20_000,
+      flush: 'eager',
+      maxNodes: 50,
+      maxJournalBytes: 100_000,
+    } as const
     const stay = (await cluster(3, { net, ...options })) as Three
     const [a] = stay
     const forget = (nodes: readonly SimNode[]): void => nodes.forEach((node) => node.forgetEvents())

@@ -18,7 +18,7 @@ export interface Stamp extends Sized {
 }
 
 /** A node in one of its lives, with the name that it had. */
-export interface Subject {
+interface Subject {
   readonly node: NodeId
   readonly nodeName: string
   readonly incarnation: number
