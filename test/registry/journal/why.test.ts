@@ -219,3 +219,17 @@ test('a moment before the start of the node is not known, and one in the future 
   expect(() => a.registry.why('Billing', undefined, { at: a.clock.wallNow() + 1 })).toThrow('future')
   expect(() => a.registry.why('Billing', undefined, { at: Number.NaN })).toThrow('must be a time')
 })
+
+test('a stale instance does not age during a freeze', async () => {
+  using net = new SimulatedNetwork({ seed: 1 })
+  const [{ registry, clock }] = (await cluster(2, { net, stale: 'keep-last', maxStaleMs: 5_000 })) as Two
+  registry.register(BILLING).update({ state: 'unready' })
+  registry.freeze()
+  await net.run(10_000)
+  const at = clock.wallNow()
+  expect(registry.lookup('Billing')).toMatchObject({ ok: true, stale: true })
+  await net.run(1)
+  registry.unfreeze()
+  expect(registry.why('Billing', undefined, { at }).explanations).toMatchObject([{ reason: 'stale' }])
+  expect(registry.why('Billing').explanations).toMatchObject([{ reason: 'state' }])
+})
