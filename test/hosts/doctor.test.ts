@@ -74,6 +74,8 @@ describeFaults('the doctor', () => {
     await cluster()
     await oneWay([b], [c])
     await expectOnly(a, 'one-way-link', b, c)
+    // The request of b must travel through a.
+    await expectOnly(b, 'one-way-link', b, c)
   })
 
   // Each further test restarts c. That ends the fault of the test before.

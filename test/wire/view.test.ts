@@ -1,0 +1,41 @@
+import { expect, test } from 'vitest'
+import { decodeView, encodeView } from '../../src/wire/view.ts'
+import { SAMPLE_VIEW } from '../fuzz/views.ts'
+
+const changed = (from: string, to: string): Uint8Array => {
+  const text = Buffer.from(SAMPLE_VIEW).toString()
+  expect(text).toContain(from)
+  return Buffer.from(text.replace(from, to))
+}
+
+test.each([
+  ['an escape sequence', '"name":"b"', '"name":"\\u001b[2J"'],
+  ['a negative time', '"silentMs":9', '"silentMs":-9'],
+  ['an infinite number', '"revision":4', '"revision":1e999'],
+  ['a text for a flag', '"frozen":false', '"frozen":"no"'],
+  ['a missing field', '"isolated":false,', ''],
+  ['too many secrets', '["12ab"]', JSON.stringify(Array<string>(9).fill('12ab'))],
+])('a view with %s is invalid', (_, from, to) => {
+  expect(() => decodeView(changed(from, to))).toThrow(
+    expect.objectContaining({ code: 'ROLLCALL_FRAME_INVALID' }),
+  )
+})
+
+test('fields of later versions are dropped', () => {
+  const later = changed('"zone":"east"', '"zone":"east","id":"a","__proto__":{"later":1}')
+  expect(decodeView(later)).toStrictEqual(decodeView(SAMPLE_VIEW))
+})
+
+test('a view never exceeds its size, and counts the rows that it leaves out', () => {
+  const sample = decodeView(SAMPLE_VIEW)
+  const nodes = Array.from({ length: 100 }, () => ({ ...sample.view.nodes[0]!, name: 'größe'.repeat(9) }))
+  const services = Array.from({ length: 100 }, () => sample.view.services[0]!)
+  const neighbours = Array.from({ length: 1_000 }, (_, at) => `node-${at}`)
+  for (let maxBytes = 4_096; maxBytes < 8_000; maxBytes += 37) {
+    const bytes = encodeView({ ...sample, view: { ...sample.view, nodes, services, neighbours } }, maxBytes)
+    const { view } = decodeView(bytes)
+    expect(bytes.length).toBeLessThanOrEqual(maxBytes)
+    expect(Math.min(view.nodes.length, view.services.length, view.neighbours.length)).toBeGreaterThan(0)
+    expect(view.omitted).toEqual({ nodes: 100 - view.nodes.length, services: 100 - view.services.length })
+  }
+})
