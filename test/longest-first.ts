@@ -6,6 +6,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
  * for them.
  */
 const LONG: readonly string[] = [
+  'test/hosts/drills.test.ts',
   'test/processes/rolling.test.ts',
   'test/transports/libp2p/contract.test.ts',
   'test/hostile/floods.test.ts',

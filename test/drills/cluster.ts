@@ -56,11 +56,16 @@ export class Machine {
   }
 
   /** Waits until its process has seen something, at or after `since`. Returns the first such mark. */
-  async sees(kind: Mark['kind'], about: Machine | undefined, since: number): Promise<Mark> {
-    const fits = (mark: Mark) => mark.kind === kind && (about === undefined || mark.node === about.name)
+  async sees(
+    kind: Mark['kind'] | readonly Mark['kind'][],
+    about: Machine | undefined,
+    since: number,
+  ): Promise<Mark> {
+    const fits = (mark: Mark) =>
+      [kind].flat().includes(mark.kind) && (about === undefined || mark.node === about.name)
     let found: Mark | undefined
     await until(async () => (found = (await this.child.ask('marks', since)).find(fits)) !== undefined, {
-      what: `${this.name} sees ${kind} of ${about?.name ?? 'any node'}`,
+      what: `${this.name} sees ${[kind].flat().join(' or ')} of ${about?.name ?? 'any node'}`,
     })
     return found!
   }
@@ -86,13 +91,13 @@ export class Cluster {
   readonly client: Machine
   readonly servers: readonly [Machine, Machine, Machine]
   readonly machines: readonly Machine[]
-  readonly #options: ClusterOptions
+  readonly options: ClusterOptions
   readonly #fleet: Fleet<MemberCommands>
 
   private constructor(lab: Lab, folder: string, script: URL, options: ClusterOptions) {
     this.lab = lab
     this.folder = folder
-    this.#options = options
+    this.options = options
     this.#fleet = new Fleet(script, ['--expose-gc'])
     this.ops = new Machine(1, 'ops-1', 'a', folder)
     this.client = new Machine(2, 'orders-1', 'a', folder)
@@ -104,19 +109,24 @@ export class Cluster {
     this.machines = [this.ops, this.client, ...this.servers]
   }
 
-  /** Gives `use` a cluster whose nodes agree and whose client calls the service. Removes all of it afterwards. */
-  static async with<T>(options: ClusterOptions, use: (cluster: Cluster) => Promise<T>): Promise<T> {
+  /** Starts a cluster whose nodes agree, and whose client calls the service. */
+  static async open(options: ClusterOptions): Promise<Cluster> {
     const script = await bundled(new URL('./member.ts', import.meta.url))
     const lab = await Lab.open(5)
     const cluster = new Cluster(lab, await mkdtemp(join(tmpdir(), 'rollcall-drill-')), script, options)
     try {
       await cluster.#form()
-      return await use(cluster)
-    } finally {
-      await cluster.#fleet.end()
-      await lab.close()
-      await rm(cluster.folder, { recursive: true, force: true })
+      return cluster
+    } catch (error) {
+      await cluster.close()
+      throw error
     }
+  }
+
+  async close(): Promise<void> {
+    await this.#fleet.end()
+    await this.lab.close()
+    await rm(this.folder, { recursive: true, force: true })
   }
 
   async #form(): Promise<void> {
@@ -127,7 +137,7 @@ export class Cluster {
     }
     await Promise.all(this.machines.map((machine) => this.#start(machine, {})))
     await this.settle()
-    await this.client.child.ask('call', this.#options.callTimeoutMs)
+    await this.client.child.ask('call', this.options.callTimeoutMs)
     for (const server of this.servers) await this.client.sees('call_served', server, 0)
   }
 
@@ -154,9 +164,9 @@ export class Cluster {
       env: { XDG_RUNTIME_DIR: folder },
     })
     machine.child = child
-    if (this.#options.isUrgent) raisePriority(child.pid)
+    if (this.options.isUrgent) raisePriority(child.pid)
     const options = {
-      ...this.#options.registry,
+      ...this.options.registry,
       name,
       zone,
       listen: `${ip}:7400`,
@@ -166,7 +176,7 @@ export class Cluster {
       stateFile: join(machine.path('data'), 'state'),
       administrators: [this.ops.id],
     }
-    const http = { host: ip, token: TOKEN, adminToken: ADMIN_TOKEN, ...this.#options.http }
+    const http = { host: ip, token: TOKEN, adminToken: ADMIN_TOKEN, ...this.options.http }
     machine.id = await child.ask('open', options, machine.path('secret'), http)
     if (!this.servers.includes(machine)) return
     const probeFile = join(machine.path('data'), 'probe')

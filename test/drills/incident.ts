@@ -2,15 +2,22 @@ import assert from 'node:assert/strict'
 import type { CreateRegistryOptions } from '../../src/index.ts'
 import { monotonicNow } from '../processes/child-protocol.ts'
 import { until } from '../processes/fleet.ts'
-import { Cluster, type Machine } from './cluster.ts'
+import type { Cluster, ClusterOptions, Machine } from './cluster.ts'
 import type { Drill, Result } from './result.ts'
-import { isRaised, readRunbook, type Runbook, type Section, type Step } from './runbook.ts'
+import { readRunbook, valueOf, type Runbook, type Section, type Step } from './runbook.ts'
 import { installCommands, runShell, type ShellRun } from './shell.ts'
 import { timelineOf, type Timeline } from './timeline.ts'
 import { SERVICE, type Mark } from './trace.ts'
 
-/** A silent node is down after 4 s, not 30 s. With shorter periods, the nodes suspect each other on a busy machine. */
-const PERIODS = { profile: 'lan', maxBackoffMs: 500 } as const satisfies CreateRegistryOptions
+/**
+ * A silent node is down after 4 s, not 30 s. With shorter periods, the nodes suspect each other on a busy machine. The
+ * restarts of several drills in one cluster must not count as flapping.
+ */
+const OPTIONS: ClusterOptions = {
+  registry: { profile: 'lan', maxBackoffMs: 500, flapLimit: 100 },
+  callTimeoutMs: 2_000,
+  isUrgent: true,
+}
 
 /** The service works again when this many calls in a row succeed at their first attempt. */
 const GOOD_CALLS = 6
@@ -32,12 +39,15 @@ export class Incident {
   /** Monotonic ms. */
   faultAt = NaN
   readonly #runbook: Runbook
+  /** The value of the metric of the page on each machine, before the fault. */
+  readonly #metricBefore: ReadonlyMap<Machine, number>
   readonly #steps: Step[]
   #evidenceAt = NaN
   #restoredAt = NaN
   #timeline: Timeline | undefined
 
-  constructor(cluster: Cluster, runbook: Runbook) {
+  constructor(cluster: Cluster, runbook: Runbook, metricBefore: ReadonlyMap<Machine, number>) {
+    this.#metricBefore = metricBefore
     this.cluster = cluster
     this.#runbook = runbook
     this.#steps = [...runbook.steps]
@@ -49,15 +59,18 @@ export class Incident {
   }
 
   /** Waits for the first sign of the fault. */
-  async evidence(observer: Machine, kind: Mark['kind'], about?: Machine): Promise<void> {
+  async evidence(observer: Machine, kind: Parameters<Machine['sees']>[0], about?: Machine): Promise<void> {
     this.#evidenceAt = (await observer.sees(kind, about, this.faultAt)).at
   }
 
   /** Runs the first step of the page. The metric and the finding that the page names must show. */
   async notice(options: StepOptions & { readonly metricOn?: Machine }): Promise<void> {
     const { metric, finding } = this.#runbook
-    const { child } = options.metricOn ?? this.cluster.ops
-    await until(async () => isRaised(await child.ask('metrics'), metric), { what: `${metric} is above 0` })
+    const { metricOn = this.cluster.ops } = options
+    const before = this.#metricBefore.get(metricOn)!
+    await until(async () => valueOf(await metricOn.child.ask('metrics'), metric) > before, {
+      what: `${metric} rises`,
+    })
     const shows = [...(options.shows ?? []), ...this.#findingPattern(finding)]
     await this.look('How it shows', { ...options, shows })
   }
@@ -185,16 +198,21 @@ function faultOf(step: Step, run: ShellRun, { shows = [], hides = [] }: StepOpti
 }
 
 /** Returns the drill of a runbook. `play` makes the fault happen, and follows the page. */
-export const incidentDrill =
-  (name: string, play: (incident: Incident) => Promise<void>, periods?: CreateRegistryOptions): Drill =>
-  () =>
-    Cluster.with(
-      { registry: { ...PERIODS, ...periods }, callTimeoutMs: 2_000, isUrgent: true },
-      async (cluster) => {
-        await installCommands(cluster)
-        const incident = new Incident(cluster, readRunbook(name))
-        await play(incident)
-        await cluster.settle()
-        return await incident.result()
-      },
-    )
+export const incidentDrill = (
+  name: string,
+  play: (incident: Incident) => Promise<void>,
+  special?: CreateRegistryOptions,
+): Drill => ({
+  options: special === undefined ? OPTIONS : { ...OPTIONS, registry: { ...OPTIONS.registry, ...special } },
+  async run(cluster) {
+    await installCommands(cluster)
+    const runbook = readRunbook(name)
+    const before = new Map<Machine, number>()
+    for (const each of cluster.machines)
+      before.set(each, valueOf(await each.child.ask('metrics'), runbook.metric))
+    const incident = new Incident(cluster, runbook, before)
+    await play(incident)
+    await cluster.settle()
+    return await incident.result()
+  },
+})

@@ -1,13 +1,17 @@
 import { markdownTable } from '../../bench/markdown.ts'
 import shareCompiledCode from '../bundled.ts'
 import { whyNot } from '../hosts/lab.ts'
+import { Cluster } from './cluster.ts'
 import { INCIDENTS } from './incidents/incidents.ts'
 import type { Drill, Result } from './result.ts'
-import { STORMS } from './storms/storms.ts'
+import { stormsWith } from './storms/storms.ts'
 
 // `npm run drill -- <name> …` runs drills, one after the other, and prints what they measured. Without a name it runs all.
 
-const DRILLS = new Map<string, Drill>(Object.entries({ ...INCIDENTS, ...STORMS }))
+/** The rounds, 3 s each, take longer than a lease lasts. */
+const SIZES = { watches: 10_000, instances: 5_000, leaseMs: 16_000, rounds: 7 }
+
+const DRILLS = new Map<string, Drill>(Object.entries({ ...INCIDENTS, ...stormsWith(SIZES) }))
 
 const time = (ms: number | undefined): string =>
   ms === undefined ? '–' : `${Math.round(ms).toLocaleString('en')} ms`
@@ -24,6 +28,15 @@ function timelineRows([name, { timeline }]: [string, Result]): string[][] {
   if (timeline === undefined) return []
   const { evidenceMs, revisionMs, resolverMs, lastAttemptMs, removalMs } = timeline
   return [[name, ...[evidenceMs, revisionMs, resolverMs, lastAttemptMs, removalMs].map(time)]]
+}
+
+async function runAlone({ options, run }: Drill): Promise<Result> {
+  const cluster = await Cluster.open(options)
+  try {
+    return await run(cluster)
+  } finally {
+    await cluster.close()
+  }
 }
 
 function refuse(reason: string): never {
@@ -46,7 +59,7 @@ const failures: string[][] = []
 for (const name of names) {
   process.stderr.write(`${name} …\n`)
   try {
-    results.push([name, await DRILLS.get(name)!()])
+    results.push([name, await runAlone(DRILLS.get(name)!)])
   } catch (error) {
     process.stderr.write(`${name} FAILED: ${error instanceof Error ? error.stack : String(error)}\n`)
     failures.push([name, 'FAILED', '', '', ''])

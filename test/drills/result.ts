@@ -1,4 +1,5 @@
 import type { Block } from '../../bench/cluster/blocks.ts'
+import type { Cluster, ClusterOptions } from './cluster.ts'
 import type { Timeline } from './timeline.ts'
 
 /** What a drill has measured. Times are ms since the fault. */
@@ -13,5 +14,9 @@ export interface Result {
   readonly block?: Block
 }
 
-/** Makes a fault or a storm happen. Rejects if the outcome is wrong. */
-export type Drill = () => Promise<Result>
+export interface Drill {
+  /** The cluster that it needs. */
+  readonly options: ClusterOptions
+  /** Makes a fault or a storm happen. Rejects if the outcome is wrong. */
+  readonly run: (cluster: Cluster) => Promise<Result>
+}

@@ -15,7 +15,7 @@ export interface Step extends Snippet {
 /** What a drill takes from the text of a runbook. */
 export interface Runbook {
   readonly steps: readonly Step[]
-  /** A series that the incident raises above 0, such as `rollcall_nodes{status="down"}`. */
+  /** A series that the incident raises, such as `rollcall_nodes{status="down"}`. */
   readonly metric: string
   /** The code of the finding that the doctor must report. Undefined: the page names none. */
   readonly finding: string | undefined
@@ -46,11 +46,11 @@ export function readRunbook(name: string): Runbook {
   return { steps, metric, finding }
 }
 
-/** Whether the text of Prometheus has a sample above 0 with the name and the labels of this series. */
-export function isRaised(metrics: string, series: string): boolean {
+/** The sum of all samples with the name and the labels of this series, in the text of Prometheus. */
+export function valueOf(metrics: string, series: string): number {
   const [name = '', ...labels] = series.split(/[{,}]/).filter((part) => part !== '')
   return metrics
     .split('\n')
     .filter((line) => line.split(/[{ ]/)[0] === name && labels.every((label) => line.includes(label)))
-    .some((line) => Number(line.split(' ').at(-1)) > 0)
+    .reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0)
 }

@@ -18,7 +18,7 @@ const SYSTEMCTL = '#!/bin/sh\necho "systemctl $*"\n'
 export async function installCommands({ folder }: Cluster): Promise<void> {
   const main = fileURLToPath(await bundled(new URL('../../src/cli/main.ts', import.meta.url)))
   const bin = join(folder, 'bin')
-  await mkdir(bin)
+  await mkdir(bin, { recursive: true })
   await writeFile(join(bin, 'rollcall'), `#!/bin/sh\nexec '${process.execPath}' '${main}' "$@"\n`, {
     mode: 0o755,
   })

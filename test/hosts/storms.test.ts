@@ -1,10 +1,15 @@
 import { expect, test } from 'vitest'
-import { STORMS } from '../drills/storms/storms.ts'
+import { useSharedCluster } from '../drills/shared-cluster.ts'
+import { stormsWith } from '../drills/storms/storms.ts'
 import { describeFaults } from './suite.ts'
+
+/** Smaller than in `npm run drill`. The leases are so long that no busy machine makes a renewal late. */
+const SIZES = { watches: 1_000, instances: 1_000, leaseMs: 600_000, rounds: 2 }
 
 // A busy machine makes blocks longer. So only `npm run drill` reports them.
 describeFaults('a storm loses nothing that is established', () => {
-  test.each(Object.entries(STORMS))('%s', async (_name, drill) => {
-    expect((await drill()).failed).toBe(0)
+  const run = useSharedCluster()
+  test.each(Object.entries(stormsWith(SIZES)))('%s', async (_name, drill) => {
+    expect((await run(drill)).failed).toBe(0)
   })
 })

@@ -1,9 +1,9 @@
 import { incidentDrill } from '../incident.ts'
-import { diskFull, flappingNode, secretOrIdentity } from './machines.ts'
+import { CRASHES, diskFull, flappingNode, secretOrIdentity } from './machines.ts'
 import { splitBrain, zoneUnreachable } from './network.ts'
 import { badRollout, drainingStuck, probesFailing, zeroEndpoints } from './services.ts'
 
-/** The drills of the runbooks, by the name of the page. */
+/** The drills of the runbooks, by the name of the page. `disk-full` leaves a process on another disk, so it is the last with the usual options. */
 export const INCIDENTS = Object.fromEntries(
   (
     [
@@ -15,7 +15,7 @@ export const INCIDENTS = Object.fromEntries(
       ['bad-rollout', badRollout],
       ['disk-full', diskFull],
       ['split-brain', splitBrain, { permdownPeriodMs: 6_000 }],
-      ['flapping-node', flappingNode],
+      ['flapping-node', flappingNode, { flapLimit: CRASHES - 1, flapWindowMs: 600_000 }],
     ] as const
   ).map(([name, play, periods]) => [name, incidentDrill(name, play, periods)]),
 )

@@ -7,8 +7,8 @@ import type { Incident } from '../incident.ts'
 import { ALL_READY } from './outputs.ts'
 
 const DISK_BYTES = 64 * 1024
-/** One more than the default of `flapLimit`. */
-const CRASHES = 6
+/** A node is flapping after this many crashes. By default it needs 6, and each start costs a second of CPU time. */
+export const CRASHES = 3
 
 /** A server restarts with a damaged identity file, and with a secret of the past. */
 export async function secretOrIdentity(incident: Incident): Promise<void> {

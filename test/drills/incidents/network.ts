@@ -4,6 +4,9 @@ import { until } from '../../processes/fleet.ts'
 import type { Incident } from '../incident.ts'
 import { NO_LEVER } from './outputs.ts'
 
+/** The signs of a silent node. A busy observer waits longer with its suspicion, so the node may be down first. */
+const SILENCE = ['suspected', 'service_down'] as const
+
 /** The link between the zones fails. */
 export async function zoneUnreachable(incident: Incident): Promise<void> {
   const { cluster } = incident
@@ -12,7 +15,7 @@ export async function zoneUnreachable(incident: Incident): Promise<void> {
   incident.variables['ZONE'] = far.zone
   incident.begin()
   await cluster.splitZones()
-  await incident.evidence(client, 'suspected', far)
+  await incident.evidence(client, SILENCE, far)
   await client.finds([near])
   await incident.restored()
   await incident.traceOut(far, 'removed')
@@ -41,7 +44,7 @@ export async function splitBrain(incident: Incident): Promise<void> {
   await until(async () => (await far.child.ask('count', 'Old')) === 3, { what: 'the other side has Old' })
   incident.begin()
   await cluster.splitZones()
-  await incident.evidence(client, 'suspected', far)
+  await incident.evidence(client, SILENCE, far)
   for (const machine of machines) {
     const others = machines.filter(({ zone }) => zone !== machine.zone)
     for (const other of others) await machine.sees('node_purged', other, incident.faultAt)

@@ -53,9 +53,10 @@ let reconnections = 0
 function send(url: string, method: string, token: string, body?: object): Promise<number | undefined> {
   const headers = { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' }
   return new Promise((resolve, reject) => {
-    request(url, { method, headers, agent }, (response) => resolve(response.resume().statusCode))
-      .on('error', reject)
-      .end(JSON.stringify(body ?? {}))
+    const sent = request(url, { method, headers, agent }, (response) => resolve(response.resume().statusCode))
+    // A server may close an idle connection just when the client uses it again.
+    sent.on('error', (error) => (sent.reusedSocket ? resolve(send(url, method, token, body)) : reject(error)))
+    sent.end(JSON.stringify(body ?? {}))
   })
 }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { bundled } from '../../bundled.ts'
 import { monotonicNow } from '../../processes/child-protocol.ts'
 import { Fleet, until, type Child } from '../../processes/fleet.ts'
-import { Cluster, type Machine } from '../cluster.ts'
+import type { Cluster, Machine } from '../cluster.ts'
 import type { Drill } from '../result.ts'
 import type { CrowdCommands } from './crowd.ts'
 
@@ -35,30 +35,30 @@ export interface Storm {
 }
 
 /** Returns the drill of a storm. It asserts that nothing established is lost, and measures the longest block. */
-export const stormDrill =
-  ({ victims = () => [], prepare }: Storm): Drill =>
-  () =>
-    Cluster.with(OPTIONS, async (cluster) => {
-      const fleet = new Fleet<CrowdCommands>(await bundled(new URL('./crowd.ts', import.meta.url)))
-      try {
-        // The crowd shares a machine with the node of the operator. The switch of the lab is too slow for it.
-        const storm = await prepare(cluster, fleet.spawn({ through: cluster.launcher(cluster.ops) }))
-        const others = cluster.machines.filter((machine) => !victims(cluster).includes(machine))
-        for (const { child } of others) await child.ask('watchLoop')
-        const startedAt = monotonicNow()
-        await storm()
-        const restoredMs = monotonicNow() - startedAt
-        await cluster.client.sees('call_served', undefined, monotonicNow())
-        const blocks = await Promise.all(cluster.machines.map(({ child }) => child.ask('takeBlocks')))
-        for (const machine of others) await assertNothingLost(machine, others, startedAt)
-        const calls = await cluster.calls(startedAt)
-        assert.equal(calls.failed, 0, 'calls failed')
-        const longest = (time: 'wallMs' | 'cpuMs') => Math.max(...blocks.map((block) => block[time]))
-        return { restoredMs, ...calls, block: { wallMs: longest('wallMs'), cpuMs: longest('cpuMs') } }
-      } finally {
-        await fleet.end()
-      }
-    })
+export const stormDrill = ({ victims = () => [], prepare }: Storm): Drill => ({
+  options: OPTIONS,
+  async run(cluster) {
+    const fleet = new Fleet<CrowdCommands>(await bundled(new URL('./crowd.ts', import.meta.url)))
+    try {
+      // The crowd shares a machine with the node of the operator. The switch of the lab is too slow for it.
+      const storm = await prepare(cluster, fleet.spawn({ through: cluster.launcher(cluster.ops) }))
+      const others = cluster.machines.filter((machine) => !victims(cluster).includes(machine))
+      await Promise.all(others.map(({ child }) => child.ask('watchLoop')))
+      const startedAt = monotonicNow()
+      await storm()
+      const restoredMs = monotonicNow() - startedAt
+      await cluster.client.sees('call_served', undefined, monotonicNow())
+      const blocks = await Promise.all(cluster.machines.map(({ child }) => child.ask('takeBlocks')))
+      for (const machine of others) await assertNothingLost(machine, others, startedAt)
+      const calls = await cluster.calls(startedAt)
+      assert.equal(calls.failed, 0, 'calls failed')
+      const longest = (time: 'wallMs' | 'cpuMs') => Math.max(...blocks.map((block) => block[time]))
+      return { restoredMs, ...calls, block: { wallMs: longest('wallMs'), cpuMs: longest('cpuMs') } }
+    } finally {
+      await fleet.end()
+    }
+  },
+})
 
 async function assertNothingLost(
   observer: Machine,

@@ -6,10 +6,19 @@ import type { CrowdCommands } from './crowd.ts'
 import { allCount, STORM, stormDrill } from './storm.ts'
 
 const FLEET = 200
-const WATCHES = 10_000
-const LARGE = { instances: 5_000, readers: 20 }
-/** The rounds take longer than a lease lasts. */
-const LEASES = { count: 1_000, leaseMs: 11_000, periodMs: 3_000, rounds: 4 }
+/** Watches that ask for the large service. */
+const READERS = 20
+const LEASES = { count: 1_000, periodMs: 3_000 }
+
+export interface StormSizes {
+  /** Watches that reconnect. */
+  readonly watches: number
+  /** Instances of the large service. */
+  readonly instances: number
+  readonly leaseMs: number
+  /** How often each lease is renewed. */
+  readonly rounds: number
+}
 
 /** Waits until all watches are connected, and have the same snapshot. That must not be `old`. Returns its id. */
 async function allAgree(crowd: Child<CrowdCommands>, reconnections: number, old = ''): Promise<string> {
@@ -27,7 +36,7 @@ async function allAgree(crowd: Child<CrowdCommands>, reconnections: number, old 
 }
 
 /** The storms, by name. */
-export const STORMS = {
+export const stormsWith = ({ watches, instances, leaseMs, rounds }: StormSizes) => ({
   /** Two processes with 100 registrations each are killed, and start again. */
   'fleet-restart': stormDrill({
     victims: ({ servers }) => servers.slice(1),
@@ -52,13 +61,13 @@ export const STORMS = {
   /** All watches lose their connection and continue. Then the service changes, and each must get the change. */
   'watches-reconnect': stormDrill({
     async prepare({ ops, servers }, crowd) {
-      await crowd.ask('watch', `${ops.url}/v1/watch/Watched`, WATCHES)
+      await crowd.ask('watch', `${ops.url}/v1/watch/Watched`, watches)
       const first = await allAgree(crowd, 0)
       return async () => {
         await crowd.ask('disconnect')
-        await allAgree(crowd, WATCHES)
+        await allAgree(crowd, watches)
         await servers[0].child.ask('registerMany', 'Watched', 1)
-        await allAgree(crowd, WATCHES, first)
+        await allAgree(crowd, watches, first)
       }
     },
   }),
@@ -68,24 +77,24 @@ export const STORMS = {
     victims: ({ servers }) => [servers[2]],
     async prepare(cluster, crowd) {
       const [owner, , newcomer] = cluster.servers
-      await owner.child.ask('registerMany', 'Large', LARGE.instances)
-      await allCount(cluster, 'Large', LARGE.instances)
+      await owner.child.ask('registerMany', 'Large', instances)
+      await allCount(cluster, 'Large', instances)
       return async () => {
         await cluster.restart(newcomer)
         await newcomer.child.ask('watchLoop')
-        await crowd.ask('watch', `${cluster.ops.url}/v1/watch/Large`, LARGE.readers)
+        await crowd.ask('watch', `${cluster.ops.url}/v1/watch/Large`, READERS)
         await allAgree(crowd, 0)
         // An instance takes more than 100 bytes.
-        assert((await crowd.ask('watched')).fewestBytes > 100 * LARGE.instances, 'a snapshot is incomplete')
-        await allCount(cluster, 'Large', LARGE.instances)
+        assert((await crowd.ask('watched')).fewestBytes > 100 * instances, 'a snapshot is incomplete')
+        await allCount(cluster, 'Large', instances)
       }
     },
   }),
 
-  /** All leases are renewed at the same moments, for longer than they last. None may expire. */
+  /** All leases are renewed at the same moments. None may expire. */
   'leases-in-step': stormDrill({
     async prepare(cluster, crowd) {
-      const { count, leaseMs, periodMs, rounds } = LEASES
+      const { count, periodMs } = LEASES
       const { url } = cluster.ops
       const spec = { name: 'Leased', version: '1.0.0', leaseMs }
       assert.deepEqual(await crowd.ask('leases', url, TOKEN, count, spec), [201])
@@ -98,4 +107,4 @@ export const STORMS = {
       }
     },
   }),
-} as const
+})
