@@ -91,9 +91,13 @@ const commands = {
   /** The nodes of the ready instances of a service, by name. */
   ready: (name: string): string[] => registry.lookupAll(name).map(({ nodeName }) => nodeName),
   count: (name: string): number => registry.lookupAll(name).length,
-  /** The names of the nodes that are up, and not suspected. */
+  /** The names of the nodes that are up and answer. The suspicion `flapping` lasts for minutes, so it does not count. */
   up: (): string[] =>
-    registry.nodes().flatMap(({ name, status, suspicion }) => (status === 'up' && !suspicion ? name : [])),
+    registry
+      .nodes()
+      .flatMap(({ name, status, suspicion }) =>
+        status === 'up' && (suspicion ?? 'flapping') === 'flapping' ? name : [],
+      ),
   marks: (since: number): Mark[] => marks.filter(({ at }) => at >= since),
   metrics: async (): Promise<string> => (await promRegistryOf(registry)).metrics(),
   watchLoop,
