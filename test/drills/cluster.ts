@@ -10,7 +10,7 @@ import { Fleet, until, type Child } from '../processes/fleet.ts'
 import type { MemberCommands, Offer } from './member.ts'
 import { SERVICE, type Mark } from './trace.ts'
 
-export const SECRET = 'the secret of the drills'
+const SECRET = 'the secret of the drills'
 export const TOKEN = 'the-token-of-the-drills'
 export const ADMIN_TOKEN = 'the-admin-token-of-the-drills'
 const SERVICE_PORT = 8080
