@@ -73,14 +73,14 @@ test.each([
   }),
 )
 
-test('a node with very many services lists the first 8,000, and counts the rest', () =>
+test('a node with very many services lists the first 2,000, and counts the rest', () =>
   simulate({ seed: 1, record: [] }, async (net) => {
-    const [a] = await cluster(1, { net, maxEntriesPerNode: 20_000 })
-    for (let at = 17_000; at > 0; at--) a!.registry.register({ name: `s${100_000 + at}`, version: '1.0.0' })
+    const [a] = await cluster(1, { net })
+    for (let at = 5_000; at > 0; at--) a!.registry.register({ name: `s${100_000 + at}`, version: '1.0.0' })
     const { services, omitted } = (await examine(a!)).views[0]!
     expect([services[0]?.name, services.at(-1)?.name, omitted.services]).toEqual([
       's100001',
-      's108000',
-      9_000,
+      's102000',
+      3_000,
     ])
   }))

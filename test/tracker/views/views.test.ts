@@ -51,13 +51,13 @@ describe('a survey', () => {
 
   test('gets a long view in pages. It leaves out healthy services first', () =>
     scenario('ab bc cd', async ([a, , , d]) => {
-      for (let at = 0; at < 3_500; at++)
+      for (let at = 0; at < 2_100; at++)
         d.registry.register({ name: `${at}`.padEnd(250, '.'), version: '1.0.0' })
       d.registry.register({ name: 'zzz', version: '1.0.0', state: 'starting' })
       const { services, omitted, nodes } = (await survey(a)).views[3]!
-      expect([services[0]?.name, services.length + omitted.services, nodes.length]).toEqual(['zzz', 3_501, 3])
+      expect([services[0]?.name, services.length + omitted.services, nodes.length]).toEqual(['zzz', 2_101, 3])
       expect(omitted.services).toBeGreaterThan(0)
-      expect(JSON.stringify(services).length).toBeGreaterThan(0.99 * maxViewBytes)
+      expect(JSON.stringify(services).length).toBeGreaterThan(40 * pageBytes)
     }))
 })
 
