@@ -66,13 +66,13 @@ export async function remoteNodeOf(
   if (flags.url !== undefined && flags.socket !== undefined) {
     throw new UsageError('give --url or --socket, not both')
   }
-  const url = flags.url ?? (flags.socket === undefined ? env['ROLLCALL_URL'] || undefined : undefined)
+  const { ROLLCALL_URL, ROLLCALL_READ_TOKEN, ROLLCALL_TOKEN, ROLLCALL_ADMIN_TOKEN } = env
+  const url = flags.url ?? (flags.socket === undefined ? ROLLCALL_URL || undefined : undefined)
   if (url === undefined) {
     checkLocal(flags)
     return undefined
   }
   const inFile = await readSecret(flags.tokenFile)
-  const { ROLLCALL_READ_TOKEN, ROLLCALL_TOKEN, ROLLCALL_ADMIN_TOKEN } = env
   return {
     url: readUrl(url),
     timeoutMs: flags.httpTimeoutMs ?? DEFAULT_TIMEOUT_MS,
