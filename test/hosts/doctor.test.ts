@@ -20,8 +20,16 @@ async function expectOnly({ child }: Host, code?: FindingCode, ...about: readonl
   )
 }
 
+const moduleOf = (code: string): string => `data:text/javascript,${encodeURIComponent(code)}`
+
+/** A loader hook that gives the bundled library another version. */
+const OTHER_VERSION = moduleOf(`export async function load(url, context, next) {
+  const { source, ...rest } = await next(url, context)
+  return { ...rest, source: source && String(source).replace(/LIBRARY_VERSION = "[^"]+"/, 'LIBRARY_VERSION = "99.0.0"') }
+}`)
+
 describeFaults('the doctor', () => {
-  const { hosts, cluster, start, jumpClock, partition, oneWay, freeze, thaw } = useHosts({
+  const { hosts, cluster, start, prepare, jumpClock, partition, oneWay, freeze, thaw } = useHosts({
     size: 3,
     clocks: true,
     // No node is purged, and the restarts of these tests are no flapping.
@@ -95,6 +103,15 @@ describeFaults('the doctor', () => {
     await cluster()
     await start(c, setup)
     await expectOnly(a, code, ...about)
+  })
+
+  test('library-versions', async () => {
+    await cluster()
+    const register = moduleOf(
+      `import { register } from "node:module"; register(${JSON.stringify(OTHER_VERSION)})`,
+    )
+    await start(c, {}, await prepare(c, { NODE_OPTIONS: `--import=${register}` }))
+    await expectOnly(a, 'library-versions', c)
   })
 
   test('heads-differ', async () => {

@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll } from 'vitest'
 import { bundled } from '../bundled.ts'
 import type { ChildCommands } from '../processes/child.ts'
 import { lineOf, MIXED } from '../processes/cluster.ts'
-import { Fleet, type Child } from '../processes/fleet.ts'
+import { Fleet, type Child, type Launch } from '../processes/fleet.ts'
 import type { Setup } from '../processes/node.ts'
 import { monotonicNow } from '../processes/child-protocol.ts'
 import { Host, SHORT, type Five } from './host.ts'
@@ -72,8 +72,8 @@ export function useHosts({ size = 5, clocks = false, periods = {} }: HostsOption
   }
 
   /** Starts a process on a host ahead of time, so that `start` is quick. */
-  async function prepare(host: Host): Promise<Child<ChildCommands>> {
-    const env: Record<string, string> = {}
+  async function prepare(host: Host, variables: Launch['env'] = {}): Promise<Child<ChildCommands>> {
+    const env = { ...variables }
     if (clocks) {
       await jumpClock(host, offsets.get(host) ?? 0)
       Object.assign(env, {

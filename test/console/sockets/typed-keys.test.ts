@@ -39,3 +39,12 @@ test.each([
   const shown = await typeKeys(keys)
   await waitFor(() => expect(shown()).toMatch(expected))
 })
+
+test.each([
+  ["history('Mail')\r", /Mail 1\.0\.0/],
+  ["why('Mail', '1.0.0', { at: Date.now() })\r", /Mail 1\.0\.0 on billing-1 is returned/],
+  ['`${(await examine()).views[0].name} answered`\r', /billing-1 answered/],
+])('the session answers %j', async (keys, expected) => {
+  const shown = await typeKeys(keys)
+  await waitFor(() => expect(shown()).toMatch(expected))
+})
