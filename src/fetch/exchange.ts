@@ -131,7 +131,6 @@ export class Exchange implements Controller, RunningCall {
     if (this.#attempt !== undefined && !this.#hasResponse) this.#running.setDueAt(this, dueAt)
   }
 
-  /** @internal */
   timedOut(): void {
     this.#attempt?.cancel(new Error('no response came in time'))
     this.failed('timeout')
