@@ -120,7 +120,7 @@ export function useHosts({ size = 5, clocks = false, periods = {} }: HostsOption
   async function cluster(setup?: Partial<Setup>): Promise<Five> {
     if (!(reusable && setup === undefined && (await settles()))) {
       await Promise.all(hosts.map(end))
-      const prepared = await Promise.all(hosts.map(prepare))
+      const prepared = await Promise.all(hosts.map((host) => prepare(host)))
       // Start the first host alone. Otherwise, the first attempt of the others to join it would fail.
       await start(hosts[0]!, setup, prepared[0])
       await Promise.all(hosts.slice(1).map((host, index) => start(host, setup, prepared[index + 1])))
