@@ -210,7 +210,7 @@ describe('options', () => {
   test.each<[object, string]>([
     [
       { tokens: 't' },
-      'there is no option "tokens". The options are page, metrics, maxBodyBytes, requestsPerSecond, maxStreams, maxRegistrations, heartbeatMs, maxBufferBytes, maxStreamsPerAddress, maxRegistrationsPerAddress, token, readToken, hosts, clock',
+      'there is no option "tokens". The options are page, metrics, maxBodyBytes, requestsPerSecond, maxStreams, maxRegistrations, heartbeatMs, maxBufferBytes, maxStreamsPerAddress, maxRegistrationsPerAddress, token, readToken, adminToken, hosts, clock',
     ],
     [{ metrics: true }, 'The option metrics is true: must be a Registry from prom-client, or false'],
     [{ token: '' }, 'The option token is "…": must consist of A-Z a-z 0-9 - . _ ~ + / and may end with ='],

@@ -95,6 +95,11 @@ const REGISTRY = {
   explain: withOptions(({ registry }, options) => registry.explain('S', undefined, options)),
   history: withOptions(({ registry }, options) => registry.history('S', options)),
   why: withOptions(({ registry }, options) => registry.why('S', undefined, options)),
+  examine: [
+    ...withOptions(({ registry }, options) => registry.examine(options)),
+    ({ registry }) => registry.examine({ signal: {} as never }),
+    ({ registry }) => registry.examine({ timeoutMs: 'long' as never }),
+  ],
   unavailable: NONE,
   nodes: NONE,
   diagnostics: NONE,

@@ -214,9 +214,9 @@ describe('C44: hostile names', () => {
 describe('an invalid request is rejected with the value and the rule', () => {
   test.each([
     [
-      'services?name=S',
+      'services?version=1',
       'ROLLCALL_INVALID_ARGUMENT',
-      'The query has an unknown parameter "name": must be one of node',
+      'The query has an unknown parameter "version": must be one of name, node',
     ],
     [
       'nodes?__proto__=1',

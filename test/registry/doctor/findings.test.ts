@@ -133,24 +133,20 @@ test('clock-offset: names the wrong clock, even that of the asking node', () =>
     }
   }))
 
+// One process has one version, so the answer is changed here. The test on real hosts runs another version.
 test('library-versions: one node runs another version', () =>
-  scenario(async ([a, , , d]) => {
-    const { net } = a
-    vi.resetModules()
-    vi.doMock('../../../src/version.ts', () => ({ LIBRARY_VERSION: '99.0.0' }))
-    const library = await import('../../../src/registry/create-registry.ts')
-    vi.doUnmock('../../../src/version.ts')
-    const transport = net.transport({ id: 'new', join: [d.address] })
-    const newer = await library.createRegistry({
-      name: 'new',
-      transport,
-      clock: net.clock,
-      random: net.random,
+  scenario(async ([a]) => {
+    const { views } = a.registry.tracker
+    const survey = views.survey.bind(views)
+    vi.spyOn(views, 'survey').mockImplementation(async (timeoutMs) => {
+      const real = await survey(timeoutMs)
+      return {
+        ...real,
+        views: real.views.map((view) => (view.name === 'd' ? { ...view, library: '99.0.0' } : view)),
+      }
     })
-    await net.run(10_000)
     const finding = await only(a, 'library-versions')
-    expect([finding.severity, finding.nodes, finding.evidence[1]]).toEqual(['info', ['new'], '99.0.0 on new'])
-    await net.settle(newer.close())
+    expect([finding.severity, finding.nodes, finding.evidence[1]]).toEqual(['info', ['d-1'], '99.0.0 on d'])
   }))
 
 test.each([
