@@ -172,8 +172,14 @@ export function splitReloadOptions(changes: ReloadOptions): {
 }
 
 function readAdministrators(ids: readonly string[]): ReadonlySet<string> {
-  const isValid = Array.isArray(ids) && ids.every((id) => typeof id === 'string' && /^[!-~]+$/.test(id))
-  checkOption(isValid, 'administrators', ids, 'must be a list of node ids')
+  checkOption(Array.isArray(ids), 'administrators', ids, 'must be a list of node ids')
+  for (const id of ids)
+    checkOption(
+      typeof id === 'string' && /^[!-~]+$/.test(id),
+      'administrators',
+      id,
+      'must be a list of node ids',
+    )
   return new Set(ids)
 }
 
