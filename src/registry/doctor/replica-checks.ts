@@ -139,7 +139,8 @@ const noReadyInstance: Check = (earlier, later) =>
 function whyNotReady({ counts }: ViewedService): Pick<Finding, 'cause' | 'advice' | 'runbook'> {
   if (counts.unready + counts.starting > 0) {
     return {
-      cause: 'The health checks of all instances fail, or have not passed yet.',
+      cause:
+        'The health checks of all instances fail or have not passed yet, or a lever takes the instances out.',
       advice: 'Run rollcall explain for the service, to see the reasons. Check what the probes depend on.',
       runbook: 'probes-failing',
     }
