@@ -1,5 +1,4 @@
 import type { EventEmitter } from 'node:events'
-import type { RollcallErrorCode } from '../errors.ts'
 import type { ProbeRun } from '../health/types.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RegistryEvents, ServiceDownReason } from '../registry/events.ts'
@@ -42,7 +41,6 @@ export class EventCounters {
     replaced: 0,
     disallowed: 0,
   }
-  readonly problems: Partial<Record<RollcallErrorCode, number>> = {}
   readonly probeRuns: Readonly<Record<ProbeKind, ProbeCounts>> = {
     startup: noRuns(),
     liveness: noRuns(),
@@ -90,9 +88,6 @@ export class EventCounters {
         },
         name_conflict: () => {
           this.nameConflicts++
-        },
-        problem: ({ error: { code } }) => {
-          this.problems[code] = (this.problems[code] ?? 0) + 1
         },
       }),
     ]

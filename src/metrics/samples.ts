@@ -75,7 +75,7 @@ export function readSamples(
     node_purges_total: single(counters.nodePurges),
     node_suspicions_total: byLabel('reason', suspicions),
     name_conflicts_total: single(counters.nameConflicts),
-    problems_total: byLabel('code', counters.problems),
+    problems_total: byLabel('code', diagnostics.problems),
     beats_total: single(diagnostics.self.beat),
     gossip_messages_total: byDirection(traffic.gossip, 'messages'),
     gossip_bytes_total: byDirection(traffic.gossip, 'bytes'),

@@ -40,6 +40,8 @@ export class Engine {
   readonly views: Views
   /** Number of dropped messages of peers, by error code. */
   readonly rejected = new Map<RollcallErrorCode, number>()
+  /** Number of `problem` events, by error code. */
+  readonly #problems = new Map<RollcallErrorCode, number>()
   readonly #options: ResolvedTrackerOptions
   readonly #ports: EnginePorts
   readonly #self: OwnNode
@@ -204,6 +206,7 @@ export class Engine {
       gaps: this.#entries.gaps,
       disallowed: this.#entries.disallowed,
       rejected: this.rejected,
+      problems: this.#problems,
       lateness: this.#ticker.lateness,
       transport,
     })
@@ -298,6 +301,9 @@ export class Engine {
     if (event === 'rejected') {
       const [{ code }] = payload as TrackerEvents['rejected']
       this.rejected.set(code, (this.rejected.get(code) ?? 0) + 1)
+    } else if (event === 'problem') {
+      const [{ error }] = payload as TrackerEvents['problem']
+      this.#problems.set(error.code, (this.#problems.get(error.code) ?? 0) + 1)
     }
     this.#ports.report(event, ...payload)
   }

@@ -4,6 +4,7 @@ import { readSamples, type Samples } from '../../src/metrics/samples.ts'
 import { ServiceLabels } from '../../src/metrics/service-labels.ts'
 import type { MetricName } from '../../src/metrics/definitions.ts'
 import type { RegistryDiagnostics } from '../../src/registry/diagnostics.ts'
+import { createRegistry } from '../../src/registry/create-registry.ts'
 import type { Registry } from '../../src/registry/registry.ts'
 import { REGISTRY_EVENTS, type RegistryEvents } from '../../src/registry/events.ts'
 import { cluster, simulate, type SimNode } from '../../src/testing/index.ts'
@@ -11,6 +12,7 @@ import { RollcallError } from '../../src/errors.ts'
 import type { NodeDiagnostics } from '../../src/tracker/diagnostics/diagnostics.ts'
 import { Emitter } from '../../src/tracker/emitter.ts'
 import { TRACKER_EVENTS, type TrackerEvents } from '../../src/tracker/types.ts'
+import { StubTransport } from '../tracker/stub-transport.ts'
 
 /** An emitter whose events are emitted by the test. */
 class TestEmitter<Events extends { [Event in keyof Events]: unknown[] }> extends Emitter<Events> {
@@ -156,6 +158,15 @@ test('missing writes are counted from the known version, or from 0 for an unknow
   expect(valuesOf(samples, 'convergence_lag_seconds')).toEqual({ '': 1.5 })
 })
 
+test('a problem counts although it came before the metrics, because it is not reported again', async () => {
+  const transport = new StubTransport()
+  const registry = await createRegistry({ transport })
+  for (const where of ['a', 'b']) transport.events?.problem(where, new RollcallError('ROLLCALL_STATE_FILE'))
+  const samples = readSamples(registry, new EventCounters(registry), new ServiceLabels(1))
+  await registry.close()
+  expect(valuesOf(samples, 'problems_total')).toEqual({ ROLLCALL_STATE_FILE: 2 })
+})
+
 test('every event is counted until stop', async () => {
   await simulate({ seed: 1 }, async (net) => {
     const [{ registry }] = (await cluster(1, { net })) as [SimNode]
@@ -174,7 +185,6 @@ test('every event is counted until stop', async () => {
       times(6, () => nodes.fire('node_down', { reason: 'replaced' }))
       times(7, () => nodes.fire('node_purged'))
       times(8, () => nodes.fire('name_conflict'))
-      times(9, () => nodes.fire('problem', { error: new RollcallError('ROLLCALL_PEER_REFUSED') }))
       for (const probe of ['startup', 'liveness', 'readiness', 'capabilities.write', 'capabilities.startup'])
         services.fire('service_probed', { run: { probe, result: 'probe-timeout' } })
     }
@@ -190,7 +200,6 @@ test('every event is counted until stop', async () => {
     expect(valuesOf(samples, 'node_downs_total')).toMatchObject({ silent: 0, replaced: 6 })
     expect(valuesOf(samples, 'node_purges_total')).toEqual({ '': 7 })
     expect(valuesOf(samples, 'name_conflicts_total')).toEqual({ '': 8 })
-    expect(valuesOf(samples, 'problems_total')).toEqual({ ROLLCALL_PEER_REFUSED: 9 })
     expect(samples.probe_runs_total.filter(({ value }) => value > 0)).toEqual([
       { labels: { probe: 'startup', result: 'probe-timeout' }, value: 1 },
       { labels: { probe: 'liveness', result: 'probe-timeout' }, value: 1 },

@@ -218,6 +218,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
     syncs: mapOf(sync),
     syncFailures: listOf(object({ peer: text, cause: text, code: text, message: text, agoMs: ms })),
     rejected: mapOf(count),
+    problems: mapOf(count),
     lateTicks: object({ lastMs: ms, worstMs: ms, ticks: count }),
     suspicions: object({ suspected: count, flapping: count }),
     awareness: count,

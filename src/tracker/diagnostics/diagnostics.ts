@@ -117,6 +117,8 @@ export interface TrackerDiagnostics {
   readonly syncFailures: readonly SyncFailureDiagnostics[]
   /** Number of dropped messages of peers, by error code. */
   readonly rejected: Readonly<Partial<Record<RollcallErrorCode, number>>>
+  /** Number of `problem` events, by error code. */
+  readonly problems: Readonly<Partial<Record<RollcallErrorCode, number>>>
   /** How late the tick was that is due every `broadcastPeriodMs`. A late tick means that the event loop was blocked. */
   readonly lateTicks: {
     readonly lastMs: number
@@ -158,6 +160,7 @@ export interface DiagnosticSources {
   readonly disallowed: number
   readonly syncs: SyncCounts
   readonly rejected: ReadonlyMap<RollcallErrorCode, number>
+  readonly problems: ReadonlyMap<RollcallErrorCode, number>
   readonly lateness: Lateness
   readonly transport: Transport
 }
@@ -179,6 +182,7 @@ export function diagnose(sources: DiagnosticSources): TrackerDiagnostics {
     >,
     syncFailures: syncs.failures.map(({ at, ...failure }) => ({ ...failure, agoMs: toTenths(now - at) })),
     rejected: Object.fromEntries(sources.rejected),
+    problems: Object.fromEntries(sources.problems),
     lateTicks: {
       lastMs: toTenths(lateness.lastMs),
       worstMs: toTenths(lateness.worstMs),
