@@ -12,8 +12,16 @@ import { quantile } from './cluster/report.ts'
 
 // What `rollcall/fetch` costs, and which requests fail when servers do. Parts: `npm run bench -- calls overhead faults`.
 
-const ROUNDS = 150
-const NOTHING = { us: 0, cpuUs: 0 }
+const ROUNDS = 300
+
+const mean = (values: readonly number[]): number => values.reduce((a, b) => a + b) / values.length
+
+/** The mean, and half of its 95 % confidence interval. */
+function estimate(values: readonly number[]): string {
+  const middle = mean(values)
+  const variance = mean(values.map((value) => (value - middle) ** 2))
+  return `${middle.toFixed(1)} ± ${(1.96 * Math.sqrt(variance / (values.length - 1))).toFixed(1)}`
+}
 
 async function overhead(): Promise<void> {
   const { workers, cluster, answer, end } = await startBackend()
@@ -21,28 +29,33 @@ async function overhead(): Promise<void> {
   await worker.ask('openClients', cluster)
   const table: Record<string, object> = {}
   const compare = async (bare: ClientKind, own: ClientKind, count: number): Promise<void> => {
-    const sums = { [bare]: { us: 0, cpuUs: 0 }, [own]: { us: 0, cpuUs: 0 } }
+    const run = (kind: ClientKind) => worker.ask('call', kind, count, answer)
+    const pairs = []
     // Short runs in turn, because the speed of a machine drifts. The first rounds warm up.
     for (let round = -10; round < ROUNDS; round++) {
       // A run pays for the garbage of the one before it. So the order is random.
-      for (const kind of Math.random() < 0.5 ? [bare, own] : [own, bare]) {
-        const { us, cpuUs } = await worker.ask('call', kind, count, answer)
-        const sum = sums[kind] ?? NOTHING
-        if (round >= 0) sums[kind] = { us: sum.us + us / ROUNDS, cpuUs: sum.cpuUs + cpuUs / ROUNDS }
-      }
+      const pair =
+        Math.random() < 0.5
+          ? { before: await run(bare), after: await run(own) }
+          : { after: await run(own), before: await run(bare) }
+      if (round >= 0) pairs.push(pair)
     }
-    const [before = NOTHING, after = NOTHING] = [sums[bare], sums[own]]
+    const ownUs = mean(pairs.map(({ after }) => after.us))
     table[`${own} against ${bare}`] = {
-      'bare: requests/s': Math.round(1e6 / before.us),
-      'bare: CPU µs': before.cpuUs.toFixed(1),
-      'added CPU µs': (after.cpuUs - before.cpuUs).toFixed(1),
-      'throughput, ratio': (before.us / after.us).toFixed(3),
+      'bare: requests/s': Math.round(1e6 / mean(pairs.map(({ before }) => before.us))),
+      'bare: CPU µs': mean(pairs.map(({ before }) => before.cpuUs)).toFixed(1),
+      'added CPU µs': estimate(pairs.map(({ before, after }) => after.cpuUs - before.cpuUs)),
+      'throughput lost, %': estimate(
+        pairs.map(({ before, after }) => (100 * (after.us - before.us)) / ownUs),
+      ),
     }
   }
   await compare('undici.request', 'dispatcher', 1_500)
   await compare('fetch', 'createFetch', 500)
   await end()
-  console.log(`One server, 32 callers. Means of ${ROUNDS} pairs of runs. Budget: 10 µs, and a ratio of 0.95.`)
+  console.log(
+    `One server, 32 callers. Means of ${ROUNDS} pairs of runs, with 95 % intervals. Budget: 10 µs and 5 %.`,
+  )
   console.table(table)
 }
 

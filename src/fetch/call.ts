@@ -23,6 +23,8 @@ export interface CallRequest extends Pick<CallEvent, 'method' | 'path' | 'header
   readonly isStreamed: boolean
 }
 
+type OwnEvent = CallEvent & { readonly attempts: Attempt[]; error: Error | undefined }
+
 /** The attempt that is running. */
 interface Running {
   readonly pick: ServicePick
@@ -60,7 +62,8 @@ const outcomeOf = (status = 0): CallOutcome => (isUnavailable(status) ? 'error' 
 export class Call {
   readonly #context: CallContext
   readonly #request: CallRequest
-  readonly #event: CallEvent & { readonly attempts: Attempt[]; error: Error | undefined }
+  /** Undefined until a subscriber or a failed attempt needs it. */
+  #made: OwnEvent | undefined
   #running: Running | undefined
   /** The pick for the next attempt, if `failed` has made it. */
   #next: ServicePick | undefined
@@ -69,11 +72,26 @@ export class Call {
   #failovers = 0
 
   constructor(context: CallContext, request: CallRequest) {
-    const { service, method, path, headers } = request
     this.#context = context
     this.#request = request
-    this.#event = { service: nameOf(service), method, path, headers, attempts: [], error: undefined }
-    CHANNELS.start.publish(this.#event)
+    if (CHANNELS.start.hasSubscribers) CHANNELS.start.publish(this.#event)
+  }
+
+  get #event(): OwnEvent {
+    const { service, method, path, headers } = this.#request
+    return (this.#made ??= {
+      service: nameOf(service),
+      method,
+      path,
+      headers,
+      attempts: [],
+      error: undefined,
+    })
+  }
+
+  /** Whether no attempt has ended. */
+  get #isFresh(): boolean {
+    return this.#made === undefined || this.#made.attempts.length === 0
   }
 
   /** Chooses the instance for the next attempt. Throws a `CallError`, or as `registry.lookup`. */
@@ -88,12 +106,12 @@ export class Call {
     const startedAt = performance.now()
     const options = this.#optionsOf(result.service)
     this.#running = { pick, instance: result.service, options, startedAt, status: undefined }
-    if (this.#event.attempts.length === 0) {
-      const { plan, isStreamed } = this.#request
+    if (this.#isFresh) {
+      const { service, plan, isStreamed } = this.#request
       const { limit, afterMs } = options.retry
       const sumMs = isStreamed ? Infinity : options.timeoutMs + limit * (afterMs + options.timeoutMs)
       this.#deadline = startedAt + (plan.deadlineMs ?? sumMs)
-      this.#context.budgetOf(this.#event.service).addCall(startedAt)
+      this.#context.budgetOf(nameOf(service)).addCall(startedAt)
     }
     return result.service
   }
@@ -145,16 +163,18 @@ export class Call {
     this.#next?.release()
     const isObserved = error !== undefined || CHANNELS.attempt.hasSubscribers || CHANNELS.end.hasSubscribers
     // The usual end. Nobody would read the record of this attempt.
-    if (!isObserved) this.#running?.pick.report(outcomeOf(this.#running.status))
-    else this.#endAttempt(error === undefined ? 'answered' : 'aborted', error)
+    if (!isObserved) {
+      this.#running?.pick.report(outcomeOf(this.#running.status))
+      return
+    }
+    this.#endAttempt(error === undefined ? 'answered' : 'aborted', error)
     this.#event.error = error
     CHANNELS.end.publish(this.#event)
   }
 
   #acquire(): ServicePick {
     const { service, plan } = this.#request
-    const { attempts } = this.#event
-    const tried = attempts.length === 0 ? undefined : attempts.map(({ instance }) => instance)
+    const tried = this.#isFresh ? undefined : this.#event.attempts.map(({ instance }) => instance)
     return this.#context.registry.acquire(service as string, plan.requirement, plan.lookup, tried)
   }
 

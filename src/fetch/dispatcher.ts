@@ -48,8 +48,7 @@ export class ServiceDispatcher extends Dispatcher {
   // Not `#private`: `compose` of undici wraps a dispatcher in a proxy.
   private readonly parts: DispatcherParts
   private readonly plan: CallPlan
-  /** @internal */
-  readonly bound: BoundOrigin | undefined
+  private readonly bound: BoundOrigin | undefined
   private last: { readonly origin: string; readonly label?: string | undefined } = { origin: '' }
   private hostNames: HostNames | undefined
 
@@ -70,7 +69,9 @@ export class ServiceDispatcher extends Dispatcher {
     return new ServiceDispatcher(this.parts, planOf(options, this.plan))
   }
 
-  override dispatch(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
+  override dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
+    // On Node 20, `undici.request` gives each request a hidden class of its own, so reading a field costs 0.4 µs. Copies share one.
+    const request = this.bound === undefined ? Object.assign({}, options) : options
     const service = this.serviceAt(request.origin)
     if (service === undefined) return this.parts.caller.sendToHost(request, modernHandler(handler))
     this.parts.caller.send(service, this.plan, request, modernHandler(handler))

@@ -1,28 +1,16 @@
-import type { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
+import { attemptHandler, type AttemptHandler, type AttemptOwner } from './attempt-handler.ts'
 import type { Call } from './call.ts'
-import { poolHandler } from './legacy-handler.ts'
 import type { Pools } from './pools.ts'
 import type { RunningCall, RunningCalls } from './running-calls.ts'
 
 type Handler = Dispatcher.DispatchHandler
 type Controller = Dispatcher.DispatchController
-type Headers = Parameters<NonNullable<Handler['onResponseStart']>>[2]
 
 /** A request as undici takes it. A body that is an async iterable can be read only once. */
 export type HttpRequest = Omit<Dispatcher.DispatchOptions, 'body'> & {
   readonly body?: Dispatcher.DispatchOptions['body'] | AsyncIterable<unknown>
 }
-
-/** A longer body of an unwanted response is not read to its end. Its connection is closed instead. */
-const MAX_DISCARDED_BYTES = 65_536
-
-/** Errors of undici that the request itself causes. */
-const REQUEST_FAULTS: readonly unknown[] = [
-  'UND_ERR_INVALID_ARG',
-  'UND_ERR_NOT_SUPPORTED',
-  'UND_ERR_REQ_CONTENT_LENGTH_MISMATCH',
-]
 
 export const isStream = (body: unknown): body is AsyncIterable<unknown> =>
   typeof body === 'object' && body !== null && Symbol.asyncIterator in body
@@ -33,7 +21,7 @@ const toError = (reason: unknown): Error => (reason instanceof Error ? reason : 
  * Runs the attempts of one call with undici. To the handler of the caller they look like a single request: it starts once, and
  * gets one response or one error.
  */
-export class Exchange implements Controller, RunningCall {
+export class Exchange implements AttemptOwner, RunningCall {
   rawHeaders: NonNullable<Controller['rawHeaders']> | null = null
   rawTrailers: NonNullable<Controller['rawTrailers']> | null = null
   reason: Error | null = null
@@ -117,11 +105,11 @@ export class Exchange implements Controller, RunningCall {
         return
       }
       const { pool, prefix } = target
-      this.#attempt = new AttemptHandler(this)
+      this.#attempt = attemptHandler(this, this.#handler)
       this.#setDueAt(this.#call.attemptDueAt())
       // A pool knows its origin.
       const request = prefix === '' ? this.#request : { ...this.#request, path: prefix + this.#request.path }
-      pool.dispatch(request as Dispatcher.DispatchOptions, poolHandler(this.#attempt, this.#handler))
+      pool.dispatch(request as Dispatcher.DispatchOptions, this.#attempt as Handler)
     } catch (error) {
       this.abort(toError(error))
     }
@@ -152,43 +140,22 @@ export class Exchange implements Controller, RunningCall {
     }
   }
 
-  /** @internal Returns false if another attempt follows. */
-  responded(controller: Controller, status: number, headers: Headers, statusText?: string): boolean {
-    if (status >= 200) {
-      const pauseMs = this.#call.answered(status, headers['retry-after'])
-      if (pauseMs !== undefined) {
-        this.#retry(pauseMs)
-        return false
-      }
-      this.#setDueAt(Infinity)
-      this.#hasResponse = true
+  responded(status: number, retryAfter: string | readonly string[] | undefined): boolean {
+    const pauseMs = this.#call.answered(status, retryAfter)
+    if (pauseMs !== undefined) {
+      this.#retry(pauseMs)
+      return false
     }
-    this.rawHeaders = controller.rawHeaders ?? null
-    this.#handler.onResponseStart?.(this, status, headers, statusText)
+    this.#setDueAt(Infinity)
+    this.#hasResponse = true
     return true
   }
 
-  /** @internal */
-  received(chunk: Buffer): void {
-    this.#handler.onResponseData?.(this, chunk)
-  }
-
-  /** @internal */
-  completed(controller: Controller, trailers: Headers): void {
-    this.rawTrailers = controller.rawTrailers ?? null
+  completed(upgradeStatus?: number): void {
+    if (upgradeStatus !== undefined) this.#call.answered(upgradeStatus, undefined)
     this.#end()
-    this.#handler.onResponseEnd?.(this, trailers)
   }
 
-  /** @internal */
-  upgraded(controller: Controller, status: number, headers: Headers, socket: Duplex): void {
-    this.rawHeaders = controller.rawHeaders ?? null
-    this.#call.answered(status, undefined)
-    this.#end()
-    this.#handler.onRequestUpgrade?.(this, status, headers, socket)
-  }
-
-  /** @internal */
   failed(why: 'unreachable' | 'reset' | 'timeout', error?: Error): void {
     const next = this.#call.failed(why, error)
     if (typeof next === 'number') this.#retry(next)
@@ -210,69 +177,6 @@ export class Exchange implements Controller, RunningCall {
     if (this.#pauseTimer !== undefined) clearTimeout(this.#pauseTimer)
     this.#call.end(error)
     this.#running.delete(this)
-  }
-}
-
-/** Receives the events of one attempt from undici. It passes them on while the attempt is wanted. */
-class AttemptHandler implements Handler {
-  /** Undefined until there is a connection. */
-  controller: Controller | undefined
-  /** Undefined when the attempt is no longer wanted. */
-  #exchange: Exchange | undefined
-  #cancelled: Error | undefined
-  #discardedBytes = 0
-  #discardTimer: NodeJS.Timeout | undefined
-
-  constructor(exchange: Exchange) {
-    this.#exchange = exchange
-  }
-
-  cancel(reason: Error): void {
-    this.#exchange = undefined
-    this.#cancelled = reason
-    this.controller?.abort(reason)
-  }
-
-  onRequestStart(controller: Controller): void {
-    this.controller = controller
-    if (this.#cancelled !== undefined) controller.abort(this.#cancelled)
-  }
-
-  onResponseStart(controller: Controller, status: number, headers: Headers, statusText?: string): void {
-    if (this.#exchange?.responded(controller, status, headers, statusText) !== false) return
-    this.#exchange = undefined
-    // Its body is read, so that the connection can be used again. It has arrived with the headers, as a rule.
-    this.#discardTimer = setTimeout(() => this.#stopDiscarding(), 1_000).unref()
-  }
-
-  onResponseData(_: Controller, chunk: Buffer): void {
-    if (this.#exchange !== undefined) this.#exchange.received(chunk)
-    else if ((this.#discardedBytes += chunk.length) > MAX_DISCARDED_BYTES) this.#stopDiscarding()
-  }
-
-  onResponseEnd(controller: Controller, trailers: Headers): void {
-    this.#finish()?.completed(controller, trailers)
-  }
-
-  onRequestUpgrade(controller: Controller, status: number, headers: Headers, socket: Duplex): void {
-    this.#finish()?.upgraded(controller, status, headers, socket)
-  }
-
-  onResponseError(_: Controller, error: Error & { readonly code?: unknown }): void {
-    const exchange = this.#finish()
-    if (REQUEST_FAULTS.includes(error.code)) exchange?.abort(error)
-    else exchange?.failed(this.controller === undefined ? 'unreachable' : 'reset', error)
-  }
-
-  #stopDiscarding(): void {
-    this.cancel(new Error('the response is not needed'))
-  }
-
-  #finish(): Exchange | undefined {
-    const exchange = this.#exchange
-    this.#exchange = undefined
-    if (this.#discardTimer !== undefined) clearTimeout(this.#discardTimer)
-    return exchange
   }
 }
 

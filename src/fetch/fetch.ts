@@ -11,6 +11,7 @@ import {
   DEFAULT_DOMAIN,
   planOf,
   resolveFetchOptions,
+  type CallPlan,
   type FetchOptions,
   type RequestOptions,
 } from './options.ts'
@@ -39,7 +40,14 @@ interface Target {
   readonly path: string
 }
 
-const MAX_DISPATCHERS = 256
+/** What the `fetch` of Node needs to call one service. */
+interface Route {
+  readonly origin: string
+  readonly init: RequestInit
+}
+
+const MAX_ROUTES = 256
+const SCHEME = 'service://'
 
 /**
  * Creates a `fetch` that calls services. Each attempt chooses an instance, and has the time-out that the instance declares.
@@ -57,51 +65,74 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   const parts = { registry, caller, domain: defaults.domain }
   // Taken now, because the program may put the result in its place.
   const { fetch } = globalThis
-  const plain = new GenerationCache<ServiceRef, ServiceDispatcher>(MAX_DISPATCHERS)
+  const routes = new GenerationCache<ServiceRef, Route>(MAX_ROUTES)
 
-  /** Calls without options of their own share a dispatcher for each service. */
-  function dispatcherFor(service: ServiceRef | undefined, init: ServiceRequestInit): ServiceDispatcher {
-    const own = planOf(init, plan)
-    const isPlain = own === plan && service !== undefined
-    const known = isPlain ? plain.get(service) : undefined
-    if (known !== undefined) return known
-    const made = new ServiceDispatcher(
-      parts,
-      own,
-      service === undefined ? undefined : { origin: originOf(service), service },
-    )
-    if (isPlain) plain.set(service, made)
-    return made
+  function newRoute(service: ServiceRef, own: CallPlan): Route {
+    const origin = originOf(service)
+    return { origin, init: initWith(new ServiceDispatcher(parts, own, { origin, service })) }
   }
 
-  async function serviceFetch(first: unknown, second?: unknown, third?: unknown): Promise<Response> {
-    const isTyped = isDefinition(first)
-    const init = ((isTyped ? third : second) ?? {}) as ServiceRequestInit
-    const target = isTyped ? { service: first, path: checkPath(second) } : parseServiceUrl(first)
-    if (target === undefined && parts.domain === undefined) return fetch(first as Request, init)
-    const dispatcher = dispatcherFor(target?.service, init)
-    const url = target && `${dispatcher.bound?.origin ?? ''}${target.path}`
-    // `...` does not copy the fields of a `Request`.
-    const request = [init, first].find((each) => each instanceof Request)
-    const input =
-      request === undefined ? (url ?? (first as string)) : new Request(url ?? (first as Request), request)
+  /** Calls without options of their own share a route for each service. */
+  function routeOf(service: ServiceRef, own: CallPlan): Route {
+    if (own !== plan) return newRoute(service, own)
+    let route = routes.get(service)
+    if (route === undefined) routes.set(service, (route = newRoute(service, plan)))
+    return route
+  }
+
+  function call({ service, path }: Target, given?: ServiceRequestInit, input?: unknown): Promise<Response> {
+    const { origin, init } = routeOf(service, given === undefined ? plan : planOf(given, plan))
+    return send(origin + path, init, given, input)
+  }
+
+  /** @param input - the first argument of the caller. If it is a `Request`, `url` replaces its URL. */
+  function send(
+    url: unknown,
+    own: RequestInit,
+    given?: ServiceRequestInit,
+    input?: unknown,
+  ): Promise<Response> {
+    if (given === undefined && typeof input !== 'object') return fetch(url as string, own).catch(throwCause)
+    // A copy of the options would not have the fields of a `Request`.
+    const request = given instanceof Request ? given : input instanceof Request ? input : undefined
+    const first = request === undefined ? url : new Request(url as string, request)
+    // With `...`, each copy would have a hidden class of its own on Node 20.
+    return fetch(first as string, Object.assign({}, given, own)).catch(throwCause)
+  }
+
+  function serviceFetch(first: unknown, second?: unknown, third?: unknown): Promise<Response> {
     try {
-      // The types of Node have their own copy of undici's types.
-      return await fetch(input, { ...init, dispatcher: dispatcher as never })
+      if (typeof first !== 'string' && isDefinition(first))
+        return call({ service: first, path: checkPath(second) }, third ?? undefined)
+      const given: ServiceRequestInit | undefined = second ?? undefined
+      const target = parseServiceUrl(first)
+      if (target !== undefined) return call(target, given, first)
+      if (parts.domain === undefined) return fetch(first as Request, given)
+      return send(first, initWith(new ServiceDispatcher(parts, planOf(given ?? {}, plan))), given, first)
     } catch (error) {
-      // `fetch` hides every error behind a `TypeError`.
-      throw error instanceof TypeError && error.cause instanceof RollcallError ? error.cause : error
+      return Promise.reject(error)
     }
   }
 
   return Object.assign(serviceFetch, { close: () => caller.close() })
 }
 
+/** The types of Node have their own copy of undici's types. */
+const initWith = (dispatcher: ServiceDispatcher): RequestInit => ({ dispatcher: dispatcher as never })
+
+/** `fetch` hides every error behind a `TypeError`. */
+function throwCause(error: unknown): never {
+  throw error instanceof TypeError && error.cause instanceof RollcallError ? error.cause : error
+}
+
 /** Undefined for any other URL. Throws `ROLLCALL_INVALID_ARGUMENT`. */
 function parseServiceUrl(input: unknown): Target | undefined {
-  const url = input instanceof Request ? input.url : String(input)
-  const [, name, path = ''] = /^service:\/\/([^/?#]*)(.*)$/is.exec(url) ?? []
-  if (name === undefined) return undefined
+  const url = typeof input === 'string' ? input : input instanceof Request ? input.url : String(input)
+  if (!url.startsWith(SCHEME) && url.slice(0, SCHEME.length).toLowerCase() !== SCHEME) return undefined
+  let end = SCHEME.length
+  while (end < url.length && url[end] !== '/' && url[end] !== '?' && url[end] !== '#') end++
+  const name = url.slice(SCHEME.length, end)
+  const path = url.slice(end)
   try {
     return { service: name.includes('%') ? decodeURIComponent(name) : name, path }
   } catch {

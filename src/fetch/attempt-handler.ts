@@ -1,0 +1,190 @@
+import type { Duplex } from 'node:stream'
+import * as undici from 'undici'
+import type { Dispatcher } from 'undici'
+import { LegacyHandler, type LegacyMethods } from './legacy-handler.ts'
+
+type Handler = Dispatcher.DispatchHandler
+type Controller = Dispatcher.DispatchController
+type Headers = Parameters<NonNullable<Handler['onResponseStart']>>[2]
+
+/** The call that an attempt belongs to. The handler of the caller sees it as the controller of its request. */
+export interface AttemptOwner extends Controller {
+  /** The final response begins. Returns false if another attempt follows. */
+  responded(status: number, retryAfter: Headers[string]): boolean
+  /** The response is complete, or the connection was upgraded with this status. */
+  completed(upgradeStatus?: number): void
+  failed(why: 'unreachable' | 'reset', error: Error): void
+}
+
+/** A longer body of an unwanted response is not read to its end. Its connection is closed instead. */
+const MAX_DISCARDED_BYTES = 65_536
+
+/** Errors of undici that the request itself causes. */
+const REQUEST_FAULTS: readonly unknown[] = [
+  'UND_ERR_INVALID_ARG',
+  'UND_ERR_NOT_SUPPORTED',
+  'UND_ERR_REQ_CONTENT_LENGTH_MISMATCH',
+]
+
+/** undici 8 has this class, because its own dispatchers no longer accept the old methods. */
+const ACCEPTS_LEGACY = !('Dispatcher1Wrapper' in undici)
+
+/**
+ * Returns the handler that a pool gets for one attempt. If the pool and the caller both have the old methods, nothing is
+ * translated. Otherwise undici would parse all headers, and the caller would parse them again.
+ */
+export const attemptHandler = (owner: AttemptOwner, caller: Handler): AttemptHandler =>
+  ACCEPTS_LEGACY && caller instanceof LegacyHandler
+    ? new LegacyAttempt(owner, caller)
+    : new ModernAttempt(owner, caller)
+
+/** Receives the events of one attempt from undici. It passes the response on to the caller while the attempt is wanted. */
+export abstract class AttemptHandler {
+  /** Undefined until there is a connection. With the old methods it is always undefined. */
+  controller: Controller | undefined
+  /** Undefined when the attempt is no longer wanted. */
+  #owner: AttemptOwner | undefined
+  /** Undefined until there is a connection. */
+  #abort: ((reason: Error) => void) | undefined
+  #cancelled: Error | undefined
+  #discardedBytes = 0
+  #discardTimer: NodeJS.Timeout | undefined
+
+  constructor(owner: AttemptOwner) {
+    this.#owner = owner
+  }
+
+  cancel(reason: Error): void {
+    this.#owner = undefined
+    this.#cancelled = reason
+    this.#abort?.(reason)
+  }
+
+  protected connected(abort: (reason: Error) => void): void {
+    this.#abort = abort
+    if (this.#cancelled !== undefined) abort(this.#cancelled)
+  }
+
+  /** Returns the owner, if the caller gets this response. */
+  protected responded(status: number, retryAfter: Headers[string]): AttemptOwner | undefined {
+    if (status < 200 || this.#owner?.responded(status, retryAfter) !== false) return this.#owner
+    // Its body is read, so that the connection can be used again. It has arrived with the headers, as a rule.
+    this.#discardTimer = setTimeout(() => this.#stopDiscarding(), 1_000).unref()
+    return (this.#owner = undefined)
+  }
+
+  /** Returns the owner, if the caller gets this chunk. */
+  protected received(chunk: Buffer): AttemptOwner | undefined {
+    if (this.#owner === undefined && (this.#discardedBytes += chunk.length) > MAX_DISCARDED_BYTES)
+      this.#stopDiscarding()
+    return this.#owner
+  }
+
+  /** Returns the owner, if the caller gets this end. */
+  protected completed(upgradeStatus?: number): AttemptOwner | undefined {
+    const owner = this.#finish()
+    owner?.completed(upgradeStatus)
+    return owner
+  }
+
+  protected failed(error: Error & { readonly code?: unknown }): void {
+    const owner = this.#finish()
+    if (REQUEST_FAULTS.includes(error.code)) owner?.abort(error)
+    else owner?.failed(this.#abort === undefined ? 'unreachable' : 'reset', error)
+  }
+
+  #stopDiscarding(): void {
+    this.cancel(new Error('the response is not needed'))
+  }
+
+  #finish(): AttemptOwner | undefined {
+    const owner = this.#owner
+    this.#owner = undefined
+    if (this.#discardTimer !== undefined) clearTimeout(this.#discardTimer)
+    return owner
+  }
+}
+
+class ModernAttempt extends AttemptHandler implements Handler {
+  readonly #caller: Handler
+
+  constructor(owner: AttemptOwner, caller: Handler) {
+    super(owner)
+    this.#caller = caller
+  }
+
+  onRequestStart(controller: Controller): void {
+    this.controller = controller
+    this.connected((reason) => controller.abort(reason))
+  }
+
+  onResponseStart({ rawHeaders }: Controller, status: number, headers: Headers, statusText?: string): void {
+    const owner = this.responded(status, headers['retry-after'])
+    if (owner === undefined) return
+    owner.rawHeaders = rawHeaders ?? null
+    this.#caller.onResponseStart?.(owner, status, headers, statusText)
+  }
+
+  onResponseData(_: Controller, chunk: Buffer): void {
+    const owner = this.received(chunk)
+    if (owner !== undefined) this.#caller.onResponseData?.(owner, chunk)
+  }
+
+  onResponseEnd({ rawTrailers }: Controller, trailers: Headers): void {
+    const owner = this.completed()
+    if (owner === undefined) return
+    owner.rawTrailers = rawTrailers ?? null
+    this.#caller.onResponseEnd?.(owner, trailers)
+  }
+
+  onRequestUpgrade({ rawHeaders }: Controller, status: number, headers: Headers, socket: Duplex): void {
+    const owner = this.completed(status)
+    if (owner === undefined) return
+    owner.rawHeaders = rawHeaders ?? null
+    this.#caller.onRequestUpgrade?.(owner, status, headers, socket)
+  }
+
+  onResponseError(_: Controller, error: Error): void {
+    this.failed(error)
+  }
+}
+
+class LegacyAttempt extends AttemptHandler implements LegacyMethods {
+  readonly #caller: LegacyHandler
+
+  constructor(owner: AttemptOwner, caller: LegacyHandler) {
+    super(owner)
+    this.#caller = caller
+  }
+
+  onConnect(abort: (reason: Error) => void): void {
+    this.connected(abort)
+  }
+
+  onHeaders(status: number, rawHeaders: Buffer[], resume: () => void, statusText: string): boolean {
+    // Only an error can ask for a retry.
+    const retryAfter = status < 400 ? undefined : undici.util.parseHeaders(rawHeaders)['retry-after']
+    if (this.responded(status, retryAfter) === undefined) return true
+    this.#caller.legacy.onResponseStarted?.()
+    return this.#caller.legacy.onHeaders?.(status, rawHeaders, resume, statusText) !== false
+  }
+
+  onData(chunk: Buffer): boolean {
+    return this.received(chunk) === undefined || this.#caller.legacy.onData?.(chunk) !== false
+  }
+
+  onComplete(rawTrailers: Buffer[]): void {
+    const owner = this.completed()
+    if (owner === undefined) return
+    owner.rawTrailers = rawTrailers
+    this.#caller.onResponseEnd(owner)
+  }
+
+  onUpgrade(status: number, rawHeaders: Buffer[], socket: Duplex): void {
+    if (this.completed(status) !== undefined) this.#caller.legacy.onUpgrade?.(status, rawHeaders, socket)
+  }
+
+  onError(error: Error): void {
+    this.failed(error)
+  }
+}
