@@ -102,3 +102,7 @@ export class RollcallError extends Error {
     this.code = code
   }
 }
+
+/** Returns an error as it is, and wraps any other thrown value. */
+export const toError = (reason: unknown): Error =>
+  reason instanceof Error ? reason : new Error(String(reason))

@@ -8,6 +8,9 @@ import { DEFAULT_DOMAIN, planOf, REQUEST_FIELDS, resolveFetchOptions } from './o
 import type { CallPlan, FetchOptions, RequestOptions } from './options.ts'
 import type { ServiceRef } from '../registry/types.ts'
 
+/** On Node 20, `undici.request` gives each request a hidden class of its own, so each read of a field is slow. Copies share one. */
+const HAS_SLOW_OPTIONS = process.version.startsWith('v20.')
+
 /** What all dispatchers of one `dispatcher` or `createFetch` share. */
 export interface DispatcherParts {
   readonly registry: Registry
@@ -70,8 +73,7 @@ export class ServiceDispatcher extends Dispatcher {
   }
 
   override dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
-    // On Node 20, `undici.request` gives each request a hidden class of its own, so reading a field costs 0.4 µs. Copies share one.
-    const request = this.bound === undefined ? Object.assign({}, options) : options
+    const request = HAS_SLOW_OPTIONS && this.bound === undefined ? Object.assign({}, options) : options
     const service = this.serviceAt(request.origin)
     if (service === undefined) return this.parts.caller.sendToHost(request, modernHandler(handler))
     this.parts.caller.send(service, this.plan, request, modernHandler(handler))

@@ -1,4 +1,5 @@
 import type { Dispatcher } from 'undici'
+import { toError } from '../errors.ts'
 import { attemptHandler, type AttemptHandler, type AttemptOwner } from './attempt-handler.ts'
 import type { Call } from './call.ts'
 import type { Pools } from './pools.ts'
@@ -14,8 +15,6 @@ export type HttpRequest = Omit<Dispatcher.DispatchOptions, 'body'> & {
 
 export const isStream = (body: unknown): body is AsyncIterable<unknown> =>
   typeof body === 'object' && body !== null && Symbol.asyncIterator in body
-
-const toError = (reason: unknown): Error => (reason instanceof Error ? reason : new Error(String(reason)))
 
 /**
  * Runs the attempts of one call with undici. To the handler of the caller they look like a single request: it starts once, and

@@ -1,4 +1,4 @@
-import { RollcallError } from '../errors.ts'
+import { RollcallError, toError } from '../errors.ts'
 import { argumentError } from '../registry/check.ts'
 import { isDefinition } from '../registry/definition/definition.ts'
 import { nameOf } from '../registry/lookup/query.ts'
@@ -110,7 +110,7 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
       if (parts.domain === undefined) return fetch(first as Request, given)
       return send(first, initWith(new ServiceDispatcher(parts, planOf(given ?? {}, plan))), given, first)
     } catch (error) {
-      return Promise.reject(error)
+      return Promise.reject(toError(error))
     }
   }
 

@@ -1,3 +1,4 @@
+import { toError } from '../errors.ts'
 import type { Clock, Timer } from '../tracker/ports.ts'
 import { afterPromises } from './after-promises.ts'
 import { TimerHeap, VirtualTimer } from './timer-heap.ts'
@@ -72,7 +73,7 @@ export class VirtualClock implements Clock {
             return
           }
         } catch (error) {
-          reject(error instanceof Error ? error : new Error(String(error)))
+          reject(toError(error))
           return
         }
         this.#now = end

@@ -2,7 +2,7 @@ import { IncomingSnapshot } from '../../core/incoming-snapshot.ts'
 import type { Entry, NodeId } from '../../core/frame.ts'
 import { writesSizeOf } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError, toError } from '../../errors.ts'
 import { ChunkAssembler, type AssembledFrame } from '../../wire/chunk-assembler.ts'
 import type { WireLimits } from '../../wire/limits.ts'
 import { RecentMetas } from '../../wire/recent-metas.ts'
@@ -127,7 +127,7 @@ export class SyncSession {
       await Promise.all(halves)
       await this.#channel.close()
     } catch (error) {
-      const reason = error instanceof Error ? error : new Error(String(error))
+      const reason = toError(error)
       this.#channel.abort(reason)
       throw reason
     } finally {

@@ -1,4 +1,4 @@
-import { RollcallError } from '../../errors.ts'
+import { RollcallError, toError } from '../../errors.ts'
 import type { Channel, Clock, Timer } from '../ports.ts'
 import type { TrafficCounter } from '../diagnostics/traffic-counter.ts'
 
@@ -43,7 +43,7 @@ export class TimedChannel implements Channel {
     this.messages = this.#receive()
     const abort = (): void => {
       this.stop()
-      channel.abort(signal.reason instanceof Error ? signal.reason : new Error(String(signal.reason)))
+      channel.abort(toError(signal.reason))
     }
     signal.addEventListener('abort', abort)
     this.#removeAbortListener = () => signal.removeEventListener('abort', abort)

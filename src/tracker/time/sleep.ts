@@ -1,3 +1,4 @@
+import { toError } from '../../errors.ts'
 import type { Clock } from '../ports.ts'
 
 /**
@@ -8,7 +9,7 @@ export function sleep(clock: Clock, ms: number, signal: AbortSignal): Promise<vo
   return new Promise((resolve, reject) => {
     const abort = (): void => {
       timer.cancel()
-      reject(signal.reason instanceof Error ? signal.reason : new Error(String(signal.reason)))
+      reject(toError(signal.reason))
     }
     const timer = clock.setTimer(() => {
       signal.removeEventListener('abort', abort)
