@@ -6,6 +6,7 @@ import { printValue } from '../../tracker/validation.ts'
 import type { Registrations } from '../registration/registrations.ts'
 import type { RegistryLog } from '../state/registry-log.ts'
 import type { ServiceState, ServiceStatePorts } from '../state/service-state.ts'
+import { OrderAges } from './order-ages.ts'
 import { OrderBook } from './order-book.ts'
 import { OwnOrders } from './own-orders.ts'
 import { PeerOrders } from './peer-orders.ts'
@@ -46,6 +47,7 @@ export class LeverDesk implements Levers {
     this.#peers = new PeerOrders({
       tracker,
       book: this.#book,
+      ages: new OrderAges(clock, tracker.views),
       isAdministrator: (node) => this.#administrators.has(node),
       rejected: (event) => {
         this.#rejected++

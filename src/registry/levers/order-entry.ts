@@ -19,14 +19,21 @@ const LEVER_ID = /^[\da-f]{8}$/
 
 /** What an entry of the topic says. */
 export type OrderEntry =
-  | { readonly kind: 'order'; readonly spec: CheckedSpec; readonly at: number; readonly leftMs: number }
+  | {
+      readonly kind: 'order'
+      readonly spec: CheckedSpec
+      readonly at: number
+      readonly writtenAt: number
+      readonly leftMs: number
+    }
   /** The lever of another administrator must end. */
   | { readonly kind: 'release' }
 
-/** The meta of an order with `leftMs` to go. */
-export const orderMeta = ({ spec, at }: Order, leftMs: number): Json => ({
+/** The meta of an order with `leftMs` to go. `writtenAt` is the wall clock of its author. */
+export const orderMeta = ({ spec, at }: Order, writtenAt: number, leftMs: number): Json => ({
   spec: spec as unknown as Json,
   at,
+  writtenAt,
   leftMs,
 })
 
@@ -38,13 +45,15 @@ export function readOrderEntry({ key, meta }: Entry<Json>): OrderEntry | string 
   if (!LEVER_ID.test(key)) return 'its id must be 8 hexadecimal digits'
   if (!isRecord(meta)) return `its meta is ${printValue(meta)}: must be an object`
   if (meta['released'] === true) return { kind: 'release' }
-  const { at, leftMs } = meta
+  const { at, writtenAt, leftMs } = meta
   const spec = readSpec(meta['spec'])
   if (typeof spec === 'string') return spec
   if (spec.scope !== 'cluster') return 'scope must be cluster'
-  const atFault = numberFault(at, 0, Number.MAX_SAFE_INTEGER)
-  if (atFault !== undefined) return `at is ${printValue(at)}: ${atFault}`
+  for (const [field, time] of Object.entries({ at, writtenAt })) {
+    const fault = numberFault(time, 0, Number.MAX_SAFE_INTEGER)
+    if (fault !== undefined) return `${field} is ${printValue(time)}: ${fault}`
+  }
   const leftFault = numberFault(leftMs, 0, spec.forMs)
   if (leftFault !== undefined) return `leftMs is ${printValue(leftMs)}: ${leftFault}`
-  return { kind: 'order', spec, at: Number(at), leftMs: Number(leftMs) }
+  return { kind: 'order', spec, at: Number(at), writtenAt: Number(writtenAt), leftMs: Number(leftMs) }
 }

@@ -4,6 +4,7 @@ import type { Tracker } from '../../tracker/tracker.ts'
 import type { Diff, DownReason, NodeInfo } from '../../tracker/types.ts'
 import { printValue } from '../../tracker/validation.ts'
 import type { RejectedLever } from '../events.ts'
+import type { OrderAges } from './order-ages.ts'
 import type { OrderBook } from './order-book.ts'
 import { LEVER_TOPIC, readOrderEntry } from './order-entry.ts'
 import { MAX_LEVERS } from './spec.ts'
@@ -22,9 +23,13 @@ const ENDS: Partial<Record<DownReason, LeverEndReason>> = {
   disallowed: 'disallowed',
 }
 
+/** A new order whose write does not seem recent. */
+const IN_DOUBT = Symbol('in doubt')
+
 export interface PeerOrdersPorts {
   readonly tracker: Tracker
   readonly book: OrderBook
+  readonly ages: OrderAges
   readonly isAdministrator: (node: NodeId) => boolean
   readonly rejected: (event: RejectedLever) => void
 }
@@ -69,7 +74,10 @@ export class PeerOrders {
     this.#read = new WeakSet()
     for (const node of nodes) {
       if (this.#ports.isAdministrator(node)) this.#compare(node, 0)
-      else this.#endAll(node, 'disallowed')
+      else {
+        this.#ports.ages.forget(node)
+        this.#endAll(node, 'disallowed')
+      }
     }
   }
 
@@ -88,9 +96,13 @@ export class PeerOrders {
     return node !== tracker.id && isAdministrator(node) && !tracker.closed
   }
 
-  /** Makes the book agree with the entries of an administrator that is up. A new freeze acts after `delayMs`. */
-  #compare(node: NodeId, delayMs: number): void {
-    const { tracker, book } = this.#ports
+  /**
+   * Makes the book agree with the entries of an administrator that is up. A new freeze acts after `delayMs`.
+   *
+   * @param wasAsked - the administrator has just been asked for its time
+   */
+  #compare(node: NodeId, delayMs: number, wasAsked = false): void {
+    const { tracker, book, ages } = this.#ports
     const info = this.#obeys(node) ? tracker.nodeInfo(node) : undefined
     if (info?.status !== 'up') return
     const entries = tracker.entriesOf(node).filter(isOrder)
@@ -102,17 +114,32 @@ export class PeerOrders {
       if (this.#read.has(entry) || book.isBarred(entry.key) || !this.#obeys(node)) continue
       this.#read.add(entry)
       const fault = this.#take(entry, by, delayMs, MAX_LEVERS + missing.length)
-      if (fault === undefined) continue
-      // Its author writes it again and again.
-      book.bar(entry.key)
-      this.#reject(entry, 'ROLLCALL_LEVER_INVALID', fault)
+      if (fault === IN_DOUBT && wasAsked) {
+        this.#reject(
+          entry,
+          'ROLLCALL_LEVER_INVALID',
+          'it seems old, and its node does not confirm that it is recent',
+        )
+      } else if (fault === IN_DOUBT) {
+        this.#read.delete(entry)
+        ages.ask(node, () => this.#compare(node, delayMs, true))
+      } else if (fault !== undefined) {
+        // Its author writes it again and again.
+        book.bar(entry.key)
+        this.#reject(entry, 'ROLLCALL_LEVER_INVALID', fault)
+      }
     }
     for (const id of missing) book.end(id, 'released')
   }
 
   /** Returns the rule that the entry breaks, if any. */
-  #take(entry: Entry<Json>, by: LeverAuthor, delayMs: number, limit: number): string | undefined {
-    const { tracker, book } = this.#ports
+  #take(
+    entry: Entry<Json>,
+    by: LeverAuthor,
+    delayMs: number,
+    limit: number,
+  ): string | typeof IN_DOUBT | undefined {
+    const { tracker, book, ages } = this.#ports
     const { key: id, node } = entry
     const read = readOrderEntry(entry)
     if (typeof read === 'string') return read
@@ -128,6 +155,7 @@ export class PeerOrders {
     if (known !== undefined) {
       if (known.by.id === node) book.shorten(id, leftMs)
     } else if (leftMs <= 0) book.bar(id)
+    else if (!ages.isRecent(node, read)) return IN_DOUBT
     else if (book.idsOf(node).length >= limit) return `its node has more than ${MAX_LEVERS} levers`
     else book.add({ id, spec, by, at }, leftMs, spec.kind === 'freeze' ? delayMs : 0)
     return undefined

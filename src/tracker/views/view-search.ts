@@ -36,13 +36,16 @@ interface Target {
 export class ViewSearch {
   readonly #self: NodeId
   readonly #ports: SearchPorts
+  readonly #wanted: NodeId | undefined
   readonly #targets = new Map<NodeId, Target>()
   readonly #queue: Target[] = []
   #requests = 0
   #unknown = 0
   #done: () => void = () => undefined
 
-  constructor(self: NodeId, ports: SearchPorts) {
+  /** @param wanted - this node is asked first, and the search ends with its view */
+  constructor(self: NodeId, ports: SearchPorts, wanted?: NodeId) {
+    this.#wanted = wanted
     this.#self = self
     this.#ports = ports
   }
@@ -76,17 +79,26 @@ export class ViewSearch {
   #enqueue(target: Target): void {
     if (target.isBusy || typeof target.result !== 'string' || target.tried === target.routes.length) return
     target.isBusy = true
-    this.#queue.push(target)
+    if (target === this.#wantedTarget) this.#queue.unshift(target)
+    else this.#queue.push(target)
+  }
+
+  get #wantedTarget(): Target | undefined {
+    return this.#wanted === undefined ? undefined : this.#targets.get(this.#wanted)
   }
 
   #askMore(): void {
-    while (this.#requests < MAX_REQUESTS && this.#ports.hasTime()) {
+    const wanted = this.#wantedTarget
+    const isFound = typeof wanted?.result === 'object'
+    while (!isFound && this.#requests < MAX_REQUESTS && this.#ports.hasTime()) {
+      // Nobody else is asked while the wanted node may answer.
+      if (wanted?.isBusy === true && this.#queue[0] !== wanted) break
       const target = this.#queue.shift()
       const route = target?.routes[target.tried++]
       if (target === undefined || route === undefined) break
       void this.#ask(target, route)
     }
-    if (this.#requests === 0) this.#done()
+    if (isFound || this.#requests === 0) this.#done()
   }
 
   async #ask(target: Target, route: Route): Promise<void> {

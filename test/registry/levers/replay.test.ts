@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import type { Write } from '../../../src/core/frame.ts'
 import type { Json } from '../../../src/core/json.ts'
+import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import { beatOf, observer } from '../../cluster/scripted.ts'
 import { MINUTE_MS } from './lever-cluster.ts'
 
@@ -12,14 +13,14 @@ const NODE: Write<Json> = {
   key: 'b',
   meta: { addresses: ['/memory/b'], library: '1.0.0' },
 }
-const spec = { kind: 'out-of-service', service: 'Billing', reason: 'test', forMs: MINUTE_MS }
+const spec = { kind: 'out-of-service', service: 'Billing', reason: 'test', forMs: 10 * MINUTE_MS }
 const ORDER: Write<Json> = {
   ...NODE,
   version: 2,
   ref: 2,
   topic: '$lever',
   key: '0000000a',
-  meta: { spec, at: 1, leftMs: MINUTE_MS },
+  meta: { spec, at: 1, writtenAt: new VirtualClock().wallNow(), leftMs: 10 * MINUTE_MS },
 }
 const PULL = beatOf('b', { writes: [NODE, ORDER] })
 
@@ -52,4 +53,19 @@ test('L4: a signed order that is sent again after its time, and after a purge, m
   expect(registry.nodes()).toHaveLength(1)
   expect([PULL, beatOf('b', { beat: 2, writes: [NODE, ORDER] })].map(deliver)).toEqual([0, 0])
   expect(registry.nodes()).toMatchObject([{}, { status: 'up' }])
+})
+
+test.each([
+  ['after its time', 11 * MINUTE_MS],
+  ['more than a minute after it was written', MINUTE_MS + 1],
+])('L6: a signed order that a node first sees %s moves nothing, and is reported', async (_, laterMs) => {
+  const { deliver, clock, registry } = await start()
+  await clock.advance(laterMs)
+  const events: string[] = []
+  registry
+    .on('lever_pulled', () => events.push('pulled'))
+    .on('lever_rejected', ({ message }) => events.push(message))
+  deliver(PULL)
+  await clock.advance(10_000)
+  expect(events).toEqual([expect.stringContaining('it seems old')])
 })
