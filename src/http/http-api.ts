@@ -68,7 +68,7 @@ export class HttpApi {
       ...healthRoutes(registry, this.#readiness),
       ...openapiRoutes(),
       ...(options.page ? pageRoutes() : {}),
-      ...(options.metrics === false ? {} : metricsRoutes(options.metrics)),
+      ...metricsRoutes(options.metrics),
     })
     registry.tracker.once('close', this.#end)
   }
@@ -95,7 +95,7 @@ export class HttpApi {
       const result = this.#dispatch({ request, response, beforeBody }, match, target.search)
       if (result instanceof Promise) {
         result.then(
-          (later) => this.#sender.send(request, response, later),
+          (later) => later !== undefined && this.#sender.send(request, response, later),
           (error: unknown) => this.#fail(request, response, error),
         )
       } else if (result !== undefined) this.#sender.send(request, response, result)

@@ -20,9 +20,10 @@ export interface HttpOptions {
   readonly page?: boolean | undefined
   /**
    * Serves these metrics at `/metrics`, for Prometheus: the `register` of prom-client that you gave to `collectMetrics`.
+   * Of a list, a client gets the first one whose media type it accepts by name, or else the last one.
    * Default false: there is no such path.
    */
-  readonly metrics?: MetricsSource | false | undefined
+  readonly metrics?: MetricsSource | readonly MetricsSource[] | false | undefined
   /**
    * Accepted values of the `Host` header, without the port. This stops DNS rebinding: a foreign web page cannot reach the API
    * through a domain name that resolves to this machine.
@@ -97,7 +98,8 @@ export interface ResolvedHttpOptions {
   readonly readToken: string | undefined
   readonly adminToken: string | undefined
   readonly page: boolean
-  readonly metrics: MetricsSource | false
+  /** Empty: there is no such path. */
+  readonly metrics: readonly MetricsSource[]
   readonly hosts: readonly string[] | undefined
   readonly maxBodyBytes: number
   readonly requestsPerSecond: number
@@ -149,8 +151,13 @@ export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {
     throw argumentError('The option adminToken', '…', 'must differ from token and readToken')
   }
   if (typeof page !== 'boolean') throw argumentError('The option page', page, 'must be true or false')
-  if (metrics !== false && !isMetricsSource(metrics)) {
-    throw argumentError('The option metrics', metrics, 'must be a Registry from prom-client, or false')
+  const sources = metrics === false ? [] : [metrics].flat()
+  if (!sources.every(isMetricsSource)) {
+    throw argumentError(
+      'The option metrics',
+      metrics,
+      'must be a Registry from prom-client, a list of them, or false',
+    )
   }
   checkHosts(hosts)
   const maxStreams = wholeNumber(options, 'maxStreams', 0)
@@ -160,7 +167,7 @@ export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {
     readToken,
     adminToken,
     page,
-    metrics,
+    metrics: sources,
     hosts: hosts?.map((host) => host.toLowerCase()),
     maxBodyBytes: wholeNumber(options, 'maxBodyBytes', 1),
     requestsPerSecond: positiveNumber(

@@ -16,7 +16,7 @@ export class Turns {
     this.#maxWaiting = maxWaiting
   }
 
-  /** Runs the task now, or in a later turn. Give each function only once. It must not throw. */
+  /** Runs the task now, or in a later turn. A function that already waits runs only once. It must not throw. */
   run(task: () => void): void {
     if (this.#count < TASKS_PER_TURN && this.#waiting.size === 0) {
       this.#start(task)

@@ -212,7 +212,10 @@ describe('options', () => {
       { tokens: 't' },
       'there is no option "tokens". The options are page, metrics, maxBodyBytes, requestsPerSecond, maxStreams, maxRegistrations, heartbeatMs, maxBufferBytes, maxStreamsPerAddress, maxRegistrationsPerAddress, token, readToken, adminToken, hosts, clock',
     ],
-    [{ metrics: true }, 'The option metrics is true: must be a Registry from prom-client, or false'],
+    [
+      { metrics: true },
+      'The option metrics is true: must be a Registry from prom-client, a list of them, or false',
+    ],
     [{ token: '' }, 'The option token is "…": must consist of A-Z a-z 0-9 - . _ ~ + / and may end with ='],
     [{ token: 7 }, 'The option token is 7: must consist of A-Z a-z 0-9 - . _ ~ + / and may end with ='],
     [

@@ -1,5 +1,5 @@
 import { openConsole } from '../../console/server/console.ts'
-import { promRegistryOf } from '../../console/server/metrics-text.ts'
+import { promRegistriesOf } from '../../console/server/metrics-text.ts'
 import { createRegistry } from '../../create.ts'
 import { RollcallError } from '../../errors.ts'
 import type { MetricsSource } from '../../http/options.ts'
@@ -76,12 +76,12 @@ async function serve(
  * The metrics of this node. Their counters start now, not at the first request. Without prom-client, each request fails with
  * `ROLLCALL_METRICS_ABSENT`.
  */
-async function metricsOf(registry: Registry): Promise<MetricsSource> {
+async function metricsOf(registry: Registry): Promise<readonly MetricsSource[]> {
   try {
-    return await promRegistryOf(registry)
+    return await promRegistriesOf(registry)
   } catch (error) {
     if (!(error instanceof RollcallError)) throw error
-    return { contentType: 'text/plain', metrics: () => Promise.reject(error) }
+    return [{ contentType: 'text/plain', metrics: () => Promise.reject(error) }]
   }
 }
 

@@ -1,4 +1,4 @@
-import { promRegistryOf } from '../../console/server/metrics-text.ts'
+import { promRegistriesOf } from '../../console/server/metrics-text.ts'
 import { codeOf } from '../../console/socket-file.ts'
 import { RollcallError } from '../../errors.ts'
 import type { ProxiedRequest, ServiceProxy } from '../../proxy/proxy.ts'
@@ -77,8 +77,7 @@ async function startProxy(
 
 /** Does nothing without prom-client. */
 async function addMetrics(proxy: ServiceProxy, registry: Registry): Promise<void> {
-  const register = await promRegistryOf(registry).catch(() => undefined)
-  if (register !== undefined)
+  for (const register of await promRegistriesOf(registry).catch(() => []))
     (await import('../../metrics/proxy.ts')).collectProxyMetrics(proxy, { register })
 }
 

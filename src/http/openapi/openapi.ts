@@ -311,8 +311,11 @@ export const OPENAPI: OpenApi = {
     '/metrics': {
       get: readOperation('metrics', 'Returns metrics for Prometheus. Needs the option metrics.', [], {
         '200': {
-          description: 'Metrics in the text format of Prometheus.',
-          content: { 'text/plain; version=0.0.4; charset=utf-8': { schema: text } },
+          description: 'Metrics in the text format of Prometheus, or as OpenMetrics.',
+          content: {
+            'text/plain; version=0.0.4; charset=utf-8': { schema: text },
+            'application/openmetrics-text; version=1.0.0; charset=utf-8': { schema: text },
+          },
         },
         '404': problemResponse('The option metrics is not set.'),
         '500': problemResponse('A metric of the program cannot be read.'),

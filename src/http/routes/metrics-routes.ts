@@ -1,17 +1,27 @@
 import { RollcallError } from '../../errors.ts'
 import type { MetricsSource } from '../options.ts'
 import { HttpError } from '../responses/problem.ts'
-import type { Routes } from './route.ts'
+import type { Route, Routes } from './route.ts'
 
-/** Metrics for Prometheus. */
-export const metricsRoutes = (source: MetricsSource): Routes => ({
-  '/metrics': {
-    GET: {
-      access: 'read',
-      handle: async () => ({ status: 200, text: await readMetrics(source), type: source.contentType }),
-    },
-  },
-})
+/** Metrics for Prometheus. Without a source there is no route. */
+export function metricsRoutes(sources: readonly MetricsSource[]): Routes {
+  const last = sources.at(-1)
+  if (last === undefined) return {}
+  const handle: Route['handle'] = async ({ request }) => {
+    const accepted = (request.headers.accept ?? '')
+      .split(',')
+      .filter((range) => !REFUSED.test(range))
+      .map(mediaTypeOf)
+    const source = sources.find(({ contentType }) => accepted.includes(mediaTypeOf(contentType))) ?? last
+    return { status: 200, text: await readMetrics(source), type: source.contentType }
+  }
+  return { '/metrics': { GET: { access: 'read', handle } } }
+}
+
+/** An item of the header `Accept` with the weight 0. */
+const REFUSED = /;\s*q=0(?:\.0*)?\s*(?:;|$)/i
+
+const mediaTypeOf = (text: string): string => text.replace(/;.*/s, '').trim().toLowerCase()
 
 /** The program adds metrics of its own. If one of them fails, that must not end the process. */
 async function readMetrics(source: MetricsSource): Promise<string> {

@@ -24,7 +24,7 @@ export interface Route {
    */
   readonly isUnconditional?: boolean
   /** Returns undefined when it writes the response itself. Throws or rejects with a `RollcallError`. */
-  readonly handle: (request: RouteRequest) => HttpResponse | Promise<HttpResponse> | undefined
+  readonly handle: (request: RouteRequest) => HttpResponse | Promise<HttpResponse | undefined> | undefined
 }
 
 type Method = 'GET' | 'PUT' | 'POST' | 'DELETE'

@@ -16,9 +16,9 @@ export const streamRoutes = (streams: Streams): Routes => ({
       queryParameters: ['version', ...OPTIONS, 'lastEventId'],
       handle: ({ parameter, query, request, response }) => {
         const options = readOptions(query, OPTIONS) as (FilterOptions & StaleOptions) | undefined
-        setCommonHeaders(response)
-        streams.watch(request, response, parameter, query.get('version'), options ?? {})
-        return undefined
+        return open(streams, { request, response }, () =>
+          streams.watch(request, response, parameter, query.get('version'), options ?? {}),
+        )
       },
     },
   },
@@ -31,15 +31,26 @@ export const streamRoutes = (streams: Streams): Routes => ({
         if (status !== 'true' && status !== 'false') {
           throw argumentError('The parameter status', status, 'must be true or false')
         }
-        setCommonHeaders(response)
-        streams.events(request, response, status === 'true')
-        return undefined
+        return open(streams, { request, response }, () =>
+          streams.events(request, response, status === 'true'),
+        )
       },
     },
   },
 })
 
-/** The stream writes the head of the response, and replaces some of these headers by its own. */
-function setCommonHeaders(response: RouteRequest['response']): void {
-  for (const [name, value] of Object.entries(COMMON_HEADERS)) response.setHeader(name, value)
+function open(
+  streams: Streams,
+  { request, response }: Pick<RouteRequest, 'request' | 'response'>,
+  start: () => void,
+): Promise<undefined> | undefined {
+  const begin = (): undefined => {
+    // The stream writes the head of the response, and replaces some of these headers by its own.
+    for (const [name, value] of Object.entries(COMMON_HEADERS)) response.setHeader(name, value)
+    start()
+  }
+  const room = streams.makeRoom(request)
+  if (room !== undefined) return room.then(begin)
+  begin()
+  return undefined
 }

@@ -2,6 +2,7 @@ import { onForwardedEvents, type ForwardedEvent } from '../../registry/forwarded
 import type { Registry } from '../../registry/registry.ts'
 import type { Clock, Timer } from '../../tracker/ports.ts'
 import { systemRandom } from '../../tracker/time/system.ts'
+import type { Turns } from '../turns.ts'
 import { EventLog } from './event-log.ts'
 import { EventReader } from './event-reader.ts'
 import type { EventStream } from './event-stream.ts'
@@ -34,14 +35,16 @@ const BATCH_MS = 10
 /** Sends the events of a registry to any number of clients. */
 export class EventBroadcaster {
   readonly #clock: Clock
+  readonly #turns: Turns
   readonly #log: EventLog
   readonly #readers = new Set<EventReader>()
   readonly #removeListeners: () => void
   #timer: Timer | undefined
 
   /** @param maxBytes - size of the log for slow and reconnecting clients. */
-  constructor(registry: Registry, maxBytes: number, clock: Clock) {
+  constructor(registry: Registry, maxBytes: number, clock: Clock, turns: Turns) {
     this.#clock = clock
+    this.#turns = turns
     this.#log = new EventLog(newEpoch(), maxBytes)
     this.#removeListeners = onForwardedEvents(registry, EVENTS, (event, payload) =>
       this.#append(event, payload),
@@ -69,7 +72,7 @@ export class EventBroadcaster {
     this.#timer ??= this.#clock.setTimer(() => {
       this.#timer = undefined
       this.#log.flush()
-      for (const reader of this.#readers) reader.wake()
+      for (const reader of this.#readers) this.#turns.run(reader.wake)
     }, BATCH_MS)
   }
 }

@@ -26,7 +26,7 @@ export class EventReader {
    * Call it when the log may have new events. It disconnects a client that is still receiving events and is so far behind that
    * the log has dropped its next ones.
    */
-  wake(): void {
+  readonly wake = (): void => {
     if (!this.#isSending) void this.#send()
     else if (!this.#log.hasAllAfter(this.#position)) this.#stream.abort()
   }

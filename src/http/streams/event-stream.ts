@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Listener } from './listening-turns.ts'
 import { CHUNK_BYTES } from './sse.ts'
 
 /** A client that cannot receive this many heartbeats in a row, because it reads nothing, is disconnected. */
@@ -17,11 +18,12 @@ const RETRY = 'retry: 1000\n\n'
 const HEARTBEAT = ':\n\n'
 
 /** A response that sends server-sent events. It ends when either side closes it, or when the client stops reading. */
-export class EventStream {
+export class EventStream implements Listener {
   readonly #request: IncomingMessage
   readonly #response: ServerResponse
   readonly #closeListeners: (() => void)[] = []
   #closed = false
+  #isListening = true
   #missedHeartbeats = 0
   /** Continues a `send` that waits for the client. */
   #resume: (() => void) | undefined
@@ -49,6 +51,15 @@ export class EventStream {
     this.#closeListeners.push(listener)
   }
 
+  listen(isListening: boolean): void {
+    const { socket, httpVersionMajor } = this.#request
+    // The streams of HTTP/2 share their connection.
+    if (httpVersionMajor !== 1) return
+    this.#isListening = isListening
+    // Later, because Node resumes the socket when it has parsed the end of the request.
+    process.nextTick(() => (this.#isListening ? socket.resume() : socket.pause()))
+  }
+
   /** Resolves when the client can receive more, or when the stream has ended. Wait for it before the next call. */
   async send(bytes: Buffer): Promise<void> {
     for (let at = 0; at < bytes.length && this.isOpen; at += CHUNK_BYTES) {
@@ -65,8 +76,8 @@ export class EventStream {
   }
 
   /** Sends a heartbeat, or disconnects a client that has read nothing since the previous one. */
-  heartbeat(): void {
-    if (this.offer(HEARTBEAT)) return
+  readonly heartbeat = (): void => {
+    if (this.#closed || this.offer(HEARTBEAT)) return
     this.#missedHeartbeats++
     if (this.#missedHeartbeats >= MAX_MISSED_HEARTBEATS) this.abort()
   }

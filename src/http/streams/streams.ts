@@ -8,6 +8,7 @@ import { AddressLimit } from '../requests/address-limit.ts'
 import { Turns } from '../turns.ts'
 import { EventBroadcaster } from './event-broadcaster.ts'
 import { EventStream } from './event-stream.ts'
+import { ListeningTurns } from './listening-turns.ts'
 import { lastEventId } from './sse.ts'
 import { StatusBroadcaster } from './status-broadcaster.ts'
 import { sinceOf, streamWatch } from './watch-stream.ts'
@@ -39,7 +40,8 @@ export class Streams {
   readonly #streams = new Set<EventStream>()
   readonly #perAddress: AddressLimit
   readonly #stopWatches = new Set<() => void>()
-  /** Each watch has at most one waiting task. */
+  readonly #listening = new ListeningTurns()
+  /** Each stream has at most two waiting tasks: its data, and its heartbeat. */
   readonly #turns = new Turns(Infinity)
   #heartbeat: Timer | undefined
   #closed = false
@@ -49,7 +51,7 @@ export class Streams {
     this.#options = options
     this.#clock = options.clock ?? backgroundClock
     this.#perAddress = new AddressLimit(options.maxStreamsPerAddress)
-    this.#events = new EventBroadcaster(registry, options.maxBufferBytes, this.#clock)
+    this.#events = new EventBroadcaster(registry, options.maxBufferBytes, this.#clock, this.#turns)
     this.#status = new StatusBroadcaster(registry, this.#clock)
     registry.tracker.once('close', this.#close)
   }
@@ -57,6 +59,16 @@ export class Streams {
   /** Number of open streams. */
   get size(): number {
     return this.#streams.size
+  }
+
+  /**
+   * Call it before `watch` or `events`. If a limit is reached, it returns a promise: clients may have gone without notice, and
+   * their streams have ended when it resolves.
+   */
+  makeRoom({ socket }: IncomingMessage): Promise<void> | undefined {
+    const isFull =
+      this.#streams.size >= this.#options.maxStreams || this.#perAddress.isReached(socket.remoteAddress)
+    return isFull && this.#listening.hasWaiting ? this.#listening.sweep() : undefined
   }
 
   /**
@@ -126,6 +138,7 @@ export class Streams {
     const ended = this.#perAddress.open(request.socket.remoteAddress)
     const stream = new EventStream(request, response)
     this.#streams.add(stream)
+    this.#listening.add(stream)
     stream.onClose(ended)
     stream.onClose(() => this.#remove(stream))
     this.#heartbeat ??= this.#startHeartbeat()
@@ -135,6 +148,7 @@ export class Streams {
 
   #remove(stream: EventStream): void {
     this.#streams.delete(stream)
+    this.#listening.delete(stream)
     if (this.#streams.size > 0) return
     this.#heartbeat?.cancel()
     this.#heartbeat = undefined
@@ -143,7 +157,7 @@ export class Streams {
   #startHeartbeat(): Timer {
     return this.#clock.setTimer(() => {
       this.#heartbeat = this.#startHeartbeat()
-      for (const stream of this.#streams) stream.heartbeat()
+      for (const stream of this.#streams) this.#turns.run(stream.heartbeat)
     }, this.#options.heartbeatMs)
   }
 

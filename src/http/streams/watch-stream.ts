@@ -1,10 +1,14 @@
+import { setImmediate } from 'node:timers/promises'
 import type { ServiceWatch, Since, Snapshot } from '../../registry/watch/types.ts'
 import type { Turns } from '../turns.ts'
 import type { EventStream } from './event-stream.ts'
-import { encodeEvent, type EventId } from './sse.ts'
+import { encodeEvent, eventHead, type EventId } from './sse.ts'
 
 /** Each snapshot is encoded once: all watches of the same query share one object. */
-const encodedSnapshots = new WeakMap<Snapshot, Buffer>()
+const encodedSnapshots = new WeakMap<Snapshot, Promise<Buffer>>()
+
+/** Encoding an instance takes up to 10 µs. */
+const INSTANCES_PER_TURN = 500
 
 /**
  * Sends the snapshots of a watch to a client. A slow client skips snapshots, but always gets the newest. The stream ends with
@@ -28,19 +32,27 @@ async function sendAll(
   for (;;) {
     const { value } = await snapshots.next()
     if (value === undefined) break
+    let encoded = encodedSnapshots.get(value)
+    if (encoded === undefined) encodedSnapshots.set(value, (encoded = encode(value)))
+    const bytes = await encoded
     // A change wakes all watches of its service at once.
-    await new Promise<void>((resolve) => turns.run(() => resolve(stream.send(encode(value)))))
+    await new Promise<void>((resolve) => turns.run(() => resolve(stream.send(bytes))))
   }
   stream.end()
 }
 
-function encode(snapshot: Snapshot): Buffer {
-  let bytes = encodedSnapshots.get(snapshot)
-  if (bytes === undefined) {
-    bytes = encodeEvent(snapshot.reset ? 'reset' : 'snapshot', idOf(snapshot), snapshot)
-    encodedSnapshots.set(snapshot, bytes)
+/** A large snapshot takes several turns of the event loop. */
+async function encode(snapshot: Snapshot): Promise<Buffer> {
+  const { instances, ...facts } = snapshot
+  const [event, id] = [snapshot.reset ? 'reset' : 'snapshot', idOf(snapshot)]
+  if (instances.length <= INSTANCES_PER_TURN) return encodeEvent(event, id, snapshot)
+  const parts = [Buffer.from(`${eventHead(event, id)}${JSON.stringify(facts).slice(0, -1)},"instances":`)]
+  for (let at = 0; at < instances.length; at += INSTANCES_PER_TURN) {
+    await setImmediate()
+    const items = JSON.stringify(instances.slice(at, at + INSTANCES_PER_TURN)).slice(1, -1)
+    parts.push(Buffer.from(`${at === 0 ? '[' : ','}${items}`))
   }
-  return bytes
+  return Buffer.concat([...parts, Buffer.from(']}\n\n')])
 }
 
 /** `degraded` changes without a new revision. So it is a part of the id. */

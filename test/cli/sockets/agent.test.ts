@@ -103,6 +103,23 @@ test('the agent serves its metrics, and requires the read token for them', async
   expect(await response.text()).toMatch(/^rollcall_nodes\{.*\} 1$/m)
 })
 
+test('the agent serves exemplars to a client that accepts OpenMetrics', async () => {
+  const { ready } = await startSidecar()
+  await fetch(`${ready.url}/v1/registrations/a`, {
+    method: 'PUT',
+    headers: { authorization: `Bearer ${TOKEN}`, 'content-type': 'application/json' },
+    body: JSON.stringify({ name: 'Billing', version: '1.0.0', leaseMs: 60_000 }),
+  })
+  const upsWith = async (accept: string): Promise<string | undefined> => {
+    const response = await fetch(`${ready.url}/metrics`, { headers: { accept } })
+    return /^rollcall_instance_ups_total.*/m.exec(await response.text())?.[0]
+  }
+  const type = 'application/openmetrics-text;version=1.0.0'
+  expect(await upsWith(`${type};q=0.5,text/plain;q=0.4`)).toMatch(/ 1 # \{revision="1",incarnation="\d+"\}/)
+  for (const accept of ['*/*', `${type};q=0`])
+    expect(await upsWith(accept)).toBe('rollcall_instance_ups_total 1')
+})
+
 test('without prom-client the agent runs, and /metrics says what to install', async () => {
   const { ready } = await startSidecar([], await withoutPackage('prom-client'))
   const response = await fetch(`${ready.url}/metrics`)

@@ -140,3 +140,17 @@ test.each([
     details: expect.stringContaining(text) as string,
   })
 })
+
+test('calls follow levers', async () => {
+  const registry = await localRegistry()
+  await addServer(registry, 'old')
+  await addServer(registry, 'new', { version: '2.1.0' })
+  const { answers } = clientOf(registry, 'rollcall:///Echo')
+  const target = { service: 'Echo', version: '2.1.0', scope: 'node', reason: 'test', forMs: 600_000 } as const
+  await expect.poll(() => answers(2)).toEqual(['new', 'new'])
+  const { id } = registry.levers.pull({ kind: 'out-of-service', ...target })
+  expect(await answers(2)).toEqual(['old', 'old'])
+  registry.levers.release(id)
+  registry.levers.pull({ kind: 'shift', percent: 25, ...target })
+  await expect.poll(() => answers(4)).toEqual(['new', 'old', 'old', 'old'])
+})

@@ -229,7 +229,7 @@ test('the document lists exactly the paths, methods and parameters of the routes
       ),
       ...healthRoutes(registry, new Readiness(registry)),
       ...openapiRoutes(),
-      ...metricsRoutes(metrics),
+      ...metricsRoutes([metrics]),
     }
     streams.close()
     const actual = Object.entries(routes).flatMap(([path, methods]) =>

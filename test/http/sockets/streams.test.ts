@@ -258,7 +258,11 @@ test('500 clients that never read use little memory, delay no other client, and 
   expect((memory[0]! - before) / 500).toBeLessThan(100_000)
   // A separate list of missed events for each client would need 200 MB.
   expect(memory.at(-1)! - memory[0]!).toBeLessThan(5 * MIB)
-  for (let n = 0; n < 2; n++) clock.heartbeat()
-  expect(streams.size).toBe(2)
+  for (let n = 0; n < 2; n++) {
+    const heartbeats = watch.comments.length
+    clock.heartbeat()
+    await waitFor(() => expect(watch.comments.length).toBeGreaterThan(heartbeats))
+  }
+  await waitFor(() => expect(streams.size).toBe(2))
   await waitFor(async () => expect(await promisify(unixServer.getConnections.bind(unixServer))()).toBe(0))
 })

@@ -1,0 +1,76 @@
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import { setImmediate } from 'node:timers/promises'
+import { expect, onTestFinished, test } from 'vitest'
+import { serveHttp } from '../../../src/http/server.ts'
+import { MAX_LISTENING } from '../../../src/http/streams/listening-turns.ts'
+import type { Snapshot } from '../../../src/registry/watch/types.ts'
+import { waitFor } from '../../wait-for.ts'
+import { createSingleRegistry } from '../streams-fixture.ts'
+
+/** Both ends are in this process, and a process may have only 1,024 open files. */
+const STREAMS = 2 * MAX_LISTENING + 20
+
+/** Starts a server without heartbeats, which would find dead connections too. */
+async function open(limits: { readonly maxStreams?: number; readonly maxStreamsPerAddress?: number } = {}) {
+  const registry = await createSingleRegistry()
+  const options = { port: 0, heartbeatMs: 3_600_000, requestsPerSecond: 100_000, maxStreamsPerAddress: 1_000 }
+  const { port, url } = await serveHttp(registry, { ...options, ...limits })
+  const sockets: Socket[] = []
+  onTestFinished(async () => {
+    for (const socket of sockets) socket.destroy()
+    await registry.close()
+  })
+  /** Opens a watch. Returns the status of the response. */
+  const watch = async (): Promise<number> => {
+    const socket = connect(port, '127.0.0.1').on('error', () => undefined)
+    sockets.push(socket)
+    socket.write('GET /v1/watch/s HTTP/1.1\r\nHost: localhost\r\n\r\n')
+    return Number(String(await once(socket, 'data')).split(' ')[1])
+  }
+  const watchAll = async (): Promise<void> => {
+    while (sockets.length < STREAMS) expect(await watch()).toBe(200)
+    // A write to a dead connection would find it.
+    await waitFor(() => expect(new Set(sockets.map(({ bytesRead }) => bytesRead)).size).toBe(1))
+  }
+  return { registry, url, sockets, watch, watchAll }
+}
+
+test('streams whose clients all go at once are closed in steps', async () => {
+  const { registry, sockets, watchAll } = await open()
+  await watchAll()
+  for (const socket of sockets) socket.resetAndDestroy()
+  let mostInOneTurn = 0
+  for (let left = STREAMS; left > 0;) {
+    await setImmediate()
+    const { readers } = registry.diagnostics().watches
+    mostInOneTurn = Math.max(mostInOneTurn, left - readers)
+    left = readers
+  }
+  expect(mostInOneTurn).toBeLessThanOrEqual(MAX_LISTENING)
+})
+
+test.each([
+  ['maxStreams', 'destroy'],
+  ['maxStreamsPerAddress', 'resetAndDestroy'],
+] as const)('at %s, a client gets the place of one that left unnoticed by %s', async (limit, leave) => {
+  const { sockets, watch, watchAll } = await open({ [limit]: STREAMS })
+  await watchAll()
+  for (const at of [STREAMS - 1, MAX_LISTENING, STREAMS - 2]) {
+    await once(sockets[at]![leave](), 'close')
+    expect(await watch()).toBe(200)
+  }
+  expect(await Promise.all([watch(), watch()])).toEqual([503, 503])
+})
+
+test('a large snapshot is encoded in steps, and arrives whole', async () => {
+  const { registry, url } = await open()
+  for (let count = 0; count < 1_201; count++) registry.register({ name: 's', version: `1.0.${count}` })
+  let text = ''
+  for await (const chunk of (await fetch(`${url}/v1/watch/s`)).body!.pipeThrough(new TextDecoderStream())) {
+    if (/\ndata: .*\n\n$/.test((text += chunk))) break
+  }
+  const snapshot = JSON.parse(text.slice(text.indexOf('data: ') + 6)) as Snapshot
+  expect(snapshot).toMatchObject({ service: 's', stale: false, reset: false })
+  expect(snapshot.instances).toEqual(JSON.parse(JSON.stringify(registry.lookupAll('s'))))
+})
