@@ -2,15 +2,19 @@ import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { RequestListener } from 'node:http'
+import { createServer as createSecureServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { promRegistryOf } from '../../../src/console/server/metrics-text.ts'
+import { httpHandler } from '../../../src/http/handler.ts'
 import type { HttpServerOptions } from '../../../src/http/options.ts'
 import { serveHttp } from '../../../src/http/server.ts'
+import { makeCertificate } from '../../certificate.ts'
 import { makeFolder, startRegistry } from '../../console/fixtures.ts'
+import { spawnCommand } from '../../console/processes.ts'
 import { waitFor } from '../../wait-for.ts'
 import { linesOf, runCommand, startCommand } from '../run-command.ts'
 
@@ -175,4 +179,16 @@ describe('a server that is not rollcall', () => {
     if (error === 'TIMEOUT') args.push('--http-timeout-ms', '100')
     expect(await runCommand(args)).toEqual(failure(code, `ROLLCALL_URL_${error}`))
   })
+})
+
+test('over https, the command asks only a server whose certificate it trusts', async () => {
+  const { folder, cert, key } = await makeCertificate()
+  const { registry } = await open()
+  const server = createSecureServer({ cert, key }, httpHandler(registry)).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  onTestFinished(() => server.close().closeAllConnections())
+  const args = ['services', '--url', `https://127.0.0.1:${(server.address() as AddressInfo).port}`]
+  expect((await runCommand(args)).errors).toMatch(/certificate.*ROLLCALL_URL_UNREACHABLE/)
+  const trusting = spawnCommand(args, { NODE_EXTRA_CA_CERTS: join(folder, 'ca.pem') })
+  await waitFor(() => expect(trusting.out()).toContain('Orders'))
 })

@@ -1,15 +1,11 @@
-import { execFile } from 'node:child_process'
 import { once } from 'node:events'
-import { copyFile, readFile } from 'node:fs/promises'
 import { createServer } from 'node:https'
-import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { readEngineAddress } from '../../../src/docker/engine-address.ts'
 import { createRegistrar, type RegistrarOptions } from '../../../src/docker/index.ts'
 import { createRegistry, type Registry } from '../../../src/index.ts'
 import { CLUSTER } from '../../cluster-name.ts'
-import { makeFolder } from '../../console/fixtures.ts'
+import { makeCertificate } from '../../certificate.ts'
 import { addServer, localRegistry, LONG_MS } from '../../fetch/servers.ts'
 import { containerWith, WEB } from '../containers.ts'
 import { FakeEngine } from './fake-engine.ts'
@@ -257,14 +253,7 @@ describe('the address of the engine', () => {
   })
 
   test('with DOCKER_TLS_VERIFY, both sides check a certificate', async () => {
-    const [folder, other] = [await makeFolder(), await makeFolder()]
-    for (const cwd of [folder, other]) {
-      const request =
-        'req -x509 -newkey ed25519 -nodes -keyout key.pem -out cert.pem -subj /CN=engine -addext subjectAltName=IP:127.0.0.1'
-      await promisify(execFile)('openssl', request.split(' '), { cwd })
-      await copyFile(join(cwd, 'cert.pem'), join(cwd, 'ca.pem'))
-    }
-    const [cert, key] = await Promise.all(['cert.pem', 'key.pem'].map((name) => readFile(join(folder, name))))
+    const [{ folder, cert, key }, { folder: other }] = [await makeCertificate(), await makeCertificate()]
     const DOCKER_HOST = await new FakeEngine().listen(
       createServer({ cert, key, ca: cert, requestCert: true }),
     )
