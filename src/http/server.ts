@@ -6,6 +6,7 @@ import type { Registry } from '../registry/registry.ts'
 import type { Clock } from '../tracker/ports.ts'
 import { backgroundClock } from '../tracker/time/system.ts'
 import { limitConnections } from './connection-limits.ts'
+import { paceFirstRequests } from './first-requests.ts'
 import type { HttpApi } from './http-api.ts'
 import { createApi } from './handler.ts'
 import { defaultHosts } from './requests/hosts.ts'
@@ -61,6 +62,7 @@ export async function serveHttp(registry: Registry, options: HttpServerOptions =
   const { heartbeatMs = HTTP_DEFAULTS.heartbeatMs } = handlerOptions
   // Only heartbeats move on a quiet event stream.
   limitConnections(server, { ...listen, idleMs: 2 * REQUEST_TIMEOUT_MS + heartbeatMs })
+  paceFirstRequests(server, clock)
   try {
     await startListening(server, listen)
   } catch (error) {

@@ -1,5 +1,5 @@
-/** A request needs up to 0.3 ms while its code is cold, and a write to a socket 0.05 ms. So a turn stays below 20 ms. */
-const TASKS_PER_TURN = 50
+/** A request needs up to 0.3 ms while its code is cold, and a write to a socket 0.05 ms. So a turn stays below 10 ms. */
+const TASKS_PER_TURN = 32
 
 /**
  * Spreads a burst of small tasks over several turns of the event loop, so that timers and peers do not wait for all of

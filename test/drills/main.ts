@@ -11,7 +11,7 @@ import { stormsWith } from './storms/storms.ts'
 /** The rounds, 3 s each, take longer than a lease lasts. */
 const SIZES = { watches: 10_000, instances: 5_000, leaseMs: 16_000, rounds: 7 }
 
-const DRILLS = new Map<string, Drill>(Object.entries({ ...INCIDENTS, ...stormsWith(SIZES) }))
+const DRILLS = new Map<string, Drill>(Object.entries({ ...INCIDENTS, ...stormsWith(SIZES, true) }))
 
 const time = (ms: number | undefined): string =>
   ms === undefined ? '–' : `${Math.round(ms).toLocaleString('en')} ms`

@@ -10,14 +10,14 @@ function burst(turns: Turns, count: number): number[] {
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at)
 
-test('a burst runs in order, 50 tasks in each turn, and a later task runs at once', async () => {
+test('a burst runs in order, 32 tasks in each turn, and a later task runs at once', async () => {
   const turns = new Turns(Infinity)
   const done = burst(turns, 120)
-  for (const count of [50, 100, 120, 120]) {
+  for (const count of [32, 64, 96, 120, 120]) {
     expect(done).toEqual(upTo(count))
     await setImmediate()
   }
-  expect(burst(turns, 50)).toEqual(upTo(50))
+  expect(burst(turns, 32)).toEqual(upTo(32))
 })
 
 test('no more tasks wait than the limit', () => {

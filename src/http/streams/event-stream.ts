@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Listener } from './listening-turns.ts'
+import type { Turns } from '../turns.ts'
 import { CHUNK_BYTES } from './sse.ts'
 
 /** A client that cannot receive this many heartbeats in a row, because it reads nothing, is disconnected. */
@@ -18,12 +18,12 @@ const RETRY = 'retry: 1000\n\n'
 const HEARTBEAT = ':\n\n'
 
 /** A response that sends server-sent events. It ends when either side closes it, or when the client stops reading. */
-export class EventStream implements Listener {
+export class EventStream {
   readonly #request: IncomingMessage
   readonly #response: ServerResponse
   readonly #closeListeners: (() => void)[] = []
   #closed = false
-  #isListening = true
+  #isSending = false
   #missedHeartbeats = 0
   /** Continues a `send` that waits for the client. */
   #resume: (() => void) | undefined
@@ -51,33 +51,33 @@ export class EventStream implements Listener {
     this.#closeListeners.push(listener)
   }
 
-  listen(isListening: boolean): void {
-    const { socket, httpVersionMajor } = this.#request
-    // The streams of HTTP/2 share their connection.
-    if (httpVersionMajor !== 1) return
-    this.#isListening = isListening
-    // Later, because Node resumes the socket when it has parsed the end of the request.
-    process.nextTick(() => (this.#isListening ? socket.resume() : socket.pause()))
-  }
-
-  /** Resolves when the client can receive more, or when the stream has ended. Wait for it before the next call. */
-  async send(bytes: Buffer): Promise<void> {
+  /**
+   * Resolves when the client can receive more, or when the stream has ended. Wait for it before the next call.
+   *
+   * @param turns - each chunk waits for its turn, because a fast client takes megabytes without a pause
+   */
+  async send(bytes: Buffer, turns?: Turns): Promise<void> {
+    this.#isSending = true
     for (let at = 0; at < bytes.length && this.isOpen; at += CHUNK_BYTES) {
-      const hasRoom = this.#response.write(bytes.subarray(at, at + CHUNK_BYTES))
+      if (turns !== undefined) await new Promise<void>((resolve) => turns.run(resolve))
+      const hasRoom = !this.isOpen || this.#response.write(bytes.subarray(at, at + CHUNK_BYTES))
       if (!hasRoom) await new Promise<void>((resolve) => (this.#resume = resolve))
     }
+    this.#isSending = false
   }
 
   /** Sends the text, unless the client is still receiving earlier data. So it never interrupts a `send`. Returns whether it did. */
   offer(text: string): boolean {
-    if (!this.isOpen || this.#response.writableNeedDrain) return false
+    if (!this.isOpen || this.#isSending || this.#response.writableNeedDrain) return false
     this.#response.write(text)
     return true
   }
 
   /** Sends a heartbeat, or disconnects a client that has read nothing since the previous one. */
   readonly heartbeat = (): void => {
-    if (this.#closed || this.offer(HEARTBEAT)) return
+    if (this.offer(HEARTBEAT) || this.#closed) return
+    // It waits for its turn, not for the client.
+    if (this.isOpen && !this.#response.writableNeedDrain) return
     this.#missedHeartbeats++
     if (this.#missedHeartbeats >= MAX_MISSED_HEARTBEATS) this.abort()
   }

@@ -4,11 +4,11 @@ import type { Registry } from '../../registry/registry.ts'
 import type { FilterOptions, StaleOptions } from '../../registry/lookup/types.ts'
 import type { Clock, Timer } from '../../tracker/ports.ts'
 import { backgroundClock } from '../../tracker/time/system.ts'
+import { ReadingTurns } from '../reading-turns.ts'
 import { AddressLimit } from '../requests/address-limit.ts'
 import { Turns } from '../turns.ts'
 import { EventBroadcaster } from './event-broadcaster.ts'
 import { EventStream } from './event-stream.ts'
-import { ListeningTurns } from './listening-turns.ts'
 import { lastEventId } from './sse.ts'
 import { StatusBroadcaster } from './status-broadcaster.ts'
 import { sinceOf, streamWatch } from './watch-stream.ts'
@@ -40,7 +40,8 @@ export class Streams {
   readonly #streams = new Set<EventStream>()
   readonly #perAddress: AddressLimit
   readonly #stopWatches = new Set<() => void>()
-  readonly #listening = new ListeningTurns()
+  /** The end of a paused connection shows at its next write, or in `makeRoom`. */
+  readonly #reading = new ReadingTurns()
   /** Each stream has at most two waiting tasks: its data, and its heartbeat. */
   readonly #turns = new Turns(Infinity)
   #heartbeat: Timer | undefined
@@ -68,7 +69,7 @@ export class Streams {
   makeRoom({ socket }: IncomingMessage): Promise<void> | undefined {
     const isFull =
       this.#streams.size >= this.#options.maxStreams || this.#perAddress.isReached(socket.remoteAddress)
-    return isFull && this.#listening.hasWaiting ? this.#listening.sweep() : undefined
+    return isFull && this.#reading.hasPaused ? this.#reading.sweep() : undefined
   }
 
   /**
@@ -138,7 +139,9 @@ export class Streams {
     const ended = this.#perAddress.open(request.socket.remoteAddress)
     const stream = new EventStream(request, response)
     this.#streams.add(stream)
-    this.#listening.add(stream)
+    // The streams of HTTP/2 share their connection.
+    if (request.httpVersionMajor === 1) this.#reading.add(request.socket)
+    stream.onClose(() => this.#reading.delete(request.socket))
     stream.onClose(ended)
     stream.onClose(() => this.#remove(stream))
     this.#heartbeat ??= this.#startHeartbeat()
@@ -148,7 +151,6 @@ export class Streams {
 
   #remove(stream: EventStream): void {
     this.#streams.delete(stream)
-    this.#listening.delete(stream)
     if (this.#streams.size > 0) return
     this.#heartbeat?.cancel()
     this.#heartbeat = undefined

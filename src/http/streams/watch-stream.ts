@@ -34,9 +34,7 @@ async function sendAll(
     if (value === undefined) break
     let encoded = encodedSnapshots.get(value)
     if (encoded === undefined) encodedSnapshots.set(value, (encoded = encode(value)))
-    const bytes = await encoded
-    // A change wakes all watches of its service at once.
-    await new Promise<void>((resolve) => turns.run(() => resolve(stream.send(bytes))))
+    await stream.send(await encoded, turns)
   }
   stream.end()
 }

@@ -1,6 +1,9 @@
 import type { Clock, Timer } from '../../tracker/ports.ts'
 import type { ServiceView } from './service-view.ts'
 
+/** Waking a subscriber takes up to 5 µs. Those beyond this number are woken in later turns of the event loop. */
+export const WAKES_PER_TURN = 1_000
+
 /** Counts what subscribers receive. */
 export class WatchCounts {
   snapshots = 0
@@ -30,6 +33,9 @@ export class Subscribers {
   readonly #busy = new Set<Subscriber>()
   /** Late subscribers, with the time since when there has been a new snapshot. Oldest first. */
   readonly #late = new Map<Subscriber, number>()
+  /** Waiting subscribers that a change has not woken yet. */
+  readonly #due = new Set<Subscriber>()
+  #nextTurn: Timer | undefined
   #wakeScheduled = false
   /** Set while subscribers wait and the snapshot contains stale instances. */
   #timer: Timer | undefined
@@ -78,6 +84,7 @@ export class Subscribers {
 
   leave(subscriber: Subscriber): void {
     this.#waiting.delete(subscriber)
+    this.#due.delete(subscriber)
     this.#busy.delete(subscriber)
     this.#late.delete(subscriber)
     if (this.#waiting.size === 0) this.#timer?.cancel()
@@ -93,7 +100,8 @@ export class Subscribers {
     this.#wakeScheduled = true
     queueMicrotask(() => {
       this.#wakeScheduled = false
-      this.#wake()
+      for (const subscriber of this.#waiting) this.#due.add(subscriber)
+      if (this.#nextTurn === undefined) this.#wake()
     })
   }
 
@@ -109,12 +117,14 @@ export class Subscribers {
   }
 
   #wake(): void {
-    for (const subscriber of [...this.#waiting]) {
-      // A subscriber that was called earlier may have removed this one.
-      if (!this.#waiting.has(subscriber) || subscriber.wake()) continue
-      this.#waiting.delete(subscriber)
+    let left = WAKES_PER_TURN
+    for (const subscriber of this.#due) {
+      if (left-- === 0) break
+      this.#due.delete(subscriber)
+      if (subscriber.wake() || !this.#waiting.delete(subscriber)) continue
       this.#busy.add(subscriber)
     }
+    this.#nextTurn = this.#due.size === 0 ? undefined : this.#clock.setTimer(() => this.#wake(), 0)
     this.#setTimer()
   }
 

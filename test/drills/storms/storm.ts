@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
+import { existsSync, writeFileSync } from 'node:fs'
 import { bundled } from '../../bundled.ts'
+import { raisePriority } from '../../hosts/lab.ts'
 import { monotonicNow } from '../../processes/child-protocol.ts'
 import { Fleet, until, type Child } from '../../processes/fleet.ts'
 import type { Cluster, Machine } from '../cluster.ts'
@@ -30,12 +32,14 @@ const OPTIONS = {
 export interface Storm {
   /** The machines that the storm restarts. All others must lose nothing. */
   readonly victims?: (cluster: Cluster) => readonly Machine[]
+  /** Starts to measure the blocks of a node. */
+  readonly measure: (machine: Machine) => Promise<void>
   /** Builds what the storm will hit. Returns the storm itself, which resolves when the cluster has recovered. */
   readonly prepare: (cluster: Cluster, crowd: Child<CrowdCommands>) => Promise<() => Promise<void>>
 }
 
 /** Returns the drill of a storm. It asserts that nothing established is lost, and measures the longest block. */
-export const stormDrill = ({ victims = () => [], prepare }: Storm): Drill => ({
+export const stormDrill = ({ victims = () => [], measure, prepare }: Storm): Drill => ({
   options: OPTIONS,
   async run(cluster) {
     const fleet = new Fleet<CrowdCommands>(await bundled(new URL('./crowd.ts', import.meta.url)))
@@ -43,7 +47,7 @@ export const stormDrill = ({ victims = () => [], prepare }: Storm): Drill => ({
       // The crowd shares a machine with the node of the operator. The switch of the lab is too slow for it.
       const storm = await prepare(cluster, fleet.spawn({ through: cluster.launcher(cluster.ops) }))
       const others = cluster.machines.filter((machine) => !victims(cluster).includes(machine))
-      await Promise.all(others.map(({ child }) => child.ask('watchLoop')))
+      await Promise.all(others.map(measure))
       const startedAt = monotonicNow()
       await storm()
       const restoredMs = monotonicNow() - startedAt
@@ -59,6 +63,17 @@ export const stormDrill = ({ victims = () => [], prepare }: Storm): Drill => ({
     }
   },
 })
+
+/**
+ * Lets a node run before the crowd and before processes that are starting. They stand for other machines, so waiting for them
+ * is no block of the node.
+ */
+export function favour({ child: { pid } }: Machine): void {
+  raisePriority(pid)
+  // Linux shares the CPU between sessions first.
+  const session = `/proc/${pid}/autogroup`
+  if (existsSync(session)) writeFileSync(session, '-15')
+}
 
 async function assertNothingLost(
   observer: Machine,

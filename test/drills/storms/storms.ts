@@ -3,7 +3,7 @@ import { setTimeout } from 'node:timers/promises'
 import { until, type Child } from '../../processes/fleet.ts'
 import { TOKEN } from '../cluster.ts'
 import type { CrowdCommands } from './crowd.ts'
-import { allCount, STORM, stormDrill } from './storm.ts'
+import { allCount, favour, STORM, stormDrill, type Storm } from './storm.ts'
 
 const FLEET = 200
 /** Watches that ask for the large service. */
@@ -35,10 +35,21 @@ async function allAgree(crowd: Child<CrowdCommands>, reconnections: number, old 
   return seen.ids[0]!
 }
 
-/** The storms, by name. */
-export const stormsWith = ({ watches, instances, leaseMs, rounds }: StormSizes) => ({
+/**
+ * The storms, by name.
+ *
+ * @param isTimed - gives the nodes priority over all other work of this machine
+ */
+export const stormsWith = (sizes: StormSizes, isTimed = false) =>
+  storms(sizes, (machine) => {
+    if (isTimed) favour(machine)
+    return machine.child.ask('watchLoop')
+  })
+
+const storms = ({ watches, instances, leaseMs, rounds }: StormSizes, measure: Storm['measure']) => ({
   /** Two processes with 100 registrations each are killed, and start again. */
   'fleet-restart': stormDrill({
+    measure,
     victims: ({ servers }) => servers.slice(1),
     async prepare(cluster) {
       const owners = cluster.servers.slice(1)
@@ -48,7 +59,7 @@ export const stormsWith = ({ watches, instances, leaseMs, rounds }: StormSizes) 
         await Promise.all(
           owners.map(async (owner) => {
             await cluster.restart(owner)
-            await owner.child.ask('watchLoop')
+            await measure(owner)
             await owner.child.ask('registerMany', 'Fleet', FLEET / owners.length)
           }),
         )
@@ -60,6 +71,7 @@ export const stormsWith = ({ watches, instances, leaseMs, rounds }: StormSizes) 
 
   /** All watches lose their connection and continue. Then the service changes, and each must get the change. */
   'watches-reconnect': stormDrill({
+    measure,
     async prepare({ ops, servers }, crowd) {
       await crowd.ask('watch', `${ops.url}/v1/watch/Watched`, watches)
       const first = await allAgree(crowd, 0)
@@ -74,6 +86,7 @@ export const stormsWith = ({ watches, instances, leaseMs, rounds }: StormSizes) 
 
   /** A node restarts and needs all of a large service. At the same time, new watches ask for all of it. */
   'large-snapshots': stormDrill({
+    measure,
     victims: ({ servers }) => [servers[2]],
     async prepare(cluster, crowd) {
       const [owner, , newcomer] = cluster.servers
@@ -81,7 +94,7 @@ export const stormsWith = ({ watches, instances, leaseMs, rounds }: StormSizes) 
       await allCount(cluster, 'Large', instances)
       return async () => {
         await cluster.restart(newcomer)
-        await newcomer.child.ask('watchLoop')
+        await measure(newcomer)
         await crowd.ask('watch', `${cluster.ops.url}/v1/watch/Large`, READERS)
         await allAgree(crowd, 0)
         // An instance takes more than 100 bytes.
@@ -93,6 +106,7 @@ export const stormsWith = ({ watches, instances, leaseMs, rounds }: StormSizes) 
 
   /** All leases are renewed at the same moments. None may expire. */
   'leases-in-step': stormDrill({
+    measure,
     async prepare(cluster, crowd) {
       const { count, periodMs } = LEASES
       const { url } = cluster.ops

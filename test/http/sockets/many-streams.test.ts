@@ -1,15 +1,17 @@
 import { once } from 'node:events'
-import { connect, type Socket } from 'node:net'
+import { createServer } from 'node:http'
+import { connect, type AddressInfo, type Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
-import { expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { paceFirstRequests } from '../../../src/http/first-requests.ts'
 import { serveHttp } from '../../../src/http/server.ts'
-import { MAX_LISTENING } from '../../../src/http/streams/listening-turns.ts'
+import { MAX_READING } from '../../../src/http/reading-turns.ts'
 import type { Snapshot } from '../../../src/registry/watch/types.ts'
+import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import { waitFor } from '../../wait-for.ts'
 import { createSingleRegistry } from '../streams-fixture.ts'
 
-/** Both ends are in this process, and a process may have only 1,024 open files. */
-const STREAMS = 2 * MAX_LISTENING + 20
+const STREAMS = 3 * MAX_READING + 20
 
 /** Starts a server without heartbeats, which would find dead connections too. */
 async function open(limits: { readonly maxStreams?: number; readonly maxStreamsPerAddress?: number } = {}) {
@@ -47,7 +49,7 @@ test('streams whose clients all go at once are closed in steps', async () => {
     mostInOneTurn = Math.max(mostInOneTurn, left - readers)
     left = readers
   }
-  expect(mostInOneTurn).toBeLessThanOrEqual(MAX_LISTENING)
+  expect(mostInOneTurn).toBeLessThanOrEqual(MAX_READING)
 })
 
 test.each([
@@ -56,7 +58,7 @@ test.each([
 ] as const)('at %s, a client gets the place of one that left unnoticed by %s', async (limit, leave) => {
   const { sockets, watch, watchAll } = await open({ [limit]: STREAMS })
   await watchAll()
-  for (const at of [STREAMS - 1, MAX_LISTENING, STREAMS - 2]) {
+  for (const at of [STREAMS - 1, MAX_READING, STREAMS - 2]) {
     await once(sockets[at]![leave](), 'close')
     expect(await watch()).toBe(200)
   }
@@ -73,4 +75,52 @@ test('a large snapshot is encoded in steps, and arrives whole', async () => {
   const snapshot = JSON.parse(text.slice(text.indexOf('data: ') + 6)) as Snapshot
   expect(snapshot).toMatchObject({ service: 's', stale: false, reset: false })
   expect(snapshot.instances).toEqual(JSON.parse(JSON.stringify(registry.lookupAll('s'))))
+})
+
+describe('many new connections of one address', () => {
+  /** A server that counts its requests. Time stands still for it. */
+  async function openPaced() {
+    const clock = new VirtualClock()
+    const counts = { requests: 0 }
+    const server = createServer(() => counts.requests++)
+    paceFirstRequests(server, clock)
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    onTestFinished(() => server.close().closeAllConnections())
+    const { port } = server.address() as AddressInfo
+    const connectFrom = async (localAddress: string): Promise<Socket> => {
+      const socket = connect({ port, host: '127.0.0.1', localAddress }).on('error', () => undefined)
+      await Promise.all([once(socket, 'connect'), once(server, 'connection')])
+      return socket
+    }
+    const sockets: Socket[] = []
+    while (sockets.length < STREAMS) sockets.push(await connectFrom('127.0.0.1'))
+    return { clock, counts, sockets, connectFrom }
+  }
+
+  const REQUEST = 'GET / HTTP/1.1\r\nHost: localhost\r\n\r\n'
+
+  test('are read in steps when they all send at once', async () => {
+    const { counts, sockets } = await openPaced()
+    for (const socket of sockets) socket.write(REQUEST)
+    for (let before = 0; before < STREAMS; before = counts.requests) {
+      await setImmediate()
+      expect(counts.requests - before).toBeLessThanOrEqual(MAX_READING)
+    }
+  })
+
+  test('delay their own address by 100 ms for each step when they are silent', async () => {
+    const { clock, counts, sockets } = await openPaced()
+    sockets.at(-1)!.write(REQUEST)
+    await clock.advance(200)
+    for (let turn = 0; turn < 5; turn++) await setImmediate()
+    expect(counts.requests).toBe(0)
+    await clock.advance(100)
+    await waitFor(() => expect(counts.requests).toBe(1))
+  })
+
+  test('do not delay another address', async () => {
+    const { counts, connectFrom } = await openPaced()
+    ;(await connectFrom('127.0.0.2')).write(REQUEST)
+    await waitFor(() => expect(counts.requests).toBe(1))
+  })
 })
