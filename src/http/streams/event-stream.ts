@@ -60,7 +60,10 @@ export class EventStream {
     this.#isSending = true
     for (let at = 0; at < bytes.length && this.isOpen; at += CHUNK_BYTES) {
       if (turns !== undefined) await new Promise<void>((resolve) => turns.run(resolve))
-      const hasRoom = !this.isOpen || this.#response.write(bytes.subarray(at, at + CHUNK_BYTES))
+      const hasRoom =
+        this.#closed ||
+        this.#response.writableEnded ||
+        this.#response.write(bytes.subarray(at, at + CHUNK_BYTES))
       if (!hasRoom) await new Promise<void>((resolve) => (this.#resume = resolve))
     }
     this.#isSending = false
