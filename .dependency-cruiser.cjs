@@ -125,7 +125,7 @@ module.exports = {
       '^src/registry/doctor/types\\.ts$',
       '^src/tracker/(ports|types|monitors/monitor)\\.ts$',
       '^src/version\\.ts$',
-      '^(node:)?(crypto|http|net)$',
+      '^(node:)?(crypto|http|net|timers/promises)$',
     ]),
     // It runs in a browser: of the rest it knows types alone.
     only('http/page/client', [
