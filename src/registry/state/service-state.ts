@@ -274,12 +274,17 @@ export class ServiceState {
 
   /** Instances of a service on nodes that are not up, without those whose ids are in `known`. */
   hiddenInstances(name: string, known: ReadonlySet<string | undefined>): Instance[] {
-    return this.#ports.tracker.hidden(SERVICE_TOPIC, name).flatMap((entry) => {
+    const instances = new Map<string, Instance>()
+    for (const entry of this.#ports.tracker.hidden(SERVICE_TOPIC, name)) {
       const service = readEntry(entry)
-      return typeof service === 'string' || known.has(instanceId(service))
-        ? []
-        : [this.index.instanceOf(service)]
-    })
+      if (typeof service !== 'string') instances.set(instanceId(service), this.index.instanceOf(service))
+    }
+    // During a freeze, stale instances outlive the purge of their node.
+    for (const [entry] of this.index.staleInstances.hidden(name)) {
+      if (!instances.has(instanceId(entry)))
+        instances.set(instanceId(entry), this.index.hiddenInstanceOf(entry))
+    }
+    return [...instances.values()].filter(({ id }) => !known.has(id))
   }
 
   /** Instances of a service that the option `authorize` refused. */

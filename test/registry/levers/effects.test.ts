@@ -333,3 +333,21 @@ describe('pull', () => {
     },
   )
 })
+
+test('during a freeze, explain lists a stale instance that lookups return after the purge of its node', async () => {
+  await withCluster(async ({ net, owner, caller }) => {
+    const { registry } = caller
+    const options = { stale: 'keep-last', maxStaleMs: 5 * MINUTE_MS } as const
+    owner.registry.register({ name: 'Billing', version: '1.0.0' })
+    await net.run(TOLD_MS)
+    net.isolate(owner)
+    await net.run(MINUTE_MS)
+    const explained = () => registry.explain('Billing', undefined, options).map(({ reason }) => reason)
+    expect(explained()).toEqual(['stale'])
+    registry.freeze()
+    await net.run(30 * MINUTE_MS)
+    expect(caller.events('node_purged')).toHaveLength(1)
+    expect(registry.lookup('Billing', undefined, options)).toMatchObject({ ok: true, stale: true })
+    expect(explained()).toEqual(['stale'])
+  })
+})
