@@ -89,8 +89,9 @@ export class ViewSearch {
 
   #askMore(): void {
     const wanted = this.#wantedTarget
-    const isFound = typeof wanted?.result === 'object'
-    while (!isFound && this.#requests < MAX_REQUESTS && this.#ports.hasTime()) {
+    // If it is busy, further requests would only add load.
+    const isOver = typeof wanted?.result === 'object' || wanted?.result === 'busy'
+    while (!isOver && this.#requests < MAX_REQUESTS && this.#ports.hasTime()) {
       // Nobody else is asked while the wanted node may answer.
       if (wanted?.isBusy === true && this.#queue[0] !== wanted) break
       const target = this.#queue.shift()
@@ -98,7 +99,7 @@ export class ViewSearch {
       if (target === undefined || route === undefined) break
       void this.#ask(target, route)
     }
-    if (isFound || this.#requests === 0) this.#done()
+    if (isOver || this.#requests === 0) this.#done()
   }
 
   async #ask(target: Target, route: Route): Promise<void> {
