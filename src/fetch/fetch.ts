@@ -43,7 +43,7 @@ interface Target {
 /** What the `fetch` of Node needs to call one service. */
 interface Route {
   readonly origin: string
-  readonly init: RequestInit
+  readonly dispatcher: ServiceDispatcher
 }
 
 const MAX_ROUTES = 256
@@ -69,7 +69,7 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
 
   function newRoute(service: ServiceRef, own: CallPlan): Route {
     const origin = originOf(service)
-    return { origin, init: initWith(new ServiceDispatcher(parts, own, { origin, service })) }
+    return { origin, dispatcher: new ServiceDispatcher(parts, own, { origin, service }) }
   }
 
   /** Calls without options of their own share a route for each service. */
@@ -81,17 +81,19 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   }
 
   function call({ service, path }: Target, given?: ServiceRequestInit, input?: unknown): Promise<Response> {
-    const { origin, init } = routeOf(service, given === undefined ? plan : planOf(given, plan))
-    return send(origin + path, init, given, input)
+    const { origin, dispatcher } = routeOf(service, given === undefined ? plan : planOf(given, plan))
+    return send(origin + path, dispatcher, given, input)
   }
 
   /** @param input - the first argument of the caller. If it is a `Request`, `url` replaces its URL. */
   function send(
     url: unknown,
-    own: RequestInit,
+    dispatcher: ServiceDispatcher,
     given?: ServiceRequestInit,
     input?: unknown,
   ): Promise<Response> {
+    // The types of Node have their own copy of undici's types.
+    const own: RequestInit = { dispatcher: dispatcher as never }
     if (given === undefined && typeof input !== 'object') return fetch(url as string, own).catch(throwCause)
     // A copy of the options would not have the fields of a `Request`.
     const request = given instanceof Request ? given : input instanceof Request ? input : undefined
@@ -108,7 +110,7 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
       const target = parseServiceUrl(first)
       if (target !== undefined) return call(target, given, first)
       if (parts.domain === undefined) return fetch(first as Request, given)
-      return send(first, initWith(new ServiceDispatcher(parts, planOf(given ?? {}, plan))), given, first)
+      return send(first, new ServiceDispatcher(parts, planOf(given ?? {}, plan)), given, first)
     } catch (error) {
       return Promise.reject(toError(error))
     }
@@ -116,9 +118,6 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
 
   return Object.assign(serviceFetch, { close: () => caller.close() })
 }
-
-/** The types of Node have their own copy of undici's types. */
-const initWith = (dispatcher: ServiceDispatcher): RequestInit => ({ dispatcher: dispatcher as never })
 
 /** `fetch` hides every error behind a `TypeError`. */
 function throwCause(error: unknown): never {
