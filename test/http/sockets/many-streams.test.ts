@@ -65,7 +65,7 @@ test.each([
   expect(await Promise.all([watch(), watch()])).toEqual([503, 503])
 })
 
-test('a large snapshot is encoded in steps, and arrives whole', async () => {
+test('a large snapshot arrives whole', async () => {
   const { registry, url } = await open()
   for (let count = 0; count < 1_201; count++) registry.register({ name: 's', version: `1.0.${count}` })
   let text = ''
@@ -116,6 +116,32 @@ describe('many new connections of one address', () => {
     expect(counts.requests).toBe(0)
     await clock.advance(100)
     await waitFor(() => expect(counts.requests).toBe(1))
+  })
+
+  test('wait in serveHttp too', async () => {
+    const [registry, clock] = [await createSingleRegistry(), new VirtualClock()]
+    const { port } = await serveHttp(registry, { port: 0, clock })
+    const sockets: Socket[] = []
+    onTestFinished(async () => {
+      for (const socket of sockets) socket.destroy()
+      await registry.close()
+    })
+    const connectFrom = async (localAddress: string): Promise<Socket> => {
+      const socket = connect({ port, host: '127.0.0.1', localAddress }).on('error', () => undefined)
+      sockets.push(socket)
+      await once(socket, 'connect')
+      return socket.resume()
+    }
+    while (sockets.length < MAX_READING) await connectFrom('127.0.0.1')
+    const [waiting, other] = [await connectFrom('127.0.0.1'), await connectFrom('127.0.0.2')]
+    // The first answer shows that all are accepted. The later ones would come after that of `waiting`.
+    for (const senders of [[other], [waiting, other], [other]]) {
+      for (const socket of senders) socket.write(REQUEST)
+      await once(other, 'data')
+    }
+    expect(waiting.bytesRead).toBe(0)
+    await clock.advance(100)
+    await waitFor(() => expect(waiting.bytesRead).toBeGreaterThan(0))
   })
 
   test('do not delay another address', async () => {

@@ -1,0 +1,20 @@
+import { setImmediate } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { streamWatch } from '../../../src/http/streams/watch-stream.ts'
+import { Turns } from '../../../src/http/turns.ts'
+
+test('a large snapshot is encoded 500 instances in each turn of the event loop', async () => {
+  let encoded = 0
+  const instances = Array.from({ length: 1_201 }, () => ({ toJSON: () => ++encoded }))
+  async function* watch() {
+    yield await Promise.resolve({ epoch: 'e', revision: 1, instances })
+  }
+  const stream = { onClose: () => undefined, send: () => Promise.resolve(), end: () => undefined }
+  streamWatch(watch() as never, stream as never, new Turns(Infinity))
+  const counts = new Set<number>()
+  while (encoded < instances.length) {
+    await setImmediate()
+    if (encoded > 0) counts.add(encoded)
+  }
+  expect([...counts]).toEqual([500, 1_000, 1_201])
+})
