@@ -63,7 +63,7 @@ export class Call {
   readonly #context: CallContext
   readonly #request: CallRequest
   /** Undefined until a subscriber or a failed attempt needs it. */
-  #made: OwnEvent | undefined
+  #lazyEvent: OwnEvent | undefined
   #running: Running | undefined
   /** The pick for the next attempt, if `failed` has made it. */
   #next: ServicePick | undefined
@@ -79,7 +79,7 @@ export class Call {
 
   get #event(): OwnEvent {
     const { service, method, path, headers } = this.#request
-    return (this.#made ??= {
+    return (this.#lazyEvent ??= {
       service: nameOf(service),
       method,
       path,
@@ -91,7 +91,7 @@ export class Call {
 
   /** Whether no attempt has ended. */
   get #isFresh(): boolean {
-    return this.#made === undefined || this.#made.attempts.length === 0
+    return this.#lazyEvent === undefined || this.#lazyEvent.attempts.length === 0
   }
 
   /** Chooses the instance for the next attempt. Throws a `CallError`, or as `registry.lookup`. */
