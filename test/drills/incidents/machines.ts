@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { appendFile, copyFile, rm, writeFile } from 'node:fs/promises'
+import { appendFile, copyFile, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { monotonicNow } from '../../processes/child-protocol.ts'
+import { until } from '../../processes/fleet.ts'
 import type { Incident } from '../incident.ts'
 import { ALL_READY } from './outputs.ts'
 
@@ -42,13 +43,27 @@ export async function secretOrIdentity(incident: Incident): Promise<void> {
   await incident.confirm({ shows: [...ALL_READY, new RegExp(id)], hides: [/"status":"down"/] })
 }
 
+/**
+ * Lets a log grow until it has the whole disk, also the space of the state file. One write is not enough: the probe may hold
+ * a page at that moment, and would then use that page for ever.
+ */
+function fillDisk(log: string, stateFile: string): Promise<void> {
+  return until(
+    async () => {
+      await rm(stateFile, { force: true })
+      await assert.rejects(appendFile(log, Buffer.alloc(2 * DISK_BYTES)), /ENOSPC/)
+      return (await stat(log)).size === DISK_BYTES
+    },
+    { what: 'the log has the whole disk' },
+  )
+}
+
 /** A log fills the disk that has the state file and the data of a server. */
 export async function diskFull(incident: Incident): Promise<void> {
   const { client, servers } = incident.cluster
   const [, , full] = servers
   const [data, log] = [full.path('data'), join(full.path('data'), 'billing.log')]
   Object.assign(incident.variables, { DATA: data, LOG_FILE: log })
-  const fill = () => assert.rejects(appendFile(log, Buffer.alloc(2 * DISK_BYTES)), /ENOSPC/)
   const unmount = (): void => void execFileSync('umount', ['--lazy', data])
   await full.child.kill()
   execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${DISK_BYTES},mode=700`, 'tmpfs', data])
@@ -57,13 +72,10 @@ export async function diskFull(incident: Incident): Promise<void> {
     await incident.cluster.restart(full)
     await client.sees('call_served', full, monotonicNow())
     incident.begin()
-    await fill()
+    await fillDisk(log, join(data, 'state'))
     await incident.evidence(full, 'probe_failed')
     await incident.traceOut(full, 'listed')
     // A node saves its peers only when they change. A restart without a state file forces that, and the node must still join.
-    await full.child.kill()
-    for (const file of ['state', 'probe']) await rm(join(data, file), { force: true })
-    await fill()
     await incident.cluster.restart(full)
 
     await incident.notice({ metricOn: full, shows: [/billing-3 .* (?:unready|starting)/, /billing-3 .* up/] })
