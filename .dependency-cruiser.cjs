@@ -88,7 +88,7 @@ module.exports = {
       REGISTRY_API,
       '^src/registry/(definition/definition|lookup/query|versions/generation-cache)\\.ts$',
       '^node_modules/undici/',
-      '^(node:)?(diagnostics_channel|stream)$',
+      '^(node:)?(diagnostics_channel|perf_hooks|stream)$',
     ]),
     only('proxy', [
       REGISTRY_API,

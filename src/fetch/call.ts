@@ -1,4 +1,6 @@
 import { channel } from 'node:diagnostics_channel'
+// The global of this name is a getter, and each call would pay for it.
+import { performance } from 'node:perf_hooks'
 import type { RollcallErrorCode } from '../errors.ts'
 import { isEmpty } from '../registry/definition/definition.ts'
 import { nameOf } from '../registry/lookup/query.ts'
@@ -179,10 +181,8 @@ export class Call {
   }
 
   #optionsOf(instance: Instance): CallOptions {
-    const { plan, path } = this.#request
-    const { functions } = instance
-    const fn = isEmpty(functions) ? '' : (plan.lookup?.function ?? functionOfPath(path))
-    const declared = (Object.hasOwn(functions, fn) ? functions[fn] : undefined) ?? instance
+    const { plan } = this.#request
+    const declared = isEmpty(instance.functions) ? instance : declaredFor(this.#request, instance)
     if (plan.timeoutMs === undefined && plan.retry === undefined) return declared
     return { timeoutMs: plan.timeoutMs ?? declared.timeoutMs, retry: plan.retry ?? declared.retry }
   }
@@ -229,6 +229,12 @@ export class Call {
   #error(code: RollcallErrorCode, problem: string): CallError {
     return new CallError(code, this.#event.service, problem, this.#event.attempts)
   }
+}
+
+/** What an instance declares for the function of a request, or else for all its calls. */
+function declaredFor({ plan, path }: CallRequest, instance: Instance): CallOptions {
+  const fn = plan.lookup?.function ?? functionOfPath(path)
+  return (Object.hasOwn(instance.functions, fn) ? instance.functions[fn] : undefined) ?? instance
 }
 
 /** The function that a path stands for: its first segment, and the number of the others. `/items/7` is `items/1`. */

@@ -12,7 +12,8 @@ import { RetryBudget } from './retry-budget.ts'
 import { RunningCalls } from './running-calls.ts'
 
 /** RFC 9110, section 9.2.2. */
-const IDEMPOTENT_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE'])
+const isIdempotentMethod = (method: string): boolean =>
+  method === 'GET' || ['HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE'].includes(method)
 
 /** A longer body of `fetch` is not kept in memory for a retry. */
 const MAX_REPLAYED_BYTES = 1_048_576
@@ -43,7 +44,7 @@ export class Caller {
   /** Starts a call. Never throws: the handler gets every error. */
   send(service: ServiceRef, plan: CallPlan, request: HttpRequest, handler: Dispatcher.DispatchHandler): void {
     const { method, path, headers, body } = request
-    const isIdempotent = plan.idempotent ?? request.idempotent ?? IDEMPOTENT_METHODS.has(method)
+    const isIdempotent = plan.idempotent ?? request.idempotent ?? isIdempotentMethod(method)
     const isReplayed = isIdempotent && isShortFetchBody(request)
     const isStreamed = !isReplayed && isReadOnce(body)
     const isRepeatable = isIdempotent && !isStreamed

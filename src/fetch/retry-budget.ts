@@ -3,16 +3,21 @@ import type { ResolvedCallerOptions } from './options.ts'
 /** The window of Finagle's `RetryBudget`. */
 const WINDOW_SECONDS = 10
 
+/** The calls and retries of one second. */
+interface Counts {
+  /** Monotonic, ms. */
+  readonly endsAt: number
+  calls: number
+  retries: number
+}
+
 /** Limits the retries to one service, so that a service that fails does not get much more load than before. */
 export class RetryBudget {
   readonly #share: number
   readonly #reserve: number
-  /** Counts for each second of the window. Second n is at n modulo `WINDOW_SECONDS`. */
-  readonly #seconds = Array.from({ length: WINDOW_SECONDS }, () => ({
-    second: -Infinity,
-    calls: 0,
-    retries: 0,
-  }))
+  #present: Counts = { endsAt: -Infinity, calls: 0, retries: 0 }
+  /** The seconds of the window that have counts. The last one is `#present`. */
+  #window: readonly Counts[] = []
 
   constructor({ retryBudget, minRetriesPerSecond }: Omit<ResolvedCallerOptions, 'pool'>) {
     this.#share = retryBudget
@@ -21,27 +26,27 @@ export class RetryBudget {
 
   /** Counts a call. `now` is monotonic, ms. */
   addCall(now: number): void {
-    this.#countsAt(now).calls++
+    if (now >= this.#present.endsAt) this.#advance(now)
+    this.#present.calls++
   }
 
   /** Counts a retry, if one is left. */
   takeRetry(now: number): boolean {
-    const present = this.#countsAt(now)
+    if (now >= this.#present.endsAt) this.#advance(now)
     let [calls, retries] = [0, 0]
-    for (const counts of this.#seconds) {
-      if (counts.second <= present.second - WINDOW_SECONDS) continue
+    for (const counts of this.#window) {
       calls += counts.calls
       retries += counts.retries
     }
     if (retries + 1 > this.#reserve + this.#share * calls) return false
-    present.retries++
+    this.#present.retries++
     return true
   }
 
-  #countsAt(now: number) {
-    const second = Math.floor(now / 1_000)
-    const counts = this.#seconds[second % WINDOW_SECONDS]
-    if (counts?.second === second) return counts
-    return (this.#seconds[second % WINDOW_SECONDS] = { second, calls: 0, retries: 0 })
+  #advance(now: number): void {
+    const endsAt = 1_000 * (Math.floor(now / 1_000) + 1)
+    const kept = this.#window.filter((counts) => counts.endsAt > endsAt - 1_000 * WINDOW_SECONDS)
+    this.#present = { endsAt, calls: 0, retries: 0 }
+    this.#window = [...kept, this.#present]
   }
 }

@@ -14,6 +14,8 @@ export interface CallRecord {
   streak: Streak
   /** Set while the instance is an outlier. */
   timer: Timer | undefined
+  /** The instance is gone. If it comes back, it gets a new record. */
+  isForgotten: boolean
 }
 
 /** What lookups need to know about calls. */
@@ -69,7 +71,7 @@ export class CallTracker {
   begin({ id, name }: Instance): CallRecord {
     let record = this.#records.get(id)
     if (record === undefined) {
-      record = { id, name, pending: 0, streak: NO_STREAK, timer: undefined }
+      record = { id, name, pending: 0, streak: NO_STREAK, timer: undefined, isForgotten: false }
       this.#records.set(id, record)
     }
     record.pending++
@@ -80,8 +82,7 @@ export class CallTracker {
   end(record: CallRecord, outcome?: CallOutcome): void {
     record.pending--
     if (outcome !== undefined) this.outcomes[outcome]++
-    // The instance is gone, or it left and came back.
-    if (this.#records.get(record.id) !== record) return
+    if (record.isForgotten) return
     if (outcome === 'ok') {
       record.streak = NO_STREAK
       if (record.timer !== undefined) this.#readmit(record)
@@ -94,6 +95,7 @@ export class CallTracker {
     const record = this.#records.get(id)
     if (record === undefined) return
     if (record.timer !== undefined) this.#readmit(record)
+    record.isForgotten = true
     this.#records.delete(id)
   }
 

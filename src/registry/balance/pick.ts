@@ -4,7 +4,7 @@ import type { Instance } from '../types.ts'
 import type { CallOutcome, LookupResult, ServicePick } from '../lookup/types.ts'
 import type { CallRecord, CallTracker } from './call-tracker.ts'
 
-const OUTCOMES: readonly CallOutcome[] = ['ok', 'error']
+const isOutcome = (value: unknown): boolean => value === 'ok' || value === 'error'
 
 /** See `ServicePick`. */
 export class AcquiredPick implements ServicePick {
@@ -30,9 +30,7 @@ export class AcquiredPick implements ServicePick {
   }
 
   report(outcome: CallOutcome): void {
-    if (!OUTCOMES.includes(outcome)) {
-      throw argumentError('The outcome', outcome, `must be one of ${OUTCOMES.join(', ')}`)
-    }
+    if (!isOutcome(outcome)) throw argumentError('The outcome', outcome, 'must be one of ok, error')
     this.#end(outcome)
   }
 

@@ -64,7 +64,10 @@ export class Selector implements ServiceSelector {
 
   acquire(key: string | undefined = this.query.key, tried?: readonly Pick<Instance, 'id'>[]): ServicePick {
     const result = (tried === undefined ? undefined : this.#nextUntried(key, tried)) ?? this.next(key)
-    return new AcquiredPick(result, this.#index.revisionOf(this.query.name), this.#calls)
+    const record = this.#record
+    const isFresh = record?.revision === this.#revision
+    const revision = isFresh ? record.changedAt : this.#index.revisionOf(this.query.name)
+    return new AcquiredPick(result, revision, this.#calls)
   }
 
   /** Undefined if no other instance matches. Cost: one pass over the service. */
