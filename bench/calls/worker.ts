@@ -8,14 +8,29 @@ import { createFetch, dispatcher } from '../../src/fetch/index.ts'
 import { createRegistry, type CreateRegistryOptions } from '../../src/index.ts'
 import { serveProxy } from '../../src/proxy/index.ts'
 import { serve } from '../../test/processes/child-protocol.ts'
+import { quantile } from '../cluster/report.ts'
 
 // A client, a proxy, or a source of changes. It runs as a bundle, so that no TypeScript loader affects the figures.
 
 type Cluster = Pick<CreateRegistryOptions, 'cluster' | 'join'>
 
-export type ClientKind = 'undici.request' | 'dispatcher' | 'fetch' | 'createFetch'
+type ClientKind = 'undici.request' | 'dispatcher' | 'fetch' | 'createFetch'
+
+type Side = 'bare' | 'own'
+
+/** Two clients that take turns. The speed of a machine drifts, so a turn lasts only some tens of ms. */
+export interface Comparison {
+  readonly bare: ClientKind
+  readonly own: ClientKind
+  /** In one turn. */
+  readonly requests: number
+  /** Pairs of turns. */
+  readonly pairs: number
+}
 
 const CALLERS = 32
+const WARM_UP_PAIRS = 40
+const SINGLE_PAIRS = 3_000
 /** Instances that take part in a storm. Each changes ten times a second. */
 const STORM_INSTANCES = 100
 
@@ -26,6 +41,25 @@ async function join(cluster: Cluster) {
   const registry = await createRegistry({ ...cluster, flush: 'eager' })
   const { address = '' } = await registry.waitFor('web', undefined, { timeoutMs: 60_000 })
   return { registry, address }
+}
+
+/** A turn pays for the garbage of the one before it. So the order is random. */
+const sides = (): readonly Side[] => (Math.random() < 0.5 ? ['bare', 'own'] : ['own', 'bare'])
+
+async function send(kind: ClientKind, answer: string): Promise<void> {
+  if ((await clients?.[kind]()) !== answer) throw new Error('wrong answer')
+}
+
+/** Returns the time and the CPU time for one request, in µs. */
+async function call(kind: ClientKind, count: number, answer: string) {
+  let left = count
+  const [startedAt, cpuBefore] = [performance.now(), process.cpuUsage()]
+  const caller = async (): Promise<void> => {
+    while (left-- > 0) await send(kind, answer)
+  }
+  await Promise.all(Array.from({ length: CALLERS }, caller))
+  const { user, system } = process.cpuUsage(cpuBefore)
+  return { us: ((performance.now() - startedAt) * 1_000) / count, cpuUs: (user + system) / count }
 }
 
 const commands = {
@@ -41,16 +75,36 @@ const commands = {
     }
   },
 
-  /** Returns the time and the CPU time for one request, in µs. */
-  async call(kind: ClientKind, count: number, answer: string) {
-    let left = count
-    const [startedAt, cpuBefore] = [performance.now(), process.cpuUsage()]
-    const caller = async (): Promise<void> => {
-      while (left-- > 0) if ((await clients?.[kind]()) !== answer) throw new Error('wrong answer')
+  /** Returns the mean time and CPU time for one request of each client, in µs. */
+  async compare({ requests, pairs, ...kinds }: Comparison, answer: string) {
+    const means = { bare: { us: 0, cpuUs: 0 }, own: { us: 0, cpuUs: 0 } }
+    for (let pair = -WARM_UP_PAIRS; pair < pairs; pair++) {
+      for (const side of sides()) {
+        const { us, cpuUs } = await call(kinds[side], requests, answer)
+        if (pair < 0) continue
+        means[side].us += us / pairs
+        means[side].cpuUs += cpuUs / pairs
+      }
     }
-    await Promise.all(Array.from({ length: CALLERS }, caller))
-    const { user, system } = process.cpuUsage(cpuBefore)
-    return { us: ((performance.now() - startedAt) * 1_000) / count, cpuUs: (user + system) / count }
+    return means
+  },
+
+  /**
+   * Returns how much longer a request of the own client takes, in µs: the median of pairs of single requests. The drift of the
+   * machine does not reach it, and neither does garbage collection.
+   */
+  async compareSingly(kinds: Pick<Comparison, Side>, answer: string): Promise<number> {
+    const added = []
+    while (added.length < SINGLE_PAIRS) {
+      const us = { bare: 0, own: 0 }
+      for (const side of sides()) {
+        const startedAt = performance.now()
+        await send(kinds[side], answer)
+        us[side] = 1_000 * (performance.now() - startedAt)
+      }
+      added.push(us.own - us.bare)
+    }
+    return quantile(added, 0.5)
   },
 
   async rollcallProxy(cluster: Cluster): Promise<string> {

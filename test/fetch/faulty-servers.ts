@@ -10,7 +10,7 @@ import type { WebCommands } from '../processes/web.ts'
 /** `restarted` and `killed` happen to each server in turn. The others happen to one server, for the whole run. */
 export type Fault = 'restarted' | 'killed' | 'hung' | 'slow' | 'unavailable'
 
-export interface LoadOptions {
+export interface FaultOptions {
   readonly fault: Fault
   readonly servers: number
   /** The run goes on until the fault is over, and until so many requests were made. */
@@ -18,10 +18,24 @@ export interface LoadOptions {
   readonly callers: number
   /** Between two requests of a caller. */
   readonly pauseMs: number
+}
+
+export interface LoadOptions extends FaultOptions {
   /** What the servers declare. */
   readonly declared: CallOptions
   /** Creates the client. Its requests go to `http://web.rollcall`. A server restarts at the same address. */
   readonly client: (registry: Registry, addresses: readonly string[]) => Dispatcher | Promise<Dispatcher>
+}
+
+type Server = Child<Pick<WebCommands, 'behave'>>
+
+/** Servers, and a client that calls them. */
+export interface System {
+  /** Starts a server that answers at once. */
+  start(port: number): Promise<Server>
+  /** Returns the client. It resolves with the pid of the server, or rejects. */
+  connect(ports: readonly number[]): Promise<(method: 'GET' | 'POST') => Promise<string>>
+  close(): Promise<void>
 }
 
 export interface Failure {
@@ -36,41 +50,52 @@ export interface LoadResult {
   readonly times: readonly number[]
 }
 
-/** Calls server processes all the time while a fault happens. Every fifth request is a POST, which may not be repeated. */
+/** Runs a fault with HTTP servers that register themselves. */
 export async function callFaultyServers(options: LoadOptions): Promise<LoadResult> {
   const fleet = new Fleet<WebCommands>(await bundled(new URL('../processes/web.ts', import.meta.url)))
   const registry = await createRegistry({ name: 'caller', cluster: CLUSTER, maxBackoffMs: 500 })
+  let client: Dispatcher | undefined
+  return runFault(options, {
+    async start(port) {
+      const child = fleet.spawn()
+      await child.ask('behave', { workMs: 0 })
+      const cluster = { cluster: CLUSTER, join: registry.addresses }
+      const id = await child.ask('open', cluster, { ...options.declared, port })
+      await until(() => registry.lookup('web', undefined, { node: id }).ok, { what: 'the server is found' })
+      return child
+    },
+    async connect(ports) {
+      const addresses = ports.map((port) => `http://127.0.0.1:${port}`)
+      const made = (client = await options.client(registry, addresses))
+      return async (method) => {
+        const { statusCode, body } = await made.request({ origin: 'http://web.rollcall', path: '/', method })
+        const text = await body.text()
+        if (statusCode !== 200) throw new Error(`status ${statusCode}: ${text}`)
+        return text
+      }
+    },
+    async close() {
+      await client?.destroy()
+      await registry.close()
+      await fleet.end()
+    },
+  })
+}
+
+/** Calls server processes all the time while a fault happens. Every fifth request is a POST, which may not be repeated. */
+export async function runFault(options: FaultOptions, system: System): Promise<LoadResult> {
   const answered = new Set<string>()
   const failures: Failure[] = []
   const times: number[] = []
   let requests = 0
   let isFaultOver = false
 
-  const start = async (port: number) => {
-    const child = fleet.spawn()
-    await child.ask('behave', { workMs: 0 })
-    const id = await child.ask(
-      'open',
-      { cluster: CLUSTER, join: registry.addresses },
-      { ...options.declared, port },
-    )
-    const addressOf = () => registry.lookupAll('web').find(({ node }) => node === id)?.address
-    await until(() => addressOf() !== undefined, { what: 'the server is found' })
-    return { child, address: addressOf() ?? '' }
-  }
-  const call = async (client: Dispatcher): Promise<void> => {
+  const call = async (send: Awaited<ReturnType<System['connect']>>): Promise<void> => {
     while (!isFaultOver || requests < options.minRequests) {
       const method = requests++ % 5 === 0 ? 'POST' : 'GET'
       const startedAt = performance.now()
       try {
-        const { statusCode, body } = await client.request({
-          origin: 'http://web.rollcall',
-          path: '/',
-          method,
-        })
-        const text = await body.text()
-        if (statusCode !== 200) throw new Error(`status ${statusCode}: ${text}`)
-        answered.add(text)
+        answered.add(await send(method))
       } catch (error) {
         failures.push({ method, error })
       }
@@ -78,40 +103,36 @@ export async function callFaultyServers(options: LoadOptions): Promise<LoadResul
       if (options.pauseMs > 0) await setTimeout(options.pauseMs)
     }
   }
-  const replace = async ({ child, address }: Awaited<ReturnType<typeof start>>, signal: NodeJS.Signals) => {
+  const replace = async ({ child, port }: { child: Server; port: number }, signal: NodeJS.Signals) => {
     await until(() => answered.has(String(child.pid)), { what: 'the server gets requests' })
     child.signal(signal)
-    fleet.prepare()
     await child.ended
-    await start(Number(new URL(address).port))
+    await system.start(port)
   }
 
   try {
-    fleet.prepare(options.servers)
     const servers = await Promise.all(
-      Array.from({ length: options.servers }, async () => start(await freePort())),
+      Array.from({ length: options.servers }, async () => {
+        const port = await freePort()
+        return { port, child: await system.start(port) }
+      }),
     )
-    const client = await options.client(
-      registry,
-      servers.map(({ address }) => address),
-    )
+    const send = await system.connect(servers.map(({ port }) => port))
     await disturb(options.fault, servers[0]!.child)
-    const callers = Array.from({ length: options.callers }, () => call(client))
+    const callers = Array.from({ length: options.callers }, () => call(send))
     if (options.fault === 'restarted' || options.fault === 'killed')
       for (const server of servers) await replace(server, options.fault === 'killed' ? 'SIGKILL' : 'SIGTERM')
     isFaultOver = true
     await Promise.all(callers)
-    await client.close()
     return { requests, failures, times }
   } finally {
     isFaultOver = true
     requests = Infinity
-    await registry.close()
-    await fleet.end()
+    await system.close()
   }
 }
 
-async function disturb(fault: Fault, child: Child<WebCommands>): Promise<void> {
+async function disturb(fault: Fault, child: Server): Promise<void> {
   if (fault === 'hung') child.signal('SIGSTOP')
   if (fault === 'slow') await child.ask('behave', { workMs: 200 })
   if (fault === 'unavailable') await child.ask('behave', { status: 503 })
