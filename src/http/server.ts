@@ -9,6 +9,7 @@ import { limitConnections } from './connection-limits.ts'
 import { paceFirstRequests } from './first-requests.ts'
 import type { HttpApi } from './http-api.ts'
 import { createApi } from './handler.ts'
+import { paceIdleConnections } from './idle-connections.ts'
 import { defaultHosts } from './requests/hosts.ts'
 import { HTTP_DEFAULTS, splitServerOptions } from './options.ts'
 import type { HttpServerOptions, ListenOptions } from './options.ts'
@@ -63,6 +64,7 @@ export async function serveHttp(registry: Registry, options: HttpServerOptions =
   // Only heartbeats move on a quiet event stream.
   limitConnections(server, { ...listen, idleMs: 2 * REQUEST_TIMEOUT_MS + heartbeatMs })
   paceFirstRequests(server, clock)
+  paceIdleConnections(server)
   try {
     await startListening(server, listen)
   } catch (error) {
