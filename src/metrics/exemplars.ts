@@ -39,9 +39,9 @@ export class Exemplars {
 
   /** A metric has counted an event about this instance or node. */
   note(metric: ExemplarMetric, about: Instance | NodeInfo, reason?: string): void {
-    const byReason = this.#last.get(metric) ?? new Map<string | undefined, LastEvent>()
+    let byReason = this.#last.get(metric)
+    if (byReason === undefined) this.#last.set(metric, (byReason = new Map<string | undefined, LastEvent>()))
     byReason.set(reason, { about, revision: this.#registry.revision, at: systemClock.wallNow() })
-    this.#last.set(metric, byReason)
   }
 
   /** Undefined if the time series has no exemplar. */

@@ -25,12 +25,13 @@ export interface EventBatch {
 export class EventLog {
   readonly #epoch: string
   readonly #maxBytes: number
-  /** Events that `flush` has not encoded yet, by number. */
-  readonly #pending = new Map<number, PendingEvent>()
-  readonly #encoded = new Map<number, Buffer>()
-  /** Size of `#encoded`. */
+  /** A ring: event n is at n modulo `MAX_EVENTS`. Those after `#lastEncoded` are pending. */
+  readonly #events: (PendingEvent | Buffer | undefined)[] = Array.from({ length: MAX_EVENTS })
+  /** Size of the encoded events. */
   #bytes = 0
   #newest = 0
+  #lastEncoded = 0
+  #lastDropped = 0
   /** The latest batch: readers that keep up all need the same one. */
   #batch: (EventBatch & { readonly after: number }) | undefined
 
@@ -46,24 +47,25 @@ export class EventLog {
 
   /** Adds an event. Cheap, because events come in bursts: readers get the event after the next `flush`. */
   append(name: string, payload: object): void {
-    this.#pending.set(++this.#newest, { name, payload })
-    if (this.#size > MAX_EVENTS) this.#dropOldest()
+    if (this.#size === MAX_EVENTS) this.#dropOldest()
+    this.#events[++this.#newest % MAX_EVENTS] = { name, payload }
   }
 
   /** Encodes the pending events, so that they can be read. Starts with the newest and drops those that exceed `maxBytes`. */
   flush(): void {
     let bytes = 0
-    for (const [number, { name, payload }] of [...this.#pending].reverse()) {
+    for (let number = this.#newest; number > this.#lastEncoded; number--) {
+      const { name, payload } = this.#events[number % MAX_EVENTS] as PendingEvent
       const encoded = encodeEvent(name, { epoch: this.#epoch, number }, payload)
       bytes += encoded.length
       if (bytes > this.#maxBytes && number < this.#newest) {
         while (this.#lastDropped < number) this.#dropOldest()
         break
       }
-      this.#pending.delete(number)
-      this.#encoded.set(number, encoded)
+      this.#events[number % MAX_EVENTS] = encoded
       this.#bytes += encoded.length
     }
+    this.#lastEncoded = this.#newest
     while (this.#bytes > this.#maxBytes && this.#size > 1) this.#dropOldest()
   }
 
@@ -93,24 +95,16 @@ export class EventLog {
     return { bytes: encodeEvent(event, id, event === 'begin' ? id : {}), last: this.#newest }
   }
 
-  get #lastDropped(): number {
-    return this.#newest - this.#size
-  }
-
-  get #lastEncoded(): number {
-    return this.#newest - this.#pending.size
-  }
-
   /** Number of events in the log. */
   get #size(): number {
-    return this.#encoded.size + this.#pending.size
+    return this.#newest - this.#lastDropped
   }
 
   #join(after: number): EventBatch {
     const events: Buffer[] = []
     let last = after
     for (let bytes = 0; bytes < CHUNK_BYTES && last < this.#lastEncoded; last++) {
-      const next = this.#encoded.get(last + 1) as Buffer
+      const next = this.#events[(last + 1) % MAX_EVENTS] as Buffer
       events.push(next)
       bytes += next.length
     }
@@ -118,9 +112,9 @@ export class EventLog {
   }
 
   #dropOldest(): void {
-    const oldest = this.#lastDropped + 1
-    this.#bytes -= this.#encoded.get(oldest)?.length ?? 0
-    this.#encoded.delete(oldest)
-    this.#pending.delete(oldest)
+    const at = ++this.#lastDropped % MAX_EVENTS
+    if (this.#lastDropped > this.#lastEncoded) this.#lastEncoded = this.#lastDropped
+    else this.#bytes -= (this.#events[at] as Buffer).length
+    this.#events[at] = undefined
   }
 }
