@@ -24,6 +24,17 @@ const acquire = (registry: TestRegistry, options: LookupOptions = {}): ServicePi
   registry.pool.select('s', undefined, options).acquire(options.key)
 
 describe('acquire', () => {
+  test('a pick has the present revision of the service, also for a retry after the service was empty', () => {
+    const registry = registryWith(1)
+    const selector = registry.pool.select('s', undefined, undefined)
+    const first = selector.acquire()
+    expect(first.revision).toBe(registry.index.revisionOf('s'))
+    registry.apply({ leaves: [entry('s', { version: '1.0.0' })] })
+    registry.apply({ joins: [entry('s', { version: '1.0.0' }, { node: 'n2' })] })
+    const retry = selector.acquire(undefined, [first.service!])
+    expect([retry.service?.node, retry.revision]).toEqual(['n2', first.revision + 2])
+  })
+
   test.each<Balance>(['round-robin', 'random', 'weighted', 'least-pending', 'hash', 'first'])(
     'with the balance %s, a call counts as in flight until its block ends',
     (balance) => {
