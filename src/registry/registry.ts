@@ -43,7 +43,10 @@ export class Registry extends Emitter<RegistryEvents> {
 
   /** @internal Use `createRegistry`. */
   constructor(tracker: Tracker, options: ResolvedRegistryBehaviour) {
-    super(REGISTRY_EVENTS)
+    super(REGISTRY_EVENTS, (event) => {
+      // A new listener must not hear of instances that appeared before it.
+      if (event === 'service_up') this.#parts.services.finishEvents()
+    })
     this.tracker = tracker
     this.#parts = createParts(tracker, options, {
       trackerClosed: (reason) => void (this.#closing ??= closeParts(tracker, this.#parts, reason)),

@@ -71,7 +71,8 @@ export class ServiceState {
     this.#ports = ports
     this.#subscription = new TrackerSubscription(tracker, {
       snapshotPart: (part, first) => this.index.prepare(part, first),
-      applied: (diff) => this.#apply(diff),
+      beforeChange: (node) => this.#announcer.pendingUps.finish(node),
+      applied: (diff, isLive) => this.#apply(diff, isLive),
       suspicionChanged: (node) => {
         this.index.suspicionChanged(tracker.entriesOf(node))
         this.journal.reviewSuspicion(node)
@@ -140,6 +141,9 @@ export class ServiceState {
       instanceOf,
       nodeName,
       isRejected,
+      clock,
+      betweenDiffs: (callback) => this.betweenDiffs(callback),
+      isClosed: () => tracker.closed,
       isHeard,
       dispatch,
     })
@@ -163,6 +167,7 @@ export class ServiceState {
   stop(): void {
     this.#subscription.stop()
     this.#limitTimer?.cancel()
+    this.#announcer.pendingUps.stop()
     this.journal.stop()
     this.unavailable.clear()
     this.#ports.log.stop()
@@ -207,6 +212,7 @@ export class ServiceState {
   }
 
   freeze(by: Freezer): void {
+    this.finishEvents()
     this.#freezers.add(by)
     if (this.#ports.tracker.closed || this.frozen) return
     this.#frozenAt = this.#ports.clock.now()
@@ -230,9 +236,15 @@ export class ServiceState {
     })
   }
 
+  /** Emits the events that are still pending: now, or after those that are being dispatched. */
+  finishEvents(): void {
+    this.betweenDiffs(() => this.#announcer.pendingUps.finish())
+  }
+
   /** Replaces the levers that act, also during a freeze. Call it within `betweenDiffs`. */
   obey(orders: readonly Order[]): void {
     const { overlay, staleInstances } = this.index
+    this.#announcer.pendingUps.finish()
     const changes = overlay.obey(orders)
     const stale = staleInstances.review((shown) => overlay.show(overlay.writtenOf(shown), shown))
     this.#override(changes, stale)
@@ -306,7 +318,7 @@ export class ServiceState {
     if (!this.#ports.tracker.closed && !this.frozen) this.#subscription.release()
   }
 
-  #apply(diff: Diff): void {
+  #apply(diff: Diff, isLive: boolean): void {
     const hidden = diff.reason === 'silent' ? [] : this.#forgetStale(diff.node)
     const changes = this.index.apply(diff)
     this.#record(diff.node, changes, diff)
@@ -315,7 +327,7 @@ export class ServiceState {
       this.#ports.changed(hidden.filter(({ entry }) => !present.has(instanceId(entry))))
     }
     this.#ports.changed(changes)
-    this.#announce(changes, diff)
+    this.#announcer.announce(changes, diff, isLive ? diff.node : undefined)
     this.#settleLimits()
   }
 
@@ -327,13 +339,15 @@ export class ServiceState {
     )
     changed(this.index.reauthorizeStale())
     changed(changes)
-    this.#announce(changes, { reason: undefined, isRule: true })
+    this.#announcer.announce(changes, { reason: undefined, isRule: true })
     this.#settleLimits()
   }
 
   #settleLimits(): void {
     const { overlay } = this.index
-    if (overlay.hasLimits && !this.#ports.tracker.closed) this.#override(overlay.settle())
+    if (!overlay.hasLimits) return
+    this.#announcer.pendingUps.finish()
+    if (!this.#ports.tracker.closed) this.#override(overlay.settle())
   }
 
   /** Applies and reports the changes that levers have caused. `stale`: those of instances on silent nodes. */
@@ -351,7 +365,7 @@ export class ServiceState {
       this.#record(node, ofNode, BY_LEVER)
     }
     changed([...stale, ...changes])
-    this.#announce(changes, BY_LEVER)
+    this.#announcer.announce(changes, BY_LEVER)
   }
 
   #record(node: string, changes: readonly ServiceChange[], cause: Cause): void {
@@ -364,14 +378,6 @@ export class ServiceState {
     const hidden = this.index.staleInstances.forget(node)
     if (hidden.length > 0) this.journal.staleEnded(node)
     return hidden
-  }
-
-  #announce(changes: readonly ServiceChange[], cause: Cause): void {
-    for (const change of changes) {
-      // A listener may have closed the registry.
-      if (this.#ports.tracker.closed) return
-      this.#announcer.announce(change, cause)
-    }
   }
 
   #setDegraded(event: 'degraded' | 'restored', reason: DegradedReason): void {

@@ -11,7 +11,10 @@ import { SERVICE_TOPIC } from '../definition/instance.ts'
 export interface TrackerSubscriptionHandler {
   /** A part of a snapshot has arrived. `first` is the first entry of the whole snapshot. */
   snapshotPart(part: readonly Entry<Json>[], first: Entry<Json>): void
-  applied(diff: Diff): void
+  /** The entries of this node, or of any, are about to change. The handler may still begin a hold. */
+  beforeChange(node?: NodeId): void
+  /** `isLive` is false for a diff that was held back, and for those of the start. */
+  applied(diff: Diff, isLive: boolean): void
   /** The suspicion about a node changed. */
   suspicionChanged(node: NodeId): void
   /** A node that is down is known to be dead, or was purged. */
@@ -124,6 +127,7 @@ export class TrackerSubscription {
   /** Calls the handler between two diffs: now, after the events that are being dispatched, or when the hold ends. */
   reauthorize(): void {
     this.#tracker.afterEvents(() => {
+      this.#handler.beforeChange()
       if (this.#isHeld || this.#releasing) this.#mustReauthorize = true
       else this.#handler.reauthorize()
     })
@@ -164,6 +168,7 @@ export class TrackerSubscription {
   }
 
   #receive(diff: Diff): void {
+    this.#handler.beforeChange(diff.node)
     if (diff.node === this.#tracker.id) this.#readIncarnation(diff)
     // Changes that handlers cause during a release are delivered after the others.
     if (this.#isHeld || this.#releasing) this.#pending.add(diff)
@@ -173,7 +178,7 @@ export class TrackerSubscription {
   #deliver(diff: Diff): void {
     for (const entry of diff.joins) this.#readName(entry)
     for (const { entry } of diff.updates) this.#readName(entry)
-    this.#handler.applied(diff)
+    this.#handler.applied(diff, !this.#releasing)
   }
 
   /** Reads the names and suspicions of the present nodes. */
@@ -203,7 +208,7 @@ export class TrackerSubscription {
       else entries.push(entry)
     }
     for (const [node, joins] of byNode) {
-      this.#handler.applied({ node, joins, leaves: [], updates: [], reason: undefined })
+      this.#handler.applied({ node, joins, leaves: [], updates: [], reason: undefined }, false)
     }
   }
 
