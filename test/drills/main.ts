@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { markdownTable } from '../../bench/markdown.ts'
 import shareCompiledCode from '../bundled.ts'
 import { whyNot } from '../hosts/lab.ts'
@@ -8,8 +9,18 @@ import { stormsWith } from './storms/storms.ts'
 
 // `npm run drill -- <name> …` runs drills, one after the other, and prints what they measured. Without a name it runs all.
 
-/** The rounds, 3 s each, take longer than a lease lasts. */
-const SIZES = { watches: 10_000, instances: 5_000, leaseMs: 16_000, rounds: 7 }
+const SIZES = {
+  watches: 10_000,
+  // As `docs/http.md` says for so many.
+  watchFlags: ['--max-semi-space-size=4'],
+  instances: 5_000,
+  leaseMs: 16_000,
+  // They take 3 s each, and together longer than a lease lasts.
+  rounds: 7,
+}
+
+/** A storm fails if a node computes for longer in one block. Waiting for a core does not count, because all nodes share one machine. */
+const MAX_BLOCK_MS = 50
 
 const DRILLS = new Map<string, Drill>(Object.entries({ ...INCIDENTS, ...stormsWith(SIZES, true) }))
 
@@ -59,7 +70,10 @@ const failures: string[][] = []
 for (const name of names) {
   process.stderr.write(`${name} …\n`)
   try {
-    results.push([name, await runAlone(DRILLS.get(name)!)])
+    const result = await runAlone(DRILLS.get(name)!)
+    const { cpuMs = 0 } = result.block ?? {}
+    assert(cpuMs <= MAX_BLOCK_MS, `a node blocked for ${time(cpuMs)} of CPU time`)
+    results.push([name, result])
   } catch (error) {
     process.stderr.write(`${name} FAILED: ${error instanceof Error ? error.stack : String(error)}\n`)
     failures.push([name, 'FAILED', '', '', ''])
@@ -72,7 +86,7 @@ const outcomes = [
   'detected after',
   'restored after',
   'requests failed',
-  'longest block (goal: 50 ms)',
+  `longest block (goal: ${MAX_BLOCK_MS} ms)`,
 ]
 process.stdout.write(`\n${markdownTable(outcomes, [...results.map(outcomeRow), ...failures])}\n`)
 const timelines = results.flatMap(timelineRows)

@@ -72,11 +72,11 @@ const commands = {
     for (const each of registry.registrations()) if (each.instance.name === name) each.unregister()
   },
 
-  /** Registers 100 instances in each turn of the event loop. */
-  async registerMany(name: string, count: number): Promise<void> {
+  /** @param perTurn - registrations in one turn of the event loop */
+  async registerMany(name: string, count: number, perTurn = 100): Promise<void> {
     for (let at = 1; at <= count; at++) {
       registry.register({ name, version: '1.0.0', address: `10.1.${at >> 8}.${at & 255}:80` })
-      if (at % 100 === 0) await setImmediate()
+      if (at % perTurn === 0) await setImmediate()
     }
   },
 

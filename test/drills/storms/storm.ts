@@ -4,7 +4,7 @@ import { bundled } from '../../bundled.ts'
 import { raisePriority } from '../../hosts/lab.ts'
 import { monotonicNow } from '../../processes/child-protocol.ts'
 import { Fleet, until, type Child } from '../../processes/fleet.ts'
-import type { Cluster, Machine } from '../cluster.ts'
+import type { Cluster, ClusterOptions, Machine } from '../cluster.ts'
 import type { Drill } from '../result.ts'
 import type { CrowdCommands } from './crowd.ts'
 
@@ -32,6 +32,7 @@ const OPTIONS = {
 export interface Storm {
   /** The machines that the storm restarts. All others must lose nothing. */
   readonly victims?: (cluster: Cluster) => readonly Machine[]
+  readonly flags?: ClusterOptions['flags']
   /** Starts to measure the blocks of a node. */
   readonly measure: (machine: Machine) => Promise<void>
   /** Builds what the storm will hit. Returns the storm itself, which resolves when the cluster has recovered. */
@@ -39,8 +40,8 @@ export interface Storm {
 }
 
 /** Returns the drill of a storm. It asserts that nothing established is lost, and measures the longest block. */
-export const stormDrill = ({ victims = () => [], measure, prepare }: Storm): Drill => ({
-  options: OPTIONS,
+export const stormDrill = ({ victims = () => [], flags, measure, prepare }: Storm): Drill => ({
+  options: flags === undefined ? OPTIONS : { ...OPTIONS, flags },
   async run(cluster) {
     const fleet = new Fleet<CrowdCommands>(await bundled(new URL('./crowd.ts', import.meta.url)))
     try {

@@ -13,6 +13,8 @@ const LEASES = { count: 1_000, periodMs: 3_000 }
 export interface StormSizes {
   /** Watches that reconnect. */
   readonly watches: number
+  /** Options of Node that so many watches need. */
+  readonly watchFlags?: readonly string[]
   /** Instances of the large service. */
   readonly instances: number
   readonly leaseMs: number
@@ -46,7 +48,10 @@ export const stormsWith = (sizes: StormSizes, isTimed = false) =>
     return machine.child.ask('watchLoop')
   })
 
-const storms = ({ watches, instances, leaseMs, rounds }: StormSizes, measure: Storm['measure']) => ({
+const storms = (
+  { watches, watchFlags, instances, leaseMs, rounds }: StormSizes,
+  measure: Storm['measure'],
+) => ({
   /** Two processes with 100 registrations each are killed, and start again. */
   'fleet-restart': stormDrill({
     measure,
@@ -60,7 +65,8 @@ const storms = ({ watches, instances, leaseMs, rounds }: StormSizes, measure: St
           owners.map(async (owner) => {
             await cluster.restart(owner)
             await measure(owner)
-            await owner.child.ask('registerMany', 'Fleet', FLEET / owners.length)
+            // Each stands for a process of its own, so each has its own turn.
+            await owner.child.ask('registerMany', 'Fleet', FLEET / owners.length, 1)
           }),
         )
         await allCount(cluster, 'Fleet', FLEET)
@@ -71,6 +77,7 @@ const storms = ({ watches, instances, leaseMs, rounds }: StormSizes, measure: St
 
   /** All watches lose their connection and continue. Then the service changes, and each must get the change. */
   'watches-reconnect': stormDrill({
+    flags: watchFlags,
     measure,
     async prepare({ ops, servers }, crowd) {
       await crowd.ask('watch', `${ops.url}/v1/watch/Watched`, watches)
