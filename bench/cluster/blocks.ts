@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
-import { monotonicNow } from '../../test/processes/child-protocol.ts'
+import { monotonicNow, waitedForCpuMs } from '../../test/processes/child-protocol.ts'
 import { collectGarbage } from '../services.ts'
 import { quantile, type Row } from './report.ts'
 
@@ -8,6 +8,8 @@ import { quantile, type Row } from './report.ts'
 export interface Block {
   readonly wallMs: number
   readonly cpuMs: number
+  /** The longest block without the time in which the thread was ready to run, but had no core. Other waiting counts. */
+  readonly unhinderedMs: number
 }
 
 const PERIOD_MS = 5
@@ -15,6 +17,7 @@ const PERIOD_MS = 5
 const loopDelay = monitorEventLoopDelay({ resolution: 1 })
 let longestGapMs = 0
 let mostCpuMs = 0
+let mostUnhinderedMs = 0
 
 /** CPU time of the main thread, ms. A block that takes longer has waited for other processes. */
 const cpuNow = (): number => Number(readFileSync('/proc/self/schedstat', 'utf8').split(' ')[0]) / 1e6
@@ -25,12 +28,16 @@ export function watchLoop(): void {
   loopDelay.enable()
   let last = monotonicNow()
   let lastCpu = cpuNow()
+  let lastWaited = waitedForCpuMs()
   setInterval(() => {
     const now = monotonicNow()
     const cpu = cpuNow()
+    const waited = waitedForCpuMs()
     longestGapMs = Math.max(longestGapMs, now - last - PERIOD_MS)
     mostCpuMs = Math.max(mostCpuMs, cpu - lastCpu)
+    mostUnhinderedMs = Math.max(mostUnhinderedMs, now - last - (waited - lastWaited))
     last = now
+    lastWaited = waited
     lastCpu = cpu
   }, PERIOD_MS).unref()
   takeBlocks()
@@ -38,10 +45,15 @@ export function watchLoop(): void {
 
 /** Returns the longest block since the last call. Two methods measure it, and the larger value counts. */
 export function takeBlocks(): Block {
-  const block = { wallMs: Math.max(loopDelay.max / 1e6, longestGapMs), cpuMs: mostCpuMs }
+  const block = {
+    wallMs: Math.max(loopDelay.max / 1e6, longestGapMs),
+    cpuMs: mostCpuMs,
+    unhinderedMs: mostUnhinderedMs,
+  }
   loopDelay.reset()
   longestGapMs = 0
   mostCpuMs = 0
+  mostUnhinderedMs = 0
   return block
 }
 

@@ -19,7 +19,7 @@ const SIZES = {
   rounds: 7,
 }
 
-/** A storm fails if a node computes for longer in one block. Waiting for a core does not count, because all nodes share one machine. */
+/** A storm fails if a node blocks for longer. Waiting for a core does not count, because all nodes share one machine. */
 const MAX_BLOCK_MS = 50
 
 const DRILLS = new Map<string, Drill>(Object.entries({ ...INCIDENTS, ...stormsWith(SIZES, true) }))
@@ -32,7 +32,8 @@ const outcomeRow = ([name, { detectedMs, restoredMs, failed, calls, block }]: [s
   time(detectedMs),
   time(restoredMs),
   `${failed} of ${calls}`,
-  block === undefined ? '–' : `${time(block.wallMs)}, CPU ${time(block.cpuMs)}`,
+  time(block?.unhinderedMs),
+  time(block?.wallMs),
 ]
 
 function timelineRows([name, { timeline }]: [string, Result]): string[][] {
@@ -71,12 +72,15 @@ for (const name of names) {
   process.stderr.write(`${name} …\n`)
   try {
     const result = await runAlone(DRILLS.get(name)!)
-    const { cpuMs = 0 } = result.block ?? {}
-    assert(cpuMs <= MAX_BLOCK_MS, `a node blocked for ${time(cpuMs)} of CPU time`)
+    const { unhinderedMs = 0 } = result.block ?? {}
+    assert(
+      unhinderedMs <= MAX_BLOCK_MS,
+      `a node blocked for ${time(unhinderedMs)}, without waiting for a core`,
+    )
     results.push([name, result])
   } catch (error) {
     process.stderr.write(`${name} FAILED: ${error instanceof Error ? error.stack : String(error)}\n`)
-    failures.push([name, 'FAILED', '', '', ''])
+    failures.push([name, 'FAILED', '', '', '', ''])
     process.exitCode = 1
   }
 }
@@ -87,6 +91,7 @@ const outcomes = [
   'restored after',
   'requests failed',
   `longest block (goal: ${MAX_BLOCK_MS} ms)`,
+  'with waiting for a core',
 ]
 process.stdout.write(`\n${markdownTable(outcomes, [...results.map(outcomeRow), ...failures])}\n`)
 const timelines = results.flatMap(timelineRows)

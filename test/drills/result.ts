@@ -11,7 +11,7 @@ export interface Result {
   readonly failed: number
   readonly timeline?: Timeline
   /** The longest block of any node. Only storms measure it. */
-  readonly block?: Block
+  readonly block?: Pick<Block, 'wallMs' | 'unhinderedMs'>
 }
 
 export interface Drill {

@@ -57,8 +57,12 @@ export const stormDrill = ({ victims = () => [], flags, measure, prepare }: Stor
       for (const machine of others) await assertNothingLost(machine, others, startedAt)
       const calls = await cluster.calls(startedAt)
       assert.equal(calls.failed, 0, 'calls failed')
-      const longest = (time: 'wallMs' | 'cpuMs') => Math.max(...blocks.map((block) => block[time]))
-      return { restoredMs, ...calls, block: { wallMs: longest('wallMs'), cpuMs: longest('cpuMs') } }
+      const longest = (time: 'wallMs' | 'unhinderedMs') => Math.max(...blocks.map((block) => block[time]))
+      return {
+        restoredMs,
+        ...calls,
+        block: { wallMs: longest('wallMs'), unhinderedMs: longest('unhinderedMs') },
+      }
     } finally {
       await fleet.end()
     }
