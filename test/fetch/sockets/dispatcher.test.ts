@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
+import axios from 'axios'
 import { build } from 'esbuild'
 import { request, upgrade } from 'undici'
 import { expect, test } from 'vitest'
@@ -34,6 +35,20 @@ test.each(PACKAGES)('every kind of client works with the package %s', async (und
     composed: '/y',
     with: 'ROLLCALL_CALL_NOVERSION',
   })
+})
+
+test('axios calls a service, and gets the answer of the retry', async () => {
+  const registry = await localRegistry()
+  for (const answer of [says('busy', 503), says('fine')])
+    await addServer(registry, answer, { retry: { limit: 1, afterMs: 0 } })
+  const services = dispatcher(registry, { balance: 'first' })
+  const web = axios.create({
+    baseURL: 'http://Web.rollcall',
+    adapter: 'fetch',
+    fetchOptions: { dispatcher: services },
+  })
+  expect((await web.get('/items/7')).data).toBe('fine')
+  expect((await web.put('/items/7', { size: 3 })).data).toBe('fine')
 })
 
 test('a request that undici refuses does not count against the instance', async () => {
