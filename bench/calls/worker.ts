@@ -30,6 +30,7 @@ export interface Comparison {
 
 const CALLERS = 32
 const WARM_UP_PAIRS = 40
+/** As many come before them, because a single caller takes other paths through the code. */
 const SINGLE_PAIRS = 3_000
 /** Instances that take part in a storm. Each changes ten times a second. */
 const STORM_INSTANCES = 100
@@ -95,7 +96,7 @@ const commands = {
    */
   async compareSingly(kinds: Pick<Comparison, Side>, answer: string): Promise<number> {
     const added = []
-    while (added.length < SINGLE_PAIRS) {
+    while (added.length < 2 * SINGLE_PAIRS) {
       const us = { bare: 0, own: 0 }
       for (const side of sides()) {
         const startedAt = performance.now()
@@ -104,7 +105,7 @@ const commands = {
       }
       added.push(us.own - us.bare)
     }
-    return quantile(added, 0.5)
+    return quantile(added.slice(SINGLE_PAIRS), 0.5)
   },
 
   async rollcallProxy(cluster: Cluster): Promise<string> {

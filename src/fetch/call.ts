@@ -2,7 +2,7 @@ import { channel } from 'node:diagnostics_channel'
 // The global of this name is a getter, and each call would pay for it.
 import { performance } from 'node:perf_hooks'
 import type { RollcallErrorCode } from '../errors.ts'
-import { isEmpty } from '../registry/definition/definition.ts'
+import { NOTHING } from '../registry/definition/definition.ts'
 import { nameOf } from '../registry/lookup/query.ts'
 import type { CallOutcome, LookupError, ServicePick } from '../registry/lookup/types.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -182,7 +182,7 @@ export class Call {
 
   #optionsOf(instance: Instance): CallOptions {
     const { plan } = this.#request
-    const declared = isEmpty(instance.functions) ? instance : declaredFor(this.#request, instance)
+    const declared = instance.functions === NOTHING ? instance : declaredFor(this.#request, instance)
     if (plan.timeoutMs === undefined && plan.retry === undefined) return declared
     return { timeoutMs: plan.timeoutMs ?? declared.timeoutMs, retry: plan.retry ?? declared.retry }
   }

@@ -45,8 +45,9 @@ export class Caller {
   send(service: ServiceRef, plan: CallPlan, request: HttpRequest, handler: Dispatcher.DispatchHandler): void {
     const { method, path, headers, body } = request
     const isIdempotent = plan.idempotent ?? request.idempotent ?? isIdempotentMethod(method)
-    const isReplayed = isIdempotent && isShortFetchBody(request)
-    const isStreamed = !isReplayed && isReadOnce(body)
+    const isOnce = isReadOnce(body)
+    const isReplayed = isOnce && isIdempotent && isShortFetchBody(request)
+    const isStreamed = isOnce && !isReplayed
     const isRepeatable = isIdempotent && !isStreamed
     const call = new Call(this.#context, { service, plan, method, path, headers, isRepeatable, isStreamed })
     const exchange = new Exchange(call, this.#pools, request, handler, this.#running)
@@ -65,7 +66,7 @@ export class Caller {
   close(): Promise<void> {
     this.#closing ??= new Promise<void>((resolve) => {
       this.#onIdle = resolve
-      if (this.#running.size === 0) resolve()
+      if (this.#running.isEmpty) resolve()
     }).then(async () => {
       this.#pools.close()
       if (this.#agent?.destroyed === false) await this.#agent.close()
@@ -84,7 +85,7 @@ export class Caller {
 
 /** A stream, or a generator. */
 const isReadOnce = (body: unknown): boolean =>
-  isStream(body) || (typeof body === 'object' && body !== null && 'next' in body)
+  typeof body === 'object' && body !== null && (Symbol.asyncIterator in body || 'next' in body)
 
 /** `fetch` turns every body into a generator. It sets the length only for a body that was in memory, such as a string. */
 function isShortFetchBody({ body, headers }: HttpRequest): boolean {

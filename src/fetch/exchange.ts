@@ -24,7 +24,8 @@ export class Exchange implements AttemptOwner, RunningCall {
   rawHeaders: NonNullable<Controller['rawHeaders']> | null = null
   rawTrailers: NonNullable<Controller['rawTrailers']> | null = null
   reason: Error | null = null
-  index = 0
+  older: this | undefined
+  newer: this | undefined
   dueAt = Infinity
   readonly #call: Call
   readonly #pools: Pools

@@ -40,6 +40,13 @@ interface Target {
   readonly path: string
 }
 
+/** The service of the last URL. */
+interface LastUrl {
+  readonly service: ServiceRef
+  /** The URL up to the first slash of its path, with that slash. */
+  readonly start: string
+}
+
 /** What the `fetch` of Node needs to call one service. */
 interface Route {
   readonly origin: string
@@ -66,6 +73,18 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   // Taken now, because the program may put the result in its place.
   const { fetch } = globalThis
   const routes = new GenerationCache<ServiceRef, Route>(MAX_ROUTES)
+  let last: LastUrl | undefined
+
+  /** Calls to one service often follow each other. Its name is then not parsed again. */
+  function targetOf(input: unknown): Target | undefined {
+    const url = typeof input === 'string' ? input : input instanceof Request ? input.url : String(input)
+    if (last !== undefined && url.startsWith(last.start))
+      return { service: last.service, path: url.slice(last.start.length - 1) }
+    const target = parseServiceUrl(url)
+    if (target?.path.startsWith('/') === true)
+      last = { service: target.service, start: url.slice(0, url.length - target.path.length + 1) }
+    return target
+  }
 
   function newRoute(service: ServiceRef, own: CallPlan): Route {
     const origin = originOf(service)
@@ -107,7 +126,7 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
       if (typeof first !== 'string' && isDefinition(first))
         return call({ service: first, path: checkPath(second) }, third ?? undefined)
       const given: ServiceRequestInit | undefined = second ?? undefined
-      const target = parseServiceUrl(first)
+      const target = targetOf(first)
       if (target !== undefined) return call(target, given, first)
       if (parts.domain === undefined) return fetch(first as Request, given)
       return send(first, new ServiceDispatcher(parts, planOf(given ?? {}, plan)), given, first)
@@ -125,8 +144,7 @@ function throwCause(error: unknown): never {
 }
 
 /** Undefined for any other URL. Throws `ROLLCALL_INVALID_ARGUMENT`. */
-function parseServiceUrl(input: unknown): Target | undefined {
-  const url = typeof input === 'string' ? input : input instanceof Request ? input.url : String(input)
+function parseServiceUrl(url: string): Target | undefined {
   if (!url.startsWith(SCHEME) && url.slice(0, SCHEME.length).toLowerCase() !== SCHEME) return undefined
   let end = SCHEME.length
   while (end < url.length && url[end] !== '/' && url[end] !== '?' && url[end] !== '#') end++

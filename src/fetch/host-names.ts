@@ -34,8 +34,9 @@ export class HostNames {
 
   /** Returns `label` itself for an unknown service. Throws `ROLLCALL_INVALID_ARGUMENT` if two services fit. */
   serviceOf(label: string): string {
-    const names = this.#names.get(label) ?? []
-    if (names.length < 2) return names[0] ?? this.#gone.get(label) ?? label
+    const names = this.#names.get(label)
+    if (names === undefined) return this.#gone.get(label) ?? label
+    if (names.length === 1) return names[0] as string
     const both = `${JSON.stringify(names[0])} and ${JSON.stringify(names[1])}`
     throw new RollcallError(
       'ROLLCALL_INVALID_ARGUMENT',

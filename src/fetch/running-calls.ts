@@ -1,9 +1,10 @@
 import { MAX_TIMER_MS } from '../registry/definition/validation.ts'
 
-/** What `RunningCalls` needs of a call. It alone writes both fields. */
+/** What `RunningCalls` needs of a call. It alone writes these fields. */
 export interface RunningCall {
-  /** Its place in the list. */
-  index: number
+  /** Its neighbours in the list. */
+  older: this | undefined
+  newer: this | undefined
   /** When it times out, on the clock of `performance.now()`. Infinity: never. */
   dueAt: number
   timedOut(): void
@@ -16,7 +17,7 @@ export interface RunningCall {
  * calls alive: the garbage collector then needs more than twice as long.
  */
 export class RunningCalls<Call extends RunningCall> {
-  readonly #calls: Call[] = []
+  #newest: Call | undefined
   readonly #onEmpty: () => void
   /** It keeps the process alive only while a call runs. */
   #timer: NodeJS.Timeout | undefined
@@ -27,27 +28,34 @@ export class RunningCalls<Call extends RunningCall> {
     this.#onEmpty = onEmpty
   }
 
-  get size(): number {
-    return this.#calls.length
+  get isEmpty(): boolean {
+    return this.#newest === undefined
   }
 
-  /** Returns a copy. */
+  /** Returns a copy, the oldest call first. */
   list(): Call[] {
-    return this.#calls.slice()
+    const calls = []
+    for (let call = this.#newest; call !== undefined; call = call.older) calls.push(call)
+    return calls.reverse()
   }
 
   add(call: Call): void {
-    call.index = this.#calls.push(call) - 1
-    if (call.index === 0) this.#timer?.ref()
+    const older = (call.older = this.#newest)
+    this.#newest = call
+    if (older === undefined) this.#timer?.ref()
+    else older.newer = call
   }
 
   /** Idempotent. */
   delete(call: Call): void {
-    if (this.#calls[call.index] !== call) return
+    const { older, newer } = call
+    if (newer !== undefined) newer.older = older
+    else if (this.#newest === call) this.#newest = older
+    else return
+    if (older !== undefined) older.newer = newer
+    call.older = call.newer = undefined
     call.dueAt = Infinity
-    const last = this.#calls.pop()
-    if (last !== undefined && last !== call) this.#calls[(last.index = call.index)] = last
-    if (this.#calls.length > 0) return
+    if (this.#newest !== undefined) return
     this.#timer?.unref()
     this.#onEmpty()
   }
@@ -75,7 +83,7 @@ export class RunningCalls<Call extends RunningCall> {
     } finally {
       // Also if the handler of a call throws. The other calls must still time out.
       let next: Call | undefined
-      for (const call of this.#calls) if (call.dueAt < (next?.dueAt ?? Infinity)) next = call
+      for (const call of this.list()) if (call.dueAt < (next?.dueAt ?? Infinity)) next = call
       if (next !== undefined) this.setDueAt(next, next.dueAt)
     }
   }

@@ -5,7 +5,12 @@ import { RunningCalls, type RunningCall } from '../../src/fetch/running-calls.ts
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
 
-const callOf = (timedOut: () => void): RunningCall => ({ index: 0, dueAt: Infinity, timedOut })
+const callOf = (timedOut: () => void): RunningCall => ({
+  older: undefined,
+  newer: undefined,
+  dueAt: Infinity,
+  timedOut,
+})
 
 const steps = fc.array(
   fc.record({
@@ -19,7 +24,7 @@ const steps = fc.array(
 test('each call times out exactly when a timer of its own would fire', () => {
   fc.assert(
     fc.property(steps, (all) => {
-      const running = new RunningCalls(() => undefined)
+      const running = new RunningCalls<RunningCall>(() => undefined)
       const timers = new Map<RunningCall, NodeJS.Timeout | undefined>()
       const [found, expected] = [new Set<string>(), new Set<string>()]
       const names = new Map<RunningCall, number>()
@@ -56,7 +61,7 @@ test('each call times out exactly when a timer of its own would fire', () => {
 })
 
 test('a handler that throws does not keep other calls from timing out', () => {
-  const running = new RunningCalls(() => undefined)
+  const running = new RunningCalls<RunningCall>(() => undefined)
   const timedOut = vi.fn<() => void>()
   const throws = callOf(() => {
     throw new Error('handler')
@@ -73,7 +78,7 @@ test('a handler that throws does not keep other calls from timing out', () => {
 test('the timer keeps the process alive only while a call runs', () => {
   using setTimer = vi.spyOn(globalThis, 'setTimeout')
   const onEmpty = vi.fn<() => void>()
-  const running = new RunningCalls(onEmpty)
+  const running = new RunningCalls<RunningCall>(onEmpty)
   const call = callOf(() => undefined)
   running.add(call)
   running.setDueAt(call, performance.now() + 5_000)

@@ -47,7 +47,7 @@ const CODES: Partial<Record<(typeof SPEC_FIELDS)[number], RollcallErrorCode>> = 
 /** The tracker's limit of nesting is 64, and a service adds one level. `register` checks the size. */
 const METADATA_LIMITS = { maxBytes: Infinity, maxDepth: 63 } as const
 
-const EMPTY = Object.freeze({})
+export const NOTHING = Object.freeze({})
 
 /** The functions of each definition as they were given. A patch needs to know which call options a function had itself. */
 const givenFunctions = new WeakMap<ServiceDefinition, Readonly<Record<string, FunctionSpec>>>()
@@ -78,7 +78,7 @@ export function defineService(spec: ServiceSpec): ServiceDefinition {
   const functions = mapValues(spec.functions, (own) => completeCallOptions(own, timeoutMs, retry))
   const capabilities = mapValues(spec.capabilities, (capability) => capability)
   const metadata =
-    spec.metadata === undefined ? EMPTY : (copyJson(spec.metadata, METADATA_LIMITS) as JsonObject)
+    spec.metadata === undefined ? NOTHING : (copyJson(spec.metadata, METADATA_LIMITS) as JsonObject)
   const definition = Object.freeze<ServiceDefinition>({
     name,
     version,
@@ -181,7 +181,7 @@ export const mapValues = <A, B>(
   map: (value: A) => B,
 ): Readonly<Record<string, B>> =>
   record === undefined
-    ? EMPTY
+    ? NOTHING
     : Object.freeze(Object.fromEntries(Object.entries(record).map(([key, value]) => [key, map(value)])))
 
 /** Returns the default object itself for equal values, so that `toMeta` leaves them out. */

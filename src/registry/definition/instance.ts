@@ -2,7 +2,7 @@ import type { Entry } from '../../core/frame.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
 import { printValue } from '../../tracker/validation.ts'
 import { isRecord } from '../check.ts'
-import { completeCallOptions, mapValues, SERVICE_DEFAULTS } from './definition.ts'
+import { completeCallOptions, mapValues, NOTHING, SERVICE_DEFAULTS } from './definition.ts'
 import { FIELD_FAULTS, serviceNameFault } from './validation.ts'
 import type { Fault } from './validation.ts'
 import type { CallOptions, Instance } from '../types.ts'
@@ -34,8 +34,6 @@ export type ServiceEntry = Entry<ServiceMeta> & Pick<Instance, 'levers'>
 
 /** The fields of an entry that an instance is made from. */
 export type InstanceSource = Omit<ServiceEntry, 'topic' | 'version'>
-
-const NOTHING = Object.freeze({})
 
 const FAULTS: ReadonlyMap<string, (value: unknown) => Fault> = new Map(Object.entries(FIELD_FAULTS))
 
@@ -85,7 +83,7 @@ export function toInstance(entry: InstanceSource, nodeName: string): Instance {
     zone: meta.zone,
     weight: meta.weight ?? SERVICE_DEFAULTS.weight,
     registeredAt: meta.registeredAt ?? 0,
-    functions: completeFunctions(meta.functions ?? NOTHING, timeoutMs, retry),
+    functions: meta.functions === undefined ? NOTHING : completeFunctions(meta.functions, timeoutMs, retry),
     timeoutMs,
     retry,
     capabilities: meta.capabilities ?? NOTHING,

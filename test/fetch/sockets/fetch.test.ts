@@ -71,6 +71,16 @@ describe('URLs', () => {
     expect(await textOf(fetch(`service://${encodeURIComponent('Größe 2/b')}/../x`))).toBe('GET /api/x')
   })
 
+  test('a URL that only begins like the one before it has its own service and path', async () => {
+    const { fetch } = await setUp([(request, response) => response.end(request.url)])
+    for (const path of ['/a', '/a/b?c', '/', '?d'])
+      expect(await (await fetch(`service://Web${path}`)).text()).toBe(path === '?d' ? '/?d' : path)
+    for (const url of ['service://Web2/a', 'service://We/a']) {
+      await (await fetch('service://Web/a')).text()
+      expect((await failureOf(fetch(url))).code).toBe('ROLLCALL_CALL_NOSERVICE')
+    }
+  })
+
   test('a host name calls a service only on request, and other URLs work as usual', async () => {
     const { registry, servers, fetch } = await setUp([echoes], { domain: 'rollcall' })
     const direct = `http://${servers[0]!.handle.instance.address}/direct`
