@@ -190,7 +190,7 @@ function copyRetry({ limit, afterMs }: RetryOptions): RetryOptions {
   return limit === retry.limit && afterMs === retry.afterMs ? retry : Object.freeze({ limit, afterMs })
 }
 
-export function isEmpty(record: object): boolean {
+function isEmpty(record: object): boolean {
   for (const key in record) if (Object.hasOwn(record, key)) return false
   return true
 }
