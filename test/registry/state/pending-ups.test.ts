@@ -1,6 +1,7 @@
 import { expect, test, vi, type Mock } from 'vitest'
 import type { Instance } from '../../../src/index.ts'
 import { UPS_PER_TURN } from '../../../src/registry/state/pending-ups.ts'
+import type { SimNode } from '../../../src/testing/index.ts'
 import { pull, TOLD_MS, withCluster, type LeverCluster } from '../levers/lever-cluster.ts'
 
 const COUNT = 2.5 * UPS_PER_TURN
@@ -12,6 +13,10 @@ interface Flood extends LeverCluster {
   readonly events: string[]
   /** Called inside the listener of each of them. */
   readonly listener: Mock<() => void>
+}
+
+function registerAll({ registry }: SimNode): void {
+  for (let at = 0; at < COUNT; at++) registry.register({ name: `s${at}`, version: '1.0.0' })
 }
 
 /** Runs a scenario when all instances of `owner` have appeared on `caller`, and one step of their events is emitted. */
@@ -34,7 +39,7 @@ const withFlood = (scenario: (flood: Flood) => Promise<void> | void): Promise<vo
     registry.once('service_up', () =>
       vi.spyOn(clock, 'setTimer').mockImplementation((run, ms) => setTimer(run, ms === 0 ? TURN_MS : ms)),
     )
-    for (let at = 0; at < COUNT; at++) owner.registry.register({ name: `s${at}`, version: '1.0.0' })
+    registerAll(owner)
     await net.until('the first events', 2 * TOLD_MS, () => events.length > 0)
     expect([events.length, registry.services().length]).toEqual([UPS_PER_TURN, COUNT])
     await scenario({ ...nodes, events, listener })
@@ -97,4 +102,27 @@ test('none of them comes after close', () =>
     listener.mockImplementation(() => void caller.registry.close())
     await net.run(2 * TURN_MS)
     expect(events).toHaveLength(UPS_PER_TURN + 1)
+  }))
+
+test('the events that a freeze has held back do not wait, because further held changes follow at once', () =>
+  withCluster(async ({ net, owner, caller: { registry } }) => {
+    const listener = vi.fn()
+    registry.on('service_up', listener).freeze()
+    registerAll(owner)
+    await net.run(TOLD_MS)
+    registry.unfreeze()
+    expect(listener).toHaveBeenCalledTimes(COUNT)
+  }))
+
+test('under a lever limit-removal they do not wait, because it may change instances after each diff', () =>
+  withCluster(async ({ net, admin, owner, caller: { registry, tracker } }) => {
+    pull(admin, { kind: 'limit-removal', service: 's0', maxShare: 0.25, windowMs: 10_000 })
+    await net.run(TOLD_MS)
+    const listener = vi.fn()
+    const heardAfterDiff: number[] = []
+    registry.on('service_up', listener)
+    tracker.on('diff', ({ joins }) => joins.length > 0 && heardAfterDiff.push(listener.mock.calls.length))
+    registerAll(owner)
+    await net.run(TOLD_MS)
+    expect(heardAfterDiff).toEqual([COUNT])
   }))
