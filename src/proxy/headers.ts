@@ -75,6 +75,9 @@ function forwardingHeaders(
 export function responseHeaders(headers: IncomingHttpHeaders): Record<string, string | string[]> {
   const named = namedIn(headers)
   const passed: Record<string, string | string[]> = {}
+  // It comes first, because Node decodes its bytes again if it follows `Content-Length`.
+  if (headers['content-disposition'] !== undefined && !named.includes('content-disposition'))
+    passed['content-disposition'] = ''
   for (const [name, value] of Object.entries(headers)) {
     if (value !== undefined && !HOP_BY_HOP.has(name) && !named.includes(name)) passed[name] = value
   }

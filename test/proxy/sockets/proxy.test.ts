@@ -40,6 +40,18 @@ describe('routes', () => {
     expect([users[0]! + users[1]!, users.includes(0)]).toEqual([20, false])
   })
 
+  test('each route reaches the versions that its requirement allows', async () => {
+    const routes = [
+      { service: 'Web', path: '/v1', requirement: '~> 1.0' },
+      { service: 'Web', requirement: '~> 2.0' },
+    ]
+    const { registry, send } = await proxyTo([says('one')], { routes })
+    await addServer(registry, says('two'), { version: '2.0.0' })
+    await addServer(registry, says('three'), { version: '3.0.0' })
+    expect(await send('GET /v1')).toContain('one')
+    expect(await send('GET /')).toContain('two')
+  })
+
   test('new routes do not touch a running request, and invalid ones change nothing', async () => {
     const held: ServerResponse[] = []
     const { registry, proxy, send } = await proxyTo([(_, response) => held.push(response)])
@@ -97,6 +109,14 @@ describe('headers', () => {
       'x-forwarded-proto': 'https',
       'x-forwarded-port': '1',
     })
+  })
+
+  test.each(['日本.pdf', 'é.pdf'])('the bytes of the file name %s pass unchanged', async (name) => {
+    const header = `content-disposition: attachment; filename="${name}"`
+    const { send } = await proxyTo([
+      ({ socket }) => socket.end(`HTTP/1.1 200 OK\r\ncontent-length: 4\r\n${header}\r\n\r\nfine`),
+    ])
+    expect(Buffer.from(await send('GET /'), 'latin1').toString()).toContain(header)
   })
 
   test('hop-by-hop headers pass in neither direction', async () => {
