@@ -54,6 +54,11 @@ export abstract class AttemptHandler {
     this.#owner = owner
   }
 
+  /** Whether the instance may have got the request. */
+  get isSent(): boolean {
+    return this.#abort !== undefined
+  }
+
   cancel(reason: Error): void {
     this.#owner = undefined
     this.#cancelled = reason
@@ -90,7 +95,7 @@ export abstract class AttemptHandler {
   protected failed(error: Error & { readonly code?: unknown }): void {
     const owner = this.#finish()
     if (REQUEST_FAULTS.includes(error.code)) owner?.abort(error)
-    else owner?.failed(this.#abort === undefined ? 'unreachable' : 'reset', error)
+    else owner?.failed(this.isSent ? 'reset' : 'unreachable', error)
   }
 
   #stopDiscarding(): void {

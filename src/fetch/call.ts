@@ -96,6 +96,11 @@ export class Call {
     return this.#lazyEvent === undefined || this.#lazyEvent.attempts.length === 0
   }
 
+  /** Lets `deadlineMs` count from now, because the first attempt must wait. */
+  startEarly(): void {
+    this.#deadline = performance.now() + (this.#request.plan.deadlineMs ?? Infinity)
+  }
+
   /** Chooses the instance for the next attempt. Throws a `CallError`, or as `registry.lookup`. */
   begin(): Instance {
     const pick = this.#next ?? this.#acquire()
@@ -112,7 +117,7 @@ export class Call {
       const { service, plan, isStreamed } = this.#request
       const { limit, afterMs } = options.retry
       const sumMs = isStreamed ? Infinity : options.timeoutMs + limit * (afterMs + options.timeoutMs)
-      this.#deadline = startedAt + (plan.deadlineMs ?? sumMs)
+      this.#deadline = Math.min(this.#deadline, startedAt + (plan.deadlineMs ?? sumMs))
       this.#context.budgetOf(nameOf(service)).addCall(startedAt)
     }
     return result.service
@@ -146,13 +151,17 @@ export class Call {
     return pauseMs
   }
 
-  /** The attempt failed. Returns the pause before the next one in ms, or the error of the call. */
-  failed(why: 'unreachable' | 'reset' | 'timeout', error?: Error): number | CallError {
+  /**
+   * The attempt failed. Returns the pause before the next one in ms, or the error of the call.
+   *
+   * @param isSent - whether the instance may have got the request
+   */
+  failed(why: 'unreachable' | 'reset' | 'timeout', isSent: boolean, error?: Error): number | CallError {
     const running = this.#running
     this.#endAttempt(why, error)
-    if (why === 'unreachable' && this.#failOver()) return 0
+    if (running !== undefined && !isSent && this.#failOver()) return 0
     // If a response has begun, the caller has a part of it.
-    const mayRetry = running?.status === undefined && (why === 'unreachable' || this.#request.isRepeatable)
+    const mayRetry = running?.status === undefined && (!isSent || this.#request.isRepeatable)
     const pauseMs = running !== undefined && mayRetry ? this.#takeRetry(running) : undefined
     if (pauseMs !== undefined) return pauseMs
     return why === 'timeout'

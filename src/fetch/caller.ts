@@ -46,15 +46,15 @@ export class Caller {
     const { method, path, headers, body } = request
     const isIdempotent = plan.idempotent ?? request.idempotent ?? isIdempotentMethod(method)
     const isOnce = isReadOnce(body)
-    const isReplayed = isOnce && isIdempotent && isShortFetchBody(request)
-    const isStreamed = isOnce && !isReplayed
+    const replayedBytes = isOnce && isIdempotent ? lengthOfShortFetchBody(request) : undefined
+    const isStreamed = isOnce && replayedBytes === undefined
     const isRepeatable = isIdempotent && !isStreamed
     const call = new Call(this.#context, { service, plan, method, path, headers, isRepeatable, isStreamed })
     const exchange = new Exchange(call, this.#pools, request, handler, this.#running)
     this.#running.add(exchange)
     if (this.#closing !== undefined || this.#context.registry.closed)
       exchange.abort(new RollcallError('ROLLCALL_CLOSED', 'The registry or this caller is closed'))
-    else exchange.start(isReplayed)
+    else exchange.start(replayedBytes)
   }
 
   /** Sends a request to a host that is not a service, for example after a redirect. */
@@ -88,8 +88,9 @@ const isReadOnce = (body: unknown): boolean =>
   typeof body === 'object' && body !== null && (Symbol.asyncIterator in body || 'next' in body)
 
 /** `fetch` turns every body into a generator. It sets the length only for a body that was in memory, such as a string. */
-function isShortFetchBody({ body, headers }: HttpRequest): boolean {
-  if (!isStream(body) || body instanceof Readable || headers === undefined || headers === null) return false
-  const length = Object.entries(headers).find(([name]) => name.toLowerCase() === 'content-length')
-  return Number(length?.[1]) <= MAX_REPLAYED_BYTES
+function lengthOfShortFetchBody({ body, headers }: HttpRequest): number | undefined {
+  if (!isStream(body) || body instanceof Readable) return undefined
+  const header = Object.entries(headers ?? {}).find(([name]) => name.toLowerCase() === 'content-length')
+  const length = Number(header?.[1])
+  return length <= MAX_REPLAYED_BYTES ? length : undefined
 }

@@ -1,4 +1,4 @@
-import type { Dispatcher } from 'undici'
+import { errors, type Dispatcher } from 'undici'
 import { toError } from '../errors.ts'
 import { attemptHandler, type AttemptHandler, type AttemptOwner } from './attempt-handler.ts'
 import type { Call } from './call.ts'
@@ -53,18 +53,13 @@ export class Exchange implements AttemptOwner, RunningCall {
     this.#running = running
   }
 
-  /** @param isReplayed - reads a streamed body into memory first, so that it can be sent again */
-  start(isReplayed: boolean): void {
+  /** @param replayedBytes - reads a streamed body of this length into memory first, so that it can be sent again */
+  start(replayedBytes: number | undefined): void {
     this.#handler.onRequestStart?.(this, undefined)
     const { body } = this.#request
     if (!isStream(body)) this.#begin()
-    else if (!isReplayed) this.#beginWith(this.#timed(body))
-    else {
-      readAll(body).then(
-        (bytes) => this.#beginWith(bytes),
-        (error: unknown) => this.abort(toError(error)),
-      )
-    }
+    else if (replayedBytes === undefined) this.#beginWith(this.#timed(body))
+    else this.#beginInMemory(body, replayedBytes).catch((error: unknown) => this.abort(toError(error)))
   }
 
   get aborted(): boolean {
@@ -89,6 +84,22 @@ export class Exchange implements AttemptOwner, RunningCall {
     this.#attempt?.cancel(reason)
     this.#end(reason)
     this.#handler.onResponseError?.(this, reason)
+  }
+
+  async #beginInMemory(body: AsyncIterable<unknown>, maxBytes: number): Promise<void> {
+    this.#call.startEarly()
+    this.#running.setDueAt(this, this.#call.deadline)
+    const chunks: Uint8Array[] = []
+    let left = maxBytes
+    for await (const chunk of body) {
+      const bytes = typeof chunk === 'string' ? Buffer.from(chunk) : (chunk as Uint8Array)
+      left -= bytes.length
+      // It does not throw, because leaving the loop may wait for ever for a stream of `fetch`.
+      if (left < 0) this.abort(new errors.RequestContentLengthMismatchError())
+      if (this.#isOver) return
+      chunks.push(bytes)
+    }
+    this.#beginWith(Buffer.concat(chunks))
   }
 
   #beginWith(body: HttpRequest['body']): void {
@@ -157,7 +168,7 @@ export class Exchange implements AttemptOwner, RunningCall {
   }
 
   failed(why: 'unreachable' | 'reset' | 'timeout', error?: Error): void {
-    const next = this.#call.failed(why, error)
+    const next = this.#call.failed(why, this.#attempt?.isSent === true, error)
     if (typeof next === 'number') this.#retry(next)
     else {
       this.#end(next)
@@ -178,11 +189,4 @@ export class Exchange implements AttemptOwner, RunningCall {
     this.#call.end(error)
     this.#running.delete(this)
   }
-}
-
-async function readAll(body: AsyncIterable<unknown>): Promise<Buffer> {
-  const chunks: Uint8Array[] = []
-  for await (const chunk of body)
-    chunks.push(typeof chunk === 'string' ? Buffer.from(chunk) : (chunk as Uint8Array))
-  return Buffer.concat(chunks)
 }

@@ -101,24 +101,36 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
 
   function call({ service, path }: Target, given?: ServiceRequestInit, input?: unknown): Promise<Response> {
     const { origin, dispatcher } = routeOf(service, given === undefined ? plan : planOf(given, plan))
-    return send(origin + path, dispatcher, given, input)
+    const isPlain = given === undefined && typeof input !== 'object'
+    return isPlain ? send(origin + path, dispatcher) : sendAny(origin + path, dispatcher, given, input)
   }
 
   /** @param input - the first argument of the caller. If it is a `Request`, `url` replaces its URL. */
-  function send(
+  function sendAny(
     url: unknown,
     dispatcher: ServiceDispatcher,
     given?: ServiceRequestInit,
     input?: unknown,
   ): Promise<Response> {
-    // The types of Node have their own copy of undici's types.
-    const own: RequestInit = { dispatcher: dispatcher as never }
-    if (given === undefined && typeof input !== 'object') return fetch(url as string, own).catch(throwCause)
     // A copy of the options would not have the fields of a `Request`.
     const request = given instanceof Request ? given : input instanceof Request ? input : undefined
-    const first = request === undefined ? url : new Request(url as string, request)
+    if (request === undefined) return send(url, dispatcher, given)
+    const moved = new Request(url as string, request)
+    // After a garbage collection, Node forgets a signal that it reaches only through `moved`.
+    const init = { signal: request.signal, ...given }
+    if (request.body === null || (init.body ?? null) !== null) return send(moved, dispatcher, init)
+    return bodyInMemory(request).then((body) => send(moved, dispatcher, { ...init, body }))
+  }
+
+  function send(
+    input: unknown,
+    dispatcher: ServiceDispatcher,
+    given?: ServiceRequestInit,
+  ): Promise<Response> {
+    // The types of Node have their own copy of undici's types.
+    const own: RequestInit = { dispatcher: dispatcher as never }
     // With `...`, each copy would have a hidden class of its own on Node 20.
-    return fetch(first as string, Object.assign({}, given, own)).catch(throwCause)
+    return fetch(input as string, given === undefined ? own : Object.assign({}, given, own)).catch(throwCause)
   }
 
   function serviceFetch(first: unknown, second?: unknown, third?: unknown): Promise<Response> {
@@ -129,13 +141,26 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
       const target = targetOf(first)
       if (target !== undefined) return call(target, given, first)
       if (parts.domain === undefined) return fetch(first as Request, given)
-      return send(first, new ServiceDispatcher(parts, planOf(given ?? {}, plan)), given, first)
+      return sendAny(first, new ServiceDispatcher(parts, planOf(given ?? {}, plan)), given)
     } catch (error) {
       return Promise.reject(toError(error))
     }
   }
 
   return Object.assign(serviceFetch, { close: () => caller.close() })
+}
+
+/**
+ * The bytes of a body that is not a stream, or else null. A `Request` with another URL would send every body as a stream:
+ * without its length, and only once.
+ */
+function bodyInMemory(request: Request): Promise<ArrayBuffer | null> {
+  try {
+    // This mode refuses a stream, and leaves it unread: https://fetch.spec.whatwg.org/#dom-request
+    return new Request(request, { method: 'POST', mode: 'no-cors' }).arrayBuffer()
+  } catch {
+    return Promise.resolve(null)
+  }
 }
 
 /** `fetch` hides every error behind a `TypeError`. */

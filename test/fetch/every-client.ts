@@ -3,15 +3,21 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Readable } from 'node:stream'
-import { buffer } from 'node:stream/consumers'
+import { buffer, text } from 'node:stream/consumers'
 import * as undici from 'undici'
-import { dispatcher } from '../../src/fetch/index.ts'
+import { createFetch, dispatcher } from '../../src/fetch/index.ts'
+import { serveProxy } from '../../src/proxy/index.ts'
 import { observer } from '../cluster/scripted.ts'
 
 const { registry } = await observer()
-const server = createServer(
-  (request, response) =>
-    void buffer(request).then((body) => response.setHeader('x-url', request.url ?? '').end(body)),
+let busyAnswers = 0
+const server = createServer((request, response) => {
+  if (request.url === '/busy-once') response.writeHead(busyAnswers++ === 0 ? 503 : 200).end('answer')
+  else if (request.url !== '/hangs')
+    void buffer(request).then((body) => response.setHeader('x-url', request.url ?? '').end(body))
+})
+server.on('upgrade', (_, socket) =>
+  socket.end('HTTP/1.1 101 x\r\nConnection: Upgrade\r\nUpgrade: raw\r\n\r\nhello'),
 )
 await once(server.listen(0, '127.0.0.1'), 'listening')
 for (const port of [1, (server.address() as AddressInfo).port])
@@ -23,6 +29,9 @@ const url = 'http://Web.rollcall/x'
 const large = Buffer.alloc(5_000_000)
 const init = { method: 'PUT', body: large, dispatcher: services } as const
 const composed = services.compose(undici.interceptors.dump())
+const pipelined = dispatcher(registry, { pool: { connections: 1, pipelining: 4 } })
+const proxy = await serveProxy(registry, { port: 0, routes: [{ service: 'Web' }] })
+const codeOf = (error: unknown): string => (error as { code: string }).code
 
 const results = {
   request: (await (await undici.request(url, init)).body.arrayBuffer()).byteLength,
@@ -33,10 +42,29 @@ const results = {
   composed: (await composed.request({ origin: 'http://web.rollcall', path: '/y', method: 'GET' })).headers[
     'x-url'
   ],
-  with: await undici
-    .request(url, { dispatcher: services.with({ requirement: '2.0.0' }) })
-    .catch((error: unknown) => (error as { code: string }).code),
+  with: await undici.request(url, { dispatcher: services.with({ requirement: '2.0.0' }) }).catch(codeOf),
+  retry: (
+    await undici.request('http://web.rollcall/busy-once', {
+      dispatcher: services.with({ retry: { limit: 3, afterMs: 0 } }),
+    })
+  ).statusCode,
+  timeout: await undici
+    .request('http://web.rollcall/hangs', {
+      dispatcher: services.with({ timeoutMs: 50, deadlineMs: 60_000 }),
+    })
+    .catch(codeOf),
+  upgrade: await text((await undici.upgrade(url, { dispatcher: services, protocol: 'raw' })).socket),
+  pipelining: await Promise.all(
+    ['/a', '/b', '/c'].map(
+      async (path) =>
+        (await pipelined.request({ origin: 'http://web.rollcall', path, method: 'GET', blocking: false }))
+          .headers['x-url'],
+    ),
+  ),
+  createFetch: await (await createFetch(registry)('service://Web', { method: 'PUT', body: 'b' })).text(),
+  proxy: await (await fetch(proxy.url, { method: 'PUT', body: 'b' })).text(),
 }
+await proxy.close({ graceMs: 0 })
 await services.close()
 await services.destroy()
 server.close()

@@ -34,6 +34,12 @@ test.each(PACKAGES)('every kind of client works with the package %s', async (und
     'fetch of Node': 5_000_000,
     composed: '/y',
     with: 'ROLLCALL_CALL_NOVERSION',
+    retry: 200,
+    timeout: 'ROLLCALL_CALL_TIMEOUT',
+    upgrade: 'hello',
+    pipelining: ['/a', '/b', '/c'],
+    createFetch: 'b',
+    proxy: 'b',
   })
 })
 

@@ -1,6 +1,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
+import { createServer, type AddressInfo } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
@@ -12,6 +13,7 @@ import {
   type FetchOptions,
 } from '../../../src/fetch/index.ts'
 import { defineService } from '../../../src/index.ts'
+import { collectAll } from '../../tracker/monitors/garbage.ts'
 import {
   addServer,
   echoes,
@@ -204,6 +206,45 @@ describe('retries', () => {
     )
   })
 
+  test('a POST goes to another instance if its time-out ends before there is a connection', async () => {
+    const registry = await localRegistry()
+    // It never answers the TLS handshake.
+    const mute = createServer((socket) => onTestFinished(() => void socket.destroy()))
+    await once(mute.listen(0, '127.0.0.1'), 'listening')
+    onTestFinished(() => void mute.close())
+    const address = `https://127.0.0.1:${(mute.address() as AddressInfo).port}`
+    registerWeb(registry, { address, timeoutMs: 50 })
+    await addServer(registry, echoes)
+    const fetch = createFetch(registry, { balance: 'first', pool: { connectTimeout: LONG_MS } })
+    const init = { method: 'POST', deadlineMs: LONG_MS, ...streamOf(['b']) }
+    expect(await textOf(fetch('service://Web', { ...init, body: 'b' }))).toBe('POST / b')
+    expect(await textOf(fetch('service://Web', init))).toBe('POST / b')
+  })
+
+  test('the body of a Request keeps its length and is repeated, unless it is a stream', async () => {
+    const put = (url: string, init: object): Request => new Request(url, { method: 'PUT', ...init })
+    const { fetch, servers } = await setUp([resets, echoes], { domain: 'rollcall' })
+    const { handle, requests } = servers[1]!
+    for (const url of ['service://Web', 'http://web.rollcall', `http://${handle.instance.address}`])
+      expect(await textOf(fetch(put(url, { body: 'b' })))).toBe('PUT / b')
+    expect(requests.map(({ headers }) => headers['content-length'])).toEqual(['1', '1', '1'])
+    const streamed = (await setUp([resets, echoes])).fetch(put('service://Web', streamOf(['b'])))
+    expect((await failureOf(streamed)).attempts).toHaveLength(1)
+  })
+
+  test('the retries and the pause of the function apply', async () => {
+    const registry = await localRegistry()
+    const functions = { 'items/1': { retry: { limit: 2, afterMs: 100 } } }
+    const { requests } = await addServer(registry, says('no', 503), { functions })
+    const fetch = createFetch(registry)
+    await textOf(fetch('service://Web/items'))
+    expect(requests).toHaveLength(1)
+    const startedAt = performance.now()
+    await textOf(fetch('service://Web/items/7'))
+    expect(requests).toHaveLength(4)
+    expect(performance.now() - startedAt).toBeGreaterThan(190)
+  })
+
   test('the error has every attempt and the last cause', async () => {
     const { registry, fetch } = await setUp([says('no', 503)])
     registry.registrations()[0]?.update({ retry: { limit: 1, afterMs: 0 } })
@@ -302,6 +343,31 @@ describe('time', () => {
     expect(outliers()).toBe(0)
   })
 
+  test('the deadline is for all attempts together', async () => {
+    const { fetch } = await setUp([hangs])
+    const init = { timeoutMs: 50, deadlineMs: 175, retry: { limit: 8, afterMs: 0 } }
+    expect((await failureOf(fetch('service://Web', init))).attempts.length).toBeLessThanOrEqual(4)
+  })
+
+  test('a stream with a length ends at the deadline if it stalls, and at once if it is too long', async () => {
+    const { fetch, servers } = await setUp([echoes])
+    const put = (bytes: number, deadlineMs: number) =>
+      failureOf(
+        fetch('service://Web', {
+          method: 'PUT',
+          headers: { 'content-length': '10' },
+          body: new ReadableStream({ start: (stream) => stream.enqueue(Buffer.alloc(bytes)) }),
+          duplex: 'half',
+          deadlineMs,
+        }),
+      )
+    expect(await put(9, 20)).toMatchObject({ code: 'ROLLCALL_CALL_TIMEOUT', attempts: [] })
+    expect(await put(11, LONG_MS)).toMatchObject({
+      cause: { code: 'UND_ERR_REQ_CONTENT_LENGTH_MISMATCH' },
+    })
+    expect(servers[0]!.requests).toEqual([])
+  })
+
   test('a slow upload and a slow download do not time out', async () => {
     const answer: Answer = async (request, response) => {
       await once(request.resume(), 'end')
@@ -312,11 +378,18 @@ describe('time', () => {
     expect(await textOf(fetch('service://Web', { method: 'POST', ...streamOf(['x'], 1_200) }))).toBe('ab')
   })
 
-  test('an abort ends the request at the instance, and does not count against it', async () => {
+  test.each<[string, (signal: AbortSignal) => [Request | string, RequestInit?]]>([
+    ['the options', (signal) => ['service://Web', { signal }]],
+    ['a Request', (signal) => [new Request('service://Web', { method: 'PUT', body: 'b', signal })]],
+  ])('the signal of %s ends the request at the instance, and does not count against it', async (_, args) => {
     const { fetch, servers, outliers } = await setUp([hangs])
     const controller = new AbortController()
-    const call = failureOf(fetch('service://Web', { signal: controller.signal }))
+    const held = args(controller.signal)
+    // Any fetch loses the signal of a Request that nobody holds.
+    onTestFinished(() => void held.pop())
+    const call = failureOf(fetch(...held))
     await expect.poll(() => servers[0]!.requests.length).toBe(1)
+    await collectAll()
     controller.abort()
     expect((await call).name).toBe('AbortError')
     await expect.poll(() => servers[0]!.requests[0]?.socket.destroyed).toBe(true)
