@@ -12,15 +12,15 @@ export interface ContainersPorts {
   readonly listed: (engineName: string, count: number) => void
   /** The connection to the engine is lost, or there is none yet. Called for each attempt. */
   readonly lost: (error: Error) => void
-  /** The engine did not describe one container. What is known of it stays. */
+  /** The engine did not describe one container. What is known of it stays. Called once until it does. */
   readonly inspectionFailed: (id: string, error: Error) => void
 }
 
 const MAX_PARALLEL_INSPECTIONS = 8
 /** The pause before the next connection doubles, ms. */
 const RECONNECT_MS = { first: 100, max: 2_000 }
-/** After a failed inspection, the next list comes so soon, ms. */
-const RELIST_MS = 2_000
+/** A failed inspection is repeated so often, ms. */
+const REPEAT_MS = 2_000
 /** A container that still runs so long after the signal to end has ignored it, ms. Docker kills it after 10 s by default. */
 const MAX_STOPPING_MS = 120_000
 
@@ -39,9 +39,10 @@ export class Containers {
   /** Containers to inspect. An inspection that is running for one of them is out of date. */
   readonly #due = new Set<string>()
   readonly #inspecting = new Set<string>()
+  /** Containers whose last inspection failed. */
+  readonly #failed = new Set<string>()
   /** The containers of the last list that are not inspected yet, and what to do then. */
   #listing: { readonly ids: Set<string>; readonly done: () => void } | undefined
-  #listAt = 0
 
   constructor(engine: Engine, listPeriodMs: number, ports: ContainersPorts) {
     this.#engine = engine
@@ -116,13 +117,15 @@ export class Containers {
 
   async #listRegularly(engineName: string, signal: AbortSignal): Promise<void> {
     for (;;) {
-      this.#listAt = performance.now() + this.#listPeriodMs
+      const listAt = performance.now() + this.#listPeriodMs
       const ids = new Set([...(await this.#engine.list(LABEL_PREFIX, signal)), ...this.#known.keys()])
       this.#listing = { ids, done: () => this.#ports.listed(engineName, this.#known.size) }
       for (const id of [...ids]) this.#inspectSoon(id)
       this.#checkListing()
-      while (performance.now() < this.#listAt)
-        await sleep(Math.min(RELIST_MS, this.#listAt - performance.now()), undefined, { signal })
+      while (performance.now() < listAt) {
+        await sleep(Math.min(REPEAT_MS, listAt - performance.now()), undefined, { signal })
+        for (const id of this.#failed) if (!this.#inspecting.has(id)) this.#inspectSoon(id)
+      }
     }
   }
 
@@ -154,9 +157,10 @@ export class Containers {
     if (signal.aborted) return
     this.#inspecting.delete(id)
     if (!this.#due.has(id)) {
+      const hasFailedBefore = this.#failed.delete(id)
       if (result instanceof Error) {
-        this.#listAt = Math.min(this.#listAt, performance.now() + RELIST_MS)
-        this.#ports.inspectionFailed(id, result)
+        this.#failed.add(id)
+        if (!hasFailedBefore) this.#ports.inspectionFailed(id, result)
       } else if (result !== undefined && isPresent(result)) this.#update(result)
       else this.#remove(id)
       this.#listing?.ids.delete(id)

@@ -40,6 +40,8 @@ export interface ContainerEvent {
 
 /** A busy engine needs seconds for a list. */
 const REQUEST_TIMEOUT_MS = 10_000
+/** The stream of events may be silent for days. Without TCP keep-alive, a router could drop it unnoticed. */
+const KEEP_ALIVE_MS = 10_000
 /** Events that come all the time and change nothing, such as those of each health check. */
 const IGNORED_ACTIONS =
   /^(?:exec|attach|detach|resize|top|copy|archive|extract|export|commit|mount|unmount|sync|init|create)/
@@ -89,7 +91,7 @@ export class Engine {
   async events(signal: AbortSignal): Promise<AsyncIterable<ContainerEvent>> {
     const response = await this.#get(`/events?${filter({ type: ['container', 'network'] })}`, signal)
     if (response.statusCode !== 200) throw refusal(response)
-    response.socket.setTimeout(0)
+    response.socket.setTimeout(0).setKeepAlive(true, KEEP_ALIVE_MS)
     return readEvents(response)
   }
 

@@ -1,5 +1,5 @@
 import { RollcallError } from '../errors.ts'
-import { checkRegistry } from '../registry/check.ts'
+import { argumentError, checkRegistry } from '../registry/check.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/types.ts'
 import { Emitter } from '../tracker/emitter.ts'
@@ -31,6 +31,9 @@ const TOPIC = 'rollcall/docker'
 const STANDBY_MS = 2_000
 /** Leases are renewed, and waiting services are looked at, at least so often, ms. */
 const TICK_MS = 1_000
+
+/** The open registrars of each registry. */
+const registrars = new WeakMap<Registry, Set<Registrar>>()
 
 /** What the registrar knows of a container. */
 interface Known {
@@ -76,6 +79,10 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
     super(['connected', 'problem'])
     const address = readEngineAddress(options)
     this.engine = address.text
+    const siblings = registrars.get(registry) ?? new Set()
+    if ([...siblings].some(({ engine }) => engine === this.engine))
+      throw argumentError('The engine', this.engine, 'another registrar of this registry follows it already')
+    registrars.set(registry, siblings.add(this))
     this.#registry = registry
     this.#options = options
     this.#containers = new Containers(new Engine(address), options.listPeriodMs, {
@@ -93,6 +100,7 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
 
   /** Ends all its registrations, and stops following the engine. The containers are not touched. Idempotent. */
   readonly close = (): void => {
+    registrars.get(this.#registry)?.delete(this)
     this.#containers.close()
     clearInterval(this.#timer)
     this.#registry.off('service_down', this.#onServiceDown).tracker.off('close', this.close)

@@ -37,3 +37,17 @@ test('the health check and the stop signal of Docker set the state, and a wrong 
     'Container wrong: The label rollcall.weight is "much": must be a number, 0 or more',
   )
 })
+
+test('the health check of Podman sets the state', async ({ skip }) => {
+  const engine = await startEngine('podman', skip)
+  const watcher = await Watcher.open(engine)
+  onTestFinished(() => watcher[Symbol.asyncDispose]())
+  await watcher.addRegistrar('only')
+  await engine.startWeb('web', `--health-cmd '[ -e /up ]' --health-retries 1`)
+  // Podman leaves the timer of the check to systemd, which does not run here.
+  const check = `podman --url ${engine.address} healthcheck run web || true`
+  await engine.run(check)
+  await watcher.sees(new Map([['web', 'unready']]))
+  await engine.run(`docker exec web sh -c ': >/up'; ${check}`)
+  await watcher.sees(new Map([['web', 'ready']]))
+})

@@ -11,6 +11,8 @@ export class FakeEngine {
   readonly requests: string[] = []
   /** While it is set, every request fails with this status. */
   failure: number | undefined
+  /** Ids of the containers whose inspection fails. */
+  readonly broken = new Set<string>()
   /** While it is set, answers to inspections wait here. They describe the moment of the request. */
   held: (() => void)[] | undefined
   readonly #streams = new Set<ServerResponse>()
@@ -57,7 +59,8 @@ export class FakeEngine {
     else if (path === '/events') {
       this.#streams.add(response.on('close', () => this.#streams.delete(response)))
       response.flushHeaders()
-    } else {
+    } else if (this.broken.has(path.split('/')[2] ?? '')) response.writeHead(500).end()
+    else {
       const container = this.containers.get(path.split('/')[2] ?? '')
       if (this.held === undefined) send(container)
       else this.held.push(() => send(container))

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:https'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { Socket } from 'node:net'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { readEngineAddress } from '../../../src/docker/engine-address.ts'
 import { createRegistrar, type RegistrarOptions } from '../../../src/docker/index.ts'
 import { createRegistry, type Registry } from '../../../src/index.ts'
@@ -134,15 +135,33 @@ describe('C58: the engine is the authority', () => {
     expect(problems).toHaveLength(1)
   })
 
-  test('a failed inspection is reported, and repeated soon', async () => {
+  test('a failed inspection is reported once, and only it is repeated', async () => {
     const { engine, states, problems } = await setUp()
-    engine.failure = 500
+    engine.requests.length = 0
+    engine.broken.add('c2')
     engine.set(containerWith(WEB, { Id: 'c2' }), 'start')
-    await expect
-      .poll(() => problems)
-      .toEqual([expect.stringContaining('Container c2: The engine did not describe it')])
-    engine.failure = undefined
+    await expect.poll(() => engine.requests.length).toBeGreaterThan(1)
+    engine.broken.clear()
     await states().toEqual(['c1 ready', 'c2 ready'])
+    expect(problems).toEqual([expect.stringContaining('Container c2: The engine did not describe it')])
+    expect(new Set(engine.requests)).toEqual(new Set(['GET /containers/c2/json']))
+  })
+
+  test('the stream of events has TCP keep-alive, so that its silent loss is noticed', async () => {
+    const setKeepAlive = vi.spyOn(Socket.prototype, 'setKeepAlive')
+    onTestFinished(() => setKeepAlive.mockRestore())
+    await setUp()
+    expect(setKeepAlive).toHaveBeenCalledWith(true, 10_000)
+  })
+
+  test.each([
+    ['Docker', 'connect', { ID: 'network1', Attributes: { container: 'c1' } }],
+    ['Podman', 'connect', { ID: 'c1' }],
+  ])('a network event of %s changes the address', async (_, Action, Actor) => {
+    const { engine, registry } = await setUp()
+    engine.set(containerWith(WEB, { NetworkSettings: { Networks: { other: { IPAddress: '10.9.9.9' } } } }))
+    engine.write(`${JSON.stringify({ Type: 'network', Action, Actor })}\n`)
+    await expect.poll(() => registry.services()[0]?.address).toMatch(/^10\.9\.9\.9:/)
   })
 })
 
@@ -182,6 +201,15 @@ test('a probe decides whether the container is ready', async () => {
     'tcp ready',
     'up ready',
   ])
+})
+
+test('a registry follows an engine only once at a time', async () => {
+  const { registry, registrar, address } = await setUp()
+  expect(() => follow(registry, { engine: address })).toThrow('another registrar of this registry follows it')
+  registrar.close()
+  await follow(registry, { engine: address }).connected
+  registrar.close()
+  expect(() => follow(registry, { engine: address })).toThrow('another registrar')
 })
 
 test('of two registrars at one engine, one registers each container, and the other takes over', async () => {
@@ -260,7 +288,9 @@ describe('the address of the engine', () => {
     const registry = await openRegistry()
     const followWith = (DOCKER_CERT_PATH: string) =>
       follow(registry, { env: { DOCKER_HOST, DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH } })
-    await followWith(folder).connected
+    const { registrar, connected } = followWith(folder)
+    await connected
+    registrar.close()
     const { problems } = followWith(other)
     await expect.poll(() => problems).toEqual([expect.stringContaining('certificate')])
   })
