@@ -18,7 +18,11 @@ export function traefikConfiguration(instances: readonly Instance[], domain: str
   const routers = new Map<string, unknown>()
   for (const [name, ofService] of groupBy(instances, (instance) => instance.name)) {
     const servers = serversOf(ofService, (endpoint) => httpOriginOf(endpoint) !== undefined).map(
-      ({ endpoint, weight }) => ({ url: httpOriginOf(endpoint), weight }),
+      ({ endpoint, weight }) => ({
+        url: `${httpOriginOf(endpoint)}${endpoint.path}`,
+        weight,
+        ...(endpoint.path !== '' && { preservePath: true }),
+      }),
     )
     if (servers.length === 0) continue
     // In Traefik, `@` separates the name from the provider.

@@ -78,7 +78,7 @@ test('Envoy gets the IP addresses of each cluster by zone, and 304 while it has 
       address: { socket_address: { address, port_value } },
     })
     const type = 'type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment'
-    const { json } = await send(ENVOY, { body: { node: { id: 'envoy' }, resource_names: names } })
+    const { json, headers } = await send(ENVOY, { body: { node: { id: 'envoy' }, resource_names: names } })
     expect(json).toEqual({
       version_info: expect.any(String) as string,
       type_url: type,
@@ -106,8 +106,11 @@ test('Envoy gets the IP addresses of each cluster by zone, and 304 while it has 
     })
     const body = { resourceNames: names, versionInfo: (json as { version_info: string }).version_info }
     expect((await send(ENVOY, { body })).status).toBe(304)
+    const tagged = { body: { resourceNames: names }, headers: { 'if-none-match': headers['etag'] ?? '' } }
+    expect((await send(ENVOY, tagged)).status).toBe(304)
     first.unregister()
     expect((await send(ENVOY, { body })).status).toBe(200)
+    expect((await send(ENVOY, tagged)).status).toBe(200)
   }))
 
 test.each(['/v1/sd/prometheus?service=Billing', '/v1/sd/traefik?service=Billing'])(
