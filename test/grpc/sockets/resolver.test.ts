@@ -76,6 +76,40 @@ test('three server processes: one is killed, one drains, and a new version comes
   await poll(4).toEqual(['d', 'd', 'd', 'd'])
 })
 
+test('an instance that drains gets no new call, and its running call goes on', async () => {
+  const registry = await localRegistry()
+  const held: (() => void)[] = []
+  const { server, address } = await listen((_, respond) => void held.push(() => respond(null, 'slow')))
+  onTestFinished(() => server.forceShutdown())
+  const handle = registry.register({ name: 'Echo', version: '2.1.0', address })
+  const { call, answers } = clientOf(registry, 'rollcall:///Echo')
+  const running = call()
+  await expect.poll(() => held.length).toBe(1)
+  await addServer(registry, 'other')
+  handle.update({ state: 'draining' })
+  expect(await answers(3)).toEqual(['other', 'other', 'other'])
+  held[0]?.()
+  expect([await running, held.length]).toEqual(['slow', 1])
+})
+
+test('each scheme has its own registry', async () => {
+  const [production, staging] = [await localRegistry(), await localRegistry()]
+  await addServer(production, 'production')
+  await addServer(staging, 'staging')
+  registerResolver(staging, { scheme: 'staging' })
+  expect(await clientOf(production, 'staging:///Echo').call()).toBe('staging')
+  expect(await clientOf(production, 'rollcall:///Echo').call()).toBe('production')
+})
+
+test('a policy of the client gets the addresses of all matching versions', async () => {
+  const registry = await localRegistry()
+  await addServer(registry, 'old')
+  await addServer(registry, 'new', { version: '2.1.0' })
+  const config = JSON.stringify({ loadBalancingConfig: [{ round_robin: {} }] })
+  const { answers } = clientOf(registry, 'rollcall:///Echo', { 'grpc.service_config': config })
+  await expect.poll(() => answers(2)).toEqual(['new', 'old'])
+})
+
 test('zone, weights and keys of the target choose as a lookup does', async () => {
   const registry = await openRegistry()
   await addServer(registry, 'a', { zone: 'north', weight: 3 })

@@ -1,3 +1,5 @@
+import { type } from 'arktype'
+import * as valibot from 'valibot'
 import { describe, expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { defineService, type JsonObject, type MetadataSchema, type Registry } from '../../../src/index.ts'
@@ -66,6 +68,17 @@ describe('a definition in place of a name', () => {
       ['schema', 'limits.max'],
       ['returned', undefined],
     ])
+  })
+
+  test.each([
+    ['valibot', valibot.object({ region: valibot.picklist(['eu', 'us']) })],
+    ['arktype', type({ region: "'eu' | 'us'" })],
+  ])('takes a schema of %s', async (_, schema) => {
+    const { registry } = await registryWith({ region: 'mars' }, { region: 'us' })
+    const service = defineService({ name: 'Billing', version: '2.0.0', schema })
+    expectTypeOf(registry.lookupAll(service)[0]?.metadata.region).toEqualTypeOf<'eu' | 'us' | undefined>()
+    expect(addressesOf(registry.lookupAll(service))).toEqual(['h:2'])
+    expect(registry.explain(service)[0]?.text).toContain('schema: region: ')
   })
 
   test('register and update refuse metadata that does not fit, and the schema is not published', async () => {
