@@ -3,7 +3,11 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { RunningCalls, type RunningCall } from '../../src/fetch/running-calls.ts'
 
 beforeEach(() => void vi.useFakeTimers())
-afterEach(() => void vi.useRealTimers())
+afterEach(() => {
+  // Vitest remembers a spy on a fake timer. This call in a later file would put that fake back.
+  vi.restoreAllMocks()
+  vi.useRealTimers()
+})
 
 const callOf = (timedOut: () => void): RunningCall => ({
   older: undefined,
@@ -76,7 +80,7 @@ test('a handler that throws does not keep other calls from timing out', () => {
 })
 
 test('the timer keeps the process alive only while a call runs', () => {
-  using setTimer = vi.spyOn(globalThis, 'setTimeout')
+  const setTimer = vi.spyOn(globalThis, 'setTimeout')
   const onEmpty = vi.fn<() => void>()
   const running = new RunningCalls<RunningCall>(onEmpty)
   const call = callOf(() => undefined)
