@@ -14,7 +14,12 @@ interface Outage {
   readonly since: number
   /** The last change of the service. */
   changedAt: number
+  /** Whether that change left no instance. */
+  isEmpty: boolean
 }
+
+const isForgotten = ({ isEmpty, changedAt }: Outage, now: number): boolean =>
+  isEmpty && now - changedAt >= FORGET_AFTER_MS
 
 const isReady = ({ meta }: ServiceEntry): boolean => stateOf(meta) === 'ready'
 
@@ -47,10 +52,10 @@ export class UnavailableServices {
   list(): readonly UnavailableService[] {
     const now = this.#clock.now()
     const services: UnavailableService[] = []
-    for (const [name, { since, changedAt }] of this.#outages) {
+    for (const [name, outage] of this.#outages) {
+      if (isForgotten(outage, now)) continue
       const instances = this.#index.get(name)?.size ?? 0
-      if (instances === 0 && now - changedAt >= FORGET_AFTER_MS) continue
-      services.push(Object.freeze({ name, forMs: Math.round(now - since), instances }))
+      services.push(Object.freeze({ name, forMs: Math.round(now - outage.since), instances }))
     }
     return Object.freeze(services)
   }
@@ -60,14 +65,18 @@ export class UnavailableServices {
   }
 
   #review(name: string): void {
-    if (this.#index.get(name)?.entries.some(isReady) === true) return
+    const entries = this.#index.get(name)?.entries ?? []
+    if (entries.some(isReady)) return
+    const isEmpty = entries.length === 0
     const now = this.#clock.now()
     const known = this.#outages.get(name)
-    if (known !== undefined) {
+    if (known !== undefined && !isForgotten(known, now)) {
       known.changedAt = now
+      known.isEmpty = isEmpty
       return
     }
-    this.#outages.set(name, { since: now, changedAt: now })
+    this.#outages.delete(name)
+    this.#outages.set(name, { since: now, changedAt: now, isEmpty })
     if (this.#outages.size <= MAX_NAMES) return
     const [oldest = name] = this.#outages.keys()
     this.#outages.delete(oldest)

@@ -37,6 +37,8 @@ test('a service that was never ready stays listed, and one without instances for
   expect(registry.unavailable().map(({ name }) => name)).toEqual(['Billing', 'Mail'])
   await net.run(1_000)
   expect(registry.unavailable()).toEqual([{ name: 'Billing', forMs: 4_200_000, instances: 1 }])
+  registry.register({ name: 'Mail', version: '1.0.0', state: 'starting' })
+  expect(registry.unavailable()[1]).toEqual({ name: 'Mail', forMs: 0, instances: 1 })
 })
 
 test('at most 1,024 services are followed', async () => {
