@@ -21,6 +21,8 @@ interface Flags {
   readonly socket?: string
   readonly tokenFile?: string
   readonly httpTimeoutMs?: number
+  /** Of `doctor`. */
+  readonly timeoutMs?: number
 }
 
 /** Longer than the default wait of `doctor`, which answers only at its end. */
@@ -75,7 +77,7 @@ export async function remoteNodeOf(
   const inFile = await readSecret(flags.tokenFile)
   return {
     url: readUrl(url),
-    timeoutMs: flags.httpTimeoutMs ?? DEFAULT_TIMEOUT_MS,
+    timeoutMs: flags.httpTimeoutMs ?? DEFAULT_TIMEOUT_MS + (flags.timeoutMs ?? 0),
     // A read sends the token with the fewest rights.
     readToken: checkToken(inFile ?? (ROLLCALL_READ_TOKEN || ROLLCALL_TOKEN || ROLLCALL_ADMIN_TOKEN)),
     adminToken: checkToken(inFile ?? ROLLCALL_ADMIN_TOKEN),

@@ -5,8 +5,10 @@ import type { RequestListener } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { Command } from 'commander'
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
+import { remoteNodeOf } from '../../../src/cli/remote/remote-node.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { promRegistryOf } from '../../../src/console/server/metrics-text.ts'
 import { httpHandler } from '../../../src/http/handler.ts'
@@ -118,6 +120,12 @@ test('a stream may be silent for longer than the time-out', async () => {
   })
   const run = await runCommand(['--url', url, '--http-timeout-ms', '1000', 'events', '--count', '1'])
   expect(run).toMatchObject({ code: EXIT.ok, out: expect.stringContaining('isolated') as unknown })
+})
+
+test('the wait for the doctor includes its own time-out', async () => {
+  const command = new Command('doctor').option('--socket <path>').option('--timeout-ms <ms>', '', Number)
+  command.parse(['--timeout-ms', '120000'], { from: 'user' })
+  expect(await remoteNodeOf(command, { ROLLCALL_URL: 'http://h' })).toMatchObject({ timeoutMs: 150_000 })
 })
 
 test('ROLLCALL_URL names the node, unless --socket does', async () => {
