@@ -7,9 +7,10 @@ groups:
     rules:
       - alert: RollcallNoReadyInstance
         # Only if no node sees a ready instance. Otherwise the network is at fault, not the service.
+        # The label "other" stands for many services, so its ready instances say nothing.
         expr: |
           max by (service) (rollcall_service_unavailable_seconds) > 60
-          unless max by (service) (rollcall_instances{state="ready"}) > 0
+          unless max by (service) (rollcall_instances{state="ready", service!="other"}) > 0
         labels:
           severity: critical
         annotations:
@@ -46,22 +47,24 @@ groups:
 
       - alert: RollcallProbesFailing
         expr: |
-          sum by (probe) (rate(rollcall_probe_runs_total{result!="passed", probe!="startup"}[5m]))
-          / sum by (probe) (rate(rollcall_probe_runs_total[5m])) > 0.5
+          sum by (service, probe) (rate(rollcall_probe_runs_total{result!="passed", probe!="startup"}[5m]))
+          / sum by (service, probe) (rate(rollcall_probe_runs_total[5m])) > 0.5
         for: 2m
         labels:
           severity: critical
         annotations:
-          summary: 'More than half of all {{ $labels.probe }} probes fail.'
+          summary: 'More than half of the {{ $labels.probe }} probes of {{ $labels.service }} fail.'
           runbook: docs/runbooks/probes-failing.md
 
       - alert: RollcallCallsFailing
-        expr: sum(rate(rollcall_calls_total{result="error"}[5m])) / sum(rate(rollcall_calls_total[5m])) > 0.05
+        expr: |
+          sum by (service) (rate(rollcall_calls_total{result="error"}[5m]))
+          / sum by (service) (rate(rollcall_calls_total[5m])) > 0.05
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: 'More than 5 % of the calls to ready instances fail.'
+          summary: 'More than 5 % of the calls to {{ $labels.service }} fail.'
           runbook: docs/runbooks/bad-rollout.md
 
       - alert: RollcallNoMatchingVersion

@@ -41,8 +41,8 @@ export function collectMetrics(registry: Registry, options: MetricsOptions = {})
   checkNamesAreFree(METRIC_NAMES, resolved)
 
   const { register, prefix, maxServices } = resolved
-  const counters = new EventCounters(registry)
   const serviceLabels = new ServiceLabels(maxServices)
+  const counters = new EventCounters(registry, serviceLabels)
   const getSamples = oncePerTurn(() => readSamples(registry, counters, serviceLabels))
   const metrics = METRIC_NAMES.map(
     (name) => [prefix + name, addMetric(name, resolved, getSamples, counters.exemplars)] as const,

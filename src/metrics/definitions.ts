@@ -67,12 +67,12 @@ export const METRICS = {
   probe_runs_total: {
     type: 'counter',
     help: 'Health probe runs in this process.',
-    labels: ['probe', 'result'],
+    labels: ['service', 'probe', 'result'],
   },
   calls_total: {
     type: 'counter',
     help: 'Calls of this process to instances, by the result that the caller reported.',
-    labels: ['result'],
+    labels: ['service', 'result'],
   },
   resolver_age_seconds: {
     type: 'gauge',

@@ -5,6 +5,7 @@ import type { RegistryEvents, ServiceDownReason } from '../registry/events.ts'
 import type { Emitter } from '../tracker/emitter.ts'
 import type { DownReason, TrackerEvents } from '../tracker/types.ts'
 import { Exemplars } from './exemplars.ts'
+import type { ServiceLabels } from './service-labels.ts'
 
 /** `capability`: the probes of all capabilities together. */
 type ProbeKind = 'startup' | 'liveness' | 'readiness' | 'capability'
@@ -41,16 +42,12 @@ export class EventCounters {
     replaced: 0,
     disallowed: 0,
   }
-  readonly probeRuns: Readonly<Record<ProbeKind, ProbeCounts>> = {
-    startup: noRuns(),
-    liveness: noRuns(),
-    readiness: noRuns(),
-    capability: noRuns(),
-  }
+  /** By the label of the service. Only probes that have run are listed. */
+  readonly probeRuns = new Map<string, Partial<Record<ProbeKind, ProbeCounts>>>()
   readonly exemplars: Exemplars
   readonly #removeListeners: readonly (() => void)[]
 
-  constructor(registry: Registry) {
+  constructor(registry: Registry, serviceLabels: ServiceLabels) {
     const exemplars = new Exemplars(registry)
     this.exemplars = exemplars
     this.#removeListeners = [
@@ -70,8 +67,12 @@ export class EventCounters {
         service_stale: () => {
           this.staleServices++
         },
-        service_probed: ({ run }) => {
-          this.probeRuns[kindOf(run)][run.result]++
+        service_probed: ({ instance, run }) => {
+          const service = serviceLabels.labelOf(instance.name)
+          const probes = this.probeRuns.get(service) ?? {}
+          const counts = (probes[kindOf(run)] ??= noRuns())
+          counts[run.result]++
+          this.probeRuns.set(service, probes)
         },
       }),
       listen<TrackerEvents>(registry.tracker, {

@@ -58,10 +58,10 @@ export function readSamples(
     instance_ups_total: single(counters.instanceUps),
     instance_downs_total: byLabel('reason', counters.instanceDowns),
     instance_changes_total: single(counters.instanceChanges),
-    probe_runs_total: Object.entries(counters.probeRuns).flatMap(([probe, counts]) =>
-      byLabel('result', counts).map(({ labels, value }) => ({ labels: { probe, ...labels }, value })),
+    probe_runs_total: [...counters.probeRuns].flatMap(([service, probes]) =>
+      Object.entries(probes).flatMap(([probe, counts]) => byLabel('result', counts, { service, probe })),
     ),
-    calls_total: byLabel('result', diagnostics.calls),
+    calls_total: callSamples(diagnostics.calls, serviceLabels),
     resolver_age_seconds: single(diagnostics.resolvers.ageMs / 1_000),
     resolver_stale_answers_total: single(diagnostics.resolvers.staleUses),
     stale_services_total: single(counters.staleServices),
@@ -95,8 +95,11 @@ export function readSamples(
 
 const single = (value: number): Sample[] => [{ labels: {}, value }]
 
-const byLabel = (label: string, counts: Readonly<Record<string, number>>): Sample[] =>
-  Object.entries(counts).map(([key, value]) => ({ labels: { [label]: key }, value }))
+const byLabel = (
+  label: string,
+  counts: Readonly<Record<string, number>>,
+  shared: Sample['labels'] = {},
+): Sample[] => Object.entries(counts).map(([key, value]) => ({ labels: { ...shared, [label]: key }, value }))
 
 const byDirection = ({ sent, received }: TrafficDiagnostics, part: 'messages' | 'bytes'): Sample[] =>
   byLabel('direction', { sent: sent[part], received: received[part] })
@@ -153,6 +156,18 @@ function unavailableSamples(services: readonly UnavailableService[], serviceLabe
   return [...seconds].map(([service, value]) => ({ labels: { service }, value }))
 }
 
+type Calls = ReturnType<Registry['diagnostics']>['calls']
+
+function callSamples(calls: Calls, serviceLabels: ServiceLabels): Sample[] {
+  const sums = new Map<string, Calls[string]>()
+  for (const [name, { ok, error }] of Object.entries(calls)) {
+    const label = serviceLabels.labelOf(name)
+    const before = sums.get(label) ?? { ok: 0, error: 0 }
+    sums.set(label, { ok: before.ok + ok, error: before.error + error })
+  }
+  return [...sums].flatMap(([service, outcomes]) => byLabel('result', outcomes, { service }))
+}
+
 type StateCounts = Record<InstanceState | 'other', number>
 
 function instanceSamples(instances: readonly Instance[], serviceLabels: ServiceLabels): Sample[] {
@@ -171,10 +186,7 @@ function instanceSamples(instances: readonly Instance[], serviceLabels: ServiceL
   // A service without instances is reported as 0, not left out.
   for (const label of serviceLabels.assigned) countsOf(label)
   return [...countsByLabel].flatMap(([service, { other, ...known }]) =>
-    byLabel('state', other === 0 ? known : { ...known, other }).map(({ labels, value }) => ({
-      labels: { service, ...labels },
-      value,
-    })),
+    byLabel('state', other === 0 ? known : { ...known, other }, { service }),
   )
 }
 

@@ -42,8 +42,8 @@ export function observeMetrics(registry: Registry, options: ObserveOptions = {})
   checkRegistry(registry)
   if (registry.closed) throw new RollcallError('ROLLCALL_CLOSED')
 
-  const counters = new EventCounters(registry)
   const serviceLabels = new ServiceLabels(maxServices)
+  const counters = new EventCounters(registry, serviceLabels)
   const instruments = new Map(METRIC_NAMES.map((name) => [name, createInstrument(meter, prefix, name)]))
   const observe: BatchObservableCallback = (result) => {
     const samples = readSamples(registry, counters, serviceLabels)

@@ -34,8 +34,8 @@ export interface RegistryDiagnostics extends TrackerDiagnostics {
   }
   /** Results of lookups since the start, including those of selectors and `waitFor`. */
   readonly lookups: Readonly<Record<LookupOutcome, number>>
-  /** Results of calls that `pick.report` was told since the start. */
-  readonly calls: Readonly<Record<CallOutcome, number>>
+  /** Results of calls that `pick.report` was told since the start, by service. After 1,024 services, further ones count as `other`. */
+  readonly calls: Readonly<Record<string, Readonly<Record<CallOutcome, number>>>>
   /** All results of `cachedResolver` together. */
   readonly resolvers: {
     /** Age of the oldest answer that a cache gave in the last one to two minutes, ms. */
@@ -57,7 +57,9 @@ export function diagnose(tracker: Tracker, parts: RegistryParts): RegistryDiagno
     levers: Object.freeze({ inForce: parts.levers.list().length, rejected: parts.levers.rejected }),
     watches: Object.freeze({ readers, snapshots, coalesced, lateMs }),
     lookups: Object.freeze({ ...counts }),
-    calls: Object.freeze({ ...calls }),
+    calls: Object.freeze(
+      Object.fromEntries([...calls].map(([service, outcomes]) => [service, Object.freeze({ ...outcomes })])),
+    ),
     resolvers: Object.freeze(resolvers),
   })
 }

@@ -57,6 +57,24 @@ test('calls are counted by their reported result, and levers by kind', async () 
   expect((await scrape()).by('levers', 'kind')).toEqual({})
 })
 
+test('calls are counted by service, with a limit in the node and one for the labels', async () => {
+  using net = new SimulatedNetwork({ seed: 1 })
+  const [a] = (await cluster(2, { net })) as Two
+  for (let at = 0; at < 1_030; at++) {
+    const handle = a.registry.register({ ...MAIL, name: `s${at}` })
+    a.registry.acquire(`s${at}`).report('error')
+    handle.unregister()
+  }
+  const { calls } = a.registry.diagnostics()
+  expect([Object.keys(calls).length, calls['other']]).toEqual([1_025, { ok: 0, error: 6 }])
+  const samples = (await scraperOf(a, { maxServices: 1_031 })()).samples('calls_total')
+  expect(samples).toHaveLength(2 * 1_025)
+  const few = (await scraperOf(a, { maxServices: 1 })())
+    .samples('calls_total')
+    .filter(({ value }) => value > 0)
+  expect(few.map(({ value }) => value).sort()).toEqual([1, 1_029])
+})
+
 test('the resolver age is that of the oldest answer, for at least a minute and at most two', async () => {
   using net = new SimulatedNetwork({ seed: 1 })
   const [a] = (await cluster(2, { net })) as Two

@@ -34,7 +34,7 @@ async function samplesWith(
     const [{ registry }] = (await cluster(1, { net })) as [SimNode]
     const own = registry.diagnostics()
     vi.spyOn(registry, 'diagnostics').mockReturnValue({ ...own, ...change(own) })
-    samples = readSamples(registry, new EventCounters(registry), new ServiceLabels(1))
+    samples = readSamples(registry, new EventCounters(registry, new ServiceLabels(1)), new ServiceLabels(1))
   })
   return samples!
 }
@@ -162,7 +162,11 @@ test('a problem counts although it came before the metrics, because it is not re
   const transport = new StubTransport()
   const registry = await createRegistry({ transport })
   for (const where of ['a', 'b']) transport.events?.problem(where, new RollcallError('ROLLCALL_STATE_FILE'))
-  const samples = readSamples(registry, new EventCounters(registry), new ServiceLabels(1))
+  const samples = readSamples(
+    registry,
+    new EventCounters(registry, new ServiceLabels(1)),
+    new ServiceLabels(1),
+  )
   await registry.close()
   expect(valuesOf(samples, 'problems_total')).toEqual({ ROLLCALL_STATE_FILE: 2 })
 })
@@ -172,7 +176,10 @@ test('every event is counted until stop', async () => {
     const [{ registry }] = (await cluster(1, { net })) as [SimNode]
     const services = new TestEmitter<RegistryEvents>(REGISTRY_EVENTS)
     const nodes = new TestEmitter<TrackerEvents>(TRACKER_EVENTS)
-    const counters = new EventCounters(Object.assign(services, { tracker: nodes }) as unknown as Registry)
+    const counters = new EventCounters(
+      Object.assign(services, { tracker: nodes }) as unknown as Registry,
+      new ServiceLabels(1),
+    )
     const times = (n: number, fire: () => void): void => {
       for (let time = 0; time < n; time++) fire()
     }
@@ -186,7 +193,10 @@ test('every event is counted until stop', async () => {
       times(7, () => nodes.fire('node_purged'))
       times(8, () => nodes.fire('name_conflict'))
       for (const probe of ['startup', 'liveness', 'readiness', 'capabilities.write', 'capabilities.startup'])
-        services.fire('service_probed', { run: { probe, result: 'probe-timeout' } })
+        services.fire('service_probed', {
+          instance: { name: probe === 'startup' ? 'Mail' : probe },
+          run: { probe, result: 'probe-timeout' },
+        })
     }
     fireAll()
     counters.stop()
@@ -201,10 +211,10 @@ test('every event is counted until stop', async () => {
     expect(valuesOf(samples, 'node_purges_total')).toEqual({ '': 7 })
     expect(valuesOf(samples, 'name_conflicts_total')).toEqual({ '': 8 })
     expect(samples.probe_runs_total.filter(({ value }) => value > 0)).toEqual([
-      { labels: { probe: 'startup', result: 'probe-timeout' }, value: 1 },
-      { labels: { probe: 'liveness', result: 'probe-timeout' }, value: 1 },
-      { labels: { probe: 'readiness', result: 'probe-timeout' }, value: 1 },
-      { labels: { probe: 'capability', result: 'probe-timeout' }, value: 2 },
+      { labels: { service: 'Mail', probe: 'startup', result: 'probe-timeout' }, value: 1 },
+      { labels: { service: 'other', probe: 'liveness', result: 'probe-timeout' }, value: 1 },
+      { labels: { service: 'other', probe: 'readiness', result: 'probe-timeout' }, value: 1 },
+      { labels: { service: 'other', probe: 'capability', result: 'probe-timeout' }, value: 2 },
     ])
   })
 })

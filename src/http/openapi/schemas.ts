@@ -1,3 +1,4 @@
+import { EXPLAIN_REASONS } from '../requests/explain-reasons.ts'
 import type { DownReason, Suspicion } from '../../tracker/types.ts'
 import type { Schema } from './types.ts'
 
@@ -138,11 +139,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
       instance: ref('Instance'),
       node: text,
       returned: flag,
-      reason: oneOf(
-        ...['returned', 'stale', 'version', 'function', 'node', 'state', 'capability', 'metadata', 'schema'],
-        ...['older', 'weight', 'outlier', 'zone', 'suspected', 'flapping', 'down', 'invalid', 'unauthorized'],
-        ...['out-of-service', 'shift'],
-      ),
+      reason: oneOf(...EXPLAIN_REASONS),
       text,
     },
     ['instance'],
@@ -227,7 +224,7 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
     levers: object({ inForce: count, rejected: count }),
     watches: object({ readers: count, snapshots: count, coalesced: count, lateMs: ms }),
     lookups: mapOf(count),
-    calls: object({ ok: count, error: count }),
+    calls: mapOf(object({ ok: count, error: count })),
     resolvers: object({ ageMs: ms, staleUses: count }),
   }),
 }

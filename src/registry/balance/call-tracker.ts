@@ -4,6 +4,9 @@ import type { CallOutcome } from '../lookup/types.ts'
 import { afterError, NO_STREAK } from './outlier.ts'
 import type { OutlierRules, Streak } from './outlier.ts'
 
+/** Further services are counted together, as `other`. */
+const MAX_COUNTED_SERVICES = 1_024
+
 /** Calls of this process to one instance. */
 export interface CallRecord {
   readonly id: string
@@ -33,8 +36,8 @@ interface CallTrackerParts {
  * not learn of it. It keeps a record only for instances with a call in flight or recent errors.
  */
 export class CallTracker {
-  /** Reported results since the start. */
-  readonly outcomes: Record<CallOutcome, number> = { ok: 0, error: 0 }
+  /** Reported results since the start, by service. */
+  readonly outcomes = new Map<string, Record<CallOutcome, number>>()
   readonly #parts: CallTrackerParts
   readonly #records = new Map<string, CallRecord>()
   #outliers = 0
@@ -81,7 +84,7 @@ export class CallTracker {
   /** Ends a call. Without an outcome it does not count for or against the instance. */
   end(record: CallRecord, outcome?: CallOutcome): void {
     record.pending--
-    if (outcome !== undefined) this.outcomes[outcome]++
+    if (outcome !== undefined) this.#outcomesOf(record.name)[outcome]++
     if (record.isForgotten) return
     if (outcome === 'ok') {
       record.streak = NO_STREAK
@@ -101,6 +104,15 @@ export class CallTracker {
 
   clear(): void {
     for (const id of this.#records.keys()) this.forget(id)
+  }
+
+  #outcomesOf(service: string): Record<CallOutcome, number> {
+    const known = this.outcomes.get(service)
+    if (known !== undefined) return known
+    if (this.outcomes.size >= MAX_COUNTED_SERVICES && service !== 'other') return this.#outcomesOf('other')
+    const outcomes = { ok: 0, error: 0 }
+    this.outcomes.set(service, outcomes)
+    return outcomes
   }
 
   #fail(record: CallRecord): void {

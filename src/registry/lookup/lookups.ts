@@ -70,7 +70,7 @@ export class Lookups {
   }
 
   /** Results that callers have reported since the start. */
-  get calls(): Readonly<Record<CallOutcome, number>> {
+  get calls(): ReadonlyMap<string, Readonly<Record<CallOutcome, number>>> {
     return this.#calls.outcomes
   }
 

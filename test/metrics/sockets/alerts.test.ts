@@ -21,12 +21,18 @@ type Course = readonly [series: string, healthy: string, faulty: string]
 const FLAT = '0x30'
 const ONE = '1x30'
 const RISING = '0+60x30'
+/** A large and healthy service must not hide a small one. */
+const STEEP = '0+6000x30'
 
-/** For each alert: the series that it reads. */
+/** For each alert: the series that it reads. The first word of a key is the name of the alert. */
 const SYMPTOMS: Readonly<Record<string, readonly Course[]>> = {
   RollcallNoReadyInstance: [
     ['service_unavailable_seconds{instance="a",service="Mail"}', RISING, RISING],
     ['instances{instance="b",service="Mail",state="ready"}', ONE, FLAT],
+  ],
+  'RollcallNoReadyInstance among the other services': [
+    ['service_unavailable_seconds{instance="a",service="other"}', FLAT, RISING],
+    ['instances{instance="a",service="other",state="ready"}', ONE, ONE],
   ],
   RollcallNodeIsolated: [
     ['degraded{instance="a",reason="isolated"}', FLAT, ONE],
@@ -38,13 +44,19 @@ const SYMPTOMS: Readonly<Record<string, readonly Course[]>> = {
   ],
   RollcallWritesMissing: [['convergence_lag_seconds{instance="a"}', ONE, RISING]],
   RollcallProbesFailing: [
-    ['probe_runs_total{instance="a",probe="readiness",result="passed"}', RISING, '0+6x30'],
-    ['probe_runs_total{instance="a",probe="readiness",result="probe-timeout"}', '0+6x30', RISING],
-    ['probe_runs_total{instance="a",probe="startup",result="probe-failed"}', RISING, RISING],
+    ['probe_runs_total{instance="a",service="Big",probe="readiness",result="passed"}', STEEP, STEEP],
+    ['probe_runs_total{instance="a",service="Mail",probe="readiness",result="passed"}', RISING, '0+6x30'],
+    [
+      'probe_runs_total{instance="a",service="Mail",probe="readiness",result="probe-timeout"}',
+      '0+6x30',
+      RISING,
+    ],
+    ['probe_runs_total{instance="a",service="Mail",probe="startup",result="probe-failed"}', RISING, RISING],
   ],
   RollcallCallsFailing: [
-    ['calls_total{instance="a",result="ok"}', RISING, RISING],
-    ['calls_total{instance="a",result="error"}', '0+1x30', '0+6x30'],
+    ['calls_total{instance="a",service="Big",result="ok"}', STEEP, STEEP],
+    ['calls_total{instance="a",service="Mail",result="ok"}', RISING, RISING],
+    ['calls_total{instance="a",service="Mail",result="error"}', '0+1x30', '0+6x30'],
   ],
   RollcallNoMatchingVersion: [
     ['lookups_total{instance="a",result="noversion"}', ONE, RISING],
@@ -62,7 +74,7 @@ const SYMPTOMS: Readonly<Record<string, readonly Course[]>> = {
 
 /** A test for promtool: after 30 minutes only this alert fires, or none. */
 function scenarioOf(faultyAlert: string | undefined): object {
-  const firing = { labels: `{alertname="${faultyAlert}"}`, value: 1 }
+  const firing = { labels: `{alertname="${faultyAlert?.split(' ')[0]}"}`, value: 1 }
   return {
     name: faultyAlert ?? 'healthy',
     interval: '1m',
@@ -90,7 +102,9 @@ test('promtool accepts the rules, and each symptom fires its alert and no other'
   expect(await promtool('check', 'rules', FILE)).toContain(`SUCCESS: ${rules.length} rules found`)
   // JSON is YAML.
   const tests = join(await makeFolder(), 'tests.yaml')
-  const scenarios = [undefined, ...rules.map(({ name }) => name)].map(scenarioOf)
+  const scenarios = [undefined, ...new Set([...rules.map(({ name }) => name), ...Object.keys(SYMPTOMS)])].map(
+    scenarioOf,
+  )
   await writeFile(tests, JSON.stringify({ rule_files: [FILE], evaluation_interval: '1m', tests: scenarios }))
   expect(await promtool('test', 'rules', tests)).toContain('SUCCESS')
 })

@@ -1,0 +1,28 @@
+import type { ExplainReason } from '../../registry/lookup/types.ts'
+
+/** The values of the parameter `reason`. */
+export const EXPLAIN_REASONS: readonly string[] = [
+  ...([
+    'returned',
+    'stale',
+    'version',
+    'function',
+    'node',
+    'state',
+    'capability',
+    'metadata',
+    'schema',
+  ] as const),
+  ...([
+    'older',
+    'weight',
+    'outlier',
+    'zone',
+    'suspected',
+    'flapping',
+    'down',
+    'invalid',
+    'unauthorized',
+  ] as const),
+  ...(['out-of-service', 'shift'] as const),
+] satisfies readonly ExplainReason[]
