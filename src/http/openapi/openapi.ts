@@ -1,3 +1,4 @@
+import { EXPLAIN_REASONS } from '../requests/explain-reasons.ts'
 import { LIBRARY_VERSION } from '../../version.ts'
 import { EXAMINE } from './cluster.ts'
 import { LEVER_PATHS } from './lever-paths.ts'
@@ -95,6 +96,12 @@ const LOOKUP = [
   ...STALE,
 ]
 
+const REASON = queryParameter(
+  'reason',
+  'Returns only explanations with this reason.',
+  oneOf(...EXPLAIN_REASONS),
+)
+
 const LAST_EVENT_ID = queryParameter(
   'lastEventId',
   'Continues after this event. The header Last-Event-ID does the same and has priority.',
@@ -181,12 +188,17 @@ export const OPENAPI: OpenApi = {
       ),
     },
     '/v1/explain/{name}': {
-      get: readOperation('explain', 'Explains why a lookup does or does not return each instance.', LOOKUP, {
-        '200': jsonResponse(
-          'One explanation per instance.',
-          object({ service: text, explanations: listOf(ref('Explanation')) }),
-        ),
-      }),
+      get: readOperation(
+        'explain',
+        'Explains why a lookup does or does not return each instance.',
+        [...LOOKUP, REASON],
+        {
+          '200': jsonResponse(
+            'One explanation per instance.',
+            object({ service: text, explanations: listOf(ref('Explanation')) }),
+          ),
+        },
+      ),
     },
     ...journalPaths(LOOKUP),
     '/v1/nodes': {

@@ -3841,7 +3841,9 @@ var Store = class {
   constructor(options) {
     const { api: api2, clock: clock2, random } = options;
     this.#options = options;
-    this.#staleInstances = new StaleInstances((service) => api2.explain(service, { stale: "keep-last" }));
+    this.#staleInstances = new StaleInstances(
+      (service) => api2.explain(service, { stale: "keep-last", reason: "stale" })
+    );
     this.#readers = {
       instances: this.#reader("instances", 2e3, Infinity, () => this.#readInstances()),
       // Events tell of most changes of a node, but not of its name or the end of its flapping.
@@ -3905,7 +3907,8 @@ var Store = class {
     if (instance !== void 0) this.#replica.set(instance.id, name === "service_down" ? void 0 : instance);
     else if (name === "service_stale") this.#staleInstances.add(line.subject);
     else nodes.request();
-    stale.request();
+    if (instance === void 0 || this.#state.stale.some((each) => each.name === instance.name))
+      stale.request();
     const { events } = this.#state;
     const added = { ...line, number: (events[0]?.number ?? 0) + 1, at: this.#options.clock.wallNow() };
     this.#set({ events: [added, ...events.slice(0, MAX_EVENTS - 1)] });

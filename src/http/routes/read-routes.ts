@@ -5,6 +5,7 @@ import { argumentError } from '../../tracker/validation.ts'
 import { json } from '../responses/response.ts'
 import type { HttpResponse } from '../responses/response.ts'
 import { problem } from '../responses/problem.ts'
+import { EXPLAIN_REASONS } from '../requests/explain-reasons.ts'
 import { readOptions } from '../requests/query-string.ts'
 import type { Route, Routes } from './route.ts'
 
@@ -37,9 +38,13 @@ export function readRoutes(registry: Registry): Routes {
       const result = registry.lookup(parameter, query.get('version'), options)
       return result.ok ? json(result) : missResponse(result.error, result.degraded)
     }),
-    '/v1/explain/:name': read(LOOKUP, ({ parameter, query }) => {
+    '/v1/explain/:name': read([...LOOKUP, 'reason'], ({ parameter, query }) => {
       const options = readOptions(query, LOOKUP_FIELDS) as LookupOptions | undefined
-      const explanations = registry.explain(parameter, query.get('version'), options)
+      const reason = query.get('reason')
+      if (reason !== undefined && !EXPLAIN_REASONS.includes(reason))
+        throw argumentError('The parameter reason', reason, `must be one of ${EXPLAIN_REASONS.join(', ')}`)
+      const all = registry.explain(parameter, query.get('version'), options)
+      const explanations = reason === undefined ? all : all.filter((each) => each.reason === reason)
       return json({ service: parameter, explanations })
     }),
     '/v1/why/:name': read(['version', ...WHY], ({ parameter, query }) =>

@@ -11,6 +11,8 @@ class Scene {
   readonly truth = new Map<string, Instance>()
   state: PageState | undefined
   snapshots = 0
+  /** The query of each request for an explanation. */
+  readonly explained: object[] = []
   #queued = ['event: begin\nid: e:0\ndata: {}\n\n']
   #stream: ReadableStreamDefaultController<Uint8Array> | undefined
   #request:
@@ -37,7 +39,12 @@ class Scene {
           return new Promise((resolve, reject) => (this.#request = { resolve, reject }))
         },
         nodes: () => Promise.resolve([]),
-        explain: () => Promise.resolve([]),
+        explain: (name, query) => {
+          this.explained.push(query)
+          return Promise.resolve([
+            { instance: instance({ id: 'old', name }), node: 'a', returned: true, reason: 'stale', text: '' },
+          ])
+        },
       },
       clock: this.clock,
       random: { next: () => 0 },
@@ -52,6 +59,10 @@ class Scene {
     this.#queued.push(
       `event: ${weight === 0 ? 'service_down' : 'service_up'}\ndata: ${JSON.stringify({ instance: changed })}\n\n`,
     )
+  }
+
+  becomeStale(name: string): void {
+    this.#queued.push(`event: service_stale\ndata: ${JSON.stringify({ name })}\n\n`)
   }
 
   readonly steps = {
@@ -107,6 +118,23 @@ test('changes cause no further snapshot, and only the newest 200 events are kept
   await scene.settle()
   expect([scene.snapshots, scene.state?.instances?.length, scene.state?.events.length]).toEqual([1, 300, 200])
   expect(scene.state?.events[0]?.number).toBe(300)
+})
+
+test('of a stale service the page reads only the stale instances, and again only after its own changes', async () => {
+  const scene = new Scene()
+  scene.becomeStale('Other')
+  await scene.settle()
+  scene.change('a', 1)
+  scene.steps.deliver()
+  await scene.clock.advance(1_000)
+  expect(scene.explained).toEqual([{ stale: 'keep-last', reason: 'stale' }])
+  scene.becomeStale(instance({}).name)
+  await scene.settle()
+  scene.explained.length = 0
+  scene.change('a', 2)
+  scene.steps.deliver()
+  await scene.clock.advance(1_000)
+  expect(scene.explained).toHaveLength(2)
 })
 
 test('a server that freezes is shown as lost within 5 s, and that time stays while the page retries', async () => {

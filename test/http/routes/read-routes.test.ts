@@ -147,6 +147,10 @@ test('explain returns the result of the registry', async () => {
     registry.register({ name: 'S', version: '2.0.0', state: 'unready' })
     const { json } = await send('GET /v1/explain/S?version=1.0.0')
     expect(json).toEqual({ service: 'S', explanations: asJson(registry.explain('S', '1.0.0')) })
+    const { explanations } = (await send('GET /v1/explain/S?version=1.0.0&reason=version')).json as {
+      explanations: unknown[]
+    }
+    expect(explanations).toMatchObject([{ reason: 'version' }])
     expect((await send('GET /v1/explain/Nobody')).json).toEqual({ service: 'Nobody', explanations: [] })
   })
 })
@@ -249,6 +253,7 @@ describe('an invalid request is rejected with the value and the rule', () => {
       'The parameter minZoneInstances is "1e3": must be a number',
     ],
     ['lookup/S?stale=keep-last&maxStaleMs=0', 'ROLLCALL_INVALID_ARGUMENT', /^The option maxStaleMs is 0/],
+    ['explain/S?reason=none', 'ROLLCALL_INVALID_ARGUMENT', /^The parameter reason is "none"/],
     ['explain/S?stale=never', 'ROLLCALL_INVALID_ARGUMENT', /^The option stale is "never"/],
   ])('%s', async (target, code, detail) => {
     await withHandler(async ({ send }) => {

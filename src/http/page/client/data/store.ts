@@ -72,7 +72,9 @@ export class Store {
   constructor(options: StoreOptions) {
     const { api, clock, random } = options
     this.#options = options
-    this.#staleInstances = new StaleInstances((service) => api.explain(service, { stale: 'keep-last' }))
+    this.#staleInstances = new StaleInstances((service) =>
+      api.explain(service, { stale: 'keep-last', reason: 'stale' }),
+    )
     this.#readers = {
       instances: this.#reader('instances', 2_000, Infinity, () => this.#readInstances()),
       // Events tell of most changes of a node, but not of its name or the end of its flapping.
@@ -140,7 +142,8 @@ export class Store {
     if (instance !== undefined) this.#replica.set(instance.id, name === 'service_down' ? undefined : instance)
     else if (name === 'service_stale') this.#staleInstances.add(line.subject)
     else nodes.request()
-    stale.request()
+    if (instance === undefined || this.#state.stale.some((each) => each.name === instance.name))
+      stale.request()
     const { events } = this.#state
     const added = { ...line, number: (events[0]?.number ?? 0) + 1, at: this.#options.clock.wallNow() }
     this.#set({ events: [added, ...events.slice(0, MAX_EVENTS - 1)] })
