@@ -112,6 +112,7 @@ export type {
   Severity,
   UnansweredNode,
   View,
+  ViewedLever,
   ViewedNode,
   ViewedOptions,
   ViewedService,

@@ -7,7 +7,9 @@ import {
   printServices,
   printSnapshot,
 } from '../console/output/views.ts'
-import { printLevers } from '../console/output/lever-views.ts'
+import { printLeverRows, printLevers, toLeverRow } from '../console/output/lever-views.ts'
+import { printable } from '../console/output/table.ts'
+import type { Examination } from '../registry/doctor/types.ts'
 import type { Lever } from '../registry/levers/types.ts'
 import { printHistory, printPastLookup } from '../console/output/journal.ts'
 import type { JournalRecord, PastLookup } from '../registry/journal/types.ts'
@@ -28,6 +30,8 @@ export interface ConsoleQuery {
   readonly args: Readonly<Record<string, unknown>>
   /** `doctor` repeats its examination. */
   readonly watch?: boolean | undefined
+  /** `levers` asks all nodes. */
+  readonly all?: boolean | undefined
   /** `watch`, `events` and `doctor --watch` end after this many values. Default: no limit. */
   readonly count?: number | undefined
 }
@@ -70,6 +74,7 @@ export async function queryConsole(call: CallNode, query: ConsoleQuery, printer:
     case 'drain':
       return await printList(values as Instance[], printDrained, printer)
     case 'levers':
+      if (query.all === true) return await printAllLevers(call, values as Lever[], printer)
       return await printList(values as Lever[], printLevers, printer)
     case 'pull':
     case 'release':
@@ -117,6 +122,24 @@ async function printList<T>(
   if (printer.json) await printer.writeJson(list)
   else await printer.writeTable(print(list, printer.width))
   return EXIT.ok
+}
+
+/** Adds the levers that act only on other nodes. Fails if the list may be incomplete. */
+async function printAllLevers(call: CallNode, known: readonly Lever[], printer: Printer): Promise<Exit> {
+  const rows = known.map(toLeverRow)
+  const unknown: string[] = []
+  for await (const value of call('doctor', {})) {
+    const { views, unanswered } = value as Examination
+    for (const { id, name, levers, omitted } of views.slice(1)) {
+      rows.push(...levers.map((lever) => ({ ...lever, scope: 'node' as const, by: { id, name } })))
+      if (omitted.levers > 0) unknown.push(name || id)
+    }
+    for (const { id, name, reason } of unanswered) if (reason !== 'dead') unknown.push(name || id)
+  }
+  await printList(rows, printLeverRows, printer)
+  if (unknown.length === 0) return EXIT.ok
+  printer.printNote(`these nodes may have further levers: ${printable(unknown.join(', '))}`)
+  return EXIT.failed
 }
 
 async function printPast(past: PastLookup, printer: Printer): Promise<Exit> {

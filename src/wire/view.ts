@@ -52,6 +52,15 @@ export interface ViewedService {
   readonly unavailableMs: number | null
 }
 
+/** A lever with the scope `node`. No other node knows of it. */
+export interface ViewedLever {
+  readonly id: string
+  /** What it does, in words. */
+  readonly effect: string
+  readonly reason: string
+  readonly leftMs: number
+}
+
 /** What a node says about itself and the cluster. */
 export interface View {
   readonly name: string
@@ -70,8 +79,10 @@ export interface View {
   readonly nodes: readonly ViewedNode[]
   /** Those without a ready instance come first. */
   readonly services: readonly ViewedService[]
+  /** The levers that act only on this node. */
+  readonly levers: readonly ViewedLever[]
   /** Number of rows that did not fit into the view. */
-  readonly omitted: { readonly nodes: number; readonly services: number }
+  readonly omitted: { readonly nodes: number; readonly services: number; readonly levers: number }
 }
 
 /** A view as it travels. */
@@ -136,7 +147,8 @@ const timedView = objectOf<TimedView>({
     neighbours: listOf(text),
     nodes: listOf(node),
     services: listOf(service),
-    omitted: objectOf({ nodes: amount, services: amount }),
+    levers: listOf(objectOf<ViewedLever>({ id: text, effect: text, reason: text, leftMs: amount })),
+    omitted: objectOf({ nodes: amount, services: amount, levers: amount }),
   }),
   wallMs: amount,
   heldMs: amount,
@@ -148,7 +160,7 @@ const SPARE_BYTES = 32
 /** Encodes a view in at most `maxBytes`. Leaves out the last rows of each list, and counts them in `omitted`. */
 export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
   const { view } = timed
-  const facts = { ...timed, view: { ...view, neighbours: [], nodes: [], services: [] } }
+  const facts = { ...timed, view: { ...view, neighbours: [], nodes: [], services: [], levers: [] } }
   let room = maxBytes - SPARE_BYTES - utf8Length(JSON.stringify(facts))
   /** The first rows that fit into a share of the room that is left. */
   const take = <Row>(rows: readonly Row[], share: number): readonly Row[] => {
@@ -163,14 +175,16 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
     return rows.slice(0, count)
   }
   const neighbours = take(view.neighbours, 1 / 3)
+  const levers = take(view.levers, 1 / 3)
   const nodes = take(view.nodes, 1 / 2)
   const services = take(view.services, 1)
   const omitted = {
     nodes: view.omitted.nodes + view.nodes.length - nodes.length,
     services: view.omitted.services + view.services.length - services.length,
+    levers: view.omitted.levers + view.levers.length - levers.length,
   }
   return new TextEncoder().encode(
-    JSON.stringify({ ...timed, view: { ...view, neighbours, nodes, services, omitted } }),
+    JSON.stringify({ ...timed, view: { ...view, neighbours, nodes, services, levers, omitted } }),
   )
 }
 

@@ -47,7 +47,8 @@ const view: View = {
       unavailableMs: 900,
     },
   ],
-  omitted: { nodes: 0, services: 0 },
+  levers: [{ id: '5d41402a', effect: 'Mail is out of service', reason: 'test', leftMs: 900 }],
+  omitted: { nodes: 0, services: 0, levers: 0 },
 }
 
 /** A valid view, as it travels. */

@@ -30,12 +30,22 @@ test('a view never exceeds its size, and counts the rows that it leaves out', ()
   const sample = decodeView(SAMPLE_VIEW)
   const nodes = Array.from({ length: 100 }, () => ({ ...sample.view.nodes[0]!, name: 'größe'.repeat(9) }))
   const services = Array.from({ length: 100 }, () => sample.view.services[0]!)
+  const levers = Array.from({ length: 64 }, () => sample.view.levers[0]!)
   const neighbours = Array.from({ length: 1_000 }, (_, at) => `node-${at}`)
   for (let maxBytes = 4_096; maxBytes < 8_000; maxBytes += 37) {
-    const bytes = encodeView({ ...sample, view: { ...sample.view, nodes, services, neighbours } }, maxBytes)
+    const bytes = encodeView(
+      { ...sample, view: { ...sample.view, nodes, services, levers, neighbours } },
+      maxBytes,
+    )
     const { view } = decodeView(bytes)
     expect(bytes.length).toBeLessThanOrEqual(maxBytes)
-    expect(Math.min(view.nodes.length, view.services.length, view.neighbours.length)).toBeGreaterThan(0)
-    expect(view.omitted).toEqual({ nodes: 100 - view.nodes.length, services: 100 - view.services.length })
+    expect(
+      Math.min(view.nodes.length, view.services.length, view.levers.length, view.neighbours.length),
+    ).toBeGreaterThan(0)
+    expect(view.omitted).toEqual({
+      nodes: 100 - view.nodes.length,
+      services: 100 - view.services.length,
+      levers: 64 - view.levers.length,
+    })
   }
 })

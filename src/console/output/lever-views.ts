@@ -1,19 +1,32 @@
-import { describeLever } from '../../registry/levers/describe.ts'
+import type { ViewedLever } from '../../registry/doctor/types.ts'
+import { viewOfLever } from '../../registry/levers/describe.ts'
 import type { Lever } from '../../registry/levers/types.ts'
 import { printTable, withPrinter, type Columns } from './table.ts'
 
-const LEVER: Columns<Lever> = {
+/** A lever as a table shows it. Of a lever that acts only on another node, no more is known. */
+export type LeverRow = ViewedLever & Pick<Lever, 'scope' | 'by'>
+
+const LEVER: Columns<LeverRow> = {
   id: ({ id }) => id,
   scope: ({ scope }) => scope,
   by: ({ by }) => by.name || by.id,
   left: ({ leftMs }) => printLeft(leftMs),
   reason: ({ reason }) => reason,
-  effect: describeLever,
+  effect: ({ effect }) => effect,
 }
+
+export const toLeverRow = (lever: Lever): LeverRow => ({
+  ...viewOfLever(lever),
+  scope: lever.scope,
+  by: lever.by,
+})
+
+export const printLeverRows = (rows: readonly LeverRow[], width: number): string =>
+  rows.length === 0 ? '(no levers)' : printTable(rows, LEVER, width)
 
 /** Formats levers as a table. */
 export const printLevers = (levers: readonly Lever[], width: number): string =>
-  levers.length === 0 ? '(no levers)' : printTable(levers, LEVER, width)
+  printLeverRows(levers.map(toLeverRow), width)
 
 /** Returns plain data that the console shows as a table. */
 export const viewLevers = (levers: readonly Lever[], width: number): readonly Lever[] =>

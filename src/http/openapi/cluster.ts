@@ -51,7 +51,8 @@ const view = object({
   neighbours: listOf(text),
   nodes: listOf(viewedNode),
   services: listOf(viewedService),
-  omitted: object({ nodes: count, services: count }),
+  levers: listOf(object({ id: text, effect: text, reason: text, leftMs: ms })),
+  omitted: object({ nodes: count, services: count, levers: count }),
   clockOffsetMs: { type: 'number' },
   roundTripMs: ms,
 })

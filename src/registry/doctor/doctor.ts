@@ -4,6 +4,7 @@ import type { Tracker } from '../../tracker/tracker.ts'
 import type { Survey } from '../../tracker/views/types.ts'
 import { checkGiven, checkOptions, checkSignal } from '../check.ts'
 import { freeze } from '../../tracker/diagnostics/diagnostics.ts'
+import { viewOfLever } from '../levers/describe.ts'
 import type { LeverDesk } from '../levers/lever-desk.ts'
 import type { ServiceState } from '../state/service-state.ts'
 import { findProblems } from './findings.ts'
@@ -39,6 +40,10 @@ export class Doctor {
     tracker.views.useServices(async () => ({
       ...(await counts.view()),
       frozen: services.frozen,
+      levers: levers
+        .list()
+        .filter(({ scope }) => scope === 'node')
+        .map(viewOfLever),
       administrators: [...levers.administrators],
     }))
     this.#tracker = tracker

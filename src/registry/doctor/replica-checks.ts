@@ -93,10 +93,12 @@ const zonesDisagree: Check = (earlier, later) => {
         code: 'zones-disagree',
         severity: groups.some(({ ready }) => ready === 0) ? 'critical' : 'warning',
         summary: `Nodes disagree on the number of ready instances of ${short(service)}`,
-        evidence: groups.map(
-          ({ ready, viewers }) => `${ready} ready for ${namesOf(viewers)}${zonesOf(viewers)}`,
-        ),
-        cause: 'Some nodes miss writes or nodes, or their option authorize refuses instances.',
+        evidence: [
+          ...groups.map(({ ready, viewers }) => `${ready} ready for ${namesOf(viewers)}${zonesOf(viewers)}`),
+          ...sizes.flatMap(({ viewer }) => describeOwnLevers(viewer)),
+        ],
+        cause:
+          'Some nodes miss writes or nodes, have a lever of their own, or refuse instances by their option authorize.',
         advice: 'Run rollcall explain for the service on a node of each group, and compare the results.',
         nodes: idsOf(groups.slice(1).flatMap(({ viewers }) => viewers)),
         service,
@@ -105,6 +107,9 @@ const zonesDisagree: Check = (earlier, later) => {
     ]
   })
 }
+
+const describeOwnLevers = (view: ExaminedNode): string[] =>
+  view.levers.map(({ id, effect }) => `only ${nameOf(view)} has the lever ${short(id)}: ${short(effect)}`)
 
 function zonesOf(views: readonly ExaminedNode[]): string {
   const zones = [...new Set(views.flatMap(({ zone }) => zone ?? []))]

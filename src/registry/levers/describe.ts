@@ -1,5 +1,6 @@
+import type { ViewedLever } from '../../tracker/views/types.ts'
 import type { Instance } from '../types.ts'
-import type { LeverMark, LeverSpec } from './types.ts'
+import type { Lever, LeverMark, LeverSpec } from './types.ts'
 
 /** What a lever does, in words: `version 2.1.0 gets 10 % of Billing`. */
 export function describeLever(spec: LeverSpec): string {
@@ -22,6 +23,12 @@ export function describeLever(spec: LeverSpec): string {
     case 'limit-removal':
       return `${spec.service} loses at most ${Number((spec.maxShare * 100).toFixed(4))} % in ${spec.windowMs / 1_000} s`
   }
+}
+
+/** What other nodes learn of a lever. */
+export function viewOfLever(lever: Lever): ViewedLever {
+  const { id, reason, leftMs } = lever
+  return { id, effect: describeLever(lever), reason, leftMs }
 }
 
 /** One sentence for each lever that acts on an instance, to append to an explanation. '' without levers. */

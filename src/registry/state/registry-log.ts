@@ -153,7 +153,7 @@ export class RegistryLog {
 
   leverEnded({ id, kind }: Lever, reason: LeverEndReason, by: LeverAuthor): void {
     const cause = reason === 'released' ? `released by ${by.name} (${by.id})` : reason
-    this.#write('info', `the lever ${id} (${kind}) has ended: ${cause}`)
+    this.#write('warn', `the lever ${id} (${kind}) has ended: ${cause}`)
   }
 
   leverRejected(event: RejectedLever): void {

@@ -18,7 +18,7 @@ export interface ViewSources {
 export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): View {
   const { name, zone = null, transport } = options
   const { self, nodes, lateTicks } = sources.diagnostics
-  const { frozen, services, omitted, administrators } = sources.services
+  const { frozen, services, levers, omitted, administrators } = sources.services
   const rows = nodes.map((node) => rowOf(node, sources.dials.get(node.id) ?? null))
   return {
     name,
@@ -33,7 +33,8 @@ export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): 
     neighbours: transport.neighbours(),
     nodes: rows.sort((a, b) => rankOf(a) - rankOf(b)),
     services,
-    omitted: { nodes: 0, services: omitted },
+    levers,
+    omitted: { nodes: 0, services: omitted, levers: 0 },
   }
 }
 

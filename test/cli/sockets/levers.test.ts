@@ -86,7 +86,7 @@ test('a lever goes from the command, over HTTP and an administrator, to another 
   first.child.kill('SIGTERM')
   await first.code
   const listed = ['--administrator', first.ready.node]
-  const { ready: admin } = await startSidecar([...own, ...listed])
+  const { ready: admin, child } = await startSidecar([...own, ...listed])
   const { ready: other } = await startSidecar([
     '--cluster',
     CLUSTER,
@@ -104,6 +104,30 @@ test('a lever goes from the command, over HTTP and an administrator, to another 
   await waitFor(async () => expect(await lookup()).toBe(EXIT.ok))
   const { id } = JSON.parse(out) as Lever
   expect((await runCommand(['--url', other.url, 'levers'])).out).toContain(id)
+  const freeze = JSON.parse((await asAdmin(`lever freeze --scope node ${TERMS} --json`)).out) as Lever
+  const all = await runCommand(['--url', other.url, 'levers', '--all', '--json'])
+  expect([all.code, JSON.parse(all.out)]).toMatchObject([
+    EXIT.ok,
+    [
+      { id, scope: 'cluster' },
+      {
+        id: freeze.id,
+        scope: 'node',
+        by: { id: admin.node },
+        reason: 'test',
+        effect: 'lookups keep their present state',
+      },
+    ],
+  ])
   expect((await asAdmin(`lever release ${id}`)).code).toBe(EXIT.ok)
   await waitFor(async () => expect(await lookup()).toBe(EXIT.notFound))
+
+  child.kill('SIGSTOP')
+  const partial = await runCommand(['--url', other.url, 'levers', '--all']).finally(() =>
+    child.kill('SIGCONT'),
+  )
+  expect([partial.code, partial.errors]).toEqual([
+    EXIT.failed,
+    `rollcall: these nodes may have further levers: ${admin.name}\n`,
+  ])
 })

@@ -40,6 +40,20 @@ test('zones-disagree: one zone refuses an instance', () =>
     { each: (at) => ({ zone: at < 2 ? 'east' : 'west' }) },
   ))
 
+test('zones-disagree names a lever that only one node has', () =>
+  scenario(async ([a, b, c]) => {
+    const { id } = c.registry.levers.pull({
+      kind: 'out-of-service',
+      node: b.id,
+      scope: 'node',
+      reason: 'test',
+      forMs: 600_000,
+    })
+    expect((await only(a, 'zones-disagree')).evidence.at(-1)).toBe(
+      `only c has the lever ${id}: everything on ${b.id} is out of service`,
+    )
+  }))
+
 test('zones-disagree is critical if a node lacks the whole service', () =>
   scenario(async ([a, b, c]) => {
     c.registry.reload({ authorize: (_, { name }) => name !== 'Mail' })

@@ -122,6 +122,15 @@ test('out-of-service is not held back, and a larger fleet lets more leave', asyn
   })
 })
 
+test('an instance that is still starting stays out of the rotation', async () => {
+  await withNode((node) => {
+    fleet(node, 2)
+    pull(node, LIMIT)
+    node.registry.register({ name: 'Billing', version: '1.0.0', state: 'starting' })
+    expect(inRotation(node)).toBe(2)
+  })
+})
+
 test('no instance leaves during a freeze, and only one quarter at its end', async () => {
   await withNode(async (node) => {
     pull(node, LIMIT)
