@@ -20,6 +20,8 @@ export interface Mark {
     | 'service_up'
     | 'service_changed'
     | 'service_down'
+    /** An instance of another service than `SERVICE` is gone. */
+    | 'other_down'
     /** A snapshot of a watch no longer has this node. */
     | 'unresolved'
     | 'attempt'
@@ -54,6 +56,9 @@ export function traceRegistry(registry: Registry): void {
       if (instance.name === SERVICE) mark(kind, instance.nodeName)
     })
   }
+  registry.on('service_down', ({ instance }) => {
+    if (instance.name !== SERVICE) mark('other_down', instance.nodeName)
+  })
   registry.on('service_probed', ({ run }) => {
     if (run.result !== 'passed') mark('probe_failed', tracker.name)
   })

@@ -97,6 +97,7 @@ describeFaults('the doctor', () => {
 
   test.each([
     ['options-conflict', { tracker: { maxKeyBytes: 128 } }, [c]],
+    ['options-conflict', { tracker: { permdownPeriodMs: 700_000 } }, [c]],
     ['name-conflict', { name: 'b' }, [b, c]],
     ['address-unreachable', { mesh: { advertise: '127.0.0.1:7400' } }, [c]],
   ] as const)('%s', async (code, setup, about) => {

@@ -87,7 +87,8 @@ async function assertNothingLost(
 ): Promise<void> {
   const losses = (await observer.child.ask('marks', since)).filter(
     ({ kind, node }) =>
-      ['node_down', 'service_down', 'unresolved'].includes(kind) && others.some(({ name }) => name === node),
+      ['node_down', 'service_down', 'other_down', 'unresolved'].includes(kind) &&
+      others.some(({ name }) => name === node),
   )
   assert.deepEqual(losses, [], `${observer.name} lost something`)
 }

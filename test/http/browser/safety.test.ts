@@ -72,6 +72,29 @@ describePage('the page is safe and accessible', (fixture) => {
   })
 
   test.each([
+    [{ colorScheme: 'light' }, 'rgb(26, 32, 40)'],
+    [{ colorScheme: 'dark' }, 'rgb(230, 234, 239)'],
+    [{ colorScheme: 'light', contrast: 'more' }, 'rgb(0, 0, 0)'],
+    [{ colorScheme: 'dark', contrast: 'more' }, 'rgb(255, 255, 255)'],
+  ] as const)('with %j the text is %s', async (options, colour) => {
+    const { page } = await fixture().open(options)
+    expect(await page.evaluate<string>('getComputedStyle(document.body).color')).toBe(colour)
+  })
+
+  test('a bar keeps its colour when the system forces its own', async () => {
+    fixture().other.register({ name: 'Mail', version: '1.0.0' })
+    const colours = []
+    for (const forcedColors of ['none', 'active'] as const) {
+      const { page } = await fixture().open({ forcedColors })
+      await page.locator('.bar i').first().waitFor()
+      colours.push(
+        await page.evaluate<string>(`getComputedStyle(document.querySelector('.bar i')).backgroundColor`),
+      )
+    }
+    expect(colours[1]).toBe(colours[0])
+  })
+
+  test.each([
     ['light, wide', { colorScheme: 'light' }],
     ['dark, 390 px', { colorScheme: 'dark', viewport: { width: 390, height: 844 } }],
     ['high contrast', { contrast: 'more' }],
