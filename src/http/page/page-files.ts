@@ -2043,6 +2043,9 @@ function searchTextOf(row) {
   }
   return text;
 }
+function prepareSearch(rows) {
+  for (const row of rows) searchTextOf(row);
+}
 function rowMatcher({ q: q2, state, version, zone, node }) {
   const hasWords = lowerCaseMatcher(q2);
   return (row) => {
@@ -2113,6 +2116,7 @@ function FilterBar({
           placeholder: hint,
           "aria-keyshortcuts": "/",
           value: params["q"] ?? "",
+          onFocus: () => prepareSearch(rows ?? []),
           onInput: ({ currentTarget }) => setParams({ q: currentTarget.value }),
           onKeyDown: ({ key }) => key === "Escape" && setParams({ q: "" })
         }
@@ -2536,27 +2540,31 @@ function Table({
   const sort = sortedBy === void 0 ? "" : route.params["sort"] ?? sortedBy.toLowerCase();
   const rows = T2(() => sorted(unsorted, columns, sort), [unsorted, columns, sort]);
   const [firstSeen, setFirstSeen] = d2(0);
-  const { element, current, ...handlers } = useCurrentRow(rows, keyOf);
+  const { element, current, hadFocus, ...handlers } = useCurrentRow(rows, keyOf);
   const maxHeight = Math.max(MIN_HEIGHT_PX, innerHeight - SURROUNDING_PX);
   const seenRows = Math.ceil(maxHeight / ROW_PX);
   const from = Math.max(0, Math.min(firstSeen, rows.length - seenRows) - SPARE_ROWS);
-  const isDrawn = (at) => at === current || at >= from && at < from + seenRows + 2 * SPARE_ROWS;
-  const drawn = [];
-  rows.forEach((row, at) => {
-    if (!isDrawn(at)) return;
+  const to = Math.min(rows.length, from + seenRows + 2 * SPARE_ROWS);
+  const positions = Array.from({ length: to - from }, (_3, offset) => from + offset);
+  if (current < from) positions.unshift(current);
+  else if (current >= to && current < rows.length) positions.push(current);
+  const slots = useSlots(
+    positions.map((at) => keyOf(rows[at])),
+    !hadFocus
+  );
+  const drawn = positions.map((at) => {
+    const row = rows[at];
     const key = keyOf(row);
-    drawn.push(
-      /* @__PURE__ */ u3(
-        "div",
-        {
-          role: "row",
-          "aria-rowindex": at + 2,
-          "aria-current": key === selected || void 0,
-          style: { top: \`\${at * ROW_PX}px\` },
-          children: /* @__PURE__ */ u3(TabIndex.Provider, { value: at === current ? 0 : -1, children: columns.map((column) => /* @__PURE__ */ u3("div", { role: "cell", class: classOf(column), children: column.cell(row) })) })
-        },
-        key
-      )
+    return /* @__PURE__ */ u3(
+      "div",
+      {
+        role: "row",
+        "aria-rowindex": at + 2,
+        "aria-current": key === selected || void 0,
+        style: { top: \`\${at * ROW_PX}px\` },
+        children: /* @__PURE__ */ u3(TabIndex.Provider, { value: at === current ? 0 : -1, children: columns.map((column) => /* @__PURE__ */ u3("div", { role: "cell", class: classOf(column), children: column.cell(row) })) })
+      },
+      slots.get(key)
     );
   });
   if (rows.length === 0) return /* @__PURE__ */ u3(Empty, { children: empty });
@@ -2582,6 +2590,13 @@ function Table({
       ]
     }
   );
+}
+function useSlots(keys, mayReuse) {
+  const state = A2({ slots: /* @__PURE__ */ new Map(), count: 0 }).current;
+  const before = state.slots;
+  const free = mayReuse ? [...before].flatMap(([key, slot]) => keys.includes(key) ? [] : slot) : [];
+  state.slots = new Map(keys.map((key) => [key, before.get(key) ?? free.shift() ?? state.count++]));
+  return state.slots;
 }
 var classOf = ({ narrow }) => narrow === void 0 ? "wide-only" : void 0;
 function sorted(rows, columns, sort) {
@@ -2632,6 +2647,7 @@ function useCurrentRow(rows, keyOf) {
   return {
     element,
     current,
+    hadFocus,
     onFocusIn({ target }) {
       choose(Number(target.closest("[role=row]")?.ariaRowIndex) - 2);
     },

@@ -21,7 +21,7 @@ export function wordMatcher(q: string | undefined): (text: string) => boolean {
   return (text) => hasWords(text.toLowerCase())
 }
 
-/** Making these texts is most of the work of a filter, so only the first key does it. */
+/** Making these texts is most of the work of a filter, so they are kept. */
 const searchTexts = new WeakMap<InstanceRow, string>()
 
 function searchTextOf(row: InstanceRow): string {
@@ -34,6 +34,11 @@ function searchTextOf(row: InstanceRow): string {
     searchTexts.set(row, text)
   }
   return text
+}
+
+/** Does the work of the first key in advance. */
+export function prepareSearch(rows: readonly InstanceRow[]): void {
+  for (const row of rows) searchTextOf(row)
 }
 
 /** A test whether a row passes the filter. Words are searched in the name, version, state, node, address and zone. */

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
 import { compareVersions, stateOf, type InstanceRow } from '../data/catalog.ts'
-import { FILTER_FIELDS, isFiltering } from '../data/filter.ts'
+import { FILTER_FIELDS, isFiltering, prepareSearch } from '../data/filter.ts'
 import { compareText } from '../data/format.ts'
 import { usePage } from './page-context.ts'
 
@@ -57,6 +57,7 @@ export function FilterBar({
           placeholder={hint}
           aria-keyshortcuts="/"
           value={params['q'] ?? ''}
+          onFocus={() => prepareSearch(rows ?? [])}
           onInput={({ currentTarget }) => setParams({ q: currentTarget.value })}
           onKeyDown={({ key }) => key === 'Escape' && setParams({ q: '' })}
         />

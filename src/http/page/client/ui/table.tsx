@@ -53,19 +53,24 @@ export function Table<Row>({
   const sort = sortedBy === undefined ? '' : (route.params['sort'] ?? sortedBy.toLowerCase())
   const rows = useMemo(() => sorted(unsorted, columns, sort), [unsorted, columns, sort])
   const [firstSeen, setFirstSeen] = useState(0)
-  const { element, current, ...handlers } = useCurrentRow(rows, keyOf)
+  const { element, current, hadFocus, ...handlers } = useCurrentRow(rows, keyOf)
   const maxHeight = Math.max(MIN_HEIGHT_PX, innerHeight - SURROUNDING_PX)
   const seenRows = Math.ceil(maxHeight / ROW_PX)
   const from = Math.max(0, Math.min(firstSeen, rows.length - seenRows) - SPARE_ROWS)
-  const isDrawn = (at: number): boolean =>
-    at === current || (at >= from && at < from + seenRows + 2 * SPARE_ROWS)
-  const drawn: VNode[] = []
-  rows.forEach((row, at) => {
-    if (!isDrawn(at)) return
+  const to = Math.min(rows.length, from + seenRows + 2 * SPARE_ROWS)
+  const positions = Array.from({ length: to - from }, (_, offset) => from + offset)
+  if (current < from) positions.unshift(current)
+  else if (current >= to && current < rows.length) positions.push(current)
+  const slots = useSlots(
+    positions.map((at) => keyOf(rows[at] as Row)),
+    !hadFocus,
+  )
+  const drawn = positions.map((at) => {
+    const row = rows[at] as Row
     const key = keyOf(row)
-    drawn.push(
+    return (
       <div
-        key={key}
+        key={slots.get(key)}
         role="row"
         aria-rowindex={at + 2}
         aria-current={key === selected || undefined}
@@ -78,7 +83,7 @@ export function Table<Row>({
             </div>
           ))}
         </TabIndex.Provider>
-      </div>,
+      </div>
     )
   })
   if (rows.length === 0) return <Empty>{empty}</Empty>
@@ -108,6 +113,18 @@ export function Table<Row>({
       </div>
     </div>
   )
+}
+
+/**
+ * Gives each drawn row a number, which it keeps while it is drawn. A new row may take the number of one that is gone, and so its
+ * elements. That makes a key in the filter faster.
+ */
+function useSlots(keys: readonly string[], mayReuse: boolean): ReadonlyMap<string, number> {
+  const state = useRef({ slots: new Map<string, number>(), count: 0 }).current
+  const before = state.slots
+  const free = mayReuse ? [...before].flatMap(([key, slot]) => (keys.includes(key) ? [] : slot)) : []
+  state.slots = new Map(keys.map((key) => [key, before.get(key) ?? free.shift() ?? state.count++]))
+  return state.slots
 }
 
 const classOf = ({ narrow }: { readonly narrow?: string }): string | undefined =>
@@ -180,6 +197,7 @@ function useCurrentRow<Row>(rows: readonly Row[], keyOf: (row: Row) => string) {
   return {
     element,
     current,
+    hadFocus,
     onFocusIn({ target }: FocusEvent): void {
       choose(Number((target as HTMLElement).closest('[role=row]')?.ariaRowIndex) - 2)
     },
