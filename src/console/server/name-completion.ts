@@ -14,7 +14,7 @@ const OPEN_NAME =
 
 /** Makes Tab complete the names of services and nodes inside strings. All other text completes as in every `repl`. */
 export function completeNames(repl: REPLServer, registry: Registry): void {
-  const completeCode = repl.completer
+  const completeCode: AsyncCompleter = repl.completer
   const completer: AsyncCompleter = (line, done) => {
     const [, node, quote, typed = ''] = OPEN_NAME.exec(line.slice(-MAX_TAIL)) ?? []
     if (quote === undefined || registry.closed) {
