@@ -1,8 +1,11 @@
 import type { Clock, Timer } from '../../tracker/ports.ts'
 import type { ServiceView } from './service-view.ts'
 
-/** Waking a subscriber takes up to 5 µs. Those beyond this number are woken in later turns of the event loop. */
-export const WAKES_PER_TURN = 1_000
+/**
+ * Subscribers beyond this number are woken in later turns of the event loop. Waking one takes up to 25 µs while its code is
+ * cold, and up to 100 µs while the garbage collector marks a large heap.
+ */
+export const WAKES_PER_TURN = 100
 
 /** Counts what subscribers receive. */
 export class WatchCounts {

@@ -65,6 +65,7 @@ describe('cost', () => {
       updates: [{ previous: first!, entry: { ...first!, meta: { version: '1.0.0', weight: 2 } } }],
     })
     await settle()
+    await watched.registry.clock.advance(0)
     expect(told).toBe(400)
     expect(shown.size).toBe(1)
     expect(reads.count).toBe(1)
