@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 
-/** Node needs up to 0.2 ms to close a connection while its code is cold. So a turn of the event loop stays below 15 ms. */
-export const MAX_READING = 64
+/** Node needs up to 0.45 ms to close a connection while its code is cold. So a turn of the event loop stays below 15 ms. */
+export const MAX_READING = 32
 /** Turns of the event loop from reading the end of a connection to its event `close`. */
 const TURNS_TO_CLOSE = 3
 

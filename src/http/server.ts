@@ -31,6 +31,12 @@ export interface HttpServer extends AsyncDisposable {
 /** Longest time in which a client must send its whole request. Node's default, five minutes, is meant for uploads. */
 const REQUEST_TIMEOUT_MS = 30_000
 
+/**
+ * Connections that the kernel holds until this process accepts them. Linux allows so many by default. Node's default of 511
+ * overflows when clients reconnect together, and each dropped one waits at least 1 s.
+ */
+const BACKLOG = 4_096
+
 /** Time for requests in progress to finish when the server closes. */
 const CLOSE_GRACE_MS = 1_000
 
@@ -91,7 +97,7 @@ async function startListening(server: Server, { host, port }: ListenOptions): Pr
       ),
     )
     // Without `exclusive`, all workers of node:cluster would share one port.
-    server.listen({ port, host, exclusive: true }, resolve)
+    server.listen({ port, host, backlog: BACKLOG, exclusive: true }, resolve)
   })
   server.removeAllListeners('error')
 }

@@ -8,7 +8,7 @@ import { encodeEvent, eventHead, type EventId } from './sse.ts'
 const encodedSnapshots = new WeakMap<Snapshot, Promise<Buffer>>()
 
 /** Encoding an instance takes up to 10 µs. */
-const INSTANCES_PER_TURN = 500
+const INSTANCES_PER_TURN = 250
 
 /**
  * Sends the snapshots of a watch to a client. A slow client skips snapshots, but always gets the newest. The stream ends with

@@ -43,7 +43,7 @@ class Watcher {
   }
 }
 
-/** Watches that connect together while a storm is prepared. The queue of a listening socket holds 511. */
+/** Watches that connect together while a storm is prepared. */
 const BATCH = 250
 
 const watchers: Watcher[] = []

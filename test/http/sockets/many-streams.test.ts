@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { connect, type AddressInfo, type Socket } from 'node:net'
@@ -50,6 +51,16 @@ test('streams whose clients all go at once are closed in steps', async () => {
     left = readers
   }
   expect(mostInOneTurn).toBeLessThanOrEqual(MAX_READING)
+})
+
+// Other systems limit the queue of a listening socket to less.
+test.runIf(process.platform === 'linux')('a busy server lets 800 clients connect at once', async () => {
+  const { port } = new URL((await open()).url)
+  const clients = `
+    let left = 800
+    for (let at = left; at > 0; at--) net.connect(${port}, '127.0.0.1', () => --left || process.exit(0))`
+  // This process accepts none of them while it waits.
+  expect(spawnSync(process.execPath, ['-e', clients], { timeout: 10_000 }).status).toBe(0)
 })
 
 test.each([

@@ -3,9 +3,9 @@ import { expect, test } from 'vitest'
 import { streamWatch } from '../../../src/http/streams/watch-stream.ts'
 import { Turns } from '../../../src/http/turns.ts'
 
-test('a large snapshot is encoded 500 instances in each turn of the event loop', async () => {
+test('a large snapshot is encoded 250 instances in each turn of the event loop', async () => {
   let encoded = 0
-  const instances = Array.from({ length: 1_201 }, () => ({ toJSON: () => ++encoded }))
+  const instances = Array.from({ length: 601 }, () => ({ toJSON: () => ++encoded }))
   async function* watch() {
     yield await Promise.resolve({ epoch: 'e', revision: 1, instances })
   }
@@ -16,5 +16,5 @@ test('a large snapshot is encoded 500 instances in each turn of the event loop',
     await setImmediate()
     if (encoded > 0) counts.add(encoded)
   }
-  expect([...counts]).toEqual([500, 1_000, 1_201])
+  expect([...counts]).toEqual([250, 500, 601])
 })
