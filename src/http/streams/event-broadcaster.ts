@@ -34,25 +34,28 @@ const BATCH_MS = 10
 
 /** Sends the events of a registry to any number of clients. */
 export class EventBroadcaster {
+  readonly #registry: Registry
   readonly #clock: Clock
   readonly #turns: Turns
   readonly #log: EventLog
   readonly #readers = new Set<EventReader>()
-  readonly #removeListeners: () => void
+  /** Set by the first client. Before it, nobody has an id to continue from, so the log needs no events. */
+  #removeListeners: (() => void) | undefined
   #timer: Timer | undefined
 
   /** @param maxBytes - size of the log for slow and reconnecting clients. */
   constructor(registry: Registry, maxBytes: number, clock: Clock, turns: Turns) {
+    this.#registry = registry
     this.#clock = clock
     this.#turns = turns
     this.#log = new EventLog(newEpoch(), maxBytes)
-    this.#removeListeners = onForwardedEvents(registry, EVENTS, (event, payload) =>
-      this.#append(event, payload),
-    )
   }
 
   /** Sends all events after `last` to a client. */
   addReader(stream: EventStream, last: EventId | undefined): void {
+    this.#removeListeners ??= onForwardedEvents(this.#registry, EVENTS, (event, payload) =>
+      this.#append(event, payload),
+    )
     const reader = new EventReader(this.#log, stream, last)
     this.#readers.add(reader)
     stream.onClose(() => this.#readers.delete(reader))
@@ -61,7 +64,7 @@ export class EventBroadcaster {
 
   /** Sends the remaining events to all clients, then ends their streams. */
   close(): void {
-    this.#removeListeners()
+    this.#removeListeners?.()
     this.#timer?.cancel()
     this.#log.flush()
     for (const reader of this.#readers) reader.end()

@@ -244,7 +244,7 @@ test('500 clients that never read use little memory, delay no other client, and 
     const elapsedMs = startStopwatch()
     await waitFor(() => expect(weightsIn(watch).at(-1)).toBe(weight))
     slowestMs = Math.max(slowestMs, elapsedMs())
-    await waitFor(() => expect(numbersIn(events).at(-1)).toBe(weight + 1))
+    await waitFor(() => expect(numbersIn(events).at(-1)).toBe(weight))
     received += events.clear()
     watch.clear()
     if (weight === 1_000 || weight === 10_000) memory.push(await memoryUsed())

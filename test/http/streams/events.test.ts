@@ -22,12 +22,16 @@ describe('events', () => {
     const reader = fixture.request('/v1/events')
     await until(() => reader.events.length === 1)
     const epoch = epochOf(reader)
-    expect(reader.events[0]).toMatchObject({ event: 'begin', id: `${epoch}:1` })
-    expect(reader.data(0)).toEqual({ epoch, number: 1 })
+    // Events before the first client are not logged.
+    expect(reader.events[0]).toMatchObject({ event: 'begin', id: `${epoch}:0` })
+    expect(reader.data(0)).toEqual({ epoch, number: 0 })
     const handle = fixture.registry.register({ ...S, name: 'next' })
     await fixture.clock.pass(BATCH_MS)
-    expect(reader.events[1]).toMatchObject({ event: 'service_up', id: `${epoch}:2` })
+    expect(reader.events[1]).toMatchObject({ event: 'service_up', id: `${epoch}:1` })
     expect(reader.data(1)).toEqual({ instance: JSON.parse(JSON.stringify(handle.instance)) as unknown })
+    const later = fixture.request('/v1/events')
+    await until(() => later.events.length === 1)
+    expect(later.data(0)).toEqual({ epoch, number: 1 })
   })
 
   test('come from the registry and its tracker, with named payload fields', async () => {

@@ -13,8 +13,10 @@ test('a thousand clients that disconnect leave nothing in memory', async () => {
       await until(() => fixture.streams.size === 0)
     }
   }
-  const before = [countListeners(fixture.registry), fixture.clock.pending]
+  const { pending } = fixture.clock
   await connectAndDisconnect()
+  // The first client starts the log of events, which stays for clients that return.
+  const before = [countListeners(fixture.registry), pending]
   // A leak of a thousand clients would be several MB.
   expect(await heapGrowth(1_000_000, connectAndDisconnect)).toBeLessThan(1_000_000)
   expect([countListeners(fixture.registry), fixture.clock.pending]).toEqual(before)
