@@ -96,6 +96,18 @@ export class Incident {
     return this.#runOnce(this.#next(section), options)
   }
 
+  /** Runs a step that changes something, on each machine in turn, with the variables of that machine. */
+  async actOnEach(
+    section: Section,
+    variablesOf: (machine: Machine) => Record<string, string>,
+  ): Promise<void> {
+    const step = this.#next(section)
+    for (const on of this.cluster.machines) {
+      Object.assign(this.variables, variablesOf(on))
+      await this.#runOnce(step, { on })
+    }
+  }
+
   /** Runs a step that restarts the service, on each of these machines in turn. */
   async restart(section: Section, machines: readonly Machine[]): Promise<void> {
     const step = this.#next(section)

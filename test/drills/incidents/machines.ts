@@ -4,6 +4,7 @@ import { appendFile, copyFile, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { monotonicNow } from '../../processes/child-protocol.ts'
 import { until } from '../../processes/fleet.ts'
+import type { Machine } from '../cluster.ts'
 import type { Incident } from '../incident.ts'
 import { ALL_READY } from './outputs.ts'
 
@@ -40,7 +41,18 @@ export async function secretOrIdentity(incident: Incident): Promise<void> {
   await client.finds(servers)
   await incident.restored()
   assert.equal(lost.id, id)
+  await replaceSecret(incident, lost)
   await incident.confirm({ shows: [...ALL_READY, new RegExp(id)], hides: [/"status":"down"/] })
+}
+
+/** Gives all nodes a new secret while they run. A restarted one has only the new secret, so it shows that the others accept it. */
+async function replaceSecret(incident: Incident, restarted: Machine): Promise<void> {
+  const { cluster } = incident
+  const file = join(cluster.folder, 'new-secret')
+  await writeFile(file, 'the secret of next year')
+  await incident.actOnEach('What to do', (on) => ({ NEW_SECRET: file, SECRET_FILE: on.path('secret') }))
+  await cluster.restart(restarted)
+  await cluster.settle()
 }
 
 /**
