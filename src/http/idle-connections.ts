@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { MAX_READING } from './reading-turns.ts'
 
 /** So many idle connections that wake in one turn of the event loop are a burst. Node needs about 6 ms to read them. */
-export const BURST = 4 * MAX_READING
+export const BURST = 128
 
 /**
  * Reads idle keep-alive connections in steps when many of them send or end at once, as leases that are renewed in step do.

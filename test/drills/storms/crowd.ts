@@ -43,7 +43,7 @@ class Watcher {
   }
 }
 
-/** Watches that connect together while a storm is prepared. */
+/** Watches that connect together while a storm is prepared. All at once would overflow the queue of the server. */
 const BATCH = 250
 
 const watchers: Watcher[] = []
