@@ -61,7 +61,7 @@ export function useHosts({ size = 5, clocks = false, periods = {} }: HostsOption
       lab.clearFaults(),
       ...[...offsets.keys()].map((host) => jumpClock(host, 0)),
     ])
-    reusable = task.result?.state === 'pass' && hosts.every(({ isRunning }) => isRunning)
+    reusable &&= task.result?.state === 'pass' && hosts.every(({ isRunning }) => isRunning)
   })
 
   const numbers = (of: readonly Host[]): number[] => of.map(({ number }) => number)
