@@ -45,6 +45,8 @@ export const ERROR_CODES = {
     'The option administrators does not list the node that pulls or releases a lever. For a peer it is reported by an event.',
   ROLLCALL_LEVER_INVALID:
     'An administrator sent a lever with invalid fields. Reported by an event, never thrown.',
+  ROLLCALL_LEVER_UNCONFIRMED:
+    'An administrator did not confirm that its lever is in force. Reported by an event, never thrown.',
   ROLLCALL_LEVER_UNKNOWN: 'No lever with this id is in force.',
   ROLLCALL_CALL_NOSERVICE: 'A call found no instance of its service.',
   ROLLCALL_CALL_NOVERSION: 'A call found instances, but none has a matching version.',

@@ -50,7 +50,7 @@ export interface RegistryEvents {
   lever_pulled: [event: { readonly lever: Lever }]
   /** A lever has ended on this node. `by` is the node that released it, or else the one that pulled it. */
   lever_ended: [event: { readonly lever: Lever; readonly reason: LeverEndReason; readonly by: LeverAuthor }]
-  /** A node published a lever that is invalid, or the node is no administrator. The lever has no effect. */
+  /** A node published a lever that is invalid or not confirmed, or the node is no administrator. The lever has no effect. */
   lever_rejected: [event: RejectedLever]
   /** From now on, everything this node knows may be old. Emitted per reason. */
   degraded: [event: { readonly reason: DegradedReason }]
@@ -126,7 +126,7 @@ export interface AuditEvent {
 /** A lever of a peer that this node ignores. */
 export interface RejectedLever {
   readonly node: NodeId
-  readonly code: 'ROLLCALL_LEVER_FORBIDDEN' | 'ROLLCALL_LEVER_INVALID'
+  readonly code: 'ROLLCALL_LEVER_FORBIDDEN' | 'ROLLCALL_LEVER_INVALID' | 'ROLLCALL_LEVER_UNCONFIRMED'
   readonly message: string
 }
 

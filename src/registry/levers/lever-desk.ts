@@ -6,7 +6,6 @@ import { printValue } from '../../tracker/validation.ts'
 import type { Registrations } from '../registration/registrations.ts'
 import type { RegistryLog } from '../state/registry-log.ts'
 import type { ServiceState, ServiceStatePorts } from '../state/service-state.ts'
-import { OrderAges } from './order-ages.ts'
 import { OrderBook } from './order-book.ts'
 import { OwnOrders } from './own-orders.ts'
 import { PeerOrders } from './peer-orders.ts'
@@ -34,7 +33,7 @@ export class LeverDesk implements Levers {
   #lastAt = -1
 
   constructor(parts: LeverDeskParts) {
-    const { tracker, clock, log, services, dispatch } = parts
+    const { tracker, clock, random, log, services, dispatch } = parts
     this.#parts = parts
     this.#administrators = parts.administrators
     this.#own = new OwnOrders(tracker, clock)
@@ -47,7 +46,8 @@ export class LeverDesk implements Levers {
     this.#peers = new PeerOrders({
       tracker,
       book: this.#book,
-      ages: new OrderAges(clock, tracker.views),
+      clock,
+      random,
       isAdministrator: (node) => this.#administrators.has(node),
       rejected: (event) => {
         this.#rejected++

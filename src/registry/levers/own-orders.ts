@@ -21,7 +21,7 @@ export class OwnOrders {
   /** Publishes an order until `withdraw`. Throws as `tracker.track`. */
   publish(order: Order): void {
     const { id, spec } = order
-    this.#tracker.track(this.#monitor, LEVER_TOPIC, id, orderMeta(order, this.#clock.wallNow(), spec.forMs))
+    this.#tracker.track(this.#monitor, LEVER_TOPIC, id, orderMeta(order, spec.forMs))
     this.#tracker.flush()
     this.#refreshLater(order, this.#clock.now() + spec.forMs)
   }
@@ -55,8 +55,7 @@ export class OwnOrders {
     this.#after(REFRESH_MS, order.id, () => {
       this.#refreshLater(order, endsAt)
       const leftMs = Math.max(0, Math.floor(endsAt - this.#clock.now()))
-      const meta = orderMeta(order, this.#clock.wallNow(), leftMs)
-      this.#tracker.update(this.#monitor, LEVER_TOPIC, order.id, meta, { urgent: true })
+      this.#tracker.update(this.#monitor, LEVER_TOPIC, order.id, orderMeta(order, leftMs), { urgent: true })
     })
   }
 

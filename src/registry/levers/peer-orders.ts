@@ -1,11 +1,13 @@
 import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
+import type { Clock, Random } from '../../tracker/ports.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { Diff, DownReason, NodeInfo } from '../../tracker/types.ts'
 import { printValue } from '../../tracker/validation.ts'
 import type { RejectedLever } from '../events.ts'
-import type { OrderAges } from './order-ages.ts'
-import type { OrderBook } from './order-book.ts'
+import { Answers } from './answers.ts'
+import { Challenges } from './challenges.ts'
+import type { Order, OrderBook } from './order-book.ts'
 import { LEVER_TOPIC, readOrderEntry } from './order-entry.ts'
 import { MAX_LEVERS } from './spec.ts'
 import type { LeverAuthor, LeverEndReason } from './types.ts'
@@ -23,35 +25,49 @@ const ENDS: Partial<Record<DownReason, LeverEndReason>> = {
   disallowed: 'disallowed',
 }
 
-/** A new order whose write does not seem recent. */
-const IN_DOUBT = Symbol('in doubt')
+/** A new order that waits for its confirmation (L6). Times are ms on the monotonic clock of this node. */
+interface Unconfirmed {
+  readonly order: Order
+  readonly actsAt: number
+  endsAt: number
+}
 
 export interface PeerOrdersPorts {
   readonly tracker: Tracker
   readonly book: OrderBook
-  readonly ages: OrderAges
+  readonly clock: Clock
+  readonly random: Random
   readonly isAdministrator: (node: NodeId) => boolean
   readonly rejected: (event: RejectedLever) => void
 }
 
 /**
- * Reads the orders of other nodes into the book. It follows the tracker itself, so orders arrive during a freeze too.
- * Cost: one comparison for each entry of a diff.
+ * Reads the orders of other nodes into the book, and answers their challenges. It follows the tracker itself, so orders arrive
+ * during a freeze too. Cost: a few comparisons for each entry of a diff.
  */
 export class PeerOrders {
   readonly #ports: PeerOrdersPorts
+  readonly #challenges: Challenges
+  readonly #answers: Answers
+  /** By `keyOf`. */
+  readonly #unconfirmed = new Map<string, Unconfirmed>()
   /** Each write counts once. An entry that is shown again says nothing new about its time. */
   #read = new WeakSet<Entry<Json>>()
   #detach: () => void = () => undefined
 
   constructor(ports: PeerOrdersPorts) {
     this.#ports = ports
+    this.#challenges = new Challenges(ports.tracker, ports.clock, ports.random)
+    this.#answers = new Answers(ports.tracker, ports.clock)
   }
 
   /** Reads what the tracker already holds, and follows it until `stop`. */
   start(): void {
     const { tracker } = this.#ports
-    const onDiff = (diff: Diff): void => this.#receive(diff)
+    const onDiff = (diff: Diff): void => {
+      this.#receive(diff)
+      this.#readNonces(diff)
+    }
     const onUp = ({ node }: { readonly node: NodeInfo }): void => this.#compare(node.id, CATCH_UP_MS)
     const onDown = ({ node, reason }: { readonly node: NodeInfo; readonly reason: DownReason }): void => {
       const end = ENDS[reason]
@@ -67,6 +83,8 @@ export class PeerOrders {
 
   stop(): void {
     this.#detach()
+    this.#challenges.stop()
+    this.#answers.stop()
   }
 
   /** These nodes became administrators, or are none any longer. */
@@ -74,10 +92,7 @@ export class PeerOrders {
     this.#read = new WeakSet()
     for (const node of nodes) {
       if (this.#ports.isAdministrator(node)) this.#compare(node, 0)
-      else {
-        this.#ports.ages.forget(node)
-        this.#endAll(node, 'disallowed')
-      }
+      else this.#endAll(node, 'disallowed')
     }
   }
 
@@ -96,50 +111,43 @@ export class PeerOrders {
     return node !== tracker.id && isAdministrator(node) && !tracker.closed
   }
 
-  /**
-   * Makes the book agree with the entries of an administrator that is up. A new freeze acts after `delayMs`.
-   *
-   * @param wasAsked - the administrator has just been asked for its time
-   */
-  #compare(node: NodeId, delayMs: number, wasAsked = false): void {
-    const { tracker, book, ages } = this.#ports
+  #readNonces({ joins }: Diff): void {
+    for (const entry of joins) {
+      this.#answers.read(entry)
+      this.#challenges.read(entry)
+    }
+  }
+
+  /** Makes the book agree with the entries of an administrator that is up. A new freeze acts after `delayMs`. */
+  #compare(node: NodeId, delayMs: number): void {
+    const { tracker, book } = this.#ports
     const info = this.#obeys(node) ? tracker.nodeInfo(node) : undefined
     if (info?.status !== 'up') return
     const entries = tracker.entriesOf(node).filter(isOrder)
-    const present = new Set(entries.map(({ key }) => key))
-    const missing = book.idsOf(node).filter((id) => !present.has(id))
     const by = Object.freeze({ id: node, name: info.name })
-    // New orders first, so that no lookup falls between a lever and its successor.
+    const isTaken = ({ key }: Entry<Json>): boolean =>
+      book.get(key)?.by.id === node || this.#unconfirmed.has(keyOf(node, key))
+    let taken = entries.filter(isTaken).length
     for (const entry of entries) {
       if (this.#read.has(entry) || book.isBarred(entry.key) || !this.#obeys(node)) continue
       this.#read.add(entry)
-      const fault = this.#take(entry, by, delayMs, MAX_LEVERS + missing.length)
-      if (fault === IN_DOUBT && wasAsked) {
-        this.#reject(
-          entry,
-          'ROLLCALL_LEVER_INVALID',
-          'it seems old, and its node does not confirm that it is recent',
-        )
-      } else if (fault === IN_DOUBT) {
-        this.#read.delete(entry)
-        ages.ask(node, () => this.#compare(node, delayMs, true))
-      } else if (fault !== undefined) {
-        // Its author writes it again and again.
-        book.bar(entry.key)
-        this.#reject(entry, 'ROLLCALL_LEVER_INVALID', fault)
-      }
+      const isNew = !isTaken(entry)
+      const fault = this.#take(entry, by, delayMs, taken < MAX_LEVERS)
+      if (isNew && isTaken(entry)) taken++
+      if (fault === undefined) continue
+      // Its author writes it again and again.
+      book.bar(entry.key)
+      this.#reject(entry, 'ROLLCALL_LEVER_INVALID', fault)
     }
-    for (const id of missing) book.end(id, 'released')
+    const present = new Set(entries.map(({ key }) => key))
+    // New orders first, so that no lookup falls between a lever and its successor.
+    for (const id of book.idsOf(node))
+      if (!present.has(id)) this.#challenges.afterwards(node, () => this.#end(node, id, 'released'))
   }
 
   /** Returns the rule that the entry breaks, if any. */
-  #take(
-    entry: Entry<Json>,
-    by: LeverAuthor,
-    delayMs: number,
-    limit: number,
-  ): string | typeof IN_DOUBT | undefined {
-    const { tracker, book, ages } = this.#ports
+  #take(entry: Entry<Json>, by: LeverAuthor, delayMs: number, hasRoom: boolean): string | undefined {
+    const { tracker, book, clock } = this.#ports
     const { key: id, node } = entry
     const read = readOrderEntry(entry)
     if (typeof read === 'string') return read
@@ -152,13 +160,36 @@ export class PeerOrders {
     // The author wrote the number before it was last heard.
     const leftMs = read.leftMs - tracker.silenceOf(node)
     const { spec, at } = read
+    const endsAt = clock.now() + leftMs
+    const waiting = this.#unconfirmed.get(keyOf(node, id))
     if (known !== undefined) {
       if (known.by.id === node) book.shorten(id, leftMs)
-    } else if (leftMs <= 0) book.bar(id)
-    else if (!ages.isRecent(node, read)) return IN_DOUBT
-    else if (book.idsOf(node).length >= limit) return `its node has more than ${MAX_LEVERS} levers`
-    else book.add({ id, spec, by, at }, leftMs, spec.kind === 'freeze' ? delayMs : 0)
+    } else if (waiting !== undefined) waiting.endsAt = Math.min(waiting.endsAt, endsAt)
+    else if (leftMs <= 0) book.bar(id)
+    else if (!hasRoom) return `its node has more than ${MAX_LEVERS} levers`
+    else {
+      const actsAt = clock.now() + (spec.kind === 'freeze' ? delayMs : 0)
+      this.#beginWhenConfirmed({ order: { id, spec, by, at }, actsAt, endsAt })
+    }
     return undefined
+  }
+
+  /** Without a confirmation the order is forgotten. Its next write asks again. */
+  #beginWhenConfirmed(waiting: Unconfirmed): void {
+    const { tracker, book, clock } = this.#ports
+    const { order, actsAt } = waiting
+    const [node, id] = [order.by.id, order.id]
+    this.#unconfirmed.set(keyOf(node, id), waiting)
+    this.#challenges.ask(node, (fault) => {
+      this.#unconfirmed.delete(keyOf(node, id))
+      if (!this.#obeys(node) || book.isBarred(id) || book.get(id) !== undefined) return
+      const entry = tracker.getByKey(LEVER_TOPIC, id).find((entry) => entry.node === node)
+      if (entry === undefined) return
+      const now = clock.now()
+      if (fault !== undefined) this.#reject(entry, 'ROLLCALL_LEVER_UNCONFIRMED', fault)
+      else if (waiting.endsAt <= now) book.bar(id)
+      else book.add(order, waiting.endsAt - now, actsAt - now)
+    })
   }
 
   #end(node: NodeId, id: string, reason: LeverEndReason): void {
@@ -185,3 +216,6 @@ export class PeerOrders {
 }
 
 const isOrder = ({ topic }: Entry<Json>): boolean => topic === LEVER_TOPIC
+
+/** Two administrators may choose the same id. */
+const keyOf = (node: NodeId, id: string): string => `${id} ${node}`

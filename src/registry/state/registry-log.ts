@@ -26,6 +26,7 @@ const ADVICE: Partial<Record<RollcallErrorCode, string>> = {
   ROLLCALL_SERVICE_UNAUTHORIZED: 'If the node may publish it, change the option authorize',
   ROLLCALL_LEVER_FORBIDDEN: 'If the node may pull levers, add its id to the option administrators',
   ROLLCALL_LEVER_INVALID: 'Run the same version of rollcall on all nodes',
+  ROLLCALL_LEVER_UNCONFIRMED: 'Run rollcall doctor: the administrator must be up, and must hear this node',
   ROLLCALL_STATE_FILE: 'Check the path and its permissions. The node works without the file',
 }
 

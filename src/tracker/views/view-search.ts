@@ -36,16 +36,13 @@ interface Target {
 export class ViewSearch {
   readonly #self: NodeId
   readonly #ports: SearchPorts
-  readonly #wanted: NodeId | undefined
   readonly #targets = new Map<NodeId, Target>()
   readonly #queue: Target[] = []
   #requests = 0
   #unknown = 0
   #done: () => void = () => undefined
 
-  /** @param wanted - this node is asked first, and the search ends with its view */
-  constructor(self: NodeId, ports: SearchPorts, wanted?: NodeId) {
-    this.#wanted = wanted
+  constructor(self: NodeId, ports: SearchPorts) {
     this.#self = self
     this.#ports = ports
   }
@@ -79,27 +76,17 @@ export class ViewSearch {
   #enqueue(target: Target): void {
     if (target.isBusy || typeof target.result !== 'string' || target.tried === target.routes.length) return
     target.isBusy = true
-    if (target === this.#wantedTarget) this.#queue.unshift(target)
-    else this.#queue.push(target)
-  }
-
-  get #wantedTarget(): Target | undefined {
-    return this.#wanted === undefined ? undefined : this.#targets.get(this.#wanted)
+    this.#queue.push(target)
   }
 
   #askMore(): void {
-    const wanted = this.#wantedTarget
-    // If it is busy, further requests would only add load.
-    const isOver = typeof wanted?.result === 'object' || wanted?.result === 'busy'
-    while (!isOver && this.#requests < MAX_REQUESTS && this.#ports.hasTime()) {
-      // Nobody else is asked while the wanted node may answer.
-      if (wanted?.isBusy === true && this.#queue[0] !== wanted) break
+    while (this.#requests < MAX_REQUESTS && this.#ports.hasTime()) {
       const target = this.#queue.shift()
       const route = target?.routes[target.tried++]
       if (target === undefined || route === undefined) break
       void this.#ask(target, route)
     }
-    if (isOver || this.#requests === 0) this.#done()
+    if (this.#requests === 0) this.#done()
   }
 
   async #ask(target: Target, route: Route): Promise<void> {

@@ -10,7 +10,7 @@ import { askView } from './ask-view.ts'
 import { Deadlines } from './deadlines.ts'
 import { ownView } from './own-view.ts'
 import type { ExaminedNode, NoAnswerReason, ServicesView, Survey, UnansweredNode, View } from './types.ts'
-import { ViewSearch, type SearchPorts } from './view-search.ts'
+import { ViewSearch } from './view-search.ts'
 import { ViewServer } from './view-server.ts'
 
 /** All views of a survey together. The nodes get equal shares. A message of the console may have 8 MiB. */
@@ -72,13 +72,22 @@ export class Views {
 
   /** Asks all nodes for their views, and waits at most `timeoutMs`. Both lists are sorted by name, after this node. */
   async survey(timeoutMs: number): Promise<Survey> {
-    const { transport } = this.#options
+    const { clock, transport } = this.#options
+    const endsAt = clock.now() + timeoutMs
+    const known = new Set(this.#ports.nodes().flatMap((node) => (isDead(node) ? [] : node.id)))
     const { minViewBytes, maxViewBytes } = VIEW_LIMITS
-    const maxBytes = Math.max(
-      minViewBytes,
-      Math.min(maxViewBytes, Math.floor(SURVEY_BYTES / this.#livingNodes().size)),
-    )
-    const [own, results] = await Promise.all([this.#ownView(), this.#search(timeoutMs, maxBytes)])
+    const maxBytes = Math.max(minViewBytes, Math.min(maxViewBytes, Math.floor(SURVEY_BYTES / known.size)))
+    const search = new ViewSearch(transport.id, {
+      isKnown: (node) => known.has(node),
+      allows: (node) => transport.allows(node),
+      hasTime: () => clock.now() < endsAt,
+      // Half of the time, so that a second route can be tried.
+      ask: (route) =>
+        this.deadlines.within(Math.min(timeoutMs / 2, endsAt - clock.now()), (signal) =>
+          askView(this.#options, this.#ports.report, route, maxBytes, signal),
+        ),
+    })
+    const [own, results] = await Promise.all([this.#ownView(), search.run(transport.neighbours())])
     // The same size and the same form as the views of others.
     const { view } = decodeView(encodeView({ view: own, wallMs: 0, heldMs: 0 }, maxBytes))
     const others = [...results.values()].filter((result) => typeof result !== 'string').sort(byName)
@@ -88,35 +97,8 @@ export class Views {
     }
   }
 
-  /** How far the wall clock of a node is ahead, ms. Undefined if it does not answer within `timeoutMs`. Never rejects. */
-  async clockOffsetOf(node: NodeId, timeoutMs: number): Promise<number | undefined> {
-    const result = (await this.#search(timeoutMs, VIEW_LIMITS.minViewBytes, node)).get(node)
-    return typeof result === 'object' ? result.clockOffsetMs : undefined
-  }
-
   close(): void {
     this.deadlines.close()
-  }
-
-  #livingNodes(): ReadonlySet<NodeId> {
-    return new Set(this.#ports.nodes().flatMap((node) => (isDead(node) ? [] : node.id)))
-  }
-
-  #search(timeoutMs: number, maxBytes: number, wanted?: NodeId): ReturnType<ViewSearch['run']> {
-    const { clock, transport } = this.#options
-    const endsAt = clock.now() + timeoutMs
-    const known = this.#livingNodes()
-    const ports: SearchPorts = {
-      isKnown: (node) => known.has(node),
-      allows: (node) => transport.allows(node),
-      hasTime: () => clock.now() < endsAt,
-      // Half of the time, so that a second route can be tried.
-      ask: (route) =>
-        this.deadlines.within(Math.min(timeoutMs / 2, endsAt - clock.now()), (signal) =>
-          askView(this.#options, this.#ports.report, route, maxBytes, signal),
-        ),
-    }
-    return new ViewSearch(transport.id, ports, wanted).run(transport.neighbours())
   }
 
   /** Only nodes that this one knows. Others may be invented, or may have left. */

@@ -1,5 +1,5 @@
-import { describe, expect, test, vi } from 'vitest'
-import type { Json, JsonObject } from '../../../src/core/json.ts'
+import { describe, expect, test } from 'vitest'
+import type { Json } from '../../../src/core/json.ts'
 import type { AuditEvent } from '../../../src/registry/events.ts'
 import { LEVER_TOPIC, REFRESH_MS } from '../../../src/registry/levers/order-entry.ts'
 import { MAX_LEVER_MS, MAX_LEVERS } from '../../../src/registry/levers/spec.ts'
@@ -24,12 +24,11 @@ const SPEC = { ...FREEZE, reason: 'by hand', forMs: MINUTE_MS, scope: 'cluster' 
 const ORDER = { spec: SPEC, at: 1, leftMs: MINUTE_MS }
 
 /** Writes into the topic of the levers, past all checks. Returns a function that writes again. */
-function forge({ tracker, net, clock }: SimNode, meta: Json, id = '0000000a'): (next: Json) => void {
+function forge({ tracker, net }: SimNode, meta: Json, id = '0000000a'): (next: Json) => void {
   const monitor = new Monitor()
   net.onEnd(() => monitor.close())
-  const dated = (given: Json): Json => given && { writtenAt: clock.wallNow(), ...(given as JsonObject) }
-  tracker.track(monitor, LEVER_TOPIC, id, dated(meta))
-  return (next) => void tracker.update(monitor, LEVER_TOPIC, id, dated(next))
+  tracker.track(monitor, LEVER_TOPIC, id, meta)
+  return (next) => void tracker.update(monitor, LEVER_TOPIC, id, next)
 }
 
 const join = ({ net, caller }: LeverCluster): Promise<SimNode> =>
@@ -84,6 +83,7 @@ describe('L1: only an administrator moves other nodes', () => {
       await net.run(2 * REFRESH_MS)
       expect(caller.registry.frozen).toBe(false)
       caller.registry.reload({ administrators: [admin.id] })
+      await net.run(TOLD_MS)
       expect(caller.registry.frozen).toBe(true)
       expect(() => caller.registry.reload({ administrators: admin.id as never })).toThrow(
         'a list of node ids',
@@ -102,7 +102,6 @@ describe('L2: an order is checked', () => {
     [{ ...ORDER, spec: { ...SPEC, scope: 'node' } }, 'scope must be cluster'],
     [{ ...ORDER, leftMs: MINUTE_MS + 1 }, 'leftMs is 60001'],
     [{ ...ORDER, at: 'now' }, 'at is "now"'],
-    [{ ...ORDER, writtenAt: -1 }, 'writtenAt is -1'],
   ])('%j moves nothing, and is reported once', async (meta, fault) => {
     await withCluster(async ({ net, admin, caller }) => {
       const write = forge(admin, meta)
@@ -188,58 +187,8 @@ describe('L3 L4: a lever ends by itself, and does not come back', () => {
   })
 })
 
-describe('L6: only a recent write begins a lever', () => {
-  test('a node whose clock agrees asks nobody', async () => {
-    await withCluster(async ({ net, admin, caller }) => {
-      const asked = vi.spyOn(caller.tracker.views, 'clockOffsetOf')
-      caller.jumpWall(2_000)
-      const id = pull(admin, FREEZE)
-      await net.run(TOLD_MS)
-      expect([leverIds(caller), asked.mock.calls]).toEqual([[id], []])
-    })
-  })
-
-  test.each([MAX_LEVER_MS, -MAX_LEVER_MS, 40_000])(
-    'a node whose clock is off by %i ms asks once',
-    async (offMs) => {
-      await withCluster(async ({ net, admin, caller }) => {
-        const asked = vi.spyOn(caller.tracker.views, 'clockOffsetOf')
-        caller.jumpWall(offMs)
-        const ids: string[] = []
-        for (let count = 0; count < 2; count++) {
-          ids.push(pull(admin, { ...FREEZE, forMs: 30_000 }))
-          await net.run(TOLD_MS)
-          expect(leverIds(caller)).toEqual(ids)
-        }
-        expect([asked.mock.calls.length, caller.events('lever_rejected')]).toEqual([1, []])
-      })
-    },
-  )
-
-  test('a node asks through others if it has no connection to the administrator', async () => {
-    await withCluster(async ({ net, admin, caller }) => {
-      net.partition([admin], [caller])
-      await net.run(MINUTE_MS)
-      expect(caller.transport.neighbours()).not.toContain(admin.id)
-      caller.jumpWall(MAX_LEVER_MS)
-      const id = pull(admin, FREEZE)
-      await net.run(TOLD_MS)
-      expect(leverIds(caller)).toEqual([id])
-    })
-  })
-
-  test('a process that was stopped does not apply a lever that expired meanwhile', async () => {
-    await withCluster(async ({ net, admin, caller }) => {
-      caller.stall(15_000)
-      pull(admin, { ...FREEZE, forMs: 10_000 })
-      await net.run(MINUTE_MS)
-      expect(caller.events('lever_pulled')).toEqual([])
-    })
-  })
-})
-
 describe('a node that joins after the administrator fell silent', () => {
-  test('does not count that silence as time of the lever', async () => {
+  test('does not get the lever, because nobody confirms it', async () => {
     await withCluster(async (nodes) => {
       const { net, admin } = nodes
       pull(admin, FREEZE)
@@ -249,9 +198,9 @@ describe('a node that joins after the administrator fell silent', () => {
       await net.run(20_000)
       const late = await join(nodes)
       await net.run(TOLD_MS)
-      expect(late.registry.levers.list()).toMatchObject([{ by: { name: 'admin' } }])
-      await net.run(MINUTE_MS - 20_000)
-      expect(endings(late)).toEqual(['expired'])
+      expect(late.tracker.list(LEVER_TOPIC)).toHaveLength(1)
+      await net.run(MINUTE_MS)
+      expect(late.events('lever_pulled')).toEqual([])
     })
   })
 
