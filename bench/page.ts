@@ -109,8 +109,8 @@ async function measureKeys({ page, session, rowsMs }: Scene, title: string): Pro
   check((await page.getByRole('row').count()) === 2, `${title}: the filter did not find exactly one row`)
   for (const _ of address) await press('Backspace')
   check(elements <= MAX_ELEMENTS, `${title}: ${elements} elements`)
-  const mostMs = Math.max(...cpuTimes)
-  check(mostMs <= MAX_KEY_MS, `${title}: a key needs ${formatTime(mostMs)} of CPU`)
+  const mostMs = Math.max(...times)
+  check(mostMs <= MAX_KEY_MS, `${title}: a key needs ${formatTime(mostMs)}`)
   const spread = (values: number[]): string =>
     [0.5, 1].map((share) => formatTime(quantile(values, share))).join(' / ')
   return [title, String(elements), formatTime(rowsMs), spread(times), spread(cpuTimes)]

@@ -348,6 +348,8 @@ footer {
   border: 1px solid var(--line);
   border-radius: 10px;
   background: var(--surface);
+  /* A change in one panel does not paint the others again. */
+  contain: layout;
 }
 .columns {
   display: grid;
@@ -624,6 +626,7 @@ dialog > * + :not(:empty) {
   height: var(--row);
   padding: 0 0.5rem;
   border-bottom: 1px solid var(--line);
+  contain: strict;
 }
 [role='row']:last-child {
   border-bottom: 0;
@@ -1784,12 +1787,22 @@ function useRead(read, { key, revision, everyMs = Infinity }) {
 }
 
 // src/http/page/client/ui/use-route.ts
+var TYPING_PAUSE_MS = 250;
+var unwritten;
+var timer;
+var currentHash = () => unwritten?.before === location.hash ? unwritten.next : location.hash;
+function writeAddress() {
+  clearTimeout(timer);
+  if (unwritten?.before === location.hash) history.replaceState(null, "", unwritten.next);
+  unwritten = void 0;
+}
 function useRoute() {
   const [hash, setHash] = d2(location.hash);
   const route = T2(() => parseRoute(hash), [hash]);
   _2(() => {
     addEventListener("hashchange", () => setHash(location.hash));
     addEventListener("keydown", handleShortcut);
+    addEventListener("focusout", writeAddress);
   }, []);
   const isFirst = A2(true);
   _2(() => {
@@ -1803,10 +1816,13 @@ function useRoute() {
     document.title = \`\${document.querySelector("h1")?.textContent ?? ""} · rollcall\`;
   });
   const setParams = (changes2) => {
-    const { view, subject, params } = parseRoute(location.hash);
+    const { view, subject, params } = parseRoute(currentHash());
     const next = hrefOf(view, subject, { ...params, ...changes2 });
     setHash(next);
-    history.replaceState(null, "", next);
+    unwritten = { next, before: location.hash };
+    clearTimeout(timer);
+    if (changes2["q"]) timer = setTimeout(writeAddress, TYPING_PAUSE_MS);
+    else writeAddress();
   };
   return [route, setParams];
 }

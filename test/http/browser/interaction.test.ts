@@ -37,6 +37,26 @@ describePage('the page can be used', (fixture) => {
     await waitFor(async () => expect(await driver.text('.empty')).toContain('No service matches the filter'))
   })
 
+  test('the address follows the filter after a pause in typing, and at once when the focus leaves', async () => {
+    const { page } = await fixture().open()
+    await page.getByLabel('Filter').focus()
+    /** Types within one task, so no timer runs in between. Returns the address. */
+    const type = (text: string, andThen = ''): Promise<string> =>
+      page.evaluate(`{
+        const filter = document.querySelector('#filter')
+        filter.value = '${text}'
+        filter.dispatchEvent(new Event('input'))
+        ${andThen}
+        location.hash
+      }`)
+    expect(await type('mail')).not.toContain('q=')
+    await waitFor(() => expect(page.url()).toContain('q=mail'))
+    expect(await type('bills', 'filter.blur()')).toContain('q=bills')
+    expect(await type('lost', "location.hash = '#/nodes'; dispatchEvent(new Event('focusout'))")).toBe(
+      '#/nodes',
+    )
+  })
+
   test('the view of a service explains lookups, and shows its last hour and each instance', async () => {
     const { other } = fixture()
     const functions = { 'send/2': { timeoutMs: 250, retry: { limit: 2, afterMs: 10 } } }

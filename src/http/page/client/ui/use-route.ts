@@ -2,6 +2,22 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/ho
 import { hrefOf, parseRoute, type Params, type Route } from '../data/route.ts'
 import { TABS } from './header.tsx'
 
+/** The address follows the filter after such a pause in typing, ms. Each change costs the browser time, and Safari limits them. */
+const TYPING_PAUSE_MS = 250
+
+/** The address that is not written yet, and the one that it will replace. */
+let unwritten: { readonly next: string; readonly before: string } | undefined
+let timer: ReturnType<typeof setTimeout> | undefined
+
+/** A link that was followed meanwhile wins. */
+const currentHash = (): string => (unwritten?.before === location.hash ? unwritten.next : location.hash)
+
+function writeAddress(): void {
+  clearTimeout(timer)
+  if (unwritten?.before === location.hash) history.replaceState(null, '', unwritten.next)
+  unwritten = undefined
+}
+
 /** The route in the address, and a function that changes its parameters. Another view starts at its top, with the focus on its title. */
 export function useRoute(): readonly [Route, (changes: Params) => void] {
   const [hash, setHash] = useState(location.hash)
@@ -9,6 +25,8 @@ export function useRoute(): readonly [Route, (changes: Params) => void] {
   useLayoutEffect(() => {
     addEventListener('hashchange', () => setHash(location.hash))
     addEventListener('keydown', handleShortcut)
+    // The user may be on the way to a link, or to the address bar.
+    addEventListener('focusout', writeAddress)
   }, [])
   const isFirst = useRef(true)
   useLayoutEffect(() => {
@@ -22,10 +40,13 @@ export function useRoute(): readonly [Route, (changes: Params) => void] {
     document.title = `${document.querySelector('h1')?.textContent ?? ''} · rollcall`
   })
   const setParams = (changes: Params): void => {
-    const { view, subject, params } = parseRoute(location.hash)
+    const { view, subject, params } = parseRoute(currentHash())
     const next = hrefOf(view, subject, { ...params, ...changes })
     setHash(next)
-    history.replaceState(null, '', next)
+    unwritten = { next, before: location.hash }
+    clearTimeout(timer)
+    if (changes['q']) timer = setTimeout(writeAddress, TYPING_PAUSE_MS)
+    else writeAddress()
   }
   return [route, setParams]
 }
