@@ -73,11 +73,12 @@ for (const name of names) {
   try {
     const result = await runAlone(DRILLS.get(name)!)
     const { unhinderedMs = 0 } = result.block ?? {}
+    // The table shows the figures also if the block is too long.
+    results.push([name, result])
     assert(
       unhinderedMs <= MAX_BLOCK_MS,
       `a node blocked for ${time(unhinderedMs)}, without waiting for a core`,
     )
-    results.push([name, result])
   } catch (error) {
     process.stderr.write(`${name} FAILED: ${error instanceof Error ? error.stack : String(error)}\n`)
     failures.push([name, 'FAILED', '', '', '', ''])
