@@ -18,6 +18,6 @@ export function limitConnections(server: Server, limits: ConnectionLimits): void
   const perAddress = new AddressLimit(limits.maxConnectionsPerAddress)
   server.on('connection', (socket) => {
     if (perAddress.isReached(socket.remoteAddress)) socket.destroy()
-    else socket.once('close', perAddress.open(socket.remoteAddress))
+    else socket.on('close', perAddress.open(socket.remoteAddress))
   })
 }

@@ -44,7 +44,7 @@ export function paceFirstRequests(server: Server, clock: Clock): void {
     byAddress.set(remoteAddress, newcomers)
     newcomers.turns.add(socket)
     advanceLater(newcomers)
-    socket.once('close', () => leave(remoteAddress, socket))
+    socket.on('close', () => leave(remoteAddress, socket))
   })
   server.on('request', ({ socket }) => leave(socket.remoteAddress, socket))
 }

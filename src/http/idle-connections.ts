@@ -1,4 +1,4 @@
-import type { Server } from 'node:http'
+import type { Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { MAX_READING } from './reading-turns.ts'
 
@@ -36,6 +36,11 @@ export function paceIdleConnections(server: Server): void {
     idle.clear()
   }
 
+  function rest(this: ServerResponse): void {
+    const { socket } = this.req
+    if (!socket.destroyed) idle.add(socket)
+  }
+
   function forget(this: Socket): void {
     idle.delete(this)
     paused.delete(this)
@@ -44,8 +49,6 @@ export function paceIdleConnections(server: Server): void {
   server.on('connection', (socket) => socket.on('end', wake).on('error', wake).on('close', forget))
   server.on('request', ({ socket }, response) => {
     wake.call(socket)
-    response.on('finish', () => {
-      if (!socket.destroyed) idle.add(socket)
-    })
+    response.on('finish', rest)
   })
 }

@@ -3,7 +3,7 @@ import type { Access } from '../requests/auth.ts'
 import type { QueryString } from '../requests/query-string.ts'
 import type { HttpResponse } from '../responses/response.ts'
 
-export interface RouteRequest {
+interface RouteRequest {
   /** The path parameter, decoded. '' when the path has none. */
   readonly parameter: string
   readonly query: QueryString

@@ -1,9 +1,9 @@
+import type { IncomingMessage } from 'node:http'
 import { FILTER_FIELDS } from '../../registry/lookup/query.ts'
 import type { FilterOptions, StaleOptions } from '../../registry/lookup/types.ts'
 import { argumentError } from '../../tracker/validation.ts'
-import { COMMON_HEADERS } from '../responses/response.ts'
 import { readOptions } from '../requests/query-string.ts'
-import type { RouteRequest, Routes } from './route.ts'
+import type { Routes } from './route.ts'
 import type { Streams } from '../streams/streams.ts'
 
 const OPTIONS = [...FILTER_FIELDS, 'stale', 'maxStaleMs'] as const
@@ -16,7 +16,7 @@ export const streamRoutes = (streams: Streams): Routes => ({
       queryParameters: ['version', ...OPTIONS, 'lastEventId'],
       handle: ({ parameter, query, request, response }) => {
         const options = readOptions(query, OPTIONS) as (FilterOptions & StaleOptions) | undefined
-        return open(streams, { request, response }, () =>
+        return open(streams, request, () =>
           streams.watch(request, response, parameter, query.get('version'), options ?? {}),
         )
       },
@@ -31,26 +31,15 @@ export const streamRoutes = (streams: Streams): Routes => ({
         if (status !== 'true' && status !== 'false') {
           throw argumentError('The parameter status', status, 'must be true or false')
         }
-        return open(streams, { request, response }, () =>
-          streams.events(request, response, status === 'true'),
-        )
+        return open(streams, request, () => streams.events(request, response, status === 'true'))
       },
     },
   },
 })
 
-function open(
-  streams: Streams,
-  { request, response }: Pick<RouteRequest, 'request' | 'response'>,
-  start: () => void,
-): Promise<undefined> | undefined {
-  const begin = (): undefined => {
-    // The stream writes the head of the response, and replaces some of these headers by its own.
-    for (const [name, value] of Object.entries(COMMON_HEADERS)) response.setHeader(name, value)
-    start()
-  }
+function open(streams: Streams, request: IncomingMessage, start: () => void): Promise<undefined> | undefined {
   const room = streams.makeRoom(request)
-  if (room !== undefined) return room.then(begin)
-  begin()
+  if (room !== undefined) return room.then(start).then(() => undefined)
+  start()
   return undefined
 }

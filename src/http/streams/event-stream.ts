@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { COMMON_HEADERS } from '../responses/response.ts'
 import type { Turns } from '../turns.ts'
 import { CHUNK_BYTES } from './sse.ts'
 
@@ -7,6 +8,7 @@ const MAX_MISSED_HEARTBEATS = 2
 
 /** `no-transform` and `X-Accel-Buffering` stop proxies and middleware from buffering the stream. */
 const HEADERS = {
+  ...COMMON_HEADERS,
   'Content-Type': 'text/event-stream',
   'Cache-Control': 'no-store, no-transform',
   'X-Accel-Buffering': 'no',
@@ -21,7 +23,7 @@ const HEARTBEAT = ':\n\n'
 export class EventStream {
   readonly #request: IncomingMessage
   readonly #response: ServerResponse
-  readonly #closeListeners: (() => void)[] = []
+  #closeListeners: readonly (() => void)[] = []
   #closed = false
   #isSending = false
   #missedHeartbeats = 0
@@ -34,9 +36,13 @@ export class EventStream {
     // The connection then ends together with the response. Its `close` event also comes when the client disconnects while an
     // earlier, pipelined response is still being sent.
     response.shouldKeepAlive = false
-    request.socket.once('close', this.#end)
+    request.socket.on('close', this.#end)
     response.on('drain', this.#onDrain)
-    response.writeHead(200, HEADERS).write(RETRY)
+    response.cork()
+    // Node keeps the head. Unless it is written alone, it stays a chain of 30 strings.
+    response.writeHead(200, HEADERS).flushHeaders()
+    response.write(RETRY)
+    response.uncork()
     // The `close` event has already been emitted.
     if (request.socket.destroyed) queueMicrotask(this.#end)
   }
@@ -48,7 +54,8 @@ export class EventStream {
 
   /** The listener is called once, when the connection has ended. */
   onClose(listener: () => void): void {
-    this.#closeListeners.push(listener)
+    // `push` would reserve room for 16 more in each of thousands of streams.
+    this.#closeListeners = this.#closeListeners.concat(listener)
   }
 
   /**

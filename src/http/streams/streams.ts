@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { RollcallError } from '../../errors.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { FilterOptions, StaleOptions } from '../../registry/lookup/types.ts'
+import type { Snapshot } from '../../registry/watch/types.ts'
 import type { Clock, Timer } from '../../tracker/ports.ts'
 import { backgroundClock } from '../../tracker/time/system.ts'
 import { ReadingTurns } from '../reading-turns.ts'
@@ -11,7 +12,7 @@ import { EventBroadcaster } from './event-broadcaster.ts'
 import { EventStream } from './event-stream.ts'
 import { lastEventId } from './sse.ts'
 import { StatusBroadcaster } from './status-broadcaster.ts'
-import { sinceOf, streamWatch } from './watch-stream.ts'
+import { sendSnapshots, sinceOf } from './watch-stream.ts'
 
 export interface StreamsOptions {
   /** Time between two heartbeats. A client that cannot receive two heartbeats in a row is disconnected. */
@@ -39,7 +40,7 @@ export class Streams {
   readonly #status: StatusBroadcaster
   readonly #streams = new Set<EventStream>()
   readonly #perAddress: AddressLimit
-  readonly #stopWatches = new Set<() => void>()
+  readonly #watches = new Map<EventStream, AsyncIterator<Snapshot, undefined>>()
   /** The end of a paused connection shows at its next write, or in `makeRoom`. */
   readonly #reading = new ReadingTurns()
   /** Each stream has at most two waiting tasks: its data, and its heartbeat. */
@@ -89,11 +90,11 @@ export class Streams {
     this.#checkRoom(request)
     const last = lastEventId(request)
     const watch = this.#registry.watch(name, requirement, { ...options, since: last && sinceOf(last) })
-    this.#open(request, response, (stream) => {
-      const stop = streamWatch(watch, stream, this.#turns)
-      this.#stopWatches.add(stop)
-      stream.onClose(() => this.#stopWatches.delete(stop))
-    })
+    const stream = this.#open(request, response)
+    if (stream === undefined) return
+    const snapshots = watch[Symbol.asyncIterator]()
+    this.#watches.set(stream, snapshots)
+    void sendSnapshots(snapshots, stream, this.#turns)
   }
 
   /**
@@ -107,10 +108,10 @@ export class Streams {
    */
   events(request: IncomingMessage, response: ServerResponse, withStatus = false): void {
     this.#checkRoom(request)
-    this.#open(request, response, (stream) => {
-      if (withStatus) this.#status.add(stream)
-      this.#events.addReader(stream, lastEventId(request))
-    })
+    const stream = this.#open(request, response)
+    if (stream === undefined) return
+    if (withStatus) this.#status.add(stream)
+    this.#events.addReader(stream, lastEventId(request))
   }
 
   /** Ends every stream, after the events that are being sent. Idempotent. Also happens when the registry closes. */
@@ -135,21 +136,27 @@ export class Streams {
     }
   }
 
-  #open(request: IncomingMessage, response: ServerResponse, start: (stream: EventStream) => void): void {
+  /** Undefined if the client wants only the head. */
+  #open(request: IncomingMessage, response: ServerResponse): EventStream | undefined {
     const ended = this.#perAddress.open(request.socket.remoteAddress)
     const stream = new EventStream(request, response)
     this.#streams.add(stream)
     // The streams of HTTP/2 share their connection.
     if (request.httpVersionMajor === 1) this.#reading.add(request.socket)
-    stream.onClose(() => this.#reading.delete(request.socket))
-    stream.onClose(ended)
-    stream.onClose(() => this.#remove(stream))
+    stream.onClose(() => {
+      this.#reading.delete(request.socket)
+      ended()
+      this.#remove(stream)
+    })
     this.#heartbeat ??= this.#startHeartbeat()
-    if (request.method === 'HEAD') stream.end()
-    else start(stream)
+    if (request.method !== 'HEAD') return stream
+    stream.end()
+    return undefined
   }
 
   #remove(stream: EventStream): void {
+    void this.#watches.get(stream)?.return?.()
+    this.#watches.delete(stream)
     this.#streams.delete(stream)
     if (this.#streams.size > 0) return
     this.#heartbeat?.cancel()
@@ -170,6 +177,6 @@ export class Streams {
     this.#events.close()
     // When the registry closes, its watches end by themselves, after their last snapshot.
     if (this.#registry.closed) return
-    for (const stop of this.#stopWatches) stop()
+    for (const snapshots of this.#watches.values()) void snapshots.return?.()
   }
 }

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
-import type { ServiceWatch, Since, Snapshot } from '../../registry/watch/types.ts'
+import type { Since, Snapshot } from '../../registry/watch/types.ts'
 import type { Turns } from '../turns.ts'
 import type { EventStream } from './event-stream.ts'
 import { encodeEvent, eventHead, type EventId } from './sse.ts'
@@ -10,21 +10,8 @@ const encodedSnapshots = new WeakMap<Snapshot, Promise<Buffer>>()
 /** Encoding an instance takes up to 10 µs. */
 const INSTANCES_PER_TURN = 250
 
-/**
- * Sends the snapshots of a watch to a client. A slow client skips snapshots, but always gets the newest. The stream ends with
- * the watch.
- *
- * @returns a function that ends the stream earlier, after the snapshot being sent.
- */
-export function streamWatch(watch: ServiceWatch, stream: EventStream, turns: Turns): () => void {
-  const snapshots = watch[Symbol.asyncIterator]()
-  const stop = (): void => void snapshots.return?.()
-  stream.onClose(stop)
-  void sendAll(snapshots, stream, turns)
-  return stop
-}
-
-async function sendAll(
+/** Sends snapshots to a client, and then ends the stream. A slow client skips snapshots, but always gets the newest. */
+export async function sendSnapshots(
   snapshots: AsyncIterator<Snapshot, undefined>,
   stream: EventStream,
   turns: Turns,

@@ -1,5 +1,9 @@
-import { expect, test } from 'vitest'
-import { heapGrowth } from '../../heap-used.ts'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { connect, type AddressInfo } from 'node:net'
+import { expect, onTestFinished, test } from 'vitest'
+import { serveHttp } from '../../../src/http/server.ts'
+import { heapGrowth, heapUsed } from '../../heap-used.ts'
 import { until } from '../sse-client.ts'
 import { countListeners, StreamsFixture } from '../streams-fixture.ts'
 
@@ -22,4 +26,31 @@ test('a thousand clients that disconnect leave nothing in memory', async () => {
   // A leak of a thousand clients would be several MB.
   expect(await heapGrowth(1_000_000, connectAndDisconnect)).toBeLessThan(1_000_000)
   expect([countListeners(fixture.registry), fixture.clock.pending]).toEqual(before)
+})
+
+/** The heap that one more open response takes, together with its client. Bytes. */
+async function heapOfOneWatch(port: number): Promise<number> {
+  const open = async (count: number): Promise<void> => {
+    for (let n = 0; n < count; n++) {
+      const socket = connect(port, '127.0.0.1').on('error', () => undefined)
+      onTestFinished(() => void socket.destroy())
+      socket.write('GET /v1/watch/s HTTP/1.1\r\nHost: localhost\r\n\r\n')
+      expect(String(await once(socket, 'data'))).toContain('200 OK')
+    }
+  }
+  // The first ones also compile code.
+  await open(100)
+  const before = await heapUsed()
+  await open(300)
+  return ((await heapUsed()) - before) / 300
+}
+
+test('a watch holds at most 4 kB more than any open response of Node', async () => {
+  await using fixture = await StreamsFixture.open()
+  await using server = await serveHttp(fixture.registry, { port: 0, requestsPerSecond: 100_000 })
+  const bare = createServer((_, response) => response.write('open')).listen(0, '127.0.0.1')
+  onTestFinished(() => void bare.close())
+  await once(bare, 'listening')
+  const bareBytes = await heapOfOneWatch((bare.address() as AddressInfo).port)
+  expect((await heapOfOneWatch(server.port)) - bareBytes).toBeLessThan(4_000)
 })

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { streamWatch } from '../../../src/http/streams/watch-stream.ts'
+import { sendSnapshots } from '../../../src/http/streams/watch-stream.ts'
 import { Turns } from '../../../src/http/turns.ts'
 
 test('a large snapshot is encoded 250 instances in each turn of the event loop', async () => {
@@ -9,8 +9,8 @@ test('a large snapshot is encoded 250 instances in each turn of the event loop',
   async function* watch() {
     yield await Promise.resolve({ epoch: 'e', revision: 1, instances })
   }
-  const stream = { onClose: () => undefined, send: () => Promise.resolve(), end: () => undefined }
-  streamWatch(watch() as never, stream as never, new Turns(Infinity))
+  const stream = { send: () => Promise.resolve(), end: () => undefined }
+  void sendSnapshots(watch() as never, stream as never, new Turns(Infinity))
   const counts = new Set<number>()
   while (encoded < instances.length) {
     await setImmediate()
