@@ -150,3 +150,14 @@ test('L4 L6: an answer confirms no order that another administrator has released
   deliver(beatOf('c', { writes }), 'c')
   expect(deliver(answerOf('b', nonce))).toBe(0)
 })
+
+test('L3 L6: an order whose shortest time ends during the wait for the answer moves nothing', async () => {
+  const { deliver, clock, registry, events, nonce } = await start()
+  const short = { ...ORDER, version: 3, meta: { spec, at: 1, leftMs: 2_000 } }
+  const long = { ...ORDER, version: 4 }
+  deliver(beatOf('b', { beat: 2, to: 3, writes: [NODE, short] }))
+  deliver(beatOf('b', { beat: 3, to: 4, writes: [NODE, long] }))
+  await clock.advance(3_000)
+  deliver(beatOf('b', { beat: 4, to: 5, writes: [NODE, long, { ...answerWrite(nonce), version: 5 }] }))
+  expect([registry.tracker.list(ANSWER_TOPIC).length, events]).toEqual([1, []])
+})
