@@ -7,7 +7,9 @@ const TASKS_PER_TURN = 32
  */
 export class Turns {
   readonly #maxWaiting: number
-  readonly #waiting = new Set<() => void>()
+  // One `Set` that lives long would keep finished tasks in its earlier tables, until the next full garbage collection.
+  #older = new Set<() => void>()
+  #newer = new Set<() => void>()
   /** Tasks that have run in this turn. */
   #count = 0
 
@@ -18,12 +20,16 @@ export class Turns {
 
   /** Runs the task now, or in a later turn. A function that already waits runs only once. It must not throw. */
   run(task: () => void): void {
-    if (this.#count < TASKS_PER_TURN && this.#waiting.size === 0) {
+    if (this.#count < TASKS_PER_TURN && this.#waiting === 0) {
       this.#start(task)
       return
     }
-    this.#waiting.add(task)
-    if (this.#waiting.size > this.#maxWaiting) this.#startWaiting(1)
+    if (!this.#older.has(task)) this.#newer.add(task)
+    if (this.#waiting > this.#maxWaiting) this.#startWaiting(1)
+  }
+
+  get #waiting(): number {
+    return this.#older.size + this.#newer.size
   }
 
   #start(task: () => void): void {
@@ -33,10 +39,14 @@ export class Turns {
 
   #startWaiting(count: number): void {
     let left = count
-    for (const task of this.#waiting) {
-      if (left-- === 0) return
-      this.#waiting.delete(task)
-      this.#start(task)
+    while (left > 0 && this.#waiting > 0) {
+      if (this.#older.size === 0) [this.#older, this.#newer] = [this.#newer, new Set()]
+      const tasks = this.#older
+      for (const task of tasks) {
+        if (left-- === 0) return
+        tasks.delete(task)
+        this.#start(task)
+      }
     }
   }
 

@@ -23,3 +23,15 @@ test('a burst runs in order, 32 tasks in each turn, and a later task runs at onc
 test('no more tasks wait than the limit', () => {
   expect(burst(new Turns(10), 120)).toEqual(upTo(110))
 })
+
+test('a function that waits runs once, and later tasks run after it', async () => {
+  const turns = new Turns(Infinity)
+  const done = burst(turns, 70)
+  const waiting = (): void => void done.push(70)
+  turns.run(waiting)
+  await setImmediate()
+  turns.run(() => done.push(71))
+  turns.run(waiting)
+  await setImmediate()
+  expect(done).toEqual(upTo(72))
+})

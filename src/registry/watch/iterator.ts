@@ -7,7 +7,7 @@ const DONE: Result = Object.freeze({ done: true, value: undefined })
 
 /** Reads a watch for `for await`. */
 export class WatchIterator extends Subscription implements AsyncIterator<Snapshot, undefined> {
-  readonly #asked: ((answer: Result | Promise<Result>) => void)[] = []
+  #asked: ((answer: Result | Promise<Result>) => void)[] = []
   /** The last result to deliver after the end. */
   #parting: (() => Promise<Result>) | undefined
   #ended = false
@@ -21,7 +21,8 @@ export class WatchIterator extends Subscription implements AsyncIterator<Snapsho
     const snapshot = this.#asked.length === 0 ? this.take() : undefined
     if (snapshot !== undefined) return Promise.resolve({ done: false, value: snapshot })
     return new Promise((resolve) => {
-      this.#asked.push(resolve)
+      // `push` would reserve room for 16 more in each of thousands of watches.
+      this.#asked = this.#asked.concat(resolve)
       this.await()
     })
   }
