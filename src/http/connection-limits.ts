@@ -1,4 +1,5 @@
 import type { Server } from 'node:http'
+import type { Socket } from 'node:net'
 import { AddressLimit } from './requests/address-limit.ts'
 
 export interface ConnectionLimits {
@@ -11,13 +12,30 @@ export interface ConnectionLimits {
   readonly idleMs: number
 }
 
-/** Closes connections above the limits at once, and idle ones later. */
-export function limitConnections(server: Server, limits: ConnectionLimits): void {
+/**
+ * Closes connections above the limits at once, and idle ones later. Returns a function that closes all.
+ * `server.closeAllConnections()` would miss those that wait for their turn, and the bare sockets of streams.
+ */
+export function limitConnections(server: Server, limits: ConnectionLimits): () => void {
   server.maxConnections = limits.maxConnections
   server.timeout = limits.idleMs
   const perAddress = new AddressLimit(limits.maxConnectionsPerAddress)
+  const open = new Map<Socket, () => void>()
+
+  function forget(this: Socket): void {
+    open.get(this)?.()
+    open.delete(this)
+  }
+
   server.on('connection', (socket) => {
-    if (perAddress.isReached(socket.remoteAddress)) socket.destroy()
-    else socket.on('close', perAddress.open(socket.remoteAddress))
+    if (perAddress.isReached(socket.remoteAddress)) {
+      socket.destroy()
+      return
+    }
+    open.set(socket, perAddress.open(socket.remoteAddress))
+    socket.on('close', forget)
   })
+  return () => {
+    for (const socket of open.keys()) socket.destroy()
+  }
 }

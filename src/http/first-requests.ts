@@ -1,7 +1,7 @@
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../tracker/ports.ts'
-import { ReadingTurns } from './reading-turns.ts'
+import { followPause, ReadingTurns } from './reading-turns.ts'
 
 /** A new connection that stays silent keeps others waiting for at most this long. */
 const SILENT_MS = 100
@@ -18,6 +18,11 @@ interface Newcomers {
  */
 export function paceFirstRequests(server: Server, clock: Clock): void {
   const byAddress = new Map<string | undefined, Newcomers>()
+  /** A closed socket has no address. */
+  const addresses = new Map<Socket, string | undefined>()
+  // This is the listener of node:http. It adds 2 kB to a connection, so it runs only when the connection has its turn.
+  const startParsing = server.listeners('connection')[0] as (socket: Socket) => void
+  server.off('connection', startParsing)
 
   function advanceLater(newcomers: Newcomers): void {
     if (!newcomers.turns.hasPaused) return
@@ -28,23 +33,35 @@ export function paceFirstRequests(server: Server, clock: Clock): void {
     }, SILENT_MS)
   }
 
-  function leave(address: string | undefined, socket: Socket): void {
+  function leave(this: Socket): void {
+    const address = addresses.get(this)
+    if (!addresses.delete(this)) return
+    this.off('close', leave)
     const newcomers = byAddress.get(address)
-    newcomers?.turns.delete(socket)
+    newcomers?.turns.delete(this)
     if (newcomers?.turns.size !== 0) return
     newcomers.timer?.cancel()
     byAddress.delete(address)
   }
 
+  function admit(this: Socket): void {
+    if (this.destroyed) return
+    this.off('resume', admit).off('pause', followPause).off('error', leave)
+    startParsing.call(server, this)
+    followPause.call(this)
+  }
+
   server.on('connection', (socket) => {
     if (socket.destroyed) return
-    // A closed socket has no address.
-    const { remoteAddress } = socket
-    const newcomers = byAddress.get(remoteAddress) ?? { turns: new ReadingTurns(), timer: undefined }
-    byAddress.set(remoteAddress, newcomers)
+    const address = socket.remoteAddress
+    const newcomers = byAddress.get(address) ?? { turns: new ReadingTurns(), timer: undefined }
+    byAddress.set(address, newcomers)
+    addresses.set(socket, address)
+    socket.on('close', leave)
     newcomers.turns.add(socket)
+    if (newcomers.turns.hasPaused) socket.on('pause', followPause).on('error', leave).on('resume', admit)
+    else startParsing.call(server, socket)
     advanceLater(newcomers)
-    socket.on('close', () => leave(remoteAddress, socket))
   })
-  server.on('request', ({ socket }) => leave(socket.remoteAddress, socket))
+  server.on('request', ({ socket }) => leave.call(socket))
 }

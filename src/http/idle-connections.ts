@@ -38,7 +38,9 @@ export function paceIdleConnections(server: Server): void {
 
   function rest(this: ServerResponse): void {
     const { socket } = this.req
-    if (!socket.destroyed) idle.add(socket)
+    if (socket.destroyed) return
+    if (socket.listenerCount('end', wake) === 0) socket.on('end', wake).on('error', wake).on('close', forget)
+    idle.add(socket)
   }
 
   function forget(this: Socket): void {
@@ -46,7 +48,6 @@ export function paceIdleConnections(server: Server): void {
     paused.delete(this)
   }
 
-  server.on('connection', (socket) => socket.on('end', wake).on('error', wake).on('close', forget))
   server.on('request', ({ socket }, response) => {
     wake.call(socket)
     response.on('finish', rest)

@@ -38,7 +38,10 @@ export interface HttpOptions {
    * `Infinity`: no limit.
    */
   readonly requestsPerSecond?: number | undefined
-  /** Number of event streams open at the same time. Default 1,000. Each one keeps a connection open. */
+  /**
+   * Number of event streams open at the same time. Default 1,000. Each one keeps a connection open. Above the default,
+   * `serveHttp` holds only the socket of a stream, which needs half the memory.
+   */
   readonly maxStreams?: number | undefined
   /**
    * Number of event streams that one remote address may have open. Default: half of `maxStreams`. Behind a proxy, all

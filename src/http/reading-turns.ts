@@ -83,3 +83,21 @@ export class ReadingTurns {
     process.nextTick(() => (this.#paused.has(socket) ? socket.pause() : socket.resume()))
   }
 }
+
+interface Handle {
+  reading: boolean
+  readStart(): void
+  readStop(): void
+}
+
+/**
+ * A listener for `pause` and `resume` of a socket that node:http does not have. It stops and starts reading, as node:http would.
+ * Without it, a paused socket is still read. That is also the result if Node drops the undocumented `_handle`.
+ */
+export function followPause(this: Socket & { readonly _handle?: Handle | null }): void {
+  const handle = this._handle
+  if (!handle || handle.reading !== this.isPaused()) return
+  handle.reading = !handle.reading
+  if (handle.reading) handle.readStart()
+  else handle.readStop()
+}

@@ -13,6 +13,7 @@ import { paceIdleConnections } from './idle-connections.ts'
 import { defaultHosts } from './requests/hosts.ts'
 import { HTTP_DEFAULTS, splitServerOptions } from './options.ts'
 import type { HttpServerOptions, ListenOptions } from './options.ts'
+import { createBareSocketServer } from './streams/bare-sockets.ts'
 import { Turns } from './turns.ts'
 
 /** A running HTTP server for the API of one registry. */
@@ -58,7 +59,11 @@ export async function serveHttp(registry: Registry, options: HttpServerOptions =
   const api = createApi(registry, { ...handlerOptions, hosts })
   // More requests than connections wait only if a client sends several at once.
   const turns = new Turns(listen.maxConnections)
-  const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS }, (request, response) =>
+  const { heartbeatMs = HTTP_DEFAULTS.heartbeatMs, maxStreams = HTTP_DEFAULTS.maxStreams } = handlerOptions
+  // Bare sockets need undocumented parts of Node. So only a server for many streams has them.
+  const create = maxStreams > HTTP_DEFAULTS.maxStreams ? createBareSocketServer : createServer
+  const server: Server = create({ requestTimeout: REQUEST_TIMEOUT_MS })
+  server.on('request', (request, response) =>
     turns.run(() => {
       if (!request.destroyed) api.handle(request, response, undefined)
     }),
@@ -66,9 +71,11 @@ export async function serveHttp(registry: Registry, options: HttpServerOptions =
   server.on('checkContinue', (request, response) =>
     api.handle(request, response, undefined, () => response.writeContinue()),
   )
-  const { heartbeatMs = HTTP_DEFAULTS.heartbeatMs } = handlerOptions
   // Only heartbeats move on a quiet event stream.
-  limitConnections(server, { ...listen, idleMs: 2 * REQUEST_TIMEOUT_MS + heartbeatMs })
+  const closeConnections = limitConnections(server, {
+    ...listen,
+    idleMs: 2 * REQUEST_TIMEOUT_MS + heartbeatMs,
+  })
   paceFirstRequests(server, clock)
   paceIdleConnections(server)
   try {
@@ -77,7 +84,7 @@ export async function serveHttp(registry: Registry, options: HttpServerOptions =
     api.close()
     throw error
   }
-  const listening = new ListeningServer({ registry, api, server, clock })
+  const listening = new ListeningServer({ registry, api, server, clock, closeConnections })
   if (!registry.closed) return listening
   await listening.close()
   throw new RollcallError('ROLLCALL_CLOSED')
@@ -107,6 +114,7 @@ interface Parts {
   readonly api: HttpApi
   readonly server: Server
   readonly clock: Clock
+  readonly closeConnections: () => void
 }
 
 class ListeningServer implements HttpServer {
@@ -135,11 +143,11 @@ class ListeningServer implements HttpServer {
   readonly #closeWithRegistry = (): void => void this.close()
 
   async #close(): Promise<void> {
-    const { registry, api, server, clock } = this.#parts
+    const { registry, api, server, clock, closeConnections } = this.#parts
     registry.tracker.off('close', this.#closeWithRegistry)
     const closed = new Promise<void>((resolve) => server.close(() => resolve()))
     api.close()
-    const timer = clock.setTimer(() => server.closeAllConnections(), CLOSE_GRACE_MS)
+    const timer = clock.setTimer(closeConnections, CLOSE_GRACE_MS)
     await closed
     timer.cancel()
   }

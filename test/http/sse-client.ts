@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { createServer, request as sendRequest } from 'node:http'
 import type { ClientRequest, IncomingMessage, Server } from 'node:http'
 import { Duplex } from 'node:stream'
@@ -144,6 +145,12 @@ export class SseClient {
 
   pause(): void {
     this.response?.pause()
+  }
+
+  /** Pauses when the head arrives. Call it right after `open`. */
+  async pauseAtHead(): Promise<void> {
+    await once(this.#request, 'response')
+    this.pause()
   }
 
   resume(): void {

@@ -41,7 +41,8 @@ export class EventReader {
     this.#isSending = true
     for (let batch = this.#next(); batch !== undefined; batch = this.#next()) {
       this.#position = batch.last
-      await this.#stream.send(batch.bytes)
+      const { bytes } = batch
+      await new Promise<void>((resolve) => this.#stream.send(bytes, resolve))
     }
     this.#isSending = false
     if (this.#isEnding) this.#stream.end()

@@ -1,7 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
 import { COMMON_HEADERS } from '../responses/response.ts'
 import type { Turns } from '../turns.ts'
+import { BareResponse } from './bare-sockets.ts'
 import { CHUNK_BYTES } from './sse.ts'
+import type { StreamBody } from './stream-body.ts'
 
 /** A client that cannot receive this many heartbeats in a row, because it reads nothing, is disconnected. */
 const MAX_MISSED_HEARTBEATS = 2
@@ -19,67 +22,70 @@ const RETRY = 'retry: 1000\n\n'
 /** An empty comment. */
 const HEARTBEAT = ':\n\n'
 
-/** A response that sends server-sent events. It ends when either side closes it, or when the client stops reading. */
-export class EventStream {
-  readonly #request: IncomingMessage
-  readonly #response: ServerResponse
-  #closeListeners: readonly (() => void)[] = []
-  #closed = false
-  #isSending = false
-  #missedHeartbeats = 0
-  /** Continues a `send` that waits for the client. */
-  #resume: (() => void) | undefined
+/** A call of `send` that is in progress. */
+interface Sending {
+  readonly bytes: Buffer
+  readonly done: () => void
+  readonly turns: Turns | undefined
+  /** Start of the next chunk. */
+  at: number
+  waitsForClient: boolean
+}
 
-  constructor(request: IncomingMessage, response: ServerResponse) {
-    this.#request = request
-    this.#response = response
-    // The connection then ends together with the response. Its `close` event also comes when the client disconnects while an
-    // earlier, pipelined response is still being sent.
+/**
+ * A response that sends server-sent events. It ends when either side closes it, or when the client stops reading.
+ *
+ * It has callbacks instead of promises. With thousands of streams, waiting `async` functions make garbage collections long.
+ */
+export class EventStream {
+  readonly socket: Socket
+  readonly #body: StreamBody
+  #closeListeners: readonly ((stream: EventStream) => void)[] = []
+  #closed = false
+  #sending: Sending | undefined
+  #missedHeartbeats = 0
+
+  constructor({ socket }: IncomingMessage, response: ServerResponse) {
+    this.socket = socket
+    // The connection then ends together with the response.
     response.shouldKeepAlive = false
-    request.socket.on('close', this.#end)
-    response.on('drain', this.#onDrain)
     response.cork()
     // Node keeps the head. Unless it is written alone, it stays a chain of 30 strings.
     response.writeHead(200, HEADERS).flushHeaders()
     response.write(RETRY)
     response.uncork()
+    this.#body = response instanceof BareResponse ? response.detach() : response
+    this.#body.on('drain', this.#onDrain)
+    // This event also comes when the client disconnects while an earlier, pipelined response is still being sent.
+    socket.on('close', this.#end)
     // The `close` event has already been emitted.
-    if (request.socket.destroyed) queueMicrotask(this.#end)
+    if (socket.destroyed) queueMicrotask(this.#end)
   }
 
   /** Whether more events can be sent. */
   get isOpen(): boolean {
-    return !this.#closed && !this.#response.writableEnded
+    return !this.#closed && !this.#body.writableEnded
   }
 
   /** The listener is called once, when the connection has ended. */
-  onClose(listener: () => void): void {
+  onClose(listener: (stream: EventStream) => void): void {
     // `push` would reserve room for 16 more in each of thousands of streams.
     this.#closeListeners = this.#closeListeners.concat(listener)
   }
 
   /**
-   * Resolves when the client can receive more, or when the stream has ended. Wait for it before the next call.
-   *
+   * @param done - called when the client can receive more, or when the stream has ended. Wait for it before the next call.
    * @param turns - each chunk waits for its turn, because a fast client takes megabytes without a pause
    */
-  async send(bytes: Buffer, turns?: Turns): Promise<void> {
-    this.#isSending = true
-    for (let at = 0; at < bytes.length && this.isOpen; at += CHUNK_BYTES) {
-      if (turns !== undefined) await new Promise<void>((resolve) => turns.run(resolve))
-      const hasRoom =
-        this.#closed ||
-        this.#response.writableEnded ||
-        this.#response.write(bytes.subarray(at, at + CHUNK_BYTES))
-      if (!hasRoom) await new Promise<void>((resolve) => (this.#resume = resolve))
-    }
-    this.#isSending = false
+  send(bytes: Buffer, done: () => void, turns?: Turns): void {
+    this.#sending = { bytes, done, turns, at: 0, waitsForClient: false }
+    this.#continue(this.#sending)
   }
 
   /** Sends the text, unless the client is still receiving earlier data. So it never interrupts a `send`. Returns whether it did. */
   offer(text: string): boolean {
-    if (!this.isOpen || this.#isSending || this.#response.writableNeedDrain) return false
-    this.#response.write(text)
+    if (!this.isOpen || this.#sending !== undefined || this.#body.writableNeedDrain) return false
+    this.#body.write(text)
     return true
   }
 
@@ -87,20 +93,20 @@ export class EventStream {
   readonly heartbeat = (): void => {
     if (this.offer(HEARTBEAT) || this.#closed) return
     // It waits for its turn, not for the client.
-    if (this.isOpen && !this.#response.writableNeedDrain) return
+    if (this.isOpen && !this.#body.writableNeedDrain) return
     this.#missedHeartbeats++
     if (this.#missedHeartbeats >= MAX_MISSED_HEARTBEATS) this.abort()
   }
 
   /** Ends the stream after everything already written. */
   end(): void {
-    this.#response.end()
+    if (!this.#closed) this.#body.end()
   }
 
   /** Disconnects the client immediately. */
   abort(): void {
     this.#end()
-    const { socket } = this.#request
+    const { socket } = this
     try {
       // A reset makes the operating system discard the unread data. After a normal close it would keep that data.
       socket.resetAndDestroy()
@@ -110,15 +116,32 @@ export class EventStream {
     }
   }
 
+  #continue(sending: Sending): void {
+    sending.waitsForClient = false
+    if (sending.at >= sending.bytes.length || !this.isOpen) {
+      this.#sending = undefined
+      sending.done()
+    } else if (sending.turns === undefined) this.#writeChunk()
+    else sending.turns.run(this.#writeChunk)
+  }
+
+  readonly #writeChunk = (): void => {
+    const sending = this.#sending
+    if (sending === undefined) return
+    const chunk = sending.bytes.subarray(sending.at, (sending.at += CHUNK_BYTES))
+    sending.waitsForClient = this.isOpen && !this.#body.write(chunk)
+    if (!sending.waitsForClient) this.#continue(sending)
+  }
+
   readonly #onDrain = (): void => {
     this.#missedHeartbeats = 0
-    this.#resume?.()
+    if (this.#sending?.waitsForClient === true) this.#continue(this.#sending)
   }
 
   readonly #end = (): void => {
     if (this.#closed) return
     this.#closed = true
-    this.#resume?.()
-    for (const listener of this.#closeListeners) listener()
+    for (const listener of this.#closeListeners) listener(this)
+    if (this.#sending?.waitsForClient === true) this.#continue(this.#sending)
   }
 }

@@ -38,7 +38,8 @@ export class Streams {
   readonly #clock: Clock
   readonly #events: EventBroadcaster
   readonly #status: StatusBroadcaster
-  readonly #streams = new Set<EventStream>()
+  /** Each with the function that stops counting it for its address. */
+  readonly #streams = new Map<EventStream, () => void>()
   readonly #perAddress: AddressLimit
   readonly #watches = new Map<EventStream, AsyncIterator<Snapshot, undefined>>()
   /** The end of a paused connection shows at its next write, or in `makeRoom`. */
@@ -94,7 +95,7 @@ export class Streams {
     if (stream === undefined) return
     const snapshots = watch[Symbol.asyncIterator]()
     this.#watches.set(stream, snapshots)
-    void sendSnapshots(snapshots, stream, this.#turns)
+    sendSnapshots(snapshots, stream, this.#turns)
   }
 
   /**
@@ -140,21 +141,19 @@ export class Streams {
   #open(request: IncomingMessage, response: ServerResponse): EventStream | undefined {
     const ended = this.#perAddress.open(request.socket.remoteAddress)
     const stream = new EventStream(request, response)
-    this.#streams.add(stream)
+    this.#streams.set(stream, ended)
     // The streams of HTTP/2 share their connection.
-    if (request.httpVersionMajor === 1) this.#reading.add(request.socket)
-    stream.onClose(() => {
-      this.#reading.delete(request.socket)
-      ended()
-      this.#remove(stream)
-    })
+    if (request.httpVersionMajor === 1) this.#reading.add(stream.socket)
+    stream.onClose(this.#remove)
     this.#heartbeat ??= this.#startHeartbeat()
     if (request.method !== 'HEAD') return stream
     stream.end()
     return undefined
   }
 
-  #remove(stream: EventStream): void {
+  readonly #remove = (stream: EventStream): void => {
+    this.#reading.delete(stream.socket)
+    this.#streams.get(stream)?.()
     void this.#watches.get(stream)?.return?.()
     this.#watches.delete(stream)
     this.#streams.delete(stream)
@@ -166,7 +165,7 @@ export class Streams {
   #startHeartbeat(): Timer {
     return this.#clock.setTimer(() => {
       this.#heartbeat = this.#startHeartbeat()
-      for (const stream of this.#streams) this.#turns.run(stream.heartbeat)
+      for (const stream of this.#streams.keys()) this.#turns.run(stream.heartbeat)
     }, this.#options.heartbeatMs)
   }
 

@@ -11,19 +11,23 @@ const encodedSnapshots = new WeakMap<Snapshot, Promise<Buffer>>()
 const INSTANCES_PER_TURN = 250
 
 /** Sends snapshots to a client, and then ends the stream. A slow client skips snapshots, but always gets the newest. */
-export async function sendSnapshots(
+export function sendSnapshots(
   snapshots: AsyncIterator<Snapshot, undefined>,
   stream: EventStream,
   turns: Turns,
-): Promise<void> {
-  for (;;) {
-    const { value } = await snapshots.next()
-    if (value === undefined) break
-    let encoded = encodedSnapshots.get(value)
-    if (encoded === undefined) encodedSnapshots.set(value, (encoded = encode(value)))
-    await stream.send(await encoded, turns)
+): void {
+  const next = (): void => void snapshots.next().then(send)
+  const send = ({ value }: IteratorResult<Snapshot, undefined>): void => {
+    if (value === undefined) stream.end()
+    else void encodeOnce(value).then((bytes) => stream.send(bytes, next, turns))
   }
-  stream.end()
+  next()
+}
+
+function encodeOnce(snapshot: Snapshot): Promise<Buffer> {
+  let encoded = encodedSnapshots.get(snapshot)
+  if (encoded === undefined) encodedSnapshots.set(snapshot, (encoded = encode(snapshot)))
+  return encoded
 }
 
 /** A large snapshot takes several turns of the event loop. */

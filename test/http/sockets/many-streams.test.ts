@@ -39,19 +39,25 @@ async function open(limits: { readonly maxStreams?: number; readonly maxStreamsP
   return { registry, url, sockets, watch, watchAll }
 }
 
-test('streams whose clients all go at once are closed in steps', async () => {
-  const { registry, sockets, watchAll } = await open()
-  await watchAll()
-  for (const socket of sockets) socket.resetAndDestroy()
-  let mostInOneTurn = 0
-  for (let left = STREAMS; left > 0;) {
-    await setImmediate()
-    const { readers } = registry.diagnostics().watches
-    mostInOneTurn = Math.max(mostInOneTurn, left - readers)
-    left = readers
-  }
-  expect(mostInOneTurn).toBeLessThanOrEqual(MAX_READING)
-})
+/** Above 1,000, streams have bare sockets. */
+const MAX_STREAMS = [1_000, 1_001]
+
+test.each(MAX_STREAMS)(
+  'up to %i streams whose clients all go at once are closed in steps',
+  async (maxStreams) => {
+    const { registry, sockets, watchAll } = await open({ maxStreams })
+    await watchAll()
+    for (const socket of sockets) socket.resetAndDestroy()
+    let mostInOneTurn = 0
+    for (let left = STREAMS; left > 0;) {
+      await setImmediate()
+      const { readers } = registry.diagnostics().watches
+      mostInOneTurn = Math.max(mostInOneTurn, left - readers)
+      left = readers
+    }
+    expect(mostInOneTurn).toBeLessThanOrEqual(MAX_READING)
+  },
+)
 
 // Other systems limit the queue of a listening socket to less.
 test.runIf(process.platform === 'linux')('a busy server lets 800 clients connect at once', async () => {
@@ -64,10 +70,12 @@ test.runIf(process.platform === 'linux')('a busy server lets 800 clients connect
 })
 
 test.each([
-  ['maxStreams', 'destroy'],
-  ['maxStreamsPerAddress', 'resetAndDestroy'],
-] as const)('at %s, a client gets the place of one that left unnoticed by %s', async (limit, leave) => {
-  const { sockets, watch, watchAll } = await open({ [limit]: STREAMS })
+  [{ maxStreams: STREAMS }, 'destroy'],
+  ...MAX_STREAMS.map(
+    (maxStreams) => [{ maxStreams, maxStreamsPerAddress: STREAMS }, 'resetAndDestroy'] as const,
+  ),
+] as const)('at %j, a client gets the place of one that left unnoticed by %s', async (limits, leave) => {
+  const { sockets, watch, watchAll } = await open(limits)
   await watchAll()
   for (const at of [STREAMS - 1, MAX_READING, STREAMS - 2]) {
     await once(sockets[at]![leave](), 'close')
@@ -95,8 +103,13 @@ describe('many new connections of one address', () => {
     const counts = { requests: 0 }
     const server = createServer(() => counts.requests++)
     paceFirstRequests(server, clock)
+    const accepted: Socket[] = []
+    server.on('connection', (socket) => accepted.push(socket))
     await once(server.listen(0, '127.0.0.1'), 'listening')
-    onTestFinished(() => server.close().closeAllConnections())
+    onTestFinished(() => {
+      server.close()
+      for (const socket of accepted) socket.destroy()
+    })
     const { port } = server.address() as AddressInfo
     const connectFrom = async (localAddress: string): Promise<Socket> => {
       const socket = connect({ port, host: '127.0.0.1', localAddress }).on('error', () => undefined)
@@ -105,7 +118,7 @@ describe('many new connections of one address', () => {
     }
     const sockets: Socket[] = []
     while (sockets.length < STREAMS) sockets.push(await connectFrom('127.0.0.1'))
-    return { clock, counts, sockets, connectFrom }
+    return { clock, counts, sockets, accepted, connectFrom }
   }
 
   const REQUEST = 'GET / HTTP/1.1\r\nHost: localhost\r\n\r\n'
@@ -127,6 +140,16 @@ describe('many new connections of one address', () => {
     expect(counts.requests).toBe(0)
     await clock.advance(100)
     await waitFor(() => expect(counts.requests).toBe(1))
+  })
+
+  test('get no parser before their turn, and none when they are closed before', async () => {
+    const { clock, accepted } = await openPaced()
+    const countParsers = (): number => accepted.filter((socket) => socket.listenerCount('data') > 0).length
+    expect(countParsers()).toBe(MAX_READING)
+    await once(accepted.at(-1)!.destroy(), 'close')
+    await clock.advance(300)
+    await setImmediate()
+    expect(countParsers()).toBe(STREAMS - 1)
   })
 
   test('wait in serveHttp too', async () => {

@@ -1,6 +1,7 @@
 import { createServer } from 'node:http'
 import { expect, test, vi } from 'vitest'
 import { EventStream } from '../../../src/http/streams/event-stream.ts'
+import { Turns } from '../../../src/http/turns.ts'
 import { SseClient, until } from '../sse-client.ts'
 import { settle } from '../../settle.ts'
 
@@ -16,6 +17,9 @@ async function openStream(): Promise<[EventStream, SseClient]> {
 const event = (text: string): Buffer => Buffer.from(`data: ${text}\n\n`)
 const BIG = event('x'.repeat(1_000_000))
 
+const send = (stream: EventStream, bytes: Buffer, turns?: Turns): Promise<void> =>
+  new Promise((resolve) => stream.send(bytes, resolve, turns))
+
 /** Whether the promise is settled after all pending work. */
 async function isSettled(promise: Promise<unknown>): Promise<boolean> {
   let isDone = false
@@ -24,14 +28,14 @@ async function isSettled(promise: Promise<unknown>): Promise<boolean> {
   return isDone
 }
 
-test('send resolves when the client can receive more, and all data arrives in order', async () => {
+test('send is done when the client can receive more, and all data arrives in order', async () => {
   const [stream, reader] = await openStream()
   reader.pause()
-  const sent = stream.send(BIG)
+  const sent = send(stream, BIG)
   expect(await isSettled(sent)).toBe(false)
   reader.resume()
   await sent
-  await stream.send(event('last'))
+  await send(stream, event('last'))
   await until(() => reader.events.length === 2)
   expect(reader.events.map(({ data }) => data.length)).toEqual([1_000_000, 4])
   stream.end()
@@ -39,7 +43,7 @@ test('send resolves when the client can receive more, and all data arrives in or
   expect(reader.response!.complete).toBe(true)
 })
 
-test('send resolves immediately once the client has disconnected or the stream has ended', async () => {
+test('send is done immediately once the client has disconnected or the stream has ended', async () => {
   const ends = [
     (_: EventStream, reader: SseClient) => reader.disconnect(),
     (stream: EventStream) => stream.abort(),
@@ -49,17 +53,29 @@ test('send resolves immediately once the client has disconnected or the stream h
     const closed = vi.fn()
     stream.onClose(closed)
     reader.pause()
-    const sent = stream.send(BIG)
+    const sent = send(stream, BIG)
     expect(await isSettled(sent)).toBe(false)
     expect(stream.isOpen).toBe(true)
     end(stream, reader)
     expect(await isSettled(sent)).toBe(true)
     expect(stream.isOpen).toBe(false)
-    expect(await isSettled(stream.send(BIG))).toBe(true)
+    expect(await isSettled(send(stream, BIG))).toBe(true)
     expect(closed).toHaveBeenCalledOnce()
   }
   const [stream] = await openStream()
   stream.end()
   expect(stream.isOpen).toBe(false)
-  expect(await isSettled(stream.send(BIG))).toBe(true)
+  expect(await isSettled(send(stream, BIG))).toBe(true)
+})
+
+test('a send that waits for its turn is done once, although the stream ends before', async () => {
+  const [stream] = await openStream()
+  const turns = new Turns(Infinity)
+  for (let task = 0; task < 100; task++) turns.run(() => undefined)
+  const done = vi.fn()
+  stream.send(BIG, done, turns)
+  stream.abort()
+  expect(done).not.toHaveBeenCalled()
+  await new Promise<void>((resolve) => turns.run(resolve))
+  expect(done).toHaveBeenCalledOnce()
 })

@@ -9,8 +9,8 @@ test('a large snapshot is encoded 250 instances in each turn of the event loop',
   async function* watch() {
     yield await Promise.resolve({ epoch: 'e', revision: 1, instances })
   }
-  const stream = { send: () => Promise.resolve(), end: () => undefined }
-  void sendSnapshots(watch() as never, stream as never, new Turns(Infinity))
+  const stream = { send: () => undefined, end: () => undefined }
+  sendSnapshots(watch() as never, stream as never, new Turns(Infinity))
   const counts = new Set<number>()
   while (encoded < instances.length) {
     await setImmediate()
