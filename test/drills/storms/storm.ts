@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { existsSync, writeFileSync } from 'node:fs'
+import { setTimeout } from 'node:timers/promises'
 import { bundled } from '../../bundled.ts'
 import { raisePriority } from '../../hosts/lab.ts'
 import { monotonicNow } from '../../processes/child-protocol.ts'
@@ -33,6 +34,8 @@ export interface Storm {
   /** The machines that the storm restarts. All others must lose nothing. */
   readonly victims?: (cluster: Cluster) => readonly Machine[]
   readonly flags?: ClusterOptions['flags']
+  /** How long blocks are still measured after the recovery. Default: 0. */
+  readonly aftermathMs?: number
   /** Starts to measure the blocks of a node. */
   readonly measure: (machine: Machine) => Promise<void>
   /** Builds what the storm will hit. Returns the storm itself, which resolves when the cluster has recovered. */
@@ -40,7 +43,13 @@ export interface Storm {
 }
 
 /** Returns the drill of a storm. It asserts that nothing established is lost, and measures the longest block. */
-export const stormDrill = ({ victims = () => [], flags, measure, prepare }: Storm): Drill => ({
+export const stormDrill = ({
+  victims = () => [],
+  flags,
+  aftermathMs = 0,
+  measure,
+  prepare,
+}: Storm): Drill => ({
   options: flags === undefined ? OPTIONS : { ...OPTIONS, flags },
   async run(cluster) {
     const fleet = new Fleet<CrowdCommands>(await bundled(new URL('./crowd.ts', import.meta.url)))
@@ -52,6 +61,7 @@ export const stormDrill = ({ victims = () => [], flags, measure, prepare }: Stor
       const startedAt = monotonicNow()
       await storm()
       const restoredMs = monotonicNow() - startedAt
+      await setTimeout(aftermathMs)
       await cluster.client.sees('call_served', undefined, monotonicNow())
       const blocks = await Promise.all(cluster.machines.map(({ child }) => child.ask('takeBlocks')))
       for (const machine of others) await assertNothingLost(machine, others, startedAt)

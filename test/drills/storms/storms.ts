@@ -15,6 +15,8 @@ export interface StormSizes {
   readonly watches: number
   /** Options of Node that so many watches need. */
   readonly watchFlags?: readonly string[]
+  /** How long blocks are still measured after the watches have recovered. */
+  readonly aftermathMs?: number
   /** Instances of the large service. */
   readonly instances: number
   readonly leaseMs: number
@@ -49,7 +51,7 @@ export const stormsWith = (sizes: StormSizes, isTimed = false) =>
   })
 
 const storms = (
-  { watches, watchFlags, instances, leaseMs, rounds }: StormSizes,
+  { watches, watchFlags, aftermathMs = 0, instances, leaseMs, rounds }: StormSizes,
   measure: Storm['measure'],
 ) => ({
   /** Two processes with 100 registrations each are killed, and start again. */
@@ -78,6 +80,7 @@ const storms = (
   /** All watches lose their connection and continue. Then the service changes, and each must get the change. */
   'watches-reconnect': stormDrill({
     flags: watchFlags,
+    aftermathMs,
     measure,
     async prepare({ ops, servers }, crowd) {
       await crowd.ask('watch', `${ops.url}/v1/watch/Watched`, watches)
