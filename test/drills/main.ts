@@ -13,7 +13,7 @@ const SIZES = {
   watches: 10_000,
   // As `docs/http.md` says for so many.
   watchFlags: ['--max-semi-space-size=4'],
-  // V8 cleans up with full garbage collections, 8 to 20 s after the storm.
+  // V8 cleans up with full garbage collections, 8 to 20 s after a storm.
   aftermathMs: 25_000,
   instances: 5_000,
   leaseMs: 16_000,

@@ -15,7 +15,7 @@ export interface StormSizes {
   readonly watches: number
   /** Options of Node that so many watches need. */
   readonly watchFlags?: readonly string[]
-  /** How long blocks are still measured after the watches have recovered. */
+  /** How long blocks are still measured after the recovery. Leases would expire in that time, so their storm has none. */
   readonly aftermathMs?: number
   /** Instances of the large service. */
   readonly instances: number
@@ -56,6 +56,7 @@ const storms = (
 ) => ({
   /** Two processes with 100 registrations each are killed, and start again. */
   'fleet-restart': stormDrill({
+    aftermathMs,
     measure,
     victims: ({ servers }) => servers.slice(1),
     async prepare(cluster) {
@@ -96,6 +97,7 @@ const storms = (
 
   /** A node restarts and needs all of a large service. At the same time, new watches ask for all of it. */
   'large-snapshots': stormDrill({
+    aftermathMs,
     measure,
     victims: ({ servers }) => [servers[2]],
     async prepare(cluster, crowd) {
