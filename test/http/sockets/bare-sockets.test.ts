@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { serveHttp, type HttpServerOptions } from '../../../src/http/index.ts'
-import { createBareSocketServer } from '../../../src/http/streams/bare-sockets.ts'
+import { BareResponse, createBareSocketServer } from '../../../src/http/streams/bare-sockets.ts'
 import { EventStream } from '../../../src/http/streams/event-stream.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import { waitFor } from '../../wait-for.ts'
@@ -42,6 +42,27 @@ async function transcript(options: HttpServerOptions, request: string, last: Reg
   await connection.waitForClose()
   return connection.text.replaceAll(/^(Date|id): .*/gm, (line) => '.'.repeat(line.length))
 }
+
+/** Sends a request to a server that does not answer it. */
+async function receive(text: string) {
+  const server = createBareSocketServer({}).listen(0, '127.0.0.1')
+  onTestFinished(() => void server.close())
+  await once(server, 'listening')
+  const connection = send((server.address() as AddressInfo).port, text)
+  const [request, response] = (await once(server, 'request')) as [IncomingMessage, ServerResponse]
+  return { connection, request, response }
+}
+
+test.each([
+  ['/v1/watch/s', true],
+  ['/v1/events', true],
+  ['/v1/events?status=true', true],
+  ['/v1/eventsX', false],
+  ['/v1/services', false],
+])('%s gets a bare socket: %s', async (path, isBare) => {
+  const { response } = await receive(head(`GET ${path} HTTP/1.1`))
+  expect(response instanceof BareResponse).toBe(isBare)
+})
 
 const SNAPSHOT = /event: snapshot[^]*\}\n\n/
 const PROBLEM = /"code":.*\}$/
@@ -99,11 +120,7 @@ describe('a stream on a bare socket', () => {
   })
 
   test('ends at once if its client has gone while the request waited', async () => {
-    const server = createBareSocketServer({}).listen(0, '127.0.0.1')
-    onTestFinished(() => void server.close())
-    await once(server, 'listening')
-    const connection = send((server.address() as AddressInfo).port, WATCH)
-    const [request, response] = (await once(server, 'request')) as [IncomingMessage, ServerResponse]
+    const { connection, request, response } = await receive(WATCH)
     connection.socket.destroy()
     await once(request.socket, 'close')
     const stream = new EventStream(request, response)

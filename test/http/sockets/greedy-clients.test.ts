@@ -1,9 +1,9 @@
 import { once } from 'node:events'
 import { createServer, request as sendRequest } from 'node:http'
 import type { IncomingMessage } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import type { AddressInfo, Socket } from 'node:net'
 import { json } from 'node:stream/consumers'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { limitConnections } from '../../../src/http/connection-limits.ts'
 import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
 import { GET, RawConnection } from './raw-connection.ts'
@@ -42,6 +42,27 @@ test('a client with 1,000 connections does not prevent another client from conne
   await flood(port, 1_000, '')
   expect(await statusFor('127.0.0.2', '/v1/nodes')).toBe(200)
   await expect(statusFor('127.0.0.1', '/v1/nodes')).rejects.toThrow()
+})
+
+test('a closed connection is forgotten, and frees the place of its address', async () => {
+  const server = createServer((_request, response) => response.end())
+  const closeAll = limitConnections(server, {
+    maxConnections: 9,
+    maxConnectionsPerAddress: 1,
+    idleMs: 60_000,
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  const { port } = server.address() as AddressInfo
+  for (let count = 0; count < 2; count++) {
+    const response = get(port, '/', '127.0.0.1')
+    const [socket] = (await once(server, 'connection')) as [Socket]
+    const [{ statusCode }] = await Promise.all([response, once(socket, 'close')])
+    expect(statusCode).toBe(200)
+    const destroy = vi.spyOn(socket, 'destroy')
+    closeAll()
+    expect(destroy).not.toHaveBeenCalled()
+  }
 })
 
 test('a client that requests 1,000 event streams does not prevent another client from opening one', async () => {

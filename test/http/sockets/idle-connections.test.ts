@@ -44,7 +44,7 @@ async function openIdle() {
     socket.on('pause', () => counts.pauses++)
     for (const end of ['end', 'error']) socket.on(end, () => counts.ends++)
   }
-  return { clients, counts }
+  return { clients, served, counts }
 }
 
 /** Waits until a count has risen by `CONNECTIONS`. Returns its largest rise in one turn of the event loop. */
@@ -79,4 +79,12 @@ test('without a burst, no connection is paused', async () => {
   const { clients, counts } = await openIdle()
   for (const client of clients) await ask(client)
   expect(counts.pauses).toBe(0)
+})
+
+test('more requests add no listeners to a connection', async () => {
+  const { clients, served } = await openIdle()
+  const [socket] = served
+  const before = socket!.listenerCount('close')
+  for (let count = 0; count < 5; count++) await ask(clients[0]!)
+  expect(socket!.listenerCount('close')).toBe(before)
 })
