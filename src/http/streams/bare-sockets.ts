@@ -6,7 +6,7 @@ import { hasBody } from '../requests/body.ts'
 import { ChunkedBody, type StreamBody } from './stream-body.ts'
 
 // node:http holds 5 kB for each open response, and a bare socket takes 1 kB. With 10,000 streams, that difference makes a full
-// garbage collection block for up to 150 ms. node:http gives up a connection only for an upgrade. So a stream is marked as one.
+// garbage collection block for more than 50 ms. node:http gives up a connection only for an upgrade, so a stream is marked as one.
 // `request.upgrade` is not in Node's documentation. If Node ignores it one day, streams are ordinary responses again.
 
 const STREAM_PATH = /^\/v1\/(?:watch\/|events(?:\?|$))/

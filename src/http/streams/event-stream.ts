@@ -74,6 +74,8 @@ export class EventStream {
   }
 
   /**
+   * Sends the bytes in chunks, as fast as the client reads them.
+   *
    * @param done - called when the client can receive more, or when the stream has ended. Wait for it before the next call.
    * @param turns - each chunk waits for its turn, because a fast client takes megabytes without a pause
    */
