@@ -121,6 +121,7 @@ class ListeningServer implements HttpServer {
   readonly url: string
   readonly port: number
   readonly #parts: Parts
+  readonly #detach: () => void
   #closing: Promise<void> | undefined
 
   constructor(parts: Parts) {
@@ -128,7 +129,7 @@ class ListeningServer implements HttpServer {
     this.url = `http://${family === 'IPv6' ? `[${address}]` : address}:${port}`
     this.port = port
     this.#parts = parts
-    parts.registry.tracker.once('close', this.#closeWithRegistry)
+    this.#detach = parts.registry.attach({ close: () => this.close() })
   }
 
   close(): Promise<void> {
@@ -140,15 +141,13 @@ class ListeningServer implements HttpServer {
     return this.close()
   }
 
-  readonly #closeWithRegistry = (): void => void this.close()
-
   async #close(): Promise<void> {
-    const { registry, api, server, clock, closeConnections } = this.#parts
-    registry.tracker.off('close', this.#closeWithRegistry)
+    const { api, server, clock, closeConnections } = this.#parts
     const closed = new Promise<void>((resolve) => server.close(() => resolve()))
     api.close()
     const timer = clock.setTimer(closeConnections, CLOSE_GRACE_MS)
     await closed
     timer.cancel()
+    this.#detach()
   }
 }

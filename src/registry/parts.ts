@@ -4,6 +4,7 @@ import { LeverDesk } from './levers/lever-desk.ts'
 import { Doctor } from './doctor/doctor.ts'
 import { Lookups } from './lookup/lookups.ts'
 import type { ResolvedRegistryBehaviour } from './options.ts'
+import { Dependents } from './registration/dependents.ts'
 import { Registrations } from './registration/registrations.ts'
 import { ServiceState, type ServiceStatePorts } from './state/service-state.ts'
 import { Watches } from './watch/watches.ts'
@@ -14,6 +15,7 @@ export interface RegistryParts {
   readonly lookups: Lookups
   readonly watches: Watches
   readonly registrations: Registrations
+  readonly dependents: Dependents
   readonly levers: LeverDesk
   readonly doctor: Doctor
 }
@@ -45,7 +47,7 @@ export function createParts(
   })
   const levers = new LeverDesk({ ...options, ...ports, tracker, services, registrations })
   const doctor = new Doctor(tracker, options.clock, services, levers)
-  return { services, lookups, watches, registrations, levers, doctor }
+  return { services, lookups, watches, registrations, dependents: new Dependents(tracker), levers, doctor }
 }
 
 /** Closes the tracker and all parts. Those who still wait for an instance get `reason`. */

@@ -27,6 +27,7 @@ import type {
 } from './lookup/types.ts'
 import { splitReloadOptions, type ReloadOptions, type ResolvedRegistryBehaviour } from './options.ts'
 import { closeParts, createParts, type RegistryParts } from './parts.ts'
+import type { Dependent } from './registration/dependents.ts'
 import type { RegistrationHandle } from './registration/handle.ts'
 import type { RegisterOptions } from './registration/registrations.ts'
 import { shutDown, type ShutdownOptions } from './registration/shutdown.ts'
@@ -285,11 +286,22 @@ export class Registry extends Emitter<RegistryEvents> {
    * Stops without a lost call: drains every registration (see `RegistrationHandle.drain`), and closes. Keep serving until it
    * resolves. Never rejects; an error of `until` is logged.
    *
+   * It waits for all that closes with the registry: proxies, HTTP servers, registrars and consoles. After the drain, the running
+   * requests of a proxy get `graceMs` of their own.
+   *
    * With `signals`, it starts at the first signal. Afterwards that signal stops the process, unless the program listens for
    * it too. A second signal stops the process at once. Throws `ROLLCALL_INVALID_ARGUMENT`.
    */
   shutdown(options: ShutdownOptions = {}): Promise<void> {
-    return shutDown(this, this.#parts.registrations, options)
+    return shutDown(this, this.#parts, options)
+  }
+
+  /**
+   * @internal Closes `dependent` with this registry, and makes `shutdown` wait for it. Returns a function that ends this:
+   * call it when the dependent has finished closing.
+   */
+  attach(dependent: Dependent): () => void {
+    return this.#parts.dependents.add(dependent)
   }
 
   /** Leaves the cluster and ends every registration. Idempotent. Never rejects. */

@@ -27,8 +27,7 @@ export class Console implements AsyncDisposable {
   readonly #server: Server
   readonly #socketFile: SocketFile
   readonly #sessions: Set<Session>
-  readonly #onRegistryClosed: () => void
-  readonly #registry: Registry
+  readonly #detach: () => void
   #closing: Promise<void> | undefined
 
   /** @internal See `openConsole`. */
@@ -40,12 +39,10 @@ export class Console implements AsyncDisposable {
     sessions: Set<Session>,
   ) {
     this.path = path
-    this.#registry = registry
     this.#server = server
     this.#socketFile = socketFile
     this.#sessions = sessions
-    this.#onRegistryClosed = () => void this.#close('the registry has closed')
-    registry.tracker.once('close', this.#onRegistryClosed)
+    this.#detach = registry.attach({ close: () => this.#close('the registry has closed') })
   }
 
   /** Ends all sessions and deletes the socket. Idempotent, never rejects. */
@@ -63,10 +60,10 @@ export class Console implements AsyncDisposable {
   }
 
   async #shutDown(reason: string): Promise<void> {
-    this.#registry.tracker.off('close', this.#onRegistryClosed)
     this.#server.close()
     for (const session of this.#sessions) session.close(reason)
     await this.#socketFile.remove()
+    this.#detach()
   }
 }
 

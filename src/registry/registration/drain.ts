@@ -20,7 +20,7 @@ export interface DrainOptions {
 }
 
 /** A neighbour learns of a change within 25 ms, a busy one within about 100 ms; `settleMs` leaves room for slower nodes. */
-const DRAIN_DEFAULTS = { graceMs: 10_000, settleMs: 1_000 } as const
+export const DRAIN_DEFAULTS = { graceMs: 10_000, settleMs: 1_000 } as const
 
 /** Lateness of a timer that is normal, ms. */
 const SLACK_MS = 50

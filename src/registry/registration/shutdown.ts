@@ -1,7 +1,8 @@
 import { endProcess, getsSignals, onFirstSignal } from '../../signals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { argumentError, checkOptions } from '../check.ts'
-import { checkDrain, DRAIN_FIELDS, type DrainOptions } from './drain.ts'
+import type { Dependents } from './dependents.ts'
+import { checkDrain, DRAIN_DEFAULTS, DRAIN_FIELDS, type DrainOptions } from './drain.ts'
 import type { Registrations } from './registrations.ts'
 
 export interface ShutdownOptions extends DrainOptions {
@@ -33,27 +34,33 @@ interface Closable {
 /** Drains all registrations, then closes the registry; with `signals`, at the first of them. See `registry.shutdown`. */
 export function shutDown(
   registry: Closable,
-  registrations: Registrations,
+  { registrations, dependents }: { readonly registrations: Registrations; readonly dependents: Dependents },
   options: ShutdownOptions,
 ): Promise<void> {
   const { signals, ...drain } = checkShutdown(options)
   const drainAndClose = async (): Promise<void> => {
     await registrations.drainAll(drain)
+    await dependents.drain(drain.graceMs ?? DRAIN_DEFAULTS.graceMs)
     await registry.close()
+    await dependents.close()
   }
   // A closed registry has nothing to drain. So a signal ends the process by itself.
   if (signals === undefined || registry.tracker.closed) return drainAndClose()
   return new Promise((resolve) => {
+    let hasBegun = false
     const off = onFirstSignal(signals, (signal) => {
+      hasBegun = true
       void drainAndClose().then(() => {
+        off()
         resolve()
         endProcess(signal)
       })
     })
-    // Closed in another way: there is nothing left to wait for.
     registry.tracker.once('close', () => {
+      if (hasBegun) return
+      // Closed in another way: there is nothing left to drain.
       off()
-      resolve()
+      resolve(dependents.close())
     })
   })
 }

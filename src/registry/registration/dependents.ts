@@ -1,0 +1,32 @@
+import type { Tracker } from '../../tracker/tracker.ts'
+
+/** Something that closes with its registry, such as a proxy. Both methods are idempotent, and never reject. */
+export interface Dependent {
+  /** Lets running work end, within `graceMs`. A shutdown calls it while the registry still answers lookups. */
+  readonly drain?: (graceMs: number) => Promise<void>
+  /** Called when the registry has closed. */
+  readonly close: () => Promise<void>
+}
+
+/** All that closes with one registry. */
+export class Dependents {
+  readonly #open = new Set<Dependent>()
+
+  constructor(tracker: Tracker) {
+    tracker.once('close', () => void this.close())
+  }
+
+  /** Returns a function that removes it. */
+  add(dependent: Dependent): () => void {
+    this.#open.add(dependent)
+    return () => void this.#open.delete(dependent)
+  }
+
+  async drain(graceMs: number): Promise<void> {
+    await Promise.all([...this.#open].flatMap(({ drain }) => drain?.(graceMs) ?? []))
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#open].map(({ close }) => close()))
+  }
+}
