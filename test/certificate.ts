@@ -3,13 +3,23 @@ import { copyFile, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { makeFolder } from './console/fixtures.ts'
+import { isProgramMissing } from './programs.ts'
 
-/** Makes a self-signed certificate for 127.0.0.1. Its folder has `key.pem`, `cert.pem`, and `ca.pem` as a copy of that. */
-export async function makeCertificate(): Promise<{ folder: string; cert: Buffer; key: Buffer }> {
+/** `mustSkip` for tests that call `makeCertificate`. */
+export const isOpensslMissing = (skipped: string): boolean => isProgramMissing('openssl', skipped)
+
+/**
+ * Makes a self-signed certificate. Its folder has `key.pem`, `cert.pem`, and `ca.pem` as a copy of that.
+ *
+ * @param names - whom it is for, such as `DNS:mail.example,IP:127.0.0.2`
+ */
+export async function makeCertificate(
+  names = 'IP:127.0.0.1',
+): Promise<{ folder: string; cert: Buffer; key: Buffer }> {
   const folder = await makeFolder()
-  const request =
-    'req -x509 -newkey ed25519 -nodes -keyout key.pem -out cert.pem -subj /CN=test -addext subjectAltName=IP:127.0.0.1'
-  await promisify(execFile)('openssl', request.split(' '), { cwd: folder })
+  // RSA, because the `openssl` of macOS is LibreSSL, whose older versions have no Ed25519.
+  const request = 'req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem -subj /CN=test -addext'
+  await promisify(execFile)('openssl', [...request.split(' '), `subjectAltName=${names}`], { cwd: folder })
   await copyFile(join(folder, 'cert.pem'), join(folder, 'ca.pem'))
   return {
     folder,

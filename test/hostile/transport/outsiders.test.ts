@@ -4,6 +4,7 @@ import { afterEach, expect, test } from 'vitest'
 import { libp2pTransport } from '../../../src/transports/libp2p/index.ts'
 import { endpointOf } from '../../../src/transports/libp2p/dialling/addresses.ts'
 import { CLUSTER } from '../../cluster-name.ts'
+import { isAddressMissing } from '../../loopback.ts'
 import { startStopwatch } from '../../stopwatch.ts'
 import { delay, Recorder, until } from '../../transports/libp2p/harness.ts'
 import { startVictim } from './victim.ts'
@@ -64,7 +65,9 @@ async function timeToJoin(join: readonly string[]): Promise<number> {
 const SILENT = Buffer.alloc(0)
 const HALF_HANDSHAKE = Buffer.alloc(24)
 
-test.each([
+const noOtherAddress = await isAddressMissing('127.0.0.10', 'skipping the floods of connections')
+
+test.skipIf(noOtherAddress).each([
   ['another address, with silent connections', '127.0.0.9', SILENT, 2_000],
   ['another address, with half a handshake', '127.0.0.9', HALF_HANDSHAKE, 2_000],
   // Here the stranger and the member share the limits. Without limits, the member needed more than 15 s.

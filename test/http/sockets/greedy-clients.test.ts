@@ -6,10 +6,14 @@ import { json } from 'node:stream/consumers'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { limitConnections } from '../../../src/http/connection-limits.ts'
 import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
+import { isAddressMissing } from '../../loopback.ts'
 import { GET, RawConnection } from './raw-connection.ts'
 import { useServer } from './server-fixture.ts'
 
 const fixture = useServer()
+const testWithTwoClients = test.skipIf(
+  await isAddressMissing('127.0.0.2', 'skipping the tests with two clients'),
+)
 
 /** Opens connections from 127.0.0.1, sends the text on each, and reads nothing. */
 async function flood(port: number, count: number, text: string): Promise<readonly RawConnection[]> {
@@ -37,12 +41,15 @@ const statusFor = async (localAddress: string, path: string): Promise<number | u
   return response.statusCode
 }
 
-test('a client with 1,000 connections does not prevent another client from connecting', async () => {
-  const { port } = await fixture.serve({ maxConnections: 1_000 })
-  await flood(port, 1_000, '')
-  expect(await statusFor('127.0.0.2', '/v1/nodes')).toBe(200)
-  await expect(statusFor('127.0.0.1', '/v1/nodes')).rejects.toThrow()
-})
+testWithTwoClients(
+  'a client with 1,000 connections does not prevent another client from connecting',
+  async () => {
+    const { port } = await fixture.serve({ maxConnections: 1_000 })
+    await flood(port, 1_000, '')
+    expect(await statusFor('127.0.0.2', '/v1/nodes')).toBe(200)
+    await expect(statusFor('127.0.0.1', '/v1/nodes')).rejects.toThrow()
+  },
+)
 
 test('a closed connection is forgotten, and frees the place of its address', async () => {
   const server = createServer((_request, response) => response.end())
@@ -65,30 +72,36 @@ test('a closed connection is forgotten, and frees the place of its address', asy
   }
 })
 
-test('a client that requests 1,000 event streams does not prevent another client from opening one', async () => {
-  const { port } = await fixture.serve({ maxConnections: 4_000 })
-  await flood(port, 1_000, 'GET /v1/events HTTP/1.1\r\nHost: localhost\r\n\r\n')
-  await expect.poll(() => statusFor('127.0.0.1', '/v1/watch/Mail')).toBe(503)
-  expect(await statusFor('127.0.0.2', '/v1/events')).toBe(200)
-  expect(await json(await get(port, '/v1/events', '127.0.0.1'))).toMatchObject({
-    code: 'ROLLCALL_HTTP_BUSY',
-    detail:
-      'This address has 500 event streams open, which is the limit (see the option maxStreamsPerAddress)',
-  })
-})
+testWithTwoClients(
+  'a client that requests 1,000 event streams does not prevent another client from opening one',
+  async () => {
+    const { port } = await fixture.serve({ maxConnections: 4_000 })
+    await flood(port, 1_000, 'GET /v1/events HTTP/1.1\r\nHost: localhost\r\n\r\n')
+    await expect.poll(() => statusFor('127.0.0.1', '/v1/watch/Mail')).toBe(503)
+    expect(await statusFor('127.0.0.2', '/v1/events')).toBe(200)
+    expect(await json(await get(port, '/v1/events', '127.0.0.1'))).toMatchObject({
+      code: 'ROLLCALL_HTTP_BUSY',
+      detail:
+        'This address has 500 event streams open, which is the limit (see the option maxStreamsPerAddress)',
+    })
+  },
+)
 
-test('a client that does not read long responses does not prevent another client from receiving them', async () => {
-  const { port } = await fixture.serve()
-  const monitor = new Monitor()
-  onTestFinished(() => monitor.close())
-  for (let n = 0; n < 400; n++) {
-    const metadata = { text: 'x'.repeat(15_000) }
-    fixture.registry.register({ name: `Big ${n}`, version: '1.0.0', metadata }, { monitor })
-  }
-  await flood(port, 30, GET)
-  await expect.poll(() => statusFor('127.0.0.1', '/v1/services')).toBe(503)
-  expect(await statusFor('127.0.0.2', '/v1/services')).toBe(200)
-})
+testWithTwoClients(
+  'a client that does not read long responses does not prevent another client from receiving them',
+  async () => {
+    const { port } = await fixture.serve()
+    const monitor = new Monitor()
+    onTestFinished(() => monitor.close())
+    for (let n = 0; n < 400; n++) {
+      const metadata = { text: 'x'.repeat(15_000) }
+      fixture.registry.register({ name: `Big ${n}`, version: '1.0.0', metadata }, { monitor })
+    }
+    await flood(port, 30, GET)
+    await expect.poll(() => statusFor('127.0.0.1', '/v1/services')).toBe(503)
+    expect(await statusFor('127.0.0.2', '/v1/services')).toBe(200)
+  },
+)
 
 test('a connection ends when its client sends requests and reads no responses', async () => {
   const server = createServer((_request, response) => response.end('x'.repeat(15_000)))

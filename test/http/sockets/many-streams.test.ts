@@ -9,10 +9,15 @@ import { serveHttp } from '../../../src/http/server.ts'
 import { MAX_READING } from '../../../src/http/reading-turns.ts'
 import type { Snapshot } from '../../../src/registry/watch/types.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
+import { isAddressMissing } from '../../loopback.ts'
 import { waitFor } from '../../wait-for.ts'
 import { createSingleRegistry } from '../streams-fixture.ts'
 
 const STREAMS = 3 * MAX_READING + 20
+const noSecondAddress = await isAddressMissing(
+  '127.0.0.2',
+  'skipping the tests of streams from two addresses',
+)
 
 /** Starts a server without heartbeats, which would find dead connections too. */
 async function open(limits: { readonly maxStreams?: number; readonly maxStreamsPerAddress?: number } = {}) {
@@ -152,7 +157,7 @@ describe('many new connections of one address', () => {
     expect(countParsers()).toBe(STREAMS - 1)
   })
 
-  test('wait in serveHttp too', async () => {
+  test.skipIf(noSecondAddress)('wait in serveHttp too', async () => {
     const [registry, clock] = [await createSingleRegistry(), new VirtualClock()]
     const { port } = await serveHttp(registry, { port: 0, clock })
     const sockets: Socket[] = []
@@ -178,7 +183,7 @@ describe('many new connections of one address', () => {
     await waitFor(() => expect(waiting.bytesRead).toBeGreaterThan(0))
   })
 
-  test('do not delay another address', async () => {
+  test.skipIf(noSecondAddress)('do not delay another address', async () => {
     const { counts, connectFrom } = await openPaced()
     ;(await connectFrom('127.0.0.2')).write(REQUEST)
     await waitFor(() => expect(counts.requests).toBe(1))
