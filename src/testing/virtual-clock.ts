@@ -1,5 +1,6 @@
 import { toError } from '../errors.ts'
 import type { Clock, Timer } from '../tracker/ports.ts'
+import { withStalls } from '../tracker/time/deadline.ts'
 import { afterPromises } from './after-promises.ts'
 import { TimerHeap, VirtualTimer } from './timer-heap.ts'
 import type { TimerOwner } from './timer-heap.ts'
@@ -117,6 +118,7 @@ export class NodeClock implements Clock, TimerOwner {
 
   constructor(clock: VirtualClock) {
     this.#clock = clock
+    withStalls(this)
   }
 
   now(): number {

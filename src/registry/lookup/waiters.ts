@@ -1,5 +1,6 @@
 import { RollcallError } from '../../errors.ts'
 import type { Clock } from '../../tracker/ports.ts'
+import { setDeadline } from '../../tracker/time/deadline.ts'
 import { argumentError, checkSignal } from '../check.ts'
 import { numberFault } from '../definition/validation.ts'
 import type { Instance } from '../types.ts'
@@ -45,7 +46,7 @@ export class Waiters {
     const timer =
       timeoutMs === undefined
         ? undefined
-        : this.#clock.setTimer(() => reject(timeout(name, timeoutMs, selector)), timeoutMs)
+        : setDeadline(this.#clock, () => reject(timeout(name, timeoutMs, selector)), timeoutMs)
     signal?.addEventListener('abort', abort, { once: true })
     this.#add(name, waiter)
     try {

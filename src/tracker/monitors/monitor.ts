@@ -3,6 +3,7 @@ import { endOf, follow, isFollowable } from './follow.ts'
 import { MonitorState } from './monitor-state.ts'
 import type { CloseListener } from './monitor-state.ts'
 import type { Clock, Timer } from '../ports.ts'
+import { setDeadline } from '../time/deadline.ts'
 import { backgroundClock } from '../time/system.ts'
 import { argumentError, CLOCK_METHODS, checkOption, checkOptions, hasMethods } from '../validation.ts'
 
@@ -142,7 +143,7 @@ export class Monitor implements Disposable {
 
 /**
  * A monitor that closes with the reason `'expired'` unless it is renewed in time. It also expires if nobody keeps a
- * reference to it.
+ * reference to it. Time in which this process is blocked or suspended does not count.
  */
 export class Lease extends Monitor {
   readonly #ms: number
@@ -174,7 +175,7 @@ export class Lease extends Monitor {
   }
 
   #start(ms: number): Timer {
-    return this.#clock.setTimer(() => this.close('expired'), ms)
+    return setDeadline(this.#clock, () => this.close('expired'), ms)
   }
 }
 

@@ -1,4 +1,5 @@
 import type { Clock, Random, Timer } from '../ports.ts'
+import { withStalls } from './deadline.ts'
 
 /** Longest delay of `setTimeout` (2^31 - 1 ms, 24.8 days). With a longer one it fires at once. */
 const MAX_TIMEOUT_MS = 2_147_483_647
@@ -15,12 +16,12 @@ export const systemRandom: Random = { next: () => Math.random() }
 type Adjust = (timer: NodeJS.Timeout | NodeJS.Immediate) => void
 
 function systemClockOf(adjust: Adjust): Clock {
-  return {
+  return withStalls({
     now: () => performance.now(),
     wallNow: () => Date.now(),
     setTimer: (callback, ms) =>
       ms > 0 ? startTimer(callback, ms, adjust) : startImmediate(callback, adjust),
-  }
+  })
 }
 
 /** `setTimeout` waits at least 1 ms, and may fire many timers before anything is read from the network. */
