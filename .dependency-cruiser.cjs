@@ -14,7 +14,7 @@ const only = (from, allowed) => ({
   name: `${from}-imports-only`,
   severity: 'error',
   from: { path: `^src/${from}/` },
-  to: { pathNot: [`^src/${from}/`, '^src/errors\\.ts$', ...allowed] },
+  to: { pathNot: [`^src/${from}/`, '^src/(deprecated|errors)\\.ts$', ...allowed] },
 })
 
 module.exports = {
@@ -28,7 +28,7 @@ module.exports = {
       '^src/version\\.ts$',
       '^(node:)?(events|net|child_process|worker_threads)$',
     ]),
-    only('health', [TOOLS, '^src/tracker/ports\\.ts$', '^(node:)?(events|net)$']),
+    only('health', [TOOLS, '^src/tracker/ports\\.ts$', '^(node:)?(events|https?|net|tls)$']),
     only('registry', [
       '^src/core/',
       '^src/tracker/',
@@ -110,6 +110,7 @@ module.exports = {
       TOOLS,
       '^src/registry/(definition/definition|registration/handle)\\.ts$',
       '^src/health/(types|probes/(http|tcp))\\.ts$',
+      '^src/tracker/(ports|time/.*)\\.ts$',
       '^src/tracker/monitors/monitor\\.ts$',
       '^(node:)?(events|fs|https?|os|path|stream/consumers|timers/promises|util)$',
     ]),

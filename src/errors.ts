@@ -61,7 +61,9 @@ export const ERROR_CODES = {
     'The container engine cannot be reached, or gave an invalid answer. Reported by an event, never thrown. The registrar keeps trying.',
   ROLLCALL_DOCKER_LABEL:
     'The labels of a container describe no valid service. Reported by an event, never thrown.',
-  ROLLCALL_PACKAGE_ABSENT: 'A command needs a package that is not installed.',
+  ROLLCALL_PACKAGE_ABSENT: 'A sub-path or a command needs a package that is not installed.',
+  ROLLCALL_PACKAGE_MISMATCH:
+    'An installed package cannot run on this Node, or lacks an API that rollcall needs.',
   ROLLCALL_CONSOLE_PATH:
     'A console socket cannot use this path: it is too long, its folder does not exist, or another kind of file is there.',
   ROLLCALL_CONSOLE_UNTRUSTED: 'Other users can change the console socket or its folder.',
