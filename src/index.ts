@@ -1,3 +1,6 @@
+import type { LookupResult } from './registry/lookup/types.ts'
+import type { Suspicion } from './tracker/types.ts'
+
 export { createRegistry, createTracker } from './create.ts'
 export type {
   CreateRegistryOptions,
@@ -158,3 +161,8 @@ export type {
 } from './tracker/types.ts'
 export { MESH_DEFAULTS, NODE_DEFAULTS } from './transports/libp2p/options.ts'
 export type { Libp2pTransportOptions, MeshOptions } from './transports/libp2p/options.ts'
+
+/** @deprecated Use `LookupResult`. */
+export type LookupAnswer = LookupResult
+/** @deprecated Use `Suspicion`. */
+export type Doubt = Suspicion

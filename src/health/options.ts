@@ -1,3 +1,4 @@
+import { RENAMED_HEALTH_OPTIONS, withPresentNames } from '../deprecated.ts'
 import { argumentError, checkKeys, isRecord, printValue } from '../tracker/validation.ts'
 import type { Check, HealthOptions, ProbeOptions } from './types.ts'
 
@@ -46,7 +47,8 @@ const PROBE_FIELDS = ['check', ...PROBE_NUMBERS]
 const HEALTH_FIELDS = ['startup', 'liveness', 'readiness', 'capabilities', 'maxRecoveryDelayMs']
 
 /** Fills in the defaults. Throws `ROLLCALL_INVALID_ARGUMENT`, which names the option, the value and the rule. */
-export function resolveHealthOptions(options: HealthOptions): ResolvedHealthOptions {
+export function resolveHealthOptions(given: HealthOptions): ResolvedHealthOptions {
+  const options = withPresentNames(given, RENAMED_HEALTH_OPTIONS)
   checkKeys('The option health', options, HEALTH_FIELDS)
   const {
     startup,

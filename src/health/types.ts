@@ -1,3 +1,5 @@
+import type { DeprecatedHealthOptions } from '../deprecated.ts'
+
 /**
  * Checks once whether something is healthy.
  *
@@ -36,7 +38,7 @@ export interface ProbeOptions {
 }
 
 /** The probes of an instance. A check alone gets the default options. An absent probe counts as passed. */
-export interface HealthOptions {
+export interface HealthOptions extends DeprecatedHealthOptions {
   /**
    * Has the instance started? The other probes wait until it passes. If it fails, the instance ends, and everything else on its
    * monitor. So choose a high `fall`.

@@ -1,5 +1,5 @@
 import { RollcallError } from '../errors.ts'
-import { TRACKER_EVENTS, type TrackerEvents } from '../tracker/types.ts'
+import { TRACKER_EVENTS } from '../tracker/types.ts'
 import type { Registry } from './registry.ts'
 import { REGISTRY_EVENTS, type RegistryEvents } from './events.ts'
 
@@ -14,7 +14,7 @@ const LOCAL_EVENTS: readonly string[] = [
   'service_probed',
 ] satisfies LocalEvent[]
 
-export type ForwardedEvent = Exclude<keyof RegistryEvents | keyof TrackerEvents, LocalEvent>
+export type ForwardedEvent = Exclude<keyof RegistryEvents | (typeof TRACKER_EVENTS)[number], LocalEvent>
 
 /** Events that the console, HTTP and the command pass on. */
 export const FORWARDED_EVENTS = [...REGISTRY_EVENTS, ...TRACKER_EVENTS].filter(

@@ -1,6 +1,7 @@
 import { MAX_REASON_BYTES, type Entry, type NodeId } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import { nameFault } from '../core/name.ts'
+import { addEarlierNames } from '../deprecated.ts'
 import { RollcallError, type RollcallErrorCode } from '../errors.ts'
 import { checkEntryKey, checkMonitor, checkName, checkString, copyMeta, describeKey } from './arguments.ts'
 import type { TrackerDiagnostics } from './diagnostics/diagnostics.ts'
@@ -32,6 +33,14 @@ type SnapshotPartListener = (part: readonly Entry<Json>[], first: Entry<Json>) =
  * All methods that return an array return a new one.
  */
 export class Tracker extends Emitter<TrackerEvents> {
+  static {
+    addEarlierNames(this.prototype, { doubtOf: 'suspicionOf', doubted: 'suspicionCounts' })
+  }
+
+  /** @deprecated Use `suspicionOf`. */
+  declare readonly doubtOf: Tracker['suspicionOf']
+  /** @deprecated Use `suspicionCounts`. */
+  declare readonly doubted: Tracker['suspicionCounts']
   readonly #options: ResolvedTrackerOptions
   readonly #engine: Engine
   readonly #monitoredEntries = new MonitoredEntries((refs, reason) => {
@@ -44,10 +53,10 @@ export class Tracker extends Emitter<TrackerEvents> {
   #closing: Promise<void> | undefined
 
   private constructor(options: ResolvedTrackerOptions) {
-    super(TRACKER_EVENTS)
+    super([...TRACKER_EVENTS, 'node_trusted'])
     this.#options = options
     this.#engine = new Engine(options, {
-      report: (event, ...payload) => this.#events.push(() => this.dispatch(event, ...payload)),
+      report: (event, ...payload) => this.#events.push(() => this.#report(event, payload)),
       snapshotPart: (part, first) => this.#snapshotPartListener(part, first),
       identityConflict: () => this.#closeAfterIdentityConflict(),
     })
@@ -311,6 +320,11 @@ export class Tracker extends Emitter<TrackerEvents> {
   /** Closes the node at the end of a block: `await using tracker = await createTracker(…)`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  #report<Event extends keyof TrackerEvents>(event: Event, payload: TrackerEvents[Event]): void {
+    this.dispatch(event, ...payload)
+    if (event === 'node_recovered') this.dispatch('node_trusted', (payload[0] as { node: NodeInfo }).node)
   }
 
   #remove(refs: readonly number[], reason: string | undefined): void {

@@ -1,12 +1,13 @@
 import type { Entry, NodeId } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import type { DownReason } from '../core/membership.ts'
+import type { DeprecatedNodeFields, DeprecatedTrackerEvents } from '../deprecated.ts'
 import type { RollcallError, RollcallErrorCode } from '../errors.ts'
 
 export type { DownReason }
 
 /** A node as this node sees it. A frozen copy. */
-export interface NodeInfo {
+export interface NodeInfo extends DeprecatedNodeFields<SuspicionReason> {
   readonly id: NodeId
   /** Name, for people. '' until the node has sent it. Two nodes may have one name. */
   readonly name: string
@@ -77,7 +78,7 @@ export type Report = <Event extends keyof TrackerEvents>(
 ) => void
 
 /** Payloads by event name. Events are dispatched after the state has changed, in the order of the changes. */
-export interface TrackerEvents {
+export interface TrackerEvents extends DeprecatedTrackerEvents<NodeInfo> {
   /**
    * Visible entries changed. This includes entries of this node and of the topic `$node`. There is one event per
    * applied frame, and at most one per batch of writes.
@@ -131,7 +132,9 @@ export interface TrackerEvents {
   close: []
 }
 
-/** The names of all tracker events. */
+type PresentEvent = Exclude<keyof TrackerEvents, keyof DeprecatedTrackerEvents<NodeInfo>>
+
+/** The names of all tracker events, without deprecated ones. */
 export const TRACKER_EVENTS = Object.keys({
   diff: true,
   node_up: true,
@@ -148,4 +151,4 @@ export const TRACKER_EVENTS = Object.keys({
   problem: true,
   error: true,
   close: true,
-} satisfies Record<keyof TrackerEvents, true>) as (keyof TrackerEvents)[]
+} satisfies Record<PresentEvent, true>) as PresentEvent[]

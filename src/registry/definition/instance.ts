@@ -1,5 +1,6 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
+import { withDeprecatedInstanceFields } from '../../deprecated.ts'
 import { printValue } from '../../tracker/validation.ts'
 import { isRecord } from '../check.ts'
 import { completeCallOptions, mapValues, NOTHING, SERVICE_DEFAULTS } from './definition.ts'
@@ -89,7 +90,9 @@ export function toInstance(entry: InstanceSource, nodeName: string): Instance {
     capabilities: meta.capabilities ?? NOTHING,
     metadata: metadataOf(meta),
   }
-  return Object.freeze(levers === undefined ? instance : { ...instance, levers })
+  return Object.freeze(
+    withDeprecatedInstanceFields(levers === undefined ? instance : { ...instance, levers }),
+  )
 }
 
 type Functions = NonNullable<ServiceMeta['functions']>

@@ -1,3 +1,4 @@
+import type { DeprecatedWatchFields } from '../../deprecated.ts'
 import type { Instance } from '../types.ts'
 import type { FilterOptions, StaleOptions } from '../lookup/types.ts'
 
@@ -44,7 +45,8 @@ export interface WatchOptions<Service = string> extends FilterOptions<Service>, 
  * The first snapshot arrives at once, then one after each change. A slow reader skips intermediate snapshots, but never the last
  * one. A snapshot arrives after the events of the same change. All changes of one turn of the event loop make one snapshot.
  */
-export interface ServiceWatch<Service = string> extends AsyncIterable<Snapshot<Service>, undefined> {
+export interface ServiceWatch<Service = string>
+  extends AsyncIterable<Snapshot<Service>, undefined>, DeprecatedWatchFields {
   /** The name of the service. */
   readonly service: string
   /**

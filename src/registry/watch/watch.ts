@@ -1,3 +1,4 @@
+import { addEarlierNames } from '../../deprecated.ts'
 import { argumentError, checkOptions, checkSignal, isRecord } from '../check.ts'
 import { FILTER_FIELDS, readQuery, STALE_FIELDS } from '../lookup/query.ts'
 import type { Query } from '../lookup/query.ts'
@@ -27,6 +28,11 @@ export function openWatch<S extends ServiceRef>(
 
 /** See `ServiceWatch`. A watch without readers costs nothing. */
 export class Watch implements ServiceWatch {
+  static {
+    addEarlierNames(this.prototype, { age: 'silentMs' })
+  }
+
+  declare readonly age: number
   readonly #watches: Watches
   readonly #query: Query
   readonly #signal: AbortSignal | undefined
