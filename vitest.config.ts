@@ -11,6 +11,7 @@ const SOCKETS = [
   'test/health/probes/**/*.test.ts',
   'test/hostile/**/*.test.ts',
   'test/processes/**/*.test.ts',
+  'test/released/**/*.test.ts',
   'test/transports/libp2p/**/*.test.ts',
 ]
 /** Tests of processes wait most of the time, so there may be more of them than CPUs. */

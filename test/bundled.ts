@@ -29,7 +29,7 @@ export default function setup(): void {
 }
 
 /** Makes a folder once per run. If several test files need it at the same time, one makes it and the others wait. */
-async function madeOnce(name: string, make: (folder: string) => Promise<void>): Promise<string> {
+export async function madeOnce(name: string, make: (folder: string) => Promise<void>): Promise<string> {
   const folder = join(folderOfRun(), name)
   const unfinished = `${folder}.new`
   while (!existsSync(folder)) {
@@ -92,26 +92,29 @@ export async function bundled(script: URL): Promise<URL> {
   return pathToFileURL(join(folder, `${name}.js`))
 }
 
+/** Builds the package whose source is in `root`, and installs it in the folder `project`. */
+export async function installPackage(root: string, project: string): Promise<void> {
+  const target = join(project, 'node_modules', 'rollcall')
+  const source = join(root, 'package.json')
+  const { exports, bin } = JSON.parse(await readFile(source, 'utf8')) as {
+    exports: Readonly<Record<string, string | { readonly default: string }>>
+    bin: { readonly rollcall: string }
+  }
+  const files = Object.values(exports).flatMap((each) => (typeof each === 'string' ? [] : each.default))
+  const names = [...files, bin.rollcall].map((file) => file.replace(/^\.\/dist\/|\.js$/g, ''))
+  await bundle(
+    Object.fromEntries(names.map((name) => [name, join(root, 'src', `${name}.ts`)])),
+    join(target, 'dist'),
+  )
+  await copyFile(source, join(target, 'package.json'))
+  await writeFile(join(project, 'package.json'), '{"type":"module"}')
+}
+
 /**
  * Returns a folder in which the package `rollcall` is installed, built from this source. Scripts there can import it.
  */
 export const projectWithPackage = (): Promise<string> =>
-  madeOnce('project', async (unfinished) => {
-    const target = join(unfinished, 'node_modules', 'rollcall')
-    const source = join(ROOT, 'package.json')
-    const { exports } = JSON.parse(await readFile(source, 'utf8')) as {
-      exports: Readonly<Record<string, string | { readonly default: string }>>
-    }
-    const names = Object.values(exports)
-      .filter((each) => typeof each !== 'string')
-      .map((each) => each.default.replace(/^\.\/dist\/|\.js$/g, ''))
-    await bundle(
-      Object.fromEntries(names.map((name) => [name, join(ROOT, 'src', `${name}.ts`)])),
-      join(target, 'dist'),
-    )
-    await copyFile(source, join(target, 'package.json'))
-    await writeFile(join(unfinished, 'package.json'), '{"type":"module"}')
-  })
+  madeOnce('project', (unfinished) => installPackage(ROOT, unfinished))
 
 /**
  * Compiles a folder of scripts that import the package `rollcall`, and returns the compiled folder. The scripts keep
