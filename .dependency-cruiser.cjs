@@ -1,7 +1,7 @@
 /** Who may import whom. Type imports count. Run by test/package/layers.test.ts. */
 
 /** Small tools of the tracker that every layer above may use. */
-const TOOLS = '^src/tracker/(emitter|uncaught|validation|time/system)\\.ts$'
+const TOOLS = '^src/tracker/(emitter|uncaught|validation|time/(system|deadline))\\.ts$'
 
 /** What the parts outside the registry may know of it: its public types, and its checks. */
 const REGISTRY_API =
@@ -39,7 +39,7 @@ module.exports = {
     only('transports', [
       '^src/core/',
       '^src/rate-limiter\\.ts$',
-      '^src/tracker/(ports|time/system)\\.ts$',
+      '^src/tracker/(ports|time/(system|deadline))\\.ts$',
       '^node_modules/',
       '^(node:)?(fs|net|dns|os|path|crypto|events|timers)(/promises)?$',
     ]),
@@ -68,9 +68,17 @@ module.exports = {
       '^src/registry/doctor/types\\.ts$',
       '^src/metrics/collect\\.ts$',
       '^node_modules/prom-client/',
-      '^(node:)?(events|fs/promises|fs|net|os|path|readline|repl|stream|string_decoder|util)$',
+      '^(node:)?(events|fs/promises|fs|net|os|path|readline|repl|stream|string_decoder|util|worker_threads)$',
+    ]),
+    only('settings', [
+      TOOLS,
+      '^src/(create-options|profiles)\\.ts$',
+      '^node_modules/@humanwhocodes/momoa/',
+      '^(node:)?(buffer|fs)$',
     ]),
     only('cli', [
+      '^src/settings/',
+      '^src/registry/levers/describe\\.ts$',
       '^src/registry/journal/log-position\\.ts$',
       '^src/registry/levers/types\\.ts$',
       '^src/console/',
@@ -88,7 +96,7 @@ module.exports = {
       REGISTRY_API,
       '^src/registry/(definition/definition|lookup/query|versions/generation-cache)\\.ts$',
       '^node_modules/undici/',
-      '^(node:)?(diagnostics_channel|perf_hooks|stream)$',
+      '^(node:)?(crypto|diagnostics_channel|net|perf_hooks|stream)$',
     ]),
     only('proxy', [
       REGISTRY_API,

@@ -15,6 +15,8 @@ export const ERROR_CODES = {
   ROLLCALL_CLOSED: 'The node is closed or closing.',
   ROLLCALL_WAIT_TIMEOUT: 'No matching instance appeared in time.',
   ROLLCALL_JOIN_TIMEOUT: 'No other node was up within joinTimeoutMs. The node has closed.',
+  ROLLCALL_JOIN_FAILED:
+    'A function in the option join threw, did not answer in time, or returned no valid address. Reported by an event, never thrown. The node calls it again.',
   ROLLCALL_START_FAILED: 'The node could not start, for example because its port is in use.',
   ROLLCALL_STACK_MISMATCH: 'The libp2p node consists of packages whose versions do not work together.',
   ROLLCALL_STACK_LIMITS:
@@ -22,7 +24,8 @@ export const ERROR_CODES = {
   ROLLCALL_IDENTITY_FILE: 'The identity file cannot be read or written, or its content is invalid.',
   ROLLCALL_STATE_FILE:
     'The state file cannot be read or written, or its content is invalid. Reported by an event, never thrown. The node works without the file.',
-  ROLLCALL_IDENTITY_CONFLICT: 'Another running process has the same identity. This node closes.',
+  ROLLCALL_IDENTITY_CONFLICT:
+    'Another running process has the same identity. This node closes. If that process only answers at an address of join, an event reports it, and this node goes on.',
   ROLLCALL_PEER_UNREACHABLE:
     'A peer does not answer. Reported by an event. The node keeps trying to connect.',
   ROLLCALL_PEER_REFUSED:
@@ -55,6 +58,8 @@ export const ERROR_CODES = {
     'A call found instances with a matching version, but none is ready and matches the filters.',
   ROLLCALL_CALL_TIMEOUT: 'The last attempt of a call got no response in time.',
   ROLLCALL_CALL_FAILED: 'The last attempt of a call got no connection, or its connection broke.',
+  ROLLCALL_FETCH_UNSUPPORTED:
+    'The global fetch ignores the option dispatcher, so createFetch cannot call a service with it.',
   ROLLCALL_PROXY_NO_ROUTE: 'Proxy: no route has this host and path.',
   ROLLCALL_PROXY_REQUEST: 'Proxy: the request is invalid, too long or too slow.',
   ROLLCALL_DOCKER_ENGINE:
