@@ -7,6 +7,7 @@ import {
 import { RollcallError } from './errors.ts'
 import { createRegistry as startRegistry } from './registry/create-registry.ts'
 import type { Registry } from './registry/registry.ts'
+import { setDeadline } from './tracker/time/deadline.ts'
 import { systemClock } from './tracker/time/system.ts'
 import { createTracker as startTracker, type Tracker } from './tracker/tracker.ts'
 import type { TrackerEvents } from './tracker/types.ts'
@@ -60,9 +61,13 @@ async function waitForFirstPeer(
   const nodeUp = ({ node }: TrackerEvents['node_up'][0]): void => {
     if (!node.self) settle()
   }
-  const timer = clock.setTimer(() => {
-    settle(new RollcallError('ROLLCALL_JOIN_TIMEOUT', timeoutMessage(tracker, timeoutMs, join)))
-  }, timeoutMs)
+  const timer = setDeadline(
+    clock,
+    () => {
+      settle(new RollcallError('ROLLCALL_JOIN_TIMEOUT', timeoutMessage(tracker, timeoutMs, join)))
+    },
+    timeoutMs,
+  )
   tracker.on('node_up', nodeUp).on('error', settle)
   if (tracker.nodes().some(({ self, status }) => !self && status === 'up')) settle()
 
@@ -77,10 +82,10 @@ async function waitForFirstPeer(
 }
 
 /** Lists each address to join with its last failure. A transport of the caller lists only those that failed. */
-function timeoutMessage(tracker: Tracker, timeoutMs: number, join: string | readonly string[]): string {
+function timeoutMessage(tracker: Tracker, timeoutMs: number, join: unknown): string {
   const failures = new Map(tracker.diagnostics().dials.map(({ where, lastFailure }) => [where, lastFailure]))
-  const addresses = typeof join === 'string' ? [join] : join
-  const places = [...new Set(addresses.length > 0 ? addresses : failures.keys())]
+  const addresses = [join].flat().filter((each) => typeof each === 'string')
+  const places = [...new Set([...addresses, ...failures.keys()])]
   const lines = places.map((where) => `${where} (${failures.get(where) ?? 'no other node has answered'})`)
   return `no other node was up within ${timeoutMs} ms: ${lines.join(', ') || 'no dial has failed'}`
 }

@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { RollcallError } from '../errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Clock } from '../tracker/ports.ts'
+import { setDeadline } from '../tracker/time/deadline.ts'
 import { backgroundClock } from '../tracker/time/system.ts'
 import { limitConnections } from './connection-limits.ts'
 import { paceFirstRequests } from './first-requests.ts'
@@ -107,6 +108,10 @@ async function startListening(server: Server, { host, port }: ListenOptions): Pr
     server.listen({ port, host, backlog: BACKLOG, exclusive: true }, resolve)
   })
   server.removeAllListeners('error')
+  // For example, the process has no file descriptors left. The other connections still work.
+  server.on('error', (error) =>
+    process.emitWarning(`The HTTP API cannot accept a connection: ${error.message}`),
+  )
 }
 
 interface Parts {
@@ -145,7 +150,7 @@ class ListeningServer implements HttpServer {
     const { api, server, clock, closeConnections } = this.#parts
     const closed = new Promise<void>((resolve) => server.close(() => resolve()))
     api.close()
-    const timer = clock.setTimer(closeConnections, CLOSE_GRACE_MS)
+    const timer = setDeadline(clock, closeConnections, CLOSE_GRACE_MS)
     await closed
     timer.cancel()
     this.#detach()

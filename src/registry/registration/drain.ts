@@ -1,11 +1,12 @@
 import type { Clock } from '../../tracker/ports.ts'
+import { setDeadline } from '../../tracker/time/deadline.ts'
 import { sleep } from '../../tracker/time/sleep.ts'
 import { argumentError, checkOptions } from '../check.ts'
 import { MAX_TIMER_MS, numberFault } from '../definition/validation.ts'
 
 /** How an instance, or a whole registry, ends without a lost call. */
 export interface DrainOptions {
-  /** Longest duration of the whole drain, ms. Default 10,000. */
+  /** Longest duration of the whole drain, ms. Time in which this process is blocked does not count. Default 10,000. */
   readonly graceMs?: number | undefined
   /**
    * Time for other nodes to learn of it, before `until` is called, ms. It starts again when this process was blocked meanwhile.
@@ -51,10 +52,14 @@ export async function untilDrained(
   const { signal } = bound
   const abort = (): void => bound.abort()
   let isLate = false
-  const timer = clock.setTimer(() => {
-    isLate = true
-    abort()
-  }, graceMs)
+  const timer = setDeadline(
+    clock,
+    () => {
+      isLate = true
+      abort()
+    },
+    graceMs,
+  )
   over.addEventListener('abort', abort)
   if (over.aborted) abort()
   const atBound = new Promise<void>((resolve) => {
