@@ -4,6 +4,8 @@ import type { NodeId } from '../../../core/frame.ts'
 export interface AccessRules {
   /** The first is used to dial. A peer may use any of them. Empty: no secret. */
   readonly secrets: readonly Uint8Array[]
+  /** Accepted too, and used to dial a peer that refuses the first secret. */
+  readonly fallbackSecrets?: readonly Uint8Array[]
   /** Undefined: every node. */
   readonly allow: ReadonlySet<NodeId> | undefined
 }
@@ -17,8 +19,10 @@ export class Access {
     this.#rules = rules
   }
 
+  /** All secrets that a peer may use. */
   get secrets(): readonly Uint8Array[] {
-    return this.#rules.secrets
+    const { secrets, fallbackSecrets = [] } = this.#rules
+    return [...secrets, ...fallbackSecrets]
   }
 
   get rules(): AccessRules {
@@ -30,8 +34,9 @@ export class Access {
     return this.#version
   }
 
+  /** New secrets also end the fallback secrets. */
   change(rules: Partial<AccessRules>): void {
-    this.#rules = { ...this.#rules, ...rules }
+    this.#rules = { ...this.#rules, ...(rules.secrets && { fallbackSecrets: [] }), ...rules }
     this.#version++
   }
 

@@ -11,7 +11,10 @@ const hash = (prefix: string, data: string | Uint8Array, digits: number): string
   createHash('sha256').update(`rollcall ${prefix}\n`).update(data).digest('hex').slice(0, digits)
 
 /** Fingerprints of the rules. The node itself counts as allowed, because its list may leave it out. */
-export const fingerprintsOf = ({ secrets, allow }: AccessRules, self: NodeId): AccessFingerprints => ({
-  secrets: secrets.map((secret) => hash('secret', secret, SECRET_DIGITS)),
+export const fingerprintsOf = (
+  { secrets, fallbackSecrets = [], allow }: AccessRules,
+  self: NodeId,
+): AccessFingerprints => ({
+  secrets: [...secrets, ...fallbackSecrets].map((secret) => hash('secret', secret, SECRET_DIGITS)),
   allow: allow && hash('allow', [...new Set([self, ...allow])].sort().join('\n'), LIST_DIGITS),
 })

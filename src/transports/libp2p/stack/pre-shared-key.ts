@@ -57,20 +57,20 @@ async function* checkHello(source: Source, fault: (cause: 'wrong' | 'ended') => 
  * Protects connections with the secret of the cluster, and finds out early why a peer cannot connect. libp2p itself
  * would read random bytes as a length, and wait for that much data until it times out.
  *
- * @param secrets - returns the current secrets. The first is used to dial, and all are accepted. Without any,
- * connections are not protected, but a peer with a secret is still detected.
+ * @param secrets - returns the secrets for a connection. The first is used to dial, and all are accepted. Without
+ * any, connections are not protected, but a peer with a secret is still detected.
  * @param timeoutMs - how long a peer may take to send its random bytes. A flooded peer may let the connection wait.
  */
 export const secretProtector =
   (
-    secrets: () => readonly Uint8Array[],
+    secrets: (connection: RawConnection) => readonly Uint8Array[],
     timeoutMs: number,
     isInbound: (connection: RawConnection) => boolean,
     onMismatch: MismatchListener,
   ): Factory =>
   (components) => ({
     protect: (connection, options) => {
-      const [first, ...others] = secrets().map((secret) =>
+      const [first, ...others] = secrets(connection).map((secret) =>
         preSharedKey({ psk: swarmKey(secret), timeout: timeoutMs })(components),
       )
       if (first === undefined) return detectSecret(onMismatch)(connection, options)

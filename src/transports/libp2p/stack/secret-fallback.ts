@@ -1,0 +1,58 @@
+import { dialFailure } from '../dialling/dial-result.ts'
+import type { Access } from './access.ts'
+import type { ConnectionLike, NodeLike } from './libp2p-node.ts'
+
+/** Addresses remembered at once; the oldest is dropped. Each stays only until a dial to it succeeds. */
+const MAX_ADDRESSES = 1_000
+
+/**
+ * Dials again with each fallback secret when a peer refuses the first secret. One connection cannot try several, because
+ * the peer says nothing until it has understood the dialler.
+ */
+export class SecretFallback {
+  readonly #access: Access
+  /** The place of the secret for the next connection to an address. Default: 0. */
+  readonly #turns = new Map<string, number>()
+
+  constructor(access: Access) {
+    this.#access = access
+  }
+
+  /** The secret for a new outbound connection, or none. libp2p does not tell which dial a connection belongs to. */
+  next(remoteAddr: Address): readonly Uint8Array[] {
+    const secrets = this.#secrets()
+    const address = keyOf(remoteAddr)
+    const turn = this.#turns.get(address) ?? 0
+    this.#turns.delete(address)
+    if (turn + 1 < secrets.length) this.#turns.set(address, turn + 1)
+    const [oldest] = this.#turns.keys()
+    if (this.#turns.size > MAX_ADDRESSES && oldest !== undefined) this.#turns.delete(oldest)
+    return turn < secrets.length ? secrets.slice(turn, turn + 1) : secrets.slice(0, 1)
+  }
+
+  /** Makes each dial of the node go through all secrets, within its own time limit. */
+  addTo(node: NodeLike): void {
+    if (this.#secrets().length <= 1) return
+    const dial = node.dial.bind(node)
+    node.dial = async (...target) => {
+      for (let left = this.#secrets().length - 1; ; left--) {
+        try {
+          const connection = await dial(...target)
+          this.#turns.delete(keyOf(connection.remoteAddr))
+          return connection
+        } catch (error) {
+          if (left === 0 || dialFailure(error) !== 'other-secret') throw error
+        }
+      }
+    }
+  }
+
+  #secrets(): readonly Uint8Array[] {
+    const { secrets, fallbackSecrets = [] } = this.#access.rules
+    return [...secrets.slice(0, 1), ...fallbackSecrets]
+  }
+}
+
+type Address = ConnectionLike['remoteAddr']
+
+const keyOf = (address: Address): string => address.toString().replace(/\/p2p\/.*$/, '')
