@@ -1,0 +1,100 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { optionsFromEnv, SECRET_VARIABLES, VARIABLES } from '../../src/settings/environment.ts'
+import { readPage, tableUnder } from '../docs/pages.ts'
+import { fileWith } from './files.ts'
+
+const KEY = '9f86d081884c7d659a2feaa0c55ad015'
+
+test('each variable sets its option', () => {
+  expect(
+    optionsFromEnv({
+      ROLLCALL_NAME: 'billing 1',
+      ROLLCALL_ZONE: 'Zürich',
+      ROLLCALL_CLUSTER: 'shop',
+      ROLLCALL_LISTEN: '0.0.0.0:7400-7407',
+      ROLLCALL_ADVERTISE: '10.0.0.7:7400',
+      ROLLCALL_JOIN: 'dns:rollcall:7400',
+      ROLLCALL_SECRET: KEY,
+      ROLLCALL_PROFILE: 'lan',
+      ROLLCALL_IDENTITY_FILE: 'C:\\My Data\\id',
+      ROLLCALL_STATE_FILE: '/data/a,b',
+    }),
+  ).toStrictEqual({
+    name: 'billing 1',
+    zone: 'Zürich',
+    cluster: 'shop',
+    listen: ['0.0.0.0:7400-7407'],
+    advertise: ['10.0.0.7:7400'],
+    join: ['dns:rollcall:7400'],
+    secret: KEY,
+    profile: 'lan',
+    identityFile: 'C:\\My Data\\id',
+    stateFile: '/data/a,b',
+  })
+})
+
+test('the default is the environment of the process', () => {
+  vi.stubEnv('ROLLCALL_ZONE', 'a')
+  onTestFinished(() => void vi.unstubAllEnvs())
+  expect(optionsFromEnv().zone).toBe('a')
+})
+
+test.each(['', ' ', '""', '\r', undefined])('a variable with the value %j is absent', (value) => {
+  const env = Object.fromEntries(Object.values(VARIABLES).map((name) => [name, value]))
+  expect(optionsFromEnv(env)).toStrictEqual({})
+})
+
+test('the variables of a Kubernetes Service have no effect', () => {
+  const env = {
+    ROLLCALL_PORT: 'tcp://10.96.0.12:7400',
+    ROLLCALL_PORT_7400_TCP_ADDR: '10.96.0.12',
+    ROLLCALL_SERVICE_HOST: '10.96.0.12',
+    ROLLCALL_SERVICE_PORT: '7400',
+    ROLLCALL_JOIN_PORT: 'tcp://10.96.0.13:7400',
+  }
+  expect(optionsFromEnv(env)).toStrictEqual({})
+})
+
+test.each([
+  '[::1]:1,b:2',
+  '[::1]:1, b:2,',
+  '[::1]:1 b:2',
+  '[::1]:1;b:2',
+  '[::1]:1\r\nb:2\r\n',
+  '"[::1]:1,b:2"',
+  '"[::1]:1","b:2"',
+  '["[::1]:1", "b:2"]',
+])('%j is a list', (text) => {
+  expect(optionsFromEnv({ ROLLCALL_JOIN: text }).join).toEqual(['[::1]:1', 'b:2'])
+})
+
+test.each([',', '[]'])('%j is no list', (text) => {
+  expect(optionsFromEnv({ ROLLCALL_LISTEN: text })).toStrictEqual({})
+})
+
+test.each(['lan\r', ' lan ', '"lan"', "'lan'", 'LAN'])('%j is the profile lan', (text) => {
+  expect(optionsFromEnv({ ROLLCALL_PROFILE: text })).toEqual({ profile: 'lan' })
+})
+
+test('the secret can be in a file, also beside an empty variable', () => {
+  const ROLLCALL_SECRET_FILE = fileWith(`# the cluster of the shop\n${KEY}\n`)
+  expect(optionsFromEnv({ ROLLCALL_SECRET_FILE })).toEqual({ secret: KEY })
+  expect(optionsFromEnv({ ROLLCALL_SECRET_FILE, ROLLCALL_SECRET: '' })).toEqual({ secret: KEY })
+})
+
+test.each([
+  [{ ROLLCALL_SECRET: '' }, 'ROLLCALL_SECRET is empty'],
+  [{ ROLLCALL_SECRET_FILE: ' ' }, 'ROLLCALL_SECRET_FILE is empty'],
+  [{ ROLLCALL_SECRET: 'hunter2' }, 'ROLLCALL_SECRET has a secret that is too short'],
+  [{ ROLLCALL_SECRET: '$(CLUSTER_SECRET_KEY)' }, 'ROLLCALL_SECRET has the name of another variable'],
+  [{ ROLLCALL_SECRET: KEY, ROLLCALL_SECRET_FILE: 'f' }, 'ROLLCALL_SECRET and ROLLCALL_SECRET_FILE are both'],
+  [{ ROLLCALL_PROFILE: 'fast' }, 'ROLLCALL_PROFILE must be one of default, local, lan, wan, not "fast"'],
+])('%j is refused', (env, message) => {
+  expect(() => optionsFromEnv(env)).toThrow(message)
+  expect(() => optionsFromEnv(env)).toThrow(expect.objectContaining({ code: 'ROLLCALL_INVALID_OPTION' }))
+})
+
+test('the documentation lists every variable', () => {
+  const listed = tableUnder(readPage('docs/settings.md'), 'Environment variables').map(([name = '']) => name)
+  expect(listed.sort()).toEqual([...Object.values(VARIABLES), ...SECRET_VARIABLES].sort())
+})

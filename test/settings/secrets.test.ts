@@ -1,0 +1,132 @@
+import { createHash } from 'node:crypto'
+import { describe, expect, test } from 'vitest'
+import { readSecretFile, readSecretVariable, type SecretOptions } from '../../src/settings/secrets.ts'
+import { fileWith, SAVED_FORMS } from './files.ts'
+
+const KEY = '9f86d081884c7d659a2feaa0c55ad015'
+const NEXT = '60303ae22b998861bce3b28f33eec1be'
+const COMMENT = '# rollcall cluster secret'
+
+function read(content: string | Uint8Array): SecretOptions & { readonly warnings: string[] } {
+  const warnings: string[] = []
+  return { ...readSecretFile(fileWith(content), (message) => warnings.push(message)), warnings }
+}
+
+describe('a secret file gives the clean secret', () => {
+  test.each(SAVED_FORMS)('saved %s', (_, save) => {
+    expect(read(save(KEY))).toMatchObject({ secret: KEY, warnings: [] })
+    expect(read(save(`#${KEY}`))).toMatchObject({ secret: `#${KEY}`, warnings: [] })
+    const list = read(save(`${COMMENT}\n${KEY}\n${NEXT}`))
+    expect(list).toMatchObject({ secret: [KEY, NEXT], warnings: [] })
+    for (const fallback of list.fallbackSecret ?? [])
+      expect(fallback.replaceAll('\0', '')).toMatch(new RegExp(`${KEY}|${NEXT}`))
+  })
+
+  test.each([
+    `"${KEY}"`,
+    `'${KEY}' `,
+    `“${KEY}”`,
+    `\uFEFF${KEY}`,
+    `${KEY} `,
+    `${KEY} # production`,
+    `"${KEY}"  # production`,
+    `ROLLCALL_SECRET=${KEY}`,
+    `export ROLLCALL_SECRET="${KEY}"`,
+  ])('%j, with the line itself as a fallback', (line) => {
+    expect(read(`${line}\n`)).toEqual({ secret: KEY, fallbackSecret: [line], warnings: [] })
+  })
+
+  test.each([
+    COMMENT,
+    `  ${COMMENT}`,
+    `\uFEFF${COMMENT}`,
+    '#rollcall cluster secret',
+    '########################',
+    '// rollcall cluster secret',
+    '; rollcall cluster secret',
+    `# ${NEXT}`,
+    '#old',
+    ' '.repeat(20),
+  ])('and never the line %j', (line) => {
+    expect(read(`${line}\n${KEY}\n`)).toEqual({ secret: KEY, warnings: [] })
+  })
+
+  test('below a comment in Windows-1252', () => {
+    const content = Buffer.from(`# Schlüssel für Zürich\r\n${KEY}\r\n`, 'latin1')
+    expect(read(content)).toEqual({ secret: KEY, warnings: [] })
+  })
+
+  test.each(['correct horse # battery staple', `${KEY}"`, `${KEY}#1`, `//${KEY}`, `${KEY},${NEXT}`])(
+    '%j stays whole',
+    (secret) => expect(read(`${secret}\n`)).toEqual({ secret, warnings: [] }),
+  )
+})
+
+test.each([
+  [`${COMMENT}\n#${KEY}`, { secret: `#${KEY}` }, []],
+  ['#words-without-a-space', { secret: '#words-without-a-space' }, []],
+  ['#a comment above it\n#words-without-a-space', { secret: '#words-without-a-space' }, ['2, .* a secret']],
+  ['#1 of all pass phrases', { secret: '#1 of all pass phrases' }, ['1, .* a secret']],
+  [`"${COMMENT}"`, { secret: COMMENT, fallbackSecret: [`"${COMMENT}"`] }, []],
+  [`#k8s-production-secret\n${KEY}`, { secret: KEY }, ['1, .* a comment']],
+  [`#${NEXT}\n${KEY}`, { secret: KEY, fallbackSecret: [`#${NEXT}`] }, ['1, .* a secret']],
+  [`#${KEY}\n#${NEXT}`, { secret: [`#${KEY}`, `#${NEXT}`] }, ['1, .* a secret', '2, .* a secret']],
+])('a secret can begin with #: %j', (content, options, warnings) => {
+  expect(read(content)).toEqual({
+    ...options,
+    warnings: warnings.map((pattern): unknown => expect.stringMatching(`line ${pattern}`)),
+  })
+})
+
+test('a file of random bytes keeps the secret that an older agent reads', () => {
+  for (let seed = 0; seed < 300; seed++) {
+    const bytes = createHash('sha256').update(String(seed)).digest()
+    if (bytes.includes('\n')) continue
+    const { secret, fallbackSecret = [], warnings } = read(bytes)
+    expect([secret, ...fallbackSecret]).toContain(bytes.toString())
+    expect(warnings.join()).toContain('line 1, is not UTF-8')
+  }
+})
+
+test('a secret that is long enough only with its quotes stays as it is', () => {
+  expect(read('"fifteen-letters"\n')).toEqual({
+    secret: '"fifteen-letters"',
+    warnings: [expect.stringContaining('the whole line counts')],
+  })
+})
+
+test.each([
+  [`${COMMENT}\n${KEY}\n`, 1],
+  [`${KEY}\n${COMMENT}\n`, 0],
+  [`# short\n${KEY}\n`, 0],
+  [`\uFEFF${KEY}\n`, 0],
+])('%j gives %i warnings about older agents', (content, count) => {
+  const warnings: string[] = []
+  readSecretFile(fileWith(content), expect.unreachable, (message) => warnings.push(message))
+  expect(warnings).toHaveLength(count)
+})
+
+test.each([
+  ['\uFEFF \r\n', 'must not be empty'],
+  [`${COMMENT}\n`, 'has only comments'],
+  [`${KEY}\n\nhunter2\n`, 'line 3, has a secret that is too short: it must have at least 16 bytes, not 7'],
+  ['ROLLCALL_SECRET=\n', 'line 1, has a secret that is too short'],
+])('%j is refused with the file and the cause', (content, fault) => {
+  const path = fileWith(content)
+  const reading = (): unknown => readSecretFile(path, expect.unreachable)
+  expect(reading).toThrow(expect.objectContaining({ code: 'ROLLCALL_CONFIG_FILE' }))
+  expect(reading).toThrow(path)
+  expect(reading).toThrow(fault)
+  expect(reading).not.toThrow(/hunter2|9f86/)
+})
+
+test.each([
+  [KEY, { secret: KEY }],
+  [`#${KEY}`, { secret: `#${KEY}` }],
+  [`${KEY}\n`, { secret: KEY, fallbackSecret: [`${KEY}\n`] }],
+  [`"${KEY}"`, { secret: KEY, fallbackSecret: [`"${KEY}"`] }],
+  [`${KEY}, ${NEXT}`, { secret: [KEY, NEXT] }],
+  ['Kx9$mP2!vL8@qR5&,x7', { secret: 'Kx9$mP2!vL8@qR5&,x7' }],
+])('the variable %j gives %j', (text, options) => {
+  expect(readSecretVariable('ROLLCALL_SECRET', text, expect.unreachable)).toEqual(options)
+})
