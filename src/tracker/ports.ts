@@ -57,6 +57,16 @@ export interface DialState {
   readonly lastFailure: string | undefined
 }
 
+/** An entry of the option `join`. */
+export interface SeedState {
+  /** The address as it was given, or a name for a function. */
+  readonly where: string
+  /** Whether it leads only to this node itself. */
+  readonly isOwn: boolean
+  /** Why the last attempt failed, for people. Undefined if it did not fail. */
+  readonly lastFailure: string | undefined
+}
+
 /**
  * Result of a check whether a node is alive.
  *
@@ -173,6 +183,8 @@ export interface Transport {
   hangUp(peer: NodeId, why: string): void
   /** Addresses and nodes that do not answer, and seeds that have not answered yet. Optional, for diagnosis. */
   dials?(): readonly DialState[]
+  /** What this node was told to join. Optional, for diagnosis. */
+  seeds?(): readonly SeedState[]
   /**
    * Whether anything accepts a connection at an address of the node, even if the node is a neighbour. Changes nothing.
    * Undefined if it cannot be checked now. Never rejects. Optional, for diagnosis.

@@ -3,6 +3,7 @@ import type { Json } from '../../core/json.ts'
 import type { Member, Membership } from '../../core/membership.ts'
 import { NO_HEAD } from '../../core/owner-state.ts'
 import type { Replica } from '../../core/replica.ts'
+import { withDeprecatedNodeFields } from '../../deprecated.ts'
 import type { Suspicions } from '../failure-detection/suspicions.ts'
 import type { Clock } from '../ports.ts'
 import type { NodeInfo } from '../types.ts'
@@ -133,7 +134,7 @@ export class Directory {
     const { name, addresses, zone, library } = this.factsOf(id)
     const { self, status, reason, incarnation, silentMs } = state
     const suspicion = this.#suspicions.of(id)
-    return Object.freeze({
+    const info = {
       id,
       name,
       addresses,
@@ -146,6 +147,7 @@ export class Directory {
       silentMs,
       suspicion,
       entries,
-    })
+    }
+    return Object.freeze(withDeprecatedNodeFields(info, this.#suspicions.isFlapping(id)))
   }
 }

@@ -7,6 +7,7 @@ import type {
   DialState,
   Liveness,
   Random,
+  SeedState,
   Timer,
   Transport,
   TransportEvents,
@@ -191,6 +192,15 @@ export class MemoryTransport implements Transport {
 
   dials(): readonly DialState[] {
     return this.#redialler.dials()
+  }
+
+  seeds(): readonly SeedState[] {
+    const dials = this.dials()
+    return this.#join.map((where) => ({
+      where,
+      isOwn: where === this.address,
+      lastFailure: dials.find((dial) => dial.where === where)?.lastFailure,
+    }))
   }
 
   async checkAddresses(peer: NodeId): Promise<boolean | undefined> {
