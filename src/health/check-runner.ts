@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../tracker/ports.ts'
+import { setDeadline } from '../tracker/time/deadline.ts'
 import type { Check, ProbeRun } from './types.ts'
 
 /** Result of one run. */
@@ -6,7 +7,6 @@ export type CheckResult = Pick<ProbeRun, 'result' | 'error'>
 
 interface Run {
   readonly controller: AbortController
-  readonly endsAt: number
   readonly timer: Timer
   readonly onDone: (result: CheckResult) => void
 }
@@ -16,6 +16,8 @@ interface Run {
  *
  * A call may outlive its run. The next run then waits for that call before it calls the check again. If the call does not
  * settle in time, the next run times out as well. So a check that never settles keeps failing, and calls do not pile up.
+ *
+ * A stall of this process does not count, unless the call of the check itself blocks.
  */
 export class CheckRunner {
   readonly #check: Check
@@ -39,8 +41,7 @@ export class CheckRunner {
   start(onDone: (result: CheckResult) => void): void {
     const run: Run = {
       controller: new AbortController(),
-      endsAt: this.#clock.now() + this.#timeoutMs,
-      timer: this.#clock.setTimer(() => this.#expire(run), this.#timeoutMs),
+      timer: setDeadline(this.#clock, () => this.#expire(run), this.#timeoutMs),
       onDone,
     }
     this.#run = run
@@ -57,15 +58,17 @@ export class CheckRunner {
 
   async #call(run: Run): Promise<void> {
     this.#isCalling = true
-    const result = await this.#settle(run.controller.signal)
+    const calledAt = this.#clock.now()
+    const settling = this.#settle(run.controller.signal)
+    const blockedMs = this.#clock.now() - calledAt
+    const result = await settling
     this.#isCalling = false
     if (this.#run !== run) {
       // The call outlived its run. The current run, if there is one, has waited for it.
       if (this.#run !== undefined) void this.#call(this.#run)
       return
     }
-    // A check that blocks the event loop also delays the timer of its own deadline.
-    if (this.#clock.now() < run.endsAt) this.#end(run, result)
+    if (blockedMs < this.#timeoutMs) this.#end(run, result)
     else this.#expire(run)
   }
 

@@ -1,5 +1,7 @@
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
+import { setDeadline } from '../tracker/time/deadline.ts'
+import { backgroundClock } from '../tracker/time/system.ts'
 import { AddressLimit } from './requests/address-limit.ts'
 
 export interface ConnectionLimits {
@@ -11,6 +13,9 @@ export interface ConnectionLimits {
    */
   readonly idleMs: number
 }
+
+/** Time to read a request that arrived on an idle connection while this process stalled. */
+const LAST_READ_MS = 100
 
 /**
  * Closes connections above the limits at once, and idle ones later. Returns a function that closes all.
@@ -34,6 +39,14 @@ export function limitConnections(server: Server, limits: ConnectionLimits): () =
     }
     open.set(socket, perAddress.open(socket.remoteAddress))
     socket.on('close', forget)
+  })
+  // Without this listener, Node closes the connection at once: after a stall, before it has read the next renewal.
+  server.on('timeout', (socket: Socket) => {
+    const { bytesRead } = socket
+    const closeIfSilent = (): void => {
+      if (socket.bytesRead === bytesRead) socket.destroy()
+    }
+    setDeadline(backgroundClock, closeIfSilent, LAST_READ_MS)
   })
   return () => {
     for (const socket of open.keys()) socket.destroy()

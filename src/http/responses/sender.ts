@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Clock } from '../../tracker/ports.ts'
+import { setDeadline } from '../../tracker/time/deadline.ts'
 import { AddressLimit } from '../requests/address-limit.ts'
 import { hasBody } from '../requests/body.ts'
 import { problem } from './problem.ts'
@@ -62,7 +63,7 @@ export class Sender {
     let isPending = true
     this.#pendingBytes += bytes
     const received = this.#perAddress.open(socket.remoteAddress, bytes)
-    const timer = this.#clock.setTimer(() => socket.destroy(), MAX_PENDING_MS)
+    const timer = setDeadline(this.#clock, () => socket.destroy(), MAX_PENDING_MS)
     const end = (): void => {
       if (!isPending) return
       isPending = false
@@ -87,7 +88,7 @@ export class Sender {
       request.off('end', end).off('close', end)
       response.end()
     }
-    const timer = this.#clock.setTimer(end, LINGER_MS)
+    const timer = setDeadline(this.#clock, end, LINGER_MS)
     if (text !== '') response.write(text)
     request.on('end', end).on('close', end).resume()
   }

@@ -1,5 +1,6 @@
 import { RollcallError, toError } from '../../errors.ts'
 import type { Channel, Clock, Timer } from '../ports.ts'
+import { setDeadline } from '../time/deadline.ts'
 import type { TrafficCounter } from '../diagnostics/traffic-counter.ts'
 
 /**
@@ -105,12 +106,15 @@ export class TimedChannel implements Channel {
     const idleAt = lastProgressAt + this.#timeoutMs
     const what =
       dueAt < idleAt ? `less than ${MIN_RATE} bytes per ms` : `no progress for ${this.#timeoutMs} ms`
-    this.#timeoutTimer = this.#clock.setTimer(
-      () => {
-        if (this.lastProgressAt > lastProgressAt || this.#dueAt > dueAt) this.#startTimeout()
-        else this.abort(new RollcallError('ROLLCALL_SYNC_FAILED', what))
-      },
-      Math.max(0, Math.min(dueAt, idleAt) - this.#clock.now()),
-    )
+    const now = this.#clock.now()
+    const endsAt = Math.max(now, Math.min(dueAt, idleAt))
+    const onExpiry = (): void => {
+      const hasProgress = this.lastProgressAt > lastProgressAt || this.#dueAt > dueAt
+      // A stall of this process must not lower the rate of the peer.
+      this.#dueAt += Math.max(0, this.#clock.now() - endsAt)
+      if (hasProgress) this.#startTimeout()
+      else this.abort(new RollcallError('ROLLCALL_SYNC_FAILED', what))
+    }
+    this.#timeoutTimer = setDeadline(this.#clock, onExpiry, endsAt - now)
   }
 }

@@ -54,6 +54,20 @@ test('aborts a channel that transfers too little, even if it never pauses for ti
   expect(aborts.map(String)).toEqual(['RollcallError: less than 4 bytes per ms'])
 })
 
+test('a stall of this process counts neither as a pause nor against the rate', async () => {
+  const time = new VirtualClock()
+  const clock = time.node()
+  const { channel, aborts } = stubChannel()
+  const timed = new TimedChannel(channel, clock, 1_000, new AbortController().signal, new TrafficCounter())
+  clock.stall(5_000)
+  await time.advance(5_100)
+  for await (const message of timed.messages) expect(message).toHaveLength(1)
+  await time.advance(700)
+  expect(aborts).toEqual([])
+  await time.advance(400)
+  expect(aborts).toHaveLength(1)
+})
+
 test('onIdle calls back once, after the given time without progress', async () => {
   const clock = new VirtualClock()
   const { channel, sends } = stubChannel()

@@ -1,5 +1,7 @@
 import { RollcallError } from '../../../errors.ts'
 import type { Channel } from '../../../tracker/ports.ts'
+import { setDeadline } from '../../../tracker/time/deadline.ts'
+import { systemClock } from '../../../tracker/time/system.ts'
 
 /** In place of a length: the sender has finished. Without it, a dropped connection would look like a clean end. */
 const END_MARK = 0xffff_ffff
@@ -123,14 +125,14 @@ export class FramedChannel implements Channel {
     let reject: (error: Error) => void = () => undefined
     const broke = new Promise<never>((_, onBroken) => (reject = onBroken))
     this.#pending.add(reject)
-    const timer = setTimeout(() => this.#fail(syncError(message)), this.#limits.stallMs)
+    const timer = setDeadline(systemClock, () => this.#fail(syncError(message)), this.#limits.stallMs)
     if (this.#error !== undefined) reject(this.#error)
     try {
       return await Promise.race([work, broke])
     } catch (error) {
       throw this.#fail(error instanceof RollcallError ? error : syncError('the stream broke', error))
     } finally {
-      clearTimeout(timer)
+      timer.cancel()
       this.#pending.delete(reject)
     }
   }
