@@ -8,8 +8,10 @@ import { linkedPath } from './linked-path.ts'
 
 type PrivateKey = ReturnType<typeof privateKeyFromProtobuf>
 
-/** Any right of the group or of others. */
-const OPEN_TO_OTHERS = 0o077
+const READABLE_BY_ALL = 0o004
+const WRITABLE_BY_ALL = 0o002
+/** The group can read or write. */
+const OPEN_TO_GROUP = 0o060
 
 function failed(path: string, what: string, cause: unknown): RollcallError {
   return new RollcallError('ROLLCALL_IDENTITY_FILE', `identity file ${path} ${what}`, { cause })
@@ -17,6 +19,22 @@ function failed(path: string, what: string, cause: unknown): RollcallError {
 
 function codeOf(error: unknown): unknown {
   return error instanceof Error && 'code' in error ? error.code : undefined
+}
+
+/** Only warns where it can: Kubernetes sets the mode at each mount, to 0660 or 0440 with `fsGroup`, and 0644 in a Secret. */
+function checkMode(path: string, mode: number): void {
+  const found = `has mode ${(mode & 0o777).toString(8).padStart(4, '0')}`
+  const fix = `run chmod 600 ${path}`
+  if ((mode & WRITABLE_BY_ALL) !== 0) {
+    throw failed(path, `${found}, so every user can replace the key: ${fix}`, undefined)
+  }
+  if ((mode & (READABLE_BY_ALL | OPEN_TO_GROUP)) === 0) return
+  const who = (mode & READABLE_BY_ALL) === 0 ? 'the users of its group' : 'all users'
+  process.emitWarning(`identity file ${path} ${found}, so ${who} could pretend to be this node: ${fix}`, {
+    type: 'RollcallWarning',
+    code: 'ROLLCALL_IDENTITY_FILE',
+    detail: 'In Kubernetes, the volume sets the mode. Mount it only in the container of this node.',
+  })
 }
 
 async function read(path: string): Promise<PrivateKey | undefined> {
@@ -35,13 +53,7 @@ async function read(path: string): Promise<PrivateKey | undefined> {
     throw failed(path, `cannot be read (${String(codeOf(error))})`, error)
   }
   // Windows has no such modes.
-  if ((mode & OPEN_TO_OTHERS) !== 0 && process.platform !== 'win32') {
-    throw failed(
-      path,
-      `is open to other users, who could pretend to be this node: run chmod 600 ${path}`,
-      undefined,
-    )
-  }
+  if (process.platform !== 'win32') checkMode(path, mode)
   const encoded = text.trim()
   try {
     return privateKeyFromProtobuf(fromString(encoded, 'base64pad'))
@@ -78,7 +90,8 @@ async function write(path: string, key: PrivateKey): Promise<boolean> {
 
 /**
  * Reads the private key stored at `path`. If there is no file, creates a key and stores it with mode 0600.
- * Throws `ROLLCALL_IDENTITY_FILE` when the file cannot be read, written or understood, or when other users can read it.
+ * Throws `ROLLCALL_IDENTITY_FILE` when the file cannot be read, written or understood, or when every user can write it.
+ * Emits a warning of the process when other users can read it.
  */
 export async function loadIdentity(path: string): Promise<PrivateKey> {
   const stored = await read(path)

@@ -1,7 +1,7 @@
 import { chmod, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { libp2pTransport } from '../../../../src/transports/libp2p/index.ts'
 
 describe('the identity file', () => {
@@ -44,10 +44,31 @@ describe('the identity file', () => {
     },
   )
 
-  test('is refused when other users can read it, and the error contains the command that fixes it', async () => {
+  test.each([
+    ['0660', 'a volume with fsGroup', ['the users of its group']],
+    ['0440', 'a Secret with fsGroup', ['the users of its group']],
+    ['0644', 'a Secret', ['all users']],
+    ['0400', 'a Secret with defaultMode', []],
+  ])('works with mode %s, as in %s, and warns if others can read it', async (mode, _where, readers) => {
+    const file = join(directory, `mode-${mode}`)
+    const id = await idOf(file)
+    await chmod(file, mode)
+    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    onTestFinished(() => warn.mockRestore())
+    expect(await idOf(file)).toBe(id)
+    expect((await stat(file)).mode & 0o777).toBe(parseInt(mode, 8))
+    expect(warn.mock.calls).toMatchObject(
+      readers.map((who) => [
+        `identity file ${file} has mode ${mode}, so ${who} could pretend to be this node: run chmod 600 ${file}`,
+        { code: 'ROLLCALL_IDENTITY_FILE' },
+      ]),
+    )
+  })
+
+  test('is refused when every user can write it, and the error contains the command that fixes it', async () => {
     const file = join(directory, 'open')
     await idOf(file)
-    await chmod(file, 0o640)
+    await chmod(file, 0o666)
     await expect(idOf(file)).rejects.toMatchObject({
       code: 'ROLLCALL_IDENTITY_FILE',
       message: expect.stringContaining(`run chmod 600 ${file}`) as string,
