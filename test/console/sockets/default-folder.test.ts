@@ -1,0 +1,98 @@
+import { chmod, chown, lstat, mkdir, readdir, rename, symlink, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import { openConsole } from '../../../src/console/server/console.ts'
+import { connectTo, listSockets } from '../../../src/console/socket-file.ts'
+import { inPrivateFolder } from '../../../src/console/socket-folder.ts'
+import { bundled } from '../../bundled.ts'
+import { waitFor } from '../../wait-for.ts'
+import { makeFolder, runLines, startRegistry } from '../fixtures.ts'
+import { spawnCommand, start } from '../processes.ts'
+
+const UNTRUSTED = { code: 'ROLLCALL_CONSOLE_UNTRUSTED' }
+
+afterEach(() => vi.unstubAllEnvs())
+
+/** Makes a temporary folder of this mode the system's. Returns the default folder in it, which does not exist yet. */
+async function useTemporaryFolder(mode: number): Promise<string> {
+  const temporary = await makeFolder()
+  await chmod(temporary, mode)
+  vi.stubEnv('XDG_RUNTIME_DIR', '')
+  vi.stubEnv('TMPDIR', temporary)
+  return join(temporary, `rollcall-${process.getuid?.()}`)
+}
+
+test('the main thread and each worker thread have their own default path, and the command finds all', async () => {
+  const folder = await useTemporaryFolder(0o700)
+  const script = await bundled(new URL('worker-console.ts', import.meta.url))
+  const { child, out, errors } = start(process.execPath, [fileURLToPath(script)])
+  await waitFor(() => expect(out(), errors()).toBe('open\n'.repeat(3)))
+  const paths = ['-1', '-2', ''].map((thread) => join(folder, `${child.pid}${thread}.sock`))
+  const search = spawnCommand(['nodes'])
+  await search.code
+  for (const path of paths) expect(search.errors()).toContain(path)
+  const names = await Promise.all(paths.map((path) => runLines(path, 'nodes()[0].name\n')))
+  expect(names).toEqual(["'thread-1'\n", "'thread-2'\n", "'thread-0'\n"])
+})
+
+test('a default folder that fsGroup has opened to the group is closed again', async () => {
+  const folder = await useTemporaryFolder(0o700)
+  await mkdir(folder)
+  await chmod(folder, 0o2770)
+  await using console = await openConsole(await startRegistry())
+  expect((await lstat(folder)).mode & 0o777).toBe(0o700)
+  expect(await listSockets()).toEqual([console.path])
+})
+
+describe.runIf(process.platform === 'linux')('in a temporary folder that everybody can change', () => {
+  test.each(['0777', '2777', '2775'])('the default path works with mode %s', async (mode) => {
+    const folder = await useTemporaryFolder(parseInt(mode, 8))
+    const console = await openConsole(await startRegistry())
+    expect(await readdir(folder)).toEqual([`${process.pid}.sock`])
+    const command = spawnCommand(['nodes'])
+    expect(await command.code, command.errors()).toBe(0)
+    expect(command.out()).toContain('billing-1')
+    await console.close()
+    expect(await readdir(folder)).toEqual([])
+  })
+
+  test('work in the default folder stays there when the folder is replaced after its check', async () => {
+    const folder = await useTemporaryFolder(0o777)
+    await mkdir(folder, { mode: 0o700 })
+    await inPrivateFolder(folder, async (safePath) => {
+      await rename(folder, `${folder}.moved`)
+      await mkdir(folder)
+      await writeFile(join(safePath, 'file'), '')
+    })
+    expect([await readdir(`${folder}.moved`), await readdir(folder)]).toEqual([['file'], []])
+  })
+
+  async function expectRefused(path: string): Promise<void> {
+    await expect(openConsole(await startRegistry())).rejects.toMatchObject(UNTRUSTED)
+    await expect(listSockets()).rejects.toMatchObject(UNTRUSTED)
+    await expect(connectTo(path)).rejects.toMatchObject(UNTRUSTED)
+  }
+
+  test('a default folder that everybody can write to is refused', async () => {
+    const folder = await useTemporaryFolder(0o777)
+    await using console = await openConsole(await startRegistry())
+    await chmod(folder, 0o777)
+    await expectRefused(console.path)
+  })
+
+  test('a link in the place of the default folder is refused', async () => {
+    const folder = await useTemporaryFolder(0o777)
+    await using console = await openConsole(await startRegistry())
+    await rename(folder, `${folder}.moved`)
+    await symlink(`${folder}.moved`, folder)
+    await expectRefused(console.path)
+  })
+
+  test.runIf(process.getuid?.() === 0)('a default folder of another user is refused', async () => {
+    const folder = await useTemporaryFolder(0o777)
+    await using console = await openConsole(await startRegistry())
+    await chown(folder, 65_534, 65_534)
+    await expectRefused(console.path)
+  })
+})
