@@ -14,7 +14,7 @@ import { topicOf } from './channels/protocols.ts'
 import { mayDial } from './dialling/address-kind.ts'
 import { advertisable, endpointOf, isLocal, resolveHost, type Endpoint } from './dialling/addresses.ts'
 import { Connections } from './dialling/connections.ts'
-import { LostPeers } from './dialling/lost-peers.ts'
+import { ForgottenPeers } from './dialling/forgotten-peers.ts'
 import { PeerBook } from './dialling/peer-book.ts'
 import { SavedPeers } from './dialling/saved-peers.ts'
 import { Gossip } from './mesh/gossip.ts'
@@ -61,7 +61,7 @@ export class Libp2pTransport implements Transport {
   readonly #reports: ProblemReports
   readonly #gossip: Gossip
   readonly #neighbours: Neighbours
-  readonly #lostPeers: LostPeers
+  readonly #forgotten: ForgottenPeers
   readonly #mesh: Mesh
   readonly #savedPeers: SavedPeers | undefined
   readonly #watchdog: Watchdog
@@ -91,7 +91,7 @@ export class Libp2pTransport implements Transport {
     }
     this.#gossip = this.#createGossip()
     this.#neighbours = this.#createNeighbours()
-    this.#lostPeers = this.#createLostPeers()
+    this.#forgotten = new ForgottenPeers(this.#connections, this.#book, isOwn)
     this.#mesh = this.#createMesh()
     this.#savedPeers = this.#createSavedPeers()
     this.#watchdog = this.#createWatchdog()
@@ -128,15 +128,6 @@ export class Libp2pTransport implements Transport {
     )
   }
 
-  #createLostPeers(): LostPeers {
-    const events = {
-      isConnected: (peer: NodeId) => this.#neighbours.isConnected(peer),
-      dead: (peer: NodeId, reason: 'refused' | 'replaced') => this.#events?.dead(peer, reason),
-      unreachable: (peer: NodeId) => this.#events?.unreachable(peer),
-    }
-    return new LostPeers(this.#connections, this.#book, events, this.#isOwnNode)
-  }
-
   #createMesh(): Mesh {
     return new Mesh(
       {
@@ -148,10 +139,16 @@ export class Libp2pTransport implements Transport {
           if (this.#isOwnNode) adaptToSize(this.#stack.pubsub, isLarge)
         },
         resolveHost,
-        isOwnEndpoint: (endpoint) => this.#connections.isOwnEndpoint(endpoint),
+        isOwnEndpoint: (endpoint) => this.#connections.own.has(endpoint),
         seedResolved: (endpoints) => this.#checkReachable(endpoints),
-        dialFailed: (where, failure, message) => this.#reports.dialFailed(where, failure, message),
-        peerUnreachable: (peer) => void this.#lostPeers.check(peer),
+        dialFailed: (where, failure, message) => {
+          this.#reports.dialFailed(where, failure, message)
+          if (failure === 'other-identity' && this.#book.absenceOf(where) === 'refused')
+            void this.#redial(where)
+        },
+        peerUnreachable: (peer) => {
+          if (this.#book.absenceOf(peer) === undefined) void this.#redial(peer)
+        },
         clearProblems: (where) => this.#reports.clear(where),
       },
       this.#book,
@@ -168,7 +165,7 @@ export class Libp2pTransport implements Transport {
         id: this.id,
         dial: (addresses, timeoutMs) => this.#connections.dial(addresses, timeoutMs),
         isConnected: (peer) => this.#neighbours.isConnected(peer),
-        isOwnEndpoint: (endpoint) => this.#connections.isOwnEndpoint(endpoint),
+        isOwnEndpoint: (endpoint) => this.#connections.own.has(endpoint),
         neighbours: () => this.neighbours(),
         dialFailed: (peer, failure, message) => this.#reports.dialFailed(peer, failure, message),
         fileFailed: (cause, message) => {
@@ -191,7 +188,7 @@ export class Libp2pTransport implements Transport {
       cleanUp: () => {
         if (!this.#isOwnNode) return
         this.#connections.closeDuplicates(this.neighbours())
-        this.#lostPeers.cleanUp()
+        this.#forgotten.cleanUp()
       },
     })
   }
@@ -266,13 +263,12 @@ export class Libp2pTransport implements Transport {
   addresses(): readonly string[] {
     const { advertise } = this.#options
     if (advertise.length > 0) return advertise
-    return advertisable(this.#stack.node.getMultiaddrs().map(String))
+    return advertisable(this.#connections.own.announced())
   }
 
   /** @param source - the node that told the addresses. Each has its own budget of dials. */
   learn(peer: NodeId, addresses: readonly string[], source?: NodeId, waitMs?: number): void {
     if (peer === this.id || this.#isStopping()) return
-    this.#lostPeers.revive(peer)
     this.#book.learn(peer, addresses, source)
     this.#mesh.learn(peer, waitMs)
     this.#savedPeers?.learned()
@@ -282,7 +278,7 @@ export class Libp2pTransport implements Transport {
     this.#savedPeers?.forgotten(peer)
     this.#mesh.forget(peer)
     this.#watchdog.forget(peer)
-    this.#lostPeers.forget(peer)
+    this.#forgotten.forget(peer)
     this.#reports.clear(peer)
   }
 
@@ -388,13 +384,22 @@ export class Libp2pTransport implements Transport {
     const reason = clusters.length === 0 ? undefined : this.#otherClusterReason(clusters)
     this.#mesh.disconnected(peer, wasNeighbour, reason)
     this.#savedPeers?.disconnected(peer)
-    if (wasNeighbour) void this.#lostPeers.check(peer)
-    else this.#lostPeers.forgetStranger(peer)
+    if (wasNeighbour) void this.#redial(peer)
+    else this.#forgotten.forgetStranger(peer)
+  }
+
+  /** Reports what is at the addresses of a lost peer. The tracker judges it. */
+  async #redial(peer: NodeId): Promise<void> {
+    const found = await this.#connections.checkProcess(peer)
+    // A peer that was forgotten meanwhile has left in order.
+    if (this.#neighbours.isConnected(peer) || !this.#book.knows(peer)) return
+    if (found === 'unknown') this.#events?.unreachable(peer)
+    else if (found !== 'alive' && this.#book.noteAbsence(peer, found)) this.#events?.dead(peer, found)
+    this.#forgotten.forgetStranger(peer)
   }
 
   /** A peer became a neighbour. */
   #connected(peer: NodeId): void {
-    this.#lostPeers.revive(peer)
     this.#mesh.connected(peer, this.neighbours().length === 1)
     this.#savedPeers?.connected()
     this.#events?.connected(peer)

@@ -4,17 +4,12 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { NodeId } from '../../../core/frame.ts'
 import type { Liveness } from '../../../tracker/ports.ts'
+import { setDeadline } from '../../../tracker/time/deadline.ts'
+import { systemClock } from '../../../tracker/time/system.ts'
 import { mayDialName } from './address-kind.ts'
-import {
-  endpointOf,
-  isLoopback,
-  multiaddrOf,
-  peerIdOf,
-  resolveHost,
-  withoutPeerId,
-  type Endpoint,
-} from './addresses.ts'
+import { endpointOf, isLoopback, multiaddrOf, peerIdOf, resolveHost } from './addresses.ts'
 import { dialFailure, dialMessage, type DialResult } from './dial-result.ts'
+import { OwnAddresses } from './own-addresses.ts'
 import { checkProcess, isAnyPortOpen } from './tcp-check.ts'
 import type { ConnectionLike } from '../stack/libp2p-node.ts'
 import type { PeerBook } from './peer-book.ts'
@@ -43,17 +38,17 @@ class TimeoutError extends Error {
 
 /** Opens, checks and closes the connections of a libp2p node. `stop` ends everything that is still waiting. */
 export class Connections {
+  readonly own: OwnAddresses
   readonly #stack: CheckedStack
   readonly #book: PeerBook
   readonly #self: NodeId
   readonly #pending = new Set<AbortController>()
-  /** Where this node listens, and what it announces. For one turn of the event loop, because to list it takes 0.1 ms. */
-  #own: ReadonlySet<string> | undefined
   #isStopped = false
 
   constructor(stack: CheckedStack, book: PeerBook) {
     this.#stack = stack
     this.#book = book
+    this.own = new OwnAddresses(stack.node)
     this.#self = stack.node.peerId.toString()
   }
 
@@ -110,7 +105,7 @@ export class Connections {
             signal,
           )
         : []
-    if (!mayDialName(host, found, this.#announcedAddresses()))
+    if (!mayDialName(host, found, this.own.announced()))
       throw new Error(`${host} leads to an address that is special on each machine`)
     // libp2p looks up only the IPv4 addresses of a name in `/dns/`.
     const isOnlyIPv6 = found.length > 0 && found.every((each) => isIPv6(each))
@@ -145,35 +140,17 @@ export class Connections {
     }
   }
 
-  /** The multiaddrs that this node announces, without its id. By default, it announces where it listens. */
-  #announcedAddresses(): readonly string[] {
-    return this.#stack.node.getMultiaddrs().map((address) => withoutPeerId(address.toString()))
-  }
-
-  /** Whether this node listens at the endpoint, or announces it. */
-  isOwnEndpoint(endpoint: Endpoint): boolean {
-    if (this.#own === undefined) {
-      const listening = this.#stack.node.components?.transportManager?.getAddrs?.() ?? []
-      const own = [...this.#announcedAddresses(), ...listening.map(String)].flatMap(
-        (address) => endpointOf(address) ?? [],
-      )
-      this.#own = new Set(own.map(multiaddrOf))
-      setImmediate(() => (this.#own = undefined)).unref()
-    }
-    return this.#own.has(multiaddrOf(endpoint))
-  }
-
   /**
    * Checks whether the process of a disconnected peer lives.
    *
    * @param isCheap - the result is `unknown` if something listens at its addresses. Otherwise this node connects to it.
    */
   checkProcess(peer: NodeId, isCheap = false): Promise<Liveness> {
-    const announced = this.#announcedAddresses()
+    const announced = this.own.announced()
     const onlyLoopback = announced.every((address) => isLoopback(endpointOf(address)?.host ?? ''))
     const endpoints = this.#book
       .conclusiveEndpoints(peer, onlyLoopback)
-      .filter((endpoint) => !this.isOwnEndpoint(endpoint))
+      .filter((endpoint) => !this.own.has(endpoint))
     const until = performance.now() + CHECK_TIMEOUT_MS
     return this.#withTimeout(CHECK_TIMEOUT_MS, (signal) =>
       checkProcess({
@@ -203,7 +180,7 @@ export class Connections {
   async checkAddresses(peer: NodeId): Promise<boolean | undefined> {
     const addresses = this.#book.addresses(peer).length === 0 ? undefined : this.#book.takeAddresses(peer)
     if (addresses === undefined) return undefined
-    const announced = this.#announcedAddresses()
+    const announced = this.own.announced()
     const endpoints = addresses.flatMap((address) => endpointOf(address) ?? [])
     return this.#withTimeout(CHECK_TIMEOUT_MS, (signal) =>
       isAnyPortOpen(endpoints, signal, {
@@ -266,12 +243,12 @@ export class Connections {
     // One for each address of a peer. Node warns above ten.
     setMaxListeners(0, controller.signal)
     if (this.#isStopped) controller.abort()
-    const timer = setTimeout(() => controller.abort(new TimeoutError(timeoutMs)), timeoutMs)
+    const timer = setDeadline(systemClock, () => controller.abort(new TimeoutError(timeoutMs)), timeoutMs)
     this.#pending.add(controller)
     try {
       return await work(controller.signal)
     } finally {
-      clearTimeout(timer)
+      timer.cancel()
       this.#pending.delete(controller)
     }
   }

@@ -27,6 +27,14 @@ const UNREACHABLE_CODES = new Set([
   'EADDRNOTAVAIL',
   'ENOTFOUND',
   'EAI_AGAIN',
+  // This host could not dial, which says nothing about the other one.
+  'EMFILE',
+  'ENFILE',
+  'ENOBUFS',
+  'ENOMEM',
+  'EPERM',
+  'EACCES',
+  'ENETDOWN',
 ])
 const UNREACHABLE_NAMES = new Set(['TimeoutError', 'AbortError', 'NotStartedError'])
 

@@ -1,3 +1,4 @@
+import type { Absence } from '../../../core/dial-verdict.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import { RateLimiter } from '../../../rate-limiter.ts'
 import { systemClock } from '../../../tracker/time/system.ts'
@@ -16,6 +17,8 @@ interface PeerRecord {
   readonly proven: Set<string>
   /** Hosts at the other end of its connections. */
   readonly hosts: Set<string>
+  /** What a dial found in its place, since it was last learned or connected. */
+  absence?: Absence | undefined
 }
 
 /** Addresses kept per peer. A host has a handful of network interfaces. */
@@ -68,6 +71,7 @@ export class PeerBook {
     for (const address of record.learned ?? []) if (!learned.includes(address)) record.proven.delete(address)
     record.learned = learned
     record.source = source
+    record.absence = undefined
   }
 
   /** The peer identified itself with these addresses. */
@@ -78,6 +82,7 @@ export class PeerBook {
   /** A connection to the peer opened. */
   addConnection(connection: ConnectionLike): void {
     const record = this.#record(connection.remotePeer.toString())
+    record.absence = undefined
     const address = withoutPeerId(connection.remoteAddr.toString())
     const endpoint = endpointOf(address)
     if (endpoint === undefined) return
@@ -87,6 +92,19 @@ export class PeerBook {
 
   forget(peer: NodeId): void {
     this.#records.delete(peer)
+  }
+
+  /** What a dial found in the place of the peer. Undefined if it was learned or connected since. */
+  absenceOf(peer: NodeId): Absence | undefined {
+    return this.#records.get(peer)?.absence
+  }
+
+  /** Returns true if this is news about a known peer. */
+  noteAbsence(peer: NodeId, absence: Absence): boolean {
+    const record = this.#records.get(peer)
+    if (record === undefined || record.absence === absence) return false
+    record.absence = absence
+    return true
   }
 
   knows(peer: NodeId): boolean {
