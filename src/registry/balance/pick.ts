@@ -1,3 +1,4 @@
+import { addEarlierNames } from '../../deprecated.ts'
 import { argumentError } from '../check.ts'
 import { incarnationOf } from '../definition/instance.ts'
 import type { Instance } from '../types.ts'
@@ -8,6 +9,11 @@ const isOutcome = (value: unknown): boolean => value === 'ok' || value === 'erro
 
 /** See `ServicePick`. */
 export class AcquiredPick implements ServicePick {
+  static {
+    addEarlierNames(this.prototype, { answer: 'result' })
+  }
+
+  declare readonly answer: LookupResult
   readonly result: LookupResult
   readonly revision: number
   readonly #calls: CallTracker
