@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream'
-import * as undici from 'undici'
-import type { Dispatcher } from 'undici'
-import { LegacyHandler, type LegacyMethods } from './legacy-handler.ts'
+import { Client, util, type Dispatcher } from 'undici'
+import { isCloseAfterUse } from './connections.ts'
+import { LegacyHandler, rawHeadersOf, type LegacyMethods } from './legacy-handler.ts'
 
 type Handler = Dispatcher.DispatchHandler
 type Controller = Dispatcher.DispatchController
@@ -14,6 +14,10 @@ export interface AttemptOwner extends Controller {
   /** The response is complete, or the connection was upgraded with this status. */
   completed(upgradeStatus?: number): void
   failed(why: 'unreachable' | 'reset', error: Error): void
+  /** The instance closed a connection that had served before, and sent no byte of a response. */
+  closedWhileIdle(error: Error): void
+  /** Returns the `Location` that the caller gets for this one. */
+  locationFor(location: string): string
 }
 
 /** A longer body of an unwanted response is not read to its end. Its connection is closed instead. */
@@ -26,8 +30,18 @@ const REQUEST_FAULTS: readonly unknown[] = [
   'UND_ERR_REQ_CONTENT_LENGTH_MISMATCH',
 ]
 
-/** undici 8 has this class, because its own dispatchers no longer accept the old methods. */
-const ACCEPTS_LEGACY = !('Dispatcher1Wrapper' in undici)
+/** Whether undici accepts the old methods. Version 8 does not report an invalid request to them, but throws. */
+function acceptsLegacy(): boolean {
+  const handler: LegacyMethods = { onError: () => undefined }
+  try {
+    new Client('http://localhost').dispatch(undefined as never, handler as Handler)
+    return true
+  } catch {
+    return false
+  }
+}
+
+const ACCEPTS_LEGACY = acceptsLegacy()
 
 /**
  * Returns the handler that a pool gets for one attempt. If the pool and the caller both have the old methods, nothing is
@@ -47,6 +61,8 @@ export abstract class AttemptHandler {
   /** Undefined until there is a connection. */
   #abort: ((reason: Error) => void) | undefined
   #cancelled: Error | undefined
+  /** Undefined until the first byte of a response, and 0 until its status. */
+  #status: number | undefined
   #discardedBytes = 0
   #discardTimer: NodeJS.Timeout | undefined
 
@@ -65,6 +81,10 @@ export abstract class AttemptHandler {
     this.#abort?.(reason)
   }
 
+  onResponseStarted(): void {
+    this.#status = 0
+  }
+
   protected connected(abort: (reason: Error) => void): void {
     this.#abort = abort
     if (this.#cancelled !== undefined) abort(this.#cancelled)
@@ -72,6 +92,7 @@ export abstract class AttemptHandler {
 
   /** Returns the owner, if the caller gets this response. */
   protected responded(status: number, retryAfter: Headers[string]): AttemptOwner | undefined {
+    this.#status = status
     if (status < 200 || this.#owner?.responded(status, retryAfter) !== false) return this.#owner
     // Its body is read, so that the connection can be used again. It has arrived with the headers, as a rule.
     this.#discardTimer = setTimeout(() => this.#stopDiscarding(), 1_000).unref()
@@ -93,10 +114,19 @@ export abstract class AttemptHandler {
   }
 
   protected failed(error: Error & { readonly code?: unknown }): void {
+    // These responses are complete at their headers. undici 7 misses a body if they have a `Content-Length`.
+    if (this.#status === 304 || this.#status === 204) {
+      this.endWithoutBody()
+      return
+    }
     const owner = this.#finish()
     if (REQUEST_FAULTS.includes(error.code)) owner?.abort(error)
-    else owner?.failed(this.isSent ? 'reset' : 'unreachable', error)
+    else if (!this.isSent) owner?.failed('unreachable', error)
+    else if (this.#status === undefined && isCloseAfterUse(error)) owner?.closedWhileIdle(error)
+    else owner?.failed('reset', error)
   }
+
+  protected abstract endWithoutBody(): void
 
   #stopDiscarding(): void {
     this.cancel(new Error('the response is not needed'))
@@ -126,8 +156,11 @@ class ModernAttempt extends AttemptHandler implements Handler {
   onResponseStart({ rawHeaders }: Controller, status: number, headers: Headers, statusText?: string): void {
     const owner = this.responded(status, headers['retry-after'])
     if (owner === undefined) return
-    owner.rawHeaders = rawHeaders ?? null
-    this.#caller.onResponseStart?.(owner, status, headers, statusText)
+    const { location } = headers
+    const passed =
+      typeof location === 'string' ? { ...headers, location: owner.locationFor(location) } : headers
+    owner.rawHeaders = passed === headers ? (rawHeaders ?? null) : rawHeadersOf(passed)
+    this.#caller.onResponseStart?.(owner, status, passed, statusText)
   }
 
   onResponseData(_: Controller, chunk: Buffer): void {
@@ -135,7 +168,7 @@ class ModernAttempt extends AttemptHandler implements Handler {
     if (owner !== undefined) this.#caller.onResponseData?.(owner, chunk)
   }
 
-  onResponseEnd({ rawTrailers }: Controller, trailers: Headers): void {
+  onResponseEnd({ rawTrailers }: Pick<Controller, 'rawTrailers'>, trailers: Headers): void {
     const owner = this.completed()
     if (owner === undefined) return
     owner.rawTrailers = rawTrailers ?? null
@@ -151,6 +184,10 @@ class ModernAttempt extends AttemptHandler implements Handler {
 
   onResponseError(_: Controller, error: Error): void {
     this.failed(error)
+  }
+
+  protected endWithoutBody(): void {
+    this.onResponseEnd({}, {})
   }
 }
 
@@ -168,10 +205,13 @@ class LegacyAttempt extends AttemptHandler implements LegacyMethods {
 
   onHeaders(status: number, rawHeaders: Buffer[], resume: () => void, statusText: string): boolean {
     // Only an error can ask for a retry.
-    const retryAfter = status < 400 ? undefined : undici.util.parseHeaders(rawHeaders)['retry-after']
-    if (this.responded(status, retryAfter) === undefined) return true
+    const retryAfter = status < 400 ? undefined : util.parseHeaders(rawHeaders)['retry-after']
+    const owner = this.responded(status, retryAfter)
+    if (owner === undefined) return true
     this.#caller.legacy.onResponseStarted?.()
-    return this.#caller.legacy.onHeaders?.(status, rawHeaders, resume, statusText) !== false
+    return (
+      this.#caller.legacy.onHeaders?.(status, withLocation(rawHeaders, owner), resume, statusText) !== false
+    )
   }
 
   onData(chunk: Buffer): boolean {
@@ -192,4 +232,18 @@ class LegacyAttempt extends AttemptHandler implements LegacyMethods {
   onError(error: Error): void {
     this.failed(error)
   }
+
+  protected endWithoutBody(): void {
+    this.onComplete([])
+  }
+}
+
+const isLocation = (text: Buffer, at: number): boolean =>
+  at % 2 === 0 && text.length === 8 && text.toString('latin1').toLowerCase() === 'location'
+
+function withLocation(rawHeaders: Buffer[], owner: AttemptOwner): Buffer[] {
+  const at = rawHeaders.findIndex(isLocation) + 1
+  if (at === 0) return rawHeaders
+  const location = owner.locationFor(rawHeaders[at]?.toString('latin1') ?? '')
+  return rawHeaders.with(at, Buffer.from(location, 'latin1'))
 }

@@ -9,6 +9,7 @@ import type { Registry } from '../registry/registry.ts'
 import type { CallOptions, Instance, ServiceRef } from '../registry/types.ts'
 import { CALL_CHANNELS, CallError, type Attempt, type AttemptEnd, type CallEvent } from './attempts.ts'
 import type { CallPlan } from './options.ts'
+import { retryAfterMs } from './retry-after.ts'
 import type { RetryBudget } from './retry-budget.ts'
 
 export interface CallContext {
@@ -34,6 +35,8 @@ interface Running {
   readonly options: CallOptions
   readonly startedAt: number
   status: number | undefined
+  /** Whether a broken connection says nothing about the instance. */
+  isExcused: boolean
 }
 
 const MISSES = {
@@ -55,6 +58,9 @@ const CHANNELS = {
 /** Statuses with which an instance says that it cannot serve, while another one may. */
 const isUnavailable = (status: number): boolean => status >= 502 && status <= 504
 
+/** Errors which say that this process or its machine has run out of something. */
+const SHORTAGES: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOMEM', 'ENOBUFS']
+
 const outcomeOf = (status = 0): CallOutcome => (isUnavailable(status) ? 'error' : 'ok')
 
 /**
@@ -69,13 +75,14 @@ export class Call {
   #running: Running | undefined
   /** The pick for the next attempt, if `failed` has made it. */
   #next: ServicePick | undefined
-  #deadline = Infinity
+  #deadline: number
   #retries = 0
   #failovers = 0
 
   constructor(context: CallContext, request: CallRequest) {
     this.#context = context
     this.#request = request
+    this.#deadline = request.plan.deadlineAt ?? Infinity
     if (CHANNELS.start.hasSubscribers) CHANNELS.start.publish(this.#event)
   }
 
@@ -91,6 +98,10 @@ export class Call {
     })
   }
 
+  get servername(): string | undefined {
+    return this.#request.plan.servername
+  }
+
   /** Whether no attempt has ended. */
   get #isFresh(): boolean {
     return this.#lazyEvent === undefined || this.#lazyEvent.attempts.length === 0
@@ -98,7 +109,7 @@ export class Call {
 
   /** Lets `deadlineMs` count from now, because the first attempt must wait. */
   startEarly(): void {
-    this.#deadline = performance.now() + (this.#request.plan.deadlineMs ?? Infinity)
+    this.#deadline = Math.min(this.#deadline, performance.now() + (this.#request.plan.deadlineMs ?? Infinity))
   }
 
   /** Chooses the instance for the next attempt. Throws a `CallError`, or as `registry.lookup`. */
@@ -112,7 +123,14 @@ export class Call {
     }
     const startedAt = performance.now()
     const options = this.#optionsOf(result.service)
-    this.#running = { pick, instance: result.service, options, startedAt, status: undefined }
+    this.#running = {
+      pick,
+      instance: result.service,
+      options,
+      startedAt,
+      status: undefined,
+      isExcused: false,
+    }
     if (this.#isFresh) {
       const { service, plan, isStreamed } = this.#request
       const { limit, afterMs } = options.retry
@@ -144,11 +162,16 @@ export class Call {
     if (running === undefined) return undefined
     running.status = status
     if (status < 429 || !this.#request.isRepeatable) return undefined
-    const askedMs = retryAfterMs(retryAfter)
+    const askedMs = retryAfterMs(retryAfter, Date.now())
     const isWorthIt = isUnavailable(status) || (status === 429 && askedMs !== undefined)
     const pauseMs = isWorthIt ? this.#takeRetry(running, askedMs) : undefined
     if (pauseMs !== undefined) this.#endAttempt('answered')
     return pauseMs
+  }
+
+  /** If the connection of the running attempt breaks, that does not count against the instance. */
+  excuse(): void {
+    if (this.#running !== undefined) this.#running.isExcused = true
   }
 
   /**
@@ -156,8 +179,13 @@ export class Call {
    *
    * @param isSent - whether the instance may have got the request
    */
-  failed(why: 'unreachable' | 'reset' | 'timeout', isSent: boolean, error?: Error): number | CallError {
+  failed(
+    why: 'unreachable' | 'reset' | 'timeout',
+    isSent: boolean,
+    error?: NodeJS.ErrnoException,
+  ): number | CallError {
     const running = this.#running
+    if (SHORTAGES.includes(error?.code)) this.excuse()
     this.#endAttempt(why, error)
     if (running !== undefined && !isSent && this.#failOver()) return 0
     // If a response has begun, the caller has a part of it.
@@ -221,14 +249,14 @@ export class Call {
 
   #endAttempt(why: AttemptEnd, error?: Error): void {
     if (this.#running === undefined) return
-    const { pick, instance, options, startedAt, status } = this.#running
+    const { pick, instance, options, startedAt, status, isExcused } = this.#running
     this.#running = undefined
     const ms = performance.now() - startedAt
     // A deadline of the caller says nothing about the instance. The source of a stream may have used up the time.
     const hadItsTime = !this.#request.isStreamed && ms >= options.timeoutMs - 1
     const isCutShort = why === 'timeout' && this.#leftMs <= 1 && !hadItsTime
     if (why === 'answered' || outcomeOf(status) === 'error') pick.report(outcomeOf(status))
-    else if (why === 'aborted' || isCutShort) pick.release()
+    else if (why === 'aborted' || isCutShort || isExcused) pick.release()
     else pick.report('error')
     const { incarnation = 0, revision } = pick
     this.#event.attempts.push({ instance, incarnation, revision, ms, why, status, error })
@@ -251,11 +279,4 @@ function functionOfPath(path: string): string {
   const query = path.indexOf('?')
   const [name = '', ...others] = path.slice(1, query < 0 ? path.length : query).split('/')
   return `${name}/${others.length - (others.at(-1) === '' ? 1 : 0)}`
-}
-
-/** Reads the header `Retry-After`: seconds or a date (RFC 9110, section 10.2.3). Undefined if it is missing or invalid. */
-function retryAfterMs(header: string | readonly string[] | undefined): number | undefined {
-  if (typeof header !== 'string') return undefined
-  const ms = /^\d+$/.test(header) ? 1_000 * Number(header) : Date.parse(header) - Date.now()
-  return Number.isNaN(ms) ? undefined : Math.max(0, ms)
 }

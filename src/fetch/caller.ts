@@ -54,7 +54,7 @@ export class Caller {
     this.#running.add(exchange)
     if (this.#closing !== undefined || this.#context.registry.closed)
       exchange.abort(new RollcallError('ROLLCALL_CLOSED', 'The registry or this caller is closed'))
-    else exchange.start(replayedBytes)
+    else exchange.start(isIdempotent && (!isOnce || isStream(body)), replayedBytes)
   }
 
   /** Sends a request to a host that is not a service, for example after a redirect. */

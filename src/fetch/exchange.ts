@@ -1,9 +1,12 @@
 import { errors, type Dispatcher } from 'undici'
 import { toError } from '../errors.ts'
+import type { Instance } from '../registry/types.ts'
 import { attemptHandler, type AttemptHandler, type AttemptOwner } from './attempt-handler.ts'
 import type { Call } from './call.ts'
-import type { Pools } from './pools.ts'
+import { pathAtInstance, serviceLocation, type Destination } from './links.ts'
+import type { InstancePool, Pools, PoolUse } from './pools.ts'
 import type { RunningCall, RunningCalls } from './running-calls.ts'
+import { Upload, type UploadOwner } from './upload.ts'
 
 type Handler = Dispatcher.DispatchHandler
 type Controller = Dispatcher.DispatchController
@@ -11,6 +14,7 @@ type Controller = Dispatcher.DispatchController
 /** A request as undici takes it. A body that is an async iterable can be read only once. */
 export type HttpRequest = Omit<Dispatcher.DispatchOptions, 'body'> & {
   readonly body?: Dispatcher.DispatchOptions['body'] | AsyncIterable<unknown>
+  readonly servername?: string | undefined
 }
 
 export const isStream = (body: unknown): body is AsyncIterable<unknown> =>
@@ -20,7 +24,7 @@ export const isStream = (body: unknown): body is AsyncIterable<unknown> =>
  * Runs the attempts of one call with undici. To the handler of the caller they look like a single request: it starts once, and
  * gets one response or one error.
  */
-export class Exchange implements AttemptOwner, RunningCall {
+export class Exchange implements AttemptOwner, UploadOwner, RunningCall {
   rawHeaders: NonNullable<Controller['rawHeaders']> | null = null
   rawTrailers: NonNullable<Controller['rawTrailers']> | null = null
   reason: Error | null = null
@@ -32,6 +36,12 @@ export class Exchange implements AttemptOwner, RunningCall {
   readonly #handler: Handler
   readonly #running: RunningCalls<Exchange>
   #request: HttpRequest
+  #upload: Upload | undefined
+  /** Those of the last attempt. */
+  #instance: Instance | undefined
+  #target: InstancePool | undefined
+  /** Whether the request may still be sent again after `closedWhileIdle`. */
+  #mayResend = false
   /** Undefined between two attempts, and after the end. */
   #attempt: AttemptHandler | undefined
   /** For the pause after an attempt. */
@@ -54,12 +64,25 @@ export class Exchange implements AttemptOwner, RunningCall {
   }
 
   /** @param replayedBytes - reads a streamed body of this length into memory first, so that it can be sent again */
-  start(replayedBytes: number | undefined): void {
+  start(mayResend: boolean, replayedBytes: number | undefined): void {
+    this.#mayResend = mayResend
     this.#handler.onRequestStart?.(this, undefined)
     const { body } = this.#request
     if (!isStream(body)) this.#begin()
-    else if (replayedBytes === undefined) this.#beginWith(this.#timed(body))
+    else if (replayedBytes === undefined)
+      this.#beginWith((this.#upload = new Upload(body, this, mayResend)).read())
     else this.#beginInMemory(body, replayedBytes).catch((error: unknown) => this.abort(toError(error)))
+  }
+
+  /** Where the last attempt went. */
+  get destination(): Destination {
+    const { origin = '', prefix = '' } = this.#target ?? {}
+    return {
+      origin,
+      prefix,
+      path: pathAtInstance(this.#request.path, prefix),
+      servername: this.#call.servername,
+    }
   }
 
   get aborted(): boolean {
@@ -110,20 +133,29 @@ export class Exchange implements AttemptOwner, RunningCall {
   #begin(): void {
     if (this.#isOver) return
     try {
-      const target = this.#pools.of(this.#call.begin())
-      if (target instanceof Error) {
-        this.failed('unreachable', target)
-        return
-      }
-      const { pool, prefix } = target
-      this.#attempt = attemptHandler(this, this.#handler)
-      this.#setDueAt(this.#call.attemptDueAt())
-      // A pool knows its origin.
-      const request = prefix === '' ? this.#request : { ...this.#request, path: prefix + this.#request.path }
-      pool.dispatch(request as Dispatcher.DispatchOptions, this.#attempt as Handler)
+      this.#send((this.#instance = this.#call.begin()), 'shared')
     } catch (error) {
       this.abort(toError(error))
     }
+  }
+
+  #send(instance: Instance, use: PoolUse): void {
+    const given = this.#request
+    const name = this.#call.servername
+    const target = this.#pools.of(instance, given.upgrade ? 'upgrade' : use, name)
+    if (target instanceof Error) {
+      this.failed('unreachable', target)
+      return
+    }
+    this.#target = target
+    this.#attempt = attemptHandler(this, this.#handler)
+    this.#setDueAt(this.#call.attemptDueAt())
+    const path = pathAtInstance(given.path, target.prefix)
+    const isNamed = name !== undefined && target.origin.startsWith('https:')
+    // A pool knows its origin.
+    let request = path === given.path ? given : { ...given, path }
+    if (isNamed) request = { ...request, servername: given.servername ?? name }
+    target.pool.dispatch(request as Dispatcher.DispatchOptions, this.#attempt)
   }
 
   #setDueAt(dueAt: number): void {
@@ -136,19 +168,8 @@ export class Exchange implements AttemptOwner, RunningCall {
   }
 
   /** Stops the time-out while the source has no bytes. Otherwise a slow source would count against the instance. */
-  async *#timed(body: AsyncIterable<unknown>): AsyncIterable<unknown> {
-    try {
-      this.#setDueAt(this.#call.deadline)
-      for await (const chunk of body) {
-        this.#setDueAt(this.#call.attemptDueAt(performance.now()))
-        yield chunk
-        this.#setDueAt(this.#call.deadline)
-      }
-      this.#setDueAt(this.#call.attemptDueAt(performance.now()))
-    } catch (error) {
-      this.abort(toError(error))
-      throw error
-    }
+  waitsFor(side: 'source' | 'instance'): void {
+    this.#setDueAt(side === 'source' ? this.#call.deadline : this.#call.attemptDueAt(performance.now()))
   }
 
   responded(status: number, retryAfter: string | readonly string[] | undefined): boolean {
@@ -159,7 +180,30 @@ export class Exchange implements AttemptOwner, RunningCall {
     }
     this.#setDueAt(Infinity)
     this.#hasResponse = true
+    // An instance that refuses an upload may close at once, and so cut its own answer.
+    if (status >= 400 && status < 500 && (this.#request.body ?? null) !== null) this.#call.excuse()
     return true
+  }
+
+  locationFor(location: string): string {
+    const { origin } = this.#request
+    // The proxy has no origin, and its own rules.
+    return origin === undefined
+      ? location
+      : serviceLocation(location, this.destination, new URL(origin).origin)
+  }
+
+  /** A server may close an idle connection at any time, even while a request is on its way (RFC 9112, section 9.3.1). */
+  closedWhileIdle(error: Error): void {
+    if (!this.#mayResend || this.#upload?.canRestart === false || this.#instance === undefined) {
+      this.#call.excuse()
+      this.failed('reset', error)
+      return
+    }
+    this.#mayResend = false
+    if (this.#upload !== undefined) this.#request = { ...this.#request, body: this.#upload.read() }
+    // The other idle connections may be closed too.
+    this.#send(this.#instance, 'once')
   }
 
   completed(upgradeStatus?: number): void {
@@ -186,6 +230,7 @@ export class Exchange implements AttemptOwner, RunningCall {
     this.#isOver = true
     this.#attempt = undefined
     if (this.#pauseTimer !== undefined) clearTimeout(this.#pauseTimer)
+    this.#upload?.end()
     this.#call.end(error)
     this.#running.delete(this)
   }

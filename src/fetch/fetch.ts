@@ -1,20 +1,20 @@
 import { RollcallError, toError } from '../errors.ts'
 import { argumentError } from '../registry/check.ts'
 import { isDefinition } from '../registry/definition/definition.ts'
-import { nameOf } from '../registry/lookup/query.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { ServiceDefinition, ServiceRef } from '../registry/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'
 import { Caller } from './caller.ts'
+import { checkDispatcherSupport } from './dispatcher-support.ts'
 import { ServiceDispatcher } from './dispatcher.ts'
 import {
-  DEFAULT_DOMAIN,
   planOf,
   resolveFetchOptions,
   type CallPlan,
   type FetchOptions,
   type RequestOptions,
 } from './options.ts'
+import { ServiceOrigins } from './service-origins.ts'
 
 /** The options of `fetch`, and those of a call. */
 export interface ServiceRequestInit<Service = string>
@@ -22,7 +22,7 @@ export interface ServiceRequestInit<Service = string>
 
 /** A `fetch` that also calls services. Like `fetch`, it resolves with a response of any status. */
 export interface ServiceFetch {
-  /** `service://Billing/invoices/7` calls the service `Billing`. Other URLs are fetched as usual. */
+  /** `service://Billing/invoices/7` calls the service `Billing`. So does a URL from its response. Other URLs are fetched as usual. */
   (input: string | URL | Request, init?: ServiceRequestInit): Promise<Response>
   /** Calls a service by its definition. Its types and its schema apply, as in a lookup. */
   <Service extends ServiceDefinition<object>>(
@@ -73,27 +73,35 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   // Taken now, because the program may put the result in its place.
   const { fetch } = globalThis
   const routes = new GenerationCache<ServiceRef, Route>(MAX_ROUTES)
+  const origins = new ServiceOrigins()
   let last: LastUrl | undefined
 
   /** Calls to one service often follow each other. Its name is then not parsed again. */
-  function targetOf(input: unknown): Target | undefined {
-    const url = typeof input === 'string' ? input : input instanceof Request ? input.url : String(input)
+  function targetOf(url: string): Target | undefined {
     if (last !== undefined && url.startsWith(last.start))
       return { service: last.service, path: url.slice(last.start.length - 1) }
     const target = parseServiceUrl(url)
-    if (target?.path.startsWith('/') === true)
+    if (target === undefined) return returnedTargetOf(url)
+    if (target.path.startsWith('/'))
       last = { service: target.service, start: url.slice(0, url.length - target.path.length + 1) }
     return target
   }
 
+  /** The service of a URL that has the origin of an earlier response. */
+  function returnedTargetOf(url: string): Target | undefined {
+    const [origin = ''] = /^http:\/\/[^/?#]+/i.exec(url) ?? []
+    const service = origins.serviceAt(origin.toLowerCase())
+    return service === undefined ? undefined : { service, path: url.slice(origin.length) }
+  }
+
   function newRoute(service: ServiceRef, own: CallPlan): Route {
-    const origin = originOf(service)
-    return { origin, dispatcher: new ServiceDispatcher(parts, own, { origin, service }) }
+    const origin = origins.originOf(service)
+    return { origin, dispatcher: new ServiceDispatcher(parts, fromNow(own), { origin, service }) }
   }
 
   /** Calls without options of their own share a route for each service. */
   function routeOf(service: ServiceRef, own: CallPlan): Route {
-    if (own !== plan) return newRoute(service, own)
+    if (own !== plan || own.deadlineMs !== undefined) return newRoute(service, own)
     let route = routes.get(service)
     if (route === undefined) routes.set(service, (route = newRoute(service, plan)))
     return route
@@ -101,8 +109,15 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
 
   function call({ service, path }: Target, given?: ServiceRequestInit, input?: unknown): Promise<Response> {
     const { origin, dispatcher } = routeOf(service, given === undefined ? plan : planOf(given, plan))
+    origins.remember(origin, service)
     const isPlain = given === undefined && typeof input !== 'object'
-    return isPlain ? send(origin + path, dispatcher) : sendAny(origin + path, dispatcher, given, input)
+    return ifSupported(() =>
+      isPlain ? send(origin + path, dispatcher) : sendAny(origin + path, dispatcher, given, input),
+    )
+  }
+
+  function ifSupported(start: () => Promise<Response>): Promise<Response> {
+    return checkDispatcherSupport(fetch)?.then(start) ?? start()
   }
 
   /** @param input - the first argument of the caller. If it is a `Request`, `url` replaces its URL. */
@@ -138,10 +153,15 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
       if (typeof first !== 'string' && isDefinition(first))
         return call({ service: first, path: checkPath(second) }, third ?? undefined)
       const given: ServiceRequestInit | undefined = second ?? undefined
-      const target = targetOf(first)
+      const url = typeof first === 'string' ? first : first instanceof Request ? first.url : String(first)
+      const target = targetOf(url)
       if (target !== undefined) return call(target, given, first)
       if (parts.domain === undefined) return fetch(first as Request, given)
-      return sendAny(first, new ServiceDispatcher(parts, planOf(given ?? {}, plan)), given)
+      const dispatcher = new ServiceDispatcher(parts, fromNow(planOf(given ?? {}, plan)))
+      const start = (): Promise<Response> => sendAny(first, dispatcher, given)
+      return URL.canParse(url) && new URL(url).hostname.endsWith(`.${parts.domain}`)
+        ? ifSupported(start)
+        : start()
     } catch (error) {
       return Promise.reject(toError(error))
     }
@@ -149,6 +169,10 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
 
   return Object.assign(serviceFetch, { close: () => caller.close() })
 }
+
+/** Starts the deadline. Each redirect is a call of its own, and they share it. */
+const fromNow = (plan: CallPlan): CallPlan =>
+  plan.deadlineMs === undefined ? plan : { ...plan, deadlineAt: performance.now() + plan.deadlineMs }
 
 /**
  * The bytes of a body that is not a stream, or else null. A `Request` with another URL would send every body as a stream:
@@ -185,10 +209,4 @@ function parseServiceUrl(url: string): Target | undefined {
 function checkPath(path: unknown): string {
   if (typeof path === 'string' && path.startsWith('/')) return path
   throw argumentError('The path', path, 'must begin with /')
-}
-
-/** The `fetch` of Node accepts only HTTP URLs. The `url` of the response has this origin too. */
-function originOf(service: ServiceRef): string {
-  const name = nameOf(service).toLowerCase()
-  return `http://${/^[a-z\d]+(?:[._-][a-z\d]+)*$/.test(name) ? name : 'service'}.${DEFAULT_DOMAIN}`
 }

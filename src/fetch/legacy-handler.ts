@@ -19,6 +19,16 @@ export interface LegacyMethods {
 export const modernHandler = (handler: Handler): Handler =>
   handler.onRequestStart === undefined ? new LegacyHandler(handler) : handler
 
+type Headers = Readonly<Record<string, string | readonly string[] | undefined>>
+
+/** Names and values in turn, as the old methods take them. Over HTTP/2, undici 8 has an object in their place. */
+export function rawHeadersOf(headers: Controller['rawHeaders'] | Headers): Buffer[] {
+  if (Array.isArray(headers)) return headers as Buffer[]
+  return Object.entries(headers ?? {})
+    .flatMap(([name, values = []]) => [values].flat().flatMap((value) => [name, value]))
+    .map((text) => Buffer.from(text, 'latin1'))
+}
+
 /** Has the modern methods, and calls the old ones. */
 export class LegacyHandler implements Handler {
   readonly legacy: LegacyMethods
@@ -37,12 +47,12 @@ export class LegacyHandler implements Handler {
   onResponseStart(controller: Controller, status: number, _: unknown, statusText = ''): void {
     this.legacy.onResponseStarted?.()
     const resume = (): void => controller.resume()
-    if (this.legacy.onHeaders?.(status, controller.rawHeaders, resume, statusText) === false)
+    if (this.legacy.onHeaders?.(status, rawHeadersOf(controller.rawHeaders), resume, statusText) === false)
       controller.pause()
   }
 
   onRequestUpgrade(controller: Controller, status: number, _: unknown, socket: Duplex): void {
-    this.legacy.onUpgrade?.(status, controller.rawHeaders, socket)
+    this.legacy.onUpgrade?.(status, rawHeadersOf(controller.rawHeaders), socket)
   }
 
   onResponseData(controller: Controller, chunk: Buffer): void {
@@ -51,7 +61,7 @@ export class LegacyHandler implements Handler {
 
   onResponseEnd(controller: Controller): void {
     this.#controller = undefined
-    this.legacy.onComplete?.(controller.rawTrailers ?? [])
+    this.legacy.onComplete?.(rawHeadersOf(controller.rawTrailers))
   }
 
   onResponseError(_: Controller, error: Error): void {

@@ -1,3 +1,4 @@
+import { isIP } from 'node:net'
 import type { Pool } from 'undici'
 import { FIELD_FAULTS, MAX_TIMER_MS, numberFault } from '../registry/definition/validation.ts'
 import { LOOKUP_FIELDS } from '../registry/lookup/query.ts'
@@ -18,6 +19,8 @@ export interface RequestOptions<Service = string> extends LookupOptions<Service>
   readonly deadlineMs?: number | undefined
   /** Whether the request may be sent twice. Default: true for GET, HEAD, OPTIONS, TRACE, PUT and DELETE. */
   readonly idempotent?: boolean | undefined
+  /** The name that the certificate of an `https` instance must have. It is sent as SNI. Default: the host of its address. */
+  readonly servername?: string | undefined
 }
 
 /** Options for all calls together. */
@@ -44,6 +47,8 @@ export const DEFAULT_DOMAIN = 'rollcall'
 export interface CallPlan extends Pick<RequestOptions, (typeof CALL_FIELDS)[number]> {
   /** Undefined without any, because that is the fastest lookup. */
   readonly lookup: LookupOptions | undefined
+  /** The end of `deadlineMs` on the clock of `performance.now()`, if several calls share it. */
+  readonly deadlineAt?: number
 }
 
 export interface ResolvedCallerOptions {
@@ -52,7 +57,7 @@ export interface ResolvedCallerOptions {
   readonly pool: Pool.Options
 }
 
-const CALL_FIELDS = ['requirement', 'timeoutMs', 'retry', 'deadlineMs', 'idempotent'] as const
+const CALL_FIELDS = ['requirement', 'timeoutMs', 'retry', 'deadlineMs', 'idempotent', 'servername'] as const
 export const REQUEST_FIELDS = [...CALL_FIELDS, ...LOOKUP_FIELDS] as const
 export const CALLER_FIELDS = ['retryBudget', 'minRetriesPerSecond', 'pool'] as const
 
@@ -69,6 +74,11 @@ export function planOf(options: RequestOptions, base = NO_PLAN): CallPlan {
   checkGiven('retry', options.retry, FIELD_FAULTS.retry)
   checkGiven('deadlineMs', options.deadlineMs, (ms) => numberFault(ms, 1, MAX_TIMER_MS))
   checkGiven('idempotent', options.idempotent, flagFault)
+  checkGiven('servername', options.servername, (name) =>
+    typeof name === 'string' && /^[\w-]+(?:\.[\w-]+)*$/.test(name) && isIP(name) === 0
+      ? undefined
+      : 'must be a host name without a port, and not an IP address',
+  )
   let { lookup } = base
   for (const field of LOOKUP_FIELDS) {
     if (options[field] !== undefined) lookup = { ...lookup, [field]: options[field] }
@@ -80,6 +90,7 @@ export function planOf(options: RequestOptions, base = NO_PLAN): CallPlan {
     retry: options.retry ?? base.retry,
     deadlineMs: options.deadlineMs ?? base.deadlineMs,
     idempotent: options.idempotent ?? base.idempotent,
+    servername: options.servername?.toLowerCase() ?? base.servername,
   }
 }
 

@@ -3,14 +3,31 @@ import { RollcallError } from '../errors.ts'
 import { endpointOf, httpOriginOf } from '../registry/definition/address.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/types.ts'
+import { watchingFactory } from './connections.ts'
 
-/** The connections to one instance. */
+/**
+ * What connections are for. Each use has its own pool.
+ * - `shared`: usual requests
+ * - `once`: requests that need a new connection
+ * - `upgrade`: upgrades, which need HTTP/1.1
+ */
+export type PoolUse = keyof typeof OPTIONS_OF_USE
+
+/** Connections to one instance. */
 export interface InstancePool {
   readonly pool: Pool
+  readonly origin: string
   /** The path of the instance's address. It comes before the path of each request. */
   readonly prefix: string
-  readonly address: string | undefined
 }
+
+interface InstancePools {
+  readonly address: string | undefined
+  /** By use and server name. A pool would close a connection each time that the name changes. */
+  readonly pools: Map<string, InstancePool>
+}
+
+const OPTIONS_OF_USE = { shared: {}, once: { pipelining: 0 }, upgrade: { allowH2: false } } as const
 
 /**
  * A connection attempt ends before the default time-out of a call, so that there is time for another instance. The call has
@@ -25,32 +42,39 @@ const POOL_DEFAULTS = { connectTimeout: 2_000, headersTimeout: 0 } as const sati
 export class Pools {
   readonly #registry: Registry
   readonly #options: Pool.Options
-  readonly #byInstance = new Map<string, InstancePool>()
+  readonly #byInstance = new Map<string, InstancePools>()
 
   constructor(registry: Registry, options: Pool.Options) {
     this.#registry = registry
-    this.#options = { ...POOL_DEFAULTS, ...options }
+    this.#options = { ...POOL_DEFAULTS, ...options, factory: watchingFactory(options) }
   }
 
   /** Returns an error if the instance has no address for HTTP. Throws as undici's `Pool` for invalid options. */
-  of({ id, address }: Instance): InstancePool | RollcallError {
+  of({ id, address }: Instance, use: PoolUse, servername: string | undefined): InstancePool | RollcallError {
+    const key = servername === undefined ? use : `${use} ${servername}`
     const known = this.#byInstance.get(id)
-    if (known !== undefined && known.address === address) return known
-    this.#retire(id)
+    if (known?.address !== address) this.#retire(id)
+    else {
+      const found = known?.pools.get(key)
+      if (found !== undefined) return found
+    }
     const endpoint = endpointOf(address)
     const origin = endpoint && httpOriginOf(endpoint)
     if (endpoint === undefined || origin === undefined)
       return new RollcallError('ROLLCALL_INVALID_ADDRESS', 'the address must be host:port, or an HTTP URL')
-    const pool = new Pool(origin, this.#options)
+    const pool = new Pool(origin, { ...this.#options, ...OPTIONS_OF_USE[use] })
+    const pools = this.#byInstance.get(id)?.pools ?? new Map<string, InstancePool>()
     // No event says that a stale instance is gone. So a pool also ends with its last connection.
     const retireIfUnused = (): void => {
       const isUnused = pool.stats.connected + pool.stats.size === 0
-      if (isUnused && this.#byInstance.get(id)?.pool === pool) this.#retire(id)
+      if (!isUnused || this.#byInstance.get(id)?.pools.get(key)?.pool !== pool) return
+      if (pools.size === 1) this.#retire(id)
+      else if (pools.delete(key)) pool.close(() => undefined)
     }
     pool.on('disconnect', retireIfUnused).on('connectionError', retireIfUnused)
     if (this.#byInstance.size === 0) this.#follow('on')
-    const made = { pool, prefix: endpoint.path, address }
-    this.#byInstance.set(id, made)
+    const made = { pool, origin, prefix: endpoint.path }
+    this.#byInstance.set(id, { address, pools: pools.set(key, made) })
     return made
   }
 
@@ -71,7 +95,7 @@ export class Pools {
     const known = this.#byInstance.get(id)
     if (known === undefined) return
     this.#byInstance.delete(id)
-    known.pool.close(() => undefined)
+    for (const { pool } of known.pools.values()) pool.close(() => undefined)
     if (this.#byInstance.size === 0) this.#follow('off')
   }
 

@@ -1,5 +1,10 @@
 import { MAX_TIMER_MS } from '../registry/definition/validation.ts'
 
+/** A timer that is later than this shows a stall of the process. */
+const STALL_MS = 50
+/** Longest time to read the responses that arrived during a stall. */
+const CATCH_UP_MS = 250
+
 /** What `RunningCalls` needs of a call. It alone writes these fields. */
 export interface RunningCall {
   /** Its neighbours in the list. */
@@ -67,7 +72,14 @@ export class RunningCalls<Call extends RunningCall> {
     clearTimeout(this.#timer)
     this.#timerDueAt = dueAt
     const ms = Math.min(Math.max(0, Math.ceil(dueAt - performance.now())), MAX_TIMER_MS)
-    this.#timer = setTimeout(() => this.#expire(), ms)
+    this.#timer = setTimeout(() => this.#fire(), ms)
+  }
+
+  /** Node runs a late timer before it reads the sockets. That would blame instances whose responses have long arrived. */
+  #fire(): void {
+    const lateMs = performance.now() - this.#timerDueAt
+    if (lateMs <= STALL_MS || this.isEmpty) this.#expire()
+    else this.#timer = setTimeout(() => this.#expire(), Math.min(lateMs, CATCH_UP_MS))
   }
 
   #expire(): void {

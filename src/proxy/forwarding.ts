@@ -5,12 +5,15 @@ import type { Dispatcher } from 'undici'
 import { ERROR_CODES, RollcallError, type RollcallErrorCode } from '../errors.ts'
 import { CallError } from '../fetch/attempts.ts'
 import type { Caller } from '../fetch/caller.ts'
+import type { Exchange } from '../fetch/exchange.ts'
 import type { CallPlan } from '../fetch/options.ts'
 import { hasBody } from '../http/requests/body.ts'
 import { HttpError, problem, problemFromError } from '../http/responses/problem.ts'
 import { COMMON_HEADERS, type HttpResponse } from '../http/responses/response.ts'
-import { messageHead, requestHeaders, responseHeaders } from './headers.ts'
+import { clientAddress, messageHead, requestHeaders, responseHeaders, withoutMapping } from './headers.ts'
+import { closeAfterUpload } from './lingering.ts'
 import type { ResolvedProxyOptions } from './options.ts'
+import { rewriteLinks } from './redirects.ts'
 import { readTarget, requestError } from './request-target.ts'
 import type { Route, RouteTable } from './route-table.ts'
 
@@ -30,6 +33,8 @@ const STATUSES: Partial<Record<RollcallErrorCode, number>> = {
   ROLLCALL_CALL_TIMEOUT: 504,
 }
 
+const NO_BYTES = Buffer.alloc(0)
+
 /** One request on its way to an instance, and its response on the way back. */
 export class Forwarding implements Dispatcher.DispatchHandler {
   readonly request: IncomingMessage
@@ -39,6 +44,9 @@ export class Forwarding implements Dispatcher.DispatchHandler {
   readonly #response: ServerResponse
   readonly #context: ForwardingContext
   #controller: Controller | undefined
+  /** The host that the client asked for. */
+  #authority = ''
+  #hasData = false
   #isOver = false
 
   constructor(request: IncomingMessage, response: ServerResponse, context: ForwardingContext) {
@@ -70,12 +78,13 @@ export class Forwarding implements Dispatcher.DispatchHandler {
     const { request } = this
     const { options, caller } = this.#context
     const { authority, host, path } = readTarget(request)
+    this.#authority = authority
     const route = (this.route = table.find(host, path))
     if (route === undefined)
       throw new HttpError('ROLLCALL_PROXY_NO_ROUTE', 404, 'No route has this host and path')
     if (Number(request.headers['content-length']) > options.maxBodyBytes) throw this.#tooLong()
 
-    const address = (request.socket.remoteAddress ?? '').replace(/^::ffff:(?=\d+\.)/, '')
+    const address = withoutMapping(request.socket.remoteAddress ?? '')
     const prefix = route.stripPath ? route.path : ''
     const headers = requestHeaders(request, {
       address,
@@ -83,7 +92,7 @@ export class Forwarding implements Dispatcher.DispatchHandler {
       authority,
       prefix,
     })
-    if (route.preserveHost) headers.push('host', authority)
+    if (route.preserveHost && authority !== '') headers.push('host', authority)
     const rest = path.slice(prefix.length)
     caller.send(
       route.service,
@@ -103,18 +112,23 @@ export class Forwarding implements Dispatcher.DispatchHandler {
 
   #planOf({ plan, keyHeader }: Route, address: string): CallPlan {
     if (plan.lookup?.balance !== 'hash' || plan.lookup.key !== undefined) return plan
-    const header = keyHeader === undefined ? '' : (this.request.headers[keyHeader]?.toString() ?? '')
-    return { ...plan, lookup: { ...plan.lookup, key: header || address } }
+    const { headers } = this.request
+    const header = keyHeader === undefined ? '' : (headers[keyHeader]?.toString() ?? '')
+    const key = header || clientAddress(headers, address, this.#context.options.isTrusted)
+    return { ...plan, lookup: { ...plan.lookup, key } }
   }
 
   async *#body(): AsyncIterable<Buffer> {
     let bytes = 0
     // The instance may answer before it has read everything. The client must still get that answer.
     for await (const chunk of this.request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+      if (this.#isOver) break
       bytes += chunk.length
       if (bytes > this.#context.options.maxBodyBytes) throw this.#tooLong()
       yield chunk
     }
+    // The rest of the body is discarded. The instance must not take a part for the whole.
+    if (this.#isOver) throw new Error('the response ended before the request')
   }
 
   #tooLong(): HttpError {
@@ -125,14 +139,30 @@ export class Forwarding implements Dispatcher.DispatchHandler {
     this.#controller = controller
   }
 
-  onResponseStart(_: Controller, status: number, headers: IncomingHttpHeaders): void {
+  onResponseStart(controller: Controller, status: number, headers: IncomingHttpHeaders): void {
     if (status < 200) return
-    this.#writeHead(status, responseHeaders(headers))
-    // A stream of events may send nothing for long.
-    if (headers['content-type']?.includes('text/event-stream') === true) this.#response.flushHeaders()
+    const passed = responseHeaders(headers)
+    // RFC 9110, section 8.6.
+    if (status === 204) delete passed['content-length']
+    if (this.route?.rewriteLocation === true)
+      rewriteLinks(
+        passed,
+        controller as Controller & Pick<Exchange, 'destination'>,
+        this.route,
+        this.#authority,
+      )
+    this.#writeHead(status, passed)
+    // A body that came with the headers leaves in the same packet.
+    process.nextTick(() => this.#sendHead())
+  }
+
+  #sendHead(): void {
+    // `flushHeaders` would encode the bytes of the headers again.
+    if (!this.#hasData && !this.#isOver) this.#response.write(NO_BYTES)
   }
 
   onResponseData(controller: Controller, chunk: Buffer): void {
+    this.#hasData = true
     if (this.#response.write(chunk)) return
     controller.pause()
     this.#response.once('drain', () => controller.resume())
@@ -186,7 +216,9 @@ export class Forwarding implements Dispatcher.DispatchHandler {
 
   #writeHead(status: number, headers: Record<string, string | string[]>): void {
     // The rest of a body would be in the way of the next request.
-    const isLast = this.#context.isClosing() || (hasBody(this.request) && !this.request.readableEnded)
+    const isEarly = hasBody(this.request) && !this.request.readableEnded
+    if (isEarly) closeAfterUpload(this.request)
+    const isLast = isEarly || this.#context.isClosing()
     this.#response.writeHead(status, isLast ? { ...headers, connection: 'close' } : headers)
   }
 

@@ -4,6 +4,7 @@ import { isIPv6 } from 'node:net'
 /** They describe one connection, and not the message (RFC 9110, section 7.6.1). */
 const HOP_BY_HOP: ReadonlySet<string> = new Set([
   'connection',
+  'http2-settings',
   'keep-alive',
   'proxy-authenticate',
   'proxy-authorization',
@@ -35,17 +36,25 @@ export interface Client {
 }
 
 /** The headers for the instance, as names and values in turn. They have no `Host`. */
-export function requestHeaders({ rawHeaders, headers }: IncomingMessage, client: Client): string[] {
+export function requestHeaders(
+  { rawHeaders, headers, httpVersion }: IncomingMessage,
+  client: Client,
+): string[] {
   const named = namedIn(headers)
   const own = forwardingHeaders(client.isTrusted ? headers : {}, client)
-  const passed: string[] = []
+  // RFC 9110, section 7.6.3.
+  const hop = `${httpVersion} rollcall`
+  const passed = ['via', headers.via === undefined || named.includes('via') ? hop : `${headers.via}, ${hop}`]
+  // Over HTTP/2, undici closes the connection if it gets one name in two spellings.
+  const hasRepeats = rawHeaders.length > 2 * Object.keys(headers).length
   for (let at = 0; at < rawHeaders.length; at += 2) {
     const name = rawHeaders[at] ?? ''
     const key = name.toLowerCase()
     // The server of the proxy has answered `Expect` itself.
-    if (HOP_BY_HOP.has(key) || key === 'host' || key === 'expect' || named.includes(key)) continue
+    if (HOP_BY_HOP.has(key) || key === 'host' || key === 'expect' || key === 'via' || named.includes(key))
+      continue
     if (FORWARDING.test(key) && (!client.isTrusted || key in own)) continue
-    passed.push(name, rawHeaders[at + 1] ?? '')
+    passed.push(hasRepeats ? key : name, rawHeaders[at + 1] ?? '')
   }
   for (const name in own) passed.push(name, own[name] ?? '')
   return passed
@@ -70,6 +79,29 @@ function forwardingHeaders(
   if (prefix !== '') own['x-forwarded-prefix'] = (earlier('x-forwarded-prefix') ?? '') + prefix
   return own
 }
+
+/** The address of the client: the last one in the forwarding headers that is no trusted proxy. */
+export function clientAddress(
+  { forwarded, 'x-forwarded-for': list, 'x-real-ip': real }: IncomingHttpHeaders,
+  peer: string,
+  isTrusted: (address: string) => boolean,
+): string {
+  if (!isTrusted(peer)) return peer
+  const nodes = list?.toString().split(',') ??
+    forwarded?.match(/(?<=(?:^|[,;])\s*for=)[^,;]+/gi) ?? [real?.toString() ?? '']
+  const addresses = nodes.map(addressOf).filter((address) => address !== '')
+  return addresses.findLast((address) => !isTrusted(address)) ?? addresses[0] ?? peer
+}
+
+/** Removes quotes, brackets and the port, which changes with each connection. */
+function addressOf(node: string): string {
+  const text = node.replaceAll('"', '').trim().toLowerCase()
+  const [, bracketed, beforePort] = /^\[(.*)\]|^([^:]*):[^:]*$/.exec(text) ?? []
+  return withoutMapping(bracketed ?? beforePort ?? text)
+}
+
+/** A server that listens on `::` sees an IPv4 address as a part of an IPv6 address. */
+export const withoutMapping = (address: string): string => address.replace(/^::ffff:(?=\d+\.)/, '')
 
 /** The headers of a response for the client. */
 export function responseHeaders(headers: IncomingHttpHeaders): Record<string, string | string[]> {

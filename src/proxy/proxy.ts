@@ -8,6 +8,8 @@ import { checkGiven, checkOptions, checkRegistry } from '../registry/check.ts'
 import { MAX_TIMER_MS, numberFault } from '../registry/definition/validation.ts'
 import type { Registry } from '../registry/registry.ts'
 import { Emitter } from '../tracker/emitter.ts'
+import { setDeadline } from '../tracker/time/deadline.ts'
+import { systemClock } from '../tracker/time/system.ts'
 import { Forwarding, type ForwardingContext } from './forwarding.ts'
 import { messageHead } from './headers.ts'
 import { resolveProxyOptions, type ProxyOptions, type ResolvedProxyOptions } from './options.ts'
@@ -40,7 +42,7 @@ const MAX_PIPELINED = 32
 
 /**
  * Starts a reverse proxy for HTTP/1.1 and WebSockets. It sends each request to an instance of the service that its route names.
- * Time-outs and retries are those of `rollcall/fetch`. It closes with the registry.
+ * Time-outs and retries are those of `rollcall/fetch`. It closes with the registry, and `registry.shutdown` waits for its requests.
  *
  * Rejects with `ROLLCALL_INVALID_ARGUMENT` or `ROLLCALL_INVALID_REQUIREMENT`, with `ROLLCALL_CLOSED`, or with
  * `ROLLCALL_START_FAILED` if it cannot listen.
@@ -62,6 +64,8 @@ export async function serveProxy(registry: Registry, options: ProxyOptions): Pro
     connectionsCheckingInterval: Math.min(1_000, Math.ceil(headersTimeout / 4)),
     maxHeaderSize: resolved.maxHeaderBytes,
     insecureHTTPParser: false,
+    // From Node 22.21 on, the server itself ignores other upgrades. The types of Node 20 do not have this option.
+    ...({ shouldUpgradeCallback: asksForWebSocket } as object),
   })
   // Node would drop the headers after the first 2,000 without a word.
   server.maxHeadersCount = 0
@@ -87,6 +91,7 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
   readonly #context: ForwardingContext
   /** The connections of clients, each with its running requests. */
   readonly #connections = new Map<Socket, Set<Forwarding>>()
+  readonly #detach: () => void
   #table: RouteTable
   #closing: Promise<void> | undefined
 
@@ -112,7 +117,7 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     server.on('error', (error) =>
       process.emitWarning(`The proxy cannot accept a connection: ${error.message}`),
     )
-    registry.tracker.once('close', this.#onRegistryClosed)
+    this.#detach = registry.attach({ drain: (graceMs) => this.close({ graceMs }), close: () => this.close() })
   }
 
   /** Replaces all routes. Running requests keep their route. Throws as `serveProxy`, and then changes nothing. */
@@ -134,19 +139,18 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     return this.close()
   }
 
-  readonly #onRegistryClosed = (): void => void this.close()
-
   async #drain(graceMs: number): Promise<void> {
-    this.#registry.tracker.off('close', this.#onRegistryClosed)
     // A response that began before the drain leaves its connection open.
     const sweep = setInterval(() => this.#server.closeIdleConnections(), 50)
-    const deadline = setTimeout(() => {
+    const closeAll = (): void => {
       for (const socket of this.#connections.keys()) socket.destroy()
-    }, graceMs)
+    }
+    const deadline = setDeadline(systemClock, closeAll, graceMs)
     await new Promise((resolve) => this.#server.close(resolve))
     clearInterval(sweep)
-    clearTimeout(deadline)
+    deadline.cancel()
     await this.#context.caller.close()
+    this.#detach()
   }
 
   #accept(socket: Socket): void {
@@ -169,7 +173,7 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
 
   #forward(request: IncomingMessage, response: ServerResponse, isWebSocket: boolean): void {
     const running = this.#connections.get(request.socket)
-    if (running === undefined || running.size >= MAX_PIPELINED || request.socket.destroyed) {
+    if (running === undefined || running.size >= MAX_PIPELINED || !request.socket.writable) {
       request.socket.destroy()
       return
     }
@@ -179,19 +183,19 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
   }
 
   #upgrade(request: IncomingMessage, head: Buffer): void {
-    const { socket, method = '', url = '', headers, rawHeaders, httpVersion } = request
+    const { socket, method = '', url = '', rawHeaders, httpVersion } = request
     // An earlier response still needs the connection.
     if (this.#connections.get(socket)?.size !== 0 || socket.writableLength > 0) {
       socket.destroy()
       return
     }
     socket.unshift(head)
-    if (method === 'GET' && headers.upgrade?.toLowerCase() === 'websocket' && !hasBody(request)) {
+    if (asksForWebSocket(request)) {
       socket.setTimeout(this.#context.options.idleTimeoutMs).on('timeout', () => this.#idle(socket))
       this.#forward(request, responseOn(request), true)
       return
     }
-    // Any other upgrade, such as h2c, is only an offer. The server reads the request again without it.
+    // Any other upgrade, such as h2c, is only an offer. A server without `shouldUpgradeCallback` reads the request again without it.
     const others = rawHeaders.filter((_, at) => rawHeaders[at - (at % 2)]?.toLowerCase() !== 'upgrade')
     socket.unshift(messageHead(`${method} ${url} HTTP/${httpVersion}`, others))
     this.#server.emit('connection', socket)
@@ -214,6 +218,9 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     })
   }
 }
+
+const asksForWebSocket = (request: IncomingMessage): boolean =>
+  request.method === 'GET' && request.headers.upgrade?.toLowerCase() === 'websocket' && !hasBody(request)
 
 /** A response to a request for an upgrade, in case the upgrade fails. */
 function responseOn(request: IncomingMessage): ServerResponse {

@@ -1,4 +1,5 @@
 import { RollcallError } from '../errors.ts'
+import { NAME_OF_ADDRESS } from '../fetch/connections.ts'
 import { planOf, REQUEST_FIELDS, type CallPlan, type RequestOptions } from '../fetch/options.ts'
 import { argumentError, checkGiven, checkOptions, flagFault } from '../registry/check.ts'
 import { nameOf } from '../registry/lookup/query.ts'
@@ -8,14 +9,16 @@ import type { ServiceRef } from '../registry/types.ts'
 /** Sends some requests to a service. The options of a call apply too, such as `requirement`, `balance` and `retry`. */
 export interface ProxyRoute extends RequestOptions {
   readonly service: ServiceRef
-  /** The host that the client asked for, without a port: `shop.example.com` or `*.example.com`. Default: any host. */
+  /** The host that the client asked for, without a port: `shop.example.com` or `*.example.com`. Default `*`: any host. */
   readonly host?: string | undefined
-  /** The first segments of the path. `/api` matches `/api` and `/api/items`, but not `/apis`. Default `/`. */
+  /** The first segments of the path. `/api` matches `/api` and `/api/items`, but not `/apis`. `/api/*` means the same. Default `/`. */
   readonly path?: string | undefined
   /** Removes `path` from the request. Default false. */
   readonly stripPath?: boolean | undefined
-  /** Sends the client's `Host` header, and not the address of the instance. Needs a `host` without `*`. Default false. */
+  /** Sends the client's `Host` header, and not the address of the instance. Default false. */
   readonly preserveHost?: boolean | undefined
+  /** Turns a `Location` that leads to the instance into a path of the proxy. Default true. */
+  readonly rewriteLocation?: boolean | undefined
   /** For the balance `hash`: the request header with the key. Without this header, the key is the address of the client. */
   readonly keyHeader?: string | undefined
   /** Names the route in events and metrics. Default: its host and path. */
@@ -33,6 +36,9 @@ export interface Route {
   readonly path: string
   readonly stripPath: boolean
   readonly preserveHost: boolean
+  readonly rewriteLocation: boolean
+  /** The path with its final wildcard. */
+  readonly pattern: string
   readonly keyHeader: string | undefined
   readonly plan: CallPlan
 }
@@ -43,6 +49,7 @@ const ROUTE_FIELDS = [
   'path',
   'stripPath',
   'preserveHost',
+  'rewriteLocation',
   'keyHeader',
   'name',
   ...REQUEST_FIELDS,
@@ -56,15 +63,19 @@ export class RouteTable {
   /** Throws `ROLLCALL_INVALID_ARGUMENT`, or as `registry.lookup`. The message names the route. */
   constructor(registry: Registry, routes: readonly ProxyRoute[]) {
     if (!isList(routes)) throw argumentError('The option routes', routes, 'must be a list of routes')
+    const warnings: string[] = []
     for (const [at, given] of routes.entries()) {
       try {
-        this.#add(readRoute(registry, given))
+        const route = readRoute(registry, given)
+        for (const doubt of [doubtAbout(route), this.#add(route)])
+          if (doubt !== undefined) warnings.push(`routes[${at}]: ${doubt}`)
       } catch (error) {
         if (!(error instanceof RollcallError)) throw error
         throw new RollcallError(error.code, `routes[${at}]: ${error.message}`, { cause: error })
       }
     }
     for (const ofHost of this.#byHost.values()) ofHost.sort((a, b) => b.path.length - a.path.length)
+    for (const warning of warnings) process.emitWarning(warning, { code: 'ROLLCALL_INVALID_ARGUMENT' })
   }
 
   /**
@@ -86,13 +97,28 @@ export class RouteTable {
       ?.find(({ path }) => target.startsWith(path) && '/?'.includes(target.charAt(path.length)))
   }
 
-  #add(route: Route): void {
+  /** Returns a warning if two routes differ only in a wildcard. The one that has none wins, or else the first. */
+  #add(route: Route): string | undefined {
     const ofHost = this.#byHost.get(route.host) ?? []
-    if (ofHost.some(({ path }) => path === route.path))
+    const twin = ofHost.find(({ path }) => path === route.path)
+    if (twin?.pattern === route.pattern)
       throw new RollcallError('ROLLCALL_INVALID_ARGUMENT', 'An earlier route has the same host and path')
-    ofHost.push(route)
-    this.#byHost.set(route.host, ofHost)
+    const winner = twin === undefined || route.pattern === route.path ? route : twin
+    this.#byHost.set(route.host, [...ofHost.filter((other) => other !== twin), winner])
+    if (twin === undefined) return undefined
+    const [earlier, later, used] = [twin, route, winner].map(({ pattern }) => JSON.stringify(pattern || '/'))
+    return `The paths ${earlier} and ${later} match the same requests. Only the route with ${used} is used`
   }
+}
+
+/** A parameter, a wildcard or a regular expression, as other routers write them. */
+const PLACEHOLDER = /\/(?::|\[|<|[^/]*[{*(^])/
+
+function doubtAbout({ path }: Route): string | undefined {
+  const at = path.search(PLACEHOLDER)
+  if (at < 0) return undefined
+  const [whole, prefix] = [path, path.slice(0, at) || '/'].map((text) => JSON.stringify(text))
+  return `The path ${whole} is taken literally, because routes have no patterns. Write ${prefix} to match all paths below it`
 }
 
 /** `Array.isArray` would change the type of the items to `any`. */
@@ -103,11 +129,15 @@ const textFault = (pattern: RegExp, rule: string) => (value: unknown) =>
 
 function readRoute(registry: Registry, route: ProxyRoute): Route {
   checkOptions(route, ROUTE_FIELDS)
-  const { service, host = '', path = '/', stripPath = false, preserveHost = false, keyHeader, name } = route
+  const { service, host = '', path = '/', keyHeader, name } = route
+  const { stripPath = false, preserveHost = false, rewriteLocation = true } = route
   checkGiven(
     'host',
     route.host,
-    textFault(/^(?:\*\.)?[\w-]+(?:\.[\w-]+)*$/, 'must be a host name without a port. It may begin with *.'),
+    textFault(
+      /^(?:\*|[\w-]+)(?:\.[\w-]+)*$/,
+      'must be a host name without a port. It may be * or begin with *.',
+    ),
   )
   checkGiven(
     'path',
@@ -115,12 +145,8 @@ function readRoute(registry: Registry, route: ProxyRoute): Route {
     textFault(/^\/[!"$->@-~]*$/, 'must begin with /, be percent-encoded, and have no query'),
   )
   checkGiven('stripPath', stripPath, flagFault)
-  // The header also names the certificate that an instance must have. A client must not choose that.
-  checkGiven(
-    'preserveHost',
-    preserveHost,
-    (value) => flagFault(value) ?? (value && !/^\w/.test(host) ? 'needs a host without *' : undefined),
-  )
+  checkGiven('preserveHost', preserveHost, flagFault)
+  checkGiven('rewriteLocation', rewriteLocation, flagFault)
   checkGiven(
     'keyHeader',
     keyHeader,
@@ -131,15 +157,20 @@ function readRoute(registry: Registry, route: ProxyRoute): Route {
   checkGiven('name', name, textFault(/^\P{Cc}+$/u, 'must be a text of one line'))
   const plan = planOf(route)
   registry.select(service, plan.requirement, plan.lookup)
+  // The header `Host` also names the certificate that an instance must have. A client must not choose that.
+  const isHostChosen = preserveHost && !/^\w/.test(host) && plan.servername === undefined
+  const pattern = path.replace(/\/+$/, '')
   return {
     name: name ?? host + path,
     service,
     serviceName: nameOf(service),
-    host: host.toLowerCase(),
-    path: path.replace(/\/+$/, ''),
+    host: host === '*' ? '' : host.toLowerCase(),
+    path: pattern.replace(/(?:\/+\*{1,2})+$/, ''),
+    pattern,
     stripPath,
     preserveHost,
+    rewriteLocation,
     keyHeader: keyHeader?.toLowerCase(),
-    plan,
+    plan: isHostChosen ? { ...plan, servername: NAME_OF_ADDRESS } : plan,
   }
 }

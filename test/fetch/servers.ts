@@ -66,3 +66,9 @@ export const resets: Answer = async (request) => {
   await text(request)
   request.socket.destroy()
 }
+/** Redirects to the parameter `to`, in which `SELF` stands for the `Host` of the request. Echoes any other request. */
+export const redirects: Answer = (request, response) => {
+  const to = new URLSearchParams(request.url?.split('?')[1]).get('to')
+  if (to === null) return echoes(request, response)
+  return response.writeHead(307, { location: to.replace('SELF', request.headers.host ?? '') }).end()
+}

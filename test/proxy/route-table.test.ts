@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { RouteTable, type ProxyRoute } from '../../src/proxy/route-table.ts'
 import { localRegistry } from '../fetch/servers.ts'
 
@@ -25,13 +25,59 @@ test.each([
   expect(new RouteTable(await localRegistry(), ROUTES).find(host, path)?.service).toBe(service)
 })
 
+/** The table, and the warnings that it gave. */
+async function tableOf(...routes: ProxyRoute[]) {
+  const registry = await localRegistry()
+  using warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  return { table: new RouteTable(registry, routes), warnings: warn.mock.calls.map(([text]) => text) }
+}
+
+test.each([
+  ['/*', ''],
+  ['/**', ''],
+  ['/api/*', '/api'],
+  ['/api/**', '/api'],
+  ['/api/*/', '/api'],
+  ['/api/**/*', '/api'],
+  ['/v1/items:batch', '/v1/items:batch'],
+])('the path %s is the prefix "%s", on any host', async (path, prefix) => {
+  const { table, warnings } = await tableOf({ service: 's', host: '*', path })
+  expect([table.find('a.b', `${prefix}/7`)?.path, warnings]).toEqual([prefix, []])
+})
+
+test.each([
+  ['/api/:id', '/api'],
+  ['/api/{id}', '/api'],
+  ['/api/<id>/x', '/api'],
+  ['/api/[id]', '/api'],
+  ['/api/*/items', '/api'],
+  ['/api/(.*)', '/api'],
+  ['/api/:id/*', '/api'],
+  ['/api*', '/'],
+])('the path %s gets a warning that advises %s', async (path, prefix) => {
+  const { table, warnings } = await tableOf({ service: 's', path })
+  expect(table.find('x', '/api/7')).toBeUndefined()
+  expect(warnings).toEqual([expect.stringMatching(`^routes\\[0\\]: .* taken literally.* Write "${prefix}"`)])
+})
+
+test.each([
+  ['/api', '/api/*'],
+  ['/api/*', '/api'],
+])('with the paths %s and %s, the plain one wins and a warning says so', async (...paths) => {
+  const { table, warnings } = await tableOf(...paths.map((path) => ({ service: path, path })))
+  expect(table.find('x', '/api/7')?.service).toBe('/api')
+  expect(warnings).toEqual([expect.stringContaining('Only the route with "/api" is used')])
+})
+
 test.each([
   [{}, 'The name of the service is undefined'],
   [{ service: 's', sevrice: 1 }, 'there is no option "sevrice"'],
   [{ service: 's', path: 'api' }, 'The option path is "api"'],
   [{ service: 's', path: '/a?b' }, 'The option path'],
   [{ service: 's', host: 'a:80' }, 'The option host is "a:80"'],
-  [{ service: 's', host: '*.a', preserveHost: true }, 'needs a host without *'],
+  [{ service: 's', host: 'a.*' }, 'It may be * or begin with *.'],
+  [{ service: 's', servername: '10.0.0.1' }, 'not an IP address'],
+  [{ service: 's', rewriteLocation: 'no' }, 'The option rewriteLocation'],
   [{ service: 's', path: '/b', requirement: 'soon' }, 'soon'],
   [{ service: 's', keyHeader: 'x-user' }, "works with the balance 'hash' only"],
   [{ service: 's', path: '/a/' }, 'An earlier route has the same host and path'],

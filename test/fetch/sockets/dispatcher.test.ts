@@ -1,33 +1,13 @@
-import { execFile } from 'node:child_process'
-import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { promisify } from 'node:util'
 import axios from 'axios'
-import { build } from 'esbuild'
 import { request, upgrade } from 'undici'
 import { expect, test } from 'vitest'
 import { dispatcher } from '../../../src/fetch/index.ts'
-import { projectWithPackage } from '../../bundled.ts'
 import { addServer, hangs, localRegistry, says } from '../servers.ts'
+import { runWith, UNDICI_PACKAGES } from '../undici-packages.ts'
 
-/** undici 8 needs Node 22. */
-const PACKAGES = ['undici', ...(parseInt(process.versions.node) >= 22 ? ['undici8'] : [])]
-
-test.each(PACKAGES)('every kind of client works with the package %s', async (undici) => {
-  const outfile = join(await projectWithPackage(), `every-client-${undici}.js`)
-  const entryPoints = ['test/fetch/every-client.ts']
-  await build({
-    entryPoints,
-    outfile,
-    alias: { undici },
-    bundle: true,
-    format: 'esm',
-    platform: 'node',
-    packages: 'external',
-  })
-  // `execPath` may be another version of Node.
-  const { stdout } = await promisify(execFile)(process.argv[0]!, [outfile])
-  expect(JSON.parse(stdout)).toEqual({
+test.each(UNDICI_PACKAGES)('every kind of client works with the package %s', async (undici) => {
+  expect(await runWith(undici, 'every-client')).toEqual({
     request: 5_000_000,
     stream: 5_000_000,
     'fetch of undici': 5_000_000,

@@ -93,6 +93,7 @@ describe('headers', () => {
     expect(servers[0]!.requests[0]?.headers).toEqual({
       host: servers[0]!.handle.instance.address,
       connection: 'keep-alive',
+      via: '1.1 rollcall',
       forwarded: 'for=127.0.0.1;host="front:81";proto=http',
       'x-forwarded-for': '127.0.0.1',
       'x-forwarded-host': 'front:81',
@@ -133,7 +134,7 @@ describe('headers', () => {
     )
     expect(
       Object.keys(servers[0]!.requests[0]!.headers).filter((name) => !name.includes('forwarded')),
-    ).toEqual(['host', 'connection', 'x-own'])
+    ).toEqual(['host', 'connection', 'via', 'x-own'])
     expect(response).toContain('set-cookie: a=1\r\nset-cookie: b=2')
     expect(response).not.toMatch(/secret|authenticate/)
   })

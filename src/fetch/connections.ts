@@ -1,0 +1,56 @@
+import type { Socket } from 'node:net'
+import { Client, type buildConnector, type Pool } from 'undici'
+
+/**
+ * As a `servername`: the certificate must fit the address of the instance, whatever the `Host` header says. undici has no such
+ * value for an IP address, so `connect` gets this name and removes it.
+ */
+export const NAME_OF_ADDRESS = 'address.invalid'
+
+/** Errors which say that the other side has closed the connection. */
+const CLOSED: readonly unknown[] = ['UND_ERR_SOCKET', 'ECONNRESET', 'ECONNABORTED', 'EPIPE']
+
+const errorsOfUsedConnections = new WeakSet<Error>()
+
+/** Whether the instance closed a connection on which it had sent something. */
+export const isCloseAfterUse = (error: Error): boolean => errorsOfUsedConnections.has(error)
+
+/** Returns the option `factory` of a pool whose sockets are watched. */
+export function watchingFactory(pool: Pool.Options): NonNullable<Pool.Options['factory']> {
+  return (origin, given) => {
+    const { connect } = given as { readonly connect: buildConnector.connector }
+    const watching: buildConnector.connector = (to, connected) =>
+      connect(to.servername === NAME_OF_ADDRESS ? { ...to, servername: '' } : to, (...result) => {
+        if (result[0] === null) watch(result[1])
+        connected(...result)
+      })
+    const options = { ...given, connect: watching }
+    return pool.factory?.(origin, options) ?? new Client(origin, options)
+  }
+}
+
+function watch(socket: Socket): void {
+  socket.on('error', (error: NodeJS.ErrnoException) => {
+    if (CLOSED.includes(error.code) && socket.bytesRead > 0) errorsOfUsedConnections.add(error)
+  })
+  readBeforeFailing(socket)
+}
+
+type WriteCallback = (error?: Error | null) => void
+
+/**
+ * A server may answer an upload early, and close. The next write then fails, and Node destroys the socket with the answer
+ * unread. So the error of a write waits until the event loop has polled the socket once.
+ */
+function readBeforeFailing(socket: Socket): void {
+  const late =
+    (done: WriteCallback): WriteCallback =>
+    (error) => {
+      if (error) setImmediate(() => setImmediate(done, error))
+      else done()
+    }
+  const write = socket._write.bind(socket)
+  const writev = socket._writev?.bind(socket)
+  socket._write = (chunk, encoding, done) => write(chunk, encoding, late(done))
+  if (writev !== undefined) socket._writev = (chunks, done) => writev(chunks, late(done))
+}

@@ -1,0 +1,26 @@
+import { describe, expect, test } from 'vitest'
+import { isOpensslMissing, makeCertificate } from '../../certificate.ts'
+import { runWith, UNDICI_PACKAGES } from '../undici-packages.ts'
+
+describe.skipIf(isOpensslMissing('skipping the tests of protocols')).each(UNDICI_PACKAGES)('%s', (undici) => {
+  test.each(['HTTP/1.1', 'TLS', 'HTTP/2'])('calls and the proxy work over %s', async (protocol) => {
+    const { folder } = await makeCertificate('DNS:web.internal')
+    const ofEachClient = {
+      gzip: [protocol === 'HTTP/2' ? 'HTTP/2.0' : 'HTTP/1.1', ['a=1', 'b=2']],
+      redirect: 'token',
+      large: 3_000_000,
+      notModified: 304,
+      early: 'too much',
+      resent: 'again',
+    }
+    expect(await runWith(undici, 'every-protocol', [protocol, folder])).toEqual({
+      createFetch: ofEachClient,
+      'fetch of undici': ofEachClient,
+      proxy: ofEachClient,
+      location: 'http://web.rollcall/who',
+      webSocket: expect.stringMatching(/^HTTP\/1.1 101 [^]*hello$/) as string,
+      oddHeaders: expect.stringMatching(/^HTTP\/1.1 200 /) as string,
+      outliers: 0,
+    })
+  })
+})
