@@ -2,6 +2,8 @@
 #
 # Adjust the times and the shares to your services. The rules expect the metrics of one cluster. If your Prometheus
 # scrapes several, give each a label `cluster`, and add it to every `by (…)` and every aggregation.
+#
+# The rules read the label `service` of the metrics. If your targets have that label too, set `honor_labels: true`.
 groups:
   - name: rollcall
     rules:

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { RollcallError } from '../errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import { throwUncaught } from '../tracker/uncaught.ts'
-import type { ResolvedHttpOptions } from './options.ts'
+import { HTTP_DEFAULTS, type ResolvedHttpOptions } from './options.ts'
 import { Auth } from './requests/auth.ts'
 import { readBody } from './requests/body.ts'
 import { checkHost } from './requests/hosts.ts'
@@ -134,7 +134,7 @@ export class HttpApi {
     }
     const parameter = decodeParameter(match.parameter)
     const query = readQueryString(search, route.queryParameters ?? [])
-    const body = (): Promise<unknown> => readBody(request, this.#options.maxBodyBytes, beforeBody)
+    const body = (): Promise<unknown> => readBody(request, bodyLimitOf(route, this.#options), beforeBody)
     return route.handle({ parameter, query, body, request, response })
   }
 
@@ -168,6 +168,9 @@ const routeOf = ({ target }: Match<Methods>, { method = '' }: IncomingMessage): 
   const routeMethod = method === 'HEAD' ? 'GET' : method
   return target[routeMethod as keyof Methods]
 }
+
+const bodyLimitOf = ({ longBodyBytes = 0 }: Route, { maxBodyBytes }: ResolvedHttpOptions): number =>
+  maxBodyBytes < HTTP_DEFAULTS.maxBodyBytes ? maxBodyBytes : Math.max(maxBodyBytes, longBodyBytes)
 
 const notFound = (): HttpError =>
   new HttpError(

@@ -16,6 +16,8 @@ export function envoyAssignment(clusterName: string, instances: readonly Instanc
     cluster_name: clusterName,
     endpoints: [...zones].map(([zone, inZone]) => ({
       locality: { zone },
+      // Under locality-weighted balancing, a zone without a weight gets no load.
+      load_balancing_weight: inZone.reduce((sum, { weight }) => sum + weight, 0),
       lb_endpoints: inZone.map(lbEndpointOf),
     })),
   }

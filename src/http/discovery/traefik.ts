@@ -1,4 +1,4 @@
-import { httpOriginOf } from '../../registry/definition/address.ts'
+import { endpointOf, httpOriginOf, type Endpoint } from '../../registry/definition/address.ts'
 import type { Instance } from '../../registry/types.ts'
 import { argumentError } from '../../tracker/validation.ts'
 import { groupBy, serversOf } from './servers.ts'
@@ -6,29 +6,50 @@ import { groupBy, serversOf } from './servers.ts'
 const HOST_NAME = /^[a-z\d-]+(?:\.[a-z\d-]+)*$/i
 
 /**
+ * The names that stay in the configuration without an instance. Traefik disables a router whose service is missing, and its
+ * requests then go to the next router that matches. For a service without servers, it answers 503.
+ */
+export interface TraefikNames {
+  readonly known: Iterable<string>
+  /** Only these get a router. The host name of any other service may belong to a router of the user. */
+  readonly routed: ReadonlySet<string>
+}
+
+const isHttp = (endpoint: Endpoint | undefined): boolean =>
+  endpoint !== undefined && httpOriginOf(endpoint) !== undefined
+
+export const httpServicesOf = (instances: readonly Instance[]): Set<string> =>
+  new Set(instances.filter(({ address }) => isHttp(endpointOf(address))).map(({ name }) => name))
+
+/**
  * A dynamic configuration with one Traefik service for each service. https://doc.traefik.io/traefik/providers/http/
  * Throws `ROLLCALL_INVALID_ARGUMENT`.
  *
- * @param domain - adds a router for `<name>.<domain>` to each service whose name can be a host name
+ * @param domain - adds a router for `<name>.<domain>` to each routed service whose name can be a host name
  */
-export function traefikConfiguration(instances: readonly Instance[], domain: string | undefined): unknown {
+export function traefikConfiguration(
+  instances: readonly Instance[],
+  { known, routed }: TraefikNames,
+  domain: string | undefined,
+): unknown {
   if (domain !== undefined && !HOST_NAME.test(domain))
     throw argumentError('The parameter domain', domain, 'must be a host name')
+  const byName = groupBy(instances, ({ name }) => name)
+  const servedHosts = new Set([...httpServicesOf(instances)].map((name) => name.toLowerCase()))
   const services = new Map<string, unknown>()
   const routers = new Map<string, unknown>()
-  for (const [name, ofService] of groupBy(instances, (instance) => instance.name)) {
-    const servers = serversOf(ofService, (endpoint) => httpOriginOf(endpoint) !== undefined).map(
-      ({ endpoint, weight }) => ({
-        url: `${httpOriginOf(endpoint)}${endpoint.path}`,
-        weight,
-        ...(endpoint.path !== '' && { preservePath: true }),
-      }),
-    )
-    if (servers.length === 0) continue
+  for (const name of [...new Set([...known, ...routed])].sort()) {
+    const servers = serversOf(byName.get(name) ?? [], isHttp).map(({ endpoint, weight }) => ({
+      url: `${httpOriginOf(endpoint)}${endpoint.path}`,
+      weight,
+      ...(endpoint.path !== '' && { preservePath: true }),
+    }))
     // In Traefik, `@` separates the name from the provider.
     const key = encodeURIComponent(name)
     services.set(key, { loadBalancer: { servers } })
-    if (domain !== undefined && HOST_NAME.test(name))
+    // `billing` and `Billing` have the same host. The one without servers must not take the requests.
+    const isReplaced = servers.length === 0 && servedHosts.has(name.toLowerCase())
+    if (domain !== undefined && routed.has(name) && HOST_NAME.test(name) && !isReplaced)
       routers.set(key, { rule: `Host(\`${name}.${domain}\`)`, service: key })
   }
   // Traefik refuses empty sections.

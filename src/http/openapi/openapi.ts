@@ -302,6 +302,10 @@ export const OPENAPI: OpenApi = {
         [
           ...SELECTION,
           queryParameter('domain', 'Adds a router for the host <service>.<domain> to each service.'),
+          queryParameter(
+            'keep',
+            'Names with commas between them. These services are listed even if the node does not know them.',
+          ),
         ],
         discoveryResponses('A dynamic configuration of Traefik.', { type: 'object' }),
       ),

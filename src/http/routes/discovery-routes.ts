@@ -7,7 +7,8 @@ import type { Instance } from '../../registry/types.ts'
 import { argumentError, isRecord } from '../../tracker/validation.ts'
 import { envoyAssignment, ENVOY_TYPE } from '../discovery/envoy.ts'
 import { prometheusTargets } from '../discovery/prometheus.ts'
-import { traefikConfiguration } from '../discovery/traefik.ts'
+import { ServedNames } from '../discovery/served-names.ts'
+import { httpServicesOf, traefikConfiguration, type TraefikNames } from '../discovery/traefik.ts'
 import { readOptions, readQueryString, type QueryString } from '../requests/query-string.ts'
 import { json, type HttpResponse } from '../responses/response.ts'
 import type { Routes } from './route.ts'
@@ -17,8 +18,12 @@ const SELECTION = ['version', ...FILTER_FIELDS]
 /** More would let one request block the event loop. Envoy asks for one name in each request. */
 const MAX_RESOURCE_NAMES = 100
 
+/** Envoy describes itself in each request, with all its extensions. In version 1.26 that takes 40 kB. */
+const ENVOY_BODY_BYTES = 1_048_576
+
 /** The instances in the formats of Prometheus, Traefik and Envoy. */
 export function discoveryRoutes(registry: Registry): Routes {
+  const served = new ServedNames()
   return {
     '/v1/sd/prometheus': {
       GET: {
@@ -30,14 +35,18 @@ export function discoveryRoutes(registry: Registry): Routes {
     '/v1/sd/traefik': {
       GET: {
         access: 'read',
-        queryParameters: ['service', 'domain', ...SELECTION],
-        handle: ({ query, request }) =>
-          tagged(request, traefikConfiguration(select(registry, query), query.get('domain'))),
+        queryParameters: ['service', 'domain', 'keep', ...SELECTION],
+        handle: ({ query, request }) => {
+          const instances = select(registry, query)
+          const names = traefikNames(registry, query, served)
+          return tagged(request, traefikConfiguration(instances, names, query.get('domain')))
+        },
       },
     },
     '/v3/discovery:endpoints': {
       POST: {
         access: 'read',
+        longBodyBytes: ENVOY_BODY_BYTES,
         handle: async ({ body, request }) => answerEnvoy(registry, request, await body()),
       },
     },
@@ -53,6 +62,25 @@ function select(registry: Registry, query: QueryString, service = query.get('ser
   const names = new Set(registry.services().map(({ name }) => name))
   // An empty registry must refuse an invalid query too.
   return byId([...(names.size > 0 ? names : ['any'])].flatMap(find))
+}
+
+function traefikNames(registry: Registry, query: QueryString, served: ServedNames): TraefikNames {
+  const service = query.get('service')
+  const kept = (query.get('keep') ?? '').split(',').flatMap((name) => name.trim() || [])
+  const selection = JSON.stringify(['service', ...SELECTION].map((parameter) => query.get(parameter)))
+  const found = served.add(selection, httpServicesOf(select(registry, new Map(query).set('state', 'any'))))
+  const isAsked = ({ name }: { readonly name: string }): boolean => service === undefined || name === service
+  const unavailable = registry.unavailable().filter(isAsked)
+  // Nobody can tell whether a service that is gone would pass a filter.
+  const isFiltered = SELECTION.some((parameter) => parameter !== 'state' && query.has(parameter))
+  const gone = isFiltered
+    ? []
+    : unavailable.filter(({ instances }) => instances === 0).map(({ name }) => name)
+  return {
+    known:
+      service === undefined ? [...registry.services(), ...unavailable].map(({ name }) => name) : [service],
+    routed: new Set([...found, ...gone, ...kept]),
+  }
 }
 
 /** The same order on every node, so that all give the same tag. */

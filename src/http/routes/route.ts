@@ -18,6 +18,8 @@ export interface Route {
   readonly access: Access
   /** Names of the accepted query parameters. Default: none. */
   readonly queryParameters?: readonly string[]
+  /** A body may have so many bytes, unless the user has set `maxBodyBytes` below its default. */
+  readonly longBodyBytes?: number
   /**
    * Skips the checks of the `Host` header, the request rate and the closed registry. A supervisor must always get the health of
    * the process.

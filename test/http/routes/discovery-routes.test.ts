@@ -89,12 +89,14 @@ test('Envoy gets the IP addresses of each cluster by zone, and 304 while it has 
           endpoints: [
             {
               locality: { zone: 'north' },
+              load_balancing_weight: 3,
               lb_endpoints: [
                 { endpoint: endpoint('10.0.0.1', 80), health_status: 'HEALTHY', load_balancing_weight: 3 },
               ],
             },
             {
               locality: { zone: '' },
+              load_balancing_weight: 1,
               lb_endpoints: [
                 { endpoint: endpoint('fd00::1', 81), health_status: 'DRAINING', load_balancing_weight: 1 },
               ],
@@ -111,6 +113,23 @@ test('Envoy gets the IP addresses of each cluster by zone, and 304 while it has 
     first.unregister()
     expect((await send(ENVOY, { body })).status).toBe(200)
     expect((await send(ENVOY, tagged)).status).toBe(200)
+  }))
+
+test('the weight of a zone is the sum of its endpoints, so each keeps its share', () =>
+  withHandler(async ({ send, registry }) => {
+    for (const [index, weight] of [2, 3].entries())
+      register(registry, `10.0.0.${index}:80`, { zone: 'north', weight })
+    register(registry, '10.0.0.9:80', { zone: 'south' })
+    expect((await send(ENVOY, { body: { resource_names: ['Billing'] } })).json).toMatchObject({
+      resources: [{ endpoints: [{ load_balancing_weight: 5 }, { load_balancing_weight: 1 }] }],
+    })
+  }))
+
+test('Envoy may describe itself with up to 1 MiB', () =>
+  withHandler(async ({ send }) => {
+    const statusFor = async (bytes: number) =>
+      (await send(ENVOY, { body: { node: { id: 'x'.repeat(bytes) }, resource_names: ['Billing'] } })).status
+    expect([await statusFor(1_048_000), await statusFor(1_048_576)]).toEqual([200, 413])
   }))
 
 test.each(['/v1/sd/prometheus?service=Billing', '/v1/sd/traefik?service=Billing'])(

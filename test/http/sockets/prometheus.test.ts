@@ -1,41 +1,75 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
+import { Registry as PromRegistry } from 'prom-client'
 import { expect, onTestFinished, test } from 'vitest'
 import { serveHttp } from '../../../src/http/index.ts'
+import { collectMetrics } from '../../../src/metrics/index.ts'
+import { observer } from '../../cluster/scripted.ts'
 import { makeFolder } from '../../console/fixtures.ts'
-import { addServer, localRegistry, says } from '../../fetch/servers.ts'
+import { readPage, snippetsOf } from '../../docs/pages.ts'
+import { addServer } from '../../fetch/servers.ts'
 import { freePort } from '../../free-port.ts'
 import { isProgramMissing } from '../../programs.ts'
+import { startProgram } from './other-program.ts'
 
-test('a real Prometheus finds an instance, reads its labels, and scrapes it', async ({ skip }) => {
-  skip(isProgramMissing('prometheus', 'the test with Prometheus is skipped'))
-  const registry = await localRegistry()
-  const { requests, handle } = await addServer(registry, says('up 1\n'), { metadata: { team: 'a' } })
-  const { url } = await serveHttp(registry, { port: 0 })
+/** Starts a Prometheus with the documented recipe and alerts. Returns a function that reads its API. */
+async function startPrometheus(api: string): Promise<(path: string) => Promise<unknown>> {
+  const recipe = snippetsOf(readPage('docs/other-tools.md')).find(({ code }) =>
+    code.startsWith('scrape_configs:'),
+  )
+  const configuration = [
+    'global: { scrape_interval: 1s, evaluation_interval: 500ms }',
+    `rule_files: [${JSON.stringify(resolve('examples/alerts.yaml'))}]`,
+    recipe?.code.replace('http://127.0.0.1:7780', api),
+  ]
   const [folder, address] = [await makeFolder(), `127.0.0.1:${await freePort()}`]
-  const job = {
-    job_name: 'services',
-    scrape_interval: '500ms',
-    http_sd_configs: [{ url: `${url}/v1/sd/prometheus`, refresh_interval: '1s' }],
-    relabel_configs: [{ action: 'labelmap', regex: '__meta_rollcall_(service|metadata_team)' }],
-  }
-  await writeFile(join(folder, 'prometheus.yml'), JSON.stringify({ scrape_configs: [job] }))
+  await writeFile(join(folder, 'prometheus.yml'), configuration.join('\n'))
   const flags = [
     '--config.file=prometheus.yml',
     '--storage.tsdb.path=data',
     `--web.listen-address=${address}`,
   ]
-  const prometheus = spawn('prometheus', flags, { cwd: folder, stdio: 'ignore' })
-  await once(prometheus, 'spawn')
-  onTestFinished(async () => {
-    if (prometheus.kill('SIGKILL')) await once(prometheus, 'exit')
-  })
-  await expect.poll(() => requests[0]?.url, { timeout: 120_000 }).toBe('/metrics')
-  expect(await (await fetch(`http://${address}/api/v1/targets`)).json()).toMatchObject({
-    data: {
-      activeTargets: [{ labels: { instance: handle.instance.address, service: 'Web', metadata_team: 'a' } }],
-    },
+  await startProgram('prometheus', flags, folder)
+  return async (path) =>
+    ((await (await fetch(`http://${address}/api/v1/${path}`)).json()) as { data: unknown }).data
+}
+
+test('a real Prometheus with the documented recipe scrapes an instance, and the alert names the service that is down', async ({
+  skip,
+}) => {
+  skip(isProgramMissing('prometheus', 'the test with Prometheus is skipped'))
+  const { registry, clock } = await observer()
+  onTestFinished(() => registry.close())
+  const register = new PromRegistry()
+  collectMetrics(registry, { register })
+  const { handle } = await addServer(
+    registry,
+    async (_, response) =>
+      response.setHeader('Content-Type', register.contentType).end(await register.metrics()),
+    { zone: 'north', metadata: { team: 'a' } },
+  )
+  registry.register({ name: 'Mail', version: '1.0.0' }).unregister()
+  await clock.advance(61_000)
+  const read = await startPrometheus((await serveHttp(registry, { port: 0 })).url)
+
+  await expect.poll(() => read('labels'), { timeout: 120_000 }).toContain('state')
+  expect(String(await read('labels'))).not.toContain('exported_')
+  await expect
+    .poll(() => read('alerts'))
+    .toMatchObject({
+      alerts: [{ state: 'firing', labels: { alertname: 'RollcallNoReadyInstance', service: 'Mail' } }],
+    })
+  expect(await read('targets')).toMatchObject({
+    activeTargets: [
+      {
+        labels: {
+          instance: handle.instance.address,
+          target_service: 'Web',
+          target_version: '1.0.0',
+          target_zone: 'north',
+        },
+        discoveredLabels: { __meta_rollcall_metadata_team: 'a' },
+      },
+    ],
   })
 })
