@@ -1,3 +1,7 @@
+import { request as httpRequest, type IncomingMessage } from 'node:http'
+import { request as httpsRequest, type RequestOptions } from 'node:https'
+import { isIP } from 'node:net'
+import { RollcallError, toError } from '../../errors.ts'
 import { argumentError, checkKeys, checkOptions, isRecord } from '../../tracker/validation.ts'
 import type { Check } from '../types.ts'
 
@@ -11,14 +15,21 @@ export interface HttpProbeOptions {
   readonly instanceId?: { readonly header?: string | undefined; readonly value: string } | undefined
   /** Default: `GET`. */
   readonly method?: 'GET' | 'HEAD' | undefined
-  /** Headers of the request. */
+  /** Headers of the request. `Host` replaces the host of the URL in the request, but not in the certificate. */
   readonly headers?: Readonly<Record<string, string>> | undefined
+  /** For https: the certificates to trust, in PEM format. Default: those that Node trusts. */
+  readonly ca?: string | Uint8Array | readonly (string | Uint8Array)[] | undefined
+  /** For https: the name that the certificate must have. It is also sent to the server. Default: the host of the URL. */
+  readonly servername?: string | undefined
 }
 
 const DEFAULT_HEADER = 'x-rollcall-instance'
+/** Some servers refuse a request without them. */
+const REQUEST_HEADERS = { accept: '*/*', 'user-agent': 'node' }
 
 /**
- * Creates a check that sends an HTTP request and passes when the response has an expected status.
+ * Creates a check that sends an HTTP request and passes when the response has an expected status. Each run opens
+ * a new connection, directly to the server.
  *
  * Throws `ROLLCALL_INVALID_ARGUMENT`.
  *
@@ -29,27 +40,83 @@ const DEFAULT_HEADER = 'x-rollcall-instance'
  */
 export function httpProbe(url: string | URL, options: HttpProbeOptions = {}): Check {
   const target = readUrl(url)
-  checkOptions(options, ['expectStatus', 'instanceId', 'method', 'headers'])
+  checkOptions(options, ['expectStatus', 'instanceId', 'method', 'headers', 'ca', 'servername'])
   const { expectStatus, instanceId, method = 'GET' } = options
   const expected = readStatuses(expectStatus)
   const identity = instanceId === undefined ? undefined : readIdentity(instanceId)
   if (!['GET', 'HEAD'].includes(method))
     throw argumentError('The option method', method, 'must be GET or HEAD')
-  const headers = readHeaders(options.headers)
+  const headers = { ...REQUEST_HEADERS, ...Object.fromEntries(readHeaders(options.headers)) }
+  const request = { method, headers, ...readTls(target, options) }
 
   return async (signal) => {
-    const response = await fetch(target, { method, headers, signal, redirect: 'manual' })
-    // An unread body would keep the connection busy.
-    await response.body?.cancel()
-    if (!(expected?.includes(response.status) ?? response.ok)) {
-      throw new Error(`the response has status ${response.status}`)
+    const { statusCode: status = 0, headersDistinct } = await send(target, request, signal)
+    if (!(expected?.includes(status) ?? (status >= 200 && status <= 299))) {
+      throw new Error(`the response has status ${status}`)
     }
     if (identity === undefined) return
-    const found = response.headers.get(identity.header)
-    if (found === null) throw new Error(`the response has no header ${identity.header}`)
+    const found = headersDistinct[identity.header.toLowerCase()]?.join(', ')
+    if (found === undefined) throw new Error(`the response has no header ${identity.header}`)
     if (found !== identity.value)
       throw new Error(`another instance answered: ${identity.header} is ${JSON.stringify(found)}`)
   }
+}
+
+/** Resolves at the end of the headers. `fetch` does not fit: like a browser, it drops some headers and refuses some ports. */
+function send(target: URL, options: RequestOptions, signal: AbortSignal): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    const request = (target.protocol === 'https:' ? httpsRequest : httpRequest)(target, {
+      ...options,
+      signal,
+      agent: false,
+    })
+    const answered = (response: IncomingMessage): void => {
+      resolve(response)
+      // The body may be endless.
+      request.destroy()
+    }
+    request
+      .on('response', answered)
+      .on('upgrade', answered)
+      .on('error', (error) => reject(signal.aborted ? toError(signal.reason) : error))
+      .end()
+  })
+}
+
+function readTls({ protocol, hostname }: URL, { ca, servername }: HttpProbeOptions): RequestOptions {
+  if (protocol !== 'https:') {
+    if (ca === undefined && servername === undefined) return {}
+    throw argumentError(
+      'The scheme of the url',
+      protocol,
+      'must be https: with the options ca and servername',
+    )
+  }
+  if (servername !== undefined && !isServerName(servername))
+    throw argumentError('The option servername', servername, 'must be a host name, without a port')
+  // Without this option, Node takes the name from the header Host. With '', it checks the address.
+  return {
+    servername: servername ?? (isServerName(hostname) ? hostname : ''),
+    ...(ca !== undefined && { ca: readCa(ca) }),
+  }
+}
+
+const isServerName = (name: unknown): boolean =>
+  typeof name === 'string' && /^[\w.-]+$/.test(name) && isIP(name) === 0
+
+/** Node ignores text that is no certificate, such as the name of a file. */
+function readCa(ca: NonNullable<HttpProbeOptions['ca']>): string[] {
+  const texts = [ca].flat().map((pem) => (pem instanceof Uint8Array ? new TextDecoder().decode(pem) : pem))
+  if (
+    texts.length > 0 &&
+    texts.every((text) => typeof text === 'string' && /-----BEGIN [\w ]*CERTIFICATE-----/.test(text))
+  )
+    return texts
+  // The value is not shown: it may be a private key.
+  throw new RollcallError(
+    'ROLLCALL_INVALID_ARGUMENT',
+    'The option ca must be the content of one or more PEM files with certificates',
+  )
 }
 
 function readUrl(url: string | URL): URL {

@@ -1,10 +1,17 @@
+import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type RequestListener, type Server } from 'node:http'
+import { createServer as createTlsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
+import { TLSSocket } from 'node:tls'
 import { expect, onTestFinished, test } from 'vitest'
+import { CheckRunner } from '../../../src/health/check-runner.ts'
 import { Health } from '../../../src/health/health.ts'
 import { httpProbe, type HttpProbeOptions } from '../../../src/health/probes/http.ts'
 import { backgroundClock, systemRandom } from '../../../src/tracker/time/system.ts'
+import { isOpensslMissing, makeCertificate } from '../../certificate.ts'
+import { isAddressMissing } from '../../loopback.ts'
+import { stall } from '../../stall.ts'
 
 const NEVER = new AbortController().signal
 
@@ -12,12 +19,13 @@ const NEVER = new AbortController().signal
 async function serve(
   answer: RequestListener,
   port = 0,
+  host = '127.0.0.1',
 ): Promise<{ server: Server; url: string; port: number }> {
-  const server = createServer(answer).listen(port, '127.0.0.1')
+  const server = createServer(answer).listen(port, host)
   await once(server, 'listening')
   onTestFinished(() => shut(server))
   const address = server.address() as AddressInfo
-  return { server, url: `http://127.0.0.1:${address.port}/health`, port: address.port }
+  return { server, url: `http://${host}:${address.port}/health`, port: address.port }
 }
 
 async function shut(server: Server): Promise<void> {
@@ -65,7 +73,7 @@ test('a redirect is not followed, so it fails', async () => {
 test('a refused connection fails', async () => {
   const { server, url } = await serve(respondWith(200))
   await shut(server)
-  await expect(httpProbe(url)(NEVER)).rejects.toThrow('fetch failed')
+  await expect(httpProbe(url)(NEVER)).rejects.toThrow('ECONNREFUSED')
 })
 
 test('method, path and headers are sent', async () => {
@@ -78,6 +86,71 @@ test('method, path and headers are sent', async () => {
   await httpProbe(new URL(url))(NEVER)
   expect(seen).toEqual(['HEAD', '/health', 'Bearer x', 'GET', '/health', undefined])
 })
+
+test('headers that a browser forbids are sent', async () => {
+  const seen: unknown[] = []
+  const { url } = await serve(({ headers }, response) => {
+    seen.push(headers)
+    response.end()
+  })
+  await httpProbe(url, {
+    headers: { Host: 'shop.example.com', 'Sec-Fetch-Mode': 'none', 'User-Agent': 'probe' },
+  })(NEVER)
+  expect(seen).toMatchObject([
+    { host: 'shop.example.com', 'sec-fetch-mode': 'none', 'user-agent': 'probe', accept: '*/*' },
+  ])
+})
+
+test
+  .skipIf(await isAddressMissing('127.0.0.2', 'skipping the tests of probes at fixed ports'))
+  .each([6_000, 10_080])('the port %i, which browsers refuse, is probed', async (port) => {
+  // Another program may use this port at 127.0.0.1.
+  const host = `127.${randomInt(1, 255)}.${randomInt(255)}.1`
+  const { url } = await serve(respondWith(200), port, host)
+  await expect(httpProbe(url)(NEVER)).resolves.toBeUndefined()
+})
+
+test('a server that switches the protocol fails, and its connection closes', async () => {
+  let closed = false
+  const { url } = await serve(({ socket }) => {
+    socket.on('close', () => (closed = true))
+    socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: other\r\n\r\n')
+  })
+  await expect(httpProbe(url)(NEVER)).rejects.toThrow('the response has status 101')
+  await expect.poll(() => closed).toBe(true)
+})
+
+test('a server that accepts no further connection fails, although it keeps the old ones', async () => {
+  const { server, url } = await serve(respondWith(204))
+  const check = httpProbe(url)
+  await check(NEVER)
+  server.on('connection', (socket) => socket.destroy())
+  await expect(check(NEVER)).rejects.toThrow(/socket hang up|ECONNRESET/)
+})
+
+test.skipIf(isOpensslMissing('skipping the test of a probe over TLS'))(
+  'https takes a CA and a server name',
+  async () => {
+    const { cert, key } = await makeCertificate('DNS:shop.example.com,IP:127.0.0.1')
+    const names: unknown[] = []
+    const server = createTlsServer({ cert, key }, ({ socket }, response) => {
+      names.push(socket instanceof TLSSocket && socket.servername)
+      response.end()
+    })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    onTestFinished(() => shut(server))
+    const run = (options: HttpProbeOptions): unknown =>
+      httpProbe(`https://127.0.0.1:${(server.address() as AddressInfo).port}/`, options)(NEVER)
+
+    await expect(run({})).rejects.toThrow(/self.signed certificate/)
+    await expect(run({ ca: cert, servername: 'other.example.com' })).rejects.toThrow(
+      "is not in the cert's altnames",
+    )
+    await run({ ca: [String(cert)], servername: 'shop.example.com' })
+    await run({ ca: cert, headers: { Host: 'other.example.com' } })
+    expect(names).toEqual(['shop.example.com', false])
+  },
+)
 
 test.each([
   ['the expected instance', 'mine', undefined, true],
@@ -135,6 +208,15 @@ test('C57: an instance stays unready while another process uses its address, and
   await shut(second.server)
   await serve(respondWith(200, 'first'), first.port)
   await expect.poll(() => states).toEqual(['ready', 'unready', 'ready'])
+})
+
+test('a stall of this process does not count against the server', async () => {
+  const { url } = await serve(respondWith(200))
+  const result = new Promise((resolve) =>
+    new CheckRunner(httpProbe(url), 500, backgroundClock).start(resolve),
+  )
+  setImmediate(() => stall(600))
+  expect(await result).toEqual({ result: 'passed', error: undefined })
 })
 
 test('an endless body is not read, and its connection closes', async () => {
@@ -197,7 +279,7 @@ test.each<[unknown, object, string]>([
   [
     'http://h',
     { expectedStatus: 200 },
-    'there is no option "expectedStatus". The options are expectStatus, instanceId, method, headers',
+    'there is no option "expectedStatus". The options are expectStatus, instanceId, method, headers, ca, servername',
   ],
   [
     'http://h',
@@ -214,6 +296,21 @@ test.each<[unknown, object, string]>([
     { expectStatus: [] },
     'The option expectStatus is an array: must be one or more status codes from 200 to 599',
   ],
+  [
+    'http://h',
+    { servername: 'a' },
+    'The scheme of the url is "http:": must be https: with the options ca and servername',
+  ],
+  ...['', 'a:443', '10.0.0.1', 5].map((servername): [string, object, string] => [
+    'https://h',
+    { servername },
+    `The option servername is ${JSON.stringify(servername)}: must be a host name, without a port`,
+  ]),
+  ...['/etc/ca.pem', [], null].map((ca): [string, object, string] => [
+    'https://h',
+    { ca },
+    'The option ca must be the content of one or more PEM files with certificates',
+  ]),
   ['http://h', { method: 'POST' }, 'The option method is "POST": must be GET or HEAD'],
   [
     'http://h',
