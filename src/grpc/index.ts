@@ -1,2 +1,2 @@
-export { registerResolver } from './resolver.ts'
+export { CHANNEL_OPTIONS, registerResolver } from './resolver.ts'
 export type { ResolverOptions } from './resolver.ts'

@@ -14,8 +14,8 @@ export interface InstanceSource {
 
 export const POLICY = 'rollcall'
 
-/** With this prefix, the option does not make connections differ. */
-export const SOURCE_OPTION = `${experimental.SUBCHANNEL_ARGS_EXCLUDE_KEY_PREFIX}.rollcall`
+/** With this prefix, the option does not make connections differ. It is read late, after `checkApi`. */
+export const sourceOption = (): string => `${experimental.SUBCHANNEL_ARGS_EXCLUDE_KEY_PREFIX}.rollcall`
 
 /** gRPC may drop a pick without a word. One that has not started after so long no longer counts as in flight, ms. */
 const MAX_UNSTARTED_MS = 10_000
@@ -56,7 +56,7 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
   }
 
   updateAddressList(_: unknown, __: unknown, options: ChannelOptions): boolean {
-    const source = options[SOURCE_OPTION] as InstanceSource | undefined
+    const source = options[sourceOption()] as InstanceSource | undefined
     if (source === undefined) return false
     this.#source = source
     this.#isUpdating = true

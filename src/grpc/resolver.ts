@@ -4,7 +4,8 @@ import { checkGiven, checkOptions, checkRegistry } from '../registry/check.ts'
 import { endpointOf } from '../registry/definition/address.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/types.ts'
-import { POLICY, registerPolicy, SOURCE_OPTION, type InstanceSource } from './load-balancer.ts'
+import { checkApi } from './api-check.ts'
+import { POLICY, registerPolicy, sourceOption, type InstanceSource } from './load-balancer.ts'
 import { encodedNameOf, readTarget, type GrpcTarget } from './target.ts'
 
 export interface ResolverOptions {
@@ -13,15 +14,21 @@ export interface ResolverOptions {
 }
 
 /**
+ * The options that each client with a target of rollcall needs. If `https_proxy`, `http_proxy` or `grpc_proxy` is set, a
+ * client without them skips the resolver, and asks that proxy for a host with the name of the service.
+ */
+export const CHANNEL_OPTIONS = Object.freeze({ 'grpc.enable_http_proxy': 0 } as const)
+
+/**
  * Lets clients of `@grpc/grpc-js` use targets such as `rollcall:///Billing?requirement=~>2.0`. A channel connects to all
  * matching instances, and each call goes to the one that a lookup returns. The query takes the options of a lookup.
  *
- * Call it before you create a client. Throws `ROLLCALL_INVALID_ARGUMENT`. An invalid target makes each call fail with
- * `UNAVAILABLE`, whose details say why.
+ * Call it before you create a client. Throws `ROLLCALL_INVALID_ARGUMENT`, or `ROLLCALL_PACKAGE_MISMATCH` if the version of
+ * grpc-js does not fit. An invalid target makes each call fail with `UNAVAILABLE`, whose details say why.
  *
  * @example
  * registerResolver(registry)
- * const client = new BillingClient('rollcall:///Billing?requirement=~>2.0', credentials.createInsecure())
+ * const client = new BillingClient('rollcall:///Billing?requirement=~>2.0', credentials.createInsecure(), CHANNEL_OPTIONS)
  */
 export function registerResolver(registry: Registry, options: ResolverOptions = {}): void {
   checkRegistry(registry)
@@ -32,6 +39,7 @@ export function registerResolver(registry: Registry, options: ResolverOptions = 
       ? undefined
       : 'must be a URL scheme in lower case',
   )
+  checkApi(experimental)
   registerPolicy()
   experimental.registerResolver(
     scheme,
@@ -115,7 +123,7 @@ class WatchResolver implements experimental.Resolver {
     const config = serviceConfigOf(this.#channel)
     this.#listener(
       experimental.statusOrFromValue(endpoints),
-      { [SOURCE_OPTION]: source },
+      { [sourceOption()]: source },
       config && experimental.statusOrFromValue(config),
       '',
     )

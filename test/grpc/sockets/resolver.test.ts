@@ -1,10 +1,19 @@
-import { Client, credentials, Metadata, status, type ChannelOptions, type ServiceError } from '@grpc/grpc-js'
-import { expect, onTestFinished, test } from 'vitest'
-import { registerResolver } from '../../../src/grpc/index.ts'
+import {
+  Client,
+  credentials,
+  experimental,
+  Metadata,
+  status,
+  type ChannelOptions,
+  type ServiceError,
+} from '@grpc/grpc-js'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { checkApi } from '../../../src/grpc/api-check.ts'
+import { CHANNEL_OPTIONS, registerResolver } from '../../../src/grpc/index.ts'
 import { createRegistry, type Registry, type ServiceSpec } from '../../../src/index.ts'
 import { bundled } from '../../bundled.ts'
 import { CLUSTER } from '../../cluster-name.ts'
-import { localRegistry } from '../../fetch/servers.ts'
+import { addServer as addHttpServer, localRegistry, says } from '../../fetch/servers.ts'
 import { Fleet } from '../../processes/fleet.ts'
 import { ECHO, listen } from '../echo.ts'
 import type { GrpcCommands } from '../server-process.ts'
@@ -12,7 +21,7 @@ import type { GrpcCommands } from '../server-process.ts'
 /** A client. Its calls resolve with the name of the server, or with the error. */
 function clientOf(registry: Registry, target: string, options: ChannelOptions = {}) {
   registerResolver(registry)
-  const client = new Client(target, credentials.createInsecure(), options)
+  const client = new Client(target, credentials.createInsecure(), { ...CHANNEL_OPTIONS, ...options })
   onTestFinished(() => client.close())
   const { path, requestSerialize, responseDeserialize } = ECHO.who
   const call = (metadata = new Metadata()) =>
@@ -90,6 +99,45 @@ test('an instance that drains gets no new call, and its running call goes on', a
   expect(await answers(3)).toEqual(['other', 'other', 'other'])
   held[0]?.()
   expect([await running, held.length]).toEqual(['slow', 1])
+})
+
+test.each(['https_proxy', 'http_proxy', 'grpc_proxy'])(
+  'the channel options keep calls away from %s',
+  async (variable) => {
+    const registry = await localRegistry()
+    await addServer(registry, 'direct')
+    const { server, handle } = await addHttpServer(registry, says(''))
+    const tunnels: unknown[] = []
+    server.on('connect', ({ url }, socket) => {
+      tunnels.push(url)
+      socket.end('HTTP/1.1 403 Forbidden\r\n\r\n')
+    })
+    onTestFinished(() => void vi.unstubAllEnvs())
+    for (const other of ['https_proxy', 'http_proxy', 'grpc_proxy', 'no_proxy', 'no_grpc_proxy'])
+      vi.stubEnv(other, '')
+    vi.stubEnv(variable, `http://${handle.instance.address}`)
+    expect([await clientOf(registry, 'rollcall:///Echo').call(), tunnels]).toEqual(['direct', []])
+    await clientOf(registry, 'rollcall:///Echo', { 'grpc.enable_http_proxy': 1 }).call()
+    expect(tunnels).toContain('Echo:443')
+  },
+)
+
+test('a grpc-js that lacks a part of its experimental API is refused at the start', async () => {
+  const registry = await localRegistry()
+  const mismatch = (part: string) =>
+    expect.objectContaining({
+      code: 'ROLLCALL_PACKAGE_MISMATCH',
+      message: expect.stringContaining(`lacks experimental.${part}`) as string,
+    }) as Error
+  expect(() => checkApi(undefined)).toThrow(mismatch('registerResolver'))
+  expect(() => checkApi({ ...experimental, statusOrFromValue: undefined })).toThrow(
+    mismatch('statusOrFromValue. Install'),
+  )
+  const { prototype } = experimental.LeafLoadBalancer
+  const original = Object.getOwnPropertyDescriptors(prototype)
+  onTestFinished(() => void Object.defineProperties(prototype, original))
+  Reflect.deleteProperty(prototype, 'getPicker')
+  expect(() => registerResolver(registry)).toThrow(mismatch('LeafLoadBalancer.prototype.getPicker'))
 })
 
 test('each scheme has its own registry', async () => {
