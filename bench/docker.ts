@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { readEngineAddress } from '../src/docker/engine-address.ts'
 import { Engine } from '../src/docker/engine.ts'
-import { LABEL_PREFIX } from '../src/docker/labels.ts'
+import { isOwnLabel } from '../src/docker/label-text.ts'
 import { createRegistry, type Instance, type RegistrationHandle, type Registry } from '../src/index.ts'
 import { CLUSTER } from '../test/cluster-name.ts'
 import { followContainers, Watcher } from '../test/docker/container-life.ts'
@@ -20,7 +20,7 @@ async function poll(registry: Registry, address: string, signal: AbortSignal): P
   const engine = new Engine(readEngineAddress({ engine: address }))
   const handles = new Map<string, RegistrationHandle>()
   for (;;) {
-    const ids = await engine.list(LABEL_PREFIX, signal)
+    const ids = await engine.list(isOwnLabel, signal)
     for (const [id, handle] of handles) if (!ids.includes(id)) handle.unregister()
     for (const containerId of ids.filter((id) => !handles.has(id)))
       handles.set(

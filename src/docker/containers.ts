@@ -1,8 +1,10 @@
 import { setMaxListeners } from 'node:events'
-import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Container, ContainerEvent, Engine } from './engine.ts'
-import { hasLabels, LABEL_PREFIX } from './labels.ts'
+import { isOwnLabel } from './label-text.ts'
+import { hasLabels } from './labels.ts'
+import { SharedNetworks } from './shared-networks.ts'
+import { isStopSignal } from './stop-signal.ts'
 
 export interface ContainersPorts {
   /** A labelled container runs or is paused. `isStopping`: it got the signal to end. */
@@ -30,6 +32,7 @@ const MAX_STOPPING_MS = 120_000
  */
 export class Containers {
   readonly #engine: Engine
+  readonly #sharedNetworks: SharedNetworks
   readonly #listPeriodMs: number
   readonly #ports: ContainersPorts
   readonly #closed = new AbortController()
@@ -46,6 +49,7 @@ export class Containers {
 
   constructor(engine: Engine, listPeriodMs: number, ports: ContainersPorts) {
     this.#engine = engine
+    this.#sharedNetworks = new SharedNetworks(engine)
     this.#listPeriodMs = listPeriodMs
     this.#ports = ports
     setMaxListeners(0, this.#closed.signal)
@@ -79,9 +83,8 @@ export class Containers {
     const { signal } = connection
     this.#closed.signal.addEventListener('abort', end)
     try {
-      const name = await this.#engine.name(signal)
       // Events first. Otherwise a change between the list and the first event would be lost.
-      const events = await this.#engine.events(signal)
+      const { name, events } = await this.#engine.connect(signal)
       await Promise.race([this.#follow(events), this.#listRegularly(name, signal)])
       return new Error('it closed the connection')
     } catch (error) {
@@ -96,6 +99,7 @@ export class Containers {
   async #follow(events: AsyncIterable<ContainerEvent>): Promise<void> {
     for await (const event of events) {
       const { id, action } = event
+      for (const user of this.#sharedNetworks.usersOf(id)) this.#inspectSoon(user)
       const known = this.#known.get(id)
       if (
         known === undefined &&
@@ -118,7 +122,7 @@ export class Containers {
   async #listRegularly(engineName: string, signal: AbortSignal): Promise<void> {
     for (;;) {
       const listAt = performance.now() + this.#listPeriodMs
-      const ids = new Set([...(await this.#engine.list(LABEL_PREFIX, signal)), ...this.#known.keys()])
+      const ids = new Set([...(await this.#engine.list(isOwnLabel, signal)), ...this.#known.keys()])
       this.#listing = { ids, done: () => this.#ports.listed(engineName, this.#known.size) }
       for (const id of [...ids]) this.#inspectSoon(id)
       this.#checkListing()
@@ -153,7 +157,7 @@ export class Containers {
 
   async #inspect(id: string): Promise<void> {
     const { signal } = this.#closed
-    const result = await this.#engine.inspect(id, signal).catch((error: unknown) => error as Error)
+    const result = await this.#describe(id, signal).catch((error: unknown) => error as Error)
     if (signal.aborted) return
     this.#inspecting.delete(id)
     if (!this.#due.has(id)) {
@@ -161,12 +165,21 @@ export class Containers {
       if (result instanceof Error) {
         this.#failed.add(id)
         if (!hasFailedBefore) this.#ports.inspectionFailed(id, result)
-      } else if (result !== undefined && isPresent(result)) this.#update(result)
+      } else if (result !== undefined) this.#update(result)
       else this.#remove(id)
       this.#listing?.ids.delete(id)
       this.#checkListing()
     }
     this.#startInspections()
+  }
+
+  /** Undefined if the container has ended, or has no labels. */
+  async #describe(id: string, signal: AbortSignal): Promise<Container | undefined> {
+    const container = await this.#engine.inspect(id, signal)
+    if (container !== undefined && container.Id !== id) throw new Error('it describes another container')
+    return container !== undefined && isPresent(container)
+      ? this.#sharedNetworks.complete(container, signal)
+      : undefined
   }
 
   #update(container: Container): void {
@@ -182,17 +195,10 @@ export class Containers {
 
   #remove(id: string): void {
     this.#stopping.delete(id)
+    this.#sharedNetworks.forget(id)
     if (this.#known.delete(id)) this.#ports.gone(id)
   }
 }
 
 const isPresent = (container: Container): boolean =>
   hasLabels(container) && ['running', 'paused', 'stopping'].includes(container.State?.Status ?? '')
-
-/** Other signals, such as SIGHUP, only tell a program something. */
-function isStopSignal({ action, signal }: ContainerEvent, { Config }: Container): boolean {
-  if (action !== 'kill' || signal === undefined) return false
-  const own = String(Config?.StopSignal ?? 'TERM').replace(/^(?:SIG)?/, 'SIG')
-  const number: unknown = Reflect.get(constants.signals, own) ?? Number(own.slice('SIG'.length))
-  return signal === number || signal === constants.signals.SIGKILL
-}

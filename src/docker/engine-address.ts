@@ -40,13 +40,24 @@ export function readEngineAddress({ engine, env = process.env }: RegistrarOption
     port: Number(port ?? (isTls ? 2376 : 2375)),
   }
   if (!isTls) return { text, isTls, options }
-  const folder = env['DOCKER_CERT_PATH'] || env['DOCKER_CONFIG'] || join(homedir(), '.docker')
+  const folder = env['DOCKER_CERT_PATH'] || env['DOCKER_CONFIG'] || defaultFolder()
   const client = existsSync(join(folder, 'cert.pem')) && {
     cert: readPem(folder, 'cert'),
     key: readPem(folder, 'key'),
   }
   const server = isVerified ? { ca: readPem(folder, 'ca') } : { rejectUnauthorized: false }
   return { text, isTls, options: { ...options, ...server, ...client } }
+}
+
+/** A user of a container may have no home folder. */
+function defaultFolder(): string {
+  try {
+    return join(homedir(), '.docker')
+  } catch (cause) {
+    const message =
+      'The TLS files for the engine cannot be found, because the user has no home folder. Set DOCKER_CERT_PATH'
+    throw new RollcallError('ROLLCALL_CONFIG_FILE', message, { cause })
+  }
 }
 
 function readPem(folder: string, name: string): Buffer {

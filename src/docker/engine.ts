@@ -3,6 +3,9 @@ import * as http from 'node:http'
 import * as https from 'node:https'
 import { json } from 'node:stream/consumers'
 import { isRecord } from '../registry/check.ts'
+import type { Timer } from '../tracker/ports.ts'
+import { setDeadline } from '../tracker/time/deadline.ts'
+import { backgroundClock } from '../tracker/time/system.ts'
 import type { EngineAddress } from './engine-address.ts'
 
 /** The fields of an inspection that the registrar reads. Docker and Podman leave out different ones, or send null. */
@@ -29,6 +32,13 @@ export interface Container {
   }
 }
 
+export interface Connection {
+  /** The host name of the engine's machine. '' if a filter before the engine forbids the request. */
+  readonly name: string
+  /** Ends or throws when the connection does. */
+  readonly events: AsyncIterable<ContainerEvent>
+}
+
 /** Something happened to a container. */
 export interface ContainerEvent {
   readonly id: string
@@ -38,6 +48,10 @@ export interface ContainerEvent {
   readonly signal: number | undefined
 }
 
+/** The version of the API that this code is written for. It is that of Docker 25, and Docker 29.0 accepts no older one. */
+const API_MINOR_VERSION = 44
+/** The statuses with which an engine refuses a version of its API, or a filter before it refuses a path. */
+const PATH_REFUSED = [400, 401, 403, 404, 405]
 /** A busy engine needs seconds for a list. */
 const REQUEST_TIMEOUT_MS = 10_000
 /** The stream of events may be silent for days. Without TCP keep-alive, a router could drop it unnoticed. */
@@ -53,78 +67,99 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
 
 const filter = (filters: object): string => `filters=${encodeURIComponent(JSON.stringify(filters))}`
 
-/** The API of Docker or Podman. It sends only GET requests, to the four paths below. All methods reject when `signal` aborts. */
+/** The API of Docker or Podman. It sends only GET requests, to the five paths below. All methods reject when `signal` aborts. */
 export class Engine {
   readonly #address: EngineAddress
+  readonly #timeoutMs: number
+  /** The start of each path, such as `/v1.44`. */
+  #version = ''
 
-  constructor(address: EngineAddress) {
+  constructor(address: EngineAddress, timeoutMs = REQUEST_TIMEOUT_MS) {
     this.#address = address
+    this.#timeoutMs = timeoutMs
   }
 
-  /** The host name of the engine's machine. '' if a filter before the engine forbids the request. */
-  async name(signal: AbortSignal): Promise<string> {
-    const info = await this.#read('/info', signal, [403, 404])
-    return isRecord(info) && typeof info['Name'] === 'string' ? info['Name'] : ''
+  /** Agrees on a version of the API. Resolves when the engine has begun to record events. */
+  async connect(signal: AbortSignal): Promise<Connection> {
+    let status: number | undefined
+    for (const version of await this.#versions(signal)) {
+      this.#version = version
+      const info = await this.#read('/info', signal, PATH_REFUSED)
+      const name = isRecord(info) && typeof info['Name'] === 'string' ? info['Name'] : ''
+      const path = `${version}/events?${filter({ type: ['container', 'network'] })}`
+      const { response, deadline } = await this.#get(path, signal)
+      status = response.statusCode ?? 0
+      if (status === 200) {
+        deadline.cancel()
+        response.socket.setKeepAlive(true, KEEP_ALIVE_MS)
+        return { name, events: readEvents(response) }
+      }
+      response.destroy()
+      if (!PATH_REFUSED.includes(status)) break
+    }
+    throw refusal(status)
   }
 
-  /** The ids of the running and paused containers that have a label with this prefix. */
-  async list(labelPrefix: string, signal: AbortSignal): Promise<string[]> {
+  /** The ids of the running and paused containers that have a wanted label. */
+  async list(isWanted: (label: string) => boolean, signal: AbortSignal): Promise<string[]> {
     const all = await this.#read(
       `/containers/json?all=true&${filter({ status: ['running', 'paused'] })}`,
       signal,
     )
     if (!Array.isArray(all) || !all.every(isRecord)) throw new Error('its list of containers is invalid')
     const isLabelled = ({ Labels }: Record<string, unknown>): boolean =>
-      Object.keys(Labels ?? {}).some((label) => label.startsWith(labelPrefix))
+      Object.keys(Labels ?? {}).some(isWanted)
     return all.filter(isLabelled).map(({ Id }) => String(Id))
   }
 
-  /** Undefined if there is no such container. */
+  /** Undefined if there is no container with this id or name. */
   async inspect(id: string, signal: AbortSignal): Promise<Container | undefined> {
     const container = await this.#read(`/containers/${encodeURIComponent(id)}/json`, signal, [404])
     if (container === undefined) return undefined
-    if (isRecord(container) && container['Id'] === id) return container as unknown as Container
+    if (isRecord(container) && typeof container['Id'] === 'string') return container as unknown as Container
     throw new Error('its description of a container is invalid')
   }
 
-  /** Resolves when the engine has begun to record events. The result ends or throws when the connection does. */
-  async events(signal: AbortSignal): Promise<AsyncIterable<ContainerEvent>> {
-    const response = await this.#get(`/events?${filter({ type: ['container', 'network'] })}`, signal)
-    if (response.statusCode !== 200) throw refusal(response)
-    response.socket.setTimeout(0).setKeepAlive(true, KEEP_ALIVE_MS)
-    return readEvents(response)
+  /**
+   * The versions to try, the best first. A later engine may accept only its own. Paths without a version are deprecated,
+   * but a filter before the engine may allow no others.
+   */
+  async #versions(signal: AbortSignal): Promise<Set<string>> {
+    const { response } = await this.#get('/_ping', signal)
+    response.destroy()
+    const [newest, major, minor] = /^(\d+)\.(\d+)$/.exec(String(response.headers['api-version'])) ?? []
+    if (newest === undefined) return new Set([''])
+    const isOlder = major === '1' && Number(minor) < API_MINOR_VERSION
+    return new Set([isOlder ? `/v${newest}` : `/v1.${API_MINOR_VERSION}`, `/v${newest}`, ''])
   }
 
   /** Undefined for one of the statuses in `absent`. */
   async #read(path: string, signal: AbortSignal, absent: readonly number[] = []): Promise<unknown> {
-    const response = await this.#get(path, signal)
+    const { response } = await this.#get(this.#version + path, signal)
     if (response.statusCode === 200) return json(response)
-    const error = refusal(response)
+    response.destroy()
     if (absent.includes(response.statusCode ?? 0)) return undefined
-    throw error
+    throw refusal(response.statusCode)
   }
 
-  async #get(path: string, signal: AbortSignal): Promise<http.IncomingMessage> {
+  /** The deadline runs until the response ends. */
+  async #get(
+    path: string,
+    signal: AbortSignal,
+  ): Promise<{ readonly response: http.IncomingMessage; readonly deadline: Timer }> {
     const { isTls, options } = this.#address
-    const request = (isTls ? https : http).get({
-      ...options,
-      path,
-      signal,
-      agent: false,
-      timeout: REQUEST_TIMEOUT_MS,
-    })
-    request.on('timeout', () => request.destroy(new Error(`no answer within ${REQUEST_TIMEOUT_MS} ms`)))
+    const request = (isTls ? https : http).get({ ...options, path, signal, agent: false })
+    const giveUp = (): void => void request.destroy(new Error(`no answer within ${this.#timeoutMs} ms`))
+    const deadline = setDeadline(backgroundClock, giveUp, this.#timeoutMs)
     // Later errors end the response too.
-    request.on('error', () => undefined)
+    request.on('error', () => undefined).on('close', () => deadline.cancel())
     const [response] = (await once(request, 'response')) as [http.IncomingMessage]
-    return response
+    return { response, deadline }
   }
 }
 
-function refusal(response: http.IncomingMessage): Error {
-  response.destroy()
-  return new Error(`it answers with the status ${String(response.statusCode)}`)
-}
+const refusal = (status: number | undefined): Error =>
+  new Error(`it answers with the status ${String(status)}`)
 
 /** Each line is one event. */
 async function* readEvents(response: http.IncomingMessage): AsyncIterable<ContainerEvent> {

@@ -3,9 +3,9 @@ import { argumentError } from '../registry/check.ts'
 import { defineService } from '../registry/definition/definition.ts'
 import type { ServiceDefinition } from '../registry/types.ts'
 import type { Container } from './engine.ts'
+import { isOwnLabel, LABEL_PREFIX, METADATA_PREFIX, nameOf, readLabels, type Label } from './label-text.ts'
 import { joinHostPort, type RegistrarOptions } from './options.ts'
-
-export const LABEL_PREFIX = 'rollcall.'
+import { networkOwnerOf } from './shared-networks.ts'
 
 /** The labels of one service, without the prefix and the number. */
 export const LABELS = [
@@ -19,7 +19,10 @@ export const LABELS = [
   'weight',
   'probe',
 ] as const
-const METADATA_PREFIX = 'metadata.'
+
+const isKnown = (field: string): boolean =>
+  field.startsWith(METADATA_PREFIX) || (LABELS as readonly string[]).includes(field)
+const NO_SUCH_LABEL = `there is no such label. The labels are ${LABELS.join(', ')} and ${METADATA_PREFIX}*`
 
 /** Those of Docker and Podman. */
 const DEFAULT_NETWORKS = ['bridge', 'podman']
@@ -38,27 +41,31 @@ type Settings = Pick<RegistrarOptions, 'network' | 'publishedHost'>
 /** The labels that describe one service. */
 class LabelGroup {
   readonly number: string
-  /** Values, and the whole names of their labels. */
-  readonly fields = new Map<string, { readonly label: string; readonly value: string }>()
+  readonly fields = new Map<string, Label>()
 
   constructor(number: string) {
     this.number = number
   }
 
+  /** An empty label counts as not set: Compose makes one of a variable that is not set. */
   get(field: (typeof LABELS)[number]): string | undefined {
-    return this.fields.get(field)?.value
+    return this.fields.get(field)?.value || undefined
   }
 
   /** Throws if the label is missing. */
   need(field: (typeof LABELS)[number]): string {
     const value = this.get(field)
     if (value !== undefined) return value
-    throw new RollcallError('ROLLCALL_DOCKER_LABEL', `The label ${this.#labelOf(field)} is missing`)
+    throw new RollcallError(
+      'ROLLCALL_DOCKER_LABEL',
+      `The label ${this.#labelOf(field)} is ${this.fields.has(field) ? 'empty' : 'missing'}`,
+    )
   }
 
   /** Throws if the label is given and does not match. */
   check(field: (typeof LABELS)[number], pattern: RegExp, rule: string): void {
-    if (!pattern.test(this.get(field) ?? '') && this.fields.has(field)) throw this.fault(field, rule)
+    const value = this.get(field)
+    if (value !== undefined && !pattern.test(value)) throw this.fault(field, rule)
   }
 
   fault(field: string, rule: string): RollcallError {
@@ -71,12 +78,12 @@ class LabelGroup {
   }
 
   #labelOf(field: string): string {
-    return this.fields.get(field)?.label ?? `${LABEL_PREFIX}${this.number && `${this.number}.`}${field}`
+    return this.fields.get(field)?.label ?? nameOf({ number: this.number, field })
   }
 }
 
 export const hasLabels = ({ Config }: Container): boolean =>
-  Object.keys(Config?.Labels ?? {}).some((label) => label.startsWith(LABEL_PREFIX))
+  Object.keys(Config?.Labels ?? {}).some(isOwnLabel)
 
 export const containerName = ({ Id, Name = Id }: Container): string => Name.replace(/^\//, '')
 
@@ -88,7 +95,7 @@ export function readServices(
 ): { readonly services: readonly ContainerService[]; readonly faults: readonly string[] } {
   const services: ContainerService[] = []
   const faults = new Set<string>()
-  for (const group of groupsOf(container)) {
+  for (const group of groupsOf(container, (fault) => faults.add(fault))) {
     try {
       services.push(readService(group, container, isStopping, settings))
     } catch (error) {
@@ -99,21 +106,25 @@ export function readServices(
 }
 
 /** Labels without a number are defaults for the services with one. They are a service themselves only with a name. */
-function groupsOf({ Config }: Container): LabelGroup[] {
+function groupsOf({ Config }: Container, report: (fault: string) => void): LabelGroup[] {
   const plain = new LabelGroup('')
   const numbered = new Map<string, LabelGroup>()
-  for (const [label, value] of Object.entries(Config?.Labels ?? {})) {
-    if (!label.startsWith(LABEL_PREFIX)) continue
-    const [, number, field = ''] = /^(?:(\d+)\.)?(.*)$/s.exec(label.slice(LABEL_PREFIX.length)) ?? []
-    if (number !== undefined && !numbered.has(number)) numbered.set(number, new LabelGroup(number))
-    const group = numbered.get(number ?? '') ?? plain
-    group.fields.set(field, { label, value })
+  for (const given of readLabels(Config?.Labels ?? {}, report)) {
+    const { label, number, field } = given
+    // With another prefix, it may belong to somebody else. So it costs no service.
+    if (!isKnown(field) && !label.startsWith(LABEL_PREFIX)) {
+      report(`The label ${label} is ignored: ${NO_SUCH_LABEL}, each after "${LABEL_PREFIX}"`)
+      continue
+    }
+    if (number !== '' && !numbered.has(number)) numbered.set(number, new LabelGroup(number))
+    const group = numbered.get(number) ?? plain
+    group.fields.set(field, given)
   }
   for (const { fields } of numbered.values()) {
     for (const [field, given] of plain.fields)
       if (field !== 'name' && !fields.has(field)) fields.set(field, given)
   }
-  return numbered.size === 0 || plain.fields.has('name')
+  return numbered.size === 0 || plain.get('name') !== undefined
     ? [plain, ...numbered.values()]
     : [...numbered.values()]
 }
@@ -129,11 +140,7 @@ function readService(
     if (field.startsWith(METADATA_PREFIX)) metadata.push([field.slice(METADATA_PREFIX.length), value])
     else if (field === 'requirement')
       throw group.fault(field, 'a container has a version. Only its callers have a requirement')
-    else if (!(LABELS as readonly string[]).includes(field))
-      throw group.fault(
-        field,
-        `there is no such label. The labels are ${LABELS.join(', ')} and ${METADATA_PREFIX}*`,
-      )
+    else if (!isKnown(field)) throw group.fault(field, NO_SUCH_LABEL)
   }
   group.check('scheme', /^[a-z][a-z\d+.-]*$/, 'must be a URL scheme, such as https')
   group.check('address', /^(?:ipv4|ipv6|published)$/, 'must be ipv4, ipv6 or published')
@@ -142,6 +149,11 @@ function readService(
   const [name, version, port] = [group.need('name'), group.need('version'), group.need('port')]
   if (!/^[1-9]\d{0,4}$/.test(port) || Number(port) > 65_535)
     throw group.fault('port', 'must be a port, 1 to 65535')
+  const owner = networkOwnerOf(container)
+  if (owner !== undefined && Object.keys(container.NetworkSettings?.Networks ?? {}).length === 0) {
+    const message = `It uses the network of the container ${owner.replace(/^([\da-f]{12})[\da-f]{52}$/, '$1')}, which has stopped or restarted. Start that one, and then restart this one`
+    throw new RollcallError('ROLLCALL_DOCKER_LABEL', message)
+  }
   const hostAndPort =
     group.get('address') === 'published'
       ? publishedAddress(group, container, settings)

@@ -5,6 +5,9 @@ import type { HealthOptions } from '../health/types.ts'
 import { endpointOf, httpOriginOf } from '../registry/definition/address.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import type { Registry } from '../registry/registry.ts'
+import type { Timer } from '../tracker/ports.ts'
+import { setDeadline } from '../tracker/time/deadline.ts'
+import { backgroundClock } from '../tracker/time/system.ts'
 import type { ContainerService } from './labels.ts'
 
 /** Shorter than the default, because the first probe often comes before the program listens. */
@@ -16,8 +19,9 @@ export class Offer {
   readonly #registry: Registry
   readonly #leaseMs: number
   #registered: { readonly handle: RegistrationHandle; readonly service: ContainerService } | undefined
-  /** Since when nobody offers the service. Undefined while somebody does. */
-  #missingSince: number | undefined
+  /** Runs from the moment when nobody offers the service. Undefined while somebody does. */
+  #standby: Timer | undefined
+  #isStandbyOver = false
 
   constructor(registry: Registry, service: ContainerService, leaseMs: number) {
     this.#registry = registry
@@ -37,10 +41,9 @@ export class Offer {
     // If two have registered it at the same moment, the one with the higher id withdraws.
     if (others.some((node) => this.#registered === undefined || node < this.#registry.tracker.id)) {
       this.end()
-      this.#missingSince = undefined
     } else if (this.#registered === undefined) {
-      this.#missingSince ??= performance.now()
-      if (performance.now() - this.#missingSince >= standbyMs) this.#register()
+      if (standbyMs === 0 || this.#isStandbyOver) this.#register()
+      else this.#standby ??= setDeadline(backgroundClock, () => (this.#isStandbyOver = true), standbyMs)
     } else if (!isDeepStrictEqual(this.#registered.service, this.service)) {
       const { handle, service } = this.#registered
       // The probe belongs to the registration. Labels never change, so name and version stay.
@@ -59,6 +62,9 @@ export class Offer {
   }
 
   end(): void {
+    this.#standby?.cancel()
+    this.#standby = undefined
+    this.#isStandbyOver = false
     if (this.#registered === undefined) return
     this.#registered.handle.unregister()
     this.#registered = undefined
@@ -73,7 +79,6 @@ export class Offer {
       health: healthOf(service),
     })
     this.#registered = { handle, service }
-    this.#missingSince = undefined
     this.#registry.tracker.flush()
   }
 

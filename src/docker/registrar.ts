@@ -70,6 +70,8 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
   readonly #containers: Containers
   readonly #known = new Map<string, Known>()
   readonly #timer: NodeJS.Timeout
+  /** Resolves when the connection to the engine has ended for good. */
+  readonly #ended: Promise<void>
   /** Ties this registrar's entry in `TOPIC` to its connection. Undefined while the engine is out of reach. */
   #presence: { readonly monitor: Monitor; readonly key: string } | undefined
   #hasReportedLoss = false
@@ -94,8 +96,13 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
         this.#report('ROLLCALL_DOCKER_ENGINE', id, `The engine did not describe it: ${error.message}`),
     })
     this.#timer = setInterval(() => this.#tick(), Math.min(TICK_MS, options.leaseMs / 4))
-    registry.on('service_down', this.#onServiceDown).tracker.once('close', this.close)
-    void this.#containers.run()
+    registry.on('service_down', this.#onServiceDown)
+    const end = (): Promise<void> => {
+      this.close()
+      return this.#ended
+    }
+    // It ends as soon as its registrations have drained. Otherwise it would register them again.
+    this.#ended = this.#containers.run().then(registry.attach({ drain: end, close: end }))
   }
 
   /** Ends all its registrations, and stops following the engine. The containers are not touched. Idempotent. */
@@ -103,7 +110,7 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
     registrars.get(this.#registry)?.delete(this)
     this.#containers.close()
     clearInterval(this.#timer)
-    this.#registry.off('service_down', this.#onServiceDown).tracker.off('close', this.close)
+    this.#registry.off('service_down', this.#onServiceDown)
     this.#disconnect()
     for (const id of this.#known.keys()) this.#remove(id)
   };
@@ -176,7 +183,12 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
       key: `on ${engineName.replaceAll(/[^\w.-]/g, '').slice(0, 200)}`,
     }
     this.#hasReportedLoss = false
-    this.#registry.tracker.track(this.#presence.monitor, TOPIC, this.#presence.key, {})
+    try {
+      this.#registry.tracker.track(this.#presence.monitor, TOPIC, this.#presence.key, {})
+    } catch (cause) {
+      const message = `Other registrars of the engine at ${this.engine} cannot learn of this one: ${(cause as Error).message}`
+      this.#emitProblem(new RollcallError('ROLLCALL_DOCKER_ENGINE', message, { cause }), undefined)
+    }
     this.#tick()
     this.#registry.tracker.flush()
     this.dispatch('connected', { engine: this.engine, containers })

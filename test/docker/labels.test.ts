@@ -128,3 +128,57 @@ test.each([
     [expect.stringContaining(fault)],
   ])
 })
+
+const CLEAN = {
+  ...WEB,
+  ...prefixed({ scheme: 'https', address: 'ipv4', probe: 'tcp', 'metadata.teamName': 'A' }),
+}
+
+test.each([
+  ['name', 'Rollcall.Name', 'Web'],
+  ['port', 'ROLLCALL.PORT', '80'],
+  ['metadata.teamName', 'rollcall.Metadata.teamName', 'A'],
+  ['name', ' rollcall.name ', ' Web\r'],
+  ['name', 'rollcall.name', '"Web"'],
+  ['version', 'rollcall.version', "'1.0.0'"],
+  ['version', 'rollcall.version', 'v1.0.0'],
+  ['port', 'rollcall.port', '80/tcp'],
+  ['scheme', 'rollcall.scheme', 'HTTPS'],
+  ['address', 'rollcall.address', 'IPv4'],
+  ['probe', 'rollcall.probe', 'TCP'],
+  ['zone', 'rollcall.zone', ''],
+  ['weight', 'rollcall.weight', ''],
+  ['network', 'rollcall.network', '""'],
+  ['zone', 'Rollcall.Port', '80'],
+])('in place of %s, the label %j with %j gives the same service', (field, label, value) => {
+  const others = Object.entries(CLEAN).filter(([name]) => name !== `rollcall.${field}`)
+  const read = readServices(containerWith({ ...Object.fromEntries(others), [label]: value }), false, {})
+  expect(read).toEqual(readServices(containerWith(CLEAN), false, {}))
+  expect(read.services).toHaveLength(1)
+})
+
+test('the letter case of names, paths and metadata stays', () => {
+  const labels = {
+    ...WEB,
+    'Rollcall.Probe': '/Up',
+    'Rollcall.Zone': 'North',
+    'ROLLCALL.METADATA.Note': ' "a" ',
+  }
+  expect(readServices(containerWith(labels), false, {}).services).toMatchObject([
+    { probe: '/Up', definition: { name: 'Web', zone: 'North', metadata: { Note: ' "a" ' } } },
+  ])
+})
+
+test.each([
+  [{ 'Rollcall.Port': '81', ...WEB }, 1, 'The label Rollcall.Port is ignored, because rollcall.port is "80"'],
+  [{ ...WEB, 'Rollcall.Port': '81' }, 1, 'The label Rollcall.Port is ignored, because rollcall.port is "80"'],
+  [{ ...WEB, 'Rollcall.Colour': 'red' }, 1, 'The label Rollcall.Colour is ignored: there is no such label'],
+  [{ ROLLCALL_NAME: 'Web' }, 0, 'The label ROLLCALL_NAME is ignored: there is no such label'],
+  [{ ...WEB, 'Rollcall.Weight': '0,5' }, 0, 'The label Rollcall.Weight is "0,5"'],
+  [{ ...WEB, 'rollcall.port': '80/udp' }, 0, 'must be a port'],
+  [{ ...WEB, 'rollcall.version': '' }, 0, 'The label rollcall.version is empty'],
+])('the labels %j give %i services, and a report', (labels, count, fault) => {
+  const { services, faults } = readServices(containerWith(labels), false, {})
+  expect(services.map(({ definition }) => definition.address)).toEqual(Array(count).fill('172.17.0.2:80'))
+  expect(faults[0]).toContain(fault)
+})

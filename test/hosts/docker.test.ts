@@ -24,7 +24,8 @@ test('the health check and the stop signal of Docker set the state, and a wrong 
   const watcher = await Watcher.open(engine)
   onTestFinished(() => watcher[Symbol.asyncDispose]())
   const registrar = await watcher.addRegistrar('only')
-  const sees = (state: string) => watcher.sees(new Map([['web', state]]))
+  const states = new Map<string, string>()
+  const sees = (state: string) => watcher.sees(states.set('web', state))
   await engine.startWeb('web', `--health-cmd '[ -e /up ]' --health-interval 500ms --health-start-period 10m`)
   await sees('starting')
   await engine.run(`docker exec web sh -c ': >/up'`)
@@ -32,11 +33,44 @@ test('the health check and the stop signal of Docker set the state, and a wrong 
   // The first process of a container ignores this signal, unless it handles it.
   await engine.run('docker kill -s TERM web')
   await sees('draining')
+  const spellings = ['SIGRTMIN+3', 'sigint', '10']
+  for (const [index, signal] of spellings.entries()) {
+    await engine.startWeb(`web${index}`, `--stop-signal ${signal}`)
+    states.set(`web${index}`, 'ready')
+  }
+  await watcher.sees(states)
+  for (const index of spellings.keys()) {
+    await engine.run(`docker stop -t 600 web${index} >/dev/null 2>&1 & true`)
+    states.set(`web${index}`, 'draining')
+  }
+  await watcher.sees(states)
   await engine.startWeb('wrong', '-l rollcall.weight=much')
   expect((await registrar.waitFor('problem')).text).toBe(
     'Container wrong: The label rollcall.weight is "much": must be a number, 0 or more',
   )
 })
+
+test.for(['docker', 'podman'] as const)(
+  'a container of %s in the network of another one has its address',
+  async (kind, { skip }) => {
+    const engine = await startEngine(kind, skip)
+    const watcher = await Watcher.open(engine)
+    onTestFinished(() => watcher[Symbol.asyncDispose]())
+    await watcher.addRegistrar('only')
+    const address = () => expect.poll(() => watcher.instanceOf('web')?.address, { timeout: 45_000 })
+    const ownerAddress = async () =>
+      `${await engine.run(`docker inspect -f '{{.NetworkSettings.IPAddress}}' owner`)}:80`
+    await engine.run('docker run -d --name owner busybox sleep 600')
+    await engine.startWeb('web', '--network container:owner')
+    await address().toBe(await ownerAddress())
+    await engine.run('docker restart -t 0 owner')
+    await address().toBeUndefined()
+    await engine.run('docker restart -t 0 web')
+    await address().toBe(await ownerAddress())
+    // Podman removes the owner only after its users.
+    await engine.run('docker kill web; docker rm web')
+  },
+)
 
 test('the health check of Podman sets the state', async ({ skip }) => {
   const engine = await startEngine('podman', skip)

@@ -9,8 +9,10 @@ export class FakeEngine {
   readonly containers = new Map<string, Container>()
   /** Method and path of each request, without the query. */
   readonly requests: string[] = []
-  /** While it is set, every request fails with this status. */
-  failure: number | undefined
+  /** The newest version of its API. */
+  version: string | undefined = '1.41'
+  /** The status with which a request for this path fails, if it does. */
+  refusalOf: (path: string) => number | undefined = () => undefined
   /** Ids of the containers whose inspection fails. */
   readonly broken = new Set<string>()
   /** While it is set, answers to inspections wait here. They describe the moment of the request. */
@@ -43,16 +45,23 @@ export class FakeEngine {
     for (const stream of this.#streams) stream.write(text)
   }
 
+  get streamCount(): number {
+    return this.#streams.size
+  }
+
   dropStreams(): void {
     for (const stream of this.#streams) stream.destroy()
   }
 
   #answer({ method, url = '' }: IncomingMessage, response: ServerResponse): void {
-    const [path = ''] = url.split('?')
-    this.requests.push(`${method} ${path}`)
+    const [whole = ''] = url.split('?')
+    this.requests.push(`${method} ${whole}`)
+    const [path, refusal] = [whole.replace(/^\/v[\d.]+/, ''), this.refusalOf(whole)]
     const send = (body: unknown): void =>
       void response.writeHead(body === undefined ? 404 : 200).end(JSON.stringify(body))
-    if (this.failure !== undefined) response.writeHead(this.failure).end()
+    if (refusal !== undefined) response.writeHead(refusal).end()
+    else if (path === '/_ping')
+      response.writeHead(200, this.version === undefined ? {} : { 'Api-Version': this.version }).end('OK')
     else if (path === '/info') send({ Name: 'host' })
     else if (path === '/containers/json')
       send([...this.containers.values()].map(({ Id, Config }) => ({ Id, Labels: Config?.Labels })))

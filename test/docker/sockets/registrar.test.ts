@@ -1,13 +1,17 @@
 import { once } from 'node:events'
 import { createServer } from 'node:https'
 import { Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { readEngineAddress } from '../../../src/docker/engine-address.ts'
 import { createRegistrar, type RegistrarOptions } from '../../../src/docker/index.ts'
+import { readServices } from '../../../src/docker/labels.ts'
+import { Offer } from '../../../src/docker/offer.ts'
 import { createRegistry, type Registry } from '../../../src/index.ts'
 import { CLUSTER } from '../../cluster-name.ts'
-import { makeCertificate } from '../../certificate.ts'
+import { isOpensslMissing, makeCertificate } from '../../certificate.ts'
 import { addServer, localRegistry, LONG_MS } from '../../fetch/servers.ts'
+import { stall } from '../../stall.ts'
 import { containerWith, WEB } from '../containers.ts'
 import { FakeEngine } from './fake-engine.ts'
 
@@ -58,11 +62,11 @@ test('follows the events with no further list, and only reads', async () => {
   )
   engine.set(containerWith(WEB, { Id: 'c2', State: { Status: 'stopped' } }), 'died')
   await states().toEqual(['c1 unready'])
-  expect(new Set(engine.requests.slice(3))).toEqual(
-    new Set(['GET /containers/c1/json', 'GET /containers/c2/json']),
+  expect(new Set(engine.requests.slice(4))).toEqual(
+    new Set(['GET /v1.41/containers/c1/json', 'GET /v1.41/containers/c2/json']),
   )
-  expect([engine.requests.slice(0, 3), problems]).toEqual([
-    ['GET /info', 'GET /events', 'GET /containers/json'],
+  expect([engine.requests.slice(0, 4), problems]).toEqual([
+    ['GET /_ping', 'GET /v1.41/info', 'GET /v1.41/events', 'GET /v1.41/containers/json'],
     [],
   ])
 })
@@ -127,10 +131,10 @@ describe('C58: the engine is the authority', () => {
 
   test('the leases end while the engine is out of reach, and the services come back with it', async () => {
     const { engine, states, problems } = await setUp({ leaseMs: 500 })
-    engine.failure = 500
+    engine.refusalOf = () => 500
     engine.dropStreams()
     await states().toEqual([])
-    engine.failure = undefined
+    engine.refusalOf = () => undefined
     await states().toEqual(['c1 ready'])
     expect(problems).toHaveLength(1)
   })
@@ -144,7 +148,7 @@ describe('C58: the engine is the authority', () => {
     engine.broken.clear()
     await states().toEqual(['c1 ready', 'c2 ready'])
     expect(problems).toEqual([expect.stringContaining('Container c2: The engine did not describe it')])
-    expect(new Set(engine.requests)).toEqual(new Set(['GET /containers/c2/json']))
+    expect(new Set(engine.requests)).toEqual(new Set(['GET /v1.41/containers/c2/json']))
   })
 
   test('the stream of events has TCP keep-alive, so that its silent loss is noticed', async () => {
@@ -181,6 +185,98 @@ test('a mistake in the labels is one line that names the container', async () =>
     expect.stringMatching(/^ROLLCALL_DOCKER_LABEL Container big: cannot offer "Web"/),
     'ROLLCALL_DOCKER_LABEL Container shop: The label rollcall.port is missing',
   ])
+})
+
+test('a container whose labels are all in upper case is found by the list', async () => {
+  const { engine, states } = await setUp({ listPeriodMs: 100 })
+  engine.set(
+    containerWith(
+      { 'ROLLCALL.NAME': 'Web', 'ROLLCALL.VERSION': '1.0.0', 'ROLLCALL.PORT': '80' },
+      { Id: 'c2' },
+    ),
+  )
+  await states().toEqual(['c1 ready', 'c2 ready'])
+})
+
+describe('a container in the network of another one', () => {
+  const sidecar = (Id: string, owner: string) =>
+    containerWith(WEB, {
+      Id,
+      HostConfig: { NetworkMode: `container:${owner}` },
+      NetworkSettings: { Networks: {} },
+    })
+  const addressOf = (registry: Registry, id: string) =>
+    expect.poll(() => registry.services().find(({ metadata }) => metadata['containerId'] === id)?.address)
+
+  test('follows its address, also through a third container and without labels there', async () => {
+    const { engine, registry, problems } = await setUp()
+    engine.set(sidecar('near', 'plain'), 'start')
+    engine.set(sidecar('far', 'near'), 'start')
+    for (const id of ['near', 'far']) await addressOf(registry, id).toBe('172.17.0.2:80')
+    const NetworkSettings = { Networks: { other: { IPAddress: '10.9.9.9' } } }
+    engine.set(containerWith({}, { Id: 'plain', NetworkSettings }), 'connect')
+    for (const id of ['near', 'far']) await addressOf(registry, id).toBe('10.9.9.9:80')
+    expect(problems).toEqual([])
+  })
+
+  test('has the address of the host if that one has', async () => {
+    const { engine, registry } = await setUp({ publishedHost: 'host.example' })
+    engine.set(containerWith({}, { Id: 'plain', HostConfig: { NetworkMode: 'host' } }))
+    engine.set(sidecar('near', 'plain'), 'start')
+    await addressOf(registry, 'near').toBe('host.example:80')
+  })
+
+  test('ends with that one, and says why', async () => {
+    const { engine, states, problems } = await setUp()
+    engine.set(sidecar('near', 'plain'), 'start')
+    await states().toEqual(['c1 ready', 'near ready'])
+    engine.set(containerWith({}, { Id: 'plain', State: { Status: 'exited' } }), 'die')
+    await states().toEqual(['c1 ready'])
+    expect(problems).toEqual([expect.stringContaining('network of the container plain, which has stopped')])
+  })
+})
+
+describe('a stall of this process', () => {
+  test('ends no lease', async () => {
+    const { registry } = await setUp({ leaseMs: 400 })
+    const before = registry.services()
+    stall(600)
+    await sleep(1)
+    expect(registry.services()).toEqual(before)
+  })
+
+  test('does not use up the time of another registrar', async () => {
+    const registry = await localRegistry()
+    const offer = new Offer(registry, readServices(containerWith(WEB), false, {}).services[0]!, LONG_MS)
+    const registered = (): number => {
+      offer.reconcile(300)
+      return registry.registrations().length
+    }
+    registered()
+    stall(400)
+    await sleep(1)
+    expect(registered()).toBe(0)
+    await expect.poll(registered).toBe(1)
+  })
+})
+
+test('a node that is full is a problem, and the process goes on', async () => {
+  const registry = await localRegistry({ maxEntriesPerNode: 1 })
+  registry.register({ name: 'Own', version: '1.0.0' })
+  const { connected, problems } = follow(registry, { engine: await new FakeEngine().listen() })
+  await connected
+  expect(problems).toEqual([expect.stringContaining('cannot learn of this one')])
+})
+
+test('a shutdown drains the containers, registers none again, and ends the connection', async () => {
+  const { engine, registry } = await setUp({ leaseMs: 400 })
+  const seen: string[] = []
+  registry.on('service_up', () => seen.push('up')).on('service_down', ({ reason }) => seen.push(reason))
+  // As a proxy with a running request does, it keeps the registry open for several ticks of the registrar.
+  registry.attach({ drain: () => sleep(300), close: () => Promise.resolve() })
+  await registry.shutdown({ graceMs: 50 })
+  expect(seen).toEqual(['drained'])
+  await expect.poll(() => engine.streamCount).toBe(0)
 })
 
 test('a probe decides whether the container is ready', async () => {
@@ -280,18 +376,21 @@ describe('the address of the engine', () => {
       ])
   })
 
-  test('with DOCKER_TLS_VERIFY, both sides check a certificate', async () => {
-    const [{ folder, cert, key }, { folder: other }] = [await makeCertificate(), await makeCertificate()]
-    const DOCKER_HOST = await new FakeEngine().listen(
-      createServer({ cert, key, ca: cert, requestCert: true }),
-    )
-    const registry = await openRegistry()
-    const followWith = (DOCKER_CERT_PATH: string) =>
-      follow(registry, { env: { DOCKER_HOST, DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH } })
-    const { registrar, connected } = followWith(folder)
-    await connected
-    registrar.close()
-    const { problems } = followWith(other)
-    await expect.poll(() => problems).toEqual([expect.stringContaining('certificate')])
-  })
+  test.skipIf(isOpensslMissing('skipping the test of the registrar over TLS'))(
+    'with DOCKER_TLS_VERIFY, both sides check a certificate',
+    async () => {
+      const [{ folder, cert, key }, { folder: other }] = [await makeCertificate(), await makeCertificate()]
+      const DOCKER_HOST = await new FakeEngine().listen(
+        createServer({ cert, key, ca: cert, requestCert: true }),
+      )
+      const registry = await openRegistry()
+      const followWith = (DOCKER_CERT_PATH: string) =>
+        follow(registry, { env: { DOCKER_HOST, DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH } })
+      const { registrar, connected } = followWith(folder)
+      await connected
+      registrar.close()
+      const { problems } = followWith(other)
+      await expect.poll(() => problems).toEqual([expect.stringContaining('certificate')])
+    },
+  )
 })
