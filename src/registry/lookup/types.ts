@@ -1,3 +1,4 @@
+import type { DeprecatedPickFields } from '../../deprecated.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { FunctionOf, Instance, InstanceState, MetadataOf } from '../types.ts'
 
@@ -146,7 +147,8 @@ export interface ServiceSelector<Service = string> {
 export type CallOutcome = 'ok' | 'error'
 
 /** A selected instance, with one call to it in flight. */
-export interface ServicePick<Service = string> extends Disposable {
+export interface ServicePick<Service = string>
+  extends Disposable, DeprecatedPickFields<LookupResult<Service>> {
   readonly result: LookupResult<Service>
   /** The revision of the service at the moment of the pick. See `Snapshot.revision`. */
   readonly revision: number
