@@ -1,7 +1,7 @@
-import { Recoverable, writer } from 'node:repl'
 import type { REPLEval, REPLServer } from 'node:repl'
 import { inspect, types } from 'node:util'
 import { printable } from '../output/table.ts'
+import { nodeRepl } from './node-repl.ts'
 
 /** Starts the text of an error, so that `withoutPrefix` finds it. Nobody prints this by accident. */
 const MARK = '\0error\0'
@@ -18,7 +18,7 @@ export const writerFor =
   (value: unknown): string =>
     types.isNativeError(value)
       ? MARK + printReplError(value, commands)
-      : inspect(value, { ...writer.options, colors })
+      : inspect(value, { ...nodeRepl().writer.options, colors })
 
 /** Removes the mark of an error, and the word `Uncaught` that a `repl` puts before it. */
 export const withoutPrefix = (text: string): string =>
@@ -78,6 +78,7 @@ function distanceOf(a: string, b: string): number {
  * on the next line. Statements that span lines still work. Returns a function that tells whether the last statement is unfinished.
  */
 export function reportOpenCommands(repl: REPLServer, commands: readonly string[]): () => boolean {
+  const { Recoverable } = nodeRepl()
   const evaluate = repl.eval
   let isUnfinished = false
   const evaluateAndCheck: REPLEval = (code, context, file, done) => {

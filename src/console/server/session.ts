@@ -1,7 +1,6 @@
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { clearLine, cursorTo } from 'node:readline'
-import { start } from 'node:repl'
 import type { REPLServer } from 'node:repl'
 import { PassThrough, Writable } from 'node:stream'
 import type { Registry } from '../../registry/registry.ts'
@@ -10,6 +9,7 @@ import { failureOf, runCommand } from './remote-commands.ts'
 import { ReplCommands } from './repl-commands.ts'
 import { reportOpenCommands, withoutPrefix, writerFor } from './repl-errors.ts'
 import { completeNames } from './name-completion.ts'
+import { nodeRepl } from './node-repl.ts'
 import { PipedLines } from './piped-lines.ts'
 import { CLIENT_SCHEMA, encodeMessage, MAX_LINE_LENGTH, MessageReader, OTHER_PROTOCOL } from '../message.ts'
 import type { Call, ClientMessage, ConsoleMessage, TerminalInfo, TerminalSize } from '../message.ts'
@@ -24,7 +24,7 @@ const MAX_READ_MS = 5_000
 /** Unread output after which a client is disconnected at once, because memory is finite. */
 const MAX_UNREAD_BYTES = 256 * 1024 * 1024
 
-/** Table width for clients without a terminal, in characters. */
+/** What the `repl` takes for the width of a client without a terminal. Tables for such a client are never cut. */
 const PLAIN_COLUMNS = 100
 
 /** One connected client. It either uses a `repl` with its own variables or runs one command. */
@@ -111,13 +111,13 @@ export class Session {
     )
     const commands = new ReplCommands(this.#registry, {
       get width() {
-        return terminal.columns
+        return terminal.isTTY ? terminal.columns : Infinity
       },
       print: (text) => this.#print(text),
     })
     const commandNames = Object.keys(commands.globals)
     const keys = new PassThrough()
-    const repl = start({
+    const repl = nodeRepl().start({
       prompt: info.terminal ? `${printable(this.#registry.nodes()[0]?.name ?? '') || 'rollcall'}> ` : '',
       input: keys,
       output: terminal,
