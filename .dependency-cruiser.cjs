@@ -30,15 +30,17 @@ module.exports = {
     ]),
     only('health', [TOOLS, '^src/tracker/ports\\.ts$', '^(node:)?(events|https?|net|tls)$']),
     only('registry', [
+      '^src/this-host\\.ts$',
       '^src/core/',
       '^src/tracker/',
       '^src/health/',
       '^src/signals\\.ts$',
+      '^(node:)?(events|http|http2|net|tls)$',
       '^node_modules/(@types/)?semver/',
     ]),
     only('transports', [
       '^src/core/',
-      '^src/rate-limiter\\.ts$',
+      '^src/(rate-limiter|this-host)\\.ts$',
       '^src/tracker/(ports|time/(system|deadline))\\.ts$',
       '^node_modules/',
       '^(node:)?(fs|net|dns|os|path|crypto|events|timers)(/promises)?$',
@@ -76,6 +78,7 @@ module.exports = {
       '^node_modules/@humanwhocodes/momoa/',
       '^(node:)?(buffer|fs)$',
     ]),
+    only('peers', ['^node_modules/(@grpc/grpc-js|@opentelemetry/api|prom-client|undici)/']),
     only('cli', [
       '^src/settings/',
       '^src/registry/levers/describe\\.ts$',
@@ -152,7 +155,7 @@ module.exports = {
     {
       name: 'nobody-imports-a-face',
       severity: 'error',
-      from: { path: '^src/', pathNot: `^src/(${FACES})/` },
+      from: { path: '^src/', pathNot: `^src/(${FACES}|peers)/` },
       to: { path: `^(src/(${FACES})/|node_modules/(prom-client|@opentelemetry|undici|@grpc)/)` },
     },
     {

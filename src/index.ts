@@ -39,6 +39,7 @@ export type { RegistryDiagnostics } from './registry/diagnostics.ts'
 export type { Registry } from './registry/registry.ts'
 export type { RegistrationHandle, RenewOptions, SetStateOptions } from './registry/registration/handle.ts'
 export type { ShutdownOptions } from './registry/registration/shutdown.ts'
+export type { ServiceEvent } from './registry/subscription.ts'
 export type { Compat } from './registry/versions/requirement.ts'
 export { defineService } from './registry/definition/definition.ts'
 export { INSTANCE_STATES } from './registry/types.ts'
@@ -121,6 +122,8 @@ export type {
   ViewedService,
 } from './registry/doctor/types.ts'
 export type { ServiceWatch, Since, Snapshot, WatchOptions } from './registry/watch/types.ts'
+export { optionsFromEnv } from './settings/environment.ts'
+export type { EnvOptions } from './settings/environment.ts'
 export type {
   DialDiagnostics,
   HeadDiagnostics,

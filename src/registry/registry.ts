@@ -31,6 +31,7 @@ import type { Dependent } from './registration/dependents.ts'
 import type { RegistrationHandle } from './registration/handle.ts'
 import type { RegisterOptions } from './registration/registrations.ts'
 import { shutDown, type ShutdownOptions } from './registration/shutdown.ts'
+import { subscribe, type ServiceEvent } from './subscription.ts'
 import type { CallOptions, Instance, ServiceRef, ServiceSpec } from './types.ts'
 import type { ServiceWatch, WatchOptions } from './watch/types.ts'
 import { openWatch } from './watch/watch.ts'
@@ -99,7 +100,7 @@ export class Registry extends Emitter<RegistryEvents> {
   }
 
   /**
-   * Registers a service until its monitor, or this registry, closes. One monitor can register a name only once.
+   * Registers a service until its monitor, its server or this registry closes. One monitor can register a name only once.
    * Throws as `defineService` and `tracker.track`, or if the metadata does not fit the `schema`. Then nothing is registered.
    */
   register<M extends object>(spec: ServiceSpec<M>, options: RegisterOptions = {}): RegistrationHandle {
@@ -173,6 +174,20 @@ export class Registry extends Emitter<RegistryEvents> {
   watch<S extends ServiceRef>(service: S, requirement?: string, options?: WatchOptions<S>): ServiceWatch<S> {
     this.#checkOpen()
     return openWatch(this.#parts.watches, service, requirement, options)
+  }
+
+  /**
+   * Calls the listener with a `service_up` for each instance that exists, and then with every `service_up`,
+   * `service_changed` and `service_down`. Nothing is missed or told twice. The first calls come before this method returns;
+   * inside a listener, after the current events.
+   *
+   * Returns a function that ends it. Throws `ROLLCALL_INVALID_ARGUMENT` or `ROLLCALL_CLOSED`.
+   */
+  subscribe(listener: (event: ServiceEvent) => void): () => void {
+    this.#checkOpen()
+    const { services } = this.#parts
+    services.finishEvents()
+    return subscribe(this, (callback) => services.betweenDiffs(callback), listener)
   }
 
   /** Caches the result of `lookupAll` for `ttlMs`. See `CachedResolver`. Throws as `lookup`. */
@@ -286,6 +301,7 @@ export class Registry extends Emitter<RegistryEvents> {
    * Stops without a lost call: drains every registration (see `RegistrationHandle.drain`), and closes. Keep serving until it
    * resolves. Never rejects; an error of `until` is logged.
    *
+   * It also closes each server that was given to `register`, when its last request has ended.
    * It waits for all that closes with the registry: proxies, HTTP servers, registrars and consoles. After the drain, the running
    * requests of a proxy get `graceMs` of their own.
    *

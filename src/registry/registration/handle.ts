@@ -205,6 +205,11 @@ export class RegistrationHandle implements AsyncDisposable {
     return this.#draining
   }
 
+  /** @internal Corrects the address. Unlike `update`, it is never refused because of the rate of writes. */
+  moveTo(address: string): void {
+    this.#publish(patchService(this.#definition, { address }))
+  }
+
   /** @internal The levers that ignore probes have changed. */
   reviewIgnoredProbes(): void {
     this.#health?.reviewIgnored()

@@ -1,3 +1,6 @@
+import { once } from 'node:events'
+import { Server } from 'node:net'
+import { RollcallError } from '../../errors.ts'
 import type { HealthOptions, ProbeRun } from '../../health/types.ts'
 import { Monitor, secondHandle } from '../../tracker/monitors/monitor.ts'
 import type { Clock, Random } from '../../tracker/ports.ts'
@@ -7,6 +10,8 @@ import { argumentError, checkOptions } from '../check.ts'
 import { untilDrained, type DrainOptions } from './drain.ts'
 import { RegistrationHandle } from './handle.ts'
 import type { RegistrationHost } from './handle.ts'
+import { ServerAddress } from './server-address.ts'
+import { ServerCloser } from './server-closer.ts'
 import { defineService } from '../definition/definition.ts'
 import type { IgnoreProbeSpec } from '../levers/types.ts'
 import type { RegistryLog } from '../state/registry-log.ts'
@@ -18,6 +23,12 @@ export interface RegisterOptions {
    * closes. Default: a monitor of its own, closed by `unregister`.
    */
   readonly monitor?: Monitor | undefined
+  /**
+   * The `net`, `http`, `https` or `http2` server of the service. It must listen already. Unless the service has an address,
+   * it gets the port of the server, and a host that other nodes can reach. The registration ends when the server closes,
+   * and `registry.shutdown` closes the server. Not together with `monitor` or `lease`.
+   */
+  readonly server?: Server | undefined
   /** For a service outside this process: the registration expires after so many ms without `renew`. */
   readonly lease?: number | undefined
   /** Health probes, which control the state of the instance. Default: none; the instance is ready at once. */
@@ -44,6 +55,10 @@ export class Registrations {
   // The reference keeps the registrations and their own monitors alive when a caller drops the handle. It does not keep
   // monitors of callers alive.
   readonly #registrations = new Set<RegistrationHandle>()
+  /** The registrations with the option `server`, each with what must happen at its end. */
+  readonly #served = new Map<RegistrationHandle, () => void>()
+  /** Their servers, until these close. */
+  readonly #servers = new Map<Server, ServerCloser>()
   readonly #ended = new AbortController()
   #ignored: readonly IgnoreProbeSpec[] = []
 
@@ -55,7 +70,11 @@ export class Registrations {
       flush: () => queueMicrotask(() => parts.tracker.flush()),
       isIgnored: (name, probe) =>
         this.#ignored.some((spec) => spec.service === name && (spec.probe ?? probe) === probe),
-      ended: (registration) => this.#registrations.delete(registration),
+      ended: (registration) => {
+        this.#registrations.delete(registration)
+        this.#served.get(registration)?.()
+        this.#served.delete(registration)
+      },
     }
   }
 
@@ -69,8 +88,9 @@ export class Registrations {
 
   /** See `registry.register`. */
   register(spec: ServiceSpec, options: RegisterOptions): RegistrationHandle {
-    checkOptions(options, ['monitor', 'lease', 'health'])
-    const { monitor, lease: leaseMs, health } = options
+    checkOptions(options, ['monitor', 'lease', 'health', 'server'])
+    const { monitor, lease: leaseMs, health, server } = options
+    if (server !== undefined) return this.#registerServer(spec, server, options)
     if (monitor !== undefined && leaseMs !== undefined) {
       throw argumentError('The option lease', leaseMs, 'must not be given together with monitor')
     }
@@ -98,6 +118,31 @@ export class Registrations {
     }
   }
 
+  #registerServer(spec: ServiceSpec, server: Server, options: RegisterOptions): RegistrationHandle {
+    checkServer(server, options)
+    const definition = defineService(spec)
+    const address =
+      definition.address === undefined ? new ServerAddress(this.#parts.tracker, server) : undefined
+    const monitor = Monitor.of(server)
+    try {
+      const registration = this.register(
+        { ...definition, address: address?.text ?? definition.address },
+        { monitor, health: options.health },
+      )
+      const stop = address?.keepRight(registration)
+      this.#served.set(registration, () => {
+        stop?.()
+        monitor.close()
+      })
+      if (!this.#servers.has(server))
+        this.#servers.set(server, new ServerCloser(server, () => this.#servers.delete(server)))
+      return registration
+    } catch (error) {
+      monitor.close()
+      throw error
+    }
+  }
+
   /** Replaces the levers that ignore probes. */
   ignoreProbes(specs: readonly IgnoreProbeSpec[]): void {
     if (specs.length + this.#ignored.length === 0) return
@@ -114,18 +159,28 @@ export class Registrations {
       .filter(({ isDraining }) => isDraining)
       .map((registration) => registration.drain().catch(() => undefined))
     const { until } = options
+    const servers = [...this.#servers.values()]
     // Nobody calls a process that offers nothing.
-    if (all.length === 0 && until === undefined) return
-    const finish = async (signal: AbortSignal): Promise<void> => {
+    if (all.length + servers.length === 0 && until === undefined) return
+    for (const server of servers) server.beginDrain()
+    const callUntil = async (signal: AbortSignal): Promise<void> => {
       try {
         await until?.(signal)
       } catch (error) {
         // After `graceMs`, nobody waits for it any more.
         if (!signal.aborted) log.drainFailed(error)
       }
-      await Promise.all(earlier)
     }
-    const drained = untilDrained(clock, { ...options, until: until && finish }, this.#ended.signal)
+    // Only a server or `until` can tell when the calls of a service have ended.
+    const isEndKnown = until !== undefined || all.every((registration) => this.#served.has(registration))
+    const finish = (signal: AbortSignal): Promise<unknown> =>
+      Promise.all([
+        callUntil(signal),
+        ...servers.map((server) => server.close(signal)),
+        ...earlier,
+        isEndKnown || signal.aborted || once(signal, 'abort'),
+      ])
+    const drained = untilDrained(clock, { ...options, until: finish }, this.#ended.signal)
     const together = { ...options, settleMs: 0, until: () => drained }
     const others = all.filter(({ isDraining }) => !isDraining)
     await Promise.all(others.map((registration) => registration.drain(together)))
@@ -135,5 +190,22 @@ export class Registrations {
   end(): void {
     this.#ended.abort()
     for (const registration of this.#registrations) registration.end()
+    for (const server of this.#servers.values()) server.detach()
+    this.#servers.clear()
   }
+}
+
+/** Throws `ROLLCALL_INVALID_ARGUMENT`. */
+function checkServer(server: unknown, { monitor, lease }: RegisterOptions): void {
+  const fault = (rule: string): Error =>
+    new RollcallError('ROLLCALL_INVALID_ARGUMENT', `the option server ${rule}`)
+  if (!(server instanceof Server)) {
+    const rule =
+      'must be a server of Node: what app.listen() returns in Express, app.server in Fastify, app.getHttpServer() in NestJS'
+    throw argumentError('The option server', server, rule)
+  }
+  if (monitor !== undefined || lease !== undefined)
+    throw fault('must not be given together with monitor or lease')
+  if (!server.listening)
+    throw fault("does not listen: await once(server, 'listening') before you register it")
 }
