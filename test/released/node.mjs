@@ -31,8 +31,8 @@ const commands = {
   close: () => registry.close(),
 }
 
-process.on('message', async ({ command, argument }) =>
-  process.send({ result: await commands[command](argument) }),
-)
+process.on('message', ({ command, argument }) => {
+  void Promise.resolve(commands[command](argument)).then((result) => process.send({ result }))
+})
 process.on('disconnect', () => process.exit())
 process.send({})
