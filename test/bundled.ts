@@ -97,10 +97,12 @@ export async function installPackage(root: string, project: string): Promise<voi
   const target = join(project, 'node_modules', 'rollcall')
   const source = join(root, 'package.json')
   const { exports, bin } = JSON.parse(await readFile(source, 'utf8')) as {
-    exports: Readonly<Record<string, string | { readonly default: string }>>
+    exports: Readonly<Record<string, string | { readonly default: string; readonly 'module-sync'?: string }>>
     bin: { readonly rollcall: string }
   }
-  const files = Object.values(exports).flatMap((each) => (typeof each === 'string' ? [] : each.default))
+  const files = Object.values(exports).flatMap((each) =>
+    typeof each === 'string' ? [] : (each['module-sync'] ?? each.default),
+  )
   const names = [...files, bin.rollcall].map((file) => file.replace(/^\.\/dist\/|\.js$/g, ''))
   await bundle(
     Object.fromEntries(names.map((name) => [name, join(root, 'src', `${name}.ts`)])),
@@ -127,7 +129,10 @@ export async function compiled(name: string): Promise<string> {
     for (const path of paths.filter((each) => each.endsWith('.ts'))) {
       const target = join(unfinished, path.replace(/ts$/, 'js'))
       await mkdir(dirname(target), { recursive: true })
-      const { code } = await transform(await readFile(join(ROOT, name, path), 'utf8'), { loader: 'ts' })
+      const { code } = await transform(await readFile(join(ROOT, name, path), 'utf8'), {
+        loader: 'ts',
+        tsconfigRaw: { compilerOptions: { experimentalDecorators: true } },
+      })
       // Changes imports, and the URLs of scripts that an example starts.
       await writeFile(target, code.replaceAll(/("\.\.?\/[^"]+)\.ts"/g, '$1.js"'))
     }

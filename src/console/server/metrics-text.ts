@@ -1,13 +1,15 @@
 import type { Registry as PromRegistry } from 'prom-client'
 import { RollcallError } from '../../errors.ts'
 import type { Registry } from '../../registry/registry.ts'
-import { codeOf } from '../socket-file.ts'
 
 /** prom-client renames its counters for OpenMetrics, so each format needs a registry of its own. */
 const PROM_REGISTRIES = {
   prometheus: new WeakMap<Registry, PromRegistry>(),
   openmetrics: new WeakMap<Registry, PromRegistry>(),
 }
+
+/** Kept, because in a bundle a module that failed to load fails only the first time. */
+let loaded: ReturnType<typeof loadMetrics> | undefined
 
 type Format = keyof typeof PROM_REGISTRIES
 
@@ -25,7 +27,7 @@ export async function promRegistryOf(
   registry: Registry,
   format: Format = 'prometheus',
 ): Promise<PromRegistry> {
-  const { createPromRegistry, collectMetrics } = await loadMetrics()
+  const { createPromRegistry, collectMetrics } = await (loaded ??= loadMetrics())
   let register = PROM_REGISTRIES[format].get(registry)
   if (register === undefined) {
     register = createPromRegistry(format)
@@ -52,7 +54,6 @@ async function loadMetrics() {
     }
     return { createPromRegistry, collectMetrics }
   } catch (error) {
-    if (codeOf(error) !== 'ERR_MODULE_NOT_FOUND') throw error
     throw new RollcallError('ROLLCALL_METRICS_ABSENT', undefined, { cause: error })
   }
 }

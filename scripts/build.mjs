@@ -1,0 +1,94 @@
+// Builds `dist`. Plain JavaScript, because npm runs it when a user installs from a git URL.
+//
+// - `dist/*.js`: ES modules. Few files load faster than one for each source file. The dependencies stay outside.
+// - `dist/cjs`: for loaders that cannot `require` an ES module, such as Jest. libp2p has no CommonJS, so it is inlined.
+// - One set of types, in `dist/cjs`. So a project with both kinds of module sees each class once.
+import { execFileSync } from 'node:child_process'
+import { appendFile, copyFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { createRequire } from 'node:module'
+import { basename, dirname, posix, resolve } from 'node:path'
+import { build } from 'rolldown'
+import license from 'rollup-plugin-license'
+
+/** The file in `src/peers` that loads each optional peer. */
+const PEERS = {
+  '@grpc/grpc-js': 'grpc',
+  '@opentelemetry/api': 'opentelemetry',
+  'prom-client': 'prom-client',
+  undici: 'undici',
+}
+
+const { exports, bin, dependencies } = JSON.parse(await readFile('package.json', 'utf8'))
+const nameOf = (file) => file.replace(/^\.\/dist\/|\.js$/g, '')
+const entries = Object.values(exports).flatMap((each) => (each.import ? [nameOf(each.import.default)] : []))
+const inputOf = (names) => Object.fromEntries(names.map((name) => [name, `src/${name}.ts`]))
+const partOf = (names) => (id) => names.some((name) => id === name || id.startsWith(`${name}/`))
+const { resolve: locate } = createRequire(import.meta.url)
+
+/** See `src/peers/README.md`. In an ES module, a `require` must stay in a file of its own. */
+const peers = (format) => ({
+  name: 'peers',
+  resolveId(source, importer = '') {
+    if (Object.hasOwn(PEERS, source))
+      return importer.endsWith('.cjs') ? false : resolve(`src/peers/${PEERS[source]}.ts`)
+    if (format === 'esm' && source.endsWith('.cjs'))
+      return { id: `#peers/${basename(source, '.cjs')}`, external: true }
+    return null
+  },
+})
+
+const shared = { platform: 'node', transform: { target: 'node20.19' } }
+const comments = { legal: true, annotation: true, jsdoc: false }
+
+async function buildModules() {
+  await build({
+    ...shared,
+    input: inputOf([...entries, nameOf(bin.rollcall)]),
+    external: partOf(Object.keys(dependencies)),
+    plugins: [peers('esm')],
+    output: { dir: 'dist', format: 'esm', chunkFileNames: 'chunks/[name]-[hash].js', comments },
+  })
+  await mkdir('dist/peers')
+  for (const name of Object.values(PEERS)) await copyFile(`src/peers/${name}.cjs`, `dist/peers/${name}.cjs`)
+}
+
+async function buildCommonJs() {
+  const thirdParty = { output: 'dist/cjs/THIRD-PARTY-LICENSES.txt', multipleVersions: true }
+  await build({
+    ...shared,
+    input: inputOf(entries),
+    // These have CommonJS of their own.
+    external: partOf(['@bufbuild/protobuf', 'semver']),
+    plugins: [peers('cjs'), license({ thirdParty })],
+    output: {
+      dir: 'dist/cjs',
+      format: 'cjs',
+      strict: true,
+      chunkFileNames: 'chunks/[name]-[hash].js',
+      dynamicImportInCjs: false,
+      comments,
+    },
+  })
+  // Most packages of libp2p name this licence, but have no file with its text. TypeScript has one.
+  const apache = await readFile(locate('typescript/LICENSE.txt'), 'utf8')
+  await appendFile(
+    thirdParty.output,
+    `\n\n---\n\nThe text of Apache-2.0, for each package above that names it:\n\n${apache}`,
+  )
+  await writeFile('dist/cjs/package.json', '{ "type": "commonjs", "sideEffects": false }\n')
+}
+
+/** It also checks the types of the source. */
+async function buildTypes() {
+  const tsc = locate('typescript/bin/tsc')
+  execFileSync(process.execPath, [tsc, '--project', 'tsconfig.build.json'], { stdio: 'inherit' })
+  for (const name of entries) {
+    const types = posix.relative(dirname(name), `cjs/${name}.js`)
+    await writeFile(`dist/${name}.d.ts`, `export * from './${types}'\n`.replace('./../', '../'))
+  }
+}
+
+await rm('dist', { recursive: true, force: true })
+await buildModules()
+await buildCommonJs()
+await buildTypes()

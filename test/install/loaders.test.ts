@@ -1,0 +1,118 @@
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { beforeAll, expect, test } from 'vitest'
+import { emptyFolder, projectWith, shell, writeFiles } from './project.ts'
+
+const { exports } = JSON.parse(await readFile('package.json', 'utf8')) as { exports: object }
+const NAMES = Object.keys(exports)
+  .filter((path) => path !== './package.json')
+  .map((path) => path.replace('.', 'rollcall'))
+
+/** Two real nodes with a secret, a call and metrics. It needs `rollcall`, `createFetch` and `serveHttp` in its scope. */
+const SERVICE = `async function service() {
+  const secret = 'a secret of this test'
+  const a = await rollcall.createRegistry({ secret, flush: 'eager' })
+  const b = await rollcall.createRegistry({ secret, join: a.addresses })
+  const { url } = await serveHttp(a, { port: 0 })
+  a.register({ name: 'Api', version: '1.2.0', address: url })
+  await b.waitFor('Api', '~> 1.1', { timeoutMs: 120000 })
+  const response = await createFetch(b)('service://Api/healthz')
+  await response.text()
+  await Promise.all([a.close(), b.close()])
+  return response.status
+}`
+const IMPORTS = `import * as rollcall from 'rollcall'
+import { createFetch } from 'rollcall/fetch'
+import { serveHttp } from 'rollcall/http'`
+const REQUIRES = `const rollcall = require('rollcall')
+const { createFetch } = require('rollcall/fetch')
+const { serveHttp } = require('rollcall/http')`
+
+let project = ''
+beforeAll(async () => {
+  const peers = 'undici@7 prom-client@15 @opentelemetry/api@1 @grpc/grpc-js@1'
+  project = await projectWith(`${peers} jest@30 typescript@5.9 @types/node@20 esbuild@0.28`)
+})
+
+test('Jest with its default configuration loads every sub-path, and runs real and simulated nodes', async () => {
+  await writeFiles(project, {
+    'service.test.js': `${REQUIRES}\n${SERVICE}
+      test.each(${JSON.stringify(NAMES)})('%s', (name) => expect(Object.keys(require(name))).not.toEqual([]))
+      test('real', async () => expect(await service()).toBe(200), 300000)
+      test('simulated', () => {
+        const { cluster, simulate } = require('rollcall/testing')
+        return simulate({ seed: 1 }, async (net) => {
+          const [a, b] = await cluster(2, { net })
+          a.registry.register({ name: 'S', version: '1.0.0', metadata: JSON.parse('{"tags":["a"]}') })
+          await net.until('it is found', 10000, () => b.registry.lookup('S').ok)
+          expect(b.registry.lookup('S').service.metadata).toEqual({ tags: ['a'] })
+          expect(() => a.registry.register({ name: 'S', version: '1' })).toThrow(rollcall.RollcallError)
+        })
+      }, 300000)`,
+  })
+  expect(JSON.parse(await shell(project, 'npx jest --json'))).toMatchObject({
+    numPassedTests: NAMES.length + 2,
+  })
+})
+
+test.each([
+  ['commonjs', 'ts', 'js'],
+  ['node16', 'ts', 'js'],
+  ['nodenext', 'mts', 'mjs'],
+])('TypeScript with module %s compiles and runs a program', async (module, source, output) => {
+  const imports = NAMES.map((name, at) => `import * as all${at} from '${name}'\nvoid all${at}`)
+  await writeFiles(project, {
+    [`${module}.${source}`]: `${imports.join('\n')}\n${IMPORTS}\n${SERVICE}
+      // @ts-expect-error: the types are not any
+      void (() => rollcall.createRegistry({ name: 1 }))
+      void service().then(console.log)`,
+  })
+  const compile = `npx tsc --strict --target es2022 --types node --module ${module} ${module}.${source}`
+  expect(await shell(project, `${compile} && node ${module}.${output}`)).toBe('200')
+})
+
+test('require and import give the same classes', async () => {
+  await writeFiles(project, {
+    'same.cjs': `void (async () => {
+      for (const name of ${JSON.stringify(NAMES)})
+        for (const [key, value] of Object.entries(await import(name)))
+          console.log(value === require(name)[key])
+    })()`,
+  })
+  expect(new Set((await shell(project, 'node same.cjs')).split('\n'))).toEqual(new Set(['true']))
+})
+
+test('a Node that cannot require an ES module runs a service', async () => {
+  await writeFiles(project, { 'old.cjs': `${REQUIRES}\n${SERVICE}\nservice().then(console.log)` })
+  expect(await shell(project, 'node --no-experimental-require-module old.cjs')).toBe('200')
+})
+
+test.each([
+  [
+    'esm',
+    'mjs',
+    `--banner:js="import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);"`,
+  ],
+  ['cjs', 'cjs', ''],
+])('esbuild bundles a service with the one peer that it uses, as %s', async (format, extension, flags) => {
+  const folder = await emptyFolder()
+  await writeFiles(project, { 'service.mjs': `${IMPORTS}\n${SERVICE}\nservice().then(console.log)` })
+  const file = join(folder, `service.${extension}`)
+  await shell(
+    project,
+    `npx esbuild service.mjs --bundle --platform=node --format=${format} --outfile=${file} ${flags}`,
+  )
+  expect(await shell(folder, `node ${file}`)).toBe('200')
+  expect(await readFile(file, 'utf8')).not.toMatch(/node_modules\/(?:prom-client|@grpc|@opentelemetry)/)
+})
+
+test('the package has the licence of what it inlines', async () => {
+  const text = await readFile(
+    join(project, 'node_modules/rollcall/dist/cjs/THIRD-PARTY-LICENSES.txt'),
+    'utf8',
+  )
+  expect(text).toContain('Name: libp2p\n')
+  // The file has the text of Apache-2.0 once, for all packages that have none of their own.
+  const bare = text.split('\n---\n\nName: ').filter((each) => !each.includes('License Text'))
+  expect(bare.filter((each) => !/^License: Apache-2\.0(?: OR MIT)?$/m.test(each))).toEqual([])
+})

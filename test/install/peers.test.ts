@@ -1,0 +1,75 @@
+import { join } from 'node:path'
+import { build } from 'esbuild'
+import { beforeAll, expect, test } from 'vitest'
+import { emptyFolder, projectWith, shell, writeFiles } from './project.ts'
+
+let project = ''
+beforeAll(async () => {
+  project = await projectWith('')
+})
+
+const failureOf = (load: string, flags = ''): Promise<string> =>
+  shell(project, `node ${flags} -e "$script"`, {
+    script: `(async () => ${load})().catch(({ code, message }) => console.log(code, message))`,
+  })
+
+test.each([
+  ['fetch', 'undici@7'],
+  ['proxy', 'undici@7'],
+  ['metrics', 'prom-client@15'],
+  ['grpc', '@grpc/grpc-js@1'],
+  ['opentelemetry', '@opentelemetry/api@1'],
+])('rollcall/%s says that it needs %s', async (path, peer) => {
+  const message = new RegExp(`^ROLLCALL_PACKAGE_ABSENT .*npm install ${peer}$`)
+  expect(await failureOf(`import('rollcall/${path}')`)).toMatch(message)
+  expect(await failureOf(`require('rollcall/${path}')`, '--no-experimental-require-module')).toMatch(message)
+})
+
+test('the command says what the proxy needs', async () => {
+  await writeFiles(project, { 'routes.json': '[{ "service": "Web" }]' })
+  await expect(shell(project, 'npx rollcall proxy --routes routes.json --http 127.0.0.1:0')).rejects.toThrow(
+    /npm install undici@7/,
+  )
+})
+
+test.each([
+  ['not', undefined],
+  ['esm', 'mjs'],
+  ['cjs', 'cjs'],
+] as const)(
+  'a console works without peers, and loads no node:domain; bundled: %s',
+  async (format, extension) => {
+    await writeFiles(project, {
+      'console.mjs': `import { execFile } from 'node:child_process'
+      import { EventEmitter } from 'node:events'
+      import { createRegistry } from 'rollcall'
+      import { openConsole } from 'rollcall/console'
+      const ask = (...args) => new Promise((resolve) =>
+        execFile(process.execPath, [process.argv[2], ...args], (_, out, errors) => resolve(out + errors)))
+      void (async () => {
+        const registry = await createRegistry()
+        const { path } = await openConsole(registry)
+        console.log(await ask('metrics', '--socket', path), await ask('metrics', '--socket', path))
+        console.log('domain:', EventEmitter.usingDomains)
+        await registry.close()
+      })()`,
+    })
+    let outfile = join(project, 'console.mjs')
+    if (extension !== undefined) {
+      const entryPoints = [outfile]
+      outfile = join(await emptyFolder(), `console.${extension}`)
+      await build({ entryPoints, outfile, format, bundle: true, platform: 'node' })
+    }
+    const output = await shell(project, `node ${outfile} node_modules/.bin/rollcall`)
+    expect(output.match(/no package prom-client/g)).toHaveLength(2)
+    expect(output).toMatch(/domain: false$/)
+  },
+)
+
+test('undici 8 works, or says what to install on a Node that is too old for it', async () => {
+  project = await projectWith('undici@8')
+  const isOld = (await shell(project, 'node --version')).startsWith('v20.')
+  expect(await failureOf("import('rollcall/fetch')")).toMatch(
+    isOld ? /^ROLLCALL_PACKAGE_MISMATCH .* on Node 20.*npm install undici@7$/ : /^$/,
+  )
+})

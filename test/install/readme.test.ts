@@ -1,0 +1,54 @@
+import { spawn, type ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { readPage, snippetsOf } from '../docs/pages.ts'
+import { freePort } from '../free-port.ts'
+import { emptyFolder, pack, shell, USER_ENV, writeFiles } from './project.ts'
+
+const readme = readPage('README.md')
+const blocks = [readme, readPage('docs/installing.md')].flatMap(snippetsOf).map(({ code }) => code)
+
+/** The lines of the first block that installs in this way, without those that set the path. */
+const commandsWith = (text: string): string =>
+  blocks.find((code) => code.includes(text))!.replaceAll(/^(?:checkout|tarball)=.*\n/gm, '')
+
+test.each([
+  ['npm', 'a git URL', 'npm install "git+file'],
+  ['npm', 'a tarball', 'npm install "$tarball'],
+  ['pnpm', 'a git URL', 'pnpm add "git+file'],
+  ['pnpm', 'a tarball', 'pnpm add "$tarball'],
+])('%s installs from %s, and the first sample runs', async (_manager, _source, line) => {
+  const folder = await emptyFolder()
+  const env = {
+    checkout: resolve('.'),
+    tarball: await pack(),
+    pnpm: resolve('node_modules/pnpm/bin/pnpm.cjs'),
+  }
+  await writeFiles(folder, { 'bin/pnpm': '#!/bin/sh\nexec node "$pnpm" "$@"\n' })
+  await shell(folder, `chmod +x bin/pnpm; PATH="$PWD/bin:$PATH"\n${commandsWith(line)}`, env)
+  expect(await shell(folder, 'npx --no -- rollcall --help')).toContain('rollcall')
+
+  const port = String(await freePort())
+  for (const name of ['billing.mjs', 'orders.mjs']) {
+    const code = blocks.find((each) => each.startsWith(`// ${name}`))!
+    await writeFiles(folder, { [name]: code.replaceAll('7400', port) })
+  }
+  const billing: ChildProcess = spawn('node', ['billing.mjs'], {
+    cwd: folder,
+    env: USER_ENV,
+    stdio: 'inherit',
+  })
+  onTestFinished(() => void billing.kill('SIGKILL'))
+  expect(await shell(folder, 'node orders.mjs')).toBe('paid')
+  billing.kill('SIGTERM')
+  expect(await once(billing, 'exit')).toEqual([null, 'SIGTERM'])
+
+  // A paragraph that mentions the repository names files that are only there.
+  const paragraphs = readme.text.split(/\n\n+/).filter((text) => !/\brepository\b/.test(text))
+  const named = [...paragraphs.join('\n').matchAll(/`((?!rollcall\/)[\w.-]+\/[\w./-]+|[A-Z]+\.md)`/g)]
+  expect(
+    named.map(([, path]) => path!).filter((path) => !existsSync(join(folder, 'node_modules/rollcall', path))),
+  ).toEqual([])
+})
