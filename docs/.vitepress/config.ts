@@ -26,6 +26,8 @@ export default defineConfig({
         text: 'Start',
         items: [
           { text: 'Getting started', link: '/getting-started' },
+          { text: 'Installing', link: '/installing' },
+          { text: 'Frameworks', link: '/frameworks' },
           { text: 'Concepts', link: '/concepts' },
           { text: 'Coming from another registry', link: '/coming-from' },
         ],
@@ -47,6 +49,7 @@ export default defineConfig({
         text: 'Operate',
         items: [
           { text: 'Deployment', link: '/deployment' },
+          { text: 'Variables and files', link: '/settings' },
           { text: 'Rolling out a version', link: '/rollouts' },
           { text: 'The reverse proxy', link: '/proxy' },
           { text: 'Containers', link: '/docker' },
@@ -87,6 +90,7 @@ export default defineConfig({
           { text: 'API', link: '/reference/api/' },
           { text: 'Options', link: '/reference/options' },
           { text: 'What happens when …', link: '/reference/faults' },
+          { text: 'Measurements', link: '/measurements' },
           { text: 'Events', link: '/reference/events' },
           { text: 'Errors', link: '/reference/errors' },
           { text: 'Command', link: '/reference/command' },
