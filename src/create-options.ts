@@ -1,3 +1,4 @@
+import { RENAMED_NETWORK_OPTIONS, withPresentNames } from './deprecated.ts'
 import { RollcallError } from './errors.ts'
 import { profileOptions, type Profile } from './profiles.ts'
 import { REGISTRY_DEFAULTS, type RegistryOptions } from './registry/options.ts'
@@ -57,6 +58,7 @@ const NETWORK_OPTIONS = [
   ...Object.keys(NODE_DEFAULTS),
   'identityFile',
   'secret',
+  'fallbackSecret',
   'stateFile',
 ]
 const TRACKER_OPTIONS = [...Object.keys(TRACKER_DEFAULTS), 'transport', 'name', 'zone', 'clock', 'random']
@@ -91,7 +93,10 @@ function split<Rest>(
   const network: Record<string, unknown> = {}
   const rest: Record<string, unknown> = {}
   checkSecretGiven(options)
-  const { profile, joinTimeoutMs, ...given } = options as Record<string, unknown>
+  const { profile, joinTimeoutMs, ...given } = withPresentNames(options, RENAMED_NETWORK_OPTIONS) as Record<
+    string,
+    unknown
+  >
   for (const [option, value] of Object.entries(profileOptions(profile as Profile | undefined))) {
     if (option in TRACKER_DEFAULTS) rest[option] = value
     else network[option] = value

@@ -175,6 +175,12 @@ export class RegistryLog {
     this.#write('error', `${message}. Give each process an identity file of its own`)
   }
 
+  /** An option has a value that cannot work. Without a logger, it is a warning of the process. */
+  uselessOption(message: string): void {
+    if (this.silent) process.emitWarning(message, { code: 'ROLLCALL_INVALID_OPTION' })
+    else this.#write('warn', message)
+  }
+
   drainFailed(error: unknown): void {
     const message = error instanceof Error ? error.message : String(error)
     this.#write('warn', `the option until of shutdown failed, so calls may have been interrupted: ${message}`)

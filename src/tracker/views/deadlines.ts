@@ -1,5 +1,6 @@
 import { RollcallError } from '../../errors.ts'
 import type { Clock } from '../ports.ts'
+import { setDeadline } from '../time/deadline.ts'
 
 /** One error for all, because to create one takes long. */
 const OVER = new RollcallError('ROLLCALL_SYNC_FAILED', 'the time for the view is over')
@@ -17,7 +18,7 @@ export class Deadlines {
   /** Settles as `work` does. The work must end when its signal aborts. */
   async within<T>(ms: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const controller = new AbortController()
-    const timer = this.#clock.setTimer(() => controller.abort(OVER), ms)
+    const timer = setDeadline(this.#clock, () => controller.abort(OVER), ms)
     this.#running.add(controller)
     if (this.#closed) controller.abort(OVER)
     try {

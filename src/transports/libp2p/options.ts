@@ -1,4 +1,10 @@
 import { resolve } from 'node:path'
+import {
+  RENAMED_NETWORK_OPTIONS,
+  withPresentNames,
+  type DeprecatedMeshOptions,
+  type DeprecatedNodeOptions,
+} from '../../deprecated.ts'
 import { RollcallError } from '../../errors.ts'
 import type { AccessOptions, Secret } from '../../tracker/ports.ts'
 import {
@@ -6,20 +12,21 @@ import {
   parseAdvertisedAddress,
   parseJoinAddress,
   type JoinAddress,
+  type PortRange,
 } from './dialling/addresses.ts'
 import { Access, type AccessRules } from './stack/access.ts'
 import { isOccupied } from './storage/state-file.ts'
 
 /** Options of every libp2p transport, for a node built by this package or by the caller. */
-export interface MeshOptions {
+export interface MeshOptions extends DeprecatedMeshOptions {
   /**
    * Name of the cluster, 1 to 64 letters, digits, ".", "_" or "-". Nodes with different names never exchange data.
    * Default: 'rollcall'.
    */
   readonly cluster?: string
   /**
-   * Addresses of some nodes of the cluster: `host:port`, a TCP multiaddr, or `dns:name:port`. With `dns:`, every
-   * address of the name is a separate node, and this one dials some of them. It dials for as long as it runs, and
+   * Addresses of some nodes of the cluster: `host:port`, `host:7400-7407`, a TCP multiaddr.
+   * A name means all its addresses, and this node dials some of them. It dials for as long as it runs, and
    * resolves names at every attempt. Give several, so that a node that starts alone finds the cluster while some of them are down.
    */
   readonly join?: string | readonly string[]
@@ -67,10 +74,11 @@ export interface MeshOptions {
 }
 
 /** Options of the libp2p node that this package builds. */
-export interface Libp2pTransportOptions extends MeshOptions, AccessOptions {
+export interface Libp2pTransportOptions extends MeshOptions, AccessOptions, DeprecatedNodeOptions {
   /**
-   * Where to listen: `host:port` or a TCP multiaddr, one or several. Port 0 picks a free port. Default: a free port
-   * of the loopback interface, which other hosts cannot reach. Use '0.0.0.0:7400' to accept other hosts.
+   * Where to listen: `host:port` or a TCP multiaddr, one or several. Port 0 picks a free port, and
+   * `host:7400-7407` the first free one of this range. Default: a free port of the loopback interface, which other hosts
+   * cannot reach. Use '0.0.0.0:7400' to accept other hosts, or '[::]:7400' for IPv6.
    */
   readonly listen?: string | readonly string[]
   /**
@@ -84,6 +92,11 @@ export interface Libp2pTransportOptions extends MeshOptions, AccessOptions {
    * an interruption.
    */
   readonly secret?: Secret | readonly Secret[]
+  /**
+   * Further secrets that the node accepts, and dials with when a peer refuses the first of `secret`. They end when
+   * `reload` changes `secret`. Default: none.
+   */
+  readonly fallbackSecret?: Secret | readonly Secret[]
   /**
    * Ids of the only other nodes in the cluster. All others may not connect, and their services are never shown, even if
    * an allowed node tells of them. Default: every node is allowed. An empty list allows none.
@@ -123,7 +136,7 @@ export const MESH_DEFAULTS = {
   maxGossipBytes: 256 * 1024 + 4_096,
   maxMessageBytes: 2 * 1024 * 1024,
   channelStallMs: 30_000,
-} as const satisfies Required<Omit<MeshOptions, 'stateFile'>>
+} as const satisfies Required<Omit<MeshOptions, 'stateFile' | 'watchdogMs'>>
 
 export const NODE_DEFAULTS = {
   listen: '127.0.0.1:0',
@@ -149,7 +162,7 @@ export interface ResolvedMesh {
 }
 
 export interface ResolvedNode {
-  readonly listen: readonly string[]
+  readonly listen: readonly PortRange[]
   readonly identityFile: string | undefined
   readonly access: Access
   readonly maxPendingConnections: number
@@ -193,7 +206,7 @@ const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** Checks the options and adds the defaults. Throws `ROLLCALL_INVALID_OPTION` or `ROLLCALL_INVALID_ADDRESS`. */
 export function resolveMeshOptions(options: MeshOptions): ResolvedMesh {
-  const given = { ...MESH_DEFAULTS, ...definedOptions(options) }
+  const given = { ...MESH_DEFAULTS, ...definedOptions(withPresentNames(options, RENAMED_NETWORK_OPTIONS)) }
   const { cluster } = given
   checkOption(typeof cluster === 'string', 'cluster', cluster, 'must be a string')
   checkOption(
@@ -225,7 +238,14 @@ export function resolveMeshOptions(options: MeshOptions): ResolvedMesh {
 export function resolveNodeOptions(options: Libp2pTransportOptions): ResolvedNode {
   const given = { ...NODE_DEFAULTS, ...definedOptions(options) }
   const { listen, maxPendingConnections, maxHandshakesPerSecond } = given
-  const { identityFile } = options
+  const { identityFile, secret, fallbackSecret } = options
+  checkOption(
+    fallbackSecret === undefined || secret !== undefined,
+    'fallbackSecret',
+    '(hidden)',
+    'needs the option secret',
+  )
+  const fallbackSecrets = fallbackSecret === undefined ? [] : parseSecrets(fallbackSecret)
   if (identityFile !== undefined) {
     checkOption(
       typeof identityFile === 'string' && identityFile !== '',
@@ -237,7 +257,7 @@ export function resolveNodeOptions(options: Libp2pTransportOptions): ResolvedNod
   return {
     listen: parseList('listen', listen).map(parseAddress),
     identityFile,
-    access: new Access({ secrets: [], allow: undefined, ...resolveAccess(options) }),
+    access: new Access({ secrets: [], fallbackSecrets, allow: undefined, ...resolveAccess(options) }),
     maxPendingConnections: parseInteger('maxPendingConnections', maxPendingConnections, 1, 10_000),
     maxHandshakesPerSecond: parseInteger('maxHandshakesPerSecond', maxHandshakesPerSecond, 1, 10_000),
   }

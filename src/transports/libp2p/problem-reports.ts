@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError, type RollcallErrorCode } from '../../errors.ts'
+import { wildcardHost } from '../../this-host.ts'
 import type { DialFailure } from './dialling/dial-result.ts'
 
 /**
@@ -74,8 +75,19 @@ export class ProblemReports {
   loopbackOnly(where: string): void {
     const message =
       `this node listens only at ${where}, so nodes on other hosts cannot connect to it: ` +
-      "set listen, for example to '0.0.0.0:7400', and behind NAT also advertise"
+      `set listen, for example to '${wildcardHost()}:7400', and behind NAT also advertise`
     this.report(where, 'loopback', 'ROLLCALL_LOOPBACK_ONLY', message)
+  }
+
+  /** Another process answers at a seed with the id of this node. */
+  twin(where: string): void {
+    const message = `another process answers at ${where} with the id of this node: give each process an identityFile of its own, or none`
+    this.report(where, 'twin', 'ROLLCALL_IDENTITY_CONFLICT', message)
+  }
+
+  /** A function of the option `join` gave no addresses, or wrong ones. */
+  joinFailed(where: string, cause: string, message: string): void {
+    this.report(where, cause, 'ROLLCALL_JOIN_FAILED', `the function ${where} ${message}`)
   }
 
   /** The libp2p node refused a connection or a message. */

@@ -2,6 +2,7 @@ import { lookup } from 'node:dns/promises'
 import { isIP, isIPv4, isIPv6 } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
 import { RollcallError } from '../../../errors.ts'
+import { wildcardHost } from '../../../this-host.ts'
 
 /** Host and port of a TCP connection. */
 export interface Endpoint {
@@ -9,12 +10,15 @@ export interface Endpoint {
   readonly port: number
 }
 
+/** The ports of a host from `port` to `lastPort`. Both are the same unless the user wrote a range. */
+export interface PortRange extends Endpoint {
+  readonly lastPort: number
+}
+
 /** An address of the `join` option. Names are resolved again at every attempt. */
-export interface JoinAddress extends Endpoint {
+export interface JoinAddress extends PortRange {
   /** The address as the user wrote it. Reports use it. */
   readonly text: string
-  /** True for `dns:name:port`: every address of the name is a separate node. */
-  readonly isMultiNode: boolean
   /** The node id in the address. Only this node may answer. */
   readonly peer: string | undefined
 }
@@ -25,18 +29,32 @@ function invalid(text: string, rule: string): RollcallError {
 
 const FORMS = "'host:port', '[ipv6]:port' or a multiaddr such as '/ip4/10.0.0.1/tcp/7400'"
 
-function parseHostPort(text: string, original: string): Endpoint {
-  const match = /^(?:\[([^\]]+)\]|([^:/,\s[\]]+)):(\d+)$/.exec(text)
+/** More workers than cores are rare. A node that is alone dials every port of a range. */
+const MAX_RANGE_PORTS = 256
+
+function parseHostPorts(text: string, original: string): PortRange {
+  const match = /^(?:\[([^\]]+)\]|([^:/,\s[\]]+)):(\d+)(?:-(\d+))?$/.exec(text)
   const host = match?.[1] ?? match?.[2]
   if (match === null || host === undefined) throw invalid(original, formFault(text, original))
   if (match[1] !== undefined && (!isIPv6(host) || host.includes('%'))) {
     throw invalid(original, 'must have an IPv6 address in the brackets, without an interface name')
   }
   if (match[1] === undefined && isWrongIPv4(host)) throw invalid(original, IPV4_RULE)
-  const port = Number(match[3])
-  if (port > 65_535) throw invalid(original, 'must have a port of at most 65535')
-  return { host, port }
+  const [port, lastPort] = [Number(match[3]), Number(match[4] ?? match[3])]
+  if (Math.max(port, lastPort) > 65_535) throw invalid(original, 'must have a port of at most 65535')
+  if (match[4] !== undefined && (port === 0 || lastPort < port))
+    throw invalid(
+      original,
+      'must have a range from a lower port to a higher one, such as 7400-7407, without 0',
+    )
+  if (lastPort - port >= MAX_RANGE_PORTS)
+    throw invalid(original, `must have a range of at most ${String(MAX_RANGE_PORTS)} ports`)
+  return { host, port, lastPort }
 }
+
+/** All ports of a range, the lowest first. */
+export const portsOf = ({ port, lastPort }: PortRange): number[] =>
+  Array.from({ length: lastPort - port + 1 }, (_, offset) => port + offset)
 
 const IPV4_RULE = 'must have a valid IPv4 address: four numbers from 0 to 255'
 
@@ -49,7 +67,7 @@ function formFault(text: string, original: string): string {
   if (text.includes(',')) return 'must be one address: give several as an array'
   if (text.includes('://')) return `must not be a URL: write ${FORMS}`
   if (isIPv6(text)) return "is an IPv6 address without brackets and port: write it like '[::1]:7400'"
-  if (/^:?\d+$/.test(text)) return `has no host: it must be ${FORMS}`
+  if (/^:?\d+(?:-\d+)?$/.test(text)) return `has no host: it must be ${FORMS}`
   if (!/^(?:\[[^\]]+\]|[^:/\s[\]]+):?$/.test(text)) return `must be ${FORMS}`
   return isWrongIPv4(text) ? IPV4_RULE : `has no port: write '${original.replace(/:$/, '')}:7400'`
 }
@@ -82,7 +100,7 @@ export function peerIdOf(address: string): string | undefined {
   return /\/p2p\/([^/]+)$/.exec(address)?.[1]
 }
 
-function parseMultiaddr(text: string): string {
+function parseMultiaddr(text: string): PortRange & { readonly address: string } {
   let address: string
   try {
     address = multiaddr(text).toString()
@@ -94,72 +112,65 @@ function parseMultiaddr(text: string): string {
       { cause: error },
     )
   }
+  const endpoint = endpointOf(address)
   const isPlainTcp = withoutPeerId(address).split('/').length === 5
-  if (endpointOf(address) === undefined || !isPlainTcp) {
+  if (endpoint === undefined || !isPlainTcp) {
     throw invalid(text, "must be a TCP address, such as '/ip4/10.0.0.1/tcp/7400'")
   }
-  return address
+  // The parser of multiaddrs reads 7400-7407 as 7400.
+  if (/\/tcp\/\d+-/.test(text)) throw invalid(text, "must have one port: write a range like 'host:7400-7407'")
+  return { ...endpoint, lastPort: endpoint.port, address }
+}
+
+/** Parses `host:port`, `[ipv6]:port`, either with a range of ports, or a TCP multiaddr. Throws `ROLLCALL_INVALID_ADDRESS`. */
+export function parseAddress(text: string): PortRange {
+  const { host, port, lastPort } = text.startsWith('/') ? parseMultiaddr(text) : parseHostPorts(text, text)
+  return { host, port, lastPort }
 }
 
 /**
- * Parses an address to listen on: `host:port`, `[ipv6]:port` or a TCP multiaddr.
- * Throws `ROLLCALL_INVALID_ADDRESS`.
+ * Parses an address to advertise. Other nodes must be able to dial it. Throws `ROLLCALL_INVALID_ADDRESS`.
  *
  * @returns the multiaddr
  */
-export function parseAddress(text: string): string {
-  return text.startsWith('/') ? parseMultiaddr(text) : multiaddrOf(parseHostPort(text, text))
-}
-
-/** Parses an address to advertise. Other nodes must be able to dial it. Throws `ROLLCALL_INVALID_ADDRESS`. */
 export function parseAdvertisedAddress(text: string): string {
-  const address = parseAddress(text)
-  const { host, port } = endpointOf(address) ?? { host: '', port: 0 }
+  const range = parseAddress(text)
+  const { host, port, lastPort } = range
   if (isUnspecified(host)) {
     throw invalid(text, `must be an address that other nodes can dial: ${host} is only for listen`)
   }
   if (port === 0) throw invalid(text, 'must have the port that other nodes dial, not 0')
-  return address
+  if (lastPort > port) throw invalid(text, 'must have the one port that other nodes dial, not a range')
+  return text.startsWith('/') ? parseMultiaddr(text).address : multiaddrOf(range)
 }
 
 /**
- * The multiaddr to listen on, with an IP address in place of a name, because libp2p cannot listen on names.
- * Rejects with `ROLLCALL_INVALID_ADDRESS`.
+ * Puts an IP address in place of a name, because libp2p cannot listen on names. Rejects with
+ * `ROLLCALL_INVALID_ADDRESS`.
  */
-export async function resolveListenAddress(address: string): Promise<string> {
-  const endpoint = endpointOf(address)
-  if (endpoint === undefined || isIP(endpoint.host) !== 0) return address
-  const [host] = await resolveHost(endpoint.host).catch(() => [])
+export async function resolveListenAddress(range: PortRange): Promise<PortRange> {
+  const [host] = await resolveHost(range.host).catch(() => [])
   if (host === undefined) {
-    const rule = 'cannot be used in listen: this name has no IP address. Use 0.0.0.0 to accept other hosts'
-    throw invalid(`${endpoint.host}:${String(endpoint.port)}`, rule)
+    const rule = `cannot be used in listen: this name has no IP address. Use ${wildcardHost()} to accept other hosts`
+    throw invalid(`${range.host}:${String(range.port)}`, rule)
   }
-  return multiaddrOf({ host, port: endpoint.port })
+  return { ...range, host }
 }
 
-/**
- * Parses an address to join: `host:port`, `[ipv6]:port`, a TCP multiaddr or `dns:name:port`.
- * Throws `ROLLCALL_INVALID_ADDRESS`.
- */
+/** Parses an address to join: what `parseAddress` takes, or `dns:name:port`. Throws `ROLLCALL_INVALID_ADDRESS`. */
 export function parseJoinAddress(text: string): JoinAddress {
-  if (text.startsWith('/')) {
-    const address = parseMultiaddr(text)
-    const endpoint = endpointOf(address)
-    if (endpoint === undefined) throw invalid(text, 'must be a TCP address')
-    return checkJoin({ ...endpoint, text, isMultiNode: false, peer: peerIdOf(address) })
-  }
-  const isMultiNode = text.startsWith('dns:')
-  return checkJoin({
-    ...parseHostPort(isMultiNode ? text.slice(4) : text, text),
+  const isMultiaddr = text.startsWith('/')
+  const { host, port, lastPort } = isMultiaddr
+    ? parseMultiaddr(text)
+    : parseHostPorts(text.replace(/^dns:/, ''), text)
+  if (port === 0) throw invalid(text, 'must have the port of the other node, not 0')
+  return {
+    host,
+    port,
+    lastPort,
     text,
-    isMultiNode,
-    peer: undefined,
-  })
-}
-
-function checkJoin(address: JoinAddress): JoinAddress {
-  if (address.port === 0) throw invalid(address.text, 'must have the port of the other node, not 0')
-  return address
+    peer: isMultiaddr ? peerIdOf(parseMultiaddr(text).address) : undefined,
+  }
 }
 
 /** The IP addresses of a host. Resolves names again at every call. Rejects with the error of `node:dns`. */

@@ -1,5 +1,6 @@
 import type { NodeId } from '../../../core/frame.ts'
-import { multiaddrOf, type Endpoint, type JoinAddress } from '../dialling/addresses.ts'
+import type { SeedState } from '../../../tracker/ports.ts'
+import { multiaddrOf, portsOf, type Endpoint, type JoinAddress } from '../dialling/addresses.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
 import type { ResolvedMesh } from '../options.ts'
 import { reportFailure, type Attempt, type MeshNode, type Target } from './target.ts'
@@ -26,6 +27,7 @@ export class Seeds {
   readonly #dialTimeoutMs: number
   readonly #largeDegree: number
   readonly #isFailing: (peer: NodeId) => boolean
+  #isRunning = true
 
   /** @param isFailing - whether the last dial of a known peer failed */
   constructor(
@@ -48,6 +50,27 @@ export class Seeds {
     }))
   }
 
+  start(): void {
+    this.#isRunning = true
+  }
+
+  stop(): void {
+    this.#isRunning = false
+  }
+
+  states(): readonly SeedState[] {
+    return this.all.map(({ address, isOwn = false, lastFailure }) => ({
+      where: address.text,
+      isOwn,
+      lastFailure,
+    }))
+  }
+
+  /** Whether a seed is at this multiaddr. */
+  has(address: string): boolean {
+    return this.all.some((seed) => multiaddrOf(seed.address) === address || seed.peers.has(address))
+  }
+
   /** The seeds at which a peer answered. */
   seedsOf(peer: NodeId): readonly Seed[] {
     return this.all.filter(({ peers }) => [...peers.values()].includes(peer))
@@ -64,17 +87,21 @@ export class Seeds {
   }
 
   async dial(seed: Seed): Promise<Attempt> {
-    const { host, port, text, isMultiNode } = seed.address
+    const { host, port, lastPort, text } = seed.address
+    const isMultiNode = text.startsWith('dns:') || lastPort > port
     // This node may advertise the name, although the name means nothing here.
     if (!isMultiNode && this.#node.isOwnEndpoint(seed.address)) return 'own'
     let endpoints: readonly Endpoint[]
     try {
-      endpoints = (await this.#node.resolveHost(host)).map((address) => ({ host: address, port }))
+      endpoints = (await this.#node.resolveHost(host)).flatMap((address) =>
+        portsOf(seed.address).map((each) => ({ host: address, port: each })),
+      )
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error)
       reportFailure(this.#node, seed, text, 'unreachable', message)
       return 'failed'
     }
+    if (!this.#isRunning) return 'failed'
     this.#node.seedResolved(endpoints)
     return isMultiNode ? this.#dialSome(seed, endpoints) : this.#dialNode(seed, endpoints, text)
   }

@@ -1,18 +1,21 @@
-import { noise } from '@chainsafe/libp2p-noise'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { identify } from '@libp2p/identify'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
-import { resolveListenAddress } from '../dialling/addresses.ts'
+import { multiaddrOf, resolveListenAddress } from '../dialling/addresses.ts'
 import { loadIdentity } from '../storage/identity-file.ts'
 import { checkedYamux } from './frame-check.ts'
 import { gossipService } from './gossip-service.ts'
+import { IdentityQuestions } from './identity-questions.ts'
 import { InboundGate } from './inbound-gate.ts'
 import type { Libp2pNode, NodeLike } from './libp2p-node.ts'
+import { withListeners } from './listeners.ts'
 import type { ResolvedMesh, ResolvedNode } from '../options.ts'
+import type { OwnNodeService } from '../mesh/seed-node.ts'
 import { MAX_PATIENCE } from '../mesh/seeds.ts'
 import { secretProtector } from './pre-shared-key.ts'
+import { SecretFallback } from './secret-fallback.ts'
 import type { RefusalListener } from '../problem-reports.ts'
 
 /** Time for a peer to send its first bytes. A flooded peer may let the connection wait for a second. */
@@ -27,7 +30,10 @@ export async function createDefaultNode(
   mesh: ResolvedMesh,
   refusalListener: RefusalListener,
 ): Promise<Libp2pNode> {
-  const node = await createLibp2p(await defaultNodeSettings(options, mesh, refusalListener))
+  const fallback = new SecretFallback(options.access)
+  const settings = await defaultNodeSettings(options, mesh, refusalListener, fallback)
+  const node = await createLibp2p(settings)
+  fallback.addTo(node)
   if (mesh.advertise.length === 0) announcePublicAddresses(node)
   return node
 }
@@ -48,10 +54,13 @@ export async function defaultNodeSettings(
   options: ResolvedNode,
   mesh: ResolvedMesh,
   refusalListener: RefusalListener,
+  fallback: SecretFallback = new SecretFallback(options.access),
 ): Promise<Libp2pOptions> {
-  const { listen, identityFile, access } = options
+  const { identityFile, access } = options
+  const listen = await Promise.all(options.listen.map(resolveListenAddress))
   const inbound = new WeakSet<object>()
   const gate = new InboundGate(options, (address, reason) => refusalListener.onRefused(address, reason))
+  const questions = new IdentityQuestions()
   const key: unknown =
     identityFile === undefined ? await generateKeyPair('Ed25519') : await loadIdentity(identityFile)
   // The types of libp2p 2 do not know the latest version of its keys.
@@ -66,12 +75,16 @@ export async function defaultNodeSettings(
   return {
     start: false,
     privateKey,
-    addresses: { listen: await Promise.all(listen.map(resolveListenAddress)), announce: [...mesh.advertise] },
-    transports: [gate.transport()],
-    connectionEncrypters: [noise()],
+    addresses: { listen: listen.map(multiaddrOf), announce: [...mesh.advertise] },
+    transports: [
+      withListeners(gate.transport(), listen, (where, reason) => {
+        if (mesh.advertise.length === 0) refusalListener.onRefused(where, reason, 'ROLLCALL_LOOPBACK_ONLY')
+      }),
+    ],
+    connectionEncrypters: [questions.encrypter()],
     streamMuxers: [checkedYamux()],
     connectionProtector: secretProtector(
-      () => access.secrets,
+      (connection) => (inbound.has(connection) ? access.secrets : fallback.next(connection.remoteAddr)),
       Math.min(MAX_NONCE_MS, mesh.dialTimeoutMs / 2),
       (connection) => inbound.has(connection),
       (connection, reason) => {
@@ -111,6 +124,7 @@ export async function defaultNodeSettings(
     services: {
       identify: identify({ timeout: mesh.memberGraceMs }),
       pubsub: gossipService(mesh.cluster, refusalListener),
+      rollcall: (): OwnNodeService => ({ gate, questions }),
     },
   }
 }

@@ -61,6 +61,8 @@ const keyOf = (host = '', port = 0): string => `${host.replace(/^::ffff:(?=\d+\.
  * handshake.
  */
 export class InboundGate {
+  /** Connections since the start, also those that were closed at once. */
+  arrivals = 0
   readonly #limits: InboundLimits
   readonly #limiter: RateLimiter
   readonly #onClosed: (address: string, reason: string) => void
@@ -118,6 +120,7 @@ export class InboundGate {
 
   #arrived(guest: Guest): void {
     const { socket } = guest
+    this.arrivals++
     const network = networkOf(socket.remoteAddress ?? '')
     const host = this.#hostOf(network)
     const key = keyOf(socket.remoteAddress, socket.remotePort)

@@ -1,3 +1,4 @@
+import { wildcardHost } from '../../../this-host.ts'
 import type { NodeLike } from './libp2p-node.ts'
 
 /** How long connections may take to close in order. After that they are aborted. */
@@ -33,16 +34,23 @@ export function startFailure(error: unknown): string {
 }
 
 function listenFailure(cause: string): string {
-  const [, code, host = '', port = ''] = /^listen (E[A-Z]+): .* (\S+):(\d+)$/.exec(cause) ?? []
+  const [, code, host = '', port = ''] = /^listen (E[A-Z]+): .* (\S+):([\d-]+)$/.exec(cause) ?? []
+  if (code === 'EADDRINUSE' && port.includes('-')) {
+    return `all ports ${port} on ${host} are in use: widen the range in listen, or end a process that has one of them`
+  }
   if (code === 'EADDRINUSE') {
-    return `port ${port} on ${host} is in use: choose another port in listen, or end the process that has it`
+    const first = Math.min(Number(port), 65_528)
+    return (
+      `port ${port} on ${host} is in use: choose another port in listen, or end the process that has it. ` +
+      `For several workers on one host, give listen and join a range of ports, such as ${String(first)}-${String(first + 7)}`
+    )
   }
   if (code === 'EACCES') {
     return `this process may not listen on port ${port}: choose a port above 1023 in listen`
   }
   if (code === 'EADDRNOTAVAIL') {
     return (
-      `${host} is not an address of this machine: set listen to one that is, or to 0.0.0.0. ` +
+      `${host} is not an address of this machine: set listen to one that is, or to ${wildcardHost()}. ` +
       'The address that other nodes dial belongs in advertise'
     )
   }

@@ -31,7 +31,7 @@ describe('addresses', () => {
     ['0.0.0.0:0', '/ip4/0.0.0.0/tcp/0'],
     ['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.1/tcp/1'],
   ])('parses %s', (text, address) => {
-    expect(parseAddress(text)).toBe(address)
+    expect(multiaddrOf(parseAddress(text))).toBe(address)
     expect(multiaddrOf(endpointOf(address)!)).toBe(address)
   })
 
@@ -49,6 +49,12 @@ describe('addresses', () => {
     '/ip4/1.2.3.4/udp/1',
     '/nonsense',
     'a b:1',
+    'host:7407-7400',
+    'host:0-7',
+    'host:7400-',
+    'host:65535-65536',
+    'host:7400-7656',
+    '/ip4/10.0.0.1/tcp/7400-7407',
   ])('rejects %j', (text) => {
     const error = errorOf(() => parseAddress(text))
     expect(error.code).toBe('ROLLCALL_INVALID_ADDRESS')
@@ -81,11 +87,14 @@ describe('addresses', () => {
   )
 
   test('a name in listen is replaced by its address', async () => {
-    expect(await resolveListenAddress('/dns/localhost/tcp/7400')).toMatch(
-      /^\/(?:ip4\/127\.0\.0\.1|ip6\/::1)\/tcp\/7400$/,
-    )
-    expect(await resolveListenAddress('/ip4/0.0.0.0/tcp/0')).toBe('/ip4/0.0.0.0/tcp/0')
-    await expect(resolveListenAddress('/dns/no-such-host.invalid/tcp/7400')).rejects.toMatchObject({
+    const resolve = (text: string) => resolveListenAddress(parseAddress(text))
+    expect(await resolve('localhost:7400-7407')).toEqual({
+      host: expect.stringMatching(/^(?:127\.0\.0\.1|::1)$/) as string,
+      port: 7400,
+      lastPort: 7407,
+    })
+    expect(await resolve('0.0.0.0:0')).toEqual({ host: '0.0.0.0', port: 0, lastPort: 0 })
+    await expect(resolve('no-such-host.invalid:7400')).rejects.toMatchObject({
       code: 'ROLLCALL_INVALID_ADDRESS',
     })
   })
@@ -94,15 +103,15 @@ describe('addresses', () => {
     expect(parseJoinAddress('db:1')).toMatchObject({
       host: 'db',
       port: 1,
-      isMultiNode: false,
+      lastPort: 1,
       peer: undefined,
     })
     expect(parseJoinAddress('dns:db:1')).toMatchObject({
       host: 'db',
       port: 1,
-      isMultiNode: true,
       text: 'dns:db:1',
     })
+    expect(parseJoinAddress('[::1]:7400-7407')).toMatchObject({ host: '::1', port: 7400, lastPort: 7407 })
     const id = '12D3KooWGzBqRqpQ5fHfmdNcBuYcfJMyQVFCyhaRdGSTkYdXGxTm'
     expect(parseJoinAddress(`/dns4/db/tcp/1/p2p/${id}`)).toMatchObject({ host: 'db', port: 1, peer: id })
     expect(errorOf(() => parseJoinAddress('db:0')).code).toBe('ROLLCALL_INVALID_ADDRESS')

@@ -263,7 +263,7 @@ test('the start fails with an error code when the address is in use', async () =
   await expect(b.start(new Recorder())).rejects.toMatchObject({
     code: 'ROLLCALL_START_FAILED',
     message: expect.stringMatching(
-      /^port \d+ on 127\.0\.0\.1 is in use: choose another port in listen, or end the process that has it$/,
+      /^port \d+ on 127\.0\.0\.1 is in use: choose another port in listen, or end the process that has it\. For several workers .* range of ports, such as \d+-\d+$/,
     ) as string,
   })
   await expect(b.stop()).resolves.toBeUndefined()

@@ -1,0 +1,32 @@
+import type { ResolvedMesh } from '../options.ts'
+import type { NodeLike } from '../stack/libp2p-node.ts'
+import { advertisable, withoutPeerId } from './addresses.ts'
+
+type Read = (node: NodeLike) => readonly string[]
+
+/**
+ * libp2p asks the system for the addresses of a node that listens on all interfaces. That throws, for example when the
+ * process has no free file descriptor. Then the last answer holds.
+ */
+function orLast(read: (node: NodeLike) => readonly { toString(): string }[]): Read {
+  const answers = new WeakMap<NodeLike, readonly string[]>()
+  return (node) => {
+    try {
+      const addresses = read(node).map((address) => withoutPeerId(address.toString()))
+      answers.set(node, addresses)
+      return addresses
+    } catch {
+      return answers.get(node) ?? []
+    }
+  }
+}
+
+/** The multiaddrs that a node announces, without its id. By default, it announces where it listens. Never throws. */
+export const announcedBy: Read = orLast((node) => node.getMultiaddrs())
+
+/** The multiaddrs at which a node listens, also if it announces others. Never throws. */
+export const listenedAtBy: Read = orLast((node) => node.components?.transportManager?.getAddrs?.() ?? [])
+
+/** The multiaddrs at which other nodes can dial a node. Never throws. */
+export const advertisedBy = (node: NodeLike, { advertise }: ResolvedMesh): readonly string[] =>
+  advertise.length > 0 ? advertise : advertisable(announcedBy(node))

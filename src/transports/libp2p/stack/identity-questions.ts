@@ -1,0 +1,43 @@
+import { noise } from '@chainsafe/libp2p-noise'
+import type { NodeId } from '../../../core/frame.ts'
+
+type Encrypters = ReturnType<typeof noise>
+
+/**
+ * Lets a dial end as soon as it is known who answers. The second message of a Noise handshake has the key of that node.
+ * Noise compares it with the key of the option `remotePeer`, and gives up if they differ. So the question costs few bytes,
+ * and the other node never sees a connection come and go.
+ */
+export class IdentityQuestions {
+  /** By the multiaddr that is dialled. */
+  readonly #open = new Map<string, (peer: NodeId) => boolean>()
+
+  /** The Noise encrypter of libp2p 2, whose handshakes ask these questions. */
+  encrypter(): Encrypters {
+    const create = noise()
+    return (components) => {
+      const encrypter = create(components)
+      const secureOutbound = encrypter.secureOutbound.bind(encrypter)
+      encrypter.secureOutbound = (connection, options) => {
+        const goesOn = this.#open.get(String((connection as { readonly remoteAddr?: unknown }).remoteAddr))
+        if (goesOn === undefined) return secureOutbound(connection, options)
+        // The text of an Ed25519 key is the id of its node.
+        const remotePeer: unknown = {
+          publicKey: { equals: (key: { toString(): string }) => goesOn(key.toString()) },
+        }
+        return secureOutbound(connection, { ...options, remotePeer } as typeof options)
+      }
+      return encrypter
+    }
+  }
+
+  /** Runs a dial to a multiaddr without a node id. It fails if `goesOn` returns false for the node that answers. */
+  async ask<T>(address: string, goesOn: (peer: NodeId) => boolean, dial: () => Promise<T>): Promise<T> {
+    this.#open.set(address, goesOn)
+    try {
+      return await dial()
+    } finally {
+      this.#open.delete(address)
+    }
+  }
+}

@@ -1,0 +1,81 @@
+import { isIPv6, type AddressInfo, type Server } from 'node:net'
+import type { tcp } from '@libp2p/tcp'
+import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
+import { toError } from '../../../errors.ts'
+import { multiaddrOf, portsOf, type PortRange } from '../dialling/addresses.ts'
+
+type Transports = ReturnType<typeof tcp>
+type Listener = ReturnType<ReturnType<Transports>['createListener']>
+
+/** Receives the only address of a listener that cannot find out its others. */
+type OnLoopbackOnly = (where: string, reason: string) => void
+
+const serverOf = (listener: Listener): Server => (listener as unknown as { readonly server: Server }).server
+
+/**
+ * Lets the listeners of libp2p's TCP transport take the first free port of a range, and never throw for their addresses.
+ *
+ * @param ranges - libp2p must be told to listen at the first port of each
+ */
+export const withListeners =
+  (create: Transports, ranges: readonly PortRange[], onLoopbackOnly: OnLoopbackOnly): Transports =>
+  (components) => {
+    const transport = create(components)
+    const createListener = transport.createListener.bind(transport)
+    transport.createListener = (options) => {
+      const listener = createListener(options)
+      takeFirstFreePort(listener, ranges)
+      keepAddresses(listener, onLoopbackOnly)
+      return listener
+    }
+    return transport
+  }
+
+/** Only `listen` itself can tell whether a port is free: after a check, another worker could take it. */
+function takeFirstFreePort(listener: Listener, ranges: readonly PortRange[]): void {
+  const listen = listener.listen.bind(listener)
+  listener.listen = async (first) => {
+    const range = ranges.find((each) => multiaddr(multiaddrOf(each)).equals(first))
+    if (range === undefined || range.lastPort === range.port) return listen(first)
+    const { host, port, lastPort } = range
+    // Each failed attempt leaves a callback behind. Node warns above ten.
+    serverOf(listener).setMaxListeners(0)
+    // Twice, because Linux may refuse both of two processes that ask for one port at the same moment.
+    for (const each of [...portsOf(range), ...portsOf(range)]) {
+      try {
+        await listen(multiaddr(multiaddrOf({ host, port: each })))
+        return
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
+      }
+    }
+    throw new Error(`listen EADDRINUSE: address already in use ${host}:${String(port)}-${String(lastPort)}`)
+  }
+}
+
+/**
+ * A listener on all interfaces asks the system for them at every call, also from the timers of libp2p. That throws when the
+ * process has no free file descriptor, or runs in a sandbox. Then the last answer holds.
+ */
+function keepAddresses(listener: Listener, onLoopbackOnly: OnLoopbackOnly): void {
+  const getAddrs = listener.getAddrs.bind(listener)
+  let last: Multiaddr[] | undefined
+  listener.getAddrs = () => {
+    try {
+      const addresses = getAddrs()
+      if (addresses.length > 0) last = addresses
+      return addresses
+    } catch (error) {
+      if (last !== undefined) return last
+      const { address, port } = serverOf(listener).address() as AddressInfo
+      const loopback = multiaddrOf({ host: isIPv6(address) ? '::1' : '127.0.0.1', port })
+      last = [multiaddr(loopback)]
+      onLoopbackOnly(
+        loopback,
+        `this node cannot tell others its addresses, because the system does not list them (${toError(error).message}): ` +
+          'set listen or advertise to an address of this machine',
+      )
+      return last
+    }
+  }
+}
