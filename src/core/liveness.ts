@@ -21,6 +21,25 @@ export function judge(silentMs: number, promiseMs: number, limits: LivenessLimit
   return silentMs > allowedSilenceMs(promiseMs, limits) ? 'down' : 'up'
 }
 
+/** What hints say of the silence of a called node. It began before the call, so less of `downPeriodMs` is left. */
+export interface Backdating {
+  /** How long before the call it began, ms. */
+  readonly byMs: number
+  /** Least time for the answer, ms. */
+  readonly graceMs: number
+}
+
+/** When a called node is down if it gives no sign of life. That is never before `downPeriodMs` of silence. */
+export function callDueAt(
+  calledAt: number,
+  heardAt: number,
+  backdating: Backdating | undefined,
+  { downPeriodMs }: LivenessLimits,
+): number {
+  const { byMs = 0, graceMs = 0 } = backdating ?? {}
+  return Math.max(Math.max(heardAt, calledAt - byMs) + downPeriodMs, calledAt + graceMs)
+}
+
 /** The newest beat known of an owner. Times are ms on the observer's monotonic clock. */
 export interface LastBeat {
   readonly incarnation: number

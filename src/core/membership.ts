@@ -1,8 +1,11 @@
+import type { Absence } from './dial-verdict.ts'
 import type { Head, NodeId, SignedHead } from './frame.ts'
 import {
   allowedSilenceMs,
+  callDueAt,
   updateLastBeat,
   judge,
+  type Backdating,
   type LivenessLimits,
   type LastBeat,
   type SignOfLife,
@@ -37,11 +40,11 @@ export interface Member {
   readonly latest: number
   /** When it last came up. -Infinity if it never did. */
   readonly upAt: number
-  /** When there was last proof that it is dead: `refused` or `replaced`. -Infinity if there is none. */
+  /** Since when there is proof that it is dead: `refused` or `replaced`. -Infinity if there is none. */
   readonly deathProofAt: number
   /**
    * False after a proof of death, because a beat may still have been on its way. True again when the node sends something
-   * over a connection with us, or does not refuse a dial. A beat counts if it comes more than `downPeriodMs` after the proof.
+   * over a connection with us, answers a challenge, or does not refuse a dial. A beat counts if it comes more than `downPeriodMs` after the proof.
    */
   readonly isCredible: boolean
   /**
@@ -49,8 +52,18 @@ export interface Member {
    * network do. So such an answer proves nothing about this node any more.
    */
   readonly sharesPlace: boolean
+  /**
+   * When something other than a refusal last suggested its death: somebody lost a connection to it, a dial got no answer, or
+   * a new node has its name or place. -Infinity if it has shown since that it lives.
+   */
+  readonly lostAt: number
+  /** When a dial to it was first refused. -Infinity if none was. */
+  readonly refusedAt: number
+  /** True if it gave a sign of life that it made after a refusal. Refusals prove nothing about this incarnation any more. */
+  readonly outlivedRefusal: boolean
   /** When it was asked for a sign of life. A further call counts only after it has given one. */
   readonly calledAt: number
+  readonly backdating: Backdating | undefined
 }
 
 /** What a sign of life changed. */
@@ -78,7 +91,7 @@ const ROUNDING_MS = 1
 /**
  * Which nodes are up, down or gone, as seen from here.
  *
- * Every method returns what changed, and the caller acts on it. `call`, `compensateStall` and `countSilent` visit every
+ * Every method returns what changed, and the caller acts on it. Calls of all nodes, `compensateStall` and `countSilent` visit every
  * member, and so does `judge` if a verdict may have changed. All other methods cost O(1).
  */
 export class Membership {
@@ -90,6 +103,7 @@ export class Membership {
   #notCredible = 0
   /** No verdict changes before this time. After a sign of life it may be too early, until `judge` visits all members. */
   #dueAt = Infinity
+  #lastHeardAt = -Infinity
 
   /** @param hasMet - whether a node was ever connected to this one. Default: all were */
   constructor(limits: MembershipLimits, hasMet: (node: NodeId) => boolean = () => true) {
@@ -121,6 +135,11 @@ export class Membership {
   /** Number of members that are joining, and not credible. */
   get notCredibleCount(): number {
     return this.#notCredible
+  }
+
+  /** When any member was last heard. */
+  get lastHeardAt(): number {
+    return this.#lastHeardAt
   }
 
   /** Number of nodes remembered after they left or were purged. */
@@ -164,9 +183,11 @@ export class Membership {
       return { kind: 'unchanged' }
     }
     if (sign.incarnation === lastBeat.incarnation) {
-      const isCredible =
-        member.isCredible || sign.direct || updated.heardAt > member.deathProofAt + this.#limits.downPeriodMs
-      this.#set({ ...member, lastBeat: updated, isCredible })
+      // No message is on its way for so long.
+      const madeAfter = updated.heardAt - this.#limits.downPeriodMs
+      const isCredible = member.isCredible || sign.direct || madeAfter > member.deathProofAt
+      const outlivedRefusal = member.outlivedRefusal || (wasRefused(member) && madeAfter > member.refusedAt)
+      this.#set({ ...member, lastBeat: updated, isCredible, outlivedRefusal })
       return { kind: 'newer' }
     }
     this.#set(newMember(node, updated, 0))
@@ -189,9 +210,36 @@ export class Membership {
    * @param node - default: all members
    */
   call(now: number, node?: NodeId): void {
-    const called = node === undefined ? this.#members.values() : [this.#members.get(node)]
-    for (const member of called)
-      if (member !== undefined && !isCalled(member)) this.#set({ ...member, calledAt: now })
+    for (const member of this.#oneOrAll(node))
+      if (!isCalled(member)) this.#set({ ...member, calledAt: now, backdating: undefined })
+  }
+
+  /**
+   * The silence of called members began at `silentSince`, so `downPeriodMs` counts from then. The latest such time counts.
+   *
+   * @param least - `byMs`: no hint comes sooner after a silence began. `graceMs`: least time for the answer
+   * @param node - default: all members
+   */
+  backdate(silentSince: number, least: Backdating, node?: NodeId): void {
+    for (const member of this.#oneOrAll(node)) {
+      const { calledAt, backdating } = member
+      if (!isCalled(member) || silentSince > calledAt) continue
+      const byMs = Math.min(backdating?.byMs ?? Infinity, Math.max(least.byMs, calledAt - silentSince))
+      const graceMs = Math.min(backdating?.graceMs ?? Infinity, least.graceMs)
+      this.#set({ ...member, backdating: { byMs, graceMs } })
+    }
+  }
+
+  /** Every member is down when it has been silent for `downPeriodMs`, without any time to answer. */
+  callWithoutGrace(now: number): void {
+    const backdating = { byMs: Infinity, graceMs: -Infinity }
+    for (const member of this.#members.values()) this.#set({ ...member, calledAt: now, backdating })
+  }
+
+  #oneOrAll(node: NodeId | undefined): Iterable<Member> {
+    if (node === undefined) return this.#members.values()
+    const member = this.#members.get(node)
+    return member === undefined ? [] : [member]
   }
 
   /** The node answered or asked over a connection. That keeps it up, but does not bring it back from `down`. */
@@ -235,21 +283,39 @@ export class Membership {
     if (member !== undefined) this.#set({ ...member, isCredible: true })
   }
 
-  /**
-   * Nobody, or another node, answers at its addresses. Returns true when it was up.
-   *
-   * Do not call it with `replaced` for a node that shares its place, because that proves nothing.
-   */
-  markDead(node: NodeId, reason: 'refused' | 'replaced', now: number): boolean {
+  /** Something other than a refusal suggests that the node is dead, see `Member.lostAt`. */
+  noteLoss(node: NodeId, at: number): void {
+    const member = this.#members.get(node)
+    if (member !== undefined && at > member.lostAt) this.#set({ ...member, lostAt: at })
+  }
+
+  /** A dial to the node was refused, whatever that proves. */
+  noteRefusal(node: NodeId, now: number): void {
+    const member = this.#members.get(node)
+    if (member !== undefined && !wasRefused(member)) this.#set({ ...member, refusedAt: now })
+  }
+
+  /** The node gave a sign of life that it made after all that suggests its death. */
+  noteSurvival(node: NodeId): void {
+    const member = this.#members.get(node)
+    if (member === undefined) return
+    const outlivedRefusal = wasRefused(member)
+    if (member.isCredible && member.lostAt === -Infinity && member.outlivedRefusal === outlivedRefusal) return
+    this.#set({ ...member, isCredible: true, lostAt: -Infinity, outlivedRefusal })
+  }
+
+  /** A dial proved that the node is dead, see `judgeDial`. Returns true when it was up. */
+  markDead(node: NodeId, reason: Absence, now: number): boolean {
     const member = this.#members.get(node)
     if (member === undefined) return false
     const status = member.status === 'joining' ? 'joining' : 'down'
+    const hasProof = reason === 'replaced' ? member.deathProofAt !== -Infinity : !member.isCredible
     const isNews = member.reason === undefined || member.reason === 'silent'
     this.#set({
       ...member,
       status,
       reason: isNews ? reason : member.reason,
-      deathProofAt: reason === 'replaced' && member.deathProofAt !== -Infinity ? member.deathProofAt : now,
+      deathProofAt: hasProof ? member.deathProofAt : now,
       isCredible: false,
     })
     return member.status === 'up'
@@ -307,7 +373,8 @@ export class Membership {
       if (member.status === 'down') continue
       const heardAt = Math.min(now, member.lastBeat.heardAt + lateMs)
       const calledAt = isCalled(member) ? Math.min(now, member.calledAt + lateMs) : member.calledAt
-      this.#set({ ...member, calledAt, lastBeat: { ...member.lastBeat, heardAt } })
+      const lostAt = Math.min(now, member.lostAt + heardAt - member.lastBeat.heardAt)
+      this.#set({ ...member, calledAt, lostAt, lastBeat: { ...member.lastBeat, heardAt } })
     }
   }
 
@@ -353,26 +420,30 @@ export class Membership {
   }
 
   #verdict(member: Member, now: number): Verdict {
-    const { calledAt, lastBeat } = member
+    const { lastBeat } = member
     const verdict = judge(now - lastBeat.heardAt, lastBeat.promiseMs, this.#limits)
-    const isMissing = isCalled(member) && now - calledAt > this.#limits.downPeriodMs
-    return verdict === 'up' && isMissing ? 'down' : verdict
+    return verdict === 'up' && now > this.#callDueAt(member) ? 'down' : verdict
+  }
+
+  #callDueAt(member: Member): number {
+    const { calledAt, lastBeat, backdating } = member
+    return isCalled(member) ? callDueAt(calledAt, lastBeat.heardAt, backdating, this.#limits) : Infinity
   }
 
   /** The time until which the verdict about a member stays the same, if nothing is heard of it. */
   #dueAtOf(member: Member): number {
-    const { status, calledAt, lastBeat } = member
-    const { downPeriodMs, permdownPeriodMs } = this.#limits
-    const purgeAt = lastBeat.heardAt + permdownPeriodMs
+    const { status, lastBeat } = member
+    const purgeAt = lastBeat.heardAt + this.#limits.permdownPeriodMs
     if (status !== 'up') return purgeAt
     const silentAt = lastBeat.heardAt + allowedSilenceMs(lastBeat.promiseMs, this.#limits)
-    return Math.min(purgeAt, silentAt, isCalled(member) ? calledAt + downPeriodMs : Infinity)
+    return Math.min(purgeAt, silentAt, this.#callDueAt(member))
   }
 
   #set(member: Member): void {
     this.#count(this.#members.get(member.node), -1)
     this.#count(member, 1)
     this.#members.set(member.node, member)
+    this.#lastHeardAt = Math.max(this.#lastHeardAt, member.lastBeat.heardAt)
     this.#dueAt = Math.min(this.#dueAt, this.#dueAtOf(member))
   }
 
@@ -392,6 +463,8 @@ export class Membership {
 /** Whether it was asked for a sign of life, and has not given one. */
 const isCalled = ({ calledAt, lastBeat }: Member): boolean => calledAt > lastBeat.heardAt
 
+const wasRefused = ({ refusedAt }: Member): boolean => refusedAt !== -Infinity
+
 const newMember = (node: NodeId, lastBeat: LastBeat, latest: number): Member => ({
   node,
   lastBeat,
@@ -402,5 +475,9 @@ const newMember = (node: NodeId, lastBeat: LastBeat, latest: number): Member => 
   deathProofAt: -Infinity,
   isCredible: true,
   sharesPlace: false,
+  lostAt: -Infinity,
+  refusedAt: -Infinity,
+  outlivedRefusal: false,
   calledAt: -Infinity,
+  backdating: undefined,
 })

@@ -76,6 +76,8 @@ export class Links {
   readonly #faults = new Map<string, Partial<LinkFaults>>()
   /** Directions that a partition interrupts. */
   readonly #cut = new Set<string>()
+  /** Directions in which a firewall refuses dials. */
+  readonly #rejected = new Set<string>()
   readonly #isolated = new Set<string>()
   /** Directions that are removed permanently. */
   readonly #removed = new Set<string>()
@@ -105,8 +107,17 @@ export class Links {
     this.#refresh()
   }
 
-  /** Undoes `cut` and `isolate`. */
+  reject(from: string, to: string): void {
+    this.#rejected.add(keyOf(from, to))
+  }
+
+  rejects(from: string, to: string): boolean {
+    return this.#rejected.size > 0 && this.#rejected.has(keyOf(from, to))
+  }
+
+  /** Undoes `cut`, `isolate` and `reject`. */
   heal(): void {
+    this.#rejected.clear()
     this.#cut.clear()
     this.#isolated.clear()
     this.#refresh()

@@ -10,7 +10,7 @@ import { SeededRandom } from './random.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
 export interface SimulatedNetworkOptions
-  extends Partial<LinkFaults>, Omit<MemoryNetworkOptions, 'clock' | 'random' | 'policy'> {
+  extends Partial<LinkFaults>, Omit<MemoryNetworkOptions, 'clock' | 'random' | 'policy' | 'rejects'> {
   /** Determines all random numbers. The same seed gives exactly the same run. */
   readonly seed: number
   /** How many events `log` keeps. */
@@ -101,6 +101,7 @@ export class SimulatedNetwork {
       clock: this.clock,
       random: this.random.fork('dials'),
       policy: (message) => this.#pass(message),
+      rejects: (from, to) => this.#links.rejects(from, to),
     })
   }
 
@@ -134,7 +135,18 @@ export class SimulatedNetwork {
     for (const address of addressesOf(members)) this.#links.isolate(address)
   }
 
-  /** Ends every `partition`, `oneWay` and `isolate`. The nodes still have to reconnect. */
+  /**
+   * Refuses all dials from one group to another, but not back, until `heal`, like a firewall that rejects. Open connections
+   * stay: `node.transport.sever(other.id)` resets them.
+   */
+  reject(from: Members, to: Members): void {
+    this.note(`reject ${addressesOf(from).join(' ')} > ${addressesOf(to).join(' ')}`)
+    for (const sender of addressesOf(from)) {
+      for (const receiver of addressesOf(to)) this.#links.reject(sender, receiver)
+    }
+  }
+
+  /** Ends every `partition`, `oneWay`, `isolate` and `reject`. The nodes still have to reconnect. */
   heal(): void {
     this.note('heal')
     this.#links.heal()

@@ -81,7 +81,9 @@ export class Engine {
     const behind = (owner: NodeId, via: NodeId) => this.#syncer.behind(owner, via)
     const dead = (node: NodeId) => this.#detector.dead(node)
     const ask = (node: NodeId, pauseMs: number) => this.#detector.ask(node, pauseMs)
-    this.#members = new Members(options, known, this.#suspicions, { report, behind, dead, ask, beatRequests })
+    const challenge = (node: NodeId) => this.#detector.challenge(node)
+    const memberPorts = { report, behind, dead, ask, challenge, beatRequests }
+    this.#members = new Members(options, known, this.#suspicions, memberPorts)
     this.#entries = new OwnerEntries(options, known, this.#members, this.#suspicions, { report, behind })
     this.#reconciler = new Reconciler(options, known, this.#members, this.#entries, {
       head: () => this.#broadcaster.head(),
@@ -231,10 +233,10 @@ export class Engine {
         this.views.disconnected(peer)
       },
       dead: (peer, reason) => {
-        if (running()) this.#members.markDead(peer, reason)
+        if (running()) this.#detector.redialled(peer, reason)
       },
       unreachable: (peer) => {
-        if (running()) this.#detector.unreachable(peer)
+        if (running()) this.#detector.redialled(peer, 'unknown')
       },
       notSubscribed: async (peer) => {
         if (running() && (await this.#detector.hasTwin(peer))) this.#reportIdentityConflict()
@@ -247,21 +249,24 @@ export class Engine {
     this.#suspicions.touch(peer)
     this.#syncer.connected(peer)
     this.#detector.connected(peer)
+    this.#rollCall.connected()
     // Nobody heard this node until now. Its neighbour forwards the beat to the others before they connect to this node.
     if (this.#options.transport.neighbours().length === 1) this.#broadcaster.beatSoon(0)
   }
 
-  #receiveHint(hint: Hint): void {
+  #receiveHint(author: NodeId, hint: Hint): void {
     if (hint.node !== this.#options.transport.id) {
-      this.#detector.receiveHint(hint)
+      this.#detector.receiveHint(author, hint)
     } else if (hint.incarnation === this.#self.writer.incarnation) {
       if (hint.rollCall) this.#rollCall.start()
       this.#broadcaster.beatNow(hint.rollCall)
+      this.#detector.answerHint(hint)
     }
   }
 
   #tick(now: number, lateMs: number): void {
     this.#writeNodeEntry()
+    this.#rollCall.tick(now, lateMs)
     this.#members.judge(now, lateMs)
     this.#syncer.tick()
     this.#detector.tick()

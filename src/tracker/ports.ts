@@ -70,8 +70,8 @@ export interface SeedState {
 /**
  * Result of a check whether a node is alive.
  *
- * - `refused`: nothing listens at its addresses, so it is dead
- * - `replaced`: other nodes answer at its addresses, so it is dead
+ * - `refused`: nothing listens at its addresses, or a firewall rejects the dial
+ * - `replaced`: other nodes answer at its addresses
  * - `unknown`: the check proves nothing
  */
 export type Liveness = 'alive' | 'refused' | 'replaced' | 'unknown'
@@ -89,7 +89,10 @@ export interface TransportEvents {
   connected(peer: NodeId): void
   /** The last connection to the neighbour closed. */
   disconnected(peer: NodeId): void
-  /** The peer is dead: there is no connection to it, and a dial to each known address found nobody or another node. */
+  /**
+   * The peer seems dead: there is no connection to it, and a dial to each known address found nobody or another node. The
+   * tracker decides what that proves.
+   */
   dead(peer: NodeId, reason: 'refused' | 'replaced'): void
   /**
    * The connection closed, and a dial was neither refused nor accepted, so the peer may be alive. May be called

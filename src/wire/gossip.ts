@@ -37,10 +37,16 @@ export interface Hint {
   readonly incarnation: number
   /** Calls all nodes: each should send a beat soon. */
   readonly rollCall: boolean
+  /** With `rollCall`: how long the sender has not heard the node. Absent if the node is lost, and not only silent. */
+  readonly silentMs?: number
+  /** A dial said that the node is dead. If it lives, it repeats this number in a hint about itself. */
+  readonly challenge?: number
 }
 
-export const encodeHint = (hint: Hint): Uint8Array =>
-  encodeBytes((writer) => Gossip.encode({ kind: { $case: 'hint', value: hint } }, writer))
+export function encodeHint(hint: Hint): Uint8Array {
+  const value = { silentMs: 0, challenge: 0, ...hint }
+  return encodeBytes((writer) => Gossip.encode({ kind: { $case: 'hint', value } }, writer))
+}
 
 export const encodeBeatRequest = (): Uint8Array =>
   encodeBytes((writer) => Gossip.encode({ kind: { $case: 'beatRequest', value: {} } }, writer))
@@ -65,10 +71,20 @@ export function decodeGossip(bytes: Uint8Array, limits: WireLimits): GossipMessa
   return kind.$case === 'hint' ? readHint(kind.value, limits) : readBeat(kind.value, limits)
 }
 
-function readHint({ node, incarnation, rollCall }: WireHint, limits: WireLimits): GossipMessage {
+function readHint(wire: WireHint, limits: WireLimits): GossipMessage {
+  const { node, incarnation, rollCall, silentMs, challenge } = wire
   checkWireName('node', node, limits.maxOwnerBytes)
   checkCount('incarnation', incarnation, 1)
-  return { kind: 'hint', node, incarnation, rollCall }
+  checkCount('silent_ms', silentMs, 0)
+  checkCount('challenge', challenge, 0)
+  return {
+    kind: 'hint',
+    node,
+    incarnation,
+    rollCall,
+    ...(silentMs === 0 ? {} : { silentMs }),
+    ...(challenge === 0 ? {} : { challenge }),
+  }
 }
 
 function readBeat(wire: WireBeat, limits: WireLimits): GossipMessage {

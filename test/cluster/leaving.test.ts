@@ -21,7 +21,10 @@ describe('C6: leave, down and purge of one incarnation', () => {
   const steps: Record<string, (node: Observer) => Promise<void> | void> = {
     leave: ({ transport }) =>
       void transport.events.gossip('b', 'c', heartbeatOf('b', { beat: 2, left: true })),
-    down: ({ transport }) => transport.events.dead('b', 'refused'),
+    down: ({ transport }) => {
+      transport.events.disconnected('b')
+      transport.events.dead('b', 'refused')
+    },
     purge: ({ clock }) => clock.advance(PURGE.permdownPeriodMs + 2 * PERIOD_MS),
   }
 

@@ -56,6 +56,7 @@ export class Observer {
       report,
       behind,
       dead: () => undefined,
+      challenge: () => Promise.resolve(false),
       ask: (node) => this.asked.push(node),
     })
     this.entries = new OwnerEntries(resolved, known, this.members, this.suspicions, { report, behind })

@@ -189,6 +189,13 @@ describe('a hint', () => {
     )
   })
 
+  test.each(['silentMs', 'challenge'])('keeps its %s, which must be a safe integer', (field) => {
+    const hint = { node: 'a', incarnation: 1, rollCall: true, [field]: 7 }
+    expect(decodeGossip(encodeHint(hint), WIRE_LIMITS)).toStrictEqual({ kind: 'hint', ...hint })
+    const huge = encodeHint({ ...hint, [field]: 2 ** 60 })
+    expect(codeOf(() => decodeGossip(huge, WIRE_LIMITS))).toBe('ROLLCALL_FRAME_INVALID')
+  })
+
   test('without a valid node or incarnation is rejected', () => {
     expect(hintCode('a', 1)).toBe('nothing')
     expect(hintCode('', 1)).toBe('ROLLCALL_FRAME_INVALID')

@@ -1,3 +1,4 @@
+import type { Finding } from '../../core/dial-verdict.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { Hint } from '../../wire/gossip.ts'
@@ -20,6 +21,7 @@ import type { SuspicionReporter } from './suspicion-reporter.ts'
  * `SuspicionReporter`, and tell other nodes by `Hints`.
  */
 export class FailureDetector {
+  readonly #members: Members
   readonly #prober: Prober
   readonly #hints: Hints
   readonly #lostNodes: LostNodes
@@ -34,6 +36,7 @@ export class FailureDetector {
     traffic: TrafficCounter,
     report: Report,
   ) {
+    this.#members = members
     this.#prober = new Prober(options, {
       alive: (peer) => suspicions.touch(peer),
       answersOthers: (peer) => suspicions.clear(peer),
@@ -46,13 +49,14 @@ export class FailureDetector {
       unanswered: (peer, askedAt) => {
         if (suspicions.suspect(peer, 'unanswered', askedAt)) this.#hints.suspected(peer)
       },
+      hangUp: (peer) => this.#lostNodes.hangUp(peer),
       report,
     })
     this.#hints = new Hints(options, membership, rollCall, traffic)
     this.#lostNodes = new LostNodes(
       options,
       membership,
-      members,
+      members.dials,
       suspicions,
       this.#prober,
       this.#hints,
@@ -80,9 +84,9 @@ export class FailureDetector {
     this.#lostNodes.disconnected(peer)
   }
 
-  /** The connection to a peer was lost, and a new dial was neither accepted nor refused. */
-  unreachable(peer: NodeId): void {
-    this.#lostNodes.unreachable(peer)
+  /** The transport dialled a peer by itself, and did not reach it. */
+  redialled(peer: NodeId, found: Finding): void {
+    this.#lostNodes.redialled(peer, found)
   }
 
   /** A neighbour itself sent something, so it is alive. */
@@ -110,9 +114,22 @@ export class FailureDetector {
     this.#hints.ask(node, pauseMs)
   }
 
-  /** Another node sent a hint. */
-  receiveHint(hint: Hint): void {
-    if (this.#hints.receive(hint)) this.#lostNodes.hinted(hint)
+  /** Asks a node for a sign of life that it makes now. Resolves with true if a neighbour reaches it. */
+  challenge(node: NodeId): Promise<boolean> {
+    this.#hints.challenge(node)
+    return this.#prober.pingIndirectly(node)
+  }
+
+  /** `author` sent a hint about another node than this one. */
+  receiveHint(author: NodeId, hint: Hint): void {
+    if (author === hint.node && hint.challenge !== undefined) {
+      if (this.#hints.isAnswer(hint)) this.#members.markAlive(author)
+    } else if (this.#hints.receive(hint)) this.#lostNodes.hinted(hint)
+  }
+
+  /** Another node sent a hint about this one. */
+  answerHint(hint: Hint): void {
+    this.#hints.answer(hint)
   }
 
   tick(): void {

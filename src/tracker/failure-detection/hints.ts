@@ -1,20 +1,15 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { Membership } from '../../core/membership.ts'
+import type { Member, Membership } from '../../core/membership.ts'
 import { TokenBucket } from '../../core/token-bucket.ts'
 import { encodeHint, type Hint } from '../../wire/gossip.ts'
 import type { TrafficCounter } from '../diagnostics/traffic-counter.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import { Delays, type Delay } from '../time/delays.ts'
+import { addHint, kindOf, NO_HINTS, type LastHints } from './last-hints.ts'
 import type { RollCall } from './roll-call.ts'
 
-/** When hints about an incarnation were last sent or received. */
-interface LastHints {
-  readonly at: number
-  /** The last one that called all nodes. */
-  readonly rollCallAt: number
-}
-
-const NO_HINTS: LastHints = { at: -Infinity, rollCallAt: -Infinity }
+/** What a hint says besides its node. */
+type Content = Omit<Hint, 'node' | 'incarnation'>
 
 /** Before a hint. It is not sent if another node sends one first. */
 const HINT_DELAY: Delay = { perNodeMs: 2, maxMs: 100 }
@@ -26,6 +21,7 @@ const CONFIRMATION_DELAY: Delay = { perNodeMs: 20, maxMs: 5_000 }
 /** A hint is not repeated within this time, ms. */
 export const HINT_INTERVAL_MS = 5_000
 const MAX_ASKS_PER_SECOND = 16
+const MAX_ANSWERS_PER_SECOND = 16
 /** So many hints without a roll call within `downPeriodMs` show a network that loses packets. */
 const FREQUENT_ASKS = 16
 /** Hints that are remembered in addition to one for each member. Every node would repeat a hint that it has forgotten. */
@@ -42,6 +38,7 @@ export class Hints {
   readonly #last = new Map<string, LastHints>()
   /** Hints without a roll call. A peer can tell of any number of silent nodes in one sync. */
   readonly #asks = new TokenBucket(MAX_ASKS_PER_SECOND, 5)
+  readonly #answers = new TokenBucket(MAX_ANSWERS_PER_SECOND, 1)
   /** When the last `FREQUENT_ASKS` hints without a roll call were sent or received. Oldest first. */
   readonly #askedAt = new Array<number>(FREQUENT_ASKS).fill(-Infinity)
 
@@ -83,7 +80,34 @@ export class Hints {
    * @param wasHinted - whether a hint led to the dial
    */
   dead(node: NodeId, wasHinted: boolean): void {
-    this.#send(node, this.#now, wasHinted ? CONFIRMATION_DELAY : HINT_DELAY)
+    const since = this.#now
+    this.#send(node, wasHinted ? CONFIRMATION_DELAY : HINT_DELAY, ({ lossAt }, { outlivedRefusal }) =>
+      lossAt > since || outlivedRefusal ? undefined : { rollCall: true, challenge: this.#drawChallenge() },
+    )
+  }
+
+  /** A node was heard after the proof of its death. Only its answer to a challenge shows that this was no old message. */
+  challenge(node: NodeId): void {
+    const since = this.#now - this.#options.probeTimeoutMs
+    this.#send(node, HINT_DELAY, ({ challengeAt }, { isCredible, lostAt }) =>
+      isCredible || (challengeAt > since && challengeAt >= lostAt)
+        ? undefined
+        : { rollCall: false, challenge: this.#drawChallenge() },
+    )
+  }
+
+  /** Answers a hint about this node, if it has a challenge. */
+  answer({ node, incarnation, challenge }: Hint): void {
+    if (challenge !== undefined && this.#answers.take(1, this.#now))
+      this.#publish({ node, incarnation, rollCall: false, challenge })
+  }
+
+  /** Whether a hint of a node about itself answers a challenge that is not older than the loss of the node. */
+  isAnswer(hint: Hint): boolean {
+    const member = this.#membership.get(hint.node)
+    if (hint.challenge === undefined || member?.lastBeat.incarnation !== hint.incarnation) return false
+    const { challenge, challengeAt } = this.#lastAbout(hint.node)
+    return challenge === hint.challenge && challengeAt >= member.lostAt
   }
 
   /**
@@ -91,8 +115,13 @@ export class Hints {
    *
    * @param since - no hint is sent if there was one after this time
    */
-  suspected(node: NodeId, since = this.#now - HINT_INTERVAL_MS): void {
-    this.#send(node, since, HINT_DELAY)
+  suspected(node: NodeId, since = this.#unansweredSince(node)): void {
+    this.#send(node, HINT_DELAY, ({ rollCallAt, silentSince }, { lastBeat: { heardAt } }) => {
+      // The others count the silence from a time that is too early.
+      const isCorrection = this.#rollCall.isLarge && heardAt > silentSince + this.#options.probePeriodMs
+      if (rollCallAt > since && !isCorrection) return undefined
+      return { rollCall: true, silentMs: Math.max(1, Math.ceil(this.#now - heardAt)) }
+    })
   }
 
   /**
@@ -100,7 +129,8 @@ export class Hints {
    * call: on a busy machine many nodes answer late, and the beats of all nodes would keep it busy.
    */
   ask(node: NodeId, pauseMs = HINT_INTERVAL_MS): void {
-    this.#send(node, this.#now - pauseMs, HINT_DELAY, false)
+    const since = this.#now - pauseMs
+    this.#send(node, HINT_DELAY, ({ at }) => (at > since ? undefined : { rollCall: false }))
   }
 
   /** Another node sent a hint. Returns true if it is about an incarnation that is up here. */
@@ -108,8 +138,9 @@ export class Hints {
     this.#remember(hint)
     const member = this.#membership.get(hint.node)
     const isUp = member?.status === 'up' && member.lastBeat.incarnation === hint.incarnation
-    if (hint.rollCall && isUp) this.#rollCall.start(hint.node)
+    if (hint.rollCall && isUp) this.#startRollCall(hint)
     else if (hint.rollCall) this.#rollCall.answer()
+    if (isUp && kindOf(hint) === 'lost') this.#membership.noteLoss(hint.node, this.lastAt(hint.node))
     return isUp
   }
 
@@ -117,20 +148,41 @@ export class Hints {
     this.#delays.close()
   }
 
-  #send(node: NodeId, since: number, delay: Delay, rollCall = true): void {
+  /** @param write - called after the delay. Returns undefined if the hint is no longer needed */
+  #send(node: NodeId, delay: Delay, write: (last: LastHints, member: Member) => Content | undefined): void {
     const incarnation = this.#membership.get(node)?.lastBeat.incarnation
     if (incarnation === undefined) return
-    const hint = { node, incarnation, rollCall }
     void this.#delays.wait(this.#delays.draw(delay, this.#membership.upCount)).then(() => {
-      const last = this.#lastAbout(node)
-      if ((rollCall ? last.rollCallAt : last.at) > since) return
-      if (!rollCall && !this.#asks.take(1, this.#now)) return
+      const member = this.#membership.get(node)
+      if (member?.lastBeat.incarnation !== incarnation) return
+      const content = write(this.#lastAbout(node), member)
+      if (content === undefined || (!content.rollCall && !this.#asks.take(1, this.#now))) return
+      const hint = { node, incarnation, ...content }
       this.#remember(hint)
-      if (rollCall) this.#rollCall.start(node)
-      const message = encodeHint(hint)
-      this.#traffic.send(message)
-      void this.#options.transport.publish(message)
+      if (hint.rollCall) this.#startRollCall(hint)
+      this.#publish(hint)
     })
+  }
+
+  #publish(hint: Hint): void {
+    const message = encodeHint(hint)
+    this.#traffic.send(message)
+    void this.#options.transport.publish(message)
+  }
+
+  /** A hint since this time shows that the node does not answer. It need not answer one that closely follows its beat. */
+  #unansweredSince(node: NodeId): number {
+    const heardAt = this.#membership.get(node)?.lastBeat.heardAt ?? -Infinity
+    return Math.max(this.#now - HINT_INTERVAL_MS, heardAt + this.#options.probeTimeoutMs)
+  }
+
+  #drawChallenge(): number {
+    return 1 + Math.floor(this.#options.random.next() * 2 ** 48)
+  }
+
+  #startRollCall({ node, silentMs }: Hint): void {
+    const askedAt = this.#lastAbout(node).firstAt
+    this.#rollCall.start(node, silentMs === undefined ? undefined : { since: this.#now - silentMs, askedAt })
   }
 
   /** The last hints about the present incarnation of the node. */
@@ -139,15 +191,16 @@ export class Hints {
     return this.#last.get(keyOf(node, incarnation)) ?? NO_HINTS
   }
 
-  #remember({ node, incarnation, rollCall }: Hint): void {
-    if (!rollCall) {
+  #remember(hint: Hint): void {
+    if (!hint.rollCall) {
       this.#askedAt.shift()
       this.#askedAt.push(this.#now)
     }
-    const key = keyOf(node, incarnation)
-    const { rollCallAt } = this.#last.get(key) ?? NO_HINTS
+    const key = keyOf(hint.node, hint.incarnation)
+    const heardAt = this.#membership.get(hint.node)?.lastBeat.heardAt ?? -Infinity
+    const last = addHint(this.#last.get(key) ?? NO_HINTS, hint, heardAt, this.#now)
     this.#last.delete(key)
-    this.#last.set(key, { at: this.#now, rollCallAt: rollCall ? this.#now : rollCallAt })
+    this.#last.set(key, last)
     if (this.#last.size <= this.#membership.size + SPARE_HINTS) return
     const [oldest] = this.#last.keys()
     if (oldest !== undefined) this.#last.delete(oldest)

@@ -1,34 +1,36 @@
+import type { Finding } from '../../core/dial-verdict.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { Hint } from '../../wire/gossip.ts'
 import type { BeatRequests } from '../gossip/beat-requests.ts'
-import type { Members } from '../membership/members.ts'
+import type { DialChecks } from '../membership/dial-checks.ts'
 import { FEW_NODES, type ResolvedTrackerOptions } from '../options.ts'
-import type { Liveness } from '../ports.ts'
 import { Delays, type Delay } from '../time/delays.ts'
 import { HINT_INTERVAL_MS, type Hints } from './hints.ts'
+import { kindOf, type HintKind } from './last-hints.ts'
 import type { Prober } from './prober.ts'
 import type { SuspicionReporter } from './suspicion-reporter.ts'
 
 /** Between a hint and the dial, if the node is probably dead, or if it only answers late. */
 const DIAL_DELAY = {
-  dead: { perNodeMs: 0.1, maxMs: 40 },
+  lost: { perNodeMs: 0.1, maxMs: 40 },
+  silent: { perNodeMs: 0.1, maxMs: 40 },
   late: { perNodeMs: 0.5, maxMs: 200 },
-} as const satisfies Record<string, Delay>
+} as const satisfies Record<HintKind, Delay>
 /** Nodes that others are asked about at the same time because of hints. */
 const MAX_ASKED = 16
 /** A search dials after 1, 2, 4, … probe periods, and then always after this many. */
 const MAX_SEARCH_PERIODS = 8
 
 /**
- * Checks nodes that this node cannot probe over a connection. Their connection was lost, or other nodes sent a hint
+ * Searches for nodes that this node cannot probe over a connection, and suspects those that it does not find. Their connection was lost, or other nodes sent a hint
  * about them. A hint alone changes nothing: each node checks for itself, and the hinted node sends a beat if it is
  * alive.
  */
 export class LostNodes {
   readonly #options: ResolvedTrackerOptions
   readonly #membership: Membership
-  readonly #members: Members
+  readonly #dials: DialChecks
   readonly #suspicions: SuspicionReporter
   readonly #prober: Prober
   readonly #hints: Hints
@@ -41,6 +43,8 @@ export class LostNodes {
   readonly #dialledAt = new Map<string, number>()
   /** Nodes that are up and whose connection was lost. */
   readonly #disconnected = new Set<NodeId>()
+  /** Neighbours whose connections this node is closing itself. */
+  readonly #hungUp = new Set<NodeId>()
   /**
    * Running searches. A search ends when its node is found or down. The symbol distinguishes it from a later search
    * for the same node.
@@ -53,7 +57,7 @@ export class LostNodes {
   constructor(
     options: ResolvedTrackerOptions,
     membership: Membership,
-    members: Members,
+    dials: DialChecks,
     suspicions: SuspicionReporter,
     prober: Prober,
     hints: Hints,
@@ -61,7 +65,7 @@ export class LostNodes {
   ) {
     this.#options = options
     this.#membership = membership
-    this.#members = members
+    this.#dials = dials
     this.#suspicions = suspicions
     this.#prober = prober
     this.#hints = hints
@@ -77,18 +81,34 @@ export class LostNodes {
     // The other lost nodes may be back too.
     if (this.#areManyLost && this.#searches.has(node)) this.#beatRequests.send()
     this.#disconnected.delete(node)
+    this.#hungUp.delete(node)
     // Ends the search. If the connection is lost again, a new search must start at once, and not after the current
     // pause.
     this.#searches.delete(node)
   }
 
   disconnected(node: NodeId): void {
+    if (!this.#hungUp.delete(node)) this.#membership.noteLoss(node, this.#now)
     if (this.#isUp(node)) this.#disconnected.add(node)
   }
 
-  /** The connection to the node was lost, and a dial was neither accepted nor refused. */
-  unreachable(node: NodeId): void {
-    if (!this.#disconnected.has(node) || this.#searches.has(node)) return
+  /** Closes the connections to a neighbour that does not answer. That is no sign of its death. */
+  hangUp(node: NodeId): void {
+    this.#hungUp.add(node)
+    this.#options.transport.hangUp(node, 'it answers no probe')
+  }
+
+  /** The transport dialled a node by itself, and did not reach it. */
+  redialled(node: NodeId, found: Finding): void {
+    const isFirstRefusal = found === 'refused' && this.#membership.get(node)?.refusedAt === -Infinity
+    if (this.#dials.judge(node, found) !== 'unknown' || this.#searches.has(node)) return
+    // Refusals come fast and often, so only the first one after a connection counts.
+    const wasNeighbour = found === 'unknown' ? this.#disconnected.has(node) : this.#disconnected.delete(node)
+    if (wasNeighbour) this.#askAboutNeighbour(node)
+    else if (isFirstRefusal && this.#isMissing(node)) void this.#followUp(node, false)
+  }
+
+  #askAboutNeighbour(node: NodeId): void {
     // The node was connected until now, so only a hint that is sent from now on counts.
     const lostAt = this.#now
     void this.#askOthers(node, lostAt, () => this.#hints.suspected(node, lostAt)).then((isFound) => {
@@ -98,16 +118,17 @@ export class LostNodes {
 
   /** A dial proved that the node is dead. An earlier hint does not count, because it may have been a lie. */
   dead(node: NodeId): void {
-    const wasHinted = ['dead', 'late'].some((kind) => this.#dialledAt.has(`${kind} ${node}`))
+    const wasHinted = Object.keys(DIAL_DELAY).some((kind) => this.#dialledAt.has(`${kind} ${node}`))
     this.#hints.dead(node, wasHinted)
   }
 
   /** Another node sent a hint about a node that is up. Dials it at most once per `HINT_INTERVAL_MS` and kind of hint. */
-  hinted({ node, rollCall }: Hint): void {
+  hinted(hint: Hint): void {
+    const { node, rollCall } = hint
     this.#prober.check(node)
     // If the node hangs, its neighbours send a hint with a roll call soon.
     if (!rollCall && this.#hints.areAsksFrequent) return
-    const kind = rollCall ? 'dead' : 'late'
+    const kind = kindOf(hint)
     const dialledAt = this.#dialledAt.get(`${kind} ${node}`) ?? -Infinity
     if (this.#isNeighbour(node) || dialledAt > this.#now) return
     // The last hint may have been a lie, and this one may be true. So the dial is late, but not left out.
@@ -127,7 +148,11 @@ export class LostNodes {
   async #dialHinted(node: NodeId, rollCall: boolean): Promise<void> {
     if (!this.#isMissing(node)) return
     // Not limited here, because other hints must not hide a death. The transport limits dials of unproven addresses.
-    if ((await this.#check(node, true)) !== 'unknown') return
+    if ((await this.#check(node, true)) === 'unknown') await this.#followUp(node, rollCall)
+  }
+
+  /** A dial proved nothing about a node that was not a neighbour. */
+  async #followUp(node: NodeId, rollCall: boolean): Promise<void> {
     if (this.#asked < MAX_ASKED && !this.#areManyLost) {
       this.#asked++
       const isFound = await this.#awaitAnswer(node, rollCall)
@@ -186,16 +211,11 @@ export class LostNodes {
     return this.#searches.size > FEW_NODES
   }
 
-  /** Checks a node, see `checkAlive`, and records the result. */
-  async #check(node: NodeId, isCheap: boolean): Promise<Liveness> {
-    const incarnationOf = (): number | undefined => this.#membership.get(node)?.lastBeat.incarnation
-    const incarnation = incarnationOf()
-    const result = await this.#options.transport.checkAlive(node, isCheap)
-    // The node has restarted meanwhile, perhaps at another address.
-    if (incarnationOf() !== incarnation) return 'alive'
-    if (result === 'alive') this.#suspicions.clear(node)
-    else if (result !== 'unknown') this.#members.markDead(node, result)
-    return result
+  /** Dials a node. A suspicion ends if it is alive. */
+  async #check(node: NodeId, isCheap: boolean): Promise<Finding> {
+    const verdict = await this.#dials.dialNow(node, isCheap)
+    if (verdict === 'alive') this.#suspicions.clear(node)
+    return verdict
   }
 
   /**

@@ -23,7 +23,7 @@ const OTHERS_PERIOD = 1 / 4
  * Unanswered probes in a row after which a node is suspected. With two, one lost packet and its retransmission would
  * be enough.
  */
-const SUSPECT_AFTER = 3
+export const SUSPECT_AFTER = 3
 /**
  * Neighbours that are asked to ping a node that does not answer. SWIM calls this number k; memberlist uses 3 as well.
  */
@@ -61,6 +61,8 @@ export interface ProberPorts {
   readonly lastProbe: (peer: NodeId, askedAt: number) => void
   /** The peer answers neither this node nor others. `askedAt`: time of the first unanswered probe. */
   readonly unanswered: (peer: NodeId, askedAt: number) => void
+  /** The peer has not answered for so long that a new connection is worth a try. */
+  readonly hangUp: (peer: NodeId) => void
   readonly report: Report
 }
 
@@ -326,9 +328,9 @@ export class Prober {
     neighbour.failingSince = Math.min(neighbour.failingSince, askedAt)
     if (this.#mostNeighboursFail()) this.#observe('unanswered')
     if (isHung) this.#ports.unanswered(peer, this.#firstProbeAt(askedAt))
-    const { probePeriodMs, probeTimeoutMs, transport } = this.#options
+    const { probePeriodMs, probeTimeoutMs } = this.#options
     const maxSilentMs = HANG_UP_PROBES * Math.max(probePeriodMs, probeTimeoutMs)
-    if (this.#now - neighbour.failingSince >= maxSilentMs) transport.hangUp(peer, 'it answers no probe')
+    if (this.#now - neighbour.failingSince >= maxSilentMs) this.#ports.hangUp(peer)
   }
 
   /**

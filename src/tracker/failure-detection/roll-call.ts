@@ -1,6 +1,7 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { Membership } from '../../core/membership.ts'
 import { heartbeatPeriods, type ResolvedTrackerOptions } from '../options.ts'
+import { SUSPECT_AFTER } from './prober.ts'
 
 /** The nodes answer a roll call within this part of `downPeriodMs`, so that they do not all answer at once. */
 const ANSWER_WITHIN = 1 / 6
@@ -9,10 +10,21 @@ const ANSWER_WITHIN = 1 / 6
  * everywhere at once, so for other nodes the next roll call may already have begun.
  */
 const ANSWER_AGAIN_AFTER = 3 / 4
+/** A called node has at least this part of `downPeriodMs` to answer, however long a hint says that it is silent. */
+const GRACE = 1 / 2
+
+/** What a hint about a node that is only silent tells. */
+export interface Silence {
+  /** When the sender of the hint last heard the node. */
+  readonly since: number
+  /** The first hint that the node has not answered. It may be this one. */
+  readonly askedAt: number
+}
 
 /**
  * In a large cluster heartbeats are rare. So when one node may be lost, all nodes are called: each sends some heartbeats
  * soon, and one that stays silent for `downPeriodMs` is down. A hint starts a roll call on every node that receives it.
+ * The time counts from the beginning of the silence that led to the hint.
  */
 export class RollCall {
   readonly #options: ResolvedTrackerOptions
@@ -20,6 +32,9 @@ export class RollCall {
   readonly #answer: (withinMs: number) => void
   #calledAt = -Infinity
   #answeredAt = -Infinity
+  /** The latest beginning of a silence that was applied to all nodes in this roll call. Infinity: none may be applied. */
+  #silentSince = Infinity
+  #hadNeighbour = false
 
   /** @param answer - sends a beat of this node after at most so many ms */
   constructor(options: ResolvedTrackerOptions, membership: Membership, answer: (withinMs: number) => void) {
@@ -32,28 +47,67 @@ export class RollCall {
    * There is a hint about a node. Calls this node now, and all others if the last roll call is over.
    *
    * @param node - undefined for this node itself
+   * @param silence - undefined if the node is lost, and not only silent
    */
-  start(node?: NodeId): void {
-    if (!this.#isLarge) return
-    const now = this.#options.clock.now()
+  start(node?: NodeId, silence?: Silence): void {
+    if (!this.isLarge) return
+    const { clock, downPeriodMs } = this.#options
+    const now = clock.now()
     if (node !== undefined) this.#membership.call(now, node)
+    // Nodes that have answered a call lately do not answer this one at once. They need the whole time.
+    const allAnswer = now - this.#answeredAt >= downPeriodMs
     this.answer()
-    if (now - this.#calledAt < this.#options.downPeriodMs) return
-    this.#calledAt = now
-    this.#membership.call(now)
+    if (now - this.#calledAt >= downPeriodMs) {
+      this.#calledAt = now
+      this.#silentSince = allAnswer ? -Infinity : Infinity
+      this.#membership.call(now)
+    }
+    if (node !== undefined && silence !== undefined) this.#backdate(node, silence, now)
+  }
+
+  #backdate(node: NodeId, { since, askedAt }: Silence, now: number): void {
+    const { downPeriodMs, probePeriodMs, probeTimeoutMs } = this.#options
+    const probesMs = SUSPECT_AFTER * probeTimeoutMs
+    const least = { byMs: probePeriodMs + probesMs, graceMs: GRACE * downPeriodMs }
+    // In a network split, the others fell silent at the same time.
+    if (since > this.#silentSince && since <= this.#calledAt) {
+      this.#silentSince = since
+      this.#membership.backdate(since, least)
+    }
+    // A node that has just sent a beat sends no second one for this hint.
+    if (now - (this.#membership.get(node)?.lastBeat.heardAt ?? now) <= probeTimeoutMs) return
+    // It has had some time already, if an earlier hint asked it for a beat.
+    const graceMs = Math.max(probeTimeoutMs, least.graceMs - Math.min(now - askedAt, probesMs))
+    this.#membership.backdate(since, { ...least, graceMs: Math.min(graceMs, least.graceMs) }, node)
+  }
+
+  /** This node has a neighbour. */
+  connected(): void {
+    this.#hadNeighbour = true
+  }
+
+  /**
+   * A node that is cut off receives no hints. If it has heard nobody for `downPeriodMs`, all are silent.
+   *
+   * @param lateMs - how long this node itself was blocked
+   */
+  tick(now: number, lateMs: number): void {
+    const silentMs = now - lateMs - this.#membership.lastHeardAt
+    if (this.#hadNeighbour && silentMs > this.#options.downPeriodMs && this.isLarge)
+      this.#membership.callWithoutGrace(now)
   }
 
   /** Another node calls all. It may call because of a node that is down here already. */
   answer(): void {
     const { clock, downPeriodMs } = this.#options
     const now = clock.now()
-    if (!this.#isLarge || now - this.#answeredAt < ANSWER_AGAIN_AFTER * downPeriodMs) return
+    if (!this.isLarge || now - this.#answeredAt < ANSWER_AGAIN_AFTER * downPeriodMs) return
     this.#answeredAt = now
     this.#answer(ANSWER_WITHIN * downPeriodMs)
   }
 
   /** In a small cluster heartbeats are frequent, so there are no roll calls. */
-  get #isLarge(): boolean {
-    return heartbeatPeriods(this.#options, this.#membership.upCount) > heartbeatPeriods(this.#options)
+  get isLarge(): boolean {
+    return heartbeatPeriods(this.#options, this.#membership.upCount + 1) > heartbeatPeriods(this.#options)
   }
 }

@@ -9,7 +9,7 @@ export interface GossipHandlers {
   /** The author itself delivered a message, so the connection to it works. */
   readonly heard: (author: NodeId) => void
   readonly beat: (author: NodeId, via: NodeId, beat: ReceivedBeat) => void
-  readonly hint: (hint: Hint) => void
+  readonly hint: (author: NodeId, hint: Hint) => void
   readonly beatRequest: () => void
 }
 
@@ -41,7 +41,7 @@ export class GossipReceiver {
       const gossip = decodeGossip(message, this.#limits)
       if (author === via) this.#handlers.heard(via)
       if (gossip.kind === 'beat') this.#handlers.beat(author, via, gossip)
-      else if (gossip.kind === 'hint') this.#handlers.hint(gossip)
+      else if (gossip.kind === 'hint') this.#handlers.hint(author, gossip)
       else this.#handlers.beatRequest()
       return true
     } catch (error) {

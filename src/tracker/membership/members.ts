@@ -1,3 +1,4 @@
+import type { Absence } from '../../core/dial-verdict.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { SignOfLife } from '../../core/liveness.ts'
 import type { DownReason, Member } from '../../core/membership.ts'
@@ -24,6 +25,8 @@ export interface MembersPorts {
   readonly dead: (node: NodeId) => void
   /** Asks a node that is not up here for a beat, and its neighbours to probe it. Not if one did so within `pauseMs`. */
   readonly ask: (node: NodeId, pauseMs: number) => void
+  /** Asks a node for a sign of life that it makes now. Resolves with true if a neighbour reaches it. */
+  readonly challenge: (node: NodeId) => Promise<boolean>
   readonly beatRequests: Pick<BeatRequests, 'isOpen' | 'send'>
 }
 
@@ -32,6 +35,7 @@ export interface MembersPorts {
  * acts on its results.
  */
 export class Members {
+  readonly dials: DialChecks
   readonly #options: ResolvedTrackerOptions
   readonly #known: KnownNodes
   readonly #suspicions: SuspicionReporter
@@ -39,7 +43,6 @@ export class Members {
   readonly #purged: PurgedNodes
   readonly #isolation: Isolation
   readonly #conflicts: Conflicts
-  readonly #dialChecks: DialChecks
   readonly #admission: Admission
   /** When `judge` last ran. */
   #judgedAt = -Infinity
@@ -60,14 +63,10 @@ export class Members {
     this.#purged = new PurgedNodes(transport)
     this.#isolation = new Isolation(known.membership, known.acquaintances.hasMet, ports.report)
     this.#conflicts = new Conflicts(transport, known.replica, known.membership, known.directory)
-    this.#dialChecks = new DialChecks(
-      clock,
-      transport,
-      this.#conflicts,
-      (node) => known.membership.get(node)?.lastBeat.incarnation,
-      (node, reason) => this.markDead(node, reason),
+    this.dials = new DialChecks(options, known.membership, this.#conflicts, (node, reason) =>
+      this.markDead(node, reason),
     )
-    this.#admission = new Admission(clock, (node) => this.#dialChecks.isAlive(node))
+    this.#admission = new Admission(clock, (node) => this.dials.isPredecessorAlive(node))
   }
 
   get #now(): number {
@@ -79,18 +78,24 @@ export class Members {
     return this.#isolation.isActive
   }
 
-  /** Nobody, or another node, answers at the node's addresses: it is dead. */
-  markDead(node: NodeId, reason: 'refused' | 'replaced'): void {
+  /** A dial proved that the node is dead. */
+  markDead(node: NodeId, reason: Absence): void {
     const member = this.#known.membership.get(node)
     if (member === undefined) {
-      this.#purged.stopDialling(node)
+      this.#purged.found(node, reason)
       return
     }
-    if (reason === 'replaced' && member.sharesPlace) return
     const wasUp = this.#known.membership.markDead(node, reason, this.#now)
     this.#known.unconfirmed.delete(node)
     this.#reportDeath(member, reason)
     if (wasUp) this.#ports.dead(node)
+  }
+
+  /** The node answered a challenge. So it lives, whatever a dial found before. */
+  markAlive(node: NodeId): void {
+    const wasDead = this.#known.membership.get(node)?.isCredible === false
+    this.#known.membership.noteSurvival(node)
+    if (wasDead) this.#bringUp(node)
   }
 
   /**
@@ -143,7 +148,9 @@ export class Members {
       const member = this.#known.membership.get(node) ?? purged.find((gone) => gone.node === node)
       if (member !== undefined) this.#bringDown(member, 'silent')
     }
-    for (const member of purged) this.#purge(member, member.reason ?? 'silent')
+    const { size, upCount } = this.#known.membership
+    const isOutnumbered = size - upCount + purged.length + this.#purged.size > upCount
+    for (const member of purged) this.#purge(member, member.reason ?? 'silent', isOutnumbered)
     if (down.length + purged.length < MAX_VERDICTS_PER_TURN) this.#isolation.judge(now)
     else this.#options.clock.setTimer(() => this.#judgeSilence(now), 0)
   }
@@ -163,6 +170,9 @@ export class Members {
         break
       case 'newer':
         this.#suspicions.heard(owner, sign)
+        // Without a connection, the message may have waited here since before the node died.
+        if (sign.direct && this.#isInDoubt(owner) && this.#conflicts.isNeighbour(owner))
+          this.#known.membership.noteSurvival(owner)
         if (this.#known.membership.get(owner)?.isCredible === false) void this.#checkDeath(owner)
         break
       case 'new':
@@ -173,20 +183,33 @@ export class Members {
     return 'accepted'
   }
 
+  #isInDoubt(node: NodeId): boolean {
+    const member = this.#known.membership.get(node)
+    return member?.outlivedRefusal === false && Math.max(member.lostAt, member.refusedAt) !== -Infinity
+  }
+
   /** The owner announced new addresses while it is up. */
   claimPlace(owner: NodeId): void {
     // Only a dial shows who is at the place now.
-    for (const node of this.#conflicts.of(owner)) this.#dialChecks.placeClaimed(node)
+    for (const node of this.#conflicts.of(owner)) this.dials.placeClaimed(node)
     this.#known.directory.claimPlace(owner)
   }
 
   /**
    * The node was proven dead, but was heard since. The beat may have been on its way, or the proof was wrong. A dial
-   * decides.
+   * decides. If it is refused again, the node is challenged.
    */
   async #checkDeath(node: NodeId): Promise<void> {
-    if ((await this.#dialChecks.check(node)) === 'dead') return
-    this.#known.membership.dropDeathProof(node)
+    const { membership } = this.#known
+    const incarnation = membership.get(node)?.lastBeat.incarnation
+    const verdict = await this.dials.check(node)
+    if (verdict === 'alive' || verdict === 'unknown') membership.dropDeathProof(node)
+    else {
+      // A node of an earlier release answers no challenge, but it answers the pings of its neighbours.
+      const isReached = membership.get(node)?.isCredible === false && (await this.#ports.challenge(node))
+      if (!isReached || membership.get(node)?.lastBeat.incarnation !== incarnation) return
+      membership.noteSurvival(node)
+    }
     this.bringUpAfterBeat(node, node)
   }
 
@@ -198,7 +221,7 @@ export class Members {
     const member = this.#known.membership.get(owner)
     if (member === undefined || member.status === 'up') return
     if (member.deathProofAt === -Infinity && this.#conflicts.isAtOurPlace(owner))
-      this.markDead(owner, 'replaced')
+      this.dials.judge(owner, 'replaced')
     const held = this.#known.replica.head(owner)
     if (!this.#known.membership.canMarkUp(owner, held, this.#now)) return
     if (!this.#admission.admits(owner, this.#conflicts.of(owner), () => this.#bringUp(owner))) return
@@ -224,7 +247,7 @@ export class Members {
     if (!isSilent || owner === via) this.#bringUp(owner)
     else if (member.isCredible && this.#isOneOfMany(owner)) this.#ports.beatRequests.send()
     // The process that answers may be a later one with the same id, so the owner itself is asked for its head.
-    else if (member.isCredible && (await this.#dialChecks.isAlive(owner))) this.bringUpAfterBeat(owner, owner)
+    else if (member.isCredible && (await this.dials.isAlive(owner))) this.bringUpAfterBeat(owner, owner)
     // Either `via` has missed the death, or the owner lives and this node cannot dial it.
     else if (this.#known.membership.get(owner)?.status === 'down')
       this.#ports.ask(owner, this.#options.downPeriodMs)
@@ -262,7 +285,7 @@ export class Members {
   }
 
   /** @param was - the node as it was before the proof of its death */
-  #reportDeath(was: Member, reason: 'refused' | 'replaced'): void {
+  #reportDeath(was: Member, reason: Absence): void {
     if (was.status === 'up') this.#bringDown(was, reason)
     else if (was.reason === 'silent') {
       this.#ports.report('node_dead', { node: this.#known.directory.info({ ...was, reason }), reason })
@@ -313,12 +336,15 @@ export class Members {
     if (startsFlapping) this.#ports.report('node_flapping', { node: info })
   }
 
-  #purge(member: Member, reason: DownReason): void {
+  /** @param isOutnumbered - this node has lost at least half of the cluster */
+  #purge(member: Member, reason: DownReason, isOutnumbered = false): void {
     const info = this.#known.directory.info({ ...member, status: 'down', reason })
     this.#known.forget(member.node)
     this.#admission.forget(member.node)
+    const mayBeSplit = reason === 'silent' || (reason === 'refused' && isOutnumbered)
     // Invented nodes must not take the few places of those that are dialled after a network split.
-    if (reason === 'silent' && this.#known.acquaintances.hasMet(member.node)) this.#purged.add(member.node)
+    if (mayBeSplit && this.#known.acquaintances.hasMet(member.node))
+      this.#purged.add(member.node, isOutnumbered)
     else this.#options.transport.forget(member.node)
     if (member.status !== 'joining') this.#ports.report('node_purged', { node: info })
   }
@@ -327,7 +353,7 @@ export class Members {
   async #reportNameConflicts(owner: NodeId): Promise<void> {
     const others = this.#conflicts.withNameOf(owner)
     if (others.length === 0) return
-    if (!this.#known.acquaintances.hasMet(owner) && !(await this.#dialChecks.isAlive(owner))) return
+    if (!this.#known.acquaintances.hasMet(owner) && !(await this.dials.isAlive(owner))) return
     const newer = this.#known.directory.infoOf(owner)
     for (const node of others) {
       const older = this.#known.directory.infoOf(node)

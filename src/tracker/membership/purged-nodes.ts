@@ -1,3 +1,4 @@
+import type { Absence } from '../../core/dial-verdict.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Transport } from '../ports.ts'
 
@@ -5,25 +6,39 @@ import type { Transport } from '../ports.ts'
 const MAX_NODES = 32
 
 /**
- * Nodes that were purged because of their silence, and that the transport still dials (C28). The silence may be a
- * network split. If no seed is alive, these nodes are the only way to reconnect after it.
+ * Nodes that were purged, and that the transport still dials (C28). The network may be split, by a firewall too. If no seed
+ * is alive, these nodes are the only way to reconnect after that.
  */
 export class PurgedNodes {
   readonly #transport: Transport
-  /** Oldest first. */
-  readonly #nodes = new Set<NodeId>()
+  /** Whether each is dialled although it refuses. Oldest first. */
+  readonly #nodes = new Map<NodeId, boolean>()
 
   constructor(transport: Transport) {
     this.#transport = transport
   }
 
-  /** Adds a node. If there are too many, the transport stops dialling the oldest. */
-  add(node: NodeId): void {
-    this.#nodes.add(node)
-    for (const oldest of this.#nodes) {
+  get size(): number {
+    return this.#nodes.size
+  }
+
+  /**
+   * Adds a node. If there are too many, the transport stops dialling the oldest.
+   *
+   * @param despiteRefusals - this node has lost at least half of the cluster. That is true on one side of every split, so
+   * the other nodes need not dial dead ones for ever
+   */
+  add(node: NodeId, despiteRefusals: boolean): void {
+    this.#nodes.set(node, despiteRefusals)
+    for (const oldest of this.#nodes.keys()) {
       if (this.#nodes.size <= MAX_NODES) return
       this.stopDialling(oldest)
     }
+  }
+
+  /** A dial found nobody, or another node, at the addresses of the node. */
+  found(node: NodeId, absence: Absence): void {
+    if (absence === 'replaced' || this.#nodes.get(node) === false) this.stopDialling(node)
   }
 
   /** The node is a member again. */

@@ -169,7 +169,7 @@ export class MemoryNetwork {
 
   #arrived(dial: Dial, callbacks: DialCallbacks): void {
     const target = this.#listeners.get(dial.address)
-    if (target === undefined) {
+    if (target === undefined || this.settings.rejects(dial.from.address, dial.address)) {
       callbacks.answer('refused')
       return
     }

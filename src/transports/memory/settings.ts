@@ -27,6 +27,8 @@ export interface MemoryNetworkOptions {
   readonly random?: Random
   /** Delays and loses messages. Default: every message arrives at once and in order. */
   readonly policy?: LinkPolicy
+  /** Whether a firewall refuses the dials from one address to another. Default: it refuses none. */
+  readonly rejects?: (from: string, to: string) => boolean
   /** A connection breaks after this much silence, ms. Used only with a `policy`. */
   readonly partitionNoticeMs?: number
   /** How long a dial waits for an answer, ms. */
@@ -84,6 +86,7 @@ export function resolveSettings(options: MemoryNetworkOptions): NetworkSettings 
     clock: systemClock,
     random: systemRandom,
     policy: undefined,
+    rejects: () => false,
     ...options,
   }
 }

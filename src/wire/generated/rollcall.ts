@@ -51,6 +51,10 @@ export interface Hint {
   readonly incarnation: number;
   /** All nodes should send a beat soon. Not set if the node only answers late. */
   readonly rollCall: boolean;
+  /** With roll_call: how long the sender has not heard the node. 0: the node is lost, and not only silent. */
+  readonly silentMs: number;
+  /** Not 0: a dial said that the node is dead. If it lives, it repeats this number in a hint about itself. */
+  readonly challenge: number;
 }
 
 /** All nodes should send a beat soon. The sender misses many nodes that seem to be reachable again. */
@@ -469,7 +473,7 @@ export const Beat: MessageFns<Beat> = {
 };
 
 function createBaseHint(): Hint {
-  return { node: "", incarnation: 0, rollCall: false };
+  return { node: "", incarnation: 0, rollCall: false, silentMs: 0, challenge: 0 };
 }
 
 export const Hint: MessageFns<Hint> = {
@@ -482,6 +486,12 @@ export const Hint: MessageFns<Hint> = {
     }
     if (message.rollCall !== false) {
       writer.uint32(24).bool(message.rollCall);
+    }
+    if (message.silentMs !== 0) {
+      writer.uint32(32).uint64(message.silentMs);
+    }
+    if (message.challenge !== 0) {
+      writer.uint32(40).uint64(message.challenge);
     }
     return writer;
   },
@@ -521,6 +531,22 @@ export const Hint: MessageFns<Hint> = {
             }
 
             message.rollCall = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.silentMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.challenge = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -1,5 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { encodeBeatRequest, encodeHint } from '../../../src/wire/gossip.ts'
+import { decodeGossip, encodeBeatRequest, encodeHint } from '../../../src/wire/gossip.ts'
+import { WIRE_LIMITS } from '../../../src/wire/limits.ts'
 import { beatOf, heartbeatOf, observer } from '../../cluster/scripted.ts'
 
 /** A node that knows `size` others, and has suspected `lost` of them after hints. The first is `n0`. */
@@ -66,11 +67,15 @@ describe('after a hint that a node answers late', () => {
 
   test('a missing answer leads to a second such hint, and only a second missing one to a roll call', async () => {
     const { transport, clock } = await searching(40, 0)
+    const rollCalls = () =>
+      transport.published
+        .map((each) => decodeGossip(each, WIRE_LIMITS))
+        .filter((each) => each.kind === 'hint' && each.rollCall)
     transport.events.gossip('relay', 'relay', hintOf(false))
     await clock.advance(2_000)
     expect(transport.published).toContainEqual(hintOf(false))
-    expect(transport.published).not.toContainEqual(hintOf(true))
+    expect(rollCalls()).toEqual([])
     await clock.advance(3_000)
-    expect(transport.published).toContainEqual(hintOf(true))
+    expect(rollCalls()).toMatchObject([{ node: 'n0', silentMs: expect.any(Number) as number }])
   })
 })

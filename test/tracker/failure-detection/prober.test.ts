@@ -22,6 +22,7 @@ function createProber(...peers: string[]) {
     late: (peer) => late.push(peer),
     lastProbe: () => undefined,
     unanswered: (peer) => calls.push(`unanswered ${peer}`),
+    hangUp: transport.hangUp,
     report: () => undefined,
   })
   for (const peer of peers) prober.connected(peer)

@@ -26,6 +26,7 @@ function startProcess(clock: VirtualClock, id: NodeId, open: (peer: NodeId) => C
     late: ignore,
     lastProbe: ignore,
     unanswered: ignore,
+    hangUp: ignore,
     report: ignore,
   })
 }

@@ -1,9 +1,11 @@
 import { expect, test } from 'vitest'
 import type { NodeId } from '../../../src/core/frame.ts'
+import { Membership } from '../../../src/core/membership.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import type { Conflicts } from '../../../src/tracker/membership/conflicts.ts'
 import { DialChecks } from '../../../src/tracker/membership/dial-checks.ts'
-import type { Liveness } from '../../../src/tracker/ports.ts'
+import { TRACKER_DEFAULTS } from '../../../src/tracker/options.ts'
+import type { Clock, Liveness, Transport } from '../../../src/tracker/ports.ts'
 import { StubTransport } from '../stub-transport.ts'
 
 const NO_CONFLICTS = {
@@ -20,6 +22,14 @@ class CountingTransport extends StubTransport {
   }
 }
 
+const checksOf = (clock: Clock, transport: Transport): DialChecks =>
+  new DialChecks(
+    { clock, transport, probeTimeoutMs: 1_000 },
+    new Membership(TRACKER_DEFAULTS),
+    NO_CONFLICTS,
+    () => undefined,
+  )
+
 test('claims about the place of a node dial it once in 5 s, without a timer that would keep the process running', async () => {
   const time = new VirtualClock()
   const clock = {
@@ -30,13 +40,7 @@ test('claims about the place of a node dial it once in 5 s, without a timer that
     },
   }
   const transport = new CountingTransport()
-  const checks = new DialChecks(
-    clock,
-    transport,
-    NO_CONFLICTS,
-    () => undefined,
-    () => undefined,
-  )
+  const checks = checksOf(clock, transport)
   for (const [ms, dials] of [
     [0, 1],
     [4_999, 1],
@@ -52,13 +56,7 @@ test('invented nodes cannot make a check wait for minutes', async () => {
   const transport = new StubTransport()
   transport.checkAlive = () => new Promise(() => undefined)
   const time = new VirtualClock()
-  const checks = new DialChecks(
-    time,
-    transport,
-    NO_CONFLICTS,
-    () => undefined,
-    () => undefined,
-  )
+  const checks = checksOf(time, transport)
   for (let n = 0; n < 1_000; n++) void checks.isAlive(`invented ${n}`)
   expect(await checks.isAlive('real')).toBe(false)
 })

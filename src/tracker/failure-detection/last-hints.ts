@@ -1,0 +1,49 @@
+import type { Hint } from '../../wire/gossip.ts'
+
+/** When hints about an incarnation were last sent or received. */
+export interface LastHints {
+  readonly at: number
+  /** The first of those that the node has not answered. */
+  readonly firstAt: number
+  /** The last one that called all nodes. */
+  readonly rollCallAt: number
+  /** The last one that said that the node is lost. */
+  readonly lossAt: number
+  /** The latest time at which a sender of a hint had heard the node. Infinity: no hint has told it. */
+  readonly silentSince: number
+  readonly challenge: number | undefined
+  readonly challengeAt: number
+}
+
+export const NO_HINTS: LastHints = {
+  at: -Infinity,
+  firstAt: -Infinity,
+  rollCallAt: -Infinity,
+  lossAt: -Infinity,
+  silentSince: Infinity,
+  challenge: undefined,
+  challengeAt: -Infinity,
+}
+
+/** `late`: the node should send a beat. `silent`: it does not answer. `lost`: a dial said that it is dead. */
+export type HintKind = 'late' | 'silent' | 'lost'
+
+export const kindOf = ({ rollCall, silentMs }: Hint): HintKind =>
+  rollCall ? (silentMs === undefined ? 'lost' : 'silent') : 'late'
+
+/** @param heardAt - when the node of the hint was last heard here */
+export function addHint(last: LastHints, hint: Hint, heardAt: number, now: number): LastHints {
+  const { rollCall, silentMs, challenge } = hint
+  const isFirst = heardAt >= last.firstAt
+  const known = isFirst ? Infinity : last.silentSince
+  const told = silentMs === undefined ? known : now - silentMs
+  return {
+    at: now,
+    firstAt: isFirst ? now : last.firstAt,
+    rollCallAt: rollCall ? now : last.rollCallAt,
+    lossAt: kindOf(hint) === 'lost' ? now : last.lossAt,
+    silentSince: known === Infinity ? told : Math.max(known, told),
+    challenge: challenge ?? last.challenge,
+    challengeAt: challenge === undefined ? last.challengeAt : now,
+  }
+}

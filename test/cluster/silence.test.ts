@@ -1,0 +1,109 @@
+import { describe, expect, test } from 'vitest'
+import { PROFILES } from '../../src/profiles.ts'
+import { cluster, from, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
+import { encodeHint } from '../../src/wire/gossip.ts'
+import { effort } from '../effort.ts'
+import { onSeeds, PERIOD_MS } from './scenario.ts'
+import { beatOf, observer } from './scripted.ts'
+
+const DOWN_MS = 30_000
+/** A node is last heard up to a probe period before it falls silent. A hint leads to a later one if it says more. */
+const EARLIEST_MS = 27_000
+/** The last message of a node is still on its way when it falls silent. */
+const LATEST_MS = DOWN_MS + PERIOD_MS + 50
+const LARGE = effort(40, 24)
+
+/** Starts a cluster, and waits until its heartbeats are rare. */
+async function idle(net: SimulatedNetwork, size: number): Promise<SimNode[]> {
+  const nodes = await cluster(size, { net, formWithinMs: 60_000 })
+  await net.run(100_000 + 1_313 * net.seed)
+  return nodes
+}
+
+/** Checks that each observer took each of the nodes down once, within these times after `sinceMs`. */
+function expectDown(
+  observers: readonly SimNode[],
+  nodes: readonly SimNode[],
+  sinceMs: number,
+  [earliestMs, latestMs] = [EARLIEST_MS, LATEST_MS],
+): void {
+  const times = observers.flatMap((each) =>
+    nodes.flatMap((node) => each.events('node_down').filter(from(node))).map(({ atMs }) => atMs - sinceMs),
+  )
+  expect(times).toHaveLength(observers.length * nodes.length)
+  expect(Math.min(...times)).toBeGreaterThan(earliestMs)
+  expect(Math.max(...times)).toBeLessThan(latestMs)
+}
+
+describe('a silent node is down after downPeriodMs and at most one period', () => {
+  test.each([
+    [9, Infinity],
+    [16, Infinity],
+    [LARGE, 4],
+  ])('on the others, and they on it, with %i nodes of degree %d', async (size, degree) => {
+    await onSeeds(4, { degree }, async (net) => {
+      const [lost, ...others] = (await idle(net, size)).reverse() as [SimNode, ...SimNode[]]
+      const sinceMs = net.clock.now()
+      net.isolate(lost)
+      await net.run(DOWN_MS + 5_000)
+      expectDown(others, [lost], sinceMs)
+      expectDown([lost], others, sinceMs, [DOWN_MS / 2, LATEST_MS])
+    })
+  })
+
+  test.each([2, LARGE / 2])('when %i nodes are split from a large cluster', async (count) => {
+    await onSeeds(2, { degree: 4 }, async (net) => {
+      const many = await idle(net, LARGE)
+      const few = many.splice(-count)
+      const sinceMs = net.clock.now()
+      net.partition(few, many)
+      await net.run(DOWN_MS + 5_000)
+      expectDown(many, few, sinceMs, [DOWN_MS / 2, LATEST_MS])
+      expectDown(few, many, sinceMs, [DOWN_MS / 2, LATEST_MS])
+    })
+  })
+
+  test('when nodes hang one after the other, also during a roll call', async () => {
+    await onSeeds(3, { degree: 4 }, async (net) => {
+      const nodes = await idle(net, LARGE)
+      const hung = new Map<SimNode, number>()
+      for (const waitMs of [1_500, 12_000, DOWN_MS + 5_000]) {
+        const node = nodes.pop()!
+        node.stall(10 * DOWN_MS)
+        hung.set(node, net.clock.now())
+        await net.run(waitMs)
+      }
+      for (const [node, sinceMs] of hung) expectDown(nodes, [node], sinceMs)
+      for (const node of nodes) expect(node.events('node_down')).toHaveLength(hung.size)
+    })
+  })
+
+  test.each(['lan', 'wan'] as const)('with the profile %s', async (profile) => {
+    const { downPeriodMs, broadcastPeriodMs } = PROFILES[profile]
+    await onSeeds(3, {}, async (net) => {
+      const [lost, ...others] = await cluster(16, { net, profile })
+      await net.run(4 * downPeriodMs)
+      const sinceMs = net.clock.now()
+      net.isolate(lost!)
+      await net.run(2 * downPeriodMs)
+      const latestMs = downPeriodMs + broadcastPeriodMs + 50
+      expectDown(others, [lost!], sinceMs, [downPeriodMs / 2, latestMs])
+      expectDown([lost!], others, sinceMs, [downPeriodMs / 2, latestMs])
+    })
+  })
+})
+
+test('a hint that overstates a silence leaves every node half of downPeriodMs to answer', async () => {
+  const { transport, clock, told } = await observer()
+  for (let n = 0; n < 20; n++) transport.events.gossip(`n${n}`, 'x', beatOf(`n${n}`, { promiseMs: 300_000 }))
+  await clock.advance(2 * DOWN_MS)
+  const hint = { node: 'n0', incarnation: 1_000, rollCall: true, silentMs: Number.MAX_SAFE_INTEGER }
+  transport.events.gossip('x', 'x', encodeHint(hint))
+  const downs = (): string[] => told.filter((each) => each.startsWith('node_down'))
+  await clock.advance(DOWN_MS / 2 - 3_000)
+  expect(downs()).toEqual([])
+  await clock.advance(3_000)
+  expect(downs().filter((each) => each !== 'node_down n0 silent')).toEqual([])
+  await clock.advance(PERIOD_MS)
+  expect(downs()).toHaveLength(20)
+})
