@@ -6,20 +6,22 @@ import type {
   ChannelPurpose,
   DialState,
   Liveness,
+  SeedState,
   Transport,
   TransportEvents,
 } from '../../tracker/ports.ts'
 import { Channels } from './channels/channels.ts'
 import { topicOf } from './channels/protocols.ts'
 import { mayDial } from './dialling/address-kind.ts'
-import { advertisable, endpointOf, isLocal, resolveHost, type Endpoint } from './dialling/addresses.ts'
 import { Connections } from './dialling/connections.ts'
 import { ForgottenPeers } from './dialling/forgotten-peers.ts'
+import { advertisedBy } from './dialling/node-addresses.ts'
 import { PeerBook } from './dialling/peer-book.ts'
 import { SavedPeers } from './dialling/saved-peers.ts'
 import { Gossip } from './mesh/gossip.ts'
 import { Mesh } from './mesh/mesh.ts'
 import { Neighbours, type MissingPart } from './mesh/neighbours.ts'
+import { seedNode } from './mesh/seed-node.ts'
 import { Watchdog } from './mesh/watchdog.ts'
 import type { ResolvedMesh } from './options.ts'
 import { ProblemReports, type RefusalListener } from './problem-reports.ts'
@@ -138,9 +140,7 @@ export class Libp2pTransport implements Transport {
         resized: (isLarge) => {
           if (this.#isOwnNode) adaptToSize(this.#stack.pubsub, isLarge)
         },
-        resolveHost,
-        isOwnEndpoint: (endpoint) => this.#connections.own.has(endpoint),
-        seedResolved: (endpoints) => this.#checkReachable(endpoints),
+        ...seedNode(this.#stack.node, this.#options, this.#reports, (peer) => this.#neighbours.has(peer)),
         dialFailed: (where, failure, message) => {
           this.#reports.dialFailed(where, failure, message)
           if (failure === 'other-identity' && this.#book.absenceOf(where) === 'refused')
@@ -261,9 +261,7 @@ export class Libp2pTransport implements Transport {
   }
 
   addresses(): readonly string[] {
-    const { advertise } = this.#options
-    if (advertise.length > 0) return advertise
-    return advertisable(this.#connections.own.announced())
+    return advertisedBy(this.#stack.node, this.#options)
   }
 
   /** @param source - the node that told the addresses. Each has its own budget of dials. */
@@ -307,6 +305,10 @@ export class Libp2pTransport implements Transport {
 
   dials(): readonly DialState[] {
     return [...this.#mesh.dials(), ...(this.#savedPeers?.dials() ?? [])]
+  }
+
+  seeds(): readonly SeedState[] {
+    return this.#mesh.seeds.states()
   }
 
   checkAddresses(peer: NodeId): Promise<boolean | undefined> {
@@ -403,14 +405,6 @@ export class Libp2pTransport implements Transport {
     this.#mesh.connected(peer, this.neighbours().length === 1)
     this.#savedPeers?.connected()
     this.#events?.connected(peer)
-  }
-
-  /** A node that listens only on loopback works, but nodes on other hosts report it as dead. */
-  #checkReachable(seeds: readonly Endpoint[]): void {
-    const own = this.addresses()
-    const [first] = own
-    if (first === undefined || seeds.every(({ host }) => isLocal(host))) return
-    if (own.every((address) => isLocal(endpointOf(address)?.host ?? ''))) this.#reports.loopbackOnly(first)
   }
 
   #otherClusterReason(clusters: readonly string[]): string {

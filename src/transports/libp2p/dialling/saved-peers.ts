@@ -76,7 +76,7 @@ export class SavedPeers {
     this.#ports = ports
     this.#book = book
     this.#options = options
-    this.#seeds = new Set(options.join.map(multiaddrOf))
+    this.#seeds = new Set(options.join.filter((entry) => 'host' in entry).map(multiaddrOf))
     this.#saver = new StateSaver(stateFile, options.cluster, {
       peers: () => this.#peersToSave(),
       failed: (cause, message) => this.#ports.fileFailed(cause, message),

@@ -64,13 +64,19 @@ export class Mesh {
     this.#seeds = new Seeds(node, book, options, (peer) => (this.#peers.get(peer)?.failures ?? 0) > 0)
   }
 
+  get seeds(): Pick<Seeds, 'has' | 'states'> {
+    return this.#seeds
+  }
+
   start(): void {
     this.#isRunning = true
+    this.#seeds.start()
     this.#schedule()
   }
 
   stop(): void {
     this.#isRunning = false
+    this.#seeds.stop()
     clearTimeout(this.#timer)
     clearImmediate(this.#choosing)
   }
