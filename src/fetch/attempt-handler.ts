@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream'
 import { Client, util, type Dispatcher } from 'undici'
-import { isCloseAfterUse } from './connections.ts'
+import { closeOf, type Close } from './connections.ts'
 import { LegacyHandler, rawHeadersOf, type LegacyMethods } from './legacy-handler.ts'
 
 type Handler = Dispatcher.DispatchHandler
@@ -15,7 +15,7 @@ export interface AttemptOwner extends Controller {
   completed(upgradeStatus?: number): void
   failed(why: 'unreachable' | 'reset', error: Error): void
   /** The instance closed a connection that had served before, and sent no byte of a response. */
-  closedWhileIdle(error: Error): void
+  closed(how: Close, error: Error): void
   /** Returns the `Location` that the caller gets for this one. */
   locationFor(location: string): string
 }
@@ -120,9 +120,10 @@ export abstract class AttemptHandler {
       return
     }
     const owner = this.#finish()
+    const close = this.#status === undefined ? closeOf(error) : undefined
     if (REQUEST_FAULTS.includes(error.code)) owner?.abort(error)
     else if (!this.isSent) owner?.failed('unreachable', error)
-    else if (this.#status === undefined && isCloseAfterUse(error)) owner?.closedWhileIdle(error)
+    else if (close !== undefined) owner?.closed(close, error)
     else owner?.failed('reset', error)
   }
 

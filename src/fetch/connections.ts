@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { Client, type buildConnector, type Pool } from 'undici'
+import { Client, errors, type buildConnector, type Pool } from 'undici'
 
 /**
  * As a `servername`: the certificate must fit the address of the instance, whatever the `Host` header says. undici has no such
@@ -10,10 +10,22 @@ export const NAME_OF_ADDRESS = 'address.invalid'
 /** Errors which say that the other side has closed the connection. */
 const CLOSED: readonly unknown[] = ['UND_ERR_SOCKET', 'ECONNRESET', 'ECONNABORTED', 'EPIPE']
 
-const errorsOfUsedConnections = new WeakSet<Error>()
+/**
+ * How an instance closed a connection on which it had sent something:
+ * - `idle`: as any server may when it sees no request
+ * - `abrupt`: over HTTP/2 without GOAWAY, with which a server announces that
+ */
+export type Close = 'idle' | 'abrupt'
 
-/** Whether the instance closed a connection on which it had sent something. */
-export const isCloseAfterUse = (error: Error): boolean => errorsOfUsedConnections.has(error)
+const closes = new WeakMap<Error, Close>()
+
+/** Undefined for any other error. */
+export function closeOf(error: Error): Close | undefined {
+  // undici 7 fails the request before the socket has the error. undici 8 sends it again by itself.
+  const isGoAway =
+    error instanceof errors.SocketError && error.message.endsWith('"GOAWAY" frame received with code 0')
+  return isGoAway ? 'idle' : closes.get(error)
+}
 
 /** Returns the option `factory` of a pool whose sockets are watched. */
 export function watchingFactory(pool: Pool.Options): NonNullable<Pool.Options['factory']> {
@@ -29,9 +41,10 @@ export function watchingFactory(pool: Pool.Options): NonNullable<Pool.Options['f
   }
 }
 
-function watch(socket: Socket): void {
+function watch(socket: Socket & { readonly alpnProtocol?: unknown }): void {
   socket.on('error', (error: NodeJS.ErrnoException) => {
-    if (CLOSED.includes(error.code) && socket.bytesRead > 0) errorsOfUsedConnections.add(error)
+    if (CLOSED.includes(error.code) && socket.bytesRead > 0)
+      closes.set(error, socket.alpnProtocol === 'h2' ? 'abrupt' : 'idle')
   })
   readBeforeFailing(socket)
 }

@@ -3,6 +3,7 @@ import { toError } from '../errors.ts'
 import type { Instance } from '../registry/types.ts'
 import { attemptHandler, type AttemptHandler, type AttemptOwner } from './attempt-handler.ts'
 import type { Call } from './call.ts'
+import type { Close } from './connections.ts'
 import { pathAtInstance, serviceLocation, type Destination } from './links.ts'
 import type { InstancePool, Pools, PoolUse } from './pools.ts'
 import type { RunningCall, RunningCalls } from './running-calls.ts'
@@ -40,8 +41,8 @@ export class Exchange implements AttemptOwner, UploadOwner, RunningCall {
   /** Those of the last attempt. */
   #instance: Instance | undefined
   #target: InstancePool | undefined
-  /** Whether the request may still be sent again after `closedWhileIdle`. */
-  #mayResend = false
+  /** Whether `closed` can send the request again, or has done so. */
+  #resend: 'never' | 'possible' | 'done' = 'never'
   /** Undefined between two attempts, and after the end. */
   #attempt: AttemptHandler | undefined
   /** For the pause after an attempt. */
@@ -65,7 +66,7 @@ export class Exchange implements AttemptOwner, UploadOwner, RunningCall {
 
   /** @param replayedBytes - reads a streamed body of this length into memory first, so that it can be sent again */
   start(mayResend: boolean, replayedBytes: number | undefined): void {
-    this.#mayResend = mayResend
+    if (mayResend) this.#resend = 'possible'
     this.#handler.onRequestStart?.(this, undefined)
     const { body } = this.#request
     if (!isStream(body)) this.#begin()
@@ -194,13 +195,14 @@ export class Exchange implements AttemptOwner, UploadOwner, RunningCall {
   }
 
   /** A server may close an idle connection at any time, even while a request is on its way (RFC 9112, section 9.3.1). */
-  closedWhileIdle(error: Error): void {
-    if (!this.#mayResend || this.#upload?.canRestart === false || this.#instance === undefined) {
-      this.#call.excuse()
+  closed(how: Close, error: Error): void {
+    if (this.#resend !== 'possible' || this.#upload?.canRestart === false || this.#instance === undefined) {
+      // Twice in one call is a failure.
+      if (how === 'idle' && this.#resend !== 'done') this.#call.excuse()
       this.failed('reset', error)
       return
     }
-    this.#mayResend = false
+    this.#resend = 'done'
     if (this.#upload !== undefined) this.#request = { ...this.#request, body: this.#upload.read() }
     // The other idle connections may be closed too.
     this.#send(this.#instance, 'once')

@@ -19,12 +19,22 @@ const tls = { key: readFileSync(join(folder, 'key.pem')), cert: readFileSync(joi
 const scheme = protocol === 'HTTP/1.1' ? 'http' : 'https'
 const sockets = new Set<Socket>()
 let closesNext = false
+let hasLeft = false
+
+function closeAll(): void {
+  for (const socket of sockets) socket.destroy()
+}
 
 function answer(request: http.IncomingMessage, response: http.ServerResponse): void {
   const { url, headers, httpVersion } = request
-  if (closesNext) {
+  if (closesNext || url === '/api/crashes') {
     closesNext = false
-    for (const socket of sockets) socket.destroy()
+    // The settings of HTTP/2 leave first.
+    setTimeout(closeAll, 20)
+  } else if (url === '/api/leaves' && request instanceof http2.Http2ServerRequest && !hasLeft) {
+    hasLeft = true
+    // It names the stream before this one as its last.
+    request.stream.session?.goaway(0, (request.stream.id ?? 0) - 2)
   } else if (url === '/api/gzip') {
     response.writeEarlyHints({ link: '</a.css>; rel=preload; as=style' })
     response.writeHead(200, { 'content-encoding': 'gzip', 'set-cookie': ['a=1', 'b=2'] })
@@ -90,6 +100,10 @@ const results = {
     undici.fetch(`http://web.rollcall${path}`, { ...(init as object), dispatcher: services }),
   ),
   proxy: await resultsOf((path, init) => fetch(`${proxy.url}/web${path}`, init)),
+  goAway: await call('service://Web/who').then(async (first) => {
+    await first.text()
+    return (await call('service://Web/leaves')).status
+  }),
   location: (await undici.request('http://web.rollcall/old', { dispatcher: services })).headers['location'],
   webSocket: await throughProxy('GET /web HTTP/1.1\nConnection: Upgrade\nUpgrade: websocket'),
   oddHeaders: await throughProxy(
@@ -97,8 +111,17 @@ const results = {
   ),
   outliers: registry.diagnostics().services.outliers,
 }
+/** Whether a server counts as failed that closes each connection at its first request. */
+async function isBlamed(method: string): Promise<boolean> {
+  const before = registry.diagnostics().services.outliers
+  registry.register({ name: method, version: '1.0.0', address: origin, timeoutMs: 60_000 })
+  await call(`service://${method}/api/crashes`, { method }).catch(() => undefined)
+  return registry.diagnostics().services.outliers > before
+}
+
+const crashes = [await isBlamed('GET'), await isBlamed('POST')]
 await proxy.close({ graceMs: 0 })
 await registry.close()
 server.close()
-for (const socket of sockets) socket.destroy()
-process.stdout.write(JSON.stringify(results))
+closeAll()
+process.stdout.write(JSON.stringify({ ...results, crashes }))

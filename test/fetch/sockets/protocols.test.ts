@@ -17,10 +17,12 @@ describe.skipIf(isOpensslMissing('skipping the tests of protocols')).each(UNDICI
       createFetch: ofEachClient,
       'fetch of undici': ofEachClient,
       proxy: ofEachClient,
+      goAway: 200,
       location: 'http://web.rollcall/who',
       webSocket: expect.stringMatching(/^HTTP\/1.1 101 [^]*hello$/) as string,
       oddHeaders: expect.stringMatching(/^HTTP\/1.1 200 /) as string,
       outliers: 0,
+      crashes: [true, true],
     })
   })
 })
