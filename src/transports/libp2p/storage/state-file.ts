@@ -28,10 +28,14 @@ const PEER_ID = /^[1-9A-HJ-NP-Za-km-z]{40,64}$/
 /** Age at which a temporary file is deleted. No write takes this long, so its writer has died. */
 const LEFTOVER_MS = 60_000
 
-/** Result of reading a state file. `nothing`: the file does not exist yet. */
+/** Errors that say that the process lacks descriptors or memory. They say nothing about a file. */
+const SHORTAGES: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
+
+/** Result of reading a state file. `nothing`: the file does not exist yet. `shortage`: it may be fine. */
 export type StateRead =
   | { readonly kind: 'peers'; readonly peers: readonly KnownPeer[]; readonly text: string }
   | { readonly kind: 'nothing' }
+  | { readonly kind: 'shortage'; readonly code: string }
   | { readonly kind: 'bad'; readonly why: string; readonly cause?: unknown }
 
 /** The text of a state file. Peers, addresses and bytes above the limits are dropped, the last ones first. */
@@ -110,8 +114,9 @@ export async function readState(path: string, cluster: string): Promise<StateRea
       await file.close()
     }
   } catch (cause) {
-    const isMissing = cause instanceof Error && 'code' in cause && cause.code === 'ENOENT'
-    return isMissing ? { kind: 'nothing' } : { kind: 'bad', why: 'cannot be read', cause }
+    const { code = '' } = cause as NodeJS.ErrnoException
+    if (SHORTAGES.has(code)) return { kind: 'shortage', code }
+    return code === 'ENOENT' ? { kind: 'nothing' } : { kind: 'bad', why: 'cannot be read', cause }
   }
   const peers = decodeState(cluster, text)
   return typeof peers === 'string' ? { kind: 'bad', why: peers } : { kind: 'peers', peers, text }

@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import { linkedPath } from './linked-path.ts'
 import {
   encodeState,
@@ -13,6 +14,8 @@ import { waitAtMost } from '../stack/node-lifecycle.ts'
 const WRITE_DELAY_MS = 1_000
 /** Shortest time between two writes. A killed process loses at most this much. */
 const WRITE_PERIOD_MS = 10_000
+/** Pause before the file is read again, while the process lacks descriptors or memory. */
+const READ_AGAIN_MS = 1_000
 /** How long `stop` waits for the disk. */
 const STOP_MS = 1_000
 
@@ -55,7 +58,13 @@ export class StateSaver {
   async #load(): Promise<readonly KnownPeer[]> {
     this.#path = await linkedPath(this.#path)
     await removeLeftovers(this.#path)
-    const read = await readState(this.#path, this.#cluster)
+    let read = await readState(this.#path, this.#cluster)
+    while (read.kind === 'shortage') {
+      this.#ports.failed('shortage', `the state file ${this.#path} cannot be read yet (${read.code})`)
+      await pause(READ_AGAIN_MS, undefined, { ref: false })
+      if (this.#stopped) return []
+      read = await readState(this.#path, this.#cluster)
+    }
     if (read.kind !== 'bad') {
       this.#mayWrite = true
       if (read.kind === 'nothing') return []
