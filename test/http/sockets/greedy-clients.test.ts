@@ -1,8 +1,9 @@
 import { once } from 'node:events'
 import { createServer, request as sendRequest } from 'node:http'
 import type { IncomingMessage } from 'node:http'
-import type { AddressInfo, Socket } from 'node:net'
+import { connect, type AddressInfo, type Socket } from 'node:net'
 import { json } from 'node:stream/consumers'
+import { setImmediate } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { limitConnections } from '../../../src/http/connection-limits.ts'
 import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
@@ -120,6 +121,21 @@ test('a connection ends when its client sends requests and reads no responses', 
     )
   await expect.poll(count).toBe(1)
   await expect.poll(count).toBe(0)
+})
+
+test('a connection is not idle if a request arrived on it while the process was blocked', async () => {
+  const server = createServer((_request, response) => response.end())
+  limitConnections(server, { maxConnections: 10, maxConnectionsPerAddress: 10, idleMs: 500 })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  const socket = connect((server.address() as AddressInfo).port, '127.0.0.1')
+  onTestFinished(() => void socket.destroy())
+  await Promise.all([once(server, 'connection'), once(socket, 'connect')])
+  // From here, the event loop goes to its timers before it reads the sockets.
+  await setImmediate()
+  socket.write(GET)
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600)
+  expect(String(await once(socket, 'data'))).toContain('200 OK')
 })
 
 test('responses that wait on a closed connection no longer count', async () => {
