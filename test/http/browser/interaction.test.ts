@@ -152,8 +152,10 @@ describePage('the page can be used', (fixture) => {
     await press('/ s 7 7 7', 'Filter')
     await waitFor(async () => expect(await driver.names()).toEqual(['s777']))
     await press('Escape Shift+Tab 2', 'Nodes')
-    await press('Tab Tab Tab Tab Tab Tab Tab Tab Enter', 'hub')
-    expect(await driver.text('h1')).toBe('hub')
+    await press('Tab Tab Tab Tab Tab Tab Tab Tab', 'hub')
+    // The link has the same text as the title, and keeps the focus until the browser fires `hashchange`.
+    await driver.page.keyboard.press('Enter')
+    await waitFor(async () => expect(await driver.text('h1:focus')).toBe('hub'))
   })
 
   test('the next row gets the focus when the row that has it disappears', async () => {
