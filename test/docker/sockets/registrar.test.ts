@@ -241,7 +241,7 @@ describe('a stall of this process', () => {
     const { registry } = await setUp({ leaseMs: 400 })
     const before = registry.services()
     stall(600)
-    await sleep(1)
+    await sleep(20)
     expect(registry.services()).toEqual(before)
   })
 
@@ -254,7 +254,7 @@ describe('a stall of this process', () => {
     }
     registered()
     stall(400)
-    await sleep(1)
+    await sleep(20)
     expect(registered()).toBe(0)
     await expect.poll(registered).toBe(1)
   })
