@@ -72,8 +72,8 @@ function send(target: URL, options: RequestOptions, signal: AbortSignal): Promis
     })
     const answered = (response: IncomingMessage): void => {
       resolve(response)
-      // The body may be endless.
-      request.destroy()
+      // The body may be endless. After an upgrade, the socket does not belong to the request.
+      response.socket.destroy()
     }
     request
       .on('response', answered)
