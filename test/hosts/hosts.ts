@@ -169,7 +169,12 @@ export function useHosts({ size = 5, clocks = false, periods = {} }: HostsOption
     },
     /** Blocks all traffic from the first group to the second, but not back. */
     oneWay: (ones: readonly Host[], others: readonly Host[]) => lab.cut(numbers(ones), numbers(others)),
+    /** The firewall of a host rejects the TCP packets that match a condition of nftables, until `heal`. */
+    reject: (host: Host, condition: string, hook: 'input' | 'output' = 'input', answer = 'with tcp reset') =>
+      lab.addRule(host.number, hook, `${condition} meta l4proto tcp reject ${answer}`),
     heal: () => lab.heal(),
+    /** The first words of a command line that runs on a host. */
+    on: (host: Host) => lab.on(host.number),
 
     /** Adds faults to all traffic, or only from the first group to the second. */
     addFaults: (faults: NetworkFaults, ones: readonly Host[] = hosts, others: readonly Host[] = hosts) =>

@@ -39,15 +39,15 @@ const CLOSE_MS = 10_000
 
 /**
  * Why the lab cannot run on this machine. Undefined if it can. The lab creates network namespaces, so it needs root. It
- * also needs Debian's packages iproute2, python3 and faketime.
+ * also needs Debian's packages iproute2, nftables, python3 and faketime.
  */
 export function whyNot(): string | undefined {
   if (process.getuid?.() !== 0) return 'network namespaces need root'
-  for (const command of ['ip', 'ss', 'python3']) {
+  for (const command of ['ip', 'ss', 'nft', 'python3']) {
     try {
       execFileSync(command, ['-V'], { stdio: 'ignore' })
     } catch {
-      return `${command} is missing (Debian's packages iproute2 and python3)`
+      return `${command} is missing (Debian's packages iproute2, nftables and python3)`
     }
   }
   if (clockLibrary() === undefined) return "libfaketime is missing (Debian's package faketime)"
@@ -72,6 +72,8 @@ export class Lab {
   readonly #switch: ChildProcess
   readonly #answers: ((line: string) => void)[] = []
   readonly #ended: Promise<void>
+  /** Hosts that have firewall rules. */
+  readonly #walled = new Set<number>()
 
   private constructor(size: number) {
     labs += 1
@@ -110,7 +112,24 @@ export class Lab {
     await this.#order({ do: 'cut', from, to })
   }
 
+  /** Adds a rule of nftables for the packets that a host receives or sends, until `heal`. */
+  async addRule(host: number, hook: 'input' | 'output', rule: string): Promise<void> {
+    this.#walled.add(host)
+    await this.#nft(
+      host,
+      `table inet lab { chain ${hook}s { type filter hook ${hook} priority 0; ${rule}; }; }`,
+    )
+  }
+
+  async #nft(host: number, script: string): Promise<void> {
+    const [command, ...words] = this.on(host)
+    await run(command, [...words, 'nft', script])
+  }
+
   async heal(): Promise<void> {
+    const walled = [...this.#walled]
+    this.#walled.clear()
+    await Promise.all(walled.map((host) => this.#nft(host, 'delete table inet lab')))
     await this.#order({ do: 'heal' })
   }
 

@@ -23,7 +23,7 @@ import { Mesh } from './mesh/mesh.ts'
 import { Neighbours, type MissingPart } from './mesh/neighbours.ts'
 import { seedNode } from './mesh/seed-node.ts'
 import { Watchdog } from './mesh/watchdog.ts'
-import type { ResolvedMesh } from './options.ts'
+import { MESH_DEFAULTS, type ResolvedMesh } from './options.ts'
 import { ProblemReports, type RefusalListener } from './problem-reports.ts'
 import type { Access } from './stack/access.ts'
 import { fingerprintsOf } from './stack/fingerprints.ts'
@@ -82,7 +82,7 @@ export class Libp2pTransport implements Transport {
     this.#access = access
     this.#isOwnNode = isOwn
     this.#keys = new Keys(stack.privateKey, options.cluster)
-    this.#connections = new Connections(stack, this.#book)
+    this.#connections = new Connections(stack, this.#book, (address) => this.#admitsStranger(address))
     this.#channels = new Channels(stack, options.cluster, {
       maxMessageBytes: options.maxMessageBytes,
       stallMs: options.channelStallMs,
@@ -398,6 +398,17 @@ export class Libp2pTransport implements Transport {
     if (found === 'unknown') this.#events?.unreachable(peer)
     else if (found !== 'alive' && this.#book.noteAbsence(peer, found)) this.#events?.dead(peer, found)
     this.#forgotten.forgetStranger(peer)
+  }
+
+  /**
+   * Whether an unknown node at the address of a lost one may join. Another installation may have got the address. With the
+   * default name and without a secret, nothing else would keep the two apart.
+   */
+  #admitsStranger(address: string): boolean {
+    const { secrets = [], allow } = this.#access?.rules ?? {}
+    if (this.#options.cluster !== MESH_DEFAULTS.cluster || secrets.length > 0 || allow !== undefined)
+      return true
+    return this.#mesh.seeds.has(address) || this.#savedPeers?.wasLoaded(address) === true
   }
 
   /** A peer became a neighbour. */

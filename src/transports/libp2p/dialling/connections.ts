@@ -7,7 +7,7 @@ import type { Liveness } from '../../../tracker/ports.ts'
 import { setDeadline } from '../../../tracker/time/deadline.ts'
 import { systemClock } from '../../../tracker/time/system.ts'
 import { mayDialName } from './address-kind.ts'
-import { endpointOf, isLoopback, multiaddrOf, peerIdOf, resolveHost } from './addresses.ts'
+import { endpointOf, isLoopback, multiaddrOf, peerIdOf, resolveHost, withoutPeerId } from './addresses.ts'
 import { dialFailure, dialMessage, type DialResult } from './dial-result.ts'
 import { OwnAddresses } from './own-addresses.ts'
 import { checkProcess, isAnyPortOpen } from './tcp-check.ts'
@@ -42,10 +42,17 @@ export class Connections {
   readonly #stack: CheckedStack
   readonly #book: PeerBook
   readonly #self: NodeId
+  readonly #admitsStranger: (address: string) => boolean
   readonly #pending = new Set<AbortController>()
   #isStopped = false
 
-  constructor(stack: CheckedStack, book: PeerBook) {
+  /** @param admitsStranger - whether an unknown node may stay connected when it answers at this address of another one */
+  constructor(
+    stack: CheckedStack,
+    book: PeerBook,
+    admitsStranger: (address: string) => boolean = () => true,
+  ) {
+    this.#admitsStranger = admitsStranger
     this.#stack = stack
     this.#book = book
     this.own = new OwnAddresses(stack.node)
@@ -70,9 +77,12 @@ export class Connections {
       const connection = await this.#dialEach(addresses, timeoutMs)
       const peer = connection.remotePeer.toString()
       const expected = peerIdOf(addresses[0] ?? '') ?? peer
-      // libp2p 2 does not compare the ids. The connection can stay: the other node could have opened it as well.
-      if (peer !== expected) return { ok: false, failure: 'other-identity', message: `node ${peer} answered` }
-      return { ok: true, peer }
+      // libp2p 2 does not compare the ids.
+      if (peer === expected) return { ok: true, peer }
+      const isKnown = this.#book.isLearned(peer) || this.openTo(peer).length > 1
+      if (!isKnown && !addresses.map(withoutPeerId).some(this.#admitsStranger))
+        connection.abort(new Error('another node was dialled'))
+      return { ok: false, failure: 'other-identity', message: `node ${peer} answered` }
     } catch (error) {
       return { ok: false, failure: dialFailure(error), message: dialMessage(error) }
     }

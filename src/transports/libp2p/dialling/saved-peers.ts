@@ -63,6 +63,8 @@ export class SavedPeers {
   readonly #saver: StateSaver
   /** Addresses that the mesh dials. */
   readonly #seeds: ReadonlySet<string>
+  /** Addresses that the file had at the start. */
+  #loaded: ReadonlySet<string> = new Set()
   readonly #peers = new Map<NodeId, SavedPeer>()
   /** Since when this node has a neighbour. Infinity: it has none. */
   #connectedSince = Infinity
@@ -88,6 +90,7 @@ export class SavedPeers {
   async start(): Promise<void> {
     this.#isRunning = true
     const peers = await this.#saver.load()
+    this.#loaded = new Set(peers.flatMap(({ addresses }) => addresses))
     const now = performance.now()
     for (const { id, addresses } of peers) {
       if (id !== this.#ports.id) this.#add(id, addresses, now + (this.#ports.id < id ? 0 : YIELD_MS))
@@ -143,6 +146,11 @@ export class SavedPeers {
     this.#add(id, addresses, Infinity).goneAt = performance.now()
     const [oldest] = this.#peers.keys()
     if (this.#peers.size > 2 * STATE_LIMITS.peers && oldest !== undefined) this.#peers.delete(oldest)
+  }
+
+  /** Whether a multiaddr comes from the file. */
+  wasLoaded(address: string): boolean {
+    return this.#loaded.has(address)
   }
 
   /** Saved peers whose last dials failed. */
