@@ -27,7 +27,7 @@ test.each([
 
 test('the command says what the proxy needs', async () => {
   await writeFiles(project, { 'routes.json': '[{ "service": "Web" }]' })
-  await expect(shell(project, 'npx rollcall proxy --routes routes.json --http 127.0.0.1:0')).rejects.toThrow(
+  await expect(shell(project, 'npx rollcall proxy --routes routes.json')).rejects.toThrow(
     /npm install undici@7/,
   )
 })

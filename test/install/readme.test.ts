@@ -17,7 +17,7 @@ const commandsWith = (text: string): string =>
 test.each([
   ['npm', 'a git URL', 'npm install "git+file'],
   ['npm', 'a tarball', 'npm install "$tarball'],
-  ['pnpm', 'a git URL', 'pnpm add "git+file'],
+  ['pnpm', 'a git URL', 'pnpm add "$url'],
   ['pnpm', 'a tarball', 'pnpm add "$tarball'],
 ])('%s installs from %s, and the first sample runs', async (_manager, _source, line) => {
   const folder = await emptyFolder()
