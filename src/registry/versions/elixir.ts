@@ -18,12 +18,13 @@ const isOperator = (token: string): token is Operator => (OPERATORS as readonly 
  * An upper bound (`<`, `~>`) never matches its own pre-releases. In everything else a version is compared as Elixir's
  * `Version.match?` does with its default `allow_pre: true`.
  *
- * An operand without an operator means `==`. As in Elixir, `and` and `or` have equal precedence and group from the right:
- * `a and b or c` is `a and (b or c)`.
+ * An operand without an operator means `==`. As in Elixir, `and` binds tighter than `or`:
+ * `a and b or c` is `(a and b) or c`.
  */
 export function parseElixir(text: string): readonly (readonly Term[])[] | undefined {
   const tokens = (text.match(TOKENS) ?? []).filter((token) => token !== ' ')
-  const conditions: { readonly terms: readonly Term[]; readonly joiner: string | undefined }[] = []
+  let current: Term[] = []
+  const alternatives = [current]
   for (let at = 0; ; at++) {
     const token = tokens[at]
     if (token === undefined) return undefined
@@ -31,18 +32,12 @@ export function parseElixir(text: string): readonly (readonly Term[])[] | undefi
     const operand = isOperator(token) ? tokens[++at] : token
     const terms = operand === undefined ? undefined : readCondition(operator, operand)
     if (terms === undefined) return undefined
+    current.push(...terms)
     const joiner = tokens[++at]
-    conditions.push({ terms, joiner })
-    if (joiner === undefined) break
-    if (joiner !== ' and ' && joiner !== ' or ') return undefined
+    if (joiner === undefined) return alternatives
+    if (joiner === ' or ') alternatives.push((current = []))
+    else if (joiner !== ' and ') return undefined
   }
-
-  let alternatives: (readonly Term[])[] = []
-  for (const { terms, joiner } of conditions.reverse()) {
-    if (joiner === ' and ') alternatives = alternatives.map((rest) => [...terms, ...rest])
-    else alternatives.unshift(terms)
-  }
-  return alternatives
 }
 
 function readCondition(operator: Operator, operand: string): readonly Term[] | undefined {

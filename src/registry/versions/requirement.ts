@@ -1,4 +1,5 @@
-import { Range, SemVer } from 'semver'
+import Range from 'semver/classes/range.js'
+import SemVer from 'semver/classes/semver.js'
 import { isLonger } from '../../core/name.ts'
 import { printValue } from '../../tracker/validation.ts'
 import { RollcallError } from '../../errors.ts'
@@ -78,7 +79,7 @@ export type Compat = 'semver' | (string & {})
 /**
  * Compiles requirements and caches them.
  *
- * A text is tried in this order:
+ * A `v` before a version does not count. A text is tried in this order:
  * 1. A bare version (`2.1.0`): `compat` says what it means. Default: `~> 2.0`, any 2.x, also older ones. A bare pre-release
  *    (`2.0.0-rc.1`) also matches itself and later pre-releases.
  * 2. Elixir's grammar: `== != > >= < <= ~>`, `and`, `or`. So `~>` always has Elixir's meaning, not npm's.
@@ -144,13 +145,24 @@ function checked(text: unknown): string {
 }
 
 function read(text: string, compat: Compat, prerelease: PrereleasePolicy): readonly (readonly Term[])[] {
-  const bare = parseVersion(text.trim())
-  if (bare !== undefined) return compat === 'semver' ? sameMajor(bare) : read(compat, compat, prerelease)
-  const elixir = parseElixir(text)
+  const bare = parseVersion(tidy(text))
+  if (bare === undefined) return readRange(text, prerelease)
+  return compat === 'semver' ? sameMajor(bare) : readRange(compat, prerelease)
+}
+
+/** Drops the `v` of a tag such as `v2.1.0`, and makes all white space plain. */
+const tidy = (text: string): string =>
+  text
+    .replaceAll(/(?<![\w.+-])v(?=\d)/gi, '')
+    .replaceAll(/\s+/g, ' ')
+    .trim()
+
+function readRange(text: string, prerelease: PrereleasePolicy): readonly (readonly Term[])[] {
+  const elixir = parseElixir(tidy(text))
   if (elixir !== undefined) return elixir
   if (text.includes('~>')) throw unreadable(text, '~> is followed by major.minor or major.minor.patch')
   try {
-    return fromRange(new Range(text, { includePrerelease: prerelease === 'include' }))
+    return fromRange(new Range(tidy(text), { includePrerelease: prerelease === 'include' }))
   } catch (cause) {
     throw unreadable(text, 'it is neither an Elixir version requirement nor an npm range', cause)
   }

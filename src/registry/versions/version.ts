@@ -1,5 +1,5 @@
-import { parse } from 'semver'
 import type { SemVer } from 'semver'
+import parse from 'semver/functions/parse.js'
 import { GenerationCache } from './generation-cache.ts'
 
 export type { SemVer } from 'semver'

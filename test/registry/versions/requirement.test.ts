@@ -78,8 +78,8 @@ describe('npm ranges', () => {
     ['2.0.0', '2.1', false],
     ['2.2.0', '2.1', false],
     ['2.9.9', '2', true],
-    ['2.1.0', 'v2.1.0', true],
-    ['2.1.1', 'v2.1.0', false],
+    ['2.1.0', '=v2.1.0', true],
+    ['2.1.1', '=v2.1.0', false],
     ['2.1.0+b', '=2.1.0', true],
     ['3.0.0-rc.1', '^2.1.0', false],
     ['3.0.0-rc.1', '<3', false],
@@ -142,7 +142,7 @@ describe('Elixir requirements', () => {
     ['2.2.0-rc.1', '~> 2.1.3-dev', false],
     ['2.1.3', '~>2.1.2', true],
     ['2.9.0', '~>2.1', true],
-    // `and` and `or` have the same precedence, and group from the right.
+    // `and` binds tighter than `or`.
     ['2.5.0', '>= 2.1.0 and < 3.0.0', true],
     ['3.0.0', '>= 2.1.0 and < 3.0.0', false],
     ['2.0.0', '>= 2.1.0 and < 3.0.0', false],
@@ -152,7 +152,7 @@ describe('Elixir requirements', () => {
     ['2.7.0', '1.0.0 or ~> 2.0', true],
     ['3.5.0', '>= 1.0.0 and < 2.0.0 or >= 3.0.0 and < 4.0.0', true],
     ['2.5.0', '>= 1.0.0 and < 2.0.0 or >= 3.0.0 and < 4.0.0', false],
-    ['3.0.0', '< 1.0.0 and != 0.5.0 or == 3.0.0', false],
+    ['3.0.0', '< 1.0.0 and != 0.5.0 or == 3.0.0', true],
     ['0.4.0', '< 1.0.0 and != 0.5.0 or == 3.0.0', true],
     ['5.0.0', '== 5.0.0 or > 1.0.0 and < 2.0.0', true],
     ['0.9.0', '  ~>   0.1  ', true],
@@ -253,6 +253,27 @@ describe('a bare version', () => {
         expect.objectContaining({ code: 'ROLLCALL_INVALID_OPTION' }),
       ),
   )
+})
+
+test.each([
+  ['v1.0.0', '1.0.0'],
+  ['V1.0.0', '1.0.0'],
+  [' v1.0.0\r\n', '1.0.0'],
+  ['v2.0.0-rc.v1', '2.0.0-rc.v1'],
+  ['v1.5', '1.5'],
+  ['== v1.5.0', '== 1.5.0'],
+  ['< v2.0.0', '< 2.0.0'],
+  ['~> v1.4', '~> 1.4'],
+  ['^v1.4.0', '^1.4.0'],
+  ['>=\u00A01.5.0\tand\n< 2.0.0', '>= 1.5.0 and < 2.0.0'],
+])('%j means the same as %j', (typed, clean) => {
+  const versions = ['0.9.0', '1.0.0', '1.5.0', '1.6.0', '2.0.0-rc.2', '2.0.0-rc.v1', '2.0.0']
+  expect(versions.filter((v) => matches(v, typed))).toEqual(versions.filter((v) => matches(v, clean)))
+})
+
+test('the option compat can be an exact version with a v', () => {
+  const requirement = new Requirements('v1.5.0').compile('v1.0.0', 'include')
+  expect(['1.5.0', '1.6.0'].map((v) => requirement.matches(parseVersion(v)!))).toEqual([true, false])
 })
 
 test('a requirement of more than 256 bytes is refused', () => {
