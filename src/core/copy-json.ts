@@ -18,7 +18,15 @@ interface Walk {
   readonly ancestors: object[]
   /** Lower bound of the JSON text copied so far. */
   bytes: number
+  /** The objects and arrays that were copied after the first `SHARING_BYTES`. */
+  copies?: Map<object, { readonly copy: Json; readonly bytes: number; readonly depth: number }>
 }
+
+/**
+ * Above this size, an object that occurs several times is copied once. Otherwise 31 objects that refer to each other twice
+ * would fill the heap before any large limit is reached. Below it, copying is cheaper than remembering.
+ */
+const SHARING_BYTES = 16_384
 
 /**
  * Returns a deep-frozen copy of a JSON value. `-0` becomes `0`. `__proto__` is an ordinary key.
@@ -34,8 +42,8 @@ export function copyJson(value: unknown, limits: JsonLimits): Json {
 function copyValue(walk: Walk, value: unknown): Json {
   switch (typeof value) {
     case 'string':
-      if (!isWellFormed(value)) throw notJson(walk, 'a string with a lone surrogate')
       countBytes(walk, value.length + 2)
+      if (!isWellFormed(value)) throw notJson(walk, 'a string with a lone surrogate')
       return value
     case 'number':
       if (!Number.isFinite(value)) throw notJson(walk, String(value))
@@ -62,11 +70,20 @@ function copyNested(walk: Walk, value: object): Json {
   const { ancestors, limits } = walk
   if (ancestors.includes(value)) throw notJson(walk, 'an object that contains itself')
   if (ancestors.length >= limits.maxDepth) throw tooDeep(walk)
+  const [before, depth] = [walk.bytes, ancestors.length]
+  const known = walk.copies?.get(value)
+  // At a greater depth, the object may exceed the limit of nesting.
+  if (known !== undefined && depth <= known.depth) {
+    countBytes(walk, known.bytes)
+    return known.copy
+  }
   // Two brackets, minus one comma: every item is counted with a comma, but the last has none.
   countBytes(walk, 1)
   ancestors.push(value)
   const copy = Array.isArray(value) ? copyArray(walk, value) : copyObject(walk, value)
   ancestors.pop()
+  if (walk.bytes > SHARING_BYTES)
+    (walk.copies ??= new Map()).set(value, { copy, bytes: walk.bytes - before, depth })
   return copy
 }
 

@@ -44,8 +44,11 @@ const CODES: Partial<Record<(typeof SPEC_FIELDS)[number], RollcallErrorCode>> = 
   address: 'ROLLCALL_INVALID_ADDRESS',
 }
 
-/** The tracker's limit of nesting is 64, and a service adds one level. `register` checks the size. */
-const METADATA_LIMITS = { maxBytes: Infinity, maxDepth: 63 } as const
+/**
+ * The tracker's limit of nesting is 64, and a service adds one level. No message between nodes can be longer than 64 MiB.
+ * `register` checks the size against `maxMetaBytes`.
+ */
+const METADATA_LIMITS = { maxBytes: 64 * 1024 * 1024, maxDepth: 63 } as const
 
 export const NOTHING = Object.freeze({})
 
@@ -57,8 +60,8 @@ const givenFunctions = new WeakMap<ServiceDefinition, Readonly<Record<string, Fu
  *
  * Lookups accept the result in place of a name. They then know the types of its metadata and functions, and apply its `schema`.
  *
- * Throws `ROLLCALL_INVALID_VERSION`, `ROLLCALL_INVALID_ADDRESS`, `ROLLCALL_INVALID_META` (metadata that is not JSON), or
- * `ROLLCALL_INVALID_ARGUMENT` for any other field.
+ * Throws `ROLLCALL_INVALID_VERSION`, `ROLLCALL_INVALID_ADDRESS`, `ROLLCALL_INVALID_META` (metadata that is not JSON),
+ * `ROLLCALL_LIMIT_EXCEEDED` (metadata that no node can send), or `ROLLCALL_INVALID_ARGUMENT` for any other field.
  */
 export function defineService<Metadata extends object = JsonObject, Fn extends string = string>(
   spec: ServiceSpec<Metadata, Fn>,
