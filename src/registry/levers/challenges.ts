@@ -2,6 +2,7 @@ import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import { Monitor } from '../../tracker/monitors/monitor.ts'
 import type { Clock, Random, Timer } from '../../tracker/ports.ts'
+import { setDeadline } from '../../tracker/time/deadline.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { ANSWER_TOPIC, CHALLENGE_MS, CHALLENGE_TOPIC, newNonce } from './order-entry.ts'
 
@@ -76,7 +77,7 @@ export class Challenges {
   #publish(administrator: NodeId, line: Line): void {
     line.nonce = newNonce()
     const silence = `its node did not confirm it within ${CHALLENGE_MS / 1_000} s`
-    line.timer = this.#clock.setTimer(() => this.#settle(administrator, silence), CHALLENGE_MS)
+    line.timer = setDeadline(this.#clock, () => this.#settle(administrator, silence), CHALLENGE_MS)
     try {
       this.#tracker.track(this.#monitor, CHALLENGE_TOPIC, line.nonce, administrator)
       this.#tracker.flush()

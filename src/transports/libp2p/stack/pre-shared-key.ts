@@ -1,4 +1,6 @@
 import { preSharedKey } from '@libp2p/pnet'
+import { setDeadline } from '../../../tracker/time/deadline.ts'
+import { systemClock } from '../../../tracker/time/system.ts'
 import { NONCE_BYTES, protectWithAny, type Protector, type RawConnection } from './key-trial.ts'
 import { SECRET_FAILURES } from './secret-failures.ts'
 import { swarmKey } from './swarm-key.ts'
@@ -124,12 +126,12 @@ const protectInbound =
   async (connection) => {
     let start: Uint8Array = new Uint8Array()
     const source = checkFirstChunk(connection.source, (bytes) => (start = bytes))
-    const timer = setTimeout(() => connection.abort(new SilentPeerError()), timeoutMs)
+    const timer = setDeadline(systemClock, () => connection.abort(new SilentPeerError()), timeoutMs)
     try {
       const result = await protectWithAny(protectors, { ...connection, source }, HELLO)
       if (result !== undefined) return result
     } finally {
-      clearTimeout(timer)
+      timer.cancel()
     }
     if (start.length === 0) throw new SilentPeerError()
     throw refuse(connection, wrongStart(start), onMismatch)
