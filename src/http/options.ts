@@ -1,5 +1,5 @@
 import type { Clock } from '../tracker/ports.ts'
-import { argumentError, checkOptions, isRecord } from '../tracker/validation.ts'
+import { argumentError, checkOptions, isRecord, printValue } from '../tracker/validation.ts'
 import { backgroundClock } from '../tracker/time/system.ts'
 
 /** Metrics as text. A `Registry` of prom-client fits. */
@@ -26,7 +26,7 @@ export interface HttpOptions {
   readonly metrics?: MetricsSource | readonly MetricsSource[] | false | undefined
   /**
    * Accepted values of the `Host` header, without the port. This stops DNS rebinding: a foreign web page cannot reach the API
-   * through a domain name that resolves to this machine.
+   * through a domain name that resolves to this machine. `*.example.com` accepts all names below a domain, and `*` any.
    *
    * Default: any host. `serveHttp` on a loopback address accepts `localhost` and loopback addresses only.
    */
@@ -240,25 +240,35 @@ const shareOf = (total: number): number => Math.max(1, Math.ceil(total * ADDRESS
 const isMetricsSource = (metrics: unknown): boolean =>
   isRecord(metrics) && typeof metrics['contentType'] === 'string' && typeof metrics['metrics'] === 'function'
 
-/** Accepts the token syntax of RFC 6750, which every client can send. The message never contains the token. */
+/** The token syntax of RFC 6750, which every client can send. */
+export const TOKEN_SYNTAX = {
+  pattern: /^[\w.~+/-]+=*$/,
+  rule: 'must consist of A-Z a-z 0-9 - . _ ~ + / and may end with =',
+} as const
+
+/** The message never contains the token. */
 function checkToken(option: string, token: string | undefined): void {
   if (token === undefined) return
-  if (typeof token === 'string' && /^[\w.~+/-]+=*$/.test(token)) return
-  throw argumentError(
-    `The option ${option}`,
-    typeof token === 'string' ? '…' : token,
-    'must consist of A-Z a-z 0-9 - . _ ~ + / and may end with =',
-  )
+  if (typeof token === 'string' && TOKEN_SYNTAX.pattern.test(token)) return
+  const shown = typeof token === 'string' && token !== '' ? '…' : token
+  const space = typeof token === 'string' && /\s/.test(token) ? 'has white space or a line break, but ' : ''
+  throw argumentError(`The option ${option}`, shown, `${space}${TOKEN_SYNTAX.rule}`)
 }
 
 function checkHosts(hosts: readonly string[] | undefined): void {
   if (hosts === undefined) return
   const isName = (host: unknown): boolean =>
     typeof host === 'string' && /^(?:\[[\da-f:.]+\]|[^\s:/?#@[\]]+)$/i.test(host)
-  if (Array.isArray(hosts) && hosts.length > 0 && hosts.every(isName)) return
-  throw argumentError(
-    'The option hosts',
-    hosts,
-    'must be an array with at least one host name or address, each without a port',
-  )
+  if (!Array.isArray(hosts) || hosts.length === 0 || !hosts.every(isName)) {
+    throw argumentError(
+      'The option hosts',
+      hosts,
+      'must be an array with at least one host name or address, each without a port',
+    )
+  }
+  for (const host of hosts as readonly string[]) {
+    if (!/[,;]|^\.|.\*|^\*[^.]/.test(host)) continue
+    const message = `${printValue(host)} in the option hosts matches no host. Each item must be one name, *.example.com or *`
+    process.emitWarning(message, { code: 'ROLLCALL_INVALID_OPTION' })
+  }
 }

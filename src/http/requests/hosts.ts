@@ -19,13 +19,16 @@ export function defaultHosts(host: string): readonly string[] | undefined {
 export function checkHost(host: string | undefined, hosts: readonly string[] | undefined): void {
   if (hosts === undefined) return
   const name = (host ?? '').toLowerCase().replace(/:\d*$/, '')
-  if (hosts.includes(name)) return
+  if (hosts.some((each) => each === name || each === '*' || isBelow(name, each))) return
   throw new HttpError(
     'ROLLCALL_HTTP_FORBIDDEN',
     403,
     `The header Host is ${printValue(host ?? '')}: must be one of ${hosts.join(', ')} (see the option hosts)`,
   )
 }
+
+const isBelow = (name: string, pattern: string): boolean =>
+  pattern.startsWith('*.') && name.endsWith(pattern.slice(1))
 
 /** Whether only this machine can reach the address. */
 const isLoopback = (host: string): boolean =>
