@@ -1,4 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
+import { isLibp2pId, noIdWarning } from '../../core/node-id.ts'
 import { RollcallError } from '../../errors.ts'
 import type { Clock, Random } from '../../tracker/ports.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
@@ -65,6 +66,7 @@ export class LeverDesk implements Levers {
 
   /** Call it after `services.start()`. */
   start(): void {
+    this.#warnOfNames()
     this.#peers.start()
   }
 
@@ -122,8 +124,17 @@ export class LeverDesk implements Levers {
   changeAdministrators(administrators: ReadonlySet<NodeId>): void {
     const before = this.#administrators
     this.#administrators = administrators
+    this.#warnOfNames()
     const all = [...before, ...administrators]
     this.#peers.reconsider(all.filter((node) => before.has(node) !== administrators.has(node)))
+  }
+
+  /** Other transports have ids of any form. */
+  #warnOfNames(): void {
+    const { tracker, log } = this.#parts
+    if (!isLibp2pId(tracker.id)) return
+    for (const item of this.#administrators)
+      if (!isLibp2pId(item)) log.uselessOption(noIdWarning('administrators', item))
   }
 
   get #self(): LeverAuthor {

@@ -1,4 +1,5 @@
-import type { AccessOptions, Transport } from '../../tracker/ports.ts'
+import { isLibp2pId, noIdWarning } from '../../core/node-id.ts'
+import type { AccessOptions, Transport, TransportEvents } from '../../tracker/ports.ts'
 import { topicOf } from './channels/protocols.ts'
 import {
   checkStateFile,
@@ -49,9 +50,21 @@ export async function libp2pTransport(options: Libp2pTransportOptions = {}): Pro
     refusalListener,
     access: nodeOptions.access,
   })
+  const checkAllow = (): void => {
+    for (const item of nodeOptions.access.rules.allow ?? [])
+      if (!isLibp2pId(item))
+        refusalListener.onRefused(item, noIdWarning('allow', item), 'ROLLCALL_INVALID_OPTION')
+  }
+  const start = transport.start.bind(transport)
   return Object.assign(transport, {
+    start: async (events: TransportEvents) => {
+      await start(events)
+      // Later, because nobody can listen to problems before the tracker exists.
+      setImmediate(checkAllow)
+    },
     reload: (changes: AccessOptions) => {
       nodeOptions.access.change(resolveAccess(changes))
+      checkAllow()
       transport.disconnectUnless((peer) => nodeOptions.access.isAllowed(peer))
     },
   })
