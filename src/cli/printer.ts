@@ -9,9 +9,6 @@ export interface PrinterStreams {
   readonly errors: NodeJS.WritableStream
 }
 
-/** Table width without a terminal, in characters. */
-const PLAIN_COLUMNS = 100
-
 /** Prints text for people or JSON for programs. */
 export class Printer {
   readonly json: boolean
@@ -22,10 +19,10 @@ export class Printer {
     this.json = json
   }
 
-  /** The maximum width of a table, in characters. */
+  /** The maximum width of a table, in characters. Only a terminal has a limit, because programs read the rest. */
   get width(): number {
     const { isTTY, columns } = this.#streams.output
-    return (isTTY === true ? columns : undefined) || PLAIN_COLUMNS
+    return (isTTY === true ? columns : undefined) || Infinity
   }
 
   /** True on a terminal with colours, unless NO_COLOR or NODE_DISABLE_COLORS is set. */
@@ -59,6 +56,12 @@ export class Printer {
       const lines = message.split('\n').map(printable).join('\n')
       this.printNote(code === undefined ? lines : `${lines} (${code})`)
     }
+  }
+
+  /** Prints a warning to the error stream, as text or JSON. */
+  printWarning(message: string): void {
+    if (this.json) this.#streams.errors.write(`${JSON.stringify({ warning: { message } })}\n`)
+    else this.printNote(message)
   }
 
   /** Prints a line for people to the error stream. */

@@ -1,15 +1,15 @@
 import type { ViewedLever } from '../../registry/doctor/types.ts'
-import { viewOfLever } from '../../registry/levers/describe.ts'
+import { describeLever, viewOfLever } from '../../registry/levers/describe.ts'
 import type { Lever } from '../../registry/levers/types.ts'
-import { printTable, withPrinter, type Columns } from './table.ts'
+import { printable, printTable, withPrinter, type Columns } from './table.ts'
 
 /** A lever as a table shows it. Of a lever that acts only on another node, no more is known. */
 export type LeverRow = ViewedLever & Pick<Lever, 'scope' | 'by'>
 
 const LEVER: Columns<LeverRow> = {
-  id: ({ id }) => id,
+  id: ({ id }) => ({ id }),
   scope: ({ scope }) => scope,
-  by: ({ by }) => by.name || by.id,
+  by: ({ by }) => by.name || { id: by.id },
   left: ({ leftMs }) => printLeft(leftMs),
   reason: ({ reason }) => reason,
   effect: ({ effect }) => effect,
@@ -35,6 +35,10 @@ export const viewLevers = (levers: readonly Lever[], width: number): readonly Le
 /** Returns plain data that the console shows as a table with one row. */
 export const viewLever = (lever: Lever, width: number): Lever =>
   withPrinter(lever, () => printLevers([lever], width))
+
+/** The warning for a lever that acts on nothing. It stays in force for instances that appear later. */
+export const printIdle = (lever: Lever): string =>
+  printable(`the lever ${lever.id} is in force, but matches no instance now: ${describeLever(lever)}`)
 
 function printLeft(ms: number): string {
   const seconds = Math.ceil(ms / 1_000)

@@ -1,7 +1,10 @@
 import { inspect } from 'node:util'
 
-/** For each column, a function that returns the text of a cell. */
-export type Columns<T> = Readonly<Record<string, (item: T) => string>>
+/** A text, or an id. An id is never cut, because people copy it into the next command. */
+type Cell = string | { readonly id: string }
+
+/** For each column, a function that returns a cell. */
+export type Columns<T> = Readonly<Record<string, (item: T) => Cell>>
 
 /** Cells are never cut below this width, because a shorter text is useless. */
 const MIN_CELL_WIDTH = 6
@@ -11,43 +14,50 @@ const GAP = '  '
  * Formats a table: a line of column names, then one line per item. Empty columns are omitted. Control characters are
  * escaped.
  *
- * If a line is longer than `width` characters, the widest cells are cut. The last column is never cut, so the table can
- * still be too wide.
+ * If a line is longer than `width` characters, the widest cells are cut. Ids and the last column are never cut, so the
+ * table can still be too wide.
  */
 export function printTable<T>(items: readonly T[], columns: Columns<T>, width: number): string {
-  const rows = items.map((item) => Object.values(columns).map((cell) => printable(cell(item))))
-  const all = [Object.keys(columns), ...rows]
-  const kept = Object.keys(columns).flatMap((_, at) => (rows.some((row) => row[at] !== '') ? [at] : []))
-  const lines = all.map((row) => kept.map((at) => row[at] ?? ''))
-  const widths = fitWidths(
-    kept.map((_, at) => lines.reduce((widest, line) => Math.max(widest, lengthOf(line[at] ?? '')), 0)),
-    width,
-  )
-  return lines
-    .map((line) =>
-      line
-        .map((cell, at) => fitCell(cell, widths[at]))
-        .join(GAP)
-        .trimEnd(),
-    )
-    .join('\n')
+  const kept = Object.entries(columns)
+    .map(([name, cellOf]) => toColumn(name, items.map(cellOf)))
+    .filter(({ texts }) => texts.some((text, line) => line > 0 && text !== ''))
+  fitWidths(kept, width)
+  return Array.from({ length: items.length + 1 }, (_, line) =>
+    kept
+      .map((column) => fitCell(column.texts[line] ?? '', column.width))
+      .join(GAP)
+      .trimEnd(),
+  ).join('\n')
 }
+
+interface Column {
+  /** The name, and then the cells. */
+  readonly texts: readonly string[]
+  readonly minWidth: number
+  width: number
+}
+
+function toColumn(name: string, cells: readonly Cell[]): Column {
+  const texts = [name, ...cells.map((cell) => printable(typeof cell === 'string' ? cell : cell.id))]
+  const ids = cells.flatMap((cell) => (typeof cell === 'string' ? [] : [printable(cell.id)]))
+  return { texts, minWidth: Math.max(MIN_CELL_WIDTH, widthOf(ids)), width: widthOf(texts) }
+}
+
+const widthOf = (texts: readonly string[]): number =>
+  texts.reduce((widest, text) => Math.max(widest, lengthOf(text)), 0)
 
 /** Reduces the widest columns, except the last, until a line has at most `width` characters. */
-function fitWidths(wanted: readonly number[], width: number): number[] {
-  const widths = [...wanted]
-  const cuttable = widths.slice(0, -1)
-  let excess = widths.reduce((sum, each) => sum + each, GAP.length * (widths.length - 1)) - width
-  while (excess > 0) {
-    const widest = Math.max(...cuttable)
-    if (widest <= MIN_CELL_WIDTH) break
-    cuttable[cuttable.indexOf(widest)] = widest - 1
-    excess -= 1
+function fitWidths(columns: readonly Column[], width: number): void {
+  const total = columns.reduce((sum, each) => sum + each.width, GAP.length * (columns.length - 1))
+  for (let excess = total - width; excess > 0; excess--) {
+    const cuttable = columns.slice(0, -1).filter((each) => each.width > each.minWidth)
+    const [widest] = cuttable.sort((a, b) => b.width - a.width)
+    if (widest === undefined) return
+    widest.width -= 1
   }
-  return [...cuttable, ...widths.slice(-1)]
 }
 
-function fitCell(cell: string, width = 0): string {
+function fitCell(cell: string, width: number): string {
   const length = lengthOf(cell)
   if (length <= width) return cell + ' '.repeat(width - length)
   return `${Array.from(cell)

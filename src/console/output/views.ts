@@ -12,7 +12,7 @@ type Node = ReturnType<Registry['nodes']>[number]
 const SERVICE: Columns<Instance> = {
   name: ({ name }) => name,
   version: ({ version }) => version,
-  node: ({ node, nodeName }) => nodeName || node,
+  node: ({ node, nodeName }) => nodeName || { id: node },
   address: ({ address = '' }) => address,
   state: ({ state }) => state,
   registered: ({ registeredAt }) => printTime(registeredAt),
@@ -20,7 +20,7 @@ const SERVICE: Columns<Instance> = {
 
 const NODE: Columns<Node> = {
   name: ({ name }) => name,
-  node: ({ id }) => id,
+  node: ({ id }) => ({ id }),
   status: ({ self, status, reason }) =>
     self ? 'here' : reason === undefined ? status : `${status} (${reason})`,
   suspicion: ({ suspicion }) => suspicion ?? '',
@@ -63,7 +63,7 @@ export const viewLookup = (result: LookupResult, width: number): LookupResult =>
   withPrinter(result, () => printLookup(result, width))
 
 export const viewDiagnostics = (diagnostics: RegistryDiagnostics): RegistryDiagnostics =>
-  withPrinter(diagnostics, () => inspect(diagnostics, { depth: null }))
+  withPrinter(diagnostics, () => inspect(diagnostics, { depth: null, maxArrayLength: null }))
 
 /** Formats a snapshot as one line. */
 export function printSnapshot({ service, revision, instances, stale, degraded }: Snapshot): string {

@@ -23,6 +23,20 @@ test('a table that is too wide cuts its widest columns, but never the last one',
   expect(printTable([{}], columns, 114)).not.toContain('…')
 })
 
+test('an id is never cut', () => {
+  const id = 'i'.repeat(52)
+  const columns = {
+    node: (node: string) => (node === id ? { id } : node),
+    text: () => 'a'.repeat(9),
+    last: () => 'b',
+  }
+  expect(
+    printTable([id, 'n'.repeat(60)], columns, 20)
+      .split('\n')
+      .slice(1),
+  ).toEqual([`${id}  aaaaa…  b`, `${'n'.repeat(51)}…  aaaaa…  b`])
+})
+
 test.each([
   ['\x1b[31mred', '\\u{1b}[31mred'],
   ['a\r\nb\x07\x9b', 'a\\u{d}\\u{a}b\\u{7}\\u{9b}'],

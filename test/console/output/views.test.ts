@@ -24,11 +24,11 @@ test('services are shown as a table of the given width, and are still data', () 
     address: `http://${'h'.repeat(80)}`,
     registeredAt: 1e12,
   })
-  const [head, first, second] = lines(viewServices([instance({}), long], 100))
+  const [head, first, second] = lines(viewServices([instance({}), long], 120))
   expect(head).toMatch(/^name +version +node +address +state +registered$/)
   expect(first).toMatch(/^Orders +1\.2\.0 +billing-1 +ready$/)
-  expect(second).toMatch(/^Orders +1\.2\.0 +12D3KooWx+… +http:\/\/h+… +ready +2001-09-09 01:46:40Z$/)
-  expect(second).toHaveLength(100)
+  expect(second).toMatch(/^Orders +1\.2\.0 +12D3KooWx{44} +http:\/\/h+… +ready +2001-09-09 01:46:40Z$/)
+  expect(second).toHaveLength(120)
   expect(viewServices([long], 100)[0]).toBe(long)
 })
 
