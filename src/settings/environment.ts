@@ -1,7 +1,7 @@
 import { PROFILES, type Profile } from '../profiles.ts'
 import { printValue } from '../tracker/validation.ts'
 import { readSecretFile, readSecretVariable, type SecretOptions } from './secrets.ts'
-import { sourceError, variableSource, type Warn } from './text-file.ts'
+import { sourceError, variableSource, warnProcess, type Warn } from './text-file.ts'
 import { splitList, unquote } from './values.ts'
 
 /** Options of `createRegistry` and `createTracker`. An option whose variable is not set, or is empty, is absent. */
@@ -54,7 +54,7 @@ export function optionsFromEnv(env: Readonly<Record<string, string | undefined>>
   const empty = emptySecretVariable(env)
   if (empty !== undefined)
     throw sourceError(variableSource(empty), 'is empty: set it, or remove it for a cluster without a secret')
-  return readVariables(env, (message) => process.emitWarning(message, { code: 'ROLLCALL_CONFIG_FILE' }))
+  return readVariables(env, warnProcess)
 }
 
 /** The name of a variable for the secret that is empty, if no other one gives a secret. */

@@ -1,8 +1,10 @@
 /** Spaces, and the invisible characters that come with a copy from a web page or a chat. */
 const OUTER_SPACE = /^[\s\u200B\u2060]+|[\s\u200B\u2060]+$/g
+/** A tool may colour its output also when that goes to a file. */
+const COLOUR = /\p{Cc}\[[\d;]*m/gu
 const QUOTED = /^(?:"([^"]*)"|'([^']*)'|[“„]([^“”]*)[“”]|‘([^’]*)’)$/
 
-export const trim = (text: string): string => text.replaceAll(OUTER_SPACE, '')
+export const trim = (text: string): string => text.replaceAll(COLOUR, '').replaceAll(OUTER_SPACE, '')
 
 /** Removes outer spaces and one pair of quotes. `docker run --env-file` and `echo` on Windows keep the quotes. */
 export function unquote(text: string): string {
@@ -29,8 +31,9 @@ export interface Line {
   readonly value: string
 }
 
-/** A sign for a comment, and then a space or nothing. */
-const isComment = (line: string): boolean => /^(?:#+|\/\/+|;+)(?:\s|$)/.test(line)
+/** `#` and then a space or nothing, or words after the sign of another language. A key in Base64 can begin with `//`. */
+const isComment = (line: string): boolean =>
+  /^(?:#+(?:\s|$)|(?:\/[/*]|;|--).*\s|rem\s)/i.test(line) || /^[-/;=*]+$/.test(line)
 
 /** The lines that are neither blank nor comments. */
 export const valueLines = (lines: readonly string[]): Line[] =>

@@ -1,17 +1,28 @@
-import { readFile } from 'node:fs/promises'
 import type { ConsoleOptions } from '../../console/server/console.ts'
 import type { CreateRegistryOptions } from '../../create-options.ts'
 import { RollcallError } from '../../errors.ts'
-import type { HttpServerOptions } from '../../http/options.ts'
+import { TOKEN_SYNTAX, type HttpServerOptions } from '../../http/options.ts'
+import {
+  emptySecretVariable,
+  readVariables,
+  SECRET_VARIABLES,
+  VARIABLES,
+} from '../../settings/environment.ts'
+import { readSecretFile } from '../../settings/secrets.ts'
+import { fileSource, readBytes, sourceError, warnProcess, type Warn } from '../../settings/text-file.ts'
+import { readTokenFile, readTokenVariable } from '../../settings/tokens.ts'
+import { splitList } from '../../settings/values.ts'
 import { isRecord, printValue } from '../../tracker/validation.ts'
 import { isLogLevel, LOG_LEVELS } from './agent-log.ts'
 import type { LogLevel } from './agent-log.ts'
+
+type Options = Readonly<Record<string, unknown>>
 
 /** What a node does besides being one. */
 export interface Role {
   readonly name: 'proxy' | 'docker'
   /** Options of `serveProxy` or `createRegistrar`. */
-  readonly options: Readonly<Record<string, unknown>>
+  readonly options: Options
 }
 
 /** Options from the command line. Undefined options come from the config file, or have their default. */
@@ -19,14 +30,14 @@ export interface AgentFlags {
   readonly role?: Role | undefined
   readonly config: string | undefined
   /** Options of `createRegistry`. */
-  readonly registry: Readonly<Record<string, unknown>>
+  readonly registry: Options
   /** Options of `serveHttp`. */
-  readonly http: Readonly<Record<string, unknown>>
+  readonly http: Options
   readonly secretFile: string | undefined
   readonly tokenFile: string | undefined
   readonly readTokenFile: string | undefined
   readonly adminTokenFile?: string | undefined
-  /** The path of the socket. True: the default path. */
+  /** The path of the socket, or a word such as `false`. True: the default path. */
   readonly console: string | true | undefined
   readonly logLevel: LogLevel | undefined
 }
@@ -49,10 +60,14 @@ const CODE_ONLY_OPTIONS = ['transport', 'clock', 'random', 'logger', 'authorize'
  * Merges the options from all sources. The command line has priority over the environment, and the environment over the
  * config file. The values are checked later, by `createRegistry`, `serveHttp` and `openConsole`.
  *
- * Rejects with `ROLLCALL_CONFIG_FILE` or `ROLLCALL_INVALID_OPTION`.
+ * Rejects with `ROLLCALL_CONFIG_FILE`, `ROLLCALL_INVALID_ARGUMENT` or `ROLLCALL_INVALID_OPTION`.
  */
-export async function readAgentConfig(flags: AgentFlags, env: NodeJS.ProcessEnv): Promise<AgentConfig> {
-  const file = flags.config === undefined ? {} : await readConfig(flags.config)
+export async function readAgentConfig(
+  flags: AgentFlags,
+  env: NodeJS.ProcessEnv,
+  warn: Warn = warnProcess,
+): Promise<AgentConfig> {
+  const file = flags.config === undefined ? {} : await readConfig(flags.config, warn)
   const { role } = flags
   const { http, console: consoleInFile, logLevel = 'info', ...others } = file
   const registryInFile = Object.fromEntries(Object.entries(others).filter(([name]) => name !== role?.name))
@@ -65,17 +80,12 @@ export async function readAgentConfig(flags: AgentFlags, env: NodeJS.ProcessEnv)
   }
   checkFileOptions(registryInFile)
   checkFileOptions(httpInFile)
-  const secret = await readClusterSecret(flags.secretFile)
-  const { ROLLCALL_TOKEN, ROLLCALL_READ_TOKEN, ROLLCALL_ADMIN_TOKEN } = env
-  const token = (await readSecret(flags.tokenFile)) ?? ROLLCALL_TOKEN
-  const readToken = (await readSecret(flags.readTokenFile)) ?? ROLLCALL_READ_TOKEN
-  const adminToken = (await readSecret(flags.adminTokenFile)) ?? ROLLCALL_ADMIN_TOKEN
   // A node with a role often runs beside an agent, which has the default port.
   const hasHttp = role === undefined || http !== undefined || flags.http['port'] !== undefined
   return {
-    registry: { ...registryInFile, ...withoutUndefined({ ...flags.registry, secret }) },
+    registry: registryOptionsOf(flags, env, registryInFile, warn),
     http: hasHttp
-      ? { ...httpInFile, ...withoutUndefined({ ...flags.http, token, readToken, adminToken }) }
+      ? { ...httpInFile, ...withoutUndefined({ ...flags.http, ...tokensOf(flags, env) }) }
       : undefined,
     role: role && {
       ...role,
@@ -86,50 +96,77 @@ export async function readAgentConfig(flags: AgentFlags, env: NodeJS.ProcessEnv)
   }
 }
 
-function sectionOf(name: string, section: unknown = {}): Readonly<Record<string, unknown>> {
+function sectionOf(name: string, section: unknown = {}): Options {
   if (isRecord(section)) return section
   throw new RollcallError('ROLLCALL_INVALID_OPTION', `${name} must be an object, not ${printValue(section)}`)
 }
 
-/** Rejects with `ROLLCALL_CONFIG_FILE`. */
-export async function readJson(path: string): Promise<unknown> {
-  const text = await readText(path)
+async function readConfig(path: string, warn: Warn): Promise<Options> {
+  const { readJsonFile } = await import('../../settings/json-file.ts')
+  const config = readJsonFile(path, warn)
+  if (!isRecord(config)) throw sourceError(fileSource(path), 'must contain a JSON object')
+  const fallbackSecret = mangledSecret(path, config['secret'])
+  return fallbackSecret === undefined ? config : { fallbackSecret, ...config }
+}
+
+/** Older agents read Windows-1252 as UTF-8. If the secret has a letter such as ü, they run with another one. */
+function mangledSecret(path: string, secret: unknown): unknown {
+  if (!/\P{ASCII}/u.test(JSON.stringify(secret ?? ''))) return undefined
   try {
-    return JSON.parse(text)
-  } catch (cause) {
-    throw fileError(path, `must contain valid JSON: ${(cause as Error).message}`, cause)
+    const older = (JSON.parse(readBytes(path).toString()) as Options)['secret']
+    return JSON.stringify(older) === JSON.stringify(secret) ? undefined : older
+  } catch {
+    // No older agent starts with this file.
+    return undefined
   }
 }
 
-async function readConfig(path: string): Promise<Readonly<Record<string, unknown>>> {
-  const config = await readJson(path)
-  if (!isRecord(config)) throw fileError(path, 'must contain a JSON object')
-  return config
+function registryOptionsOf(flags: AgentFlags, env: NodeJS.ProcessEnv, file: Options, warn: Warn): Options {
+  const { secretFile } = flags
+  const inFlags = withoutUndefined(flags.registry)
+  // A variable that a flag replaces is not read, so it cannot stop the start.
+  const replaced: readonly string[] = [
+    ...Object.entries(VARIABLES).flatMap(([option, name]) => (option in inFlags ? [name] : [])),
+    ...(secretFile === undefined ? [] : SECRET_VARIABLES),
+  ]
+  const variables = Object.fromEntries(Object.entries(env).filter(([name]) => !replaced.includes(name)))
+  const given = {
+    ...readVariables(variables, warn),
+    ...inFlags,
+    ...(secretFile !== undefined && readSecretFile(secretFile, warn, warn)),
+  }
+  const inFile = Object.entries(file)
+    .filter(([option]) => option !== 'fallbackSecret' || given.secret === undefined)
+    .map(([option, value]): [string, unknown] => [
+      option,
+      isListText(option, value) ? splitList(value) : value,
+    ])
+  const options: Options = { ...Object.fromEntries(inFile), ...given }
+  const empty = emptySecretVariable(variables)
+  if (empty !== undefined && options['secret'] === undefined)
+    warn(`The variable ${empty} is empty, so this node has no secret: everyone who reaches it can join`)
+  return options
 }
 
-/** Reads a secret or a token. Ignores a line break at its end. Rejects with `ROLLCALL_CONFIG_FILE`. */
-export async function readSecret(path: string | undefined): Promise<string | undefined> {
-  if (path === undefined) return undefined
-  const secret = (await readText(path)).replace(/\r?\n$/, '')
-  if (secret === '') throw fileError(path, 'must not be empty')
-  return secret
-}
+const isListText = (option: string, value: unknown): value is string =>
+  ['listen', 'advertise', 'join', 'administrators'].includes(option) &&
+  typeof value === 'string' &&
+  value !== ''
 
-/** Reads the secret of the cluster. A file with several lines has one secret on each, as in the option `secret`. */
-async function readClusterSecret(path: string | undefined): Promise<string | readonly string[] | undefined> {
-  const secrets = (await readSecret(path))?.split(/\r?\n/)
-  return secrets?.length === 1 ? secrets[0] : secrets
-}
-
-async function readText(path: string): Promise<string> {
-  try {
-    return await readFile(path, 'utf8')
-  } catch (cause) {
-    throw fileError(path, `cannot be read: ${(cause as Error).message}`, cause)
+function tokensOf(flags: AgentFlags, env: NodeJS.ProcessEnv): Options {
+  const read = (path: string | undefined, name: string): string | undefined => {
+    if (path !== undefined) return readTokenFile(path, TOKEN_SYNTAX)
+    const text = env[name]
+    return text === undefined ? undefined : readTokenVariable(name, text, TOKEN_SYNTAX)
+  }
+  return {
+    token: read(flags.tokenFile, 'ROLLCALL_TOKEN'),
+    readToken: read(flags.readTokenFile, 'ROLLCALL_READ_TOKEN'),
+    adminToken: read(flags.adminTokenFile, 'ROLLCALL_ADMIN_TOKEN'),
   }
 }
 
-function checkFileOptions(options: Readonly<Record<string, unknown>>): void {
+function checkFileOptions(options: Options): void {
   const name = CODE_ONLY_OPTIONS.find((each) => Object.hasOwn(options, each))
   if (name === undefined) return
   throw new RollcallError(
@@ -139,8 +176,9 @@ function checkFileOptions(options: Readonly<Record<string, unknown>>): void {
 }
 
 function consoleOptionsOf(value: unknown): ConsoleOptions | undefined {
-  if (value === undefined || value === false) return undefined
-  if (value === true) return {}
+  const word = typeof value === 'string' ? value.trim() : ''
+  if (value === undefined || value === false || /^(?:false|no|off|0)$/i.test(word)) return undefined
+  if (value === true || /^(?:true|yes|on|1)$/i.test(word)) return {}
   if (typeof value === 'string') return { path: value }
   throw new RollcallError(
     'ROLLCALL_INVALID_OPTION',
@@ -148,8 +186,5 @@ function consoleOptionsOf(value: unknown): ConsoleOptions | undefined {
   )
 }
 
-const withoutUndefined = (options: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> =>
+const withoutUndefined = (options: Options): Options =>
   Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))
-
-const fileError = (path: string, rule: string, cause?: unknown): RollcallError =>
-  new RollcallError('ROLLCALL_CONFIG_FILE', `The file ${printValue(path)} ${rule}`, { cause })

@@ -25,8 +25,10 @@ export async function runAgent(
 ): Promise<void> {
   const signal = firstSignal(['SIGTERM', 'SIGINT'])
   try {
-    const config = await readAgentConfig(flags, process.env)
+    const warnings: string[] = []
+    const config = await readAgentConfig(flags, process.env, (message) => warnings.push(message))
     const log = new AgentLog(errors, printer.json, config.logLevel)
+    for (const message of warnings) log.warn(message)
     const created = createRegistry({ ...config.registry, logger: log.forRegistry })
     const registry = await Promise.race([created, signal.received])
     // With `joinTimeoutMs`, the node may wait for long. It has no services yet, so the process can end at once.

@@ -4,7 +4,7 @@ import { RollcallError } from '../../errors.ts'
 import type { ProxiedRequest, ServiceProxy } from '../../proxy/proxy.ts'
 import type { ProxyRoute } from '../../proxy/route-table.ts'
 import type { Registry } from '../../registry/registry.ts'
-import { readJson, type Role } from './agent-config.ts'
+import type { Role } from './agent-config.ts'
 import type { AgentLog } from './agent-log.ts'
 
 export interface RunningRole {
@@ -45,9 +45,12 @@ async function startProxy(
       'ROLLCALL_INVALID_OPTION',
       'the proxy needs --routes, or proxy.routes in the config file',
     )
+  const { readJsonFile } = await import('../../settings/json-file.ts')
   // The proxy checks them.
-  const readRoutes = async () =>
-    (typeof routes === 'string' ? await readJson(routes) : routes) as readonly ProxyRoute[]
+  const readRoutes = () =>
+    (typeof routes === 'string'
+      ? readJsonFile(routes, (message) => log.warn(message))
+      : routes) as readonly ProxyRoute[]
   const { serveProxy } = await import('../../proxy/proxy.ts').catch((cause: unknown) => {
     if (codeOf(cause) !== 'ERR_MODULE_NOT_FOUND') throw cause
     throw new RollcallError(
@@ -56,22 +59,21 @@ async function startProxy(
       { cause },
     )
   })
-  const proxy = await serveProxy(registry, { ...options, routes: await readRoutes() })
+  const proxy = await serveProxy(registry, { ...options, routes: readRoutes() })
   proxy.on('request', requestLogger(log))
   await addMetrics(proxy, registry)
-  const reload = async (): Promise<void> => {
+  const reload = (): void => {
     try {
-      proxy.setRoutes(await readRoutes())
+      proxy.setRoutes(readRoutes())
       log.info('The routes were read again')
     } catch (error) {
       log.warn(`The routes stay as they were: ${(error as Error).message}`, { code: codeOf(error) })
     }
   }
-  const onSignal = (): void => void reload()
-  process.on('SIGHUP', onSignal)
+  process.on('SIGHUP', reload)
   return {
     places: { proxy: proxy.url },
-    stop: () => proxy.close().finally(() => process.off('SIGHUP', onSignal)),
+    stop: () => proxy.close().finally(() => process.off('SIGHUP', reload)),
   }
 }
 

@@ -1,8 +1,10 @@
 import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
 import { RollcallError } from '../../errors.ts'
+import type { Warn } from '../../settings/text-file.ts'
+import { readTokenFile, readTokenVariable } from '../../settings/tokens.ts'
+import { unquote } from '../../settings/values.ts'
 import { argumentError } from '../../tracker/validation.ts'
-import { readSecret } from '../agent/agent-config.ts'
 import { UsageError } from '../exit.ts'
 import { noRouteError } from './routes.ts'
 
@@ -29,6 +31,12 @@ interface Flags {
 const DEFAULT_TIMEOUT_MS = 30_000
 const MAX_TIMEOUT_MS = 3_600_000
 
+/** Wider than the tokens of a node, because a proxy in front of it may check the token. */
+const HEADER_SYNTAX = { pattern: /^[!-~]+$/, rule: 'must consist of visible ASCII characters' }
+
+/** From the fewest rights to the most. A read sends the first one that is set. */
+const TOKEN_VARIABLES = ['ROLLCALL_READ_TOKEN', 'ROLLCALL_TOKEN', 'ROLLCALL_ADMIN_TOKEN']
+
 /** Adds the flags for HTTP to the program, and to each command that can ask a console. */
 export function addRemoteFlags(command: Command): void {
   if (command.parent === null || asksNode(command)) {
@@ -52,12 +60,9 @@ function readTimeout(text: string): number {
  * Returns the node that a parsed command must ask over HTTP, or undefined if it must not use HTTP. Flags have priority over
  * the environment.
  *
- * Rejects with a `UsageError`, `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_URL_NO_ROUTE` or `ROLLCALL_CONFIG_FILE`.
+ * Throws a `UsageError`, `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_URL_NO_ROUTE` or `ROLLCALL_CONFIG_FILE`.
  */
-export async function remoteNodeOf(
-  command: Command,
-  env: NodeJS.ProcessEnv,
-): Promise<RemoteNode | undefined> {
+export function remoteNodeOf(command: Command, env: NodeJS.ProcessEnv, warn: Warn): RemoteNode | undefined {
   if (!asksNode(command)) {
     const flags = command.parent?.optsWithGlobals<Flags>() ?? {}
     if (flags.url !== undefined) throw noRouteError(command.name())
@@ -68,19 +73,17 @@ export async function remoteNodeOf(
   if (flags.url !== undefined && flags.socket !== undefined) {
     throw new UsageError('give --url or --socket, not both')
   }
-  const { ROLLCALL_URL, ROLLCALL_READ_TOKEN, ROLLCALL_TOKEN, ROLLCALL_ADMIN_TOKEN } = env
-  const url = flags.url ?? (flags.socket === undefined ? ROLLCALL_URL || undefined : undefined)
+  const url =
+    flags.url ?? (flags.socket === undefined ? unquote(env['ROLLCALL_URL'] ?? '') || undefined : undefined)
   if (url === undefined) {
     checkLocal(flags)
     return undefined
   }
-  const inFile = await readSecret(flags.tokenFile)
+  const inFile = flags.tokenFile === undefined ? undefined : readTokenFile(flags.tokenFile, HEADER_SYNTAX)
   return {
     url: readUrl(url),
     timeoutMs: flags.httpTimeoutMs ?? DEFAULT_TIMEOUT_MS + (flags.timeoutMs ?? 0),
-    // A read sends the token with the fewest rights.
-    readToken: checkToken(inFile ?? (ROLLCALL_READ_TOKEN || ROLLCALL_TOKEN || ROLLCALL_ADMIN_TOKEN)),
-    adminToken: checkToken(inFile ?? ROLLCALL_ADMIN_TOKEN),
+    ...(inFile === undefined ? tokensOf(env, warn) : { readToken: inFile, adminToken: inFile }),
   }
 }
 
@@ -104,7 +107,11 @@ function readUrl(text: string): string {
   return new URL(text).href.replace(/\/+$/, '')
 }
 
-function checkToken(token: string | undefined): string | undefined {
-  if (token === undefined || /^[!-~]*$/.test(token)) return token || undefined
-  throw new RollcallError('ROLLCALL_INVALID_ARGUMENT', 'The token must consist of visible ASCII characters')
+function tokensOf(env: NodeJS.ProcessEnv, warn: Warn): Pick<RemoteNode, 'readToken' | 'adminToken'> {
+  const filled = TOKEN_VARIABLES.filter((name) => unquote(env[name] ?? '') !== '')
+  const empty = TOKEN_VARIABLES.find((name) => env[name] !== undefined && !filled.includes(name))
+  if (empty !== undefined) warn(`the variable ${empty} is empty, so it gives no token`)
+  const read = (name = ''): string | undefined =>
+    filled.includes(name) ? readTokenVariable(name, env[name] ?? '', HEADER_SYNTAX) : undefined
+  return { readToken: read(filled[0]), adminToken: read('ROLLCALL_ADMIN_TOKEN') }
 }

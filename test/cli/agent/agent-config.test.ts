@@ -16,10 +16,14 @@ const NO_FLAGS: AgentFlags = {
   http: {},
 }
 
+const KEY = '9f86d081884c7d659a2feaa0c55ad015'
+
 let folder = ''
+let warnings: string[] = []
 
 beforeEach(async () => {
   folder = await makeFolder()
+  warnings = []
 })
 
 async function createFile(name: string, content: unknown): Promise<string> {
@@ -29,7 +33,7 @@ async function createFile(name: string, content: unknown): Promise<string> {
 }
 
 const read = (flags: Partial<AgentFlags>, env: NodeJS.ProcessEnv = {}): Promise<AgentConfig> =>
-  readAgentConfig({ ...NO_FLAGS, ...flags }, env)
+  readAgentConfig({ ...NO_FLAGS, ...flags }, env, (message) => warnings.push(message))
 
 const errorWith = (code: string, message: string): unknown =>
   expect.objectContaining({ code, message: expect.stringContaining(message) as string })
@@ -82,19 +86,58 @@ test('the token file has priority over the environment, and the environment over
   expect(await tokens({ config, readTokenFile }, env)).toEqual(['e', 'f'])
 })
 
-test('the secret is the content of its file without the last line break', async () => {
-  const secretFile = await createFile('secret', ' sixteen bytes!! \n')
-  expect((await read({ secretFile })).registry).toEqual({ secret: ' sixteen bytes!! ' })
-  await writeFile(secretFile, 'the new secret\r\nthe old secret\r\n')
-  expect((await read({ secretFile })).registry).toEqual({ secret: ['the new secret', 'the old secret'] })
+test('variables have priority over the config file, and flags over variables', async () => {
+  const inFile = { name: 'c', zone: 'c', cluster: 'c', secret: 'c', fallbackSecret: 'c' }
+  const config = await createFile('config.json', inFile)
+  const env = { ROLLCALL_NAME: 'e', ROLLCALL_ZONE: 'e', ROLLCALL_CLUSTER: '', ROLLCALL_SECRET: KEY }
+  const { registry } = await read({ config, registry: { name: 'f', zone: undefined } }, env)
+  expect(registry).toEqual({ name: 'f', zone: 'e', cluster: 'c', secret: KEY })
+})
+
+test('a variable that is not needed cannot stop the start', async () => {
+  const secretFile = await createFile('secret', `${KEY}\n`)
+  const env = { ROLLCALL_SECRET: 'short', ROLLCALL_PROFILE: 'fast', ROLLCALL_TOKEN: '' }
+  const role = { name: 'proxy', options: {} } as const
+  const { registry } = await read({ secretFile, role, registry: { profile: 'lan' } }, env)
+  expect([registry, warnings]).toEqual([{ secret: KEY, profile: 'lan' }, []])
+})
+
+test('an empty secret gives a warning, and an empty token an error', async () => {
+  expect((await read({}, { ROLLCALL_SECRET: '' })).registry).toEqual({})
+  expect(warnings).toEqual([expect.stringContaining('ROLLCALL_SECRET is empty, so this node has no secret')])
+  await expect(read({}, { ROLLCALL_READ_TOKEN: '' })).rejects.toThrow('ROLLCALL_READ_TOKEN must not be empty')
+})
+
+test.each([
+  ['latin1', { fallbackSecret: `\uFFFD${KEY}` }],
+  ['utf8', {}],
+] as const)('a secret in a config file in %s has the fallback %j', async (encoding, fallback) => {
+  const config = join(folder, 'config.json')
+  await writeFile(config, JSON.stringify({ secret: `ü${KEY}` }), encoding)
+  expect((await read({ config })).registry).toEqual({ secret: `ü${KEY}`, ...fallback })
+})
+
+test('a list in the config file can be a text with commas', async () => {
+  const config = await createFile('config.json', { join: 'a:1, b:2', administrators: 'x,y', name: 'a,b' })
+  expect((await read({ config })).registry).toEqual({
+    join: ['a:1', 'b:2'],
+    administrators: ['x', 'y'],
+    name: 'a,b',
+  })
 })
 
 test.each([
   [true, {}],
   [false, undefined],
+  ['false', undefined],
+  ['No', undefined],
+  ['0', undefined],
+  ['true', {}],
+  ['./false', { path: './false' }],
   ['c.sock', { path: 'c.sock' }],
 ])('the option console can be %j', async (value, options) => {
   expect((await read({ config: await createFile('c.json', { console: value }) })).console).toEqual(options)
+  if (value !== false) expect((await read({ console: value })).console).toEqual(options)
 })
 
 describe('invalid files and options are rejected', () => {

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
 import { createRegistry } from '../../../src/create.ts'
+import { CLUSTER } from '../../cluster-name.ts'
 import { makeFolder } from '../../console/fixtures.ts'
 import { spawnCommand, withoutPackage } from '../../console/processes.ts'
 import { startSidecar, TOKEN } from '../sidecar.ts'
@@ -93,6 +94,23 @@ test('with an unreachable seed, the agent is ready, and logs why it has met no o
   const { ready, errors } = await startSidecar(['--join', '127.0.0.1:1'])
   expect(JSON.stringify(ready)).not.toContain('127.0.0.1:1"')
   await waitFor(() => expect(errors()).toMatch(/"no other node yet: 127\.0\.0\.1:1: [^"]*refused/i))
+})
+
+test('the agent takes its name and its secret from variables', async () => {
+  const secret = 'the secret of the variable'
+  const { ready } = await startSidecar([], {
+    ROLLCALL_NAME: 'side',
+    ROLLCALL_CLUSTER: CLUSTER,
+    ROLLCALL_SECRET: secret,
+  })
+  const member = await createRegistry({
+    cluster: CLUSTER,
+    secret,
+    join: ready.addresses,
+    joinTimeoutMs: 30_000,
+  })
+  onTestFinished(() => member.close())
+  await waitFor(() => expect(member.nodes().map(({ name }) => name)).toContain('side'))
 })
 
 test('the agent serves its metrics, and requires the read token for them', async () => {

@@ -14,7 +14,7 @@ import { promRegistryOf } from '../../../src/console/server/metrics-text.ts'
 import { httpHandler } from '../../../src/http/handler.ts'
 import type { HttpServerOptions } from '../../../src/http/options.ts'
 import { serveHttp } from '../../../src/http/server.ts'
-import { makeCertificate } from '../../certificate.ts'
+import { isOpensslMissing, makeCertificate } from '../../certificate.ts'
 import { makeFolder, startRegistry } from '../../console/fixtures.ts'
 import { spawnCommand } from '../../console/processes.ts'
 import { waitFor } from '../../wait-for.ts'
@@ -122,10 +122,12 @@ test('a stream may be silent for longer than the time-out', async () => {
   expect(run).toMatchObject({ code: EXIT.ok, out: expect.stringContaining('isolated') as unknown })
 })
 
-test('the wait for the doctor includes its own time-out', async () => {
+test('the wait for the doctor includes its own time-out', () => {
   const command = new Command('doctor').option('--socket <path>').option('--timeout-ms <ms>', '', Number)
   command.parse(['--timeout-ms', '120000'], { from: 'user' })
-  expect(await remoteNodeOf(command, { ROLLCALL_URL: 'http://h' })).toMatchObject({ timeoutMs: 150_000 })
+  expect(remoteNodeOf(command, { ROLLCALL_URL: 'http://h' }, expect.unreachable)).toMatchObject({
+    timeoutMs: 150_000,
+  })
 })
 
 test('ROLLCALL_URL names the node, unless --socket does', async () => {
@@ -142,6 +144,16 @@ test('the token comes from the environment, or from a file that has priority', a
   expect(await runCommand(nodes)).toEqual(failure(EXIT.failed, 'ROLLCALL_HTTP_UNAUTHORIZED'))
   vi.stubEnv('ROLLCALL_TOKEN', TOKEN)
   expect((await runCommand(nodes)).code).toBe(EXIT.ok)
+  vi.stubEnv('ROLLCALL_TOKEN', `"${TOKEN}"\r\n`)
+  vi.stubEnv('ROLLCALL_READ_TOKEN', '')
+  expect(await runCommand(nodes)).toMatchObject({
+    code: EXIT.ok,
+    errors: 'rollcall: the variable ROLLCALL_READ_TOKEN is empty, so it gives no token\n',
+  })
+  vi.stubEnv('ROLLCALL_READ_TOKEN', 'two words')
+  expect(await runCommand(nodes)).toEqual(
+    failure(EXIT.usage, 'ROLLCALL_READ_TOKEN has a token with white space'),
+  )
   vi.stubEnv('ROLLCALL_READ_TOKEN', 'wrong')
   expect(await runCommand(nodes)).toEqual(failure(EXIT.failed, 'The bearer token is wrong'))
   const file = join(await makeFolder(), 'token')
@@ -189,14 +201,17 @@ describe('a server that is not rollcall', () => {
   })
 })
 
-test('over https, the command asks only a server whose certificate it trusts', async () => {
-  const { folder, cert, key } = await makeCertificate()
-  const { registry } = await open()
-  const server = createSecureServer({ cert, key }, httpHandler(registry)).listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  onTestFinished(() => server.close().closeAllConnections())
-  const args = ['services', '--url', `https://127.0.0.1:${(server.address() as AddressInfo).port}`]
-  expect((await runCommand(args)).errors).toMatch(/certificate.*ROLLCALL_URL_UNREACHABLE/)
-  const trusting = spawnCommand(args, { NODE_EXTRA_CA_CERTS: join(folder, 'ca.pem') })
-  await waitFor(() => expect(trusting.out()).toContain('Orders'))
-})
+test.skipIf(isOpensslMissing('skipping the test of the command over https'))(
+  'over https, the command asks only a server whose certificate it trusts',
+  async () => {
+    const { folder, cert, key } = await makeCertificate()
+    const { registry } = await open()
+    const server = createSecureServer({ cert, key }, httpHandler(registry)).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    onTestFinished(() => server.close().closeAllConnections())
+    const args = ['services', '--url', `https://127.0.0.1:${(server.address() as AddressInfo).port}`]
+    expect((await runCommand(args)).errors).toMatch(/certificate.*ROLLCALL_URL_UNREACHABLE/)
+    const trusting = spawnCommand(args, { NODE_EXTRA_CA_CERTS: join(folder, 'ca.pem') })
+    await waitFor(() => expect(trusting.out()).toContain('Orders'))
+  },
+)

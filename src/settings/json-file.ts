@@ -1,0 +1,69 @@
+import { parse, type ValueNode } from '@humanwhocodes/momoa'
+import { printValue } from '../tracker/validation.ts'
+import { fileSource, readText, sourceError, splitLines, type Source, type Warn } from './text-file.ts'
+
+/** A string, or something outside of strings that JSON does not have: `Infinity`, or a space of another kind. */
+const NOT_JSON = /"(?:[^"\\\n]|\\.)*"|\bInfinity\b|[^\S\r\n\t ]|[\u200B\u2060]/g
+
+const WHOLE_STRING = /"(?:[ !#-[\]-\uFFFF]|\\.)*"/g
+
+/** The options that are numbers. Templates and strict JSON write them as texts: "8080", "Infinity". */
+const NUMERIC = /^port$|^max[A-Z]|[a-z](?:Ms|PerSecond|Errors)$/
+
+/** Common faults, by the text of their line. */
+const CAUSES: readonly (readonly [RegExp, string])[] = [
+  [/\\(?!["\\/bfnrt]|u[\da-f]{4})/i, 'write each \\ as \\\\, or use /'],
+  [/(?:^|[\s,{[])(?:\/\/|\/\*|#)/, 'JSON has no comments'],
+  [/[“”‘’]|(?:^|[\s:,{[])'/, 'names and texts need straight double quotes'],
+  [/^\s*```/, 'remove the lines with ```'],
+  [/:\s*(?:NaN|None|True|False|undefined)\b/, 'a value must be a text, a number, true, false or null'],
+  [/,\s*[}\]]|^\s*[}\]]/, 'look for a comma after the last item, or a wrong bracket'],
+]
+
+/**
+ * Reads JSON, in which a number can also be `Infinity`. Warns of a name that an object has twice.
+ *
+ * Throws `ROLLCALL_CONFIG_FILE`. Not with the error of `JSON.parse`, which has no line, and quotes the text.
+ */
+export function readJsonFile(path: string, warn: Warn): unknown {
+  const source = fileSource(path)
+  const text = splitLines(readText(path, warn))
+    .join('\n')
+    .replaceAll(NOT_JSON, (found) => (found === 'Infinity' ? '1e999999' : found.length === 1 ? ' ' : found))
+  if (text.trim() === '') throw sourceError(source, 'must contain valid JSON, but is empty')
+  // The parser accepts tabs and line breaks in a string, so it would find no fault, or one in a later line.
+  const open = text.split('\n').findIndex((line) => line.replaceAll(WHOLE_STRING, '').includes('"'))
+  if (open >= 0)
+    throw sourceError(source, 'must contain valid JSON: a text has a tab, or lacks its last quote', open + 1)
+  warnOfRepeats(parseTree(text, source), source, warn)
+  return JSON.parse(text, (name, value: unknown) =>
+    typeof value === 'string' && NUMERIC.test(name) && /^(?:Infinity|\d+)$/.test(value)
+      ? Number(value)
+      : value,
+  )
+}
+
+function parseTree(text: string, source: Source): ValueNode {
+  try {
+    return parse(text).body
+  } catch (error) {
+    const { line = 1, column = 1 } = error as { readonly line?: number; readonly column?: number }
+    const written = text.split('\n')[line - 1] ?? ''
+    const [, cause = 'look for a missing comma, quote or bracket'] =
+      CAUSES.find(([pattern]) => pattern.test(written.replaceAll('\\\\', ''))) ?? []
+    throw sourceError(source, `must contain valid JSON, but fails at column ${column}: ${cause}`, line)
+  }
+}
+
+function warnOfRepeats(node: ValueNode, source: Source, warn: Warn): void {
+  if (node.type === 'Array') for (const { value } of node.elements) warnOfRepeats(value, source, warn)
+  if (node.type !== 'Object') return
+  const names = new Set<string>()
+  for (const { name, value } of node.members) {
+    const text = name.type === 'String' ? name.value : name.name
+    if (names.has(text))
+      warn(`${source.place(name.loc.start.line)} has ${printValue(text)} again. Only the last value counts`)
+    names.add(text)
+    warnOfRepeats(value, source, warn)
+  }
+}

@@ -1,0 +1,33 @@
+import { fileSource, readText, sourceError, splitLines, variableSource, type Source } from './text-file.ts'
+import { trim, valueLines } from './values.ts'
+
+/** What a token may look like. */
+export interface TokenSyntax {
+  readonly pattern: RegExp
+  readonly rule: string
+}
+
+/** Reads a file with one token. Throws `ROLLCALL_CONFIG_FILE`, or `ROLLCALL_INVALID_ARGUMENT` for a malformed token. */
+export function readTokenFile(path: string, syntax: TokenSyntax): string {
+  // A token is ASCII, so the encoding matters only in comments.
+  const text = readText(path, () => undefined)
+  return findToken(text, fileSource(path), syntax)
+}
+
+/** Throws `ROLLCALL_INVALID_ARGUMENT`. */
+export const readTokenVariable = (name: string, text: string, syntax: TokenSyntax): string =>
+  findToken(text, asArgument(variableSource(name)), syntax)
+
+/** The code that `serveHttp` has for a token. */
+const asArgument = (source: Source): Source => ({ ...source, code: 'ROLLCALL_INVALID_ARGUMENT' })
+
+function findToken(text: string, source: Source, { pattern, rule }: TokenSyntax): string {
+  const [first, second] = valueLines(splitLines(text)).filter((line) => !line.text.startsWith('#'))
+  if (first === undefined && trim(text) !== '') throw sourceError(source, 'has only comments, and no token')
+  if (first === undefined || first.value === '') throw sourceError(source, 'must not be empty')
+  if (second !== undefined) throw sourceError(source, 'has a second token: it must have one', second.number)
+  const token = first.value.replace(/^Bearer +/i, '')
+  if (pattern.test(token)) return token
+  const fault = /\s/.test(token) ? 'a token with white space' : 'a malformed token'
+  throw sourceError(asArgument(source), `has ${fault}: it ${rule}`, first.number)
+}

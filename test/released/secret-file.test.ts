@@ -1,0 +1,64 @@
+import { join } from 'node:path'
+import { expect } from 'vitest'
+import type { Ready } from '../cli/sidecar.ts'
+import { CLUSTER } from '../cluster-name.ts'
+import { COMMAND, start } from '../console/processes.ts'
+import { fileWith } from '../settings/files.ts'
+import { testWithRelease } from './release.ts'
+
+const KEY = '9f86d081884c7d659a2feaa0c55ad015'
+const COMMENT = '# rollcall cluster secret'
+
+const commandOf = (project: string): string[] => [join(project, 'node_modules/rollcall/dist/cli/main.js')]
+
+async function startAgent(command: readonly string[], content: string | Buffer, seed?: Ready) {
+  const flags = ['--json', '--http-port', '0', '--cluster', CLUSTER, '--secret-file', fileWith(content)]
+  const joining = seed?.addresses.flatMap((address) => ['--join', address]) ?? []
+  const run = start(process.execPath, [...command, 'agent', ...flags, ...joining])
+  await expect.poll(run.out).toContain('\n')
+  return { ...(JSON.parse(run.out()) as Ready), log: run.errors, kill: () => run.child.kill('SIGKILL') }
+}
+
+/** Waits until the first node sees the second one. */
+const sees = ({ url }: Ready, { node }: Ready): Promise<void> =>
+  expect
+    .poll(async () => (await fetch(`${url}/v1/nodes`)).json())
+    .toMatchObject({
+      nodes: expect.arrayContaining([expect.objectContaining({ id: node, status: 'up' })]) as unknown,
+    })
+
+for (const [form, content] of [
+  ['a byte order mark, quotes and a space', `\uFEFF"${KEY}" \r\n${COMMENT}\r\n`],
+  ['UTF-16', Buffer.from(`\uFEFF${KEY}`, 'utf16le')],
+] as const) {
+  testWithRelease(
+    `released and new agents with a secret file with ${form} dial each other`,
+    async (project) => {
+      const first = await startAgent(commandOf(project), content)
+      const upgraded = await startAgent(COMMAND, content, first)
+      await sees(first, upgraded)
+      // Otherwise the next nodes could meet through it.
+      first.kill()
+      const old = await startAgent(commandOf(project), content, upgraded)
+      await sees(old, upgraded)
+      old.kill()
+      await sees(await startAgent(commandOf(project), KEY, upgraded), upgraded)
+    },
+  )
+}
+
+testWithRelease(
+  'a new agent joins a released one whose file begins with a comment, and refuses the comment',
+  async (project) => {
+    const content = `${COMMENT}\n${KEY} \n`
+    const old = await startAgent(commandOf(project), content)
+    const upgraded = await startAgent(COMMAND, content, old)
+    await sees(old, upgraded)
+    await sees(upgraded, old)
+    expect(upgraded.log()).toContain('line 1, is no secret, but older agents dial with it')
+
+    const alone = await startAgent(COMMAND, content)
+    await startAgent(commandOf(project), COMMENT, alone)
+    await expect.poll(alone.log).toContain('the peer has another secret')
+  },
+)

@@ -1,0 +1,69 @@
+import { inspect } from 'node:util'
+import { expect, test } from 'vitest'
+import { readJsonFile } from '../../src/settings/json-file.ts'
+import { fileWith, SAVED_FORMS } from './files.ts'
+
+const CONFIG = { zone: 'Zürich\u00A01 – Süd', name: 'say "Infinity"', join: ['a:1'], stateFile: 'C:\\state' }
+const TEXT = JSON.stringify(CONFIG, null, 2)
+
+function read(content: string | Uint8Array): [unknown, ...string[]] {
+  const warnings: string[] = []
+  return [readJsonFile(fileWith(content), (message) => warnings.push(message)), ...warnings]
+}
+
+test.each(SAVED_FORMS)('JSON can be saved %s', (_, save) => {
+  expect(read(save(TEXT))).toEqual([CONFIG])
+})
+
+test('Windows-1252 is read, with a warning', () => {
+  expect(read(Buffer.from(TEXT.replace('–', '\u0096'), 'latin1'))).toEqual([
+    CONFIG,
+    expect.stringContaining('line 2, is not UTF-8, and is read as Windows-1252'),
+  ])
+})
+
+test.each(['Infinity', '"Infinity"', '1e999'])('a limit can be %s', (text) => {
+  const limits = ['requestsPerSecond', 'maxStreamsPerAddress', 'outlierErrors']
+  for (const name of limits)
+    expect(read(`{"${name}":${text},"name":"Infinity"}`)).toEqual([{ [name]: Infinity, name: 'Infinity' }])
+})
+
+test('a whole number can be a text', () => {
+  expect(read('{ "port": "8080", "heartbeatMs": "1.000", "zone": "1" }')).toEqual([
+    { port: 8080, heartbeatMs: '1.000', zone: '1' },
+  ])
+})
+
+test('a name that an object has twice gives a warning', () => {
+  expect(read('[{ "join": "a:1",\n"join": "b:2" }, { "join": "c:3" }]')).toEqual([
+    [{ join: 'b:2' }, { join: 'c:3' }],
+    expect.stringContaining('line 2, has "join" again'),
+  ])
+})
+
+test.each([
+  ['"secret": hunter2hunter2', 3, 'missing comma, quote'],
+  ['"secret": "hunter2" "zone": "a"', 3, 'missing comma, quote'],
+  ['"secret": "https://hunter2" x', 3, 'missing comma, quote'],
+  [`"secret": 'hunter2'`, 3, 'straight double quotes'],
+  ['"secret": “hunter2”', 3, 'straight double quotes'],
+  ['"secret": "hunter2" // ours', 3, 'JSON has no comments'],
+  ['"secret": "hunter2", "page": False', 3, 'true, false or null'],
+  ['```', 3, 'remove the lines with ```'],
+  ['"secret": "hunter2",', 4, 'a comma after the last item'],
+  [String.raw`"secret": "hunter2", "stateFile": "C:\data"`, 3, String.raw`write each \ as \\`],
+  ['"secret": "hunter2\t"', 3, 'has a tab'],
+  ['"secret": "hunter2,\n"zone": "a"', 3, 'last quote'],
+])('%j is refused with the line and the cause, and without the text', (fault, line, cause) => {
+  const path = fileWith(`{\r\n"name": "a",\r\n${fault}\r\n}`)
+  let error: unknown
+  try {
+    readJsonFile(path, expect.unreachable)
+  } catch (caught) {
+    error = caught
+  }
+  expect(error).toMatchObject({ code: 'ROLLCALL_CONFIG_FILE' })
+  expect(String(error)).toContain(`The file "${path}", line ${line}, must contain valid JSON`)
+  expect(String(error)).toContain(cause)
+  expect(inspect(error)).not.toContain('hunter')
+})
