@@ -4,6 +4,7 @@ import { readMoment } from '../console/moment.ts'
 import type { CommandName } from '../console/server/remote-commands.ts'
 import type { LookupOptions } from '../registry/lookup/types.ts'
 import { systemClock } from '../tracker/time/system.ts'
+import { eachValue } from './flags.ts'
 import type { ConsoleQuery } from './query-console.ts'
 
 /** Adds a command. `details` are further lines of its help text. */
@@ -19,7 +20,7 @@ const MOMENT = 'A time is 13:02 (local), 13:02:30Z (UTC), 5m (ago), or 2026-01-3
 /** Adds the commands that query the console of a process. */
 export function addQueryCommands(define: DefineCommand, sendQuery: SendQuery): void {
   const services = define('services [name]', 'list the instances of all services, or of one')
-  services.option('--node <node>', 'only instances on this node, by id or name')
+  services.option('--node <node>', 'only instances on this node, by id or name; repeatable', eachValue)
   queryOnRun(services, ['name'], sendQuery)
 
   queryOnRun(define('nodes', 'list all nodes that the process knows'), [], sendQuery)
@@ -94,7 +95,7 @@ export function addQueryCommands(define: DefineCommand, sendQuery: SendQuery): v
 interface Flags extends Pick<LookupOptions, 'zone' | 'state' | 'function' | 'capability'> {
   readonly socket?: string
   readonly count?: number
-  readonly node?: string
+  readonly node?: readonly string[]
   readonly at?: number
   readonly since?: number
   readonly limit?: number

@@ -2,12 +2,13 @@ import { InvalidArgumentError, type Command } from 'commander'
 import type { LeverKind } from '../registry/levers/types.ts'
 import { withConsoleFlags, type DefineCommand, type SendQuery } from './commands.ts'
 import { UsageError } from './exit.ts'
+import { eachValue } from './flags.ts'
 
 type Flags = Readonly<Record<string, unknown>> & { readonly socket?: string }
 
-const SERVICE = ['--service <name>', 'name of the service'] as const
+const SERVICE = ['--service <name>', 'name of the service', eachValue] as const
 
-/** The summary and the flags of each kind. A flag has the name of its field in the spec. */
+/** The summary and the flags of each kind. A flag has the name of its field in the spec. Each value of `eachValue` gets a lever. */
 const KINDS: Readonly<
   Record<LeverKind, readonly [summary: string, addFlags: (command: Command) => Command]>
 > = {
@@ -17,16 +18,16 @@ const KINDS: Readonly<
     (command) =>
       command
         .requiredOption(...SERVICE)
-        .option('--probe <probe>', 'such as readiness or liveness. Default: all'),
+        .option('--probe <probe>', 'such as readiness or liveness. Default: all', eachValue),
   ],
   'out-of-service': [
     'make the instances unready that match all flags',
     (command) =>
       command
         .option(...SERVICE)
-        .option('--version <version>', 'one exact version of the service')
-        .option('--node <node>', 'id or name of a node')
-        .option('--instance <id>', 'id of an instance'),
+        .option('--version <version>', 'one exact version of the service', eachValue)
+        .option('--node <node>', 'id or name of a node', eachValue)
+        .option('--instance <id>', 'id of an instance', eachValue),
   ],
   'add-instance': [
     'add an instance by hand',
@@ -34,16 +35,16 @@ const KINDS: Readonly<
       command
         .requiredOption(...SERVICE)
         .requiredOption('--version <version>', 'its version')
-        .requiredOption('--address <address>', 'a URL, or host:port')
+        .requiredOption('--address <address>', 'a URL, or host:port', eachValue)
         .option('--zone <zone>', 'its zone'),
   ],
   shift: [
     'give a version or a zone a share of the lookups',
     (command) =>
       command
-        .option('--service <name>', 'name of the service. Default: all')
-        .option('--version <version>', 'one exact version of the service')
-        .option('--zone <zone>', 'a zone, in place of a version')
+        .option('--service <name>', 'name of the service. Default: all', eachValue)
+        .option('--version <version>', 'one exact version of the service', eachValue)
+        .option('--zone <zone>', 'a zone, in place of a version', eachValue)
         .requiredOption('--percent <n>', 'its share, from 0 to 100', readNumber),
   ],
   'limit-removal': [
@@ -71,7 +72,7 @@ export function addLeverCommands(define: DefineCommand, sendQuery: SendQuery): v
   const lever = define(
     'lever',
     'pull or release a lever in an incident',
-    'Each lever ends by itself. See docs/levers.md.',
+    'Each lever ends by itself. --node a,b pulls one for each. See docs/levers.md.',
   )
   const defineKind = (usage: string, summary: string): Command =>
     lever
@@ -88,8 +89,8 @@ export function addLeverCommands(define: DefineCommand, sendQuery: SendQuery): v
       sendQuery({ command: 'pull', args: { spec: specOf(kind, flags) } }, flags.socket),
     )
   }
-  withConsoleFlags(defineKind('release <id>', 'end a lever before its time')).action(
-    (id: string, { socket }: Flags) => sendQuery({ command: 'release', args: { id } }, socket),
+  withConsoleFlags(defineKind('release <id...>', 'end levers before their time')).action(
+    (ids: readonly string[], { socket }: Flags) => sendQuery({ command: 'release', args: { ids } }, socket),
   )
   lever
     .allowExcessArguments()

@@ -3,6 +3,7 @@ import { LIBRARY_VERSION } from '../version.ts'
 import { addAgents } from './agent/agent-command.ts'
 import type { AgentFlags } from './agent/agent-config.ts'
 import type { ConsoleQuery } from './query-console.ts'
+import { refuseRepeatedFlags } from './flags.ts'
 import { formatExitCodes, formatHelp } from './help.ts'
 import { addLeverCommands } from './lever-commands.ts'
 import { addQueryCommands } from './commands.ts'
@@ -59,5 +60,6 @@ export function buildProgram(actions: CommandActions): Command {
     .addArgument(new Argument('<shell>').choices(SHELLS))
     .action((shell: Shell) => program.configureOutput().writeOut?.(completionScript(program, shell)))
   addRemoteFlags(program)
+  refuseRepeatedFlags(program)
   return program
 }

@@ -22,6 +22,8 @@ import { printEvent } from './event-line.ts'
 import { EXIT } from './exit.ts'
 import type { Exit } from './exit.ts'
 import type { Printer } from './printer.ts'
+import { pullLevers, releaseLevers } from './pull-levers.ts'
+import { splitTargets, valuesOf, type CallNode } from './targets.ts'
 import { firstSignal } from '../signals.ts'
 
 /** A command for a console. */
@@ -35,13 +37,6 @@ export interface ConsoleQuery {
   /** `watch`, `events` and `doctor --watch` end after this many values. Default: no limit. */
   readonly count?: number | undefined
 }
-
-/** Runs a command in a node, over its console or over HTTP, and yields each value of the result. */
-export type CallNode = (
-  command: CommandName,
-  args: ConsoleQuery['args'],
-  signal?: AbortSignal,
-) => AsyncIterable<unknown>
 
 type Node = ReturnType<Registry['nodes']>[number]
 
@@ -57,12 +52,12 @@ export async function queryConsole(call: CallNode, query: ConsoleQuery, printer:
     const { watch = query.count !== undefined, count = Infinity } = query
     return await (watch ? watchDoctor(examine, count, printer) : runDoctor(examine, printer))
   }
-  const values: unknown[] = []
-  for await (const value of call(command, args)) values.push(value)
+  if (command === 'pull') return await pullLevers(call, args['spec'] as ConsoleQuery['args'], printer)
+  if (command === 'release') return await releaseLevers(call, args['ids'] as readonly string[], printer)
+  if (command === 'services') return await printList(await listServices(call, args), printServices, printer)
+  const values = await valuesOf(call, command, args)
   const [first] = values
   switch (command) {
-    case 'services':
-      return await printList(values as Instance[], printServices, printer)
     case 'nodes':
       return await printList(values as Node[], printNodes, printer)
     case 'explain':
@@ -76,18 +71,22 @@ export async function queryConsole(call: CallNode, query: ConsoleQuery, printer:
     case 'levers':
       if (query.all === true) return await printAllLevers(call, values as Lever[], printer)
       return await printList(values as Lever[], printLevers, printer)
-    case 'pull':
-    case 'release':
-      if (printer.json) await printer.writeJson(first)
-      else await printer.writeTable(printLevers([first as Lever], printer.width))
-      if (command === 'release' && !printer.json) await printer.write('released\n')
-      return EXIT.ok
     case 'lookup':
       return await printResult(first as LookupResult, printer)
     case 'metrics':
       await (printer.json ? printer.writeJson(first) : printer.write(first as string))
       return EXIT.ok
   }
+}
+
+/** Asks once for each value of `--node`. */
+async function listServices(call: CallNode, { name, node }: ConsoleQuery['args']): Promise<Instance[]> {
+  const nodes = node === undefined ? [undefined] : await splitTargets(call, 'node', node as readonly string[])
+  const lists = await Promise.all(
+    nodes.map((each) => valuesOf<Instance>(call, 'services', { name, node: each })),
+  )
+  // The id and the name of one node give the same instances.
+  return [...new Map(lists.flat().map((instance) => [instance.id, instance])).values()]
 }
 
 /** Prints each value as it arrives, until `count` is reached or the user presses Ctrl-C. */

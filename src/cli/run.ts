@@ -5,7 +5,7 @@ import { call } from '../console/client/call.ts'
 import { hasListener, listSockets } from '../console/socket-file.ts'
 import { RollcallError } from '../errors.ts'
 import { queryConsole } from './query-console.ts'
-import type { CallNode } from './query-console.ts'
+import type { CallNode } from './targets.ts'
 import { remoteNodeOf } from './remote/remote-node.ts'
 import type { RemoteNode } from './remote/remote-node.ts'
 import { EXIT, exitOf, UsageError } from './exit.ts'
@@ -38,8 +38,8 @@ export async function run(args: readonly string[], streams: Streams): Promise<Ex
       }
     },
   })
-  program.hook('preAction', async (_program, command) => {
-    remote = await remoteNodeOf(command, process.env)
+  program.hook('preAction', (_program, command) => {
+    remote = remoteNodeOf(command, process.env, (message) => printer.printWarning(message))
   })
   for (const each of [program, ...program.commands.flatMap((command) => [command, ...command.commands])]) {
     each.configureOutput({ writeOut: (text) => void streams.output.write(text), writeErr: () => undefined })

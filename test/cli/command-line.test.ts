@@ -1,5 +1,6 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { EXIT, EXIT_MEANINGS } from '../../src/cli/exit.ts'
+import { buildProgram } from '../../src/cli/program.ts'
 import { LIBRARY_VERSION } from '../../src/version.ts'
 import { runCommand } from './run-command.ts'
 
@@ -88,6 +89,11 @@ describe('an invalid command line gives exit code 2 and one line with the reason
     [['watch', 'X', '--count', '0'], 'It must be a whole number, at least 1.'],
     [['watch', 'X', '--count', '1.5'], 'It must be a whole number, at least 1.'],
     [['events', '--count', 'many'], 'It must be a whole number, at least 1.'],
+    [['lookup', 'X', '--zone', 'a', '--zone=b'], '--zone is given twice'],
+    [['--url', 'http://127.0.0.1:1', 'nodes', '--url', 'http://127.0.0.1:2'], '--url is given twice'],
+    [['agent', '--secret-file', 'a', '--secret-file', 'b'], '--secret-file is given twice'],
+    [['lever', 'freeze', '--reason', 'a', '--for', '1h', '--for', '2h'], '--for is given twice'],
+    [['agent', '--join', ''], 'It must not be empty.'],
     [['drain', '--grace-ms', '-1'], 'It must be a number of ms, at least 0.'],
     [['drain', '--settle-ms', ''], 'It must be a number of ms, at least 0.'],
   ])('%j', async (args, message) => {
@@ -107,4 +113,20 @@ describe('an invalid command line gives exit code 2 and one line with the reason
       },
     })
   })
+})
+
+test.each([
+  ['--join', 'join'],
+  ['--listen', 'listen'],
+  ['--advertise', 'advertise'],
+  ['--administrator', 'administrators'],
+])('%s of an agent takes repeats and commas', async (flag, option) => {
+  const runAgent = vi.fn<(flags: { readonly registry: object }) => Promise<void>>()
+  const program = buildProgram({
+    runAgent,
+    attach: () => expect.unreachable(),
+    queryConsole: () => expect.unreachable(),
+  })
+  await program.parseAsync(['agent', flag, 'a, b', '--name', 'n', flag, 'c', '--name', 'n'], { from: 'user' })
+  expect(runAgent.mock.lastCall?.[0].registry).toMatchObject({ [option]: ['a', 'b', 'c'], name: 'n' })
 })

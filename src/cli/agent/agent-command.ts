@@ -3,6 +3,7 @@ import type { AgentFlags } from './agent-config.ts'
 import { isLogLevel, LOG_LEVELS } from './agent-log.ts'
 import type { LogLevel } from './agent-log.ts'
 import type { DefineCommand } from '../commands.ts'
+import { eachItem } from '../flags.ts'
 
 type Options = Readonly<Record<string, unknown>>
 
@@ -76,9 +77,9 @@ function addNodeFlags(command: Command, run: Run, roleOf: RoleOf): void {
     .option('--cluster <name>', 'name of the cluster. Default rollcall')
     .option('--zone <zone>', 'zone of the node')
     .option('--profile <profile>', 'timing preset: default, local, lan or wan')
-    .option('--listen <address>', 'listen address. Default 127.0.0.1 and any free port')
-    .option('--advertise <address>', 'address for other nodes, if it is a different one')
-    .option('--join <address>', 'address of a node in the cluster; repeatable', append)
+    .option('--listen <address>', 'listen address. Default 127.0.0.1 and any free port', eachItem)
+    .option('--advertise <address>', 'address for other nodes, if it is a different one', eachItem)
+    .option('--join <address>', 'address of a node in the cluster; repeatable', eachItem)
     .option('--identity-file <file>', 'keeps the node id across restarts')
     .option('--state-file <file>', 'keeps the addresses of other nodes across restarts')
     .option('--secret-file <file>', 'file with the secret of the cluster, or one per line')
@@ -91,7 +92,7 @@ function addNodeFlags(command: Command, run: Run, roleOf: RoleOf): void {
     .option('--log-level <level>', 'debug, info, warn or error. Default info', readLevel)
     .option('--json', 'print the output, errors and log as JSON')
     // Not listed, so that the text fits into a terminal with 24 lines.
-    .addOption(new Option('--administrator <id>').argParser(append).hideHelp())
+    .addOption(new Option('--administrator <id>').argParser(eachItem).hideHelp())
     .addOption(new Option('--admin-token-file <file>').hideHelp())
     .addHelpOption(new Option('-h, --help').hideHelp())
   command.action(async () => {
@@ -115,8 +116,6 @@ function addNodeFlags(command: Command, run: Run, roleOf: RoleOf): void {
     })
   })
 }
-
-const append = (text: string, list: readonly string[] = []): readonly string[] => [...list, text]
 
 function readPort(text: string): number {
   const port = Number(text)

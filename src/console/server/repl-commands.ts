@@ -3,8 +3,9 @@ import type { Registry } from '../../registry/registry.ts'
 import type { Instance } from '../../registry/types.ts'
 import type { Explanation, LookupResult, LookupOptions } from '../../registry/lookup/types.ts'
 import type { WatchOptions } from '../../registry/watch/types.ts'
-import type { LeverSpec } from '../../registry/levers/types.ts'
-import { viewLever, viewLevers } from '../output/lever-views.ts'
+import { filterOf, isIdle } from '../../registry/levers/describe.ts'
+import type { Lever, LeverSpec } from '../../registry/levers/types.ts'
+import { printIdle, viewLever, viewLevers } from '../output/lever-views.ts'
 import { viewExamination } from '../output/examination.ts'
 import type { HistoryOptions, JournalRecord, PastLookup, WhyOptions } from '../../registry/journal/types.ts'
 import { systemClock } from '../../tracker/time/system.ts'
@@ -83,7 +84,7 @@ export class ReplCommands {
       watch: (name: string, requirement?: string, options?: WatchOptions): void =>
         this.#watch(name, requirement, options),
       levers: () => viewLevers(registry.levers.list(), output.width),
-      pull: (spec: LeverSpec) => viewLever(registry.levers.pull(spec), output.width),
+      pull: (spec: LeverSpec) => viewLever(this.#pull(spec), output.width),
       release: (id: string) => viewLever(registry.levers.release(id), output.width),
       examine: async (options?: ExamineOptions) => viewExamination(await registry.examine(options)),
       diagnostics: () => viewDiagnostics(registry.diagnostics()),
@@ -97,6 +98,14 @@ export class ReplCommands {
     for (const unsubscribe of this.#unsubscribes) unsubscribe()
     this.#unsubscribes.clear()
     return hadWatches
+  }
+
+  #pull(spec: LeverSpec): Lever {
+    const lever = this.#registry.levers.pull(spec)
+    const filter = filterOf(lever)
+    if (filter !== undefined && isIdle(lever, this.#registry.services(filter.name, { node: filter.node })))
+      this.#output.print(printIdle(lever))
+    return lever
   }
 
   #watch(name: string, requirement?: string, options?: WatchOptions): void {

@@ -31,6 +31,16 @@ export function viewOfLever(lever: Lever): ViewedLever {
   return { id, effect: describeLever(lever), reason, leftMs }
 }
 
+/** Where `registry.services` finds the instances that a lever can act on. Undefined: it needs none. */
+export const filterOf = (lever: Lever): { name: string | undefined; node: string | undefined } | undefined =>
+  lever.kind === 'freeze' || lever.kind === 'add-instance'
+    ? undefined
+    : { name: lever.service, node: lever.kind === 'out-of-service' ? lever.node : undefined }
+
+/** Whether a lever matches none of the instances of its filter. `limit-removal` marks only those that it holds back. */
+export const isIdle = ({ id, kind }: Lever, instances: readonly Instance[]): boolean =>
+  !instances.some(({ levers = [] }) => kind === 'limit-removal' || levers.some((mark) => mark.id === id))
+
 /** One sentence for each lever that acts on an instance, to append to an explanation. '' without levers. */
 export const describeLevers = ({ levers = [] }: Pick<Instance, 'levers'>): string =>
   levers.map((mark) => `. The lever ${mark.id} ${effectOf(mark)} (${mark.reason})`).join('')

@@ -54,7 +54,7 @@ test('--watch prints one line of JSON for each change, and ends with the last ex
 
 test('a wrong timeout is an error of usage', async () => {
   const { doctor } = await open()
-  const { code, errors } = await runCommand([...doctor, '--timeout-ms', '5'])
+  const { code, errors } = await runCommand([...doctor.slice(0, -2), '--timeout-ms', '5'])
   expect([code, errors]).toEqual([EXIT.usage, expect.stringContaining('from 1000 to 600000')])
 })
 

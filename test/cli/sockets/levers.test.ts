@@ -58,12 +58,93 @@ test.each([
   [`lever freeze --service A ${TERMS}`, EXIT.usage, "unknown option '--service'"],
   [`lever out-of-service ${TERMS}`, EXIT.usage, 'needs service, instance or node'],
   [`lever unfreeze ${TERMS}`, EXIT.usage, 'lever needs one of freeze, ignore-probe'],
+  [`lever out-of-service --service A --version 1.0.0,latest ${TERMS}`, EXIT.usage, 'version is "latest"'],
+  [`lever out-of-service --node a, ${TERMS}`, EXIT.usage, '"a," has an empty item'],
+  [`lever shift --zone a,b --percent 30 ${TERMS}`, EXIT.usage, 'only with --percent 0'],
   ['lever release 0000000a', EXIT.failed, 'ROLLCALL_LEVER_UNKNOWN'],
 ])('%s fails with one line', async (line, code, message) => {
   const { registry, run } = await open()
   const result = await run(line)
   expect([result.code, linesOf(result.errors)]).toEqual([code, [expect.stringContaining(message)]])
   expect(registry.levers.list()).toEqual([])
+})
+
+test.each([
+  ['out-of-service --service A --service B', ['C', 'D,E']],
+  ['out-of-service --service A,B --service A', ['C', 'D,E']],
+  ['out-of-service --service D,E', ['A', 'B', 'C']],
+  ['out-of-service --service A,C --version 1.0.0 --node billing-1', ['B', 'D,E']],
+])('lever %s leaves %j', async (line, left) => {
+  const { registry, run } = await open()
+  const names = ['A', 'B', 'C', 'D,E']
+  for (const name of names) registry.register({ name, version: '1.0.0' })
+  const ready = (): string[] => names.filter((name) => registry.lookup(name).ok)
+  const { code, out, errors } = await run(`lever ${line} ${TERMS} --json`)
+  expect([code, errors, ready()]).toEqual([EXIT.ok, '', left])
+  const ids = linesOf(out).map((each) => (JSON.parse(each) as Lever).id)
+  expect(ids).toHaveLength(names.length - left.length)
+  expect((await run(`lever release 0000000a ${ids.join()}`)).code).toBe(EXIT.failed)
+  expect(ready()).toEqual(names)
+})
+
+test.each([
+  ['add-instance --service A --version 1.0.0 --address h:1,h:2', 'address', ['h:1', 'h:2']],
+  ['add-instance --service A --version 1.0.0 --address http://h/a,b', 'address', ['http://h/a,b']],
+  ['shift --zone a --zone b --percent 0', 'zone', ['a', 'b']],
+  ['ignore-probe --service A --probe liveness,readiness', 'probe', ['liveness', 'readiness']],
+])('lever %s pulls one lever for each value', async (line, field, values) => {
+  const { registry, run } = await open()
+  await run(`lever ${line} ${TERMS}`)
+  expect(registry.levers.list()).toMatchObject(values.map((value) => ({ [field]: value })))
+})
+
+test.each([
+  ['out-of-service --node billing-1', 0],
+  ['out-of-service --node billing-1 --node web-4', 1],
+  ['out-of-service --service a', 1],
+  ['out-of-service --service A --version 2.0.0', 1],
+  ['ignore-probe --service A,B', 1],
+  ['shift --zone z --percent 5', 0],
+  ['shift --zone y --percent 5', 1],
+  ['limit-removal --service A,B --max-share 0.5 --window 1m', 1],
+  ['freeze', 0],
+])('lever %s warns of %i levers that match no instance', async (line, count) => {
+  const { registry, run } = await open()
+  registry.register({ name: 'A', version: '1.0.0', zone: 'z' })
+  const { code, errors } = await run(`lever ${line} ${TERMS}`)
+  expect([code, errors.split('matches no instance').length - 1]).toEqual([EXIT.ok, count])
+})
+
+test('the console says that a lever matches no instance', async () => {
+  const lines: string[] = []
+  const { globals } = new ReplCommands(await startRegistry(), {
+    width: 80,
+    print: (line) => lines.push(line),
+  })
+  const { pull } = globals as Record<'pull', (spec: unknown) => Lever>
+  pull({ kind: 'out-of-service', node: 'web-4', reason: 'test', forMs: 1_000, scope: 'node' })
+  expect(lines).toEqual([expect.stringContaining('matches no instance now: everything on web-4')])
+})
+
+test('a pipe gets whole tables, and a narrow terminal whole ids', async () => {
+  const registry = await startRegistry()
+  const { path } = await openConsole(registry, { path: join(await makeFolder(), 'c.sock') })
+  const name = 'payment-gateway-service'.repeat(5)
+  registry.register({ name, version: '1.0.0' })
+  const { id } = registry.levers.pull({ kind: 'freeze', reason: name, forMs: 60_000, scope: 'node' })
+  const print = async (args: string[], columns?: number): Promise<string> =>
+    (
+      await runCommand(
+        [...args, '--socket', path],
+        columns === undefined ? undefined : { columns, colours: false },
+      )
+    ).out
+  expect(await print(['levers'])).toContain(name)
+  expect(
+    (await print(['services', '--node', `web-4,billing-1,${registry.tracker.id}`])).split(name),
+  ).toHaveLength(2)
+  expect(await print(['levers'], 40)).toContain(id)
+  expect(await print(['nodes'], 40)).toContain(registry.tracker.id)
 })
 
 test('the console pulls, lists and releases, and escapes the reason', async () => {
