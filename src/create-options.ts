@@ -132,7 +132,7 @@ function checkJoinTimeout(
   if (value === undefined) return
   const isValid = Number.isInteger(value) && Number(value) >= 1 && Number(value) <= MAX_TIMER_MS
   checkOption(isValid, 'joinTimeoutMs', value, `must be a whole number from 1 to ${MAX_TIMER_MS}`)
-  if (transport !== undefined || (join !== undefined && join.length > 0)) return
+  if (transport !== undefined || [join ?? []].flat().length > 0) return
   throw new RollcallError(
     'ROLLCALL_INVALID_OPTION',
     'joinTimeoutMs needs join: set it to the addresses of other nodes, or leave joinTimeoutMs out',

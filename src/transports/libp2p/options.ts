@@ -17,6 +17,14 @@ import {
 import { Access, type AccessRules } from './stack/access.ts'
 import { isOccupied } from './storage/state-file.ts'
 
+/**
+ * Finds the addresses to join, for example in SRV records or in the API of a cloud. It is called again for as long as the
+ * node runs. `signal` aborts when the node stops waiting for the result.
+ */
+export type JoinFunction = (options: {
+  readonly signal: AbortSignal
+}) => string | readonly string[] | PromiseLike<string | readonly string[]>
+
 /** Options of every libp2p transport, for a node built by this package or by the caller. */
 export interface MeshOptions extends DeprecatedMeshOptions {
   /**
@@ -25,12 +33,15 @@ export interface MeshOptions extends DeprecatedMeshOptions {
    */
   readonly cluster?: string
   /**
-   * Addresses of some nodes of the cluster: `host:port`, `host:7400-7407`, a TCP multiaddr.
-   * A name means all its addresses, and this node dials some of them. It dials for as long as it runs, and
+   * Addresses of some nodes of the cluster: `host:port`, `host:7400-7407`, a TCP multiaddr, or a function that returns
+   * such addresses. A name means all its addresses, and this node dials some of them. It dials for as long as it runs, and
    * resolves names at every attempt. Give several, so that a node that starts alone finds the cluster while some of them are down.
    */
-  readonly join?: string | readonly string[]
-  /** Addresses that other nodes dial, in place of the listening addresses. Needed behind NAT or in a container. */
+  readonly join?: string | JoinFunction | readonly (string | JoinFunction)[]
+  /**
+   * Addresses that other nodes dial, in place of the listening addresses. Needed behind NAT or in a container. With a
+   * range of ports in `listen`, give the same range here: the node advertises the port that it took.
+   */
   readonly advertise?: string | readonly string[]
   /**
    * A file that stores the addresses of other nodes. After a restart the node finds its cluster even when no seed is
@@ -145,10 +156,14 @@ export const NODE_DEFAULTS = {
   maxHandshakesPerSecond: 50,
 } as const satisfies Partial<Libp2pTransportOptions>
 
+/** An entry of the option `join`. Reports use its `text`. */
+export type JoinEntry = JoinAddress | { readonly text: string; readonly find: JoinFunction }
+
 export interface ResolvedMesh {
   readonly cluster: string
-  readonly join: readonly JoinAddress[]
-  readonly advertise: readonly string[]
+  readonly join: readonly JoinEntry[]
+  /** For each address, one multiaddr for each port of its range. */
+  readonly advertise: readonly (readonly string[])[]
   readonly stateFile: string | undefined
   readonly dialTimeoutMs: number
   readonly maxBackoffMs: number
@@ -190,6 +205,31 @@ function parseList(option: string, value: string | readonly string[]): readonly 
   return strings as readonly string[]
 }
 
+function parseJoin(join: NonNullable<MeshOptions['join']>): readonly JoinEntry[] {
+  return [join].flat().map((entry, index) => {
+    if (typeof entry === 'string') return parseJoinAddress(entry)
+    const rule = 'must be a string or a list of strings, or a function that returns them'
+    checkOption(typeof entry === 'function', 'join', entry, rule)
+    return { text: entry === join ? 'join()' : `join[${String(index)}]()`, find: entry }
+  })
+}
+
+/** Workers with one advertised port would all tell the address of the first of them. */
+function parseListen(
+  listen: string | readonly string[],
+  advertise: string | readonly string[] = [],
+): readonly PortRange[] {
+  const ranges = parseList('listen', listen).map(parseAddress)
+  const portsIn = ({ port, lastPort }: PortRange): string =>
+    lastPort === port ? 'one port' : `the ports ${String(port)}-${String(lastPort)}`
+  const listened = new Set(ranges.length === 0 ? ['one port'] : ranges.map(portsIn))
+  for (const text of parseList('advertise', advertise)) {
+    const rule = `must have ${[...listened].join(' or ')}, like the option listen`
+    checkOption(listened.has(portsIn(parseAddress(text))), 'advertise', text, rule)
+  }
+  return ranges
+}
+
 /** Returns an absolute path, so that it stays the same when the process changes its working directory. */
 function parsePath(option: string, value: string | undefined): string | undefined {
   if (value === undefined) return undefined
@@ -219,7 +259,7 @@ export function resolveMeshOptions(options: MeshOptions): ResolvedMesh {
     parseInteger(option, given[option] as number, min, MAX_TIMER_MS)
   return {
     cluster,
-    join: parseList('join', given.join).map(parseJoinAddress),
+    join: parseJoin(given.join),
     advertise: parseList('advertise', given.advertise).map(parseAdvertisedAddress),
     stateFile: parsePath('stateFile', options.stateFile),
     dialTimeoutMs: ms('dialTimeoutMs', 100),
@@ -255,7 +295,7 @@ export function resolveNodeOptions(options: Libp2pTransportOptions): ResolvedNod
     )
   }
   return {
-    listen: parseList('listen', listen).map(parseAddress),
+    listen: parseListen(listen, options.advertise),
     identityFile,
     access: new Access({ secrets: [], fallbackSecrets, allow: undefined, ...resolveAccess(options) }),
     maxPendingConnections: parseInteger('maxPendingConnections', maxPendingConnections, 1, 10_000),

@@ -131,17 +131,17 @@ export function parseAddress(text: string): PortRange {
 /**
  * Parses an address to advertise. Other nodes must be able to dial it. Throws `ROLLCALL_INVALID_ADDRESS`.
  *
- * @returns the multiaddr
+ * @returns one multiaddr for each port
  */
-export function parseAdvertisedAddress(text: string): string {
+export function parseAdvertisedAddress(text: string): readonly string[] {
   const range = parseAddress(text)
-  const { host, port, lastPort } = range
+  const { host, port } = range
   if (isUnspecified(host)) {
     throw invalid(text, `must be an address that other nodes can dial: ${host} is only for listen`)
   }
   if (port === 0) throw invalid(text, 'must have the port that other nodes dial, not 0')
-  if (lastPort > port) throw invalid(text, 'must have the one port that other nodes dial, not a range')
-  return text.startsWith('/') ? parseMultiaddr(text).address : multiaddrOf(range)
+  if (text.startsWith('/')) return [parseMultiaddr(text).address]
+  return portsOf(range).map((each) => multiaddrOf({ host, port: each }))
 }
 
 /**

@@ -1,6 +1,6 @@
 import type { ResolvedMesh } from '../options.ts'
 import type { NodeLike } from '../stack/libp2p-node.ts'
-import { advertisable, withoutPeerId } from './addresses.ts'
+import { advertisable, endpointOf, withoutPeerId } from './addresses.ts'
 
 type Read = (node: NodeLike) => readonly string[]
 
@@ -28,5 +28,11 @@ export const announcedBy: Read = orLast((node) => node.getMultiaddrs())
 export const listenedAtBy: Read = orLast((node) => node.components?.transportManager?.getAddrs?.() ?? [])
 
 /** The multiaddrs at which other nodes can dial a node. Never throws. */
-export const advertisedBy = (node: NodeLike, { advertise }: ResolvedMesh): readonly string[] =>
-  advertise.length > 0 ? advertise : advertisable(announcedBy(node))
+export function advertisedBy(node: NodeLike, { advertise }: ResolvedMesh): readonly string[] {
+  if (advertise.length === 0) return advertisable(announcedBy(node))
+  return advertise.flatMap((range) => {
+    if (range.length === 1) return range
+    const taken = new Set(listenedAtBy(node).map((address) => endpointOf(address)?.port))
+    return range.filter((address) => taken.has(endpointOf(address)?.port))
+  })
+}

@@ -24,7 +24,6 @@ export interface Whereabouts {
 export interface SeedNode {
   /** The IP addresses of a host now. Rejects if the name does not resolve. */
   resolveHost(host: string): Promise<readonly string[]>
-  isOwnEndpoint(endpoint: Endpoint): boolean
   whereabouts(): Whereabouts
   isNeighbour(peer: NodeId): boolean
   /**
@@ -60,8 +59,6 @@ export function seedNode(
     addresses.flatMap((address) => endpointOf(address) ?? []).map(multiaddrOf)
   return {
     resolveHost,
-    isOwnEndpoint: (endpoint) =>
-      plain([...listenedAtBy(node), ...advertisedBy(node, options)]).includes(multiaddrOf(endpoint)),
     whereabouts: () => ({
       listening: plain(listenedAtBy(node)),
       advertised: plain(advertisedBy(node, options)),

@@ -1,15 +1,24 @@
+import { setMaxListeners } from 'node:events'
+import { isIP } from 'node:net'
 import type { NodeId } from '../../../core/frame.ts'
 import type { SeedState } from '../../../tracker/ports.ts'
-import { multiaddrOf, portsOf, type Endpoint, type JoinAddress } from '../dialling/addresses.ts'
+import { multiaddrOf } from '../dialling/addresses.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
-import type { ResolvedMesh } from '../options.ts'
+import type { JoinEntry, ResolvedMesh } from '../options.ts'
+import { callJoinFunction, type Found } from './join-function.ts'
+import { SeedDialler, type Answer } from './seed-dialler.ts'
+import { findPlaces, inBatches, type Place } from './seed-places.ts'
+import { SeedVisits, type Visit } from './seed-visits.ts'
 import { reportFailure, type Attempt, type MeshNode, type Target } from './target.ts'
 
-/** An address of the `join` option. */
+/** An entry of the `join` option. */
 export interface Seed extends Target {
-  readonly address: JoinAddress
-  /** The nodes that answered, by the address where they answered. */
+  readonly address: JoinEntry
+  /** Where it led at the last attempt. */
+  places: readonly Place[]
+  /** The nodes that answered, by the address of their place. This node may be among them. */
   readonly peers: Map<string, NodeId>
+  attempts: number
 }
 
 /**
@@ -19,31 +28,40 @@ export interface Seed extends Target {
  */
 export const MAX_PATIENCE = 4
 
+/** Whether an entry always means the same host. */
+const isLiteral = (entry: JoinEntry): boolean =>
+  'host' in entry && (isIP(entry.host) !== 0 || entry.host === 'localhost')
+
+/** Whether an entry is one IP address with one port. Other entries stand for nodes that come and go. */
+const isFixed = (entry: JoinEntry): boolean =>
+  'host' in entry && isIP(entry.host) !== 0 && entry.lastPort === entry.port
+
 /** Dials the seeds and remembers which nodes answered there. */
 export class Seeds {
   readonly all: readonly Seed[]
   readonly #node: MeshNode
   readonly #book: PeerBook
-  readonly #dialTimeoutMs: number
-  readonly #largeDegree: number
+  readonly #options: ResolvedMesh
   readonly #isFailing: (peer: NodeId) => boolean
-  #isRunning = true
+  readonly #dialler: SeedDialler
+  readonly #visits: SeedVisits
+  readonly #stopped = new AbortController()
 
   /** @param isFailing - whether the last dial of a known peer failed */
-  constructor(
-    node: MeshNode,
-    book: PeerBook,
-    { join, dialTimeoutMs, largeDegree }: ResolvedMesh,
-    isFailing: (peer: NodeId) => boolean,
-  ) {
+  constructor(node: MeshNode, book: PeerBook, options: ResolvedMesh, isFailing: (peer: NodeId) => boolean) {
     this.#node = node
     this.#book = book
-    this.#dialTimeoutMs = dialTimeoutMs
-    this.#largeDegree = largeDegree
+    this.#options = options
     this.#isFailing = isFailing
-    this.all = join.map((address) => ({
+    this.#dialler = new SeedDialler(node)
+    const nodeCount = (): number => book.learnedPeers().length + 1
+    this.#visits = new SeedVisits(options.maxBackoffMs, nodeCount, () => this.#visit())
+    setMaxListeners(0, this.#stopped.signal)
+    this.all = options.join.map((address) => ({
       address,
+      places: [],
       peers: new Map(),
+      attempts: 0,
       failures: 0,
       nextAt: 0,
       isBusy: false,
@@ -51,24 +69,34 @@ export class Seeds {
   }
 
   start(): void {
-    this.#isRunning = true
+    if (this.all.length > 0) this.#visits.start()
   }
 
   stop(): void {
-    this.#isRunning = false
+    this.#visits.stop()
+    this.#stopped.abort()
   }
 
   states(): readonly SeedState[] {
-    return this.all.map(({ address, isOwn = false, lastFailure }) => ({
-      where: address.text,
-      isOwn,
-      lastFailure,
-    }))
+    return this.all.map(({ address, places, isOwn = false, failures, lastFailure }) => {
+      // A name, a function or a load balancer that leads to this node should lead to others too.
+      const isAddressOfThisNode = isOwn && isLiteral(address) && places.some(({ own }) => own === 'listening')
+      const why = isOwn ? 'it leads only to this node' : lastFailure
+      return {
+        where: address.text,
+        isOwn: isAddressOfThisNode,
+        lastFailure: isAddressOfThisNode || failures === 0 ? undefined : why,
+      }
+    })
   }
 
-  /** Whether a seed is at this multiaddr. */
+  /** Whether a seed is at this multiaddr, or led there at its last attempt. */
   has(address: string): boolean {
-    return this.all.some((seed) => multiaddrOf(seed.address) === address || seed.peers.has(address))
+    return this.all.some(
+      (seed) =>
+        ('host' in seed.address && multiaddrOf(seed.address) === address) ||
+        seed.places.some(({ routes }) => routes.includes(address)),
+    )
   }
 
   /** The seeds at which a peer answered. */
@@ -76,110 +104,183 @@ export class Seeds {
     return this.all.filter(({ peers }) => [...peers.values()].includes(peer))
   }
 
-  /** The addresses at which a peer answered. */
+  /** The addresses at which a peer answered, as reports name them. */
   addressesOf(peer: NodeId): readonly string[] {
-    return this.all.flatMap(({ peers }) => [...peers].flatMap(([where, id]) => (id === peer ? [where] : [])))
+    return this.all.flatMap(({ places, peers }) =>
+      places.flatMap(({ address, where }) => (peers.get(address) === peer ? [where] : [])),
+    )
   }
 
   /** Whether a seed at one of these multiaddrs is being dialled. */
   isDialling(addresses: readonly string[]): boolean {
-    return this.all.some(({ isBusy, address }) => isBusy && addresses.includes(multiaddrOf(address)))
+    return addresses.some((address) => this.#dialler.isDialling(address))
   }
 
+  /** Finds out where a seed leads now, and dials some of the nodes there. Never rejects. */
   async dial(seed: Seed): Promise<Attempt> {
-    const { host, port, lastPort, text } = seed.address
-    const isMultiNode = text.startsWith('dns:') || lastPort > port
-    // This node may advertise the name, although the name means nothing here.
-    if (!isMultiNode && this.#node.isOwnEndpoint(seed.address)) return 'own'
-    let endpoints: readonly Endpoint[]
-    try {
-      endpoints = (await this.#node.resolveHost(host)).flatMap((address) =>
-        portsOf(seed.address).map((each) => ({ host: address, port: each })),
-      )
-    } catch (error) {
-      const message = error instanceof Error ? error.message : String(error)
-      reportFailure(this.#node, seed, text, 'unreachable', message)
+    const { address: entry } = seed
+    const { addresses, fault } = await this.#addressesIn(seed)
+    const whereabouts = this.#node.whereabouts()
+    const { places, unresolved } = await findPlaces(addresses, this.#node, whereabouts)
+    if (this.#stopped.signal.aborted) return 'failed'
+    if (fault !== undefined) this.#node.reports.joinFailed(entry.text, fault.cause, fault.message)
+    if (addresses.length === 0) {
+      seed.lastFailure = `the function ${fault?.message ?? 'returned no address'}`
       return 'failed'
     }
-    if (!this.#isRunning) return 'failed'
-    this.#node.seedResolved(endpoints)
-    return isMultiNode ? this.#dialSome(seed, endpoints) : this.#dialNode(seed, endpoints, text)
+    this.#moveTo(seed, places)
+
+    // If every node dialled all nodes of a name, a large cluster would have far too many connections.
+    const wantsStrangers = this.#node.hasNeighbours() && !isFixed(entry)
+    const others = places.filter(({ own }) => own !== 'listening')
+    const known = this.#knownAt(seed, others, wantsStrangers)
+    const unknown = others.filter(({ address }) => !known.has(address))
+    const answers = await this.#dialSome(seed, unknown, wantsStrangers)
+    const found = [...known.values(), ...answers.flatMap((answer) => (answer.ok ? [answer.peer] : []))]
+    const hasNode = found.some((peer) => peer !== this.#node.id)
+    const hasFailed = this.#reportFailures(seed, answers, hasNode, whereabouts.interfaces)
+
+    if (hasNode) {
+      // Nobody else ends the failures of a seed that leads to a node which was a neighbour before.
+      if (found.some((peer) => this.#node.isNeighbour(peer) || this.#isListed(peer, wantsStrangers))) {
+        seed.failures = 0
+        if (fault === undefined) this.#node.clearProblems(entry.text)
+      }
+      return isFixed(entry) ? 'settled' : 'again'
+    }
+    if (!hasFailed && unresolved !== undefined)
+      reportFailure(this.#node, seed, entry.text, 'unreachable', unresolved)
+    return hasFailed || unresolved !== undefined ? 'failed' : 'own'
+  }
+
+  #addressesIn({ address: entry, failures }: Seed): Promise<Found> | Found {
+    if ('host' in entry) return { addresses: [entry] }
+    return callJoinFunction(entry.find, this.#patientMs(failures), this.#stopped.signal)
+  }
+
+  #patientMs(failures: number): number {
+    return Math.min(MAX_PATIENCE, 2 ** failures) * this.#options.dialTimeoutMs
+  }
+
+  #moveTo(seed: Seed, places: readonly Place[]): void {
+    seed.places = places
+    const current = new Set(places.map(({ address }) => address))
+    for (const address of seed.peers.keys()) if (!current.has(address)) seed.peers.delete(address)
+    this.#node.seedResolved(places)
   }
 
   /**
-   * Dials some random nodes of a name: `largeDegree` at first, and then one unknown node at a time, which may lead to
-   * another part of the cluster. If every node dialled all of them, a large cluster would have far too many connections.
-   *
-   * @param endpoints - the addresses of the name, each of another node
+   * Whether the cluster lists a peer, so that the mesh connects to it if it needs to. After a restart, a node may have
+   * another id at the same address. Then dials of the old id fail.
    */
-  async #dialSome(seed: Seed, endpoints: readonly Endpoint[]): Promise<Attempt> {
-    const others = endpoints.filter((endpoint) => !this.#node.isOwnEndpoint(endpoint))
-    if (others.length === 0) return 'own'
-    const current = new Set(others.map(multiaddrOf))
-    for (const where of seed.peers.keys()) if (!current.has(where)) seed.peers.delete(where)
-    const hasJoined = this.#node.hasNeighbours()
+  #isListed(peer: NodeId, hasNeighbours: boolean): boolean {
+    return hasNeighbours && this.#book.isLearned(peer) && !this.#isFailing(peer)
+  }
+
+  readonly #isKnown = (peer: NodeId): boolean => this.#node.isConnected(peer) || this.#isListed(peer, true)
+
+  /** The nodes that need no dial, by the address of their place. */
+  #knownAt(seed: Seed, places: readonly Place[], wantsStrangers: boolean): ReadonlyMap<string, NodeId> {
     const listed = this.#book.byAddress()
-    const isKnown = (endpoint: Endpoint): boolean => {
-      const where = multiaddrOf(endpoint)
-      return this.#findPeer(seed, where, listed.get(where) ?? [])
+    const known = new Map<string, NodeId>()
+    for (const { address, routes } of places) {
+      const peers = [
+        ...routes.flatMap((route) => listed.get(route) ?? []),
+        seed.peers.get(address) ?? [],
+      ].flat()
+      const peer =
+        peers.find((each) => this.#node.isConnected(each)) ??
+        peers.findLast(
+          (each) => this.#isListed(each, wantsStrangers) || (wantsStrangers && each === this.#node.id),
+        )
+      if (peer === undefined) continue
+      known.set(address, peer)
+      seed.peers.set(address, peer)
     }
-    const strangers = hasJoined ? others.filter((endpoint) => !isKnown(endpoint)) : others
-    const chosen = strangers
-      .map((endpoint) => ({ endpoint, rank: Math.random() }))
-      .sort((a, b) => a.rank - b.rank)
-      .slice(0, hasJoined ? 1 : this.#largeDegree)
-    const outcomes = await Promise.all(
-      chosen.map(({ endpoint }) => this.#dialNode(seed, [endpoint], multiaddrOf(endpoint))),
-    )
-    // The name is resolved again for as long as the node runs, because its nodes change.
-    if (outcomes.includes('settled')) return 'again'
-    if (strangers.length < others.length) {
-      // Other nodes of the name are known, so a dead address is no failure of the name.
-      seed.failures = 0
-      return 'again'
-    }
-    return outcomes.includes('failed') ? 'failed' : 'own'
+    return known
   }
 
-  /** Whether one of the peers that the cluster lists at an address is there. The mesh connects to such peers. */
-  #findPeer(seed: Seed, where: string, listed: readonly NodeId[]): boolean {
-    // After a restart, a node may have another id at the same address. Then dials of the old id fail.
-    const peers = listed.filter((peer) => !this.#isFailing(peer))
-    const peer = peers.find((each) => this.#node.isConnected(each)) ?? peers.at(-1)
-    if (peer !== undefined) seed.peers.set(where, peer)
-    return peer !== undefined
+  /**
+   * A node without a neighbour dials `largeDegree` places at a time, until a node answers. Any other node dials one place,
+   * which may lead to another part of the cluster.
+   */
+  async #dialSome(seed: Seed, places: readonly Place[], wantsStrangers: boolean): Promise<Answer[]> {
+    const { dialTimeoutMs, largeDegree } = this.#options
+    // Every other attempt ignores the order of the ports. Otherwise dead ones could hide the rest for ever.
+    const batches = inBatches(places, wantsStrangers ? 1 : largeDegree, seed.attempts++ % 2 === 0)
+    const timeoutMs = this.#node.hasNeighbours() ? dialTimeoutMs : this.#patientMs(seed.failures)
+    // Then names are resolved again. One batch that gets no answer must not end the attempt: the next may have the other IP version.
+    const endsAt = performance.now() + 1.5 * timeoutMs
+    const answers: Answer[] = []
+    for (const batch of batches) {
+      const dials = batch.map((place) => this.#dialPlace(seed, place, timeoutMs, wantsStrangers))
+      answers.push(...(await Promise.all(dials)))
+      const hasNode = answers.some((answer) => answer.ok && answer.peer !== this.#node.id)
+      if (hasNode || wantsStrangers || performance.now() > endsAt || this.#stopped.signal.aborted) break
+    }
+    return answers
   }
 
-  /** @param endpoints - the addresses of one node */
-  async #dialNode(
-    seed: Seed,
-    endpoints: readonly Endpoint[],
-    where: string,
-  ): Promise<'settled' | 'failed' | 'own'> {
-    if (endpoints.some((endpoint) => this.#node.isOwnEndpoint(endpoint))) return 'own'
-    const known = endpoints.flatMap((endpoint) => this.#book.peersAt(endpoint))
-    const connected = known.find((peer) => this.#node.isConnected(peer))
-    if (connected !== undefined) {
-      seed.peers.set(where, connected)
-      return 'settled'
-    }
-    const expected = seed.address.peer ?? seed.peers.get(where)
-    const identity = expected === undefined ? '' : `/p2p/${expected}`
-    const addresses = endpoints.map((endpoint) => `${multiaddrOf(endpoint)}${identity}`)
-    const patience = this.#node.hasNeighbours() ? 1 : Math.min(MAX_PATIENCE, 2 ** seed.failures)
-    const result = await this.#node.dial(addresses, patience * this.#dialTimeoutMs)
-    if (result.ok) {
-      seed.peers.set(where, result.peer)
-      return 'settled'
-    }
-    if (result.failure === 'self') return 'own'
-    if (result.failure === 'other-identity' && seed.address.peer === undefined) {
+  async #dialPlace(seed: Seed, place: Place, timeoutMs: number, wantsStrangers: boolean): Promise<Answer> {
+    const last = seed.peers.get(place.address)
+    const answer = await (wantsStrangers && place.peer === undefined
+      ? this.#dialler.ask(place, timeoutMs, this.#isKnown)
+      : this.#dialler.connect(place, timeoutMs, place.peer ?? (last === this.#node.id ? undefined : last)))
+    if (answer.ok) seed.peers.set(place.address, answer.peer)
+    else if (answer.failure === 'other-identity' && place.peer === undefined) {
       // The seed restarted with another node id. The next dial accepts any id.
-      seed.peers.delete(where)
+      seed.peers.delete(place.address)
       seed.failures = 0
-      return 'failed'
     }
-    reportFailure(this.#node, seed, where, result.failure, result.message)
-    return 'failed'
+    return answer
+  }
+
+  /**
+   * Reports the failed dials that matter, and returns whether there were any. Silence at one place does not matter if a
+   * node is at another one. Nor does it matter on the host of this node, if this node is itself among the places: these
+   * are the unused ports of a range, or the other addresses of its name.
+   */
+  #reportFailures(
+    seed: Seed,
+    answers: readonly Answer[],
+    hasNode: boolean,
+    interfaces: readonly string[],
+  ): boolean {
+    const own = seed.places.filter(
+      (place) => place.own !== undefined || seed.peers.get(place.address) === this.#node.id,
+    )
+    const ownHosts = new Set([...own.map(({ host }) => host), ...(own.length > 0 ? interfaces : [])])
+    const failures = answers
+      .filter((answer) => !answer.ok)
+      .filter(({ failure, place }) => failure !== 'unreachable' || !(hasNode || ownHosts.has(place.host)))
+    // The most telling failure comes last, and so becomes the last failure of the seed.
+    const silence = failures.find(({ failure }) => failure === 'unreachable')
+    if (silence !== undefined)
+      reportFailure(this.#node, seed, seed.address.text, 'unreachable', silence.message)
+    for (const { failure, message, place } of failures) {
+      const isRestart = failure === 'other-identity' && place.peer === undefined
+      if (failure === 'self') seed.lastFailure = message
+      else if (failure !== 'unreachable' && !isRestart)
+        reportFailure(this.#node, seed, place.where, failure, message)
+    }
+    return failures.length > 0
+  }
+
+  /** Asks again who answers at a place that is not the own address of the node that answered there. */
+  async #visit(): Promise<Visit> {
+    const indirect = this.all.flatMap(({ places, peers }) =>
+      places.filter(({ address, peer: expected, own }) => {
+        const peer = peers.get(address)
+        if (peer === undefined || expected !== undefined) return false
+        return own === 'claimed' || !this.#book.addresses(peer).includes(address)
+      }),
+    )
+    const place = indirect[Math.floor(Math.random() * indirect.length)]
+    if (place === undefined || !this.#node.hasNeighbours()) return 'skipped'
+    const answer = await this.#dialler.ask(place, this.#options.dialTimeoutMs, this.#isKnown)
+    if (!answer.ok || answer.peer === this.#node.id || this.#node.isNeighbour(answer.peer))
+      return 'nothing-new'
+    if (!this.#isListed(answer.peer, true)) return 'stranger'
+    return this.#node.isConnected(answer.peer) ? 'connected' : 'nothing-new'
   }
 }

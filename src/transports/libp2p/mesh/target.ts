@@ -1,9 +1,9 @@
 import type { NodeId } from '../../../core/frame.ts'
-import type { Endpoint } from '../dialling/addresses.ts'
 import type { DialFailure, DialResult } from '../dialling/dial-result.ts'
+import type { SeedNode } from './seed-node.ts'
 
 /** What the mesh needs from the rest of the transport. */
-export interface MeshNode {
+export interface MeshNode extends SeedNode {
   readonly id: NodeId
   /** Tries the addresses in order until one answers. Never rejects. */
   dial(addresses: readonly string[], timeoutMs: number): Promise<DialResult>
@@ -17,12 +17,6 @@ export interface MeshNode {
   peerUnreachable(peer: NodeId): void
   /** Problems reported for `where` are over: a neighbour is there. */
   clearProblems(where: string): void
-  /** The IP addresses of a host now. Rejects if the name does not resolve. */
-  resolveHost(host: string): Promise<readonly string[]>
-  /** Whether this node listens at the endpoint, or announces it. */
-  isOwnEndpoint(endpoint: Endpoint): boolean
-  /** A seed has these addresses. Called before each dial. */
-  seedResolved(endpoints: readonly Endpoint[]): void
 }
 
 /**

@@ -1,9 +1,10 @@
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { identify } from '@libp2p/identify'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import { multiaddr } from '@multiformats/multiaddr'
-import { createLibp2p, type Libp2pOptions } from 'libp2p'
-import { multiaddrOf, resolveListenAddress } from '../dialling/addresses.ts'
+import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
+import { createLibp2p, type Libp2p, type Libp2pOptions } from 'libp2p'
+import { endpointOf, multiaddrOf, resolveListenAddress } from '../dialling/addresses.ts'
+import { advertisedBy } from '../dialling/node-addresses.ts'
 import { loadIdentity } from '../storage/identity-file.ts'
 import { checkedYamux } from './frame-check.ts'
 import { gossipService } from './gossip-service.ts'
@@ -32,7 +33,16 @@ export async function createDefaultNode(
 ): Promise<Libp2pNode> {
   const fallback = new SecretFallback(options.access)
   const settings = await defaultNodeSettings(options, mesh, refusalListener, fallback)
-  const node = await createLibp2p(settings)
+  // Of a range of ports, it announces the one that it took.
+  const announceFilter = (addresses: Multiaddr[]): Multiaddr[] => {
+    if (mesh.advertise.every((range) => range.length === 1)) return addresses
+    const ports = advertisedBy(node, mesh).map((address) => endpointOf(address)?.port)
+    return addresses.filter((address) => ports.includes(endpointOf(address.toString())?.port))
+  }
+  const node: Libp2p = await createLibp2p({
+    ...settings,
+    addresses: { ...settings.addresses, announceFilter },
+  })
   fallback.addTo(node)
   if (mesh.advertise.length === 0) announcePublicAddresses(node)
   return node
@@ -75,7 +85,7 @@ export async function defaultNodeSettings(
   return {
     start: false,
     privateKey,
-    addresses: { listen: listen.map(multiaddrOf), announce: [...mesh.advertise] },
+    addresses: { listen: listen.map(multiaddrOf), announce: mesh.advertise.flat() },
     transports: [
       withListeners(gate.transport(), listen, (where, reason) => {
         if (mesh.advertise.length === 0) refusalListener.onRefused(where, reason, 'ROLLCALL_LOOPBACK_ONLY')

@@ -1,3 +1,4 @@
+import { isIP } from 'node:net'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { backoffMs } from '../../../../src/transports/libp2p/dialling/backoff.ts'
 import type { DialResult } from '../../../../src/transports/libp2p/dialling/dial-result.ts'
@@ -64,8 +65,12 @@ function mesh(
     dialFailed: (where) => failures.push(where),
     peerUnreachable: () => undefined,
     clearProblems: () => undefined,
-    resolveHost: () => Promise.resolve(hosts),
-    isOwnEndpoint: ({ host }) => host === OWN_HOST,
+    resolveHost: (host) => Promise.resolve(isIP(host) === 0 ? hosts : [host]),
+    whereabouts: () => ({ listening: [`/ip4/${OWN_HOST}/tcp/7400`], advertised: [], interfaces: [] }),
+    isNeighbour: () => false,
+    dialUnlessKnown: (_address, _isKnown, dial) => dial(),
+    arrivals: () => 0,
+    reports: { twin: () => undefined, joinFailed: () => undefined },
     seedResolved: () => undefined,
   }
   const made = new Mesh(node, book, resolveMeshOptions(options))

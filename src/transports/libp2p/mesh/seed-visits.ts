@@ -1,0 +1,53 @@
+/**
+ * Who answered at a visit.
+ * `stranger`: a node of another group. `connected`: a known node, and a connection stays that nobody needs.
+ * `nothing-new`: a known node, or nobody. `skipped`: there was nothing to visit.
+ */
+export type Visit = 'stranger' | 'connected' | 'nothing-new' | 'skipped'
+
+/** The nodes of a group share the visits. But only some of them may have the seed, so more nodes do not count. */
+const MAX_SHARING_NODES = 8
+/** Groups usually form when they start. After some visits without news, the pause is this many times as long. */
+const MAX_GROWTH = 4
+/** The longest delay of a Node timer. */
+const MAX_TIMER_MS = 2 ** 31 - 1
+
+/**
+ * Decides when to ask again who answers at a seed. A load balancer or a virtual IP leads to another node each time, so
+ * nodes can join it and still form separate groups. The pauses keep the cost below a tenth of the idle traffic.
+ */
+export class SeedVisits {
+  readonly #maxBackoffMs: number
+  readonly #nodeCount: () => number
+  readonly #visit: () => Promise<Visit>
+  #timer: NodeJS.Timeout | undefined
+  #growth = 1
+  /** Each of them doubles the pause. Otherwise all nodes of a large cluster would end up connected to each other. */
+  #needlessConnections = 0
+
+  /** @param visit - must not reject */
+  constructor(maxBackoffMs: number, nodeCount: () => number, visit: () => Promise<Visit>) {
+    this.#maxBackoffMs = maxBackoffMs
+    this.#nodeCount = nodeCount
+    this.#visit = visit
+  }
+
+  start(): void {
+    const factor =
+      Math.min(MAX_SHARING_NODES, this.#nodeCount()) * this.#growth * 2 ** this.#needlessConnections
+    const pauseMs = Math.min(MAX_TIMER_MS, factor * this.#maxBackoffMs) * (0.5 + Math.random() / 2)
+    this.#timer = setTimeout(() => void this.#run(), pauseMs).unref()
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer)
+    this.#timer = undefined
+  }
+
+  async #run(): Promise<void> {
+    const visit = await this.#visit()
+    if (visit === 'connected') this.#needlessConnections++
+    this.#growth = visit === 'stranger' || visit === 'skipped' ? 1 : Math.min(MAX_GROWTH, 2 * this.#growth)
+    if (this.#timer !== undefined) this.start()
+  }
+}
