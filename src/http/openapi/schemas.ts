@@ -220,6 +220,8 @@ export const SCHEMAS: Readonly<Record<string, Schema>> = {
     suspicions: object({ suspected: count, flapping: count }),
     awareness: count,
     dials: listOf(object({ where: text, failures: count, nextInMs: orNull(ms), lastFailure: orNull(text) })),
+    seeds: listOf(object({ where: text, own: flag, lastFailure: orNull(text) })),
+    alone: flag,
     services: object({ registrations: count, rejected: count, unauthorized: count, outliers: count }),
     levers: object({ inForce: count, rejected: count }),
     watches: object({ readers: count, snapshots: count, coalesced: count, lateMs: ms }),

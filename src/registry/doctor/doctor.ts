@@ -8,7 +8,8 @@ import { viewOfLever } from '../levers/describe.ts'
 import type { LeverDesk } from '../levers/lever-desk.ts'
 import type { ServiceState } from '../state/service-state.ts'
 import { findProblems } from './findings.ts'
-import { pauseMsOf } from './look.ts'
+import { pauseMsOf, type Observation } from './look.ts'
+import { ownFacts } from './own-facts.ts'
 import { ServiceCounts } from './service-counts.ts'
 import type { Examination, ExamineOptions } from './types.ts'
 
@@ -31,6 +32,7 @@ const SPACING_MS = 500
 export class Doctor {
   readonly #tracker: Tracker
   readonly #clock: Clock
+  readonly #services: ServiceState
   /** By timeout. Callers with the same timeout share one examination. */
   readonly #running = new Map<number, Promise<Examination>>()
   #startedAt = -Infinity
@@ -48,6 +50,7 @@ export class Doctor {
     }))
     this.#tracker = tracker
     this.#clock = clock
+    this.#services = services
   }
 
   /** See `Registry.examine`. */
@@ -103,10 +106,14 @@ export class Doctor {
     return freeze({ at, by: { id, name }, tookMs, ...withLabels(survey), findings, confirmed })
   }
 
-  async #survey(timeoutMs: number): Promise<Survey> {
-    const survey = this.#tracker.closed ? undefined : await this.#tracker.views.survey(timeoutMs)
-    if (survey === undefined || this.#tracker.closed) throw new RollcallError('ROLLCALL_CLOSED')
-    return survey
+  async #survey(timeoutMs: number): Promise<Observation> {
+    const tracker = this.#tracker
+    const [survey, own] = tracker.closed
+      ? []
+      : await Promise.all([tracker.views.survey(timeoutMs), ownFacts(tracker, this.#services)])
+    if (survey === undefined || own === undefined || tracker.closed)
+      throw new RollcallError('ROLLCALL_CLOSED')
+    return { ...survey, own }
   }
 }
 

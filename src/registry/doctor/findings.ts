@@ -1,12 +1,12 @@
-import type { Survey } from '../../tracker/views/types.ts'
 import { LINK_CHECKS } from './link-checks.ts'
-import { Look } from './look.ts'
+import { Look, type Observation } from './look.ts'
 import { NODE_CHECKS } from './node-checks.ts'
+import { OWN_CHECKS } from './own-checks.ts'
 import { REPLICA_CHECKS } from './replica-checks.ts'
 import { SETUP_CHECKS } from './setup-checks.ts'
 import { FINDING_CODES, type Finding, type Severity } from './types.ts'
 
-const CHECKS = [...NODE_CHECKS, ...LINK_CHECKS, ...REPLICA_CHECKS, ...SETUP_CHECKS]
+const CHECKS = [...NODE_CHECKS, ...LINK_CHECKS, ...REPLICA_CHECKS, ...SETUP_CHECKS, ...OWN_CHECKS]
 const SEVERITIES: readonly Severity[] = ['critical', 'warning', 'info']
 const MAX_FINDINGS_PER_CODE = 20
 const MAX_EVIDENCE = 8
@@ -16,7 +16,7 @@ const MAX_EVIDENCE = 8
  *
  * Cost: proportional to the size of the views, plus the square of their number.
  */
-export function findProblems(first: Survey, second: Survey): Finding[] {
+export function findProblems(first: Observation, second: Observation): Finding[] {
   const earlier = new Look(first)
   const later = second === first ? earlier : new Look(second)
   return CHECKS.flatMap((check) => limited(check(earlier, later).sort(byGravity))).sort(byGravity)

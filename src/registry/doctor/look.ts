@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { ExaminedNode, Survey, UnansweredNode, ViewedNode } from '../../tracker/views/types.ts'
+import type { OwnFacts } from './own-facts.ts'
 import type { Finding } from './types.ts'
 
 /** Time for a write to reach all nodes, even if the broadcast period is very short. */
@@ -18,15 +19,22 @@ export interface Opinion {
   readonly row: ViewedNode
 }
 
-/** A survey with indexes. */
+/** A survey, and what the asking node knew at that time. */
+export interface Observation extends Survey {
+  readonly own?: OwnFacts
+}
+
+/** An observation with indexes. */
 export class Look {
   readonly views: readonly ExaminedNode[]
   readonly unanswered: readonly UnansweredNode[]
+  readonly own: OwnFacts | undefined
   readonly #views = new Map<NodeId, ExaminedNode>()
   /** By the node that they are about, then by viewer. */
   readonly #opinions = new Map<NodeId, Map<NodeId, Opinion>>()
 
-  constructor({ views, unanswered }: Survey) {
+  constructor({ views, unanswered, own }: Observation) {
+    this.own = own
     this.views = views
     this.unanswered = unanswered
     for (const viewer of views) {

@@ -9,7 +9,7 @@ type Counted = Pick<ServicesView, 'services' | 'omitted'>
 /** A view is encoded, checked and compared in one turn of the event loop. More rows would block it for too long. */
 const MAX_SERVICES = 2_000
 /** Instances that are counted in one turn of the event loop. */
-const INSTANCES_PER_TURN = 4_000
+export const INSTANCES_PER_TURN = 4_000
 /** A result is used again for this many times as long as it took. So requests cannot keep the node busy. */
 const KEEP_FACTOR = 10
 /** Below the shortest pause between the two surveys of an examination. */

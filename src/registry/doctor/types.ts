@@ -15,12 +15,14 @@ export type {
 /** The codes of all findings. Findings of one severity are listed in this order. */
 export const FINDING_CODES = [
   'node-isolated',
+  'node-alone',
   'no-ready-instance',
   'no-answer',
   'heads-differ',
   'zones-disagree',
   'options-conflict',
   'address-unreachable',
+  'address-local',
   'one-way-link',
   'node-frozen',
   'node-blocked',

@@ -11,11 +11,13 @@ import type { RejectedLever, RejectedService, ServiceDownReason } from '../event
 import { describeLever } from '../levers/describe.ts'
 import type { Lever, LeverAuthor, LeverEndReason } from '../levers/types.ts'
 import { RepeatedWarnings, type Warning } from './repeated-warnings.ts'
+import { warnOfLocalAddresses, warnWhenAlone } from './setup-warnings.ts'
 
 /** What to do about an error that a peer or the network causes. */
 const ADVICE: Partial<Record<RollcallErrorCode, string>> = {
   ROLLCALL_PEER_UNREACHABLE:
     'Check the option join of this node, the option listen of the other node, and the firewall between them',
+  ROLLCALL_JOIN_FAILED: 'The node calls it again',
   ROLLCALL_PROTOCOL_MISMATCH: 'Run the same version of rollcall on all nodes',
   ROLLCALL_FRAME_INVALID: 'Run the same version of rollcall on all nodes',
   ROLLCALL_MESSAGE_UNKNOWN: 'Run the same version of rollcall on all nodes',
@@ -95,7 +97,10 @@ export class RegistryLog {
       })
     tracker.on('problem', onProblem).on('rejected', onRejected)
     tracker.on('name_conflict', onNameConflict).on('isolated', onIsolated)
+    const warn = (warning: Warning): void => this.#warn(warning)
+    const ends = [warnWhenAlone(tracker, this.#clock, warn), warnOfLocalAddresses(tracker, warn)]
     this.#unfollow = () => {
+      for (const end of ends) end()
       tracker.off('problem', onProblem).off('rejected', onRejected)
       tracker.off('name_conflict', onNameConflict).off('isolated', onIsolated)
     }

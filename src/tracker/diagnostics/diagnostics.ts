@@ -2,7 +2,7 @@ import type { NodeId } from '../../core/frame.ts'
 import type { DownReason, Member } from '../../core/membership.ts'
 import type { RollcallErrorCode } from '../../errors.ts'
 import type { ProbeCounts } from '../failure-detection/probe-channel.ts'
-import type { DialState, Transport } from '../ports.ts'
+import type { DialState, SeedState, Transport } from '../ports.ts'
 import type { PeerReports } from '../sync/peer-reports.ts'
 import { SYNC_CAUSES, type SyncCause, type SyncCounts } from '../sync/sync-counts.ts'
 import type { Lateness } from '../time/ticker.ts'
@@ -99,6 +99,16 @@ export interface DialDiagnostics {
   readonly lastFailure: string | null
 }
 
+/** An entry of the option `join`. */
+export interface SeedDiagnostics {
+  /** The address as it was given, or a name for a function. */
+  readonly where: string
+  /** Whether it is an address of this node, or a range of ports with this node in it and no other. */
+  readonly own: boolean
+  /** Why the last attempt found no other node, for people. Null if it found one, or is still running. */
+  readonly lastFailure: string | null
+}
+
 /** Diagnostics of this node: frozen data that JSON can hold. Times are rounded to 0.1 ms. */
 export interface TrackerDiagnostics {
   readonly closed: boolean
@@ -138,6 +148,10 @@ export interface TrackerDiagnostics {
    * Seeds, nodes and stored addresses that are dialled without success. Empty if the transport does not report them.
    */
   readonly dials: readonly DialDiagnostics[]
+  /** What this node was told to join. Empty if the transport does not report it. */
+  readonly seeds: readonly SeedDiagnostics[]
+  /** Whether this node was told to join others than itself, and has no other node that is up or down. */
+  readonly alone: boolean
 }
 
 export interface DiagnosticSources {
@@ -169,10 +183,12 @@ export interface DiagnosticSources {
 export function diagnose(sources: DiagnosticSources): TrackerDiagnostics {
   const { now, closed, self, gossip, syncs, lateness, transport } = sources
   const neighbours = new Set(transport.neighbours())
+  const nodes = [...sources.members].map((member) => nodeOf(sources, member, neighbours))
+  const seeds = (transport.seeds?.() ?? []).map(seedOf)
   return freeze({
     closed,
     self,
-    nodes: [...sources.members].map((member) => nodeOf(sources, member, neighbours)),
+    nodes,
     traffic: { gossip: trafficOf(gossip), sync: trafficOf(syncs.traffic) },
     gaps: sources.gaps,
     disallowed: sources.disallowed,
@@ -191,6 +207,8 @@ export function diagnose(sources: DiagnosticSources): TrackerDiagnostics {
     suspicions: { ...sources.suspicions },
     awareness: sources.awareness,
     dials: (transport.dials?.() ?? []).map(dialOf),
+    seeds,
+    alone: !closed && seeds.some(({ own }) => !own) && nodes.every(({ status }) => status === 'joining'),
   })
 }
 
@@ -236,6 +254,12 @@ const dialOf = ({ where, failures, nextInMs, lastFailure }: DialState): DialDiag
   where,
   failures,
   nextInMs: Number.isFinite(nextInMs) ? toTenths(Math.max(0, nextInMs)) : null,
+  lastFailure: lastFailure ?? null,
+})
+
+const seedOf = ({ where, isOwn, lastFailure }: SeedState): SeedDiagnostics => ({
+  where,
+  own: isOwn,
   lastFailure: lastFailure ?? null,
 })
 

@@ -1,0 +1,35 @@
+import { interfaceAddresses, kindOf } from '../../this-host.ts'
+import type { NodeInfo } from '../../tracker/types.ts'
+
+/** Rules out nearly all other addresses, because to parse one takes some µs. */
+const MAY_BE_LOCAL = /(?:^|[/@])(?:127\.|0[.:/]|\[[0:])|localhost/i
+
+const isLocalHost = (host: string): boolean => ['loopback', 'unspecified'].includes(kindOf(host))
+
+/** Whether the valid address of an instance leads each caller to its own machine: loopback, `0.0.0.0` or `[::]`. */
+export function isLocalAddress(address: string | undefined): address is string {
+  if (address === undefined || !MAY_BE_LOCAL.test(address)) return false
+  const { hostname } = new URL(address.includes('://') ? address : `http://${address}`)
+  return isLocalHost(hostname.replace(/^\[(.*)\]$/, '$1'))
+}
+
+/** What to do about such an address. */
+export const LOCAL_ADDRESS_ADVICE =
+  'Register an address of its host that the other nodes reach, or let register(spec, { server }) choose one'
+
+const hostsIn = (multiaddrs: readonly string[]): string[] =>
+  multiaddrs.flatMap((address) => /^\/(?:ip[46]|dns[46]?)\/([^/]+)/.exec(address)?.[1] ?? [])
+
+/**
+ * The nodes that are up on other hosts. A container with its own network is another host. One address in common is no
+ * sign of the same host: every host with Docker has 172.17.0.1.
+ *
+ * @param own - the addresses that this node advertises
+ */
+export function onOtherHosts(nodes: readonly NodeInfo[], own: readonly string[]): NodeInfo[] {
+  const here = new Set([...hostsIn(own), ...interfaceAddresses()])
+  return nodes.filter(
+    ({ status, addresses }) =>
+      status === 'up' && hostsIn(addresses).some((host) => !here.has(host) && !isLocalHost(host)),
+  )
+}
