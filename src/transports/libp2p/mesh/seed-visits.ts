@@ -1,3 +1,5 @@
+import type { ResolvedMesh } from '../options.ts'
+
 /**
  * Who answered at a visit.
  * `stranger`: a node of another group. `connected`: a known node, and a connection stays that nobody needs.
@@ -7,7 +9,10 @@ export type Visit = 'stranger' | 'connected' | 'nothing-new' | 'skipped'
 
 /** The nodes of a group share the visits. But only some of them may have the seed, so more nodes do not count. */
 const MAX_SHARING_NODES = 8
-/** Groups usually form when they start. After some visits without news, the pause is this many times as long. */
+/**
+ * Groups usually form when they start. So the pause doubles after each visit without news, up to this many times
+ * `maxBackoffMs`, or `memberGraceMs` if that is longer. The latter follows the profile, as the idle traffic does.
+ */
 const MAX_GROWTH = 4
 /** The longest delay of a Node timer. */
 const MAX_TIMER_MS = 2 ** 31 - 1
@@ -17,25 +22,32 @@ const MAX_TIMER_MS = 2 ** 31 - 1
  * nodes can join it and still form separate groups. The pauses keep the cost below a tenth of the idle traffic.
  */
 export class SeedVisits {
-  readonly #maxBackoffMs: number
+  readonly #firstMs: number
+  readonly #longestMs: number
   readonly #nodeCount: () => number
   readonly #visit: () => Promise<Visit>
   #timer: NodeJS.Timeout | undefined
-  #growth = 1
+  /** The pause for each node that shares the visits. */
+  #pauseMs: number
   /** Each of them doubles the pause. Otherwise all nodes of a large cluster would end up connected to each other. */
   #needlessConnections = 0
 
   /** @param visit - must not reject */
-  constructor(maxBackoffMs: number, nodeCount: () => number, visit: () => Promise<Visit>) {
-    this.#maxBackoffMs = maxBackoffMs
+  constructor(
+    { maxBackoffMs, memberGraceMs }: ResolvedMesh,
+    nodeCount: () => number,
+    visit: () => Promise<Visit>,
+  ) {
+    this.#firstMs = maxBackoffMs
+    this.#longestMs = MAX_GROWTH * Math.max(maxBackoffMs, memberGraceMs)
+    this.#pauseMs = maxBackoffMs
     this.#nodeCount = nodeCount
     this.#visit = visit
   }
 
   start(): void {
-    const factor =
-      Math.min(MAX_SHARING_NODES, this.#nodeCount()) * this.#growth * 2 ** this.#needlessConnections
-    const pauseMs = Math.min(MAX_TIMER_MS, factor * this.#maxBackoffMs) * (0.5 + Math.random() / 2)
+    const factor = Math.min(MAX_SHARING_NODES, this.#nodeCount()) * 2 ** this.#needlessConnections
+    const pauseMs = Math.min(MAX_TIMER_MS, factor * this.#pauseMs) * (0.5 + Math.random() / 2)
     this.#timer = setTimeout(() => void this.#run(), pauseMs).unref()
   }
 
@@ -47,7 +59,8 @@ export class SeedVisits {
   async #run(): Promise<void> {
     const visit = await this.#visit()
     if (visit === 'connected') this.#needlessConnections++
-    this.#growth = visit === 'stranger' || visit === 'skipped' ? 1 : Math.min(MAX_GROWTH, 2 * this.#growth)
+    const isRestart = visit === 'stranger' || visit === 'skipped'
+    this.#pauseMs = isRestart ? this.#firstMs : Math.min(this.#longestMs, 2 * this.#pauseMs)
     if (this.#timer !== undefined) this.start()
   }
 }

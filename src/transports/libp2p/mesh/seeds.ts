@@ -55,7 +55,7 @@ export class Seeds {
     this.#isFailing = isFailing
     this.#dialler = new SeedDialler(node)
     const nodeCount = (): number => book.learnedPeers().length + 1
-    this.#visits = new SeedVisits(options.maxBackoffMs, nodeCount, () => this.#visit())
+    this.#visits = new SeedVisits(options, nodeCount, () => this.#visit())
     setMaxListeners(0, this.#stopped.signal)
     this.all = options.join.map((address) => ({
       address,

@@ -168,6 +168,16 @@ describe.each(['10.0.0.9:7400', 'balancer:7400'])('a load balancer at %s', (join
   })
 })
 
+test('a short maxBackoffMs does not keep the visits of a load balancer frequent', async () => {
+  const net = new SeedNetwork({ join: '10.0.0.9:7400', maxBackoffMs: 500 })
+  net.homes.set('b', '/ip4/10.0.0.2/tcp/7400')
+  net.nodes.set('10.0.0.9:7400', 'b')
+  await net.run(10_000)
+  expect(net.dials.length).toBeGreaterThan(2)
+  await net.run(10 * MINUTE)
+  expect(net.dials.length).toBeLessThan(10 + (10 * MINUTE) / 40_000)
+})
+
 test('a seed at the own address of its node is dialled once', async () => {
   const net = new SeedNetwork({ join: ['10.0.0.2:7400', 'c:7400'] })
   net.names.set('c', ['10.0.0.3'])
