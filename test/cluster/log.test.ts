@@ -18,21 +18,24 @@ function recordLog(): { readonly logger: Logger; readonly lines: string[] } {
 }
 
 describe('a logger gets a warning that says what to do', () => {
-  test('about a seed that does not answer, repeated until it answers', async () => {
+  test('about a seed that does not answer, and that the node is alone, repeated until it answers', async () => {
     await simulate({ seed: 1 }, async (net) => {
       const { logger, lines } = recordLog()
       const seed = simAddress('seed')
       await SimNode.start({ net, name: 'a', join: [seed], options: { logger } })
       await net.run(12 * MIN_MS)
-      expect(lines).toHaveLength(3)
+      expect(lines).toHaveLength(6)
       expect(lines[0]).toMatch(new RegExp(`^cannot connect to ${seed}.*Check the option join.*firewall`))
-      expect(lines.slice(1).map((line) => /\(.*\)$/.exec(line)?.[0])).toEqual([
+      expect(lines[1]).toMatch(/^this node is alone/)
+      expect(lines.slice(2).map((line) => /\([^(]*\)$/.exec(line)?.[0])).toEqual([
         '(still so after 1 min)',
+        '(still so after 1 min)',
+        '(still so after 11 min)',
         '(still so after 11 min)',
       ])
       await SimNode.start({ net, name: 'seed', join: [], options: {} })
       await net.run(120 * MIN_MS)
-      expect(lines).toHaveLength(3)
+      expect(lines).toHaveLength(6)
     })
   })
 
