@@ -56,8 +56,7 @@ export async function snapshotCost(owners: number, entries: number): Promise<Cos
       heapBytes += writesSizeOf(message.writes)
       assembled = assembler.add(message, bytes.length)
       incoming ??= new IncomingSnapshot(message.owner, message.incarnation)
-      const part = incoming.add(message.writes)
-      if (incoming.first !== undefined) index.prepare(part, incoming.first)
+      incoming.add(message.writes)
     })
     if (assembled === undefined || incoming === undefined) continue
     const { owner, frame, head } = assembled

@@ -45,10 +45,7 @@ export class Registry extends Emitter<RegistryEvents> {
 
   /** @internal Use `createRegistry`. */
   constructor(tracker: Tracker, options: ResolvedRegistryBehaviour) {
-    super(REGISTRY_EVENTS, (event) => {
-      // A new listener must not hear of instances that appeared before it.
-      if (event === 'service_up') this.#parts.services.finishEvents()
-    })
+    super(REGISTRY_EVENTS)
     this.tracker = tracker
     this.#parts = createParts(tracker, options, {
       trackerClosed: (reason) => void (this.#closing ??= closeParts(tracker, this.#parts, reason)),
@@ -186,7 +183,6 @@ export class Registry extends Emitter<RegistryEvents> {
   subscribe(listener: (event: ServiceEvent) => void): () => void {
     this.#checkOpen()
     const { services } = this.#parts
-    services.finishEvents()
     return subscribe(this, (callback) => services.betweenDiffs(callback), listener)
   }
 

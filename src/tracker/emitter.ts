@@ -27,22 +27,16 @@ const EVENTS_OF_EVERY_EMITTER: readonly (string | symbol)[] = [
  */
 export class Emitter<Events extends { [Event in keyof Events]: unknown[] }> extends EventEmitter<Events> {
   readonly #events: readonly (string | symbol)[]
-  readonly #onListening: ((event: string | symbol) => void) | undefined
 
-  /**
-   * @param events - the names of all events
-   * @param onListening - called before a listener is added
-   */
-  constructor(events: readonly (keyof Events & string)[], onListening?: (event: string | symbol) => void) {
+  /** @param events - the names of all events */
+  constructor(events: readonly (keyof Events & string)[]) {
     super()
-    this.#onListening = onListening
     this.#events = events
     this.setMaxListeners(MAX_LISTENERS)
   }
 
   /** @internal Called before a listener is added. Throws `ROLLCALL_INVALID_ARGUMENT` if there is no such event. */
   beforeListening(event: string | symbol): void {
-    this.#onListening?.(event)
     if (this.#events.includes(event) || EVENTS_OF_EVERY_EMITTER.includes(event)) return
     throw new RollcallError(
       'ROLLCALL_INVALID_ARGUMENT',

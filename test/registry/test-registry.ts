@@ -56,7 +56,6 @@ export class TestRegistry {
         suspicionOf: (node) => this.suspicions.get(node),
         isDegraded: () => this.degraded,
       },
-      this.clock,
       { now: () => this.clock.now(), returned: (name) => this.servedStale.push(name) },
     )
     const queries = { ...REGISTRY_DEFAULTS, requirements: new Requirements(compat), prerelease }

@@ -36,11 +36,11 @@ export interface PastService {
 
 /** Undoes the later steps. Cost: one pass over the journal, and one over the instances of the service. */
 export function pastService(name: string, present: Present, moment: Moment): PastService {
-  const { services, clock } = present
+  const { services } = present
   const names = namesOf(name, services, moment)
   const { nodes, frozen } = pastNodes(services, moment, names)
   let now = 0
-  const index = new ServiceIndex(nodes, clock, { now: () => now, returned: () => undefined })
+  const index = new ServiceIndex(nodes, { now: () => now, returned: () => undefined })
   const joins = pastEntries(name, services, moment).map((entry) => ({ kind: 'up', entry }) as const)
   for (const [node, changes] of groupByNode(joins)) index.override(node, changes)
   // Which instances are stale depends on what happened before the moment. So those steps are applied again.

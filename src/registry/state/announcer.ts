@@ -1,7 +1,6 @@
 import type { Diff } from '../../tracker/types.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
 import type { AuditTrail } from './audit-trail.ts'
-import { PendingUps, UPS_PER_TURN, type PendingUpsPorts } from './pending-ups.ts'
 import type { ServiceChange } from './service-changes.ts'
 import type { RegistryLog } from './registry-log.ts'
 import { REMOVAL_REASONS } from '../events.ts'
@@ -14,7 +13,7 @@ export interface Cause extends Pick<Diff, 'reason' | 'reasons'> {
   readonly isLever?: boolean
 }
 
-export interface AnnouncerPorts extends Omit<PendingUpsPorts, 'emit'> {
+export interface AnnouncerPorts {
   readonly isClosed: () => boolean
   readonly log: RegistryLog
   readonly audit: AuditTrail
@@ -32,19 +31,11 @@ export interface AnnouncerPorts extends Omit<PendingUpsPorts, 'emit'> {
 
 /** Emits events and writes log lines about changes of services. */
 export class Announcer {
-  readonly pendingUps: PendingUps
   readonly #ports: AnnouncerPorts
   readonly #rejected = { ROLLCALL_SERVICE_INVALID: 0, ROLLCALL_SERVICE_UNAUTHORIZED: 0 }
 
   constructor(ports: AnnouncerPorts) {
-    const { isClosed, dispatch, instanceOf } = ports
     this.#ports = ports
-    this.pendingUps = new PendingUps({
-      ...ports,
-      emit: (entry) => {
-        if (!isClosed()) dispatch('service_up', { instance: instanceOf(entry) })
-      },
-    })
   }
 
   /** Number of entries of peers that were not a valid service. */
@@ -57,25 +48,15 @@ export class Announcer {
     return this.#rejected.ROLLCALL_SERVICE_UNAUTHORIZED
   }
 
-  /** @param node - the owner of all changes. With it, the events come later if many instances appear. */
-  announce(changes: readonly ServiceChange[], cause: Cause, node?: string): void {
-    const { isClosed, isHeard } = this.#ports
-    const isLater =
-      node !== undefined && changes.length > UPS_PER_TURN && isHeard('service_up') && changes.every(isUp)
+  announce(changes: readonly ServiceChange[], cause: Cause): void {
     for (const change of changes) {
       // A listener may have closed the registry.
-      if (isClosed()) return
-      this.#announce(change, cause, isLater)
+      if (this.#ports.isClosed()) return
+      this.#announce(change, cause)
     }
-    if (isLater)
-      this.pendingUps.add(
-        node,
-        changes.map(({ entry }) => entry),
-      )
   }
 
-  /** The log and the audit never wait, because their lines have the revision of the change. */
-  #announce(change: ServiceChange, cause: Cause, isLater: boolean): void {
+  #announce(change: ServiceChange, cause: Cause): void {
     const { log, audit, instanceOf, isHeard, dispatch } = this.#ports
     if (change.kind === 'rejected') {
       if (isHeard('audit')) audit.change(change, change.fault, false)
@@ -87,13 +68,13 @@ export class Announcer {
       audit.change(change, cause.isLever === true ? 'lever' : reason, cause.isRule === true)
     }
     // Up to 100,000 instances can appear at once: make no objects that nobody will read.
-    const isEmitted = !isLater && isHeard(EVENTS[change.kind])
+    const isEmitted = isHeard(EVENTS[change.kind])
     if (!isEmitted && (log.silent || change.kind === 'changed')) return
     const instance = instanceOf(change.entry)
     switch (change.kind) {
       case 'up':
         log.up(instance)
-        if (!isLater) dispatch('service_up', { instance })
+        dispatch('service_up', { instance })
         return
       case 'changed':
         dispatch('service_changed', { instance, previous: instanceOf(change.previous) })
@@ -117,10 +98,7 @@ export class Announcer {
 }
 
 type RejectedChange = Extract<ServiceChange, { readonly kind: 'rejected' }>
-type UpChange = Extract<ServiceChange, { readonly kind: 'up' }>
 type DownChange = Extract<ServiceChange, { readonly kind: 'down' }>
-
-const isUp = (change: ServiceChange): change is UpChange => change.kind === 'up'
 
 const RULES = {
   ROLLCALL_SERVICE_INVALID: 'a valid service',

@@ -50,26 +50,13 @@ export function classify({ leaves, updates, joins }: Diff): ServiceChange[] {
     } else if (typeof previous === 'string') changes.push({ kind: 'up', entry })
     else changes.push({ kind: 'changed', entry, previous })
   }
-  return changes.concat(classifyJoins(joins))
-}
-
-/** Classifies new entries. Leaves out those of other topics. */
-export function classifyJoins(joins: readonly Entry<Json>[]): ServiceChange[] {
-  const changes: ServiceChange[] = []
-  let valid: ServiceEntry | undefined
   for (const join of joins) {
     if (join.topic !== SERVICE_TOPIC) continue
-    const change = classifyJoin(join, valid)
-    if (change.kind === 'up') valid = change.entry
-    changes.push(change)
+    const entry = readEntry(join, valid)
+    if (typeof entry !== 'string') valid = entry
+    changes.push(typeof entry === 'string' ? invalid(join, entry) : { kind: 'up', entry })
   }
   return changes
-}
-
-/** Classifies a new entry of the services topic. For `valid`, see `readEntry`. */
-export function classifyJoin(join: Entry<Json>, valid?: ServiceEntry): ServiceChange {
-  const entry = readEntry(join, valid)
-  return typeof entry === 'string' ? invalid(join, entry) : { kind: 'up', entry }
 }
 
 const invalid = (entry: Entry<Json>, fault: string): ServiceChange => ({

@@ -1,19 +1,16 @@
 import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
-import type { Clock } from '../../tracker/ports.ts'
 import type { Diff } from '../../tracker/types.ts'
 import type { Authorizer } from './authorizer.ts'
-import { IncomingServices } from './incoming-services.ts'
 import { SERVICE_TOPIC, toInstance } from '../definition/instance.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
 import { StaleInstances } from './stale-instances.ts'
 import type { StaleInstancesPorts } from './stale-instances.ts'
 import { Overlay } from '../levers/overlay.ts'
 import type { NodeView } from '../lookup/query.ts'
-import { RecordTable } from './record-table.ts'
 import { Revisions } from './revisions.ts'
 import { classify, editRecords } from './service-changes.ts'
-import type { ServiceChange } from './service-changes.ts'
+import type { Records, ServiceChange } from './service-changes.ts'
 import type { ServiceRecord } from './service-record.ts'
 import type { Instance } from '../types.ts'
 
@@ -24,13 +21,8 @@ import type { Instance } from '../types.ts'
  * plus about 100 bytes per name. The instance that readers see is made on first use.
  */
 export class ServiceIndex {
-  readonly #records: RecordTable
+  readonly #records: Records = new Map()
   readonly #revisions = new Revisions()
-  /**
-   * Incoming snapshots by their first entry. When the tracker drops that entry, the prepared data is garbage
-   * collected.
-   */
-  readonly #incoming = new WeakMap<Entry<Json>, IncomingServices>()
   // Shared by all records: a closure per record would take as much memory as the record.
   readonly #toInstance = (entry: ServiceEntry): Instance => this.instanceOf(entry)
   readonly #hidden = new WeakMap<ServiceEntry, Instance>()
@@ -40,9 +32,8 @@ export class ServiceIndex {
   readonly overlay: Overlay
   readonly #authorizer: Authorizer | undefined
 
-  constructor(nodes: NodeView, clock: Clock, ports: StaleInstancesPorts, authorizer?: Authorizer) {
+  constructor(nodes: NodeView, ports: StaleInstancesPorts, authorizer?: Authorizer) {
     this.nodes = nodes
-    this.#records = new RecordTable(clock, this.#toInstance)
     this.#authorizer = authorizer
     this.staleInstances = new StaleInstances(ports)
     this.overlay = new Overlay({
@@ -74,23 +65,23 @@ export class ServiceIndex {
 
   /** All records, in no particular order. */
   records(): IterableIterator<ServiceRecord> {
-    return this.#records.all()
+    return this.#records.values()
   }
 
   /** The entries that readers see: of one service, or of all. */
   *entries(name?: string): Generator<ServiceEntry> {
     if (name !== undefined) yield* this.#records.get(name)?.entries ?? []
-    else for (const { entries } of this.#records.all()) yield* entries
+    else for (const { entries } of this.#records.values()) yield* entries
   }
 
   /** The suspicion about the owner of these entries changed: drops the prepared answers of their services. */
   suspicionChanged(entries: readonly Entry<Json>[]): void {
-    for (const { topic, key } of entries) if (topic === SERVICE_TOPIC) this.#records.peek(key)?.invalidate()
+    for (const { topic, key } of entries) if (topic === SERVICE_TOPIC) this.#records.get(key)?.invalidate()
   }
 
   /** Drops the prepared answers of all services. */
   invalidate(): void {
-    for (const record of this.#records.peekAll()) record.invalidate()
+    for (const record of this.#records.values()) record.invalidate()
   }
 
   clear(): void {
@@ -113,19 +104,6 @@ export class ServiceIndex {
       this.#hidden.set(entry, instance)
     }
     return instance
-  }
-
-  /**
-   * Prepares a part of an incoming snapshot, so that `apply` has less to do at once. `first` is the first entry of
-   * the whole snapshot.
-   */
-  prepare(part: readonly Entry<Json>[], first: Entry<Json>): void {
-    let incoming = this.#incoming.get(first)
-    if (incoming === undefined) {
-      incoming = new IncomingServices()
-      this.#incoming.set(first, incoming)
-    }
-    incoming.add(part)
   }
 
   /** Cost: proportional to the diff, plus one pass over each service that loses or changes an instance. */
@@ -169,26 +147,15 @@ export class ServiceIndex {
   }
 
   #apply(diff: Diff): readonly ServiceChange[] {
-    const { node, joins, leaves, updates } = diff
-    const revision = this.#revisions.next()
-    const incoming = this.#takeIncoming(joins[0]) ?? this.#takeIncoming(updates[0]?.entry)
-    // Entries that replace others could not be prepared.
-    const prepared = leaves.length === 0 && updates.length === 0 ? incoming?.settle(joins) : undefined
-    const written = prepared ?? classify(diff)
+    const { node } = diff
+    const written = classify(diff)
     const changes = this.overlay.review(this.#authorizer?.review(node, written) ?? written)
-    if (incoming === undefined || changes !== prepared) this.#edit(node, changes, revision)
-    else this.#records.add(node, incoming.byName, revision)
+    this.#edit(node, changes, this.#revisions.next())
     return changes
   }
 
   #edit(node: NodeId, changes: readonly ServiceChange[], revision: number): void {
-    const emptied = editRecords(this.#records.forChanges(changes), node, changes, this.#toInstance, revision)
+    const emptied = editRecords(this.#records, node, changes, this.#toInstance, revision)
     for (const name of emptied) this.#revisions.keep(name, revision)
-  }
-
-  #takeIncoming(first: Entry<Json> | undefined): IncomingServices | undefined {
-    const incoming = first && this.#incoming.get(first)
-    if (first !== undefined && incoming !== undefined) this.#incoming.delete(first)
-    return incoming
   }
 }

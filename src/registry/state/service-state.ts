@@ -70,9 +70,7 @@ export class ServiceState {
     const { tracker, clock, log, authorize, isHeard, dispatch } = ports
     this.#ports = ports
     this.#subscription = new TrackerSubscription(tracker, {
-      snapshotPart: (part, first) => this.index.prepare(part, first),
-      beforeChange: (node) => this.#announcer.pendingUps.finish(node),
-      applied: (diff, isLive) => this.#apply(diff, isLive),
+      applied: (diff) => this.#apply(diff),
       suspicionChanged: (node) => {
         this.index.suspicionChanged(tracker.entriesOf(node))
         this.journal.reviewSuspicion(node)
@@ -105,7 +103,6 @@ export class ServiceState {
         suspicionOf: (node) => this.#subscription.suspicionOf(node),
         isDegraded: () => this.degraded,
       },
-      clock,
       {
         // Nothing ages during a freeze.
         now: () => this.#frozenAt ?? clock.now(),
@@ -141,8 +138,6 @@ export class ServiceState {
       instanceOf,
       nodeName,
       isRejected,
-      clock,
-      betweenDiffs: (callback) => this.betweenDiffs(callback),
       isClosed: () => tracker.closed,
       isHeard,
       dispatch,
@@ -167,7 +162,6 @@ export class ServiceState {
   stop(): void {
     this.#subscription.stop()
     this.#limitTimer?.cancel()
-    this.#announcer.pendingUps.stop()
     this.journal.stop()
     this.unavailable.clear()
     this.#ports.log.stop()
@@ -212,7 +206,6 @@ export class ServiceState {
   }
 
   freeze(by: Freezer): void {
-    this.finishEvents()
     this.#freezers.add(by)
     if (this.#ports.tracker.closed || this.frozen) return
     this.#frozenAt = this.#ports.clock.now()
@@ -236,15 +229,9 @@ export class ServiceState {
     })
   }
 
-  /** Emits the events that are still pending: now, or after those that are being dispatched. */
-  finishEvents(): void {
-    this.betweenDiffs(() => this.#announcer.pendingUps.finish())
-  }
-
   /** Replaces the levers that act, also during a freeze. Call it within `betweenDiffs`. */
   obey(orders: readonly Order[]): void {
     const { overlay, staleInstances } = this.index
-    this.#announcer.pendingUps.finish()
     const changes = overlay.obey(orders)
     const stale = staleInstances.review((shown) => overlay.show(overlay.writtenOf(shown), shown))
     this.#override(changes, stale)
@@ -318,7 +305,7 @@ export class ServiceState {
     if (!this.#ports.tracker.closed && !this.frozen) this.#subscription.release()
   }
 
-  #apply(diff: Diff, isLive: boolean): void {
+  #apply(diff: Diff): void {
     const hidden = diff.reason === 'silent' ? [] : this.#forgetStale(diff.node)
     const changes = this.index.apply(diff)
     this.#record(diff.node, changes, diff)
@@ -327,7 +314,7 @@ export class ServiceState {
       this.#ports.changed(hidden.filter(({ entry }) => !present.has(instanceId(entry))))
     }
     this.#ports.changed(changes)
-    this.#announcer.announce(changes, diff, isLive ? diff.node : undefined)
+    this.#announcer.announce(changes, diff)
     this.#settleLimits()
   }
 
@@ -346,7 +333,6 @@ export class ServiceState {
   #settleLimits(): void {
     const { overlay } = this.index
     if (!overlay.hasLimits) return
-    this.#announcer.pendingUps.finish()
     if (!this.#ports.tracker.closed) this.#override(overlay.settle())
   }
 

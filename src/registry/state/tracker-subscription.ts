@@ -9,12 +9,7 @@ import { HeldDiffs } from './held-diffs.ts'
 import { SERVICE_TOPIC } from '../definition/instance.ts'
 
 export interface TrackerSubscriptionHandler {
-  /** A part of a snapshot has arrived. `first` is the first entry of the whole snapshot. */
-  snapshotPart(part: readonly Entry<Json>[], first: Entry<Json>): void
-  /** The entries of this node, or of any, are about to change. The handler may still begin a hold. */
-  beforeChange(node?: NodeId): void
-  /** `isLive` is false for a diff that was held back, and for those of the start. */
-  applied(diff: Diff, isLive: boolean): void
+  applied(diff: Diff): void
   /** The suspicion about a node changed. */
   suspicionChanged(node: NodeId): void
   /** A node that is down is known to be dead, or was purged. */
@@ -115,7 +110,6 @@ export class TrackerSubscription {
       tracker.off('isolated', onIsolated).off('isolation_ended', onIsolationEnded)
       tracker.off('error', onError).off('close', onClose)
     }
-    tracker.onSnapshotPart((part, first) => this.#handler.snapshotPart(part, first))
     this.#replay()
   }
 
@@ -127,7 +121,6 @@ export class TrackerSubscription {
   /** Calls the handler between two diffs: now, after the events that are being dispatched, or when the hold ends. */
   reauthorize(): void {
     this.#tracker.afterEvents(() => {
-      this.#handler.beforeChange()
       if (this.#isHeld || this.#releasing) this.#mustReauthorize = true
       else this.#handler.reauthorize()
     })
@@ -168,7 +161,6 @@ export class TrackerSubscription {
   }
 
   #receive(diff: Diff): void {
-    this.#handler.beforeChange(diff.node)
     if (diff.node === this.#tracker.id) this.#readIncarnation(diff)
     // Changes that handlers cause during a release are delivered after the others.
     if (this.#isHeld || this.#releasing) this.#pending.add(diff)
@@ -178,7 +170,7 @@ export class TrackerSubscription {
   #deliver(diff: Diff): void {
     for (const entry of diff.joins) this.#readName(entry)
     for (const { entry } of diff.updates) this.#readName(entry)
-    this.#handler.applied(diff, !this.#releasing)
+    this.#handler.applied(diff)
   }
 
   /** Reads the names and suspicions of the present nodes. */
@@ -208,7 +200,7 @@ export class TrackerSubscription {
       else entries.push(entry)
     }
     for (const [node, joins] of byNode) {
-      this.#handler.applied({ node, joins, leaves: [], updates: [], reason: undefined }, false)
+      this.#handler.applied({ node, joins, leaves: [], updates: [], reason: undefined })
     }
   }
 

@@ -60,13 +60,12 @@ test('the revision of a service rises only when it changes, also while it has no
   expect(registry.index.revisionOf('other')).toBeGreaterThan(before)
 })
 
-test('services of a prepared snapshot get their revision when it is applied', () => {
+test('the services of one diff get the same revision', () => {
   const registry = new TestRegistry()
   registry.apply({ joins: [entry('known', { version: '1.0.0' })] })
   const parts = ['known', 'new'].map((name, at) =>
     entry(name, { version: '2.0.0' }, { node: 'n2', ref: at + 1 }),
   )
-  registry.index.prepare(parts, parts[0]!)
   const before = registry.index.revisionOf('known')
   registry.apply({ node: 'n2', joins: parts })
   expect(registry.index.revisionOf('known')).toBeGreaterThan(before)
