@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Json } from '../../src/core/json.ts'
 import { RollcallError } from '../../src/errors.ts'
 import { Monitor, monitorState } from '../../src/tracker/monitors/monitor.ts'
@@ -20,10 +20,17 @@ function stateOf({ tracker, transport }: LoneNode) {
   }
 }
 
+/** A monitor that stays open until the test ends. */
+function openMonitor(): Monitor {
+  const monitor = new Monitor()
+  onTestFinished(() => monitor.close())
+  return monitor
+}
+
 /** Starts a node with an open monitor that has one entry, and a closed monitor. `diffs` records all later diffs. */
 async function prepared(options: Parameters<typeof startAlone>[0] = {}) {
   const node = await startAlone({ flush: 'eager', ...options })
-  const monitor = new Monitor()
+  const monitor = openMonitor()
   const closed = new Monitor()
   const ref = node.tracker.track(monitor, 'topic', 'key', { n: 1 })
   closed.close()
@@ -202,7 +209,7 @@ describe('track', () => {
     tracker.untrack(monitor, 'topic', 'second')
     expect(codeOf(() => tracker.track(monitor, 'topic', 'third', 1))).toBe('nothing')
     monitor.close()
-    const other = new Monitor()
+    const other = openMonitor()
     tracker.track(other, 'topic', 'one', 1)
     tracker.track(other, 'topic', 'two', 1)
     expect(codeOf(() => tracker.track(other, 'topic', 'three', 1))).toBe('ROLLCALL_LIMIT_EXCEEDED')
@@ -210,7 +217,7 @@ describe('track', () => {
 
   test('refuses writes above maxWritesPerSecond after a burst, except removals and urgent updates', async () => {
     const { tracker, clock } = await startAlone({ maxWritesPerSecond: 2 })
-    const monitor = new Monitor()
+    const monitor = openMonitor()
     const write = (key: string): string => codeOf(() => tracker.track(monitor, 'topic', key, 1))
     const codes = Array.from({ length: 21 }, (_, index) => write(`k${index}`))
     expect(codes).toEqual([...Array<string>(20).fill('nothing'), 'ROLLCALL_LIMIT_EXCEEDED'])

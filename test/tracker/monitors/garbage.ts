@@ -4,7 +4,7 @@ import { runInNewContext } from 'node:vm'
 import { onTestFinished } from 'vitest'
 
 setFlagsFromString('--expose-gc')
-const gc = runInNewContext('gc') as () => void
+export const gc = runInNewContext('gc') as () => void
 
 /** Collects garbage until the condition holds, but for at most 5 s. */
 export async function collectUntil(condition: () => boolean): Promise<void> {
@@ -30,14 +30,26 @@ export async function collectAll(): Promise<void> {
   }
 }
 
-/** Records all later warnings about forgotten monitors, except for monitors that earlier tests dropped. */
+/** Calls `listener` with each warning about a forgotten monitor. Returns a function that ends this. */
+export function onForgottenMonitor(listener: (warning: Error) => void): () => void {
+  const onWarning = (warning: NodeJS.ErrnoException): void => {
+    if (warning.code === 'ROLLCALL_MONITOR_FORGOTTEN') listener(warning)
+  }
+  process.on('warning', onWarning)
+  return () => void process.off('warning', onWarning)
+}
+
+/** Records the warnings about the monitors that this test forgets. They are not printed, and do not fail the file. */
 export async function recordWarnings(): Promise<Error[]> {
   await collectAll()
+  const others = process.listeners('warning')
+  process.removeAllListeners('warning')
   const seen: Error[] = []
-  const listener = (warning: Error): void => {
-    if ((warning as NodeJS.ErrnoException).code === 'ROLLCALL_MONITOR_FORGOTTEN') seen.push(warning)
-  }
-  process.on('warning', listener)
-  onTestFinished(() => void process.off('warning', listener))
+  const off = onForgottenMonitor((warning) => seen.push(warning))
+  onTestFinished(async () => {
+    await collectAll()
+    off()
+    for (const other of others) process.on('warning', other)
+  })
   return seen
 }
