@@ -17,28 +17,14 @@ export interface ConnectionLimits {
 /** Time to read a request that arrived on an idle connection while this process stalled. */
 const LAST_READ_MS = 100
 
-/**
- * Closes connections above the limits at once, and idle ones later. Returns a function that closes all.
- * `server.closeAllConnections()` would miss those that wait for their turn, and the bare sockets of streams.
- */
-export function limitConnections(server: Server, limits: ConnectionLimits): () => void {
+/** Closes connections above the limits at once, and idle ones later. */
+export function limitConnections(server: Server, limits: ConnectionLimits): void {
   server.maxConnections = limits.maxConnections
   server.timeout = limits.idleMs
   const perAddress = new AddressLimit(limits.maxConnectionsPerAddress)
-  const open = new Map<Socket, () => void>()
-
-  function forget(this: Socket): void {
-    open.get(this)?.()
-    open.delete(this)
-  }
-
   server.on('connection', (socket) => {
-    if (perAddress.isReached(socket.remoteAddress)) {
-      socket.destroy()
-      return
-    }
-    open.set(socket, perAddress.open(socket.remoteAddress))
-    socket.on('close', forget)
+    if (perAddress.isReached(socket.remoteAddress)) socket.destroy()
+    else socket.once('close', perAddress.open(socket.remoteAddress))
   })
   // Without this listener, Node closes the connection at once: after a stall, before it has read the next renewal.
   server.on('timeout', (socket: Socket) => {
@@ -48,7 +34,4 @@ export function limitConnections(server: Server, limits: ConnectionLimits): () =
     }
     setDeadline(backgroundClock, closeIfSilent, LAST_READ_MS)
   })
-  return () => {
-    for (const socket of open.keys()) socket.destroy()
-  }
 }

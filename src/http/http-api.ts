@@ -95,7 +95,7 @@ export class HttpApi {
       const result = this.#dispatch({ request, response, beforeBody }, match, target.search)
       if (result instanceof Promise) {
         result.then(
-          (later) => later !== undefined && this.#sender.send(request, response, later),
+          (later) => this.#sender.send(request, response, later),
           (error: unknown) => this.#fail(request, response, error),
         )
       } else if (result !== undefined) this.#sender.send(request, response, result)

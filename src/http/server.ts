@@ -7,14 +7,11 @@ import type { Clock } from '../tracker/ports.ts'
 import { setDeadline } from '../tracker/time/deadline.ts'
 import { backgroundClock } from '../tracker/time/system.ts'
 import { limitConnections } from './connection-limits.ts'
-import { paceFirstRequests } from './first-requests.ts'
 import type { HttpApi } from './http-api.ts'
 import { createApi } from './handler.ts'
-import { paceIdleConnections } from './idle-connections.ts'
 import { defaultHosts } from './requests/hosts.ts'
 import { HTTP_DEFAULTS, splitServerOptions } from './options.ts'
 import type { HttpServerOptions, ListenOptions } from './options.ts'
-import { createBareSocketServer } from './streams/bare-sockets.ts'
 import { Turns } from './turns.ts'
 
 /** A running HTTP server for the API of one registry. */
@@ -60,10 +57,8 @@ export async function serveHttp(registry: Registry, options: HttpServerOptions =
   const api = createApi(registry, { ...handlerOptions, hosts })
   // More requests than connections wait only if a client sends several at once.
   const turns = new Turns(listen.maxConnections)
-  const { heartbeatMs = HTTP_DEFAULTS.heartbeatMs, maxStreams = HTTP_DEFAULTS.maxStreams } = handlerOptions
-  // Bare sockets need undocumented parts of Node. So only a server for many streams has them.
-  const create = maxStreams > HTTP_DEFAULTS.maxStreams ? createBareSocketServer : createServer
-  const server: Server = create({ requestTimeout: REQUEST_TIMEOUT_MS })
+  const { heartbeatMs = HTTP_DEFAULTS.heartbeatMs } = handlerOptions
+  const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS })
   server.on('request', (request, response) =>
     turns.run(() => {
       if (!request.destroyed) api.handle(request, response, undefined)
@@ -73,19 +68,14 @@ export async function serveHttp(registry: Registry, options: HttpServerOptions =
     api.handle(request, response, undefined, () => response.writeContinue()),
   )
   // Only heartbeats move on a quiet event stream.
-  const closeConnections = limitConnections(server, {
-    ...listen,
-    idleMs: 2 * REQUEST_TIMEOUT_MS + heartbeatMs,
-  })
-  paceFirstRequests(server, clock)
-  paceIdleConnections(server)
+  limitConnections(server, { ...listen, idleMs: 2 * REQUEST_TIMEOUT_MS + heartbeatMs })
   try {
     await startListening(server, listen)
   } catch (error) {
     api.close()
     throw error
   }
-  const listening = new ListeningServer({ registry, api, server, clock, closeConnections })
+  const listening = new ListeningServer({ registry, api, server, clock })
   if (!registry.closed) return listening
   await listening.close()
   throw new RollcallError('ROLLCALL_CLOSED')
@@ -119,7 +109,6 @@ interface Parts {
   readonly api: HttpApi
   readonly server: Server
   readonly clock: Clock
-  readonly closeConnections: () => void
 }
 
 class ListeningServer implements HttpServer {
@@ -147,10 +136,10 @@ class ListeningServer implements HttpServer {
   }
 
   async #close(): Promise<void> {
-    const { api, server, clock, closeConnections } = this.#parts
+    const { api, server, clock } = this.#parts
     const closed = new Promise<void>((resolve) => server.close(() => resolve()))
     api.close()
-    const timer = setDeadline(clock, closeConnections, CLOSE_GRACE_MS)
+    const timer = setDeadline(clock, () => server.closeAllConnections(), CLOSE_GRACE_MS)
     await closed
     timer.cancel()
     this.#detach()

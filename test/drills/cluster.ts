@@ -19,8 +19,6 @@ export interface ClusterOptions {
   /** Options of each node. */
   readonly registry: CreateRegistryOptions
   readonly http?: HttpServerOptions
-  /** Options of Node for each process. */
-  readonly flags?: readonly string[]
   /** How long one attempt of the client waits. */
   readonly callTimeoutMs: number
   /** Whether the periods are so short that the processes must not wait for other work of this machine. */
@@ -100,7 +98,7 @@ export class Cluster {
     this.lab = lab
     this.folder = folder
     this.options = options
-    this.#fleet = new Fleet(script, ['--expose-gc', ...(options.flags ?? [])])
+    this.#fleet = new Fleet(script, ['--expose-gc'])
     this.ops = new Machine(1, 'ops-1', 'a', folder)
     this.client = new Machine(2, 'orders-1', 'a', folder)
     this.servers = [

@@ -1,4 +1,3 @@
-import assert from 'node:assert/strict'
 import { markdownTable } from '../../bench/markdown.ts'
 import shareCompiledCode from '../bundled.ts'
 import { whyNot } from '../hosts/lab.ts'
@@ -10,32 +9,22 @@ import { stormsWith } from './storms/storms.ts'
 // `npm run drill -- <name> …` runs drills, one after the other, and prints what they measured. Without a name it runs all.
 
 const SIZES = {
-  watches: 10_000,
-  // As `docs/http.md` says for so many.
-  watchFlags: ['--max-semi-space-size=4'],
-  // V8 cleans up with full garbage collections, 8 to 20 s after a storm.
-  aftermathMs: 25_000,
   instances: 5_000,
   leaseMs: 16_000,
   // They take 3 s each, and together longer than a lease lasts.
   rounds: 7,
 }
 
-/** A storm fails if a node blocks for longer. Waiting for a core does not count, because all nodes share one machine. */
-const MAX_BLOCK_MS = 50
-
-const DRILLS = new Map<string, Drill>(Object.entries({ ...INCIDENTS, ...stormsWith(SIZES, true) }))
+const DRILLS = new Map<string, Drill>(Object.entries({ ...INCIDENTS, ...stormsWith(SIZES) }))
 
 const time = (ms: number | undefined): string =>
   ms === undefined ? '–' : `${Math.round(ms).toLocaleString('en')} ms`
 
-const outcomeRow = ([name, { detectedMs, restoredMs, failed, calls, block }]: [string, Result]): string[] => [
+const outcomeRow = ([name, { detectedMs, restoredMs, failed, calls }]: [string, Result]): string[] => [
   name,
   time(detectedMs),
   time(restoredMs),
   `${failed} of ${calls}`,
-  time(block?.unhinderedMs),
-  time(block?.wallMs),
 ]
 
 function timelineRows([name, { timeline }]: [string, Result]): string[][] {
@@ -73,29 +62,15 @@ const failures: string[][] = []
 for (const name of names) {
   process.stderr.write(`${name} …\n`)
   try {
-    const result = await runAlone(DRILLS.get(name)!)
-    const { unhinderedMs = 0 } = result.block ?? {}
-    // The table shows the figures also if the block is too long.
-    results.push([name, result])
-    assert(
-      unhinderedMs <= MAX_BLOCK_MS,
-      `a node blocked for ${time(unhinderedMs)}, without waiting for a core`,
-    )
+    results.push([name, await runAlone(DRILLS.get(name)!)])
   } catch (error) {
     process.stderr.write(`${name} FAILED: ${error instanceof Error ? error.stack : String(error)}\n`)
-    failures.push([name, 'FAILED', '', '', '', ''])
+    failures.push([name, 'FAILED', '', ''])
     process.exitCode = 1
   }
 }
 
-const outcomes = [
-  'drill',
-  'detected after',
-  'restored after',
-  'requests failed',
-  `longest block (goal: ${MAX_BLOCK_MS} ms)`,
-  'with waiting for a core',
-]
+const outcomes = ['drill', 'detected after', 'restored after', 'requests failed']
 process.stdout.write(`\n${markdownTable(outcomes, [...results.map(outcomeRow), ...failures])}\n`)
 const timelines = results.flatMap(timelineRows)
 if (timelines.length > 0) {

@@ -2,7 +2,6 @@ import { once } from 'node:events'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { setImmediate } from 'node:timers/promises'
-import { takeBlocks, watchLoop } from '../../bench/cluster/blocks.ts'
 import { openConsole } from '../../src/console/index.ts'
 import { promRegistryOf } from '../../src/console/server/metrics-text.ts'
 import { serveHttp, type HttpServerOptions } from '../../src/http/index.ts'
@@ -100,8 +99,6 @@ const commands = {
       ),
   marks: (since: number): Mark[] => marks.filter(({ at }) => at >= since),
   metrics: async (): Promise<string> => (await promRegistryOf(registry)).metrics(),
-  watchLoop,
-  takeBlocks,
 }
 
 export type MemberCommands = typeof commands

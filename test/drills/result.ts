@@ -1,4 +1,3 @@
-import type { Block } from '../../bench/cluster/blocks.ts'
 import type { Cluster, ClusterOptions } from './cluster.ts'
 import type { Timeline } from './timeline.ts'
 
@@ -10,8 +9,6 @@ export interface Result {
   readonly calls: number
   readonly failed: number
   readonly timeline?: Timeline
-  /** The longest block of any node. Only storms measure it. */
-  readonly block?: Pick<Block, 'wallMs' | 'unhinderedMs'>
 }
 
 export interface Drill {

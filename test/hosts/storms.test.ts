@@ -4,9 +4,8 @@ import { stormsWith } from '../drills/storms/storms.ts'
 import { describeFaults } from './suite.ts'
 
 /** Smaller than in `npm run drill`. The leases are so long that no busy machine makes a renewal late. */
-const SIZES = { watches: 1_000, instances: 1_000, leaseMs: 600_000, rounds: 2 }
+const SIZES = { instances: 1_000, leaseMs: 600_000, rounds: 2 }
 
-// A busy machine makes blocks longer. So only `npm run drill` reports them.
 describeFaults('a storm loses nothing that is established', () => {
   const run = useSharedCluster()
   test.each(Object.entries(stormsWith(SIZES)))('%s', async (_name, drill) => {

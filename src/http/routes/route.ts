@@ -26,7 +26,7 @@ export interface Route {
    */
   readonly isUnconditional?: boolean
   /** Returns undefined when it writes the response itself. Throws or rejects with a `RollcallError`. */
-  readonly handle: (request: RouteRequest) => HttpResponse | Promise<HttpResponse | undefined> | undefined
+  readonly handle: (request: RouteRequest) => HttpResponse | Promise<HttpResponse> | undefined
 }
 
 type Method = 'GET' | 'PUT' | 'POST' | 'DELETE'

@@ -1,4 +1,3 @@
-import type { IncomingMessage } from 'node:http'
 import { FILTER_FIELDS } from '../../registry/lookup/query.ts'
 import type { FilterOptions, StaleOptions } from '../../registry/lookup/types.ts'
 import { argumentError } from '../../tracker/validation.ts'
@@ -16,9 +15,8 @@ export const streamRoutes = (streams: Streams): Routes => ({
       queryParameters: ['version', ...OPTIONS, 'lastEventId'],
       handle: ({ parameter, query, request, response }) => {
         const options = readOptions(query, OPTIONS) as (FilterOptions & StaleOptions) | undefined
-        return open(streams, request, () =>
-          streams.watch(request, response, parameter, query.get('version'), options ?? {}),
-        )
+        streams.watch(request, response, parameter, query.get('version'), options ?? {})
+        return undefined
       },
     },
   },
@@ -31,15 +29,9 @@ export const streamRoutes = (streams: Streams): Routes => ({
         if (status !== 'true' && status !== 'false') {
           throw argumentError('The parameter status', status, 'must be true or false')
         }
-        return open(streams, request, () => streams.events(request, response, status === 'true'))
+        streams.events(request, response, status === 'true')
+        return undefined
       },
     },
   },
 })
-
-function open(streams: Streams, request: IncomingMessage, start: () => void): Promise<undefined> | undefined {
-  const room = streams.makeRoom(request)
-  if (room !== undefined) return room.then(start).then(() => undefined)
-  start()
-  return undefined
-}

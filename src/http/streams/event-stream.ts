@@ -2,9 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { COMMON_HEADERS } from '../responses/response.ts'
 import type { Turns } from '../turns.ts'
-import { BareResponse } from './bare-sockets.ts'
 import { CHUNK_BYTES } from './sse.ts'
-import type { StreamBody } from './stream-body.ts'
 
 /** A client that cannot receive this many heartbeats in a row, because it reads nothing, is disconnected. */
 const MAX_MISSED_HEARTBEATS = 2
@@ -32,30 +30,23 @@ interface Sending {
   waitsForClient: boolean
 }
 
-/**
- * A response that sends server-sent events. It ends when either side closes it, or when the client stops reading.
- *
- * It has callbacks instead of promises. With thousands of streams, waiting `async` functions make garbage collections long.
- */
+/** A response that sends server-sent events. It ends when either side closes it, or when the client stops reading. */
 export class EventStream {
-  readonly socket: Socket
-  readonly #body: StreamBody
-  #closeListeners: readonly ((stream: EventStream) => void)[] = []
+  readonly #socket: Socket
+  readonly #response: ServerResponse
+  readonly #closeListeners: ((stream: EventStream) => void)[] = []
   #closed = false
   #sending: Sending | undefined
   #missedHeartbeats = 0
 
   constructor({ socket }: IncomingMessage, response: ServerResponse) {
-    this.socket = socket
+    this.#socket = socket
+    this.#response = response
     // The connection then ends together with the response.
     response.shouldKeepAlive = false
-    response.cork()
-    // Node keeps the head. Unless it is written alone, it stays a chain of 30 strings.
     response.writeHead(200, HEADERS).flushHeaders()
     response.write(RETRY)
-    response.uncork()
-    this.#body = response instanceof BareResponse ? response.detach() : response
-    this.#body.on('drain', this.#onDrain)
+    response.on('drain', this.#onDrain)
     // This event also comes when the client disconnects while an earlier, pipelined response is still being sent.
     socket.on('close', this.#end)
     // The `close` event has already been emitted.
@@ -64,13 +55,12 @@ export class EventStream {
 
   /** Whether more events can be sent. */
   get isOpen(): boolean {
-    return !this.#closed && !this.#body.writableEnded
+    return !this.#closed && !this.#response.writableEnded
   }
 
   /** The listener is called once, when the connection has ended. */
   onClose(listener: (stream: EventStream) => void): void {
-    // `push` would reserve room for 16 more in each of thousands of streams.
-    this.#closeListeners = this.#closeListeners.concat(listener)
+    this.#closeListeners.push(listener)
   }
 
   /**
@@ -86,8 +76,8 @@ export class EventStream {
 
   /** Sends the text, unless the client is still receiving earlier data. So it never interrupts a `send`. Returns whether it did. */
   offer(text: string): boolean {
-    if (!this.isOpen || this.#sending !== undefined || this.#body.writableNeedDrain) return false
-    this.#body.write(text)
+    if (!this.isOpen || this.#sending !== undefined || this.#response.writableNeedDrain) return false
+    this.#response.write(text)
     return true
   }
 
@@ -95,26 +85,25 @@ export class EventStream {
   readonly heartbeat = (): void => {
     if (this.offer(HEARTBEAT) || this.#closed) return
     // It waits for its turn, not for the client.
-    if (this.isOpen && !this.#body.writableNeedDrain) return
+    if (this.isOpen && !this.#response.writableNeedDrain) return
     this.#missedHeartbeats++
     if (this.#missedHeartbeats >= MAX_MISSED_HEARTBEATS) this.abort()
   }
 
   /** Ends the stream after everything already written. */
   end(): void {
-    if (!this.#closed) this.#body.end()
+    if (!this.#closed) this.#response.end()
   }
 
   /** Disconnects the client immediately. */
   abort(): void {
     this.#end()
-    const { socket } = this
     try {
       // A reset makes the operating system discard the unread data. After a normal close it would keep that data.
-      socket.resetAndDestroy()
+      this.#socket.resetAndDestroy()
     } catch {
       // Only a plain TCP socket can be reset.
-      socket.destroy()
+      this.#socket.destroy()
     }
   }
 
@@ -131,7 +120,7 @@ export class EventStream {
     const sending = this.#sending
     if (sending === undefined) return
     const chunk = sending.bytes.subarray(sending.at, (sending.at += CHUNK_BYTES))
-    sending.waitsForClient = this.isOpen && !this.#body.write(chunk)
+    sending.waitsForClient = this.isOpen && !this.#response.write(chunk)
     if (!sending.waitsForClient) this.#continue(sending)
   }
 

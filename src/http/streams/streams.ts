@@ -5,7 +5,6 @@ import type { FilterOptions, StaleOptions } from '../../registry/lookup/types.ts
 import type { Snapshot } from '../../registry/watch/types.ts'
 import type { Clock, Timer } from '../../tracker/ports.ts'
 import { backgroundClock } from '../../tracker/time/system.ts'
-import { ReadingTurns } from '../reading-turns.ts'
 import { AddressLimit } from '../requests/address-limit.ts'
 import { Turns } from '../turns.ts'
 import { EventBroadcaster } from './event-broadcaster.ts'
@@ -42,8 +41,6 @@ export class Streams {
   readonly #streams = new Map<EventStream, () => void>()
   readonly #perAddress: AddressLimit
   readonly #watches = new Map<EventStream, AsyncIterator<Snapshot, undefined>>()
-  /** The end of a paused connection shows at its next write, or in `makeRoom`. */
-  readonly #reading = new ReadingTurns()
   /** Each stream has at most two waiting tasks: its data, and its heartbeat. */
   readonly #turns = new Turns(Infinity)
   #heartbeat: Timer | undefined
@@ -62,16 +59,6 @@ export class Streams {
   /** Number of open streams. */
   get size(): number {
     return this.#streams.size
-  }
-
-  /**
-   * Call it before `watch` or `events`. If a limit is reached, it returns a promise: clients may have gone without notice, and
-   * their streams have ended when it resolves.
-   */
-  makeRoom({ socket }: IncomingMessage): Promise<void> | undefined {
-    const isFull =
-      this.#streams.size >= this.#options.maxStreams || this.#perAddress.isReached(socket.remoteAddress)
-    return isFull && this.#reading.hasPaused ? this.#reading.sweep() : undefined
   }
 
   /**
@@ -142,8 +129,6 @@ export class Streams {
     const ended = this.#perAddress.open(request.socket.remoteAddress)
     const stream = new EventStream(request, response)
     this.#streams.set(stream, ended)
-    // The streams of HTTP/2 share their connection.
-    if (request.httpVersionMajor === 1) this.#reading.add(stream.socket)
     stream.onClose(this.#remove)
     this.#heartbeat ??= this.#startHeartbeat()
     if (request.method !== 'HEAD') return stream
@@ -152,7 +137,6 @@ export class Streams {
   }
 
   readonly #remove = (stream: EventStream): void => {
-    this.#reading.delete(stream.socket)
     this.#streams.get(stream)?.()
     void this.#watches.get(stream)?.return?.()
     this.#watches.delete(stream)

@@ -4,7 +4,7 @@ import { serve } from '../../processes/child-protocol.ts'
 
 // Many clients of the HTTP API of one node.
 
-/** Reads a watch from a plain socket, because 10,000 real HTTP clients would need more CPU than the node. */
+/** Reads a watch from a plain socket, because so many real HTTP clients would need more CPU than the node. */
 class Watcher {
   lastId = ''
   resets = 0

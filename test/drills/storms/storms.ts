@@ -1,22 +1,18 @@
 import assert from 'node:assert/strict'
 import { setTimeout } from 'node:timers/promises'
+import { HTTP_DEFAULTS } from '../../../src/http/options.ts'
 import { until, type Child } from '../../processes/fleet.ts'
 import { TOKEN } from '../cluster.ts'
 import type { CrowdCommands } from './crowd.ts'
-import { allCount, favour, STORM, stormDrill, type Storm } from './storm.ts'
+import { allCount, STORM, stormDrill } from './storm.ts'
 
 const FLEET = 200
 /** Watches that ask for the large service. */
 const READERS = 20
-const LEASES = { count: 1_000, periodMs: 3_000 }
+const WATCHES = HTTP_DEFAULTS.maxStreams
+const LEASES = { count: HTTP_DEFAULTS.maxRegistrations, periodMs: 3_000 }
 
 export interface StormSizes {
-  /** Watches that reconnect. */
-  readonly watches: number
-  /** Options of Node that so many watches need. */
-  readonly watchFlags?: readonly string[]
-  /** How long blocks are still measured after the recovery. Leases would expire in that time, so their storm has none. */
-  readonly aftermathMs?: number
   /** Instances of the large service. */
   readonly instances: number
   readonly leaseMs: number
@@ -39,25 +35,10 @@ async function allAgree(crowd: Child<CrowdCommands>, reconnections: number, old 
   return seen.ids[0]!
 }
 
-/**
- * The storms, by name.
- *
- * @param isTimed - gives the nodes priority over all other work of this machine
- */
-export const stormsWith = (sizes: StormSizes, isTimed = false) =>
-  storms(sizes, (machine) => {
-    if (isTimed) favour(machine)
-    return machine.child.ask('watchLoop')
-  })
-
-const storms = (
-  { watches, watchFlags, aftermathMs = 0, instances, leaseMs, rounds }: StormSizes,
-  measure: Storm['measure'],
-) => ({
+/** The storms, by name. */
+export const stormsWith = ({ instances, leaseMs, rounds }: StormSizes) => ({
   /** Two processes with 100 registrations each are killed, and start again. */
   'fleet-restart': stormDrill({
-    aftermathMs,
-    measure,
     victims: ({ servers }) => servers.slice(1),
     async prepare(cluster) {
       const owners = cluster.servers.slice(1)
@@ -67,7 +48,6 @@ const storms = (
         await Promise.all(
           owners.map(async (owner) => {
             await cluster.restart(owner)
-            await measure(owner)
             // Each stands for a process of its own, so each has its own turn.
             await owner.child.ask('registerMany', 'Fleet', FLEET / owners.length, 1)
           }),
@@ -80,25 +60,20 @@ const storms = (
 
   /** All watches lose their connection and continue. Then the service changes, and each must get the change. */
   'watches-reconnect': stormDrill({
-    flags: watchFlags,
-    aftermathMs,
-    measure,
     async prepare({ ops, servers }, crowd) {
-      await crowd.ask('watch', `${ops.url}/v1/watch/Watched`, watches)
+      await crowd.ask('watch', `${ops.url}/v1/watch/Watched`, WATCHES)
       const first = await allAgree(crowd, 0)
       return async () => {
         await crowd.ask('disconnect')
-        await allAgree(crowd, watches)
+        await allAgree(crowd, WATCHES)
         await servers[0].child.ask('registerMany', 'Watched', 1)
-        await allAgree(crowd, watches, first)
+        await allAgree(crowd, WATCHES, first)
       }
     },
   }),
 
   /** A node restarts and needs all of a large service. At the same time, new watches ask for all of it. */
   'large-snapshots': stormDrill({
-    aftermathMs,
-    measure,
     victims: ({ servers }) => [servers[2]],
     async prepare(cluster, crowd) {
       const [owner, , newcomer] = cluster.servers
@@ -106,7 +81,6 @@ const storms = (
       await allCount(cluster, 'Large', instances)
       return async () => {
         await cluster.restart(newcomer)
-        await measure(newcomer)
         await crowd.ask('watch', `${cluster.ops.url}/v1/watch/Large`, READERS)
         await allAgree(crowd, 0)
         // An instance takes more than 100 bytes.
@@ -118,7 +92,6 @@ const storms = (
 
   /** All leases are renewed at the same moments. None may expire. */
   'leases-in-step': stormDrill({
-    measure,
     async prepare(cluster, crowd) {
       const { count, periodMs } = LEASES
       const { url } = cluster.ops

@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http'
 import { connect, type AddressInfo, type Socket } from 'node:net'
 import { json } from 'node:stream/consumers'
 import { setImmediate } from 'node:timers/promises'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { limitConnections } from '../../../src/http/connection-limits.ts'
 import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
 import { isAddressMissing } from '../../loopback.ts'
@@ -52,9 +52,9 @@ testWithTwoClients(
   },
 )
 
-test('a closed connection is forgotten, and frees the place of its address', async () => {
+test('a closed connection frees the place of its address', async () => {
   const server = createServer((_request, response) => response.end())
-  const closeAll = limitConnections(server, {
+  limitConnections(server, {
     maxConnections: 9,
     maxConnectionsPerAddress: 1,
     idleMs: 60_000,
@@ -67,9 +67,6 @@ test('a closed connection is forgotten, and frees the place of its address', asy
     const [socket] = (await once(server, 'connection')) as [Socket]
     const [{ statusCode }] = await Promise.all([response, once(socket, 'close')])
     expect(statusCode).toBe(200)
-    const destroy = vi.spyOn(socket, 'destroy')
-    closeAll()
-    expect(destroy).not.toHaveBeenCalled()
   }
 })
 

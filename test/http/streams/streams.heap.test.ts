@@ -45,22 +45,15 @@ async function heapOfOneWatch(port: number): Promise<number> {
   return ((await heapUsed()) - before) / 300
 }
 
-test.each([
-  ['at most 3.5 kB more', 1_000, 3_500],
-  ['less', 1_001, 0],
-])(
-  'a watch holds %s than any open response of Node, with maxStreams %i',
-  async (_, maxStreams, moreBytes) => {
-    await using fixture = await StreamsFixture.open()
-    await using server = await serveHttp(fixture.registry, {
-      port: 0,
-      requestsPerSecond: 100_000,
-      maxStreams,
-    })
-    const plain = createServer((_request, response) => response.write('open')).listen(0, '127.0.0.1')
-    onTestFinished(() => void plain.close())
-    await once(plain, 'listening')
-    const plainBytes = await heapOfOneWatch((plain.address() as AddressInfo).port)
-    expect((await heapOfOneWatch(server.port)) - plainBytes).toBeLessThan(moreBytes)
-  },
-)
+test('a watch holds at most 3.5 kB more than any open response of Node', async () => {
+  await using fixture = await StreamsFixture.open()
+  await using server = await serveHttp(fixture.registry, {
+    port: 0,
+    requestsPerSecond: 100_000,
+  })
+  const plain = createServer((_request, response) => response.write('open')).listen(0, '127.0.0.1')
+  onTestFinished(() => void plain.close())
+  await once(plain, 'listening')
+  const plainBytes = await heapOfOneWatch((plain.address() as AddressInfo).port)
+  expect((await heapOfOneWatch(server.port)) - plainBytes).toBeLessThan(3_500)
+})
