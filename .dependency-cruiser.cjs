@@ -10,10 +10,13 @@ const REGISTRY_API =
 /** The parts that only a sub-path of the package, or the command, loads. */
 const FACES = 'metrics|opentelemetry|console|http|cli|fetch|grpc|proxy|docker'
 
+/** It runs when the package is built, and only its result is in the package. */
+const BUILD_STEP = '^src/http/page/built-page\\.mjs$'
+
 const only = (from, allowed) => ({
   name: `${from}-imports-only`,
   severity: 'error',
-  from: { path: `^src/${from}/` },
+  from: { path: `^src/${from}/`, pathNot: BUILD_STEP },
   to: { pathNot: [`^src/${from}/`, '^src/(deprecated|errors)\\.ts$', ...allowed] },
 })
 
@@ -128,7 +131,7 @@ module.exports = {
     only('http', [
       '^src/registry/(doctor|journal)/types\\.ts$',
       // Only for `page/client`, which has its own rule.
-      '^(node_modules/preact/|src/tracker/diagnostics/diagnostics\\.ts$)',
+      '^(node_modules/(preact|eventsource-parser)/|src/tracker/diagnostics/diagnostics\\.ts$)',
       '^src/registry/levers/(shares|types)\\.ts$',
       REGISTRY_API,
       '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain|handle))\\.ts$',
@@ -144,7 +147,7 @@ module.exports = {
       '^src/registry/((lookup|doctor|journal|levers)/)?types\\.ts$',
       '^src/tracker/(ports|types|diagnostics/diagnostics)\\.ts$',
       '^src/http/streams/status\\.ts$',
-      '^node_modules/preact/',
+      '^node_modules/(preact|eventsource-parser)/',
     ]),
     {
       name: 'nobody-imports-what-runs-in-a-browser',

@@ -9,6 +9,7 @@ import { createRequire } from 'node:module'
 import { basename, dirname, posix, resolve } from 'node:path'
 import { build } from 'rolldown'
 import license from 'rollup-plugin-license'
+import { pagePlugin } from './page-plugin.mjs'
 
 /** The file in `src/peers` that loads each optional peer. */
 const PEERS = {
@@ -45,7 +46,7 @@ async function buildModules() {
     ...shared,
     input: inputOf([...entries, nameOf(bin.rollcall)]),
     external: partOf(Object.keys(dependencies)),
-    plugins: [peers('esm')],
+    plugins: [pagePlugin, peers('esm')],
     output: { dir: 'dist', format: 'esm', chunkFileNames: 'chunks/[name]-[hash].js', comments },
   })
   await mkdir('dist/peers')
@@ -59,7 +60,7 @@ async function buildCommonJs() {
     input: inputOf(entries),
     // These have CommonJS of their own.
     external: partOf(['@bufbuild/protobuf', 'semver']),
-    plugins: [peers('cjs'), license({ thirdParty })],
+    plugins: [pagePlugin, peers('cjs'), license({ thirdParty })],
     output: {
       dir: 'dist/cjs',
       format: 'cjs',

@@ -5,6 +5,7 @@ import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { transform } from 'esbuild'
 import { build } from 'vite'
+import { pagePlugin } from '../scripts/page-plugin.mjs'
 
 const ROOT = fileURLToPath(new URL('../', import.meta.url))
 const FOLDER = 'ROLLCALL_TEST_BUNDLES'
@@ -62,6 +63,7 @@ async function bundle(input: Readonly<Record<string, string>>, outDir: string): 
     configFile: false,
     logLevel: 'error',
     root: ROOT,
+    plugins: [pagePlugin],
     // The first three are optional, and scripts must share them with the package. The others load files from their own folders.
     ssr: {
       noExternal: true,

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import { OPENAPI } from '../openapi/openapi.ts'
-import { PAGE_FILES } from '../page/page-files.ts'
+import { PAGE_FILES } from '../page/built-page.mjs'
 import type { HttpResponse } from '../responses/response.ts'
 import type { Routes } from './route.ts'
 

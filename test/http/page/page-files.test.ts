@@ -1,6 +1,6 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
-import { PAGE_FILES } from '../../../src/http/page/page-files.ts'
+import { PAGE_FILES } from '../../../src/http/page/built-page.mjs'
 
 test('the embedded files are identical to the source files', async () => {
   expect(PAGE_FILES['/'].body).toBe(await readFile('src/http/page/index.html', 'utf8'))
@@ -29,6 +29,8 @@ test('the code of the page never turns text into HTML or into code', async () =>
   }
 })
 
-test('the script has the licence of Preact', () => {
-  expect(PAGE_FILES['/page.js'].body).toMatch(/^\/\*! This file contains Preact\.\s+The MIT License/)
+test('the script has the licences of the packages in it', () => {
+  expect(PAGE_FILES['/page.js'].body).toMatch(
+    /^\/\*! This file contains preact\.\s+The MIT License[^*]+contains eventsource-parser\.\s+MIT License/,
+  )
 })

@@ -1,7 +1,7 @@
 import inject, { type Response } from 'light-my-request'
 import { expect, test } from 'vitest'
 import { httpHandler, type HttpHandler, type HttpOptions } from '../../../src/http/index.ts'
-import { PAGE_FILES } from '../../../src/http/page/page-files.ts'
+import { PAGE_FILES } from '../../../src/http/page/built-page.mjs'
 import { cluster, simulate, type SimNode } from '../../../src/testing/index.ts'
 
 type Ask = (url: string, method?: 'GET' | 'HEAD' | 'POST') => Promise<Response>

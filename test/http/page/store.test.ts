@@ -38,6 +38,7 @@ class Scene {
           this.snapshots++
           return new Promise((resolve, reject) => (this.#request = { resolve, reject }))
         },
+        lastRecords: () => Promise.resolve([]),
         nodes: () => Promise.resolve([]),
         explain: (name, query) => {
           this.explained.push(query)

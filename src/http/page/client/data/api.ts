@@ -5,6 +5,7 @@ import type { TrackerDiagnostics } from '../../../../tracker/diagnostics/diagnos
 import type { JournalRecord } from '../../../../registry/journal/types.ts'
 import type { Lever } from '../../../../registry/levers/types.ts'
 import type { Examination } from '../../../../registry/doctor/types.ts'
+import { hostAndPort } from './format.ts'
 import { ReadError } from './read-error.ts'
 
 /** Long enough for all instances of a large cluster on a slow line. */
@@ -46,6 +47,12 @@ export class Api {
     return (await this.#read<{ readonly records: readonly JournalRecord[] }>(`history?${search}`)).records
   }
 
+  /** The newest records of the journal, oldest first. */
+  async lastRecords(limit: number): Promise<readonly JournalRecord[]> {
+    return (await this.#read<{ readonly records: readonly JournalRecord[] }>(`history?limit=${limit}`))
+      .records
+  }
+
   async levers(): Promise<readonly Lever[]> {
     return (await this.#read<{ readonly levers: readonly Lever[] }>('levers')).levers
   }
@@ -60,8 +67,10 @@ export class Api {
     await this.#fetch(`levers/${pathSegment(id)}`, { method: 'DELETE' }, adminToken)
   }
 
+  /** Their addresses are `host:port`. */
   async nodes(): Promise<readonly NodeInfo[]> {
-    return (await this.#read<{ readonly nodes: readonly NodeInfo[] }>('nodes')).nodes
+    const { nodes } = await this.#read<{ readonly nodes: readonly NodeInfo[] }>('nodes')
+    return nodes.map((node) => ({ ...node, addresses: node.addresses.map(hostAndPort) }))
   }
 
   /**

@@ -1,6 +1,5 @@
+import { createParser } from 'eventsource-parser'
 import type { Clock, Random } from '../../../../tracker/ports.ts'
-import { EventParser } from './event-parser.ts'
-import type { StreamEvent } from './event-parser.ts'
 import { isUnauthorized, messageOf } from './read-error.ts'
 
 /** A stream without data for this long is broken. The server sends its status every 1.5 s. */
@@ -16,6 +15,12 @@ const MAX_BACKOFF_MS = 15_000
  */
 export const backoffMs = (failures: number, random: number): number =>
   Math.min(MIN_BACKOFF_MS * 2 ** (failures - 1), MAX_BACKOFF_MS) * (1 - random / 2)
+
+/** One server-sent event. */
+export interface StreamEvent {
+  readonly name: string
+  readonly data: string
+}
 
 export interface ConnectionOptions {
   /** Opens the stream after the event `lastId`. '': starts with new events. The signal closes the stream. */
@@ -80,17 +85,19 @@ export class Connection {
     try {
       const reader = (await open(this.#lastId, attempt.signal)).getReader()
       this.#failures = 0
-      const parser = new EventParser()
+      const parser = createParser({
+        onEvent: ({ event: name = 'message', data, id }) => {
+          this.#lastId = id ?? this.#lastId
+          onEvent({ name, data })
+        },
+      })
       const decoder = new TextDecoder()
       for (;;) {
         const { done, value } = await reader.read()
         if (done) throw new Error('the server ended the stream')
         timeout.cancel()
         timeout = clock.setTimer(abort, MAX_SILENCE_MS)
-        for (const event of parser.push(decoder.decode(value, { stream: true }))) {
-          if (event.id !== '') this.#lastId = event.id
-          onEvent(event)
-        }
+        parser.feed(decoder.decode(value, { stream: true }))
       }
     } finally {
       timeout.cancel()

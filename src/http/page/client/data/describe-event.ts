@@ -1,6 +1,7 @@
+import type { JournalRecord } from '../../../../registry/journal/types.ts'
 import type { Instance } from '../../../../registry/types.ts'
 import type { NodeInfo } from '../../../../tracker/types.ts'
-import { nodeLabel, type Tone } from './format.ts'
+import { hostAndPort, nodeLabel, type Tone } from './format.ts'
 
 /** One line of the event list. */
 export interface EventLine {
@@ -45,6 +46,14 @@ export function describeEvent(name: string, data: string): EventLine {
   }
 }
 
+/** Describes a record of the journal. Its text names its subject. */
+export const describeRecord = ({ kind, text }: JournalRecord): EventLine => ({
+  name: kind,
+  tone: TONES.get(kind) ?? 'neutral',
+  subject: '',
+  detail: text,
+})
+
 const TONES: ReadonlyMap<string, Tone> = new Map<string, Tone>([
   ['service_up', 'good'],
   ['service_down', 'bad'],
@@ -67,7 +76,7 @@ const TONES: ReadonlyMap<string, Tone> = new Map<string, Tone>([
 
 function subjectOf({ instance, node, older, name, from, where }: Payload): string {
   if (instance !== undefined) return `${instance.name} ${instance.version}`
-  const subject = name ?? node ?? older ?? from ?? where ?? ''
+  const subject = name ?? node ?? older ?? from ?? hostAndPort(where ?? '')
   return typeof subject === 'string' ? subject : nodeLabel(subject.id, subject.name)
 }
 

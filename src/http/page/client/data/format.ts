@@ -42,6 +42,14 @@ export const counted = (count: number, noun: string): string =>
 /** The name of a node, or the end of its id while the name is unknown. */
 export const nodeLabel = (id: string, name: string): string => name || `…${id.slice(-8)}`
 
+/** `/ip4/10.0.0.7/tcp/7400` becomes `10.0.0.7:7400`. Any other kind of address stays as it is. */
+export function hostAndPort(address: string): string {
+  const [, kind, host, port] =
+    /^\/(ip[46]|dns[46]?)\/([^/]+)\/tcp\/(\d+)(?:\/p2p\/[^/]+)?$/.exec(address) ?? []
+  if (host === undefined || port === undefined) return address
+  return kind === 'ip6' ? `[${host}]:${port}` : `${host}:${port}`
+}
+
 /** Compares texts as people do: `node-9` comes before `node-10`. */
 export const compareText: (a: string, b: string) => number = new Intl.Collator('en', { numeric: true })
   .compare

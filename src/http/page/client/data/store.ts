@@ -3,9 +3,8 @@ import type { Clock, Random } from '../../../../tracker/ports.ts'
 import type { NodeInfo } from '../../../../tracker/types.ts'
 import type { NodeStatus } from '../../../streams/status.ts'
 import type { Api } from './api.ts'
-import { Connection } from './connection.ts'
-import { describeEvent, type EventLine } from './describe-event.ts'
-import type { StreamEvent } from './event-parser.ts'
+import { Connection, type StreamEvent } from './connection.ts'
+import { describeEvent, describeRecord, type EventLine } from './describe-event.ts'
 import { messageOf } from './read-error.ts'
 import { Refresher } from './refresher.ts'
 import { Replica } from './replica.ts'
@@ -32,7 +31,7 @@ export interface PageState {
   /** Instances that lookups with `keep-last` still return. */
   readonly stale: readonly Instance[]
   readonly nodes: readonly NodeInfo[] | undefined
-  /** Newest first. `at`: ms since the epoch. */
+  /** Newest first: the events of the stream, then earlier records of the journal. `at`: ms since the epoch. */
   readonly events: readonly (EventLine & { readonly number: number; readonly at: number })[]
 }
 
@@ -49,7 +48,7 @@ const INITIAL_STATE: PageState = {
 }
 
 export interface StoreOptions {
-  readonly api: Pick<Api, 'events' | 'services' | 'nodes' | 'explain'>
+  readonly api: Pick<Api, 'events' | 'services' | 'nodes' | 'explain' | 'lastRecords'>
   readonly clock: Clock
   readonly random: Random
   readonly onChange: (state: PageState) => void
@@ -61,13 +60,16 @@ export class Store {
   readonly #connection: Connection
   readonly #replica = new Replica()
   readonly #staleInstances: StaleInstances
-  readonly #readers: Readonly<Record<'instances' | 'nodes' | 'stale', Refresher>>
+  readonly #readers: Readonly<Record<'instances' | 'nodes' | 'stale' | 'journal', Refresher>>
   readonly #publisher: Refresher
   /** Messages of the reads that failed, by reader. */
   readonly #problems = new Map<string, string>()
   #state = INITIAL_STATE
   /** Number of events `begin` and `reset`. */
   #resets = 0
+  #hasJournal = false
+  /** When the stream began, on the clock of the node. Undefined: it has not. */
+  #beganAt: number | undefined
 
   constructor(options: StoreOptions) {
     const { api, clock, random } = options
@@ -80,6 +82,7 @@ export class Store {
       // Events tell of most changes of a node, but not of its name or the end of its flapping.
       nodes: this.#reader('nodes', 1_000, 30_000, async () => this.#set({ nodes: await api.nodes() })),
       stale: this.#reader('stale', 1_000, 10_000, () => this.#readStale()),
+      journal: this.#reader('journal', 2_000, Infinity, () => this.#readJournal()),
     }
     this.#publisher = new Refresher({
       read: () => Promise.resolve().then(() => this.#publish()),
@@ -121,14 +124,17 @@ export class Store {
   }
 
   #receive({ name, data }: StreamEvent): void {
-    const { instances, nodes, stale } = this.#readers
+    const { instances, nodes, stale, journal } = this.#readers
     if (this.#state.link.kind !== 'open') {
       this.#set({ link: { kind: 'open' } })
       nodes.request()
+      journal.request()
       if (this.#resets > 0 && !this.#state.isSynced) instances.request()
     }
     if (name === 'status') {
-      this.#set({ status: JSON.parse(data) as NodeStatus })
+      const status = JSON.parse(data) as NodeStatus
+      this.#beganAt ??= status.at
+      this.#set({ status })
       return
     }
     if (name === 'begin' || name === 'reset') {
@@ -154,6 +160,19 @@ export class Store {
     if (this.#state.isSynced) return
     await this.#replica.load(() => this.#options.api.services())
     this.#set({ isSynced: resets === this.#resets })
+  }
+
+  /** Adds what happened before the stream began, once. */
+  async #readJournal(): Promise<void> {
+    const beganAt = this.#beganAt
+    if (this.#hasJournal || beganAt === undefined) return
+    const records = await this.#options.api.lastRecords(MAX_EVENTS)
+    this.#hasJournal = true
+    const earlier = records
+      .filter(({ at }) => at <= beganAt)
+      .toReversed()
+      .map((record, index) => ({ ...describeRecord(record), number: -index, at: record.at }))
+    this.#set({ events: [...this.#state.events, ...earlier].slice(0, MAX_EVENTS) })
   }
 
   async #readStale(): Promise<void> {

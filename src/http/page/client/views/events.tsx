@@ -5,7 +5,7 @@ import { FilterBar } from '../ui/filter-bar.tsx'
 import { usePage } from '../ui/page-context.ts'
 import { Empty, Tag, ViewTitle } from '../ui/parts.tsx'
 
-/** The latest events since the page was opened. */
+/** The latest events. Those before the page was opened are from the journal of the node. */
 export function EventsView(): VNode {
   const { events, route } = usePage()
   const hasWords = wordMatcher(route.params['q'])
@@ -16,11 +16,7 @@ export function EventsView(): VNode {
       <div class="panel">
         <FilterBar hint="event, service, node" result={counted(shown.length, 'event')} />
         {shown.length === 0 && (
-          <Empty>
-            {events.length > 0
-              ? 'No event matches the filter.'
-              : 'Nothing has changed since you opened this page. The view of a service shows its last hour.'}
-          </Empty>
+          <Empty>{events.length > 0 ? 'No event matches the filter.' : 'Nothing has changed yet.'}</Empty>
         )}
         <ol id="events" class="lines" reversed>
           {shown.map(({ number, at, name, tone, subject, detail }) => (

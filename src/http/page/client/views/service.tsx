@@ -52,6 +52,12 @@ export function ServiceView({ name }: { readonly name: string }): VNode {
         </a>
       </ViewTitle>
       <LeverNotes service={name} rows={rows} />
+      <Instances
+        rows={rows}
+        first={BY_NODE}
+        last={verdicts}
+        empty="No node that is up has an instance of this service. The last hour shows what happened."
+      />
       {rows.length > 0 && (
         <div class="columns summary">
           <Panel title="States">{statesBar}</Panel>
@@ -65,12 +71,6 @@ export function ServiceView({ name }: { readonly name: string }): VNode {
         </Panel>
         <Timeline service={name} revision={revision} />
       </div>
-      <Instances
-        rows={rows}
-        first={BY_NODE}
-        last={verdicts}
-        empty="No node that is up has an instance of this service. The last hour shows what happened."
-      />
     </>
   )
 }
