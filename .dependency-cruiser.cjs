@@ -136,6 +136,7 @@ module.exports = {
       REGISTRY_API,
       '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain|handle))\\.ts$',
       TOOLS,
+      '^src/core/bounded-map\\.ts$',
       '^src/rate-limiter\\.ts$',
       '^src/registry/doctor/types\\.ts$',
       '^src/tracker/(ports|types|monitors/monitor)\\.ts$',

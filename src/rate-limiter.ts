@@ -1,12 +1,7 @@
 import { isIPv6 } from 'node:net'
+import { BoundedMap } from './core/bounded-map.ts'
+import { TokenBucket } from './core/token-bucket.ts'
 import type { Clock } from './tracker/ports.ts'
-
-/** Token bucket of one remote address. */
-interface Bucket {
-  tokens: number
-  /** Clock time of the last request, in ms. */
-  updatedAt: number
-}
 
 /** Addresses remembered. The least recently used one is forgotten first. */
 const MAX_ADDRESSES = 10_000
@@ -18,7 +13,7 @@ const BURST_SECONDS = 2
 export class RateLimiter {
   readonly #perSecond: number
   readonly #clock: Clock
-  readonly #buckets = new Map<string, Bucket>()
+  readonly #buckets = new BoundedMap<string, TokenBucket>(MAX_ADDRESSES)
 
   constructor(perSecond: number, clock: Clock) {
     this.#perSecond = perSecond
@@ -39,23 +34,11 @@ export class RateLimiter {
     if (this.#perSecond === Infinity) return 0
     const key = networkOf(address ?? '')
     const now = this.#clock.now()
-    const capacity = Math.max(1, this.#perSecond * BURST_SECONDS)
-    const bucket = this.#buckets.get(key) ?? { tokens: capacity, updatedAt: now }
-    bucket.tokens = Math.min(capacity, bucket.tokens + ((now - bucket.updatedAt) / 1_000) * this.#perSecond)
-    bucket.updatedAt = now
-    this.#remember(key, bucket)
-    if (bucket.tokens < cost) return ((cost - bucket.tokens) / this.#perSecond) * 1_000
-    bucket.tokens -= cost
-    return 0
-  }
-
-  /** Moves the bucket to the end of the map: a `Map` iterates in insertion order, so the first key is the oldest. */
-  #remember(key: string, bucket: Bucket): void {
-    this.#buckets.delete(key)
+    const bucket = this.#buckets.get(key) ?? new TokenBucket(this.#perSecond, BURST_SECONDS)
     this.#buckets.set(key, bucket)
-    if (this.#buckets.size <= MAX_ADDRESSES) return
-    const [oldest] = this.#buckets.keys()
-    if (oldest !== undefined) this.#buckets.delete(oldest)
+    const waitMs = bucket.waitMs(cost, now)
+    if (waitMs === 0) bucket.take(cost, now)
+    return waitMs
   }
 }
 

@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../core/bounded-map.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Member, Membership } from '../../core/membership.ts'
 import { TokenBucket } from '../../core/token-bucket.ts'
@@ -35,7 +36,7 @@ export class Hints {
   readonly #traffic: TrafficCounter
   readonly #delays: Delays
   /** The last hints about each incarnation. Oldest first. */
-  readonly #last = new Map<string, LastHints>()
+  readonly #last = new BoundedMap<string, LastHints>(() => this.#membership.size + SPARE_HINTS)
   /** Hints without a roll call. A peer can tell of any number of silent nodes in one sync. */
   readonly #asks = new TokenBucket(MAX_ASKS_PER_SECOND, 5)
   readonly #answers = new TokenBucket(MAX_ANSWERS_PER_SECOND, 1)
@@ -199,11 +200,7 @@ export class Hints {
     const key = keyOf(hint.node, hint.incarnation)
     const heardAt = this.#membership.get(hint.node)?.lastBeat.heardAt ?? -Infinity
     const last = addHint(this.#last.get(key) ?? NO_HINTS, hint, heardAt, this.#now)
-    this.#last.delete(key)
     this.#last.set(key, last)
-    if (this.#last.size <= this.#membership.size + SPARE_HINTS) return
-    const [oldest] = this.#last.keys()
-    if (oldest !== undefined) this.#last.delete(oldest)
   }
 }
 

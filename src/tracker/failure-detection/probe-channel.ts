@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../core/bounded-map.ts'
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError } from '../../errors.ts'
 import { decodeProbeMessage, encodeProbeMessage, type ProbeMessage } from '../../wire/probe-message.ts'
@@ -125,7 +126,7 @@ export class ProbeChannel {
   #unanswered = 0
   readonly #roundTrips = new RoundTrips()
   /** When each unanswered ping was sent. Oldest first. */
-  readonly #pingedAt = new Map<number, number>()
+  readonly #pingedAt = new BoundedMap<number, number>(MAX_PING_TIMES)
 
   constructor(clock: Clock, ports: ProbeChannelPorts) {
     this.#clock = clock
@@ -229,8 +230,6 @@ export class ProbeChannel {
   #rememberPing(number: number): void {
     this.#roundTrips.begin()
     this.#pingedAt.set(number, this.#clock.now())
-    const [oldest] = this.#pingedAt.keys()
-    if (this.#pingedAt.size > MAX_PING_TIMES && oldest !== undefined) this.#pingedAt.delete(oldest)
   }
 
   /** Measures an answer, in time or late. The peer answers in order, so earlier pings stay unanswered. */

@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../core/bounded-map.ts'
 import type { NodeId } from '../../core/frame.ts'
 
 /**
@@ -7,7 +8,7 @@ import type { NodeId } from '../../core/frame.ts'
 export class Acquaintances {
   readonly #maxNodes: number
   /** Owners that sent something over a connection with this node. They stay when they are gone. Oldest first. */
-  readonly #met = new Set<NodeId>()
+  readonly #met: BoundedMap<NodeId, true>
   /** The only neighbour that told of an owner. Undefined: this node has met the owner, or several neighbours told of it. */
   readonly #tellers = new Map<NodeId, NodeId | undefined>()
   readonly #blamed = new Set<NodeId>()
@@ -17,11 +18,13 @@ export class Acquaintances {
   /** @param maxNodes - one neighbour may tell of half as many owners that nobody else knows */
   constructor(maxNodes: number) {
     this.#maxNodes = maxNodes
+    // As many owners that are gone as owners that are here.
+    this.#met = new BoundedMap(2 * maxNodes)
   }
 
   /** `via` told of the owner, or is the owner. Returns false if it tells of too many owners that nobody else knows. */
   tell(owner: NodeId, via: NodeId): boolean {
-    if (owner === via) this.#meet(owner)
+    if (owner === via) this.#met.set(owner, true)
     const isUnknown = !this.#tellers.has(owner)
     const teller = this.#tellers.get(owner)
     if (!isUnknown && (teller === undefined || teller === via)) return true
@@ -59,14 +62,6 @@ export class Acquaintances {
     this.#release(this.#tellers.get(owner))
     this.#tellers.delete(owner)
     this.#blamed.delete(owner)
-  }
-
-  #meet(owner: NodeId): void {
-    this.#met.delete(owner)
-    this.#met.add(owner)
-    const [oldest] = this.#met
-    // As many owners that are gone as owners that are here.
-    if (this.#met.size > 2 * this.#maxNodes && oldest !== undefined) this.#met.delete(oldest)
   }
 
   #release(teller: NodeId | undefined): void {

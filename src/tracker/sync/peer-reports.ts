@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../core/bounded-map.ts'
 import type { Head, NodeId } from '../../core/frame.ts'
 
 /** The writes of this node that a peer had when a sync with it began. */
@@ -9,24 +10,4 @@ export interface PeerReport {
 }
 
 /** The last report of each peer. */
-export class PeerReports {
-  readonly #limit: number
-  /** Oldest first. */
-  readonly #reports = new Map<NodeId, PeerReport>()
-
-  /** @param limit - largest number of peers. The oldest report is dropped first */
-  constructor(limit: number) {
-    this.#limit = limit
-  }
-
-  set(peer: NodeId, report: PeerReport): void {
-    this.#reports.delete(peer)
-    this.#reports.set(peer, report)
-    const [oldest] = this.#reports.keys()
-    if (this.#reports.size > this.#limit && oldest !== undefined) this.#reports.delete(oldest)
-  }
-
-  get(peer: NodeId): PeerReport | undefined {
-    return this.#reports.get(peer)
-  }
-}
+export class PeerReports extends BoundedMap<NodeId, PeerReport> {}

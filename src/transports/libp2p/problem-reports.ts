@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../core/bounded-map.ts'
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError, type RollcallErrorCode } from '../../errors.ts'
 import { wildcardHost } from '../../this-host.ts'
@@ -30,7 +31,7 @@ const FAILURE_TEXTS = {
 /** Reports each problem once, although the transport runs into it again at every retry. */
 export class ProblemReports {
   /** The problems reported per place since its last `clear`. A seed may fail in two ways by turns. */
-  readonly #reported = new Map<string, Set<string>>()
+  readonly #reported = new BoundedMap<string, Set<string>>(MAX_PLACES)
   readonly #report: (where: string, error: RollcallError) => void
 
   constructor(report: (where: string, error: RollcallError) => void) {
@@ -46,10 +47,7 @@ export class ProblemReports {
     const problem = `${code} ${cause}`
     const problems = this.#reported.get(where) ?? new Set()
     if (problems.has(problem)) return
-    this.#reported.delete(where)
     this.#reported.set(where, problems.add(problem))
-    const [oldest] = this.#reported.keys()
-    if (this.#reported.size > MAX_PLACES && oldest !== undefined) this.#reported.delete(oldest)
     this.#report(where, new RollcallError(code, message))
   }
 

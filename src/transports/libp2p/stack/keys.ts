@@ -1,5 +1,6 @@
 import { createPrivateKey, createPublicKey, sign, verify, type KeyObject } from 'node:crypto'
 import { peerIdFromString } from '@libp2p/peer-id'
+import { BoundedMap } from '../../../core/bounded-map.ts'
 import type { NodeId } from '../../../core/frame.ts'
 
 /** A private key of libp2p. */
@@ -23,7 +24,7 @@ export class Keys {
   readonly #privateKey: KeyObject
   readonly #context: string
   /** Undefined: the id has no Ed25519 key. */
-  readonly #publicKeys = new Map<NodeId, KeyObject | undefined>()
+  readonly #publicKeys = new BoundedMap<NodeId, KeyObject | undefined>(MAX_KEYS)
 
   constructor({ raw }: PrivateKeyLike, cluster: string) {
     const [d, x] = [base64(raw.subarray(0, 32)), base64(raw.subarray(32))]
@@ -50,8 +51,6 @@ export class Keys {
     if (this.#publicKeys.has(node)) return this.#publicKeys.get(node)
     const key = publicKeyOf(node)
     this.#publicKeys.set(node, key)
-    const [oldest] = this.#publicKeys.keys()
-    if (this.#publicKeys.size > MAX_KEYS && oldest !== undefined) this.#publicKeys.delete(oldest)
     return key
   }
 }

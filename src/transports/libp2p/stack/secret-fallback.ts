@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../../core/bounded-map.ts'
 import { dialFailure } from '../dialling/dial-result.ts'
 import type { Access } from './access.ts'
 import type { ConnectionLike, NodeLike } from './libp2p-node.ts'
@@ -12,7 +13,7 @@ const MAX_ADDRESSES = 1_000
 export class SecretFallback {
   readonly #access: Access
   /** The place of the secret for the next connection to an address. Default: 0. */
-  readonly #turns = new Map<string, number>()
+  readonly #turns = new BoundedMap<string, number>(MAX_ADDRESSES)
 
   constructor(access: Access) {
     this.#access = access
@@ -25,8 +26,6 @@ export class SecretFallback {
     const turn = this.#turns.get(address) ?? 0
     this.#turns.delete(address)
     if (turn + 1 < secrets.length) this.#turns.set(address, turn + 1)
-    const [oldest] = this.#turns.keys()
-    if (this.#turns.size > MAX_ADDRESSES && oldest !== undefined) this.#turns.delete(oldest)
     return turn < secrets.length ? secrets.slice(turn, turn + 1) : secrets.slice(0, 1)
   }
 

@@ -1,0 +1,14 @@
+import { expect, test } from 'vitest'
+import { BoundedMap } from '../../src/core/bounded-map.ts'
+
+test('forgets the entry that was set longest ago', () => {
+  const map = new BoundedMap<string, number>(2).set('a', 1).set('b', 2).set('a', 3).set('c', 4)
+  expect(Object.fromEntries(map)).toEqual({ a: 3, c: 4 })
+})
+
+test('follows a limit that shrinks', () => {
+  let limit = 3
+  const map = new BoundedMap<string, number>(() => limit).set('a', 1).set('b', 2).set('c', 3)
+  limit = 1
+  expect([...map.set('d', 4).keys()]).toEqual(['d'])
+})
