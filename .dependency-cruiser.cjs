@@ -44,7 +44,7 @@ module.exports = {
     only('transports', [
       '^src/core/',
       '^src/(rate-limiter|this-host)\\.ts$',
-      '^src/tracker/(ports|time/(system|deadline))\\.ts$',
+      '^src/tracker/(ports|validation|time/(system|deadline))\\.ts$',
       '^node_modules/',
       '^(node:)?(fs|net|dns|os|path|crypto|events|timers)(/promises)?$',
     ]),
@@ -100,6 +100,7 @@ module.exports = {
     ]),
     only('fetch', [
       REGISTRY_API,
+      TOOLS,
       '^src/registry/(definition/definition|lookup/query|versions/generation-cache)\\.ts$',
       '^node_modules/undici/',
       '^(node:)?(crypto|diagnostics_channel|net|perf_hooks|stream)$',

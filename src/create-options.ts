@@ -4,7 +4,7 @@ import { profileOptions, type Profile } from './profiles.ts'
 import { REGISTRY_DEFAULTS, type RegistryOptions } from './registry/options.ts'
 import { TRACKER_DEFAULTS, type TrackerOptions } from './tracker/options.ts'
 import type { Transport } from './tracker/ports.ts'
-import { checkOption, printValue } from './tracker/validation.ts'
+import { checkOption, printValue, MAX_TIMER_MS } from './tracker/validation.ts'
 import {
   checkSecretGiven,
   MESH_DEFAULTS,
@@ -121,9 +121,6 @@ function split<Rest>(
   checkJoinTimeout(joinTimeoutMs, options)
   return { network: network, rest: rest as Rest, joinTimeoutMs }
 }
-
-/** The longest delay of a Node timer. */
-const MAX_TIMER_MS = 2 ** 31 - 1
 
 function checkJoinTimeout(
   value: unknown,

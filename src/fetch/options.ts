@@ -1,11 +1,12 @@
 import { isIP } from 'node:net'
 import type { Pool } from 'undici'
-import { FIELD_FAULTS, MAX_TIMER_MS, numberFault } from '../registry/definition/validation.ts'
+import { FIELD_FAULTS, numberFault } from '../registry/definition/validation.ts'
 import { LOOKUP_FIELDS } from '../registry/lookup/query.ts'
 import type { LookupOptions } from '../registry/lookup/types.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RetryOptions } from '../registry/types.ts'
 import { checkGiven, checkOptions, checkRegistry, flagFault, isRecord } from '../registry/check.ts'
+import { MAX_TIMER_MS } from '../tracker/validation.ts'
 
 /** Options of one call, or defaults for all. The options of a lookup choose the instance. */
 export interface RequestOptions<Service = string> extends LookupOptions<Service> {

@@ -1,4 +1,4 @@
-import { MAX_TIMER_MS } from '../registry/definition/validation.ts'
+import { MAX_TIMER_MS } from '../tracker/validation.ts'
 
 /** A timer that is later than this shows a stall of the process. */
 const STALL_MS = 50

@@ -1,5 +1,5 @@
 import { RENAMED_HEALTH_OPTIONS, withPresentNames } from '../deprecated.ts'
-import { argumentError, checkKeys, isRecord, printValue } from '../tracker/validation.ts'
+import { argumentError, checkKeys, isRecord, printValue, MAX_TIMER_MS } from '../tracker/validation.ts'
 import type { Check, HealthOptions, ProbeOptions } from './types.ts'
 
 /** The options of a probe with all defaults filled in. */
@@ -28,9 +28,6 @@ export const STARTUP_DEFAULTS = { ...PROBE_DEFAULTS, fall: 30 } as const
 
 /** As long as the jitter of a default period (10 % of 10 s). A longer delay would itself look like an outage. */
 export const HEALTH_DEFAULTS = { maxRecoveryDelayMs: 1_000 } as const satisfies HealthOptions
-
-/** Longest delay of `setTimeout`. With a longer one it fires at once. */
-const MAX_TIMER_MS = 2_147_483_647
 
 /** Check and rule of each numeric option. */
 const PROBE_RULES = {

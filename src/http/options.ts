@@ -1,5 +1,5 @@
 import type { Clock } from '../tracker/ports.ts'
-import { argumentError, checkOptions, isRecord, printValue } from '../tracker/validation.ts'
+import { argumentError, checkOptions, isRecord, printValue, MAX_TIMER_MS } from '../tracker/validation.ts'
 import { backgroundClock } from '../tracker/time/system.ts'
 
 /** Metrics as text. A `Registry` of prom-client fits. */
@@ -138,9 +138,6 @@ const OPTIONS = [
   'hosts',
   'clock',
 ]
-
-/** `setTimeout` fires immediately above this value. */
-const MAX_TIMER_MS = 2_147_483_647
 
 /** Checks the options and fills in the defaults. Throws `ROLLCALL_INVALID_ARGUMENT`. */
 export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {

@@ -1,3 +1,4 @@
+import { MAX_TIMER_MS } from '../tracker/validation.ts'
 import { checkOption, checkOptions } from './check.ts'
 import type { TrackerOptions } from '../tracker/options.ts'
 import type { AccessOptions, Clock, Random } from '../tracker/ports.ts'
@@ -6,7 +7,7 @@ import type { OutlierRules } from './balance/outlier.ts'
 import { Requirements, type Compat } from './versions/requirement.ts'
 import { RegistryLog } from './state/registry-log.ts'
 import { STALE_POLICIES, type QueryContext } from './lookup/query.ts'
-import { MAX_TIMER_MS, numberFault } from './definition/validation.ts'
+import { numberFault } from './definition/validation.ts'
 import type { Authorize, Logger } from './types.ts'
 import type { PrereleasePolicy, StalePolicy } from './lookup/types.ts'
 

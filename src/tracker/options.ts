@@ -3,7 +3,7 @@ import { DEFAULT_LOG_LIMIT } from '../core/write-log.ts'
 import { WIRE_LIMITS, type WireLimits } from '../wire/limits.ts'
 import type { Clock, Random, Transport } from './ports.ts'
 import { systemClock, systemRandom } from './time/system.ts'
-import { checkOption, CLOCK_METHODS, hasMethods, isRecord } from './validation.ts'
+import { checkOption, CLOCK_METHODS, hasMethods, isRecord, MAX_TIMER_MS } from './validation.ts'
 
 /** Options of a tracker. Only `transport` is required. */
 export interface TrackerOptions {
@@ -232,9 +232,6 @@ export const periodicSyncMs = (
   nodes: number,
 ): number => Math.max(syncPeriodMs, Math.min(permdownPeriodMs / 2, (syncPeriodMs * nodes) / FEW_NODES))
 
-/** Longest delay of `setTimeout`, ms. It also keeps all sums of periods within the safe integers. */
-const MAX_PERIOD_MS = 2 ** 31 - 1
-
 /** A beat promises the time of the next one. Peers reject promises above this limit. */
 const MAX_BROADCAST_PERIOD_MS = WIRE_LIMITS.maxPromiseMs
 
@@ -276,7 +273,7 @@ function checkNumbers(options: ResolvedTrackerOptions): void {
     'leaveTimeoutMs',
   ] as const) {
     const value: unknown = options[option]
-    const max = option === 'broadcastPeriodMs' ? MAX_BROADCAST_PERIOD_MS : MAX_PERIOD_MS
+    const max = option === 'broadcastPeriodMs' ? MAX_BROADCAST_PERIOD_MS : MAX_TIMER_MS
     const holds = typeof value === 'number' && value > 0 && value <= max
     checkOption(holds, option, value, `must be a number above 0 and at most ${max}`)
   }

@@ -1,5 +1,8 @@
 import { RollcallError, type RollcallErrorCode } from '../errors.ts'
 
+/** Longest delay of `setTimeout`: 24.8 days. With a longer one it fires at once. */
+export const MAX_TIMER_MS = 2_147_483_647
+
 /** Throws `ROLLCALL_INVALID_OPTION` unless `holds`. The message names the option, its value and the rule. */
 export function checkOption(holds: boolean, option: string, value: unknown, rule: string): void {
   if (holds) return

@@ -1,6 +1,6 @@
 import { MAX_REASON_BYTES } from '../../core/frame.ts'
 import { labelFault, nameFault } from '../../core/name.ts'
-import { printValue } from '../../tracker/validation.ts'
+import { printValue, MAX_TIMER_MS } from '../../tracker/validation.ts'
 import { isRecord } from '../check.ts'
 import { INSTANCE_STATES } from '../types.ts'
 import { parseVersion } from '../versions/version.ts'
@@ -10,9 +10,6 @@ export const MAX_NAME_BYTES = 256
 
 /** Every browser and server accepts URLs of this length. */
 const MAX_ADDRESS_BYTES = 2_048
-
-/** `setTimeout` fires at once above this value. */
-export const MAX_TIMER_MS = 2_147_483_647
 
 /** More retries are surely a mistake: they would be an attack on the service. */
 const MAX_RETRIES = 1_000

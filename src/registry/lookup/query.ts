@@ -1,6 +1,7 @@
 import type { NodeId } from '../../core/frame.ts'
 import { labelFault } from '../../core/name.ts'
 import type { Suspicion } from '../../tracker/types.ts'
+import { MAX_TIMER_MS } from '../../tracker/validation.ts'
 import { argumentError, checkOptions } from '../check.ts'
 import { isDefinition } from '../definition/definition.ts'
 import { hasCapability, hasFunction, metadataOf, stateOf } from '../definition/instance.ts'
@@ -8,13 +9,7 @@ import type { ServiceEntry } from '../definition/instance.ts'
 import { metadataFault } from '../definition/schema.ts'
 import type { MetadataSchema, ServiceRef } from '../types.ts'
 import type { Requirement, Requirements } from '../versions/requirement.ts'
-import {
-  functionNameFault,
-  MAX_NAME_BYTES,
-  MAX_TIMER_MS,
-  numberFault,
-  stateFault,
-} from '../definition/validation.ts'
+import { functionNameFault, MAX_NAME_BYTES, numberFault, stateFault } from '../definition/validation.ts'
 import type { Fault } from '../definition/validation.ts'
 import { failingField, filterFault, readFilter, type MetadataRules } from './metadata-filter.ts'
 import type { Balance, LookupOptions, PrereleasePolicy, StalePolicy, VersionPolicy } from './types.ts'

@@ -1,13 +1,11 @@
 import { RollcallError } from '../../errors.ts'
 import type { Clock } from '../../tracker/ports.ts'
 import { setDeadline } from '../../tracker/time/deadline.ts'
+import { MAX_TIMER_MS } from '../../tracker/validation.ts'
 import { argumentError, checkSignal } from '../check.ts'
 import { numberFault } from '../definition/validation.ts'
 import type { Instance } from '../types.ts'
 import type { ServiceSelector, WaitOptions } from './types.ts'
-
-/** `setTimeout` fires at once above this value. */
-const MAX_WAIT_MS = 2_147_483_647
 
 type Finder = Pick<ServiceSelector, 'next'>
 
@@ -88,7 +86,7 @@ export class Waiters {
 
 function checkWait(signal: unknown, timeoutMs: unknown): void {
   checkSignal(signal)
-  const fault = timeoutMs === undefined ? undefined : numberFault(timeoutMs, 0, MAX_WAIT_MS)
+  const fault = timeoutMs === undefined ? undefined : numberFault(timeoutMs, 0, MAX_TIMER_MS)
   if (fault !== undefined) throw argumentError('The option timeoutMs', timeoutMs, fault)
 }
 

@@ -1,8 +1,9 @@
 import type { Clock } from '../../tracker/ports.ts'
 import { setDeadline } from '../../tracker/time/deadline.ts'
 import { sleep } from '../../tracker/time/sleep.ts'
+import { MAX_TIMER_MS } from '../../tracker/validation.ts'
 import { argumentError, checkOptions } from '../check.ts'
-import { MAX_TIMER_MS, numberFault } from '../definition/validation.ts'
+import { numberFault } from '../definition/validation.ts'
 
 /** How an instance, or a whole registry, ends without a lost call. */
 export interface DrainOptions {

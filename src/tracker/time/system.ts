@@ -1,8 +1,6 @@
 import type { Clock, Random, Timer } from '../ports.ts'
+import { MAX_TIMER_MS } from '../validation.ts'
 import { withStalls } from './deadline.ts'
-
-/** Longest delay of `setTimeout` (2^31 - 1 ms, 24.8 days). With a longer one it fires at once. */
-const MAX_TIMEOUT_MS = 2_147_483_647
 
 /** The system clock. Its timers keep the process alive. */
 export const systemClock: Clock = systemClockOf(() => undefined)
@@ -34,7 +32,7 @@ function startImmediate(callback: () => void, adjust: Adjust): Timer {
 function startTimer(callback: () => void, ms: number, adjust: Adjust): Timer {
   let leftMs = ms
   const next = (): NodeJS.Timeout => {
-    const stepMs = Math.min(leftMs, MAX_TIMEOUT_MS)
+    const stepMs = Math.min(leftMs, MAX_TIMER_MS)
     leftMs -= stepMs
     const timeout = setTimeout(fire, stepMs)
     adjust(timeout)

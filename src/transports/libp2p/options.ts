@@ -7,6 +7,7 @@ import {
 } from '../../deprecated.ts'
 import { RollcallError } from '../../errors.ts'
 import type { AccessOptions, Secret } from '../../tracker/ports.ts'
+import { argumentError, MAX_TIMER_MS } from '../../tracker/validation.ts'
 import {
   parseAddress,
   parseAdvertisedAddress,
@@ -184,24 +185,21 @@ export interface ResolvedNode {
   readonly maxHandshakesPerSecond: number
 }
 
-function checkOption(isValid: boolean, option: string, value: unknown, rule: string): void {
-  if (isValid) return
-  const shown = typeof value === 'string' ? JSON.stringify(value) : String(value)
-  throw new RollcallError('ROLLCALL_INVALID_OPTION', `option ${option} is ${shown}: ${rule}`)
-}
+const invalid = (option: string, value: unknown, rule: string): RollcallError =>
+  argumentError(`option ${option}`, value, rule, 'ROLLCALL_INVALID_OPTION')
 
 function parseInteger(option: string, value: number, min: number, max: number): number {
   const isValid = Number.isInteger(value) && value >= min && value <= max
-  checkOption(isValid, option, value, `must be a whole number from ${String(min)} to ${String(max)}`)
+  if (!isValid) throw invalid(option, value, `must be a whole number from ${String(min)} to ${String(max)}`)
   return value
 }
 
 function parseList(option: string, value: string | readonly string[]): readonly string[] {
   const values: unknown = typeof value === 'string' ? [value] : value
-  checkOption(Array.isArray(values), option, value, 'must be a string or a list of strings')
+  if (!Array.isArray(values)) throw invalid(option, value, 'must be a string or a list of strings')
   const strings = values as readonly unknown[]
   for (const item of strings)
-    checkOption(typeof item === 'string', option, item, 'must be a string or a list of strings')
+    if (typeof item !== 'string') throw invalid(option, item, 'must be a string or a list of strings')
   return strings as readonly string[]
 }
 
@@ -234,27 +232,20 @@ function parseListen(
 function parsePath(option: string, value: string | undefined): string | undefined {
   if (value === undefined) return undefined
   const isValid = typeof value === 'string' && value !== '' && !value.includes('\0')
-  checkOption(isValid, option, value, 'must be a path')
-  checkOption(!/[/\\]$/.test(value), option, value, 'must be the path of a file, not of a folder')
+  if (!isValid) throw invalid(option, value, 'must be a path')
+  if (/[/\\]$/.test(value)) throw invalid(option, value, 'must be the path of a file, not of a folder')
   return resolve(value)
 }
 
 const MIN_SECRET_BYTES = 16
 
-/** The longest delay of a Node timer. Node fires a longer one at once. */
-const MAX_TIMER_MS = 2 ** 31 - 1
-
 /** Checks the options and adds the defaults. Throws `ROLLCALL_INVALID_OPTION` or `ROLLCALL_INVALID_ADDRESS`. */
 export function resolveMeshOptions(options: MeshOptions): ResolvedMesh {
   const given = { ...MESH_DEFAULTS, ...definedOptions(withPresentNames(options, RENAMED_NETWORK_OPTIONS)) }
   const { cluster } = given
-  checkOption(typeof cluster === 'string', 'cluster', cluster, 'must be a string')
-  checkOption(
-    /^[\p{L}\p{N}._-]{1,64}$/u.test(cluster),
-    'cluster',
-    cluster,
-    'must be 1 to 64 letters, digits, ".", "_" or "-"',
-  )
+  if (typeof cluster !== 'string') throw invalid('cluster', cluster, 'must be a string')
+  if (!/^[\p{L}\p{N}._-]{1,64}$/u.test(cluster))
+    throw invalid('cluster', cluster, 'must be 1 to 64 letters, digits, ".", "_" or "-"')
   const ms = (option: keyof typeof MESH_DEFAULTS, min: number): number =>
     parseInteger(option, given[option] as number, min, MAX_TIMER_MS)
   return {
@@ -279,20 +270,12 @@ export function resolveNodeOptions(options: Libp2pTransportOptions): ResolvedNod
   const given = { ...NODE_DEFAULTS, ...definedOptions(options) }
   const { listen, maxPendingConnections, maxHandshakesPerSecond } = given
   const { identityFile, secret, fallbackSecret } = options
-  checkOption(
-    fallbackSecret === undefined || secret !== undefined,
-    'fallbackSecret',
-    '(hidden)',
-    'needs the option secret',
-  )
+  if (fallbackSecret !== undefined && secret === undefined)
+    throw invalid('fallbackSecret', '(hidden)', 'needs the option secret')
   const fallbackSecrets = fallbackSecret === undefined ? [] : parseSecrets(fallbackSecret)
   if (identityFile !== undefined) {
-    checkOption(
-      typeof identityFile === 'string' && identityFile !== '',
-      'identityFile',
-      identityFile,
-      'must be a path',
-    )
+    if (typeof identityFile !== 'string' || identityFile === '')
+      throw invalid('identityFile', identityFile, 'must be a path')
   }
   return {
     listen: parseListen(listen, options.advertise),
@@ -316,10 +299,11 @@ export function resolveAccess(options: AccessOptions): Partial<AccessRules> {
 function parseSecrets(secret: Secret | readonly Secret[]): readonly Uint8Array[] {
   const given = typeof secret === 'string' || secret instanceof Uint8Array ? [secret] : secret
   const isList = Array.isArray(given) && given.length > 0
-  checkOption(isList, 'secret', '(hidden)', 'must be a string, bytes, or a list of them')
-  return given.map((each) => {
+  if (!isList) throw invalid('secret', '(hidden)', 'must be a string, bytes, or a list of them')
+  return given.map((each: unknown) => {
     const key = typeof each === 'string' ? new TextEncoder().encode(each) : each
-    checkOption(key instanceof Uint8Array, 'secret', '(hidden)', 'must be a string, bytes, or a list of them')
+    if (!(key instanceof Uint8Array))
+      throw invalid('secret', '(hidden)', 'must be a string, bytes, or a list of them')
     // Without its value, because messages end up in logs.
     // A copy, because the caller may overwrite the bytes.
     if (key.length >= MIN_SECRET_BYTES) return Uint8Array.from(key)
@@ -333,12 +317,8 @@ function parseSecrets(secret: Secret | readonly Secret[]): readonly Uint8Array[]
  * start a cluster that everyone can join.
  */
 export function checkSecretGiven(options: { readonly secret?: unknown }): void {
-  checkOption(
-    !('secret' in options) || options.secret !== undefined,
-    'secret',
-    undefined,
-    'set it, or leave the option out for a cluster without a secret',
-  )
+  if ('secret' in options && options.secret === undefined)
+    throw invalid('secret', undefined, 'set it, or leave the option out for a cluster without a secret')
 }
 
 /**
@@ -348,13 +328,9 @@ export function checkSecretGiven(options: { readonly secret?: unknown }): void {
 export async function checkStateFile({ stateFile }: ResolvedMesh, identityFile?: string): Promise<void> {
   if (stateFile === undefined) return
   const isIdentity = identityFile !== undefined && resolve(identityFile) === stateFile
-  checkOption(!isIdentity, 'stateFile', stateFile, 'must not be the same file as identityFile')
-  checkOption(
-    !(await isOccupied(stateFile)),
-    'stateFile',
-    stateFile,
-    'must be the path of a file, but something else is there',
-  )
+  if (isIdentity) throw invalid('stateFile', stateFile, 'must not be the same file as identityFile')
+  if (await isOccupied(stateFile))
+    throw invalid('stateFile', stateFile, 'must be the path of a file, but something else is there')
 }
 
 /** Drops undefined options, so that `{ cluster: undefined }` means the default. */
