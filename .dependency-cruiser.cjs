@@ -101,6 +101,7 @@ module.exports = {
     only('fetch', [
       REGISTRY_API,
       TOOLS,
+      '^src/tracker/ports\\.ts$',
       '^src/registry/(definition/definition|lookup/query|versions/generation-cache)\\.ts$',
       '^node_modules/undici/',
       '^(node:)?(crypto|diagnostics_channel|net|perf_hooks|stream)$',

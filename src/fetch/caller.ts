@@ -9,7 +9,6 @@ import { Exchange, isStream, type HttpRequest } from './exchange.ts'
 import type { CallPlan, ResolvedCallerOptions } from './options.ts'
 import { Pools } from './pools.ts'
 import { RetryBudget } from './retry-budget.ts'
-import { RunningCalls } from './running-calls.ts'
 
 /** RFC 9110, section 9.2.2. */
 const isIdempotentMethod = (method: string): boolean =>
@@ -25,7 +24,7 @@ const MAX_BUDGETS = 1_024
 export class Caller {
   readonly #context: CallContext
   readonly #pools: Pools
-  readonly #running = new RunningCalls<Exchange>(() => this.#onIdle())
+  readonly #running = new Set<Exchange>()
   #agent: Agent | undefined
   #closing: Promise<void> | undefined
   #onIdle = (): void => undefined
@@ -50,7 +49,7 @@ export class Caller {
     const isStreamed = isOnce && replayedBytes === undefined
     const isRepeatable = isIdempotent && !isStreamed
     const call = new Call(this.#context, { service, plan, method, path, headers, isRepeatable, isStreamed })
-    const exchange = new Exchange(call, this.#pools, request, handler, this.#running)
+    const exchange = new Exchange(call, this.#pools, request, handler, this.#onEnd)
     this.#running.add(exchange)
     if (this.#closing !== undefined || this.#context.registry.closed)
       exchange.abort(new RollcallError('ROLLCALL_CLOSED', 'The registry or this caller is closed'))
@@ -66,7 +65,7 @@ export class Caller {
   close(): Promise<void> {
     this.#closing ??= new Promise<void>((resolve) => {
       this.#onIdle = resolve
-      if (this.#running.isEmpty) resolve()
+      if (this.#running.size === 0) resolve()
     }).then(async () => {
       this.#pools.close()
       if (this.#agent?.destroyed === false) await this.#agent.close()
@@ -77,9 +76,14 @@ export class Caller {
   /** Like `close`, but aborts the running calls. */
   destroy(reason: Error = new RollcallError('ROLLCALL_CLOSED', 'The caller was destroyed')): Promise<void> {
     const closing = this.close()
-    for (const exchange of this.#running.list()) exchange.abort(reason)
+    for (const exchange of this.#running) exchange.abort(reason)
     void this.#agent?.destroy(reason)
     return closing
+  }
+
+  readonly #onEnd = (exchange: Exchange): void => {
+    this.#running.delete(exchange)
+    if (this.#running.size === 0) this.#onIdle()
   }
 }
 

@@ -1,12 +1,14 @@
 import { errors, type Dispatcher } from 'undici'
 import { toError } from '../errors.ts'
 import type { Instance } from '../registry/types.ts'
+import type { Timer } from '../tracker/ports.ts'
+import { setDeadline } from '../tracker/time/deadline.ts'
+import { systemClock } from '../tracker/time/system.ts'
 import { attemptHandler, type AttemptHandler, type AttemptOwner } from './attempt-handler.ts'
 import type { Call } from './call.ts'
 import type { Close } from './connections.ts'
 import { pathAtInstance, serviceLocation, type Destination } from './links.ts'
 import type { InstancePool, Pools, PoolUse } from './pools.ts'
-import type { RunningCall, RunningCalls } from './running-calls.ts'
 import { Upload, type UploadOwner } from './upload.ts'
 
 type Handler = Dispatcher.DispatchHandler
@@ -25,17 +27,14 @@ export const isStream = (body: unknown): body is AsyncIterable<unknown> =>
  * Runs the attempts of one call with undici. To the handler of the caller they look like a single request: it starts once, and
  * gets one response or one error.
  */
-export class Exchange implements AttemptOwner, UploadOwner, RunningCall {
+export class Exchange implements AttemptOwner, UploadOwner {
   rawHeaders: NonNullable<Controller['rawHeaders']> | null = null
   rawTrailers: NonNullable<Controller['rawTrailers']> | null = null
   reason: Error | null = null
-  older: this | undefined
-  newer: this | undefined
-  dueAt = Infinity
   readonly #call: Call
   readonly #pools: Pools
   readonly #handler: Handler
-  readonly #running: RunningCalls<Exchange>
+  readonly #onEnd: (exchange: Exchange) => void
   #request: HttpRequest
   #upload: Upload | undefined
   /** Those of the last attempt. */
@@ -47,6 +46,7 @@ export class Exchange implements AttemptOwner, UploadOwner, RunningCall {
   #attempt: AttemptHandler | undefined
   /** For the pause after an attempt. */
   #pauseTimer: NodeJS.Timeout | undefined
+  #timeOut: Timer | undefined
   #hasResponse = false
   #isOver = false
 
@@ -55,13 +55,13 @@ export class Exchange implements AttemptOwner, UploadOwner, RunningCall {
     pools: Pools,
     request: HttpRequest,
     handler: Handler,
-    running: RunningCalls<Exchange>,
+    onEnd: (exchange: Exchange) => void,
   ) {
     this.#call = call
     this.#pools = pools
     this.#request = request
     this.#handler = handler
-    this.#running = running
+    this.#onEnd = onEnd
   }
 
   /** @param replayedBytes - reads a streamed body of this length into memory first, so that it can be sent again */
@@ -112,7 +112,7 @@ export class Exchange implements AttemptOwner, UploadOwner, RunningCall {
 
   async #beginInMemory(body: AsyncIterable<unknown>, maxBytes: number): Promise<void> {
     this.#call.startEarly()
-    this.#running.setDueAt(this, this.#call.deadline)
+    this.#timeOutAt(this.#call.deadline)
     const chunks: Uint8Array[] = []
     let left = maxBytes
     for await (const chunk of body) {
@@ -160,10 +160,19 @@ export class Exchange implements AttemptOwner, UploadOwner, RunningCall {
   }
 
   #setDueAt(dueAt: number): void {
-    if (this.#attempt !== undefined && !this.#hasResponse) this.#running.setDueAt(this, dueAt)
+    if (this.#attempt !== undefined && !this.#hasResponse) this.#timeOutAt(dueAt)
   }
 
-  timedOut(): void {
+  /** Replaces the time-out. A stall of this process does not count. Infinity: there is none. */
+  #timeOutAt(dueAt: number): void {
+    this.#timeOut?.cancel()
+    if (dueAt === Infinity) return
+    // A timer of Node may fire a little early.
+    const onExpiry = (): void => (performance.now() < dueAt ? this.#timeOutAt(dueAt) : this.#timedOut())
+    this.#timeOut = setDeadline(systemClock, onExpiry, Math.max(0, Math.ceil(dueAt - performance.now())))
+  }
+
+  #timedOut(): void {
     this.#attempt?.cancel(new Error('no response came in time'))
     this.failed('timeout')
   }
@@ -230,10 +239,11 @@ export class Exchange implements AttemptOwner, UploadOwner, RunningCall {
 
   #end(error?: Error): void {
     this.#isOver = true
+    this.#timeOut?.cancel()
     this.#attempt = undefined
     if (this.#pauseTimer !== undefined) clearTimeout(this.#pauseTimer)
     this.#upload?.end()
     this.#call.end(error)
-    this.#running.delete(this)
+    this.#onEnd(this)
   }
 }
