@@ -5,7 +5,7 @@ import { RollcallError, type RollcallErrorCode } from '../errors.ts'
 import type { Hint } from '../wire/gossip.ts'
 import { diagnose, type TrackerDiagnostics } from './diagnostics/diagnostics.ts'
 import { TrafficCounter } from './diagnostics/traffic-counter.ts'
-import { FailureDetector } from './failure-detection/failure-detector.ts'
+import { connectDetectors, type Detectors } from './failure-detection/detectors.ts'
 import { RollCall } from './failure-detection/roll-call.ts'
 import { SuspicionReporter } from './failure-detection/suspicion-reporter.ts'
 import { Broadcaster } from './gossip/broadcaster.ts'
@@ -53,7 +53,7 @@ export class Engine {
   readonly #receiver: GossipReceiver
   readonly #syncer: Syncer
   readonly #rollCall: RollCall
-  readonly #detector: FailureDetector
+  readonly #detectors: Detectors
   readonly #broadcaster: Broadcaster
   readonly #ticker: Ticker
   /** Ref of this node's own `$node` entry. */
@@ -79,9 +79,12 @@ export class Engine {
     const beatRequests = this.#broadcaster.requests
     this.#suspicions = new SuspicionReporter(options, known, report)
     const behind = (owner: NodeId, via: NodeId) => this.#syncer.behind(owner, via)
-    const dead = (node: NodeId) => this.#detector.dead(node)
-    const ask = (node: NodeId, pauseMs: number) => this.#detector.ask(node, pauseMs)
-    const challenge = (node: NodeId) => this.#detector.challenge(node)
+    const dead = (node: NodeId) => this.#detectors.lostNodes.dead(node)
+    const ask = (node: NodeId, pauseMs: number) => this.#detectors.hints.ask(node, pauseMs)
+    const challenge = (node: NodeId) => {
+      this.#detectors.hints.challenge(node)
+      return this.#detectors.prober.pingIndirectly(node)
+    }
     const memberPorts = { report, behind, dead, ask, challenge, beatRequests }
     this.#members = new Members(options, known, this.#suspicions, memberPorts)
     this.#entries = new OwnerEntries(options, known, this.#members, this.#suspicions, { report, behind })
@@ -93,7 +96,7 @@ export class Engine {
     this.#rollCall = new RollCall(options, known.membership, (withinMs) =>
       this.#broadcaster.beatSoon(withinMs),
     )
-    this.#detector = new FailureDetector(
+    this.#detectors = connectDetectors(
       options,
       known.membership,
       this.#members,
@@ -104,7 +107,7 @@ export class Engine {
       report,
     )
     const handlers = {
-      heard: (author: NodeId) => this.#detector.heard(author),
+      heard: (author: NodeId) => this.#detectors.prober.heard(author),
       beat: this.#entries.receiveBeat.bind(this.#entries),
       hint: this.#receiveHint.bind(this),
       beatRequest: () => beatRequests.receive(),
@@ -148,7 +151,9 @@ export class Engine {
     this.views.close()
     if (goodbye) await this.#waitAtMost(this.#options.leaveTimeoutMs, this.#broadcaster.leave())
     this.#syncer.close()
-    this.#detector.close()
+    this.#detectors.prober.close()
+    this.#detectors.hints.close()
+    this.#detectors.lostNodes.close()
     await this.#options.transport.stop()
   }
 
@@ -201,8 +206,8 @@ export class Engine {
       peerReports: this.#reconciler.peerReports,
       suspicionOf: (node) => this.known.suspicions.of(node),
       suspicions: this.known.suspicions.counts,
-      awareness: this.#detector.awareness,
-      probesOf: (node) => this.#detector.probesOf(node),
+      awareness: this.#detectors.prober.awareness,
+      probesOf: (node) => this.#detectors.prober.countsOf(node),
       syncs: this.#syncer.counts,
       gossip: this.#gossipTraffic,
       gaps: this.#entries.gaps,
@@ -220,7 +225,7 @@ export class Engine {
       gossip: (author, via, message) => !running() || this.#receiver.receive(author, via, message),
       channelOpened: (peer, purpose, channel) => {
         if (!running()) channel.abort(new RollcallError('ROLLCALL_CLOSED', 'the node is not running'))
-        else if (purpose === 'probe') void this.#detector.answer(peer, channel)
+        else if (purpose === 'probe') void this.#detectors.prober.answer(peer, channel)
         else if (purpose === 'view') void this.views.accept(peer, channel)
         else void this.#syncer.accept(peer, channel)
       },
@@ -229,17 +234,18 @@ export class Engine {
       },
       disconnected: (peer) => {
         this.#syncer.disconnected(peer)
-        this.#detector.disconnected(peer)
+        this.#detectors.prober.disconnected(peer)
+        this.#detectors.lostNodes.disconnected(peer)
         this.views.disconnected(peer)
       },
       dead: (peer, reason) => {
-        if (running()) this.#detector.redialled(peer, reason)
+        if (running()) this.#detectors.lostNodes.redialled(peer, reason)
       },
       unreachable: (peer) => {
-        if (running()) this.#detector.redialled(peer, 'unknown')
+        if (running()) this.#detectors.lostNodes.redialled(peer, 'unknown')
       },
       notSubscribed: async (peer) => {
-        if (running() && (await this.#detector.hasTwin(peer))) this.#reportIdentityConflict()
+        if (running() && (await this.#detectors.prober.hasTwin(peer))) this.#reportIdentityConflict()
       },
       problem: (where, error) => this.#report('problem', { where, error }),
     }
@@ -248,19 +254,23 @@ export class Engine {
   #connected(peer: NodeId): void {
     this.#suspicions.touch(peer)
     this.#syncer.connected(peer)
-    this.#detector.connected(peer)
+    this.#detectors.prober.connected(peer)
+    this.#detectors.lostNodes.connected(peer)
     this.#rollCall.connected()
     // Nobody heard this node until now. Its neighbour forwards the beat to the others before they connect to this node.
     if (this.#options.transport.neighbours().length === 1) this.#broadcaster.beatSoon(0)
   }
 
   #receiveHint(author: NodeId, hint: Hint): void {
+    const { hints, lostNodes } = this.#detectors
     if (hint.node !== this.#options.transport.id) {
-      this.#detector.receiveHint(author, hint)
+      if (author === hint.node && hint.challenge !== undefined) {
+        if (hints.isAnswer(hint)) this.#members.markAlive(author)
+      } else if (hints.receive(hint)) lostNodes.hinted(hint)
     } else if (hint.incarnation === this.#self.writer.incarnation) {
       if (hint.rollCall) this.#rollCall.start()
       this.#broadcaster.beatNow(hint.rollCall)
-      this.#detector.answerHint(hint)
+      hints.answer(hint)
     }
   }
 
@@ -269,7 +279,7 @@ export class Engine {
     this.#rollCall.tick(now, lateMs)
     this.#members.judge(now, lateMs)
     this.#syncer.tick()
-    this.#detector.tick()
+    this.#detectors.lostNodes.tick()
     this.#broadcaster.tick()
   }
 
