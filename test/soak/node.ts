@@ -1,7 +1,7 @@
 import { createLibp2p } from 'libp2p'
 import { createRegistry } from '../../src/index.ts'
 import type { Registry, Transport } from '../../src/index.ts'
-import { defaultNodeSettings } from '../../src/transports/libp2p/stack/default-node.ts'
+import { defaultNodeSettings } from '../../src/transports/libp2p/default-node.ts'
 import { fromLibp2p } from '../../src/transports/libp2p/index.ts'
 import type { NodeLike } from '../../src/transports/libp2p/stack/libp2p-node.ts'
 import { resolveMeshOptions, resolveNodeOptions } from '../../src/transports/libp2p/options.ts'

@@ -1,7 +1,7 @@
 import type { NodeId, SignedHead, Write } from '../../src/core/frame.ts'
 import type { Json } from '../../src/core/json.ts'
 import { VirtualClock } from '../../src/testing/virtual-clock.ts'
-import { SuspicionReporter } from '../../src/tracker/failure-detection/suspicion-reporter.ts'
+import { SuspicionReporter } from '../../src/tracker/membership/suspicion-reporter.ts'
 import { KnownNodes } from '../../src/tracker/membership/known-nodes.ts'
 import { resolveTrackerOptions, type TrackerOptions } from '../../src/tracker/options.ts'
 import { Members } from '../../src/tracker/membership/members.ts'

@@ -7,7 +7,7 @@ import type { PeerReports } from '../sync/peer-reports.ts'
 import { SYNC_CAUSES, type SyncCause, type SyncCounts } from '../sync/sync-counts.ts'
 import type { Lateness } from '../time/ticker.ts'
 import type { Suspicion } from '../types.ts'
-import type { TrafficCounter } from './traffic-counter.ts'
+import type { TrafficCounter } from '../traffic-counter.ts'
 
 /** Number of writes (`version`) in one incarnation of a node. */
 export interface HeadDiagnostics {

@@ -1,5 +1,5 @@
 import type { Membership } from '../../core/membership.ts'
-import type { TrafficCounter } from '../diagnostics/traffic-counter.ts'
+import type { TrafficCounter } from '../traffic-counter.ts'
 import type { BeatRequests } from '../gossip/beat-requests.ts'
 import type { Members } from '../membership/members.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
@@ -8,7 +8,7 @@ import { Hints } from './hints.ts'
 import { LostNodes } from './lost-nodes.ts'
 import { Prober } from './prober.ts'
 import type { RollCall } from './roll-call.ts'
-import type { SuspicionReporter } from './suspicion-reporter.ts'
+import type { SuspicionReporter } from '../membership/suspicion-reporter.ts'
 
 /**
  * The parts that find nodes that no longer answer. `Prober` probes neighbours over their connections. `LostNodes` dials nodes whose

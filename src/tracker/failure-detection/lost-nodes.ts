@@ -9,7 +9,7 @@ import { Delays, type Delay } from '../time/delays.ts'
 import { HINT_INTERVAL_MS, type Hints } from './hints.ts'
 import { kindOf, type HintKind } from './last-hints.ts'
 import type { Prober } from './prober.ts'
-import type { SuspicionReporter } from './suspicion-reporter.ts'
+import type { SuspicionReporter } from '../membership/suspicion-reporter.ts'
 
 /** Between a hint and the dial, if the node is probably dead, or if it only answers late. */
 const DIAL_DELAY = {

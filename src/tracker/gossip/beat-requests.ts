@@ -1,6 +1,6 @@
 import type { Membership } from '../../core/membership.ts'
 import { encodeBeatRequest } from '../../wire/gossip.ts'
-import type { TrafficCounter } from '../diagnostics/traffic-counter.ts'
+import type { TrafficCounter } from '../traffic-counter.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 
 /** A request is open for this part of `downPeriodMs`. That is time for the answers, and for the first heartbeat after them. */

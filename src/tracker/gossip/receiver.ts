@@ -1,7 +1,7 @@
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError } from '../../errors.ts'
 import { decodeGossip, type Hint, type ReceivedBeat } from '../../wire/gossip.ts'
-import type { TrafficCounter } from '../diagnostics/traffic-counter.ts'
+import type { TrafficCounter } from '../traffic-counter.ts'
 import { wireLimits, type ResolvedTrackerOptions } from '../options.ts'
 import type { Report } from '../types.ts'
 

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError, type RollcallErrorCode } from '../../errors.ts'
-import { TrafficCounter } from '../diagnostics/traffic-counter.ts'
+import { TrafficCounter } from '../traffic-counter.ts'
 
 /**
  * Why a sync ran.

@@ -1,7 +1,7 @@
 import { RollcallError, toError } from '../../errors.ts'
 import type { Channel, Clock, Timer } from '../ports.ts'
 import { setDeadline } from '../time/deadline.ts'
-import type { TrafficCounter } from '../diagnostics/traffic-counter.ts'
+import type { TrafficCounter } from '../traffic-counter.ts'
 
 /**
  * Slowest rate of a sync, bytes per ms. A slower peer would occupy one of the few places for syncs. The slowest mobile

@@ -1,6 +1,6 @@
 import { isLibp2pId, noIdWarning } from '../../core/node-id.ts'
 import type { AccessOptions, Transport, TransportEvents } from '../../tracker/ports.ts'
-import { topicOf } from './channels/protocols.ts'
+import { topicOf } from './protocols.ts'
 import {
   checkStateFile,
   resolveAccess,
@@ -42,7 +42,7 @@ export async function libp2pTransport(options: Libp2pTransportOptions = {}): Pro
   await checkStateFile(mesh, nodeOptions.identityFile)
   providePromiseWithResolvers()
   // Imported here, because libp2p needs the polyfill above. Users of `fromLibp2p` never load this module.
-  const { createDefaultNode } = await import('./stack/default-node.ts')
+  const { createDefaultNode } = await import('./default-node.ts')
   const refusalListener: RefusalListener = { onRefused: () => undefined }
   const node = await createDefaultNode(nodeOptions, mesh, refusalListener)
   const transport = new Libp2pTransport(checkStack(node, 'pubsub'), mesh, {

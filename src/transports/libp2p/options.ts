@@ -14,7 +14,7 @@ import {
   parseJoinAddress,
   type JoinAddress,
   type PortRange,
-} from './dialling/addresses.ts'
+} from './addresses.ts'
 import { Access, type AccessRules } from './stack/access.ts'
 import { isOccupied } from './storage/state-file.ts'
 

@@ -11,7 +11,7 @@ import type {
   TransportEvents,
 } from '../../tracker/ports.ts'
 import { Channels } from './channels/channels.ts'
-import { topicOf } from './channels/protocols.ts'
+import { topicOf } from './protocols.ts'
 import { mayDial } from './dialling/address-kind.ts'
 import { Connections } from './dialling/connections.ts'
 import { ForgottenPeers } from './dialling/forgotten-peers.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Member, Membership } from '../../../src/core/membership.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
-import { TrafficCounter } from '../../../src/tracker/diagnostics/traffic-counter.ts'
+import { TrafficCounter } from '../../../src/tracker/traffic-counter.ts'
 import { Hints } from '../../../src/tracker/failure-detection/hints.ts'
 import { RollCall } from '../../../src/tracker/failure-detection/roll-call.ts'
 import { resolveTrackerOptions } from '../../../src/tracker/options.ts'

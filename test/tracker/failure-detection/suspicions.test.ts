@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
-import { Suspicions } from '../../../src/tracker/failure-detection/suspicions.ts'
+import { Suspicions } from '../../../src/tracker/membership/suspicions.ts'
 
 const WINDOW_MS = 60_000
 

@@ -3,7 +3,7 @@ import { VirtualClock } from '../../../src/testing/index.ts'
 import { CountedClock } from '../../counted-clock.ts'
 import { sleep } from '../../../src/tracker/time/sleep.ts'
 import type { Channel } from '../../../src/tracker/ports.ts'
-import { TrafficCounter } from '../../../src/tracker/diagnostics/traffic-counter.ts'
+import { TrafficCounter } from '../../../src/tracker/traffic-counter.ts'
 import { TimedChannel } from '../../../src/tracker/sync/timed-channel.ts'
 
 /** A channel whose sends resolve when the test calls the functions in `sends`. */

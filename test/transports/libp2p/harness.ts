@@ -1,7 +1,7 @@
 import type { NodeId } from '../../../src/core/frame.ts'
 import type { RollcallError } from '../../../src/errors.ts'
 import type { Channel, ChannelPurpose, Transport, TransportEvents } from '../../../src/tracker/ports.ts'
-import { createDefaultNode } from '../../../src/transports/libp2p/stack/default-node.ts'
+import { createDefaultNode } from '../../../src/transports/libp2p/default-node.ts'
 import * as libp2p3 from '../../libp2p3/index.ts'
 import { startStopwatch } from '../../stopwatch.ts'
 import type { NodeLike, PubsubLike } from '../../../src/transports/libp2p/stack/libp2p-node.ts'

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { createRegistry } from '../../../src/index.ts'
-import { protocolOf } from '../../../src/transports/libp2p/channels/protocols.ts'
+import { protocolOf } from '../../../src/transports/libp2p/protocols.ts'
 import { libp2pTransport } from '../../../src/transports/libp2p/index.ts'
 import { CLUSTER } from '../../cluster-name.ts'
 import { waitFor } from '../../wait-for.ts'

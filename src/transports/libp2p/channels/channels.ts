@@ -3,9 +3,9 @@ import { RollcallError } from '../../../errors.ts'
 import type { Channel, ChannelPurpose } from '../../../tracker/ports.ts'
 import type { ConnectionLike, NodeLike } from '../stack/libp2p-node.ts'
 import type { CheckedStack } from '../stack/stack-check.ts'
-import { StreamAdapter } from '../stack/stream-adapter.ts'
+import { StreamAdapter } from './stream-adapter.ts'
 import { FramedChannel, type ByteStream, type ChannelLimits } from './framed-channel.ts'
-import { protocolOf } from './protocols.ts'
+import { protocolOf } from '../protocols.ts'
 
 const PURPOSES: readonly ChannelPurpose[] = ['sync', 'probe', 'view']
 /** Open channels per peer, purpose and direction. The tracker opens a handful; the rest is for channels that close slowly. */

@@ -1,5 +1,5 @@
 import { kindOf } from '../../../this-host.ts'
-import { endpointOf } from './addresses.ts'
+import { endpointOf } from '../addresses.ts'
 
 /**
  * Whether this node may dial an address that another node told. An address of a special kind is allowed only if this

@@ -1,6 +1,6 @@
 import type { ResolvedMesh } from '../options.ts'
 import type { NodeLike } from '../stack/libp2p-node.ts'
-import { advertisable, endpointOf, withoutPeerId } from './addresses.ts'
+import { advertisable, endpointOf, withoutPeerId } from '../addresses.ts'
 
 type Read = (node: NodeLike) => readonly string[]
 

@@ -1,5 +1,5 @@
 import type { NodeLike } from '../stack/libp2p-node.ts'
-import { endpointOf, multiaddrOf, type Endpoint } from './addresses.ts'
+import { endpointOf, multiaddrOf, type Endpoint } from '../addresses.ts'
 import { announcedBy, listenedAtBy } from './node-addresses.ts'
 
 /** The addresses of this node. */

@@ -1,7 +1,7 @@
 import { connect, isIP } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Liveness } from '../../../tracker/ports.ts'
-import { resolveHost, type Endpoint } from './addresses.ts'
+import { resolveHost, type Endpoint } from '../addresses.ts'
 
 /** Result of a plain TCP connection. `refused`: nothing listens at the port. */
 export type PortState = 'open' | 'refused' | 'unknown'

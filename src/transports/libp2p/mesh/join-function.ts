@@ -1,5 +1,5 @@
 import { toError } from '../../../errors.ts'
-import { parseJoinAddress, type JoinAddress } from '../dialling/addresses.ts'
+import { parseJoinAddress, type JoinAddress } from '../addresses.ts'
 import type { JoinFunction } from '../options.ts'
 
 /** The valid addresses that a function returned, and what went wrong. */

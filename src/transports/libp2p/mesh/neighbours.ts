@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../core/frame.ts'
-import { clustersOf } from '../channels/protocols.ts'
+import { clustersOf } from '../protocols.ts'
 
 /**
  * Why a connected peer is not a neighbour yet.

@@ -1,7 +1,7 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import type { NodeId } from '../../../core/frame.ts'
 import { interfaceAddresses } from '../../../this-host.ts'
-import { endpointOf, isLocal, multiaddrOf, resolveHost, type Endpoint } from '../dialling/addresses.ts'
+import { endpointOf, isLocal, multiaddrOf, resolveHost, type Endpoint } from '../addresses.ts'
 import type { DialResult } from '../dialling/dial-result.ts'
 import { advertisedBy, listenedAtBy } from '../dialling/node-addresses.ts'
 import type { ResolvedMesh } from '../options.ts'

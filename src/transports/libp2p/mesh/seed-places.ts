@@ -1,7 +1,7 @@
 import { isIPv6 } from 'node:net'
 import type { NodeId } from '../../../core/frame.ts'
 import { toError } from '../../../errors.ts'
-import { multiaddrOf, portsOf, type JoinAddress } from '../dialling/addresses.ts'
+import { multiaddrOf, portsOf, type JoinAddress } from '../addresses.ts'
 import type { SeedNode, Whereabouts } from './seed-node.ts'
 
 /** Where one node of a seed may be: an IP address and a port. */

@@ -1,5 +1,5 @@
 import { gossipsub, type GossipsubOpts } from '@chainsafe/libp2p-gossipsub'
-import { topicOf } from '../channels/protocols.ts'
+import { topicOf } from '../protocols.ts'
 import type { RefusalListener } from '../problem-reports.ts'
 import { limitControl } from './control-limit.ts'
 import { SMALL_CLUSTER } from './gossip-settings.ts'

@@ -2,7 +2,7 @@ import type { Server, Socket } from 'node:net'
 import { tcp } from '@libp2p/tcp'
 import { networkOf, RateLimiter } from '../../../rate-limiter.ts'
 import { systemClock } from '../../../tracker/time/system.ts'
-import { endpointOf } from '../dialling/addresses.ts'
+import { endpointOf } from '../addresses.ts'
 
 type Transports = ReturnType<typeof tcp>
 

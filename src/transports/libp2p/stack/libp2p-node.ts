@@ -133,3 +133,6 @@ export interface PubsubLike {
 export interface IdentifyLike {
   identify(connection: ConnectionLike, options: { readonly signal: AbortSignal }): Promise<unknown>
 }
+
+/** The major version of libp2p. Versions 2 and 3 differ in how streams are passed on, written and read. */
+export type MajorVersion = 2 | 3

@@ -2,7 +2,7 @@ import { isIPv6, type AddressInfo, type Server } from 'node:net'
 import type { tcp } from '@libp2p/tcp'
 import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
 import { toError } from '../../../errors.ts'
-import { multiaddrOf, portsOf, type PortRange } from '../dialling/addresses.ts'
+import { multiaddrOf, portsOf, type PortRange } from '../addresses.ts'
 
 type Transports = ReturnType<typeof tcp>
 type Listener = ReturnType<ReturnType<Transports>['createListener']>

@@ -1,7 +1,6 @@
 import { RollcallError } from '../../../errors.ts'
-import type { MajorVersion } from './stream-adapter.ts'
 import type { PrivateKeyLike } from './keys.ts'
-import type { IdentifyLike, Libp2pNode, NodeLike, PubsubLike } from './libp2p-node.ts'
+import type { IdentifyLike, Libp2pNode, NodeLike, PubsubLike, MajorVersion } from './libp2p-node.ts'
 
 /** Package versions that work together, for error messages. */
 const MATCHING_PACKAGES = {

@@ -8,7 +8,7 @@ import {
   parseAdvertisedAddress,
   parseJoinAddress,
   resolveListenAddress,
-} from '../../../../src/transports/libp2p/dialling/addresses.ts'
+} from '../../../../src/transports/libp2p/addresses.ts'
 import { dialFailure, dialMessage } from '../../../../src/transports/libp2p/dialling/dial-result.ts'
 import { PeerBook } from '../../../../src/transports/libp2p/dialling/peer-book.ts'
 import { libp2pTransport } from '../../../../src/transports/libp2p/index.ts'

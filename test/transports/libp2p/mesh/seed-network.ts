@@ -1,6 +1,6 @@
 import { isIP } from 'node:net'
 import { onTestFinished, vi } from 'vitest'
-import { endpointOf } from '../../../../src/transports/libp2p/dialling/addresses.ts'
+import { endpointOf } from '../../../../src/transports/libp2p/addresses.ts'
 import type { DialResult } from '../../../../src/transports/libp2p/dialling/dial-result.ts'
 import { PeerBook } from '../../../../src/transports/libp2p/dialling/peer-book.ts'
 import { Mesh } from '../../../../src/transports/libp2p/mesh/mesh.ts'

@@ -1,7 +1,7 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { expect, test } from 'vitest'
 import { resolveMeshOptions, resolveNodeOptions } from '../../../../src/transports/libp2p/options.ts'
-import { defaultNodeSettings } from '../../../../src/transports/libp2p/stack/default-node.ts'
+import { defaultNodeSettings } from '../../../../src/transports/libp2p/default-node.ts'
 import { createV2 } from '../harness.ts'
 
 test('a node announces a public address at which it listens', async () => {

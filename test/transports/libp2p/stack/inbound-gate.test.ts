@@ -1,7 +1,7 @@
 import { connect } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { endpointOf } from '../../../../src/transports/libp2p/dialling/addresses.ts'
+import { endpointOf } from '../../../../src/transports/libp2p/addresses.ts'
 import { createV2, Recorder, until } from '../harness.ts'
 
 const CONNECTIONS = 10

@@ -1,8 +1,12 @@
-import type { ByteStream } from '../channels/framed-channel.ts'
-import type { ConnectionLike, V3Stream, NodeLike, V2Stream, StreamLike } from './libp2p-node.ts'
-
-/** The major version of libp2p. Versions 2 and 3 differ in how streams are passed on, written and read. */
-export type MajorVersion = 2 | 3
+import type { ByteStream } from './framed-channel.ts'
+import type {
+  ConnectionLike,
+  MajorVersion,
+  V3Stream,
+  NodeLike,
+  V2Stream,
+  StreamLike,
+} from '../stack/libp2p-node.ts'
 
 /**
  * Must exceed the largest yamux window (16 MiB). A paused reader buffers up to one window, and libp2p

@@ -1,11 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Clock } from '../../tracker/ports.ts'
-import { setDeadline } from '../../tracker/time/deadline.ts'
-import { AddressLimit } from '../requests/address-limit.ts'
-import { hasBody } from '../requests/body.ts'
-import { problem } from './problem.ts'
-import { COMMON_HEADERS } from './response.ts'
-import type { HttpResponse } from './response.ts'
+import type { Clock } from '../tracker/ports.ts'
+import { setDeadline } from '../tracker/time/deadline.ts'
+import { AddressLimit } from './requests/address-limit.ts'
+import { hasBody } from './requests/body.ts'
+import { problem } from './responses/problem.ts'
+import { COMMON_HEADERS } from './responses/response.ts'
+import type { HttpResponse } from './responses/response.ts'
 
 /**
  * How long a client may keep sending a body that nobody needs, before the connection ends. A client that needs longer may

@@ -1,7 +1,7 @@
 import { BoundedMap } from '../../../core/bounded-map.ts'
-import { dialFailure } from '../dialling/dial-result.ts'
-import type { Access } from './access.ts'
-import type { ConnectionLike, NodeLike } from './libp2p-node.ts'
+import { dialFailure } from './dial-result.ts'
+import type { Access } from '../stack/access.ts'
+import type { ConnectionLike, NodeLike } from '../stack/libp2p-node.ts'
 
 /** Addresses remembered at once; the oldest is dropped. Each stays only until a dial to it succeeds. */
 const MAX_ADDRESSES = 1_000

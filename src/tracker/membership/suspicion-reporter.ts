@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { SignOfLife } from '../../core/liveness.ts'
-import type { KnownNodes } from '../membership/known-nodes.ts'
+import type { KnownNodes } from './known-nodes.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Report, SuspicionReason } from '../types.ts'
 

@@ -1,8 +1,8 @@
 import { lookup } from 'node:dns/promises'
 import { isIP, isIPv4, isIPv6 } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
-import { RollcallError } from '../../../errors.ts'
-import { wildcardHost } from '../../../this-host.ts'
+import { RollcallError } from '../../errors.ts'
+import { wildcardHost } from '../../this-host.ts'
 
 /** Host and port of a TCP connection. */
 export interface Endpoint {

@@ -1,4 +1,4 @@
-import type { ChannelPurpose } from '../../../tracker/ports.ts'
+import type { ChannelPurpose } from '../../tracker/ports.ts'
 
 /** Version of the protocol. Peers without a common version refuse each other: `ROLLCALL_PROTOCOL_MISMATCH`. */
 const VERSION = 2
