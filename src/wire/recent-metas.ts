@@ -1,5 +1,4 @@
 import { invalid } from './check.ts'
-import { SimilarMetas } from './similar-metas.ts'
 
 /** Number of puts that both sides remember. */
 const REMEMBERED = 64
@@ -23,8 +22,6 @@ export interface ShortMeta {
  * put carries only what is different. The sender and the receiver remember the same puts.
  */
 export class RecentMetas {
-  /** Parses the complete metas. Only the receiver needs it. */
-  readonly similar = new SimilarMetas()
   /** The put with number n is at n modulo `REMEMBERED`. */
   readonly #puts: { readonly key: string; readonly meta: string }[] = []
   #count = 0

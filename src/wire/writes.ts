@@ -5,6 +5,7 @@ import { aboveLimit, checkCount, checkWireName, invalid, unknownKind } from './c
 import type { Put as WirePut, Write as WireWrite } from './generated/rollcall.ts'
 import { allocateLeaves, LEAF_BYTES, leafOf } from './hash.ts'
 import type { WireLimits } from './limits.ts'
+import { decodeMeta } from './meta.ts'
 import { RecentMetas } from './recent-metas.ts'
 import { UniqueRefs } from './unique-refs.ts'
 
@@ -123,7 +124,7 @@ export function decodeWrites(
       // A short message could otherwise bring very many long metas.
       if (metaUnits > maxMetaUnits)
         throw aboveLimit(`the metas of one message are longer than ${maxMetaUnits} units`)
-      const put = decodePut(change.value, recent.similar.decode(meta, limits), version, ref, topic, limits)
+      const put = decodePut(change.value, decodeMeta(meta, limits), version, ref, topic, limits)
       topic = put.topic
       leaves.write(leafOf(put, meta), decoded.length * LEAF_BYTES, 'binary')
       decoded.push(put)
