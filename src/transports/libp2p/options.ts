@@ -7,7 +7,7 @@ import {
 } from '../../deprecated.ts'
 import { RollcallError } from '../../errors.ts'
 import type { AccessOptions, Secret } from '../../tracker/ports.ts'
-import { argumentError, MAX_TIMER_MS } from '../../tracker/validation.ts'
+import { argumentError, checkOption, MAX_TIMER_MS } from '../../tracker/validation.ts'
 import {
   parseAddress,
   parseAdvertisedAddress,
