@@ -3,7 +3,7 @@ import type { Row } from './report.ts'
 
 const ROUNDS = 10
 
-/** C51: counts failed requests while three HTTP servers behind a load balancer restart two at a time. */
+/** Counts failed requests while three HTTP servers behind a load balancer restart two at a time. */
 export async function rolling(): Promise<Row[]> {
   const { requests, failures, restarts } = await rollingRestarts(ROUNDS)
   for (const failure of failures) console.log(failure)

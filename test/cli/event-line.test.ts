@@ -28,7 +28,7 @@ test.each([
   expect(print(event, data)).toBe(`2026-01-31 13:05:00Z  ${event.padEnd(16)}  ${text}`)
 })
 
-test('C44: hostile names are shown escaped', () => {
+test('hostile names are shown escaped', () => {
   const hostile = { ...instance, name: '\x1b[2J', nodeName: 'a\u202eb' }
   expect(print('service_up', { instance: hostile })).toMatch(
     / {2}\\u\{1b\}\[2J 1\.2\.0 on a\\u\{202e\}b, ready$/,

@@ -32,7 +32,7 @@ async function quietTraffic(
   }
 }
 
-describe('C4: 10,000 services that are registered, updated five times and unregistered', () => {
+describe('10,000 services that are registered, updated five times and unregistered', () => {
   test('leave nothing behind in the entries, logs and heap of both nodes', async () => {
     using net = new SimulatedNetwork({ seed: 1, logLimit: 10 })
     const [a, b] = (await cluster(2, { net, flush: 'eager' })) as Two
@@ -71,7 +71,7 @@ describe('C4: 10,000 services that are registered, updated five times and unregi
   })
 })
 
-describe('C8: names that are used only once', () => {
+describe('names that are used only once', () => {
   test(`${NAMES} service names leave nothing behind: messages and memory are as small as before`, async () => {
     using net = new SimulatedNetwork({ seed: 1, logLimit: 10 })
     const [a, b] = (await cluster(2, { net, flush: 'eager' })) as Two
@@ -186,7 +186,7 @@ describe('C8: names that are used only once', () => {
   })
 })
 
-describe('C11: the table of purged nodes', () => {
+describe('the table of purged nodes', () => {
   test('has at most maxNodes rows, and drops the oldest first', async () => {
     const node = await observer({ downPeriodMs: 3_000, permdownPeriodMs: 4_000, maxNodes: 100 })
     const { events } = node.transport

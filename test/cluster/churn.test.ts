@@ -16,7 +16,7 @@ import { effort } from '../effort.ts'
 
 const CHANGES = effort(10_000, 2_000)
 
-describe('C5: an instance never disappears during an update', () => {
+describe('an instance never disappears during an update', () => {
   test.each([
     ['period', {}],
     ['eager', {}],
@@ -77,7 +77,7 @@ describe('C5: an instance never disappears during an update', () => {
   )
 })
 
-describe('C10: a node that is cut off writes at least ten times the limit of its log', () => {
+describe('a node that is cut off writes at least ten times the limit of its log', () => {
   test.each([
     ['for a moment', 5_000],
     ['past the down period', 60_000],
@@ -134,7 +134,7 @@ describe('C10: a node that is cut off writes at least ten times the limit of its
   })
 })
 
-describe('C26: twenty dead seeds', () => {
+describe('twenty dead seeds', () => {
   test.each(['nothing listens there', 'nothing answers there'])(
     'are dialled with back-off and jitter, and cost almost no work, if %s',
     async (how) => {

@@ -244,7 +244,7 @@ describe('while frozen', () => {
     })
   })
 
-  test('C65: the registry can be closed, and then emits no service events', async () => {
+  test('the registry can be closed, and then emits no service events', async () => {
     await simulate({ seed: 1 }, async (net) => {
       const [a, b] = (await cluster(2, { net })) as Two
       const { registry } = a

@@ -8,7 +8,7 @@ import { cluster, from, simulate, SimNode, simAddress } from '../../src/testing/
 import { service, told, type Four, type Three } from './scenario.ts'
 import { headOf } from './scripted.ts'
 
-describe('C40: two nodes with one name or one identity', () => {
+describe('two nodes with one name or one identity', () => {
   test('two live nodes with one name both stay up, and other nodes report the conflict once', async () => {
     await simulate({ seed: 1 }, async (net) => {
       const nodes = (await cluster(4, { net, names: ['seed', 'one', 'two', 'other'] })) as Four
@@ -119,7 +119,7 @@ test.each([
   })
 })
 
-describe('C43: only the owner can change its entries', () => {
+describe('only the owner can change its entries', () => {
   test('a member that imitates the messages of another node changes only its own entries', async () => {
     await simulate({ seed: 1 }, async (net) => {
       const [a, b] = (await cluster(3, { net })) as Three

@@ -21,7 +21,7 @@ const MANY = effort(100, 25)
 
 const HOSTILE = ['__proto__', 'constructor', 'toString', 'hasOwnProperty', '<script>', '🦆', "'; --"]
 
-test('C44: hostile names are ordinary names of services, nodes, topics, keys and metadata keys', async () => {
+test('hostile names are ordinary names of services, nodes, topics, keys and metadata keys', async () => {
   await simulate({ seed: 1 }, async (net) => {
     const nodes = await cluster(3, { net, names: HOSTILE.slice(0, 3) })
     const [a, b, c] = nodes as Three
@@ -45,7 +45,7 @@ test('C44: hostile names are ordinary names of services, nodes, topics, keys and
   })
 })
 
-describe('C52: a node registers 100 services, then closes at once', () => {
+describe('a node registers 100 services, then closes at once', () => {
   test.each(['period', 'eager'] as const)('flush %s: no service comes up after the leave', async (flush) => {
     await onSeeds(5, ROUGH, async (net) => {
       const [a, b, c] = (await cluster(3, { net, flush })) as Three
@@ -68,7 +68,7 @@ describe('C52: a node registers 100 services, then closes at once', () => {
   })
 })
 
-test('C62: no change is lost or seen twice between a list and the diffs that follow', async () => {
+test('no change is lost or seen twice between a list and the diffs that follow', async () => {
   await onSeeds(20, ROUGH, async (net) => {
     const [a, b] = (await cluster(3, { net, flush: 'eager' })) as Three
     const random = net.random.fork('C62')
@@ -123,7 +123,7 @@ test('C62: no change is lost or seen twice between a list and the diffs that fol
 
 const RESTARTS = effort(200, 40)
 
-test(`C63: in ${RESTARTS} fast restarts, the old instance always goes down before the new one comes up`, async () => {
+test(`in ${RESTARTS} fast restarts, the old instance always goes down before the new one comes up`, async () => {
   await simulate({ seed: 1, loss: 0.05, delayMs: [1, 50] }, async (net) => {
     const [a, b] = (await cluster(3, { net, flush: 'eager' })) as Three
     for (let round = 0; round < RESTARTS; round++) {
@@ -149,7 +149,7 @@ test(`C63: in ${RESTARTS} fast restarts, the old instance always goes down befor
   })
 })
 
-test('C64: listeners that throw, reject, remove themselves or register a service do not disturb others', async () => {
+test('listeners that throw, reject, remove themselves or register a service do not disturb others', async () => {
   const uncaught: unknown[] = []
   const catchIt = (error: unknown): unknown => uncaught.push(error)
   const before = [process.listeners('uncaughtException'), process.listeners('unhandledRejection')] as const
@@ -188,7 +188,7 @@ test('C64: listeners that throw, reject, remove themselves or register a service
   }
 })
 
-test('C66: a consumer finds its provider, whichever starts first, up to five seconds apart', async () => {
+test('a consumer finds its provider, whichever starts first, up to five seconds apart', async () => {
   await onSeeds(30, ROUGH, async (net) => {
     const random = net.random.fork('C66')
     const start = async (name: string, join: readonly string[]) => {
@@ -244,7 +244,7 @@ test('with flush period, many changes within one period are sent by gossip, and 
   })
 })
 
-describe('C67: a service registered just after a reconnect', () => {
+describe('a service registered just after a reconnect', () => {
   test('is seen within one period', async () => {
     await onSeeds(20, { delayMs: [1, 20] }, async (net) => {
       const [a, b, c] = (await cluster(3, { net })) as Three
@@ -263,7 +263,7 @@ describe('C67: a service registered just after a reconnect', () => {
   })
 })
 
-test('C71 C70: lookups prefer the highest version, whichever node has it', async () => {
+test('lookups prefer the highest version, whichever node has it', async () => {
   await simulate({ seed: 1 }, async (net) => {
     const [a, b, c] = (await cluster(3, { net })) as Three
     for (const version of ['1.9.0', '2.0.0-rc.1', '2.1.0', '0.9.0'])
@@ -287,7 +287,7 @@ test('C71 C70: lookups prefer the highest version, whichever node has it', async
   })
 })
 
-test('C72: valid metadata of every size arrives unchanged', async () => {
+test('valid metadata of every size arrives unchanged', async () => {
   await simulate({ seed: 1, delayMs: [1, 5] }, async (net) => {
     const [a, b] = (await cluster(3, { net })) as Three
     const metas: JsonObject[] = [
@@ -310,7 +310,7 @@ test('C72: valid metadata of every size arrives unchanged', async () => {
 })
 
 test.each(['period', 'eager'] as const)(
-  'C75: 20,000 entries at once (flush %s) all arrive, and no message exceeds the limit',
+  '20,000 entries at once (flush %s) all arrive, and no message exceeds the limit',
   async (flush) => {
     await simulate({ seed: 1, delayMs: [1, 5] }, async (net) => {
       const limit = { maxEntriesPerNode: 20_000 }

@@ -17,7 +17,7 @@ const PURGE = { downPeriodMs: 6_000, permdownPeriodMs: 20_000 } as const
 const reasons = (events: readonly RecordedEvent<'service_down'>[]): string[] =>
   events.map(({ payload: [{ reason }] }) => reason)
 
-describe('C6: leave, down and purge of one incarnation', () => {
+describe('leave, down and purge of one incarnation', () => {
   const steps: Record<string, (node: Observer) => Promise<void> | void> = {
     leave: ({ transport }) =>
       void transport.events.gossip('b', 'c', heartbeatOf('b', { beat: 2, left: true })),
@@ -116,7 +116,7 @@ function ordersOf(steps: readonly string[]): string[][] {
   })
 }
 
-describe('C11: a third node relays an old frame of a purged node', () => {
+describe('a third node relays an old frame of a purged node', () => {
   test('only a newer beat of the purged node brings it back', async () => {
     const node = await observer(PURGE)
     const { events } = node.transport
@@ -157,7 +157,7 @@ describe('C11: a third node relays an old frame of a purged node', () => {
   })
 })
 
-describe('C14: a monitor with five entries is closed while a sixth is being registered', () => {
+describe('a monitor with five entries is closed while a sixth is being registered', () => {
   test.each(['period', 'eager'] as const)(
     '%s: all six disappear on all nodes, and a second close does nothing',
     async (flush) => {
@@ -207,7 +207,7 @@ describe('C14: a monitor with five entries is closed while a sixth is being regi
   })
 })
 
-describe('C15: a leaving node receives its own goodbye', () => {
+describe('a leaving node receives its own goodbye', () => {
   test('it publishes nothing after the goodbye, whatever it receives while it closes', async () => {
     const { transport, registry, told: events } = await observer()
     transport.peers = ['b']

@@ -22,7 +22,7 @@ const FAULTS = [
   ['with loss, repeats and reordering', ROUGH],
 ] as const
 
-describe('C16: metadata changes during a partition that is longer than the purge period', () => {
+describe('metadata changes during a partition that is longer than the purge period', () => {
   test.each(FAULTS)('%s: after it, all nodes get the newest metadata by themselves', async (_, faults) => {
     for (const options of [PURGE, {}]) {
       await onSeeds(4, faults, async (net) => {
@@ -50,7 +50,7 @@ describe('C16: metadata changes during a partition that is longer than the purge
   })
 })
 
-describe('C27: a network split that is longer than the purge period', () => {
+describe('a network split that is longer than the purge period', () => {
   test.each(FAULTS)(
     '%s: after it, all nodes agree by themselves, with one service_up per returned instance',
     async (_, faults) => {
@@ -104,7 +104,7 @@ function tapDials(net: SimulatedNetwork, node: SimNode): Map<string, number> {
   return dials
 }
 
-describe('C28: a node that is cut off from all others', () => {
+describe('a node that is cut off from all others', () => {
   test('it keeps dialling its seeds and its last known peers', async () => {
     await onSeeds(4, {}, async (net) => {
       const options = { ...PURGE, permdownPeriodMs: 600_000 }
@@ -164,7 +164,7 @@ describe('C28: a node that is cut off from all others', () => {
 
 const SPLITS = effort(50, 10)
 
-describe(`C29: ${SPLITS} splits and heals with changes on both sides`, () => {
+describe(`${SPLITS} splits and heals with changes on both sides`, () => {
   test.each([
     ['short splits', [500, 4_000], {}, {}],
     ['short splits on a rough network', [500, 4_000], {}, ROUGH],
@@ -254,7 +254,7 @@ function changesTold(node: SimNode, owner: SimNode): number[] {
 const isSettled = (nodes: readonly SimNode[], n: number): boolean =>
   nodes.every((node) => nodes.every(({ name }) => metadataAt(node, name)[0]?.['n'] === n)) && haveMet(nodes)
 
-describe('C31: four of five nodes die at once', () => {
+describe('four of five nodes die at once', () => {
   const deaths: Record<string, (net: SimulatedNetwork, node: SimNode) => void> = {
     'are killed': (_, node) => node.crash(),
     'lose their machines': (net, node) => {
@@ -317,7 +317,7 @@ describe('C31: four of five nodes die at once', () => {
   )
 })
 
-describe('C32: a provider that is cut off for longer than the purge period', () => {
+describe('a provider that is cut off for longer than the purge period', () => {
   test.each(FAULTS)('%s: its services return without help from the application', async (_, faults) => {
     for (const index of [0, 3]) {
       await onSeeds(4, faults, async (net) => {

@@ -19,7 +19,7 @@ import {
 import type { Five, Three } from './scenario.ts'
 import { beatOf, headOf, heartbeatOf, observer, type Observer } from './scripted.ts'
 
-describe('C9: nodes join a few milliseconds after each other, each with an instance of the same service', () => {
+describe('nodes join a few milliseconds after each other, each with an instance of the same service', () => {
   test.each([
     ['on a good network', {}],
     ['with delay and loss', ROUGH],
@@ -49,7 +49,7 @@ describe('C9: nodes join a few milliseconds after each other, each with an insta
   })
 })
 
-describe('C12: a node restarts at the same address within one period', () => {
+describe('a node restarts at the same address within one period', () => {
   test.each([
     ['a new incarnation, at once', true, [0, 0]],
     ['a new identity, at once', false, [0, 0]],
@@ -137,7 +137,7 @@ describe('C12: a node restarts at the same address within one period', () => {
   })
 })
 
-test('C12: an old beat does not bring up a node whose address now belongs to a neighbour', async () => {
+test('an old beat does not bring up a node whose address now belongs to a neighbour', async () => {
   const { transport, clock, told: said } = await observer()
   const meta = { addresses: ['/memory/b'], library: '1.0.0' }
   const writes = [{ kind: 'put', version: 1, ref: 1, topic: '$node', key: 'b', meta }] as const
@@ -156,7 +156,7 @@ test('C12: an old beat does not bring up a node whose address now belongs to a n
   expect(said).toEqual(['node_up new', 'node_up old'])
 })
 
-describe('C13: all nodes restart within one period', () => {
+describe('all nodes restart within one period', () => {
   test.each([true, false])(
     'same identity: %s: all nodes see each other up again within three periods',
     async (sameIdentity) => {

@@ -16,7 +16,7 @@ import {
 import { peekSync } from '../wire/peek.ts'
 import type { Five, Three, Two } from './scenario.ts'
 
-describe('C1: a late snapshot never undoes a newer delta', () => {
+describe('a late snapshot never undoes a newer delta', () => {
   test('a new node that has v3 from the owner keeps it when a peer with v1 connects', async () => {
     await onSeeds(5, {}, async (net) => {
       const [a, b] = (await cluster(2, { net })) as Two
@@ -121,7 +121,7 @@ const isSettled = (nodes: readonly SimNode[]): boolean =>
       ) && node.registry.services().length === nodes.length,
   )
 
-describe('C2: instances of an old incarnation do not come back', () => {
+describe('instances of an old incarnation do not come back', () => {
   test.each([
     ['quick restarts', [0, 2 * PERIOD_MS], 1_500],
     ['restarts around the down period', [0, 12_000], 30_000],
@@ -172,7 +172,7 @@ function expectNoReturn(node: SimNode, owner: SimNode): void {
   }
 }
 
-describe('C3: nodes do not sync the same data again and again', () => {
+describe('nodes do not sync the same data again and again', () => {
   const endings: Record<string, (net: SimulatedNetwork, b: SimNode) => Promise<void> | void> = {
     'is killed': (_, b) => {
       b.crash()

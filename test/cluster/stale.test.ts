@@ -47,7 +47,7 @@ const names = (node: SimNode, ...wanted: readonly string[]): string[] =>
     .map(({ name }) => name)
     .filter((name) => wanted.includes(name))
 
-describe('C56: a node that is cut off from all providers', () => {
+describe('a node that is cut off from all providers', () => {
   test('finds nothing by default, and stale instances for exactly maxStaleMs with keep-last', async () => {
     await served(async (net, [a]) => {
       const closed = a.registry.select('s')
@@ -172,7 +172,7 @@ describe('C56: a node that is cut off from all providers', () => {
   })
 })
 
-describe('C56: all instances are unready together', () => {
+describe('all instances are unready together', () => {
   test('keep-last returns them as stale until one is ready again', async () => {
     await served(async (net, [a, b, c]) => {
       const handles = [b, c].map(({ registry }) => registry.register(service('t')))
@@ -206,7 +206,7 @@ describe('C56: all instances are unready together', () => {
   })
 })
 
-describe('C56: keep-last returns nothing that is known to be gone', () => {
+describe('keep-last returns nothing that is known to be gone', () => {
   test.each(['leave', 'unregister', 'drain', 'crash'])('%s', async (end) => {
     await onSeeds(3, {}, async (net) => {
       const [a, ...providers] = (await cluster(3, { net })) as Three

@@ -137,7 +137,7 @@ describe('maintenance', () => {
 })
 
 describe('a drain', () => {
-  test('C51: is announced at once, waits for calls in flight, and then removes the instance', async () => {
+  test('is announced at once, waits for calls in flight, and then removes the instance', async () => {
     await two(async (net, owner, observer) => {
       const handle = owner.registry.register(service('s'))
       await net.run(TOLD_MS)
@@ -222,7 +222,7 @@ describe('a drain', () => {
 })
 
 describe('health', () => {
-  test('C54 C55: other nodes see a service starting, ready, unready and ready again, as its probes decide', async () => {
+  test('other nodes see a service starting, ready, unready and ready again, as its probes decide', async () => {
     await two(async (net, owner, observer) => {
       const well = { startup: false, readiness: false, write: false }
       const probe = (what: keyof typeof well) => ({

@@ -293,7 +293,7 @@ const isNeighbourOf = (node: SimNode, other: SimNode): boolean =>
   node.transport.neighbours().includes(other.id)
 
 describe('hints', () => {
-  test('C24: nodes without a connection to a dead node learn of its death within a second', async () => {
+  test('nodes without a connection to a dead node learn of its death within a second', async () => {
     await onSeeds(10, { degree: 3 }, async (net) => {
       const nodes = await sparse(net, 16)
       const dying = nodes.at(-1)!
@@ -314,7 +314,7 @@ describe('hints', () => {
     })
   })
 
-  test('C23: nodes without a connection to a hung node suspect it within seconds, and trust it again soon after the hang', async () => {
+  test('nodes without a connection to a hung node suspect it within seconds, and trust it again soon after the hang', async () => {
     await onSeeds(10, { degree: 3 }, async (net) => {
       const nodes = await sparse(net, 12)
       const hung = nodes.at(-1)!
@@ -396,7 +396,7 @@ describe('hints', () => {
 
   test.each([
     ['a late answer hides a death that follows it for no longer than usual', false, 1_000],
-    ['C24: a false hint hides a death that follows it for at most the time between two dials', true, 5_500],
+    ['a false hint hides a death that follows it for at most the time between two dials', true, 5_500],
   ] as const)('%s', async (_, rollCall, withinMs) => {
     await onSeeds(10, { degree: 3 }, async (net) => {
       const nodes = await sparse(net, 16)

@@ -8,7 +8,7 @@ import type { Three } from './scenario.ts'
 
 const HOUR_MS = 3_600_000
 
-describe('C20: wall clocks', () => {
+describe('wall clocks', () => {
   test.each([
     ['an hour forward', HOUR_MS],
     ['an hour back', -HOUR_MS],
@@ -112,7 +112,7 @@ test('beats of a new incarnation count from 1, even if a listener sends writes a
   })
 })
 
-describe('C21: an event loop that blocks', () => {
+describe('an event loop that blocks', () => {
   /** Blocks b just after it has sent a beat. So its silence lasts only as long as the block. */
   async function blockAfterBeat(net: SimulatedNetwork, b: SimNode, ms: number): Promise<void> {
     const { incarnation } = b.tracker.nodes()[0]!
@@ -206,7 +206,7 @@ describe('C21: an event loop that blocks', () => {
   }
 })
 
-test('C22: a process can be stopped between any two readings of its clock, and takes no other node down', async () => {
+test('a process can be stopped between any two readings of its clock, and takes no other node down', async () => {
   const downPeriodMs = 20 * PERIOD_MS
   await simulate({ seed: 1 }, async (net) => {
     const [stopped] = (await cluster(3, { net, downPeriodMs })) as Three

@@ -24,7 +24,7 @@ function withMember(limits: Partial<MembershipLimits> = {}): Membership {
   return membership
 }
 
-describe('R5 R6 R7: verdicts by silence', () => {
+describe('verdicts by silence', () => {
   test.each([
     [0, 10, 'up'],
     [30, 10, 'up'],
@@ -41,7 +41,7 @@ describe('R5 R6 R7: verdicts by silence', () => {
   })
 })
 
-test('R3 R4: the first beat creates a member, a newer one restarts its silence, a repeated one does not', () => {
+test('the first beat creates a member, a newer one restarts its silence, a repeated one does not', () => {
   const membership = withMember()
   expect(membership.receiveSign('b', sign(1, 9), 9)).toEqual({ kind: 'unchanged' })
   expect(membership.get('b')?.lastBeat.heardAt).toBe(0)
@@ -244,7 +244,7 @@ describe('after proof of death', () => {
     expect(membership.markUp('b', HEAD, 11)).toBe(true)
   })
 
-  test('C12: a new incarnation can come up at once', () => {
+  test('a new incarnation can come up at once', () => {
     const membership = withMember()
     membership.markDead('b', 'refused', 10)
     const result = membership.receiveSign('b', sign(1, 11, { incarnation: 2 }), 11)
@@ -255,7 +255,7 @@ describe('after proof of death', () => {
 })
 
 describe('J4: old incarnations do not come back', () => {
-  test('C6: a node goes down only once, even if leave, refuse and purge come twice and in any order', () => {
+  test('a node goes down only once, even if leave, refuse and purge come twice and in any order', () => {
     const orders = [
       ['leave', 'refuse', 'judge'],
       ['refuse', 'leave', 'judge'],
@@ -278,7 +278,7 @@ describe('J4: old incarnations do not come back', () => {
     }
   })
 
-  test('C15: after a leave, only a higher incarnation is accepted', () => {
+  test('after a leave, only a higher incarnation is accepted', () => {
     const membership = withMember()
     expect(membership.markLeft('b', 1)).toMatchObject({ node: 'b', status: 'up' })
     expect(membership.markLeft('b', 1)).toBeUndefined()
@@ -295,7 +295,7 @@ describe('J4: old incarnations do not come back', () => {
     expect(membership.receiveSign('b', sign(1, 0), 0)).toEqual({ kind: 'outdated' })
   })
 
-  test('C11: after a purge, an old beat does not bring the node back, a newer one does', () => {
+  test('after a purge, an old beat does not bring the node back, a newer one does', () => {
     const membership = withMember()
     membership.receiveSign('b', sign(5, 1), 1)
     membership.judge(200)
@@ -315,7 +315,7 @@ describe('J4: old incarnations do not come back', () => {
     expect(membership.markUp('b', { incarnation: 1, version: 7 }, 200)).toBe(true)
   })
 
-  test('C8: the table of retired nodes is bounded and drops the oldest first', () => {
+  test('the table of retired nodes is bounded and drops the oldest first', () => {
     const table = new RetiredTable(3, () => true)
     for (const node of ['a', 'b', 'c', 'a', 'd']) table.add(node, { incarnation: 1, version: 1, beat: 1 })
     expect(table.size).toBe(3)
@@ -336,7 +336,7 @@ test('there are at most maxNodes members; a leave makes room for another', () =>
   expect(membership.receiveSign('f', sign(1, 0), 0)).toEqual({ kind: 'new' })
 })
 
-describe('C22: the event loop of this node was blocked', () => {
+describe('the event loop of this node was blocked', () => {
   test('after a long block, every silence starts again', () => {
     const membership = withMember()
     membership.compensateStall(Infinity, 90)

@@ -197,7 +197,7 @@ describe('the log', () => {
     expect(held.reasonCount).toBe(held.length)
   })
 
-  test('C4: 10,000 registrations that ended leave no entries and a bounded log', () => {
+  test('10,000 registrations that ended leave no entries and a bounded log', () => {
     const state = new OwnerState<number>('owner', 16)
     let version = 0
     const write = (kind: 'put' | 'remove', ref: number) => {

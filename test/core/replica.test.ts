@@ -81,7 +81,7 @@ test('a hidden owner keeps its entries, and can still update them', () => {
   expect(replica.show('a')).toEqual([])
 })
 
-test('C8 C44: removed topics and keys use no memory; __proto__ is an ordinary name', () => {
+test('removed topics and keys use no memory; __proto__ is an ordinary name', () => {
   const replica = new Replica<number>()
   const writer = new Writer(replica, 'a', 1)
   for (const name of ['__proto__', 'constructor', ...Array.from({ length: 1_000 }, (_, i) => `name-${i}`)]) {

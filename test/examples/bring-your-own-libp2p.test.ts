@@ -6,6 +6,6 @@ test('a registry runs on a libp2p node that the caller builds', async () => {
   const { code, lingeredMs } = await example.end()
   expect(example.lines).toEqual(['Billing 1.0.0 is on provider, at http://127.0.0.1:8080'])
   expect(code).toBe(0)
-  // C65: a process ends soon after it has closed its nodes.
+  // A process ends soon after it has closed its nodes.
   expect(lingeredMs).toBeLessThan(LINGER_MS)
 })

@@ -16,7 +16,7 @@ function inOrder(texts: readonly string[], patterns: readonly RegExp[]): RegExpE
   })
 }
 
-test('C24 C50 C63: the demo shows how nodes start, are killed, leave and come back', async () => {
+test('the demo shows how nodes start, are killed, leave and come back', async () => {
   const demo = new Run('demo.ts')
   const { code, lingeredMs } = await demo.end()
   expect(code, demo.lines.join('\n')).toBe(0)

@@ -20,6 +20,6 @@ test('presence: one server sees the users of all servers come and go', async () 
     ['kitchen  - ada', 'lobby    - ada'],
     ['lobby    - linus, the server left'],
   ])
-  // C65: a process ends soon after it has closed its nodes.
+  // A process ends soon after it has closed its nodes.
   expect(lingeredMs).toBeLessThan(LINGER_MS)
 })

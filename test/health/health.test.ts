@@ -103,7 +103,7 @@ describe('at the start', () => {
 })
 
 describe('readiness', () => {
-  test('C54: an instance is starting until its readiness probe has passed, even after many failures', async () => {
+  test('an instance is starting until its readiness probe has passed, even after many failures', async () => {
     const { clock, health, reports } = createHealth((clock) => {
       const answers = 'ffffffpfpp'
       return {
@@ -118,7 +118,7 @@ describe('readiness', () => {
     expect(reports).toEqual(['9000 ready passing'])
   })
 
-  test('C55: the state and its reason follow the probe', async () => {
+  test('the state and its reason follow the probe', async () => {
     const { clock, health, reports, results } = withProbes(['readiness'])
     health.start()
     await clock.advance(500)
@@ -137,7 +137,7 @@ describe('readiness', () => {
     ])
   })
 
-  test('C53: failures that are not in a row change nothing', async () => {
+  test('failures that are not in a row change nothing', async () => {
     const { clock, health, reports, results } = withProbes(['readiness'])
     health.start()
     await clock.advance(500)

@@ -40,7 +40,7 @@ test('a timeout may be longer than the period', () => {
   expect(resolve({ liveness: { check, periodMs: 10, timeoutMs: 20 } }).liveness?.timeoutMs).toBe(20)
 })
 
-test('C44: __proto__ is an ordinary name of a capability', () => {
+test('__proto__ is an ordinary name of a capability', () => {
   const capabilities = Object.fromEntries([['__proto__', check]])
   expect([...resolve({ capabilities }).capabilities.keys()]).toEqual(['__proto__'])
 })

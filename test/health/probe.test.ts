@@ -100,7 +100,7 @@ test('every period has its own random length within the jitter', async () => {
   expect(Math.max(...periods)).toBeGreaterThan(1_480)
 })
 
-test('C53: the verdict changes after enough equal results in a row, and is reported once', async () => {
+test('the verdict changes after enough equal results in a row, and is reported once', async () => {
   const { clock, script, results, probe } = createProbe({
     initialDelayMs: 500,
     periodMs: 1_000,
@@ -206,11 +206,11 @@ test.each([
   ['pfpfpf', 2, 2, '------'],
   ['fpfpfpp', 2, 1, 'FFFFFFP'],
   ['ffpppff', 3, 2, '-FFFPPF'],
-])('C53: results %s with rise %i and fall %i give the verdicts %s', (results, rise, fall, expected) => {
+])('results %s with rise %i and fall %i give the verdicts %s', (results, rise, fall, expected) => {
   expect(verdicts(results, rise, fall)).toBe(expected)
 })
 
-test('C53: the verdict comes from the last long enough row of equal results', () => {
+test('the verdict comes from the last long enough row of equal results', () => {
   const limit = fc.integer({ min: 1, max: 4 })
   const given = fc.record({ results: fc.array(fc.boolean(), { maxLength: 40 }), rise: limit, fall: limit })
   fc.assert(

@@ -20,7 +20,7 @@ const kinds = (observer: Host, of: Host | string): string[] =>
 describeFaults('deaths', () => {
   const { cluster, prepare, start, partition, heal, kill, freeze, thaw, settledMs, pathTo } = useHosts()
 
-  test('C12 C24: a killed node goes down at once, and comes up again with the same identity', async () => {
+  test('a killed node goes down at once, and comes up again with the same identity', async () => {
     const all = await cluster()
     const e = all[4]
     const others = all.slice(0, 4)
@@ -48,7 +48,7 @@ describeFaults('deaths', () => {
     await expectConnected(all, HEALED_MS)
   })
 
-  test('C12: when a node restarts before others notice its death, the old one goes down before the new one is up', async () => {
+  test('when a node restarts before others notice its death, the old one goes down before the new one is up', async () => {
     const all = await cluster()
     const e = all[4]
     const others = all.slice(0, 4)
@@ -69,7 +69,7 @@ describeFaults('deaths', () => {
     await expectConnected(all, HEALED_MS)
   })
 
-  test('C12: a new identity at the same address comes up after the old one went down', async () => {
+  test('a new identity at the same address comes up after the old one went down', async () => {
     const all = await cluster()
     const e = all[4]
     const others = all.slice(0, 4)
@@ -91,7 +91,7 @@ describeFaults('deaths', () => {
     await expectConnected(all, HEALED_MS)
   })
 
-  test('C24: an unreachable host goes down after downPeriodMs, and not before', async () => {
+  test('an unreachable host goes down after downPeriodMs, and not before', async () => {
     const all = await cluster()
     const e = all[4]
     const others = all.slice(0, 4)
@@ -110,7 +110,7 @@ describeFaults('deaths', () => {
     for (const other of others) expect(kinds(other, e)).toEqual(['service_down', 'node_down'])
   })
 
-  test('C13: when all nodes restart within one period, all are soon up again', async () => {
+  test('when all nodes restart within one period, all are soon up again', async () => {
     const all = await cluster()
     const prepared = await Promise.all(all.map((host) => prepare(host)))
     const started: Promise<void>[] = []
@@ -137,7 +137,7 @@ describeFaults('deaths', () => {
     }
   })
 
-  test('C11: a purged node does not come back through a node that was frozen and still knows it', async () => {
+  test('a purged node does not come back through a node that was frozen and still knows it', async () => {
     const all = await cluster()
     const [a, b, c, d, e] = all
     // The kernel of a dead host reveals the death, also to the frozen node. So the host is cut off first.
@@ -160,7 +160,7 @@ describeFaults('deaths', () => {
     expectNobodyDown([a, b, d])
   })
 
-  test('C31: when four of five nodes die at once, the last one purges them and continues to work', async () => {
+  test('when four of five nodes die at once, the last one purges them and continues to work', async () => {
     const all = await cluster()
     const [a, b, c, d, e] = all
     // For two of the dead nodes, the host is unreachable as well.

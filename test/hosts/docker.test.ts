@@ -11,7 +11,7 @@ async function startEngine(kind: EngineKind, skip: (condition: boolean) => void)
 }
 
 test.for(['docker', 'podman'] as const)(
-  'C58: a registrar follows the containers of %s through all faults',
+  'a registrar follows the containers of %s through all faults',
   async (kind, { skip }) => {
     await followContainers(await startEngine(kind, skip), 4)
   },

@@ -78,7 +78,7 @@ describeFaults('loss', () => {
     expect((lost - before.lost) / (received - before.received)).toBeGreaterThan(0.2)
   })
 
-  test('C25: a starved host with 30 % loss does not change what the others see of each other', async () => {
+  test('a starved host with 30 % loss does not change what the others see of each other', async () => {
     const all = await cluster()
     const e = all[4]
     const others = all.slice(0, 4)

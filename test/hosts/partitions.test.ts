@@ -33,7 +33,7 @@ const kinds = (observer: Host, of: Host): string[] => observer.eventsOf(of).map(
 describeFaults('partitions', () => {
   const { cluster, start, partition, oneWay, heal, attempts, kill } = useHosts()
 
-  test('C16 C27 C28 C32: a host that was isolated for longer than permdownPeriodMs is up again after the heal', async () => {
+  test('a host that was isolated for longer than permdownPeriodMs is up again after the heal', async () => {
     const [a, ...others] = await cluster({ tracker: { permdownPeriodMs: 2 * DOWN_MS } })
     const all = [a, ...others]
     await partition([a], others)
@@ -72,7 +72,7 @@ describeFaults('partitions', () => {
     expect(a.child.events.filter(({ kind }) => kind === 'isolated')).toHaveLength(1)
   })
 
-  test('C10: writes that no longer fit in the log arrive by snapshot after a split', async () => {
+  test('writes that no longer fit in the log arrive by snapshot after a split', async () => {
     const [a, ...others] = await cluster()
     const all = [a, ...others]
     await partition([a], others)
@@ -89,7 +89,7 @@ describeFaults('partitions', () => {
     }
   })
 
-  test('C67: a service registered just after a reconnect is seen within one period', async () => {
+  test('a service registered just after a reconnect is seen within one period', async () => {
     const [a, b, c, d, e] = await cluster()
     await partition([a, b], [c, d, e])
     for (const one of [a, b]) for (const other of [c, d, e]) await one.waitFor('node_down', other)
@@ -124,7 +124,7 @@ describeFaults('partitions', () => {
     expect(Math.max(...soon)).toBeLessThan(PERIOD_MS + SLACK_MS + 3 * Math.max(...ordinary))
   })
 
-  test('C30: no node goes down when a connection works in one direction only, and all writes arrive', async () => {
+  test('no node goes down when a connection works in one direction only, and all writes arrive', async () => {
     const all = await cluster()
     const [a, b] = all
     await oneWay([a], [b])
@@ -167,7 +167,7 @@ describeFaults('partitions', () => {
   })
 
   const rounds = Number(process.env['ROLLCALL_FAULT_ROUNDS'] ?? 3)
-  test('C29: after splits with changes on both sides, each change was one event, and all nodes agree', async () => {
+  test('after splits with changes on both sides, each change was one event, and all nodes agree', async () => {
     const all = await cluster()
     const [a, b, c, d, e] = all
     const sides = [

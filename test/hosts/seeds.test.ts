@@ -15,7 +15,7 @@ describeFaults('seeds', () => {
   const { hosts, start, attempts } = useHosts({ size: 4 })
   const [a, b, c, d] = hosts as [Host, Host, Host, Host]
 
-  test('C26: twenty dead seeds are dialled slowly, at different times, and cost almost no CPU', async () => {
+  test('twenty dead seeds are dialled slowly, at different times, and cost almost no CPU', async () => {
     // Half of them are hosts that do not exist, and half are closed ports.
     const nowhere = Array.from({ length: DEAD / 2 }, (_, index) => `10.77.0.${101 + index}:7400`)
     const closed = Array.from({ length: DEAD / 2 }, (_, index) => `${d.ip}:${101 + index}`)
@@ -54,7 +54,7 @@ describeFaults('seeds', () => {
     await expectSame([a, b])
   })
 
-  test('C42: seeds with another cluster or secret are refused and reported once, and the node still works', async () => {
+  test('seeds with another cluster or secret are refused and reported once, and the node still works', async () => {
     const secret = 'the secret of this cluster'
     await start(a, { secret, mesh: { cluster: 'another' }, join: [] })
     await start(b, { secret: 'quite another secret', join: [] })

@@ -63,7 +63,7 @@ describeFaults('suspicion', () => {
     expectNobodyDown(all)
   })
 
-  test('C23: a frozen host is suspected by all others within 4 s, and by none soon after it continues', async () => {
+  test('a frozen host is suspected by all others within 4 s, and by none soon after it continues', async () => {
     const all = await cluster()
     const e = all[4]
     const others = all.slice(0, 4)

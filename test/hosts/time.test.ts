@@ -15,7 +15,7 @@ describeFaults('time', () => {
     periods: { tracker: { permdownPeriodMs: 60_000 } },
   })
 
-  test('C20: nothing happens when wall clocks jump by an hour or differ by minutes', async () => {
+  test('nothing happens when wall clocks jump by an hour or differ by minutes', async () => {
     const all = await cluster()
     const [a, b, c, d] = all
     const offsets = [
@@ -39,7 +39,7 @@ describeFaults('time', () => {
     expectNobodyDown(all)
   })
 
-  test('C20: a node comes up again when it restarts with a clock that is an hour behind', async () => {
+  test('a node comes up again when it restarts with a clock that is an hour behind', async () => {
     const all = await cluster()
     const [a, b, c, d, e] = all
     await kill(e)
@@ -53,7 +53,7 @@ describeFaults('time', () => {
     }
   })
 
-  test('C22 C23: a node that is frozen for three down periods goes down, and comes up again', async () => {
+  test('a node that is frozen for three down periods goes down, and comes up again', async () => {
     const all = await cluster()
     const [a, ...others] = all
     const at = freeze(a)

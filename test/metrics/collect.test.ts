@@ -274,7 +274,7 @@ describe('limits', () => {
     })
   })
 
-  test('C8: short-lived services do not add labels above maxServices', async () => {
+  test('short-lived services do not add labels above maxServices', async () => {
     await withOneNode(async (registry, register) => {
       collectMetrics(registry, { register, maxServices: 3 })
       for (let n = 0; n < 20; n++) {
@@ -305,7 +305,7 @@ describe('limits', () => {
     })
   })
 
-  test('C44: hostile names are harmless label values', async () => {
+  test('hostile names are harmless label values', async () => {
     const names = [
       '__proto__',
       'constructor',

@@ -36,14 +36,14 @@ async function closeAndExpectEnd(child: Child<ChildCommands>): Promise<number> {
 describe.each(LINES.slice(0, 2))('$title', ({ lines }) => {
   const [line] = lines
 
-  test('C65: a node with neighbours closes, and its process ends', async () => {
+  test('a node with neighbours closes, and its process ends', async () => {
     const [first, second] = await cluster(2, lines)
     print('close took', [await closeAndExpectEnd(second!.child)])
     await allSee([first!], 'shared', [first!])
     print('close without neighbours took', [await closeAndExpectEnd(first!.child)])
   })
 
-  test('C65: a node closes in time when a neighbour hangs', async () => {
+  test('a node closes in time when a neighbour hangs', async () => {
     const [first, second] = await cluster(2, lines, { tracker: { leaveTimeoutMs: 1_000 } })
     second!.child.signal('SIGSTOP')
     const tookMs = await closeAndExpectEnd(first!.child)
@@ -52,7 +52,7 @@ describe.each(LINES.slice(0, 2))('$title', ({ lines }) => {
     expect(tookMs).toBeLessThan(3_000)
   })
 
-  test('C65: a node closes while it dials seeds that do not answer', async () => {
+  test('a node closes while it dials seeds that do not answer', async () => {
     const frozen = await start({ line, name: 'frozen' })
     frozen.child.signal('SIGSTOP')
     const node = await start({ line, name: 'node', join: [frozen.address, '127.0.0.1:1'] })
@@ -60,7 +60,7 @@ describe.each(LINES.slice(0, 2))('$title', ({ lines }) => {
     await closeAndExpectEnd(node.child)
   })
 
-  test('C65: a node closes at once after its start', async () => {
+  test('a node closes at once after its start', async () => {
     const seed = await start({ line, name: 'seed' })
     const child = startProcess()
     await expectEnd(

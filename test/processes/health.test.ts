@@ -7,7 +7,7 @@ useProcesses()
 const [{ lines }] = LINES
 const SERVICE = { name: 'probed', version: '1.0.0' } as const
 
-test('C54: a new instance is starting and not returned until its readiness probe has succeeded', async () => {
+test('a new instance is starting and not returned until its readiness probe has succeeded', async () => {
   const [owner, observer] = await cluster(2, lines)
   await owner!.child.ask('registerProbed', SERVICE, false)
   await observer!.child.waitFor('service_up', ({ name }) => name === SERVICE.name)
@@ -19,7 +19,7 @@ test('C54: a new instance is starting and not returned until its readiness probe
   expect(changes.map(({ reason }) => reason)).toEqual(['ready'])
 })
 
-test('C23: lookups avoid a hung provider, but its instance does not turn unready because of the pause', async () => {
+test('lookups avoid a hung provider, but its instance does not turn unready because of the pause', async () => {
   const [owner, other, observer] = await cluster(3, lines, {
     tracker: { downPeriodMs: 30_000, probePeriodMs: 300, probeTimeoutMs: 300 },
   })
@@ -37,7 +37,7 @@ test('C23: lookups avoid a hung provider, but its instance does not turn unready
   expect(changes.filter(({ reason }) => reason !== 'ready')).toEqual([])
 })
 
-test('C52: no events follow a leave, even if the node registered 500 services just before', async () => {
+test('no events follow a leave, even if the node registered 500 services just before', async () => {
   const [owner, observer] = await cluster(2, lines)
   await owner!.child.ask('burst', 500)
   const left = await observer!.child.waitFor('node_down', ({ node }) => node === owner!.id)

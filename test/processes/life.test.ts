@@ -44,7 +44,7 @@ describe.each(LINES)('$title', ({ lines }) => {
     return { gone, observers: members }
   }
 
-  test('C9: five nodes that join through one seed all see each other, and none goes down', async () => {
+  test('five nodes that join through one seed all see each other, and none goes down', async () => {
     const ids = members.map(({ id }) => id).sort()
     expect(new Set(ids).size).toBe(5)
     for (const { child } of members) {
@@ -56,7 +56,7 @@ describe.each(LINES)('$title', ({ lines }) => {
     }
   })
 
-  test('C50: a process that closes on SIGTERM is gone at once, and ends by itself', async () => {
+  test('a process that closes on SIGTERM is gone at once, and ends by itself', async () => {
     const { gone, observers } = next()
     await gone.child.ask('closeOnTerm')
     const at = gone.child.signal('SIGTERM')
@@ -64,13 +64,13 @@ describe.each(LINES)('$title', ({ lines }) => {
     expect(await gone.child.ended).toMatchObject({ code: 0, signal: null })
   })
 
-  test('C24: a killed process is gone at once', async () => {
+  test('a killed process is gone at once', async () => {
     const { gone, observers } = next()
     const at = await gone.child.kill()
     await expectGone(gone, observers, { at, reason: 'refused' })
   })
 
-  test('C50: a process with an uncaught exception is gone at once', async () => {
+  test('a process with an uncaught exception is gone at once', async () => {
     const { gone, observers } = next()
     const at = monotonicNow()
     await gone.child.ask('crash')
@@ -78,7 +78,7 @@ describe.each(LINES)('$title', ({ lines }) => {
     expect((await gone.child.ended).code).toBe(1)
   })
 
-  test('C50: a process that calls process.exit is gone at once', async () => {
+  test('a process that calls process.exit is gone at once', async () => {
     const { gone, observers } = next()
     const at = monotonicNow()
     await gone.child.ask('exit')

@@ -41,7 +41,7 @@ async function waitForEvents(observers: readonly Member[], times: number): Promi
   }
 }
 
-test('C45 C63: a node killed and restarted ten times with one identity always comes up again', async () => {
+test('a node killed and restarted ten times with one identity always comes up again', async () => {
   const observers = await cluster(2, MIXED)
   const [join, listen] = [[observers[0]!.address], await freeAddress()]
   // Each restart uses the other libp2p version.
@@ -126,7 +126,7 @@ test('a node that closes and restarts with one identity leaves, then comes up ag
   }
 })
 
-test('C40: when two processes use one identity, one closes with an error and the other continues', async () => {
+test('when two processes use one identity, one closes with an error and the other continues', async () => {
   const [witness, other] = (await cluster(2, MIXED)) as [Member, Member]
   const setup = {
     name: 'twin',

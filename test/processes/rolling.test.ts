@@ -3,7 +3,7 @@ import { rollingRestarts } from './rolling.ts'
 
 const ROUNDS = 10
 
-test('C51: no request fails while three servers are restarted two at a time, ten times each', async () => {
+test('no request fails while three servers are restarted two at a time, ten times each', async () => {
   const { requests, failures, answered, restarts } = await rollingRestarts(ROUNDS)
   expect(failures).toEqual([])
   expect(restarts).toBe(3 * ROUNDS)

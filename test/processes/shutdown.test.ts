@@ -28,7 +28,7 @@ async function terminate(callMs: number, { alsoListens = false } = {}) {
   return { child, observer: observer!.child, at, isOf }
 }
 
-test('C50 C51: on SIGTERM, services drain until the last call ends, and then the process ends', async () => {
+test('on SIGTERM, services drain until the last call ends, and then the process ends', async () => {
   const { child, observer, at, isOf } = await terminate(CALL_MS)
   const down = await observer.waitFor('service_down', isOf)
   expect(down.reason).toBe('drained')

@@ -22,7 +22,7 @@ const STOP_MS = DOWN_MS + 1_000
 /** A node closes a connection after six unanswered probes. With these, it does so before the down period is over. */
 const SOON_CLOSED = { tracker: { ...SOON_DOWN.tracker, probePeriodMs: 500, probeTimeoutMs: 500 } } as const
 
-test('C22 C23: stopped processes go down in time and come up again, and see no other node go down', async () => {
+test('stopped processes go down in time and come up again, and see no other node go down', async () => {
   // The second observer closes its connections with the stopped processes. Those of the first one stay open, unless the
   // machine is busy. The stopped processes have different versions of libp2p.
   const members = await cluster(4, MIXED, (index) => (index === 1 ? SOON_CLOSED : SOON_DOWN))

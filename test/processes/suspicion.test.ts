@@ -40,7 +40,7 @@ async function allReturn(
 
 useProcesses()
 
-test('C23: lookups avoid a stopped provider within 4 s, and return it again when it continues', async () => {
+test('lookups avoid a stopped provider within 4 s, and return it again when it continues', async () => {
   const members = await cluster(4, MIXED, DEFAULTS)
   const hung = members[3]!
   const observers = members.slice(0, 3)
@@ -59,7 +59,7 @@ test('C23: lookups avoid a stopped provider within 4 s, and return it again when
   }
 })
 
-test('C24: if nodes connect with only a few others, all still see a killed node go down within a second', async () => {
+test('if nodes connect with only a few others, all still see a killed node go down within a second', async () => {
   const size = 8
   prepare(size)
   const sparse = { mesh: { fullMeshNodes: 2, largeDegree: 3 }, ...DEFAULTS }

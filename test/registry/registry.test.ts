@@ -129,7 +129,7 @@ describe('register', () => {
     expect(a.lookupAll('MasterData', '~> 2.0').map(({ id }) => id)).toEqual([handles[1]?.instance.id])
   })
 
-  test('C14: a monitor ends all of its registrations, but unregister ends only one', async () => {
+  test('a monitor ends all of its registrations, but unregister ends only one', async () => {
     const a = await alone()
     const server = new EventEmitter()
     const monitor = Monitor.of(server)
@@ -357,7 +357,7 @@ describe('services of other nodes', () => {
 })
 
 describe('waitFor', () => {
-  test('C66: resolves at once, or when the first match appears on any node', async () => {
+  test('resolves at once, or when the first match appears on any node', async () => {
     const [a, b] = await pair()
     const waiting = b.waitFor('MasterData', '~> 2.2', { timeoutMs: 10_000 })
     const ready = b.waitFor('MasterData', '~> 2.1')
@@ -551,7 +551,7 @@ describe('reading', () => {
     )
   })
 
-  test('C8: nothing is kept of a service that is gone, not even which instance is next', async () => {
+  test('nothing is kept of a service that is gone, not even which instance is next', async () => {
     const a = await alone({ random: { next: () => 0 } })
     const turn = (): string => {
       const handles = ['1.0.0+a', '1.0.0+b'].map((version) => a.register({ ...S, version }))

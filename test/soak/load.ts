@@ -18,7 +18,7 @@ export interface LoadFigures {
   readonly writes: number
 }
 
-/** C7: measures lookups of a resident, first without changes, then while another node makes 5,000 changes a second. */
+/** Measures lookups of a resident, first without changes, then while another node makes 5,000 changes a second. */
 export async function load(
   cluster: SoakCluster,
   checks: Checks,
@@ -31,7 +31,7 @@ export async function load(
     ({ settings, running }) => settings.flush === 'eager' && running !== undefined,
   )
   if (reader?.life === undefined || writer?.life === undefined) throw new Error('all must be running')
-  operations.note('C7 round', writer.name)
+  operations.note('load round', writer.name)
   const monitor = -1
   const writes = Array.from({ length: INSTANCES }, (_, index) => ({
     ...writer.registration(random, monitor),
@@ -59,7 +59,7 @@ export async function load(
 
   const figures = { quiet, busy, writes: written }
   const wrong = faultsOf(figures)
-  if (wrong.length > 0) throw new Error(['C7:', ...wrong, ...loadLines(figures)].join('\n  '))
+  if (wrong.length > 0) throw new Error(['load:', ...wrong, ...loadLines(figures)].join('\n  '))
   return figures
 }
 

@@ -105,8 +105,8 @@ export class Soak {
         .map(([name, count]) => `  ${String(count).padStart(5)}  ${name}`),
       `quiet moments checked: ${moments}; longest convergence: ${longestMs.toFixed(0)} ms`,
       `suspicions: ${suspicions}, of them without a disturbance: ${falseSuspicions}`,
-      `C29: ${rounds} rounds, of them ${disturbed} in which a process paused by itself`,
-      ...this.#loads.flatMap((figures) => loadLines(figures).map((line) => `C7: ${line}`)),
+      `${rounds} rounds, of them ${disturbed} in which a process paused by itself`,
+      ...this.#loads.flatMap((figures) => loadLines(figures).map((line) => `${line}`)),
       ...this.#counts.flatMap(({ name, counts }) => [
         `${name}: longest pause of the event loop, including SIGSTOP, ${counts.worstLagMs.toFixed(0)} ms; ` +
           `messages published ${counts.published}, received ${counts.received}; syncs started ${counts.syncs}`,

@@ -22,7 +22,7 @@ interface Changes {
 }
 
 /**
- * C29: splits the cluster or freezes some members, with changes on both sides. Each observer must get one event for
+ * Splits the cluster or freezes some members, with changes on both sides. Each observer must get one event for
  * each change. Nodes that it could not reach for longer than `downPeriodMs` must also go down and up.
  */
 export class Splits {
@@ -59,7 +59,7 @@ export class Splits {
     const startedAt = monotonicNow()
     const side = random.pick(SIDES).map((index) => members[index]!)
     const others = members.filter((member) => !side.includes(member))
-    this.#operations.note(`C29 round: ${kind}`, side.map(({ name }) => name).join(' and '))
+    this.#operations.note(`split round: ${kind}`, side.map(({ name }) => name).join(' and '))
 
     const changes =
       kind === 'freeze' ? await this.#freeze(random, side) : await this.#split(kind, random, side, others)
@@ -75,7 +75,7 @@ export class Splits {
     if (downs.some((pair) => pair.times > 1 || pair.times !== Number(isApart(kind, side, pair)))) {
       // Other down events than expected are a failure, unless a process paused by itself.
       if (!this.#stoodStill(startedAt, kind === 'freeze' ? side : []))
-        throw new Error(this.#withEvents(`C29, ${kind}: unexpected down events`, startedAt))
+        throw new Error(this.#withEvents(`split, ${kind}: unexpected down events`, startedAt))
       this.#disturbed++
       if (downs.some(({ times }) => times > 1)) return
     }
@@ -88,7 +88,8 @@ export class Splits {
       })
       return difference(observer.name, events, expected)
     })
-    if (wrong.length > 0) throw new Error(this.#withEvents([`C29, ${kind}:`, ...wrong].join('\n'), startedAt))
+    if (wrong.length > 0)
+      throw new Error(this.#withEvents([`split, ${kind}:`, ...wrong].join('\n'), startedAt))
   }
 
   /** How often each member went down for each other member. */

@@ -65,7 +65,7 @@ describe('cluster', () => {
     expect(() => expectSame(a, b)).toThrow(/^seed 77, at [\d.]+ ms: a, b differ:\n/)
   })
 
-  test('C24 C12: a crash is noticed immediately, and a restart works with the same or a new identity', async () => {
+  test('a crash is noticed immediately, and a restart works with the same or a new identity', async () => {
     for (const sameIdentity of [true, false]) {
       const net = new SimulatedNetwork({ seed: 5 })
       const [a, b] = (await cluster(3, { net })) as [SimNode, SimNode, SimNode]
@@ -96,7 +96,7 @@ describe('cluster', () => {
     expect(a.events('service_down').map(({ payload: [{ reason }] }) => reason)).toEqual(['left'])
   })
 
-  test('C20: a jump of the wall clock has no effect on the cluster, and remains after a restart', async () => {
+  test('a jump of the wall clock has no effect on the cluster, and remains after a restart', async () => {
     const net = new SimulatedNetwork({ seed: 5 })
     const [a, b] = (await cluster(2, { net })) as [SimNode, SimNode]
     b.jumpWall(3_600_000)
@@ -117,7 +117,7 @@ describe('cluster', () => {
     expectSame(a, b, c)
   })
 
-  test('C27: after a partition longer than permdownPeriodMs, all nodes agree again, with one service_up per instance', async () => {
+  test('after a partition longer than permdownPeriodMs, all nodes agree again, with one service_up per instance', async () => {
     const net = new SimulatedNetwork({ seed: 9, loss: 0.1 })
     const [a, b, c, d] = (await cluster(4, { net, permdownPeriodMs: 60_000 })) as Four
     for (const node of [a, b, c, d]) node.registry.register(service(node.name))

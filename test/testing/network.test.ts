@@ -103,7 +103,7 @@ describe('SimulatedNetwork', () => {
     expect(gossipReceived(b, a)).toEqual(['a via a: x'])
   })
 
-  test('C1: a partition of one link affects only this link, and gossip takes another path', async () => {
+  test('a partition of one link affects only this link, and gossip takes another path', async () => {
     const net = new SimulatedNetwork({ seed: 1 })
     const [a, b, c] = (await mesh(net, 'a', 'b', 'c')) as [Host, Host, Host]
     net.partition(a, b)
@@ -151,7 +151,7 @@ describe('SimulatedNetwork', () => {
     expect([a.events, b.events]).toEqual([[], []])
   })
 
-  test('C30: both sides close a connection that works in only one direction', async () => {
+  test('both sides close a connection that works in only one direction', async () => {
     const net = new SimulatedNetwork({ seed: 1 })
     const [a, b] = (await mesh(net, 'a', 'b')) as [Host, Host]
     net.oneWay(a, b)
@@ -163,7 +163,7 @@ describe('SimulatedNetwork', () => {
     expect([a.events.includes('-b'), b.events.includes('-a')]).toEqual([true, true])
   })
 
-  test('C24: neighbours have proof of a crash within a few round trips', async () => {
+  test('neighbours have proof of a crash within a few round trips', async () => {
     const net = new SimulatedNetwork({ seed: 1, delayMs: [5, 10] })
     const [a, b] = (await mesh(net, 'a', 'b')) as [Host, Host]
     b.transport.crash()
@@ -174,7 +174,7 @@ describe('SimulatedNetwork', () => {
     expect(a.events).toEqual(['-b', 'refused b'])
   })
 
-  test('C12: a new identity at the address of a node proves that the old one is dead', async () => {
+  test('a new identity at the address of a node proves that the old one is dead', async () => {
     const net = new SimulatedNetwork({ seed: 1 })
     const [a, b] = (await mesh(net, 'a', 'b')) as [Host, Host]
     b.transport.crash()
@@ -198,7 +198,7 @@ describe('SimulatedNetwork', () => {
     expect(a.events.slice(0, 2)).toEqual(['-b', 'refused b'])
   })
 
-  test('C22 C23: a stalled node receives messages late; after a longer stall it is disconnected, without proof of death', async () => {
+  test('a stalled node receives messages late; after a longer stall it is disconnected, without proof of death', async () => {
     const net = new SimulatedNetwork({ seed: 1 })
     const [a, b] = (await mesh(net, 'a', 'b')) as [Host, Host]
     b.clock.stall(5_000)
@@ -233,7 +233,7 @@ describe('SimulatedNetwork', () => {
     expect([a, b, c].map(({ transport }) => transport.neighbours().length)).toEqual([0, 1, 1])
   })
 
-  test('C25: the faults of one node do not affect others', async () => {
+  test('the faults of one node do not affect others', async () => {
     const net = new SimulatedNetwork({ seed: 1 })
     const [a, b, c] = (await mesh(net, 'a', 'b', 'c')) as [Host, Host, Host]
     net.setFaults(a, [b, c], { loss: 1 })

@@ -107,7 +107,7 @@ describe('VirtualClock', () => {
     await first
   })
 
-  test('C20: a jump of the wall clock, of one node or of all, does not change monotonic time', async () => {
+  test('a jump of the wall clock, of one node or of all, does not change monotonic time', async () => {
     const clock = new VirtualClock()
     const [a, b] = [clock.node(), clock.node()]
     const start = clock.wallNow()

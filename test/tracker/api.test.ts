@@ -191,7 +191,7 @@ describe.each(['track', 'update'] as const)('%s', (method) => {
 })
 
 describe('track', () => {
-  test('N17: refuses the same monitor, topic and key a second time', async () => {
+  test('refuses the same monitor, topic and key a second time', async () => {
     const node = await prepared()
     await expectRefused(node, 'ROLLCALL_ALREADY_TRACKED', (tracker) =>
       tracker.track(node.monitor, 'topic', 'key', { n: 2 }),
@@ -283,7 +283,7 @@ describe('track', () => {
 })
 
 describe('update', () => {
-  test('N16: refuses an entry that is not tracked', async () => {
+  test('refuses an entry that is not tracked', async () => {
     for (const [topic, key] of [
       ['topic', 'other'],
       ['other', 'key'],
@@ -300,7 +300,7 @@ describe('update', () => {
     )
   })
 
-  test('N16: does not call the function for an entry that is not tracked', async () => {
+  test('does not call the function for an entry that is not tracked', async () => {
     const { tracker, monitor } = await prepared()
     let calls = 0
     expect(codeOf(() => tracker.update(monitor, 'topic', 'other', () => ++calls))).toBe(
@@ -406,7 +406,7 @@ describe('untrack', () => {
     )
   })
 
-  test('N11: does nothing for an entry that is not tracked', async () => {
+  test('does nothing for an entry that is not tracked', async () => {
     for (const untrack of [
       ({ tracker, monitor }: Prepared) => tracker.untrack(monitor, 'topic', 'other'),
       ({ tracker, monitor }: Prepared) => tracker.untrack(monitor, 'other'),
@@ -435,7 +435,7 @@ describe('reads', () => {
     )
   })
 
-  test('S13: find nothing under an unknown or invalid name', async () => {
+  test('find nothing under an unknown or invalid name', async () => {
     const { tracker } = await prepared()
     for (const name of ['', 'unknown', TOO_LONG, '\ud800', '__proto__', 'constructor']) {
       expect(tracker.list(name)).toEqual([])
@@ -511,7 +511,7 @@ describe('events', () => {
     expect(codeOf(() => tracker.emit('diff' as never))).toBe('ROLLCALL_INVALID_ARGUMENT')
   })
 
-  test('N20 N21 (unlike Phoenix): a listener that throws does not affect other listeners or the tracker', async () => {
+  test('unlike Phoenix: a listener that throws does not affect other listeners or the tracker', async () => {
     const { tracker, monitor, clock, transport, diffs } = await prepared()
     const failure = new Error('of a listener')
     tracker.once('diff', () => {

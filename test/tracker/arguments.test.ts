@@ -29,7 +29,7 @@ const cyclic = (): unknown => {
   return a
 }
 
-describe('C72: copyMeta accepts', () => {
+describe('copyMeta accepts', () => {
   test('every JSON value, and returns an equal, frozen copy', () => {
     fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 4 }), (value) => {
@@ -85,7 +85,7 @@ describe('C72: copyMeta accepts', () => {
   })
 })
 
-describe('C72: copyMeta refuses a value that is not JSON, and names its path and kind', () => {
+describe('copyMeta refuses a value that is not JSON, and names its path and kind', () => {
   const at = (value: unknown): unknown => ({ a: { 'b c': [0, value] } })
 
   test.each([
@@ -125,7 +125,7 @@ describe('C72: copyMeta refuses a value that is not JSON, and names its path and
   })
 })
 
-describe('C72: limits of copyMeta', () => {
+describe('limits of copyMeta', () => {
   test('a meta that is too long is refused with its size and the limit', () => {
     const { code, message } = errorOf({ a: 'ä'.repeat(MAX / 2) })
     expect(code).toBe('ROLLCALL_LIMIT_EXCEEDED')
@@ -176,7 +176,7 @@ describe('C72: limits of copyMeta', () => {
   })
 })
 
-test('C44: __proto__, constructor and toString are ordinary keys', () => {
+test('__proto__, constructor and toString are ordinary keys', () => {
   const meta: unknown = JSON.parse('{"__proto__":{"polluted":1},"constructor":{"prototype":2},"toString":3}')
   const copy = copyMeta(meta, MAX)
   expect(JSON.stringify(copy)).toBe(JSON.stringify(meta))
@@ -188,7 +188,7 @@ test('C44: __proto__, constructor and toString are ordinary keys', () => {
 describe('checkName', () => {
   const code = (value: unknown): string => codeOf(() => checkName('topic', value, 16))
 
-  test('C44: any well-formed text without control characters is a name', () => {
+  test('any well-formed text without control characters is a name', () => {
     for (const name of ['__proto__', 'constructor', 'toString', 'a b', 'ä', '😀😀😀😀', ' ', '\u2028']) {
       expect(code(name)).toBe('nothing')
     }

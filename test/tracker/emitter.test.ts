@@ -43,7 +43,7 @@ test('listeners are called with the emitter as this', () => {
   expect(seen[0]).toBe(source)
 })
 
-describe('C64: a listener', () => {
+describe('a listener', () => {
   test('that throws does not stop the dispatch to the others, and its error becomes an uncaught exception', async () => {
     const source = new Source()
     const seen: number[] = []

@@ -114,7 +114,7 @@ const RULES: Readonly<Record<keyof TrackerOptions, Rules>> = {
   flushIntervalMs: { bad: badPeriods, good: [[0.5], [MAX_PERIOD_MS]] },
   maxSilentPeriods: { bad: badCounts, good: [[1], [Number.MAX_SAFE_INTEGER]] },
   downPeriodMs: {
-    // O1: with less than two periods, one lost beat would hide a live node.
+    // With less than two periods, one lost beat would hide a live node.
     bad: [...badPeriods, [2_999, 'must be at least 2 broadcastPeriodMs']],
     good: [[3_000], [MAX_PERIOD_MS - 1, { permdownPeriodMs: MAX_PERIOD_MS }]],
   },
@@ -213,7 +213,7 @@ describe.each(Object.entries(RULES))('%s', (option, { bad, good }) => {
 })
 
 describe('relations', () => {
-  test('O1: downPeriodMs must be at least two broadcast periods', () => {
+  test('downPeriodMs must be at least two broadcast periods', () => {
     expect(faultOf({ broadcastPeriodMs: 100, downPeriodMs: 199 })).toEqual({
       code: 'ROLLCALL_INVALID_OPTION',
       message: 'downPeriodMs must be at least 2 broadcastPeriodMs, not 199',
@@ -224,7 +224,7 @@ describe('relations', () => {
     expect(faultOf({ broadcastPeriodMs: 100, downPeriodMs: 200 }).code).toBe('nothing')
   })
 
-  test('O2: permdownPeriodMs must be above downPeriodMs', () => {
+  test('permdownPeriodMs must be above downPeriodMs', () => {
     for (const permdownPeriodMs of [400, 399]) {
       expect(faultOf({ broadcastPeriodMs: 100, downPeriodMs: 400, permdownPeriodMs })).toEqual({
         code: 'ROLLCALL_INVALID_OPTION',
@@ -260,7 +260,7 @@ describe('defaults', () => {
   })
 })
 
-describe('O1 (unlike Phoenix): a node with a short downPeriodMs sends heartbeats more often', () => {
+describe('unlike Phoenix: a node with a short downPeriodMs sends heartbeats more often', () => {
   test.each([
     [10, 30_000, 1_500, 10],
     [10, 29_999, 1_500, 9],

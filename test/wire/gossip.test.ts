@@ -90,7 +90,7 @@ describe('round trip', () => {
     expect(decode(encoded(beatOf(writes))).writes).toStrictEqual(writes)
   })
 
-  test('C44: __proto__ is an ordinary topic, key and metadata key', () => {
+  test('__proto__ is an ordinary topic, key and metadata key', () => {
     const meta = JSON.parse('{"__proto__":{"polluted":true},"constructor":1}') as Json
     const [write] = decode(encoded(beatOf([put(1, { topic: '__proto__', key: 'constructor', meta })]))).writes
     expect(write).toMatchObject({ topic: '__proto__', key: 'constructor' })
@@ -149,7 +149,7 @@ describe('size', () => {
     expect(codeOf(() => decode(new Uint8Array(MAX)))).not.toBe('ROLLCALL_FRAME_LIMIT')
   })
 
-  test('C73: a length of 4 GiB, half a frame and garbage are rejected', () => {
+  test('a length of 4 GiB, half a frame and garbage are rejected', () => {
     expect(codeOf(() => decode(Uint8Array.of(0x0a, 0xff, 0xff, 0xff, 0xff, 0x0f)))).toBe(
       'ROLLCALL_FRAME_INVALID',
     )
@@ -205,13 +205,13 @@ describe('a hint', () => {
 })
 
 describe('messages of later versions', () => {
-  test('C74: an unknown kind of message or write has its own code', () => {
+  test('an unknown kind of message or write has its own code', () => {
     expect(codeOf(() => decode(new Uint8Array()))).toBe('ROLLCALL_MESSAGE_UNKNOWN')
     expect(codeOf(() => decode(Uint8Array.of(0x7a, 1, 7)))).toBe('ROLLCALL_MESSAGE_UNKNOWN')
     expect(rawCode([{ version: 1, ref: 0, change: undefined }])).toBe('ROLLCALL_MESSAGE_UNKNOWN')
   })
 
-  test('C74: unknown fields are ignored at every level', () => {
+  test('unknown fields are ignored at every level', () => {
     const heartbeat = beatOf([])
     const extra = [0x72, 2, 1, 2, 0x80, 0x01, 5]
     /** The first field of a message, then unknown ones. */

@@ -76,12 +76,12 @@ test('a message above the limit is rejected before it is decoded', () => {
   expect(codeOf(() => decode(new Uint8Array(WIRE_LIMITS.maxChunkBytes)))).toBe('ROLLCALL_FRAME_INVALID')
 })
 
-test('C74: an unknown kind has its own code', () => {
+test('an unknown kind has its own code', () => {
   expect(codeOf(() => decode(new Uint8Array()))).toBe('ROLLCALL_MESSAGE_UNKNOWN')
   expect(codeOf(() => decode(Uint8Array.of(0x7a, 0)))).toBe('ROLLCALL_MESSAGE_UNKNOWN')
 })
 
-test('C73: a length of 4 GiB is rejected', () => {
+test('a length of 4 GiB is rejected', () => {
   for (const tag of [0x0a, 0x12, 0x1a, 0x22]) {
     expect(codeOf(() => decode(Uint8Array.of(tag, 0xff, 0xff, 0xff, 0xff, 0x0f)))).toBe(
       'ROLLCALL_FRAME_INVALID',

@@ -56,7 +56,7 @@ export interface Present {
 
 /**
  * Compares the position at which a watch stopped with the present one. `unknown`: it belongs to another epoch, or can
- * no longer be placed (C60).
+ * no longer be placed.
  */
 export function positionOf(
   since: Since,

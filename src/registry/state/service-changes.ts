@@ -118,7 +118,7 @@ export function editRecords(
     const record = records.get(name)
     record?.edit(node, edit, revision)
     if (record !== undefined && record.size > 0) continue
-    // Names that are no longer used must not take memory (C8).
+    // Names that are no longer used must not take memory.
     records.delete(name)
     emptied.push(name)
   }

@@ -10,7 +10,7 @@ const MAX_PER_TURN = 8
 
 /**
  * Delays a new node that has the name or the place of a node that is up, until that node has been dialled. So after
- * an ordinary restart the old node goes down before the new one comes up (C12, C63), and readers never see both.
+ * an ordinary restart the old node goes down before the new one comes up, and readers never see both.
  */
 export class Admission {
   readonly #clock: Clock

@@ -17,7 +17,7 @@ const markOf = (incarnation: number): number => Math.floor(incarnation / BASE) %
  *
  * A peer may know a later incarnation of this id because the wall clock was set back. The node then continues in a
  * higher incarnation. This is called a refutation. If another process has the same id, it refutes as well, again and
- * again. So a process stops at the third reaction to its own incarnations (C40).
+ * again. So a process stops at the third reaction to its own incarnations.
  *
  * A peer may also repeat heads that earlier processes with this id have signed, in any order. They do not count, because
  * their last digit was chosen for other incarnations.

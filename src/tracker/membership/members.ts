@@ -163,7 +163,7 @@ export class Members {
       case 'full':
         return result.kind
       case 'restarted':
-        // C12: all entries of the old incarnation leave before the first one of the new incarnation joins.
+        // All entries of the old incarnation leave before the first one of the new incarnation joins.
         this.#reportDeath(result.was, 'replaced')
         this.#known.forgetEntries(owner)
         this.#admission.forget(owner)
@@ -349,7 +349,7 @@ export class Members {
     if (member.status !== 'joining') this.#ports.report('node_purged', { node: info })
   }
 
-  /** Reports other nodes with the same name. All stay up (C40). A node that this one has never met is dialled first. */
+  /** Reports other nodes with the same name. All stay up. A node that this one has never met is dialled first. */
   async #reportNameConflicts(owner: NodeId): Promise<void> {
     const others = this.#conflicts.withNameOf(owner)
     if (others.length === 0) return

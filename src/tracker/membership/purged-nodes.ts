@@ -6,7 +6,7 @@ import type { Transport } from '../ports.ts'
 const MAX_NODES = 32
 
 /**
- * Nodes that were purged, and that the transport still dials (C28). The network may be split, by a firewall too. If no seed
+ * Nodes that were purged, and that the transport still dials. The network may be split, by a firewall too. If no seed
  * is alive, these nodes are the only way to reconnect after that.
  */
 export class PurgedNodes {

@@ -233,7 +233,7 @@ describe('a node that cannot start prints one line with an error code, and ends 
   })
 })
 
-test('C40: when two processes have the same identity, one prints the conflict and ends with exit code 1', async () => {
+test('when two processes have the same identity, one prints the conflict and ends with exit code 1', async () => {
   const witness = await createRegistry({ profile: 'local' })
   onTestFinished(() => witness.close())
   const other = await createRegistry({ profile: 'local', join: witness.addresses })

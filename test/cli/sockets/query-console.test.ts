@@ -236,7 +236,7 @@ test('metrics prints Prometheus text, or the same text as JSON', async () => {
   )
 })
 
-test('C44: hostile names work, and are shown escaped', async () => {
+test('hostile names work, and are shown escaped', async () => {
   const { registry, socket } = await open()
   for (const name of ['__proto__', 'constructor', '<script>', 'a\u202eb']) {
     registry.register({ name, version: '1.0.0' })

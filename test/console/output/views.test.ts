@@ -39,7 +39,7 @@ test.each([Number.NaN, Infinity, 8.65e15, -1, 0])('an invalid time is omitted: %
   ])
 })
 
-test('C44: hostile names and addresses are shown escaped', () => {
+test('hostile names and addresses are shown escaped', () => {
   const hostile = instance({ name: '__proto__', nodeName: '\x1b]0;owned\x07', address: 'a\u202eb' })
   expect(lines(viewServices([hostile], 100))[1]).toBe(
     '__proto__  1.2.0    \\u{1b}]0;owned\\u{7}  a\\u{202e}b  ready',

@@ -53,7 +53,7 @@ test('a connection serves one command or one session, and ignores further ones',
   expect(isWatched(registry)).toBe(false)
 })
 
-test('C61: a slow reader of a watch gets the last snapshot, and only some of the others', async () => {
+test('a slow reader of a watch gets the last snapshot, and only some of the others', async () => {
   const { registry, path } = await open()
   const registration = registry.register({
     name: 'Orders',

@@ -103,7 +103,7 @@ test('an inspection from before the death of a container does not bring it back'
   expect(ups).toBe(0)
 })
 
-describe('C58: the engine is the authority', () => {
+describe('the engine is the authority', () => {
   test('the periodic list repairs lost events', async () => {
     const { engine, states } = await setUp({ listPeriodMs: 100 })
     engine.containers.delete('c1')

@@ -157,14 +157,14 @@ test.each([
   ['another instance', 'theirs', /another instance answered: x-rollcall-instance is "theirs"/, true],
   ['no instance', undefined, /no header x-rollcall-instance/, true],
   ['another instance, when none is expected', 'theirs', undefined, false],
-])('C57: a response with the id of %s', async (_, id, error, isChecked) => {
+])('a response with the id of %s', async (_, id, error, isChecked) => {
   const { url } = await serve(respondWith(200, id))
   const run = httpProbe(url, isChecked ? { instanceId: { value: 'mine' } } : {})(NEVER)
   if (error === undefined) await expect(run).resolves.toBeUndefined()
   else await expect(run).rejects.toThrow(error)
 })
 
-test('C57: the header of the id can be chosen', async () => {
+test('the header of the id can be chosen', async () => {
   const { url } = await serve(respondWith(200, 'mine', 'x-start'))
   const probeOf = (header: string): unknown =>
     httpProbe(url, { instanceId: { header, value: 'mine' } })(NEVER)
@@ -172,7 +172,7 @@ test('C57: the header of the id can be chosen', async () => {
   await expect(probeOf('x-other')).rejects.toThrow('no header x-other')
 })
 
-test('C57: an instance stays unready while another process uses its address, and is ready when it returns', async () => {
+test('an instance stays unready while another process uses its address, and is ready when it returns', async () => {
   const first = await serve(respondWith(200, 'first'))
   const states: string[] = []
   const health = new Health(

@@ -4,7 +4,7 @@ import { describePage, HOSTILE } from './page-fixture.ts'
 import { waitFor } from '../../wait-for.ts'
 
 describePage('the page is safe and accessible', (fixture) => {
-  test('C44: hostile names are shown as text in every view', async () => {
+  test('hostile names are shown as text in every view', async () => {
     const { hub, other } = fixture()
     const driver = await fixture().open()
     await waitFor(async () => expect(await driver.status()).toBe('Live'))

@@ -38,7 +38,7 @@ test.each([
   expect(describeEvent(name, JSON.stringify(payload))).toEqual({ name, tone, subject, detail })
 })
 
-test('C44: a field named __proto__ is harmless', () => {
+test('a field named __proto__ is harmless', () => {
   const now = JSON.parse(
     '{"__proto__": "x", "name": "Mail", "version": "1.0.0", "node": "n", "nodeName": "p"}',
   ) as object

@@ -147,7 +147,7 @@ describe('PUT', () => {
   })
 
   test.each(['A-Za-z.0~9_', '__proto__', 'constructor', 'x'.repeat(128)])(
-    'C44: the id %s is valid and harmless',
+    'the id %s is valid and harmless',
     async (id) => {
       await withToken(async ({ send }) => {
         expect((await send(`GET /v1/registrations/${id}`)).status).toBe(404)
@@ -158,7 +158,7 @@ describe('PUT', () => {
     },
   )
 
-  test('C44: hostile names in bodies are harmless', async () => {
+  test('hostile names in bodies are harmless', async () => {
     await withToken(async ({ send, registry }) => {
       for (const name of ['__proto__', 'constructor', '<script>', 'a/b', '🦊'.repeat(64)]) {
         const body = `{"name":${JSON.stringify(name)},"version":"1.0.0","leaseMs":5000,

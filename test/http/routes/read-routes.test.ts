@@ -170,7 +170,7 @@ test('nodes and diagnostics return the data of the registry, including nodes tha
   })
 })
 
-describe('C44: hostile names', () => {
+describe('hostile names', () => {
   test.each([
     '__proto__',
     'constructor',

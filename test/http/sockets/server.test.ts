@@ -134,7 +134,7 @@ describe('a server', () => {
   })
 })
 
-test('C65: a process ends by itself after its registry has closed, despite open connections and leases', async () => {
+test('a process ends by itself after its registry has closed, despite open connections and leases', async () => {
   const child = fork(await bundled(new URL('server-process.ts', import.meta.url)), { execArgv: [] })
   onTestFinished(() => void child.kill())
   const [port] = (await once(child, 'message')) as [number]

@@ -120,7 +120,7 @@ describe('an EventSource', () => {
     expect(names).toEqual(registered)
   })
 
-  test('C60: receives reset and the current snapshot after a restart of the server', async () => {
+  test('receives reset and the current snapshot after a restart of the server', async () => {
     // The port must stay free while no server listens.
     const old = await open({}, await freePort())
     old.registry.register(S)
@@ -138,7 +138,7 @@ describe('an EventSource', () => {
     await waitFor(() => expect(received.at(-1)?.type).toBe('snapshot'))
   })
 
-  test('C62: receives only later changes after it reconnects to a watch', async () => {
+  test('receives only later changes after it reconnects to a watch', async () => {
     const { registry, server, port } = await open()
     const handle = registry.register({ ...S, weight: 0 })
     const { received } = listen(`http://127.0.0.1:${port}/v1/watch/s`, ['snapshot', 'reset'])
@@ -155,7 +155,7 @@ describe('an EventSource', () => {
   })
 })
 
-test('C61: a client that pauses during 10,000 changes receives a few of them and the last', async () => {
+test('a client that pauses during 10,000 changes receives a few of them and the last', async () => {
   // On a busy machine the changes take longer than two heartbeats, which would disconnect the client.
   const { registry, port } = await open({ clock: new ManualHeartbeatClock() })
   const handle = registry.register({ ...S, metadata: { text: 'x'.repeat(15_000) } })

@@ -138,7 +138,7 @@ describe('the last event id', () => {
     expect(fixture.streams.size).toBe(0)
   })
 
-  test('C60: an id that is too old, unknown or invalid gives a reset, then the new events', async () => {
+  test('an id that is too old, unknown or invalid gives a reset, then the new events', async () => {
     await using old = await StreamsFixture.open()
     await using fixture = await StreamsFixture.open()
     const [before, first] = [old.request('/v1/events'), fixture.request('/v1/events')]

@@ -17,7 +17,7 @@ function parse(bytes: Buffer): EventSourceMessage[] {
   return events
 }
 
-test('C44: any data is encoded as exactly one event and arrives unchanged', () => {
+test('any data is encoded as exactly one event and arrives unchanged', () => {
   const hostile = fc.oneof(
     fc.string({ unit: 'binary' }),
     fc.constantFrom(
@@ -72,7 +72,7 @@ describe('event ids', () => {
     'e:9007199254740992',
     'e:1\n',
     '\0',
-  ])('C60: %j is parsed as an unknown position', (text) => {
+  ])('%j is parsed as an unknown position', (text) => {
     expect(parseEventId(text)).toEqual({ epoch: '', number: 0 })
   })
 })

@@ -102,7 +102,7 @@ describe('a watch', () => {
   })
 })
 
-describe('C60: the last event id', () => {
+describe('the last event id', () => {
   test('when the id is current, the next snapshot comes with the next change', async () => {
     await using fixture = await StreamsFixture.open()
     fixture.registry.register(S)
@@ -198,7 +198,7 @@ describe('C60: the last event id', () => {
   })
 })
 
-test('C61: a slow client skips most of 10,000 changes and gets the last', async () => {
+test('a slow client skips most of 10,000 changes and gets the last', async () => {
   await using fixture = await StreamsFixture.open()
   const handle = fixture.registry.register({ ...S, metadata: { text: 'x'.repeat(1_000) } })
   const reader = fixture.request('/v1/watch/s')
@@ -218,7 +218,7 @@ test('C61: a slow client skips most of 10,000 changes and gets the last', async 
   expect(weights).toEqual([...weights].sort((a, b) => a - b))
 })
 
-test('C62: no change during the start of a watch is lost or sent twice', async () => {
+test('no change during the start of a watch is lost or sent twice', async () => {
   await using fixture = await StreamsFixture.open()
   await fc.assert(
     fc.asyncProperty(fc.array(fc.nat(3), { minLength: 1, maxLength: 20 }), async (pauses) => {

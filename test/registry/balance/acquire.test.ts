@@ -125,7 +125,7 @@ describe('acquire', () => {
     expect(registry.calls.size).toBe(0)
   })
 
-  test('C8: 20,000 instances that were called and removed leave nothing behind', () => {
+  test('20,000 instances that were called and removed leave nothing behind', () => {
     const registry = new TestRegistry()
     const selector = registry.pool.select('s', undefined, { balance: 'least-pending' })
     for (let i = 0; i < 200; i++) {

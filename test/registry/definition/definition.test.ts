@@ -263,7 +263,7 @@ describe('a service from a peer', () => {
     expect(typeof readEntry({ ...entryOf({ version: '1.0.0' }), key: 'Café' })).toBe('object')
   })
 
-  test('C74: may have fields and states of a later version', () => {
+  test('may have fields and states of a later version', () => {
     const meta = {
       version: '1.0.0',
       state: 'hibernating',

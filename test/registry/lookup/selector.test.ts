@@ -50,7 +50,7 @@ describe('lookup', () => {
     expect(second.every((node, index) => node !== first[index])).toBe(true)
   })
 
-  test('C71: the highest major version is preferred', () => {
+  test('the highest major version is preferred', () => {
     const registry = new TestRegistry()
     registry.add('s', [v('1.9.0'), v('3.0.0'), v('2.5.0')])
     expect(brief(registry.pool.lookup('s', '^1 || ^2', undefined))).toBe('2.5.0 n3')
@@ -74,7 +74,7 @@ describe('lookup', () => {
     expect(turns(registry, 4).toSorted()).toEqual(['n1', 'n1', 'n3', 'n3'])
   })
 
-  test('C5: follows joins, updates and leaves at once, and returns the same frozen object between them', () => {
+  test('follows joins, updates and leaves at once, and returns the same frozen object between them', () => {
     const registry = new TestRegistry()
     const selector = registry.pool.select('s', '~> 1.0', undefined)
     const see = (): string => {
@@ -107,7 +107,7 @@ describe('lookup', () => {
     expect(turns(registry, 2)).toEqual(['n1', 'n1'])
   })
 
-  test('C44: __proto__, constructor and toString are names like any other', () => {
+  test('__proto__, constructor and toString are names like any other', () => {
     const registry = new TestRegistry()
     for (const name of ['__proto__', 'constructor', 'toString']) {
       expect(brief(registry.pool.lookup(name, undefined, undefined))).toBe('noservice')
@@ -195,7 +195,7 @@ describe('options', () => {
     }
   })
 
-  test('C44: __proto__ and constructor are capabilities like any other', () => {
+  test('__proto__ and constructor are capabilities like any other', () => {
     const named = new TestRegistry()
     const capabilities = Object.fromEntries([['__proto__', 'ready']])
     named.add('s', [v('1.0.0', { capabilities }), v('1.0.0')])

@@ -48,7 +48,7 @@ function change(registry: TestRegistry, previous: Entry<Json>, fields: Meta): En
   return next
 }
 
-describe('C56: keep-last', () => {
+describe('keep-last', () => {
   test('silent instances are returned as stale for exactly maxStaleMs; with fail-closed they are not', async () => {
     const registry = new TestRegistry()
     const [a, b] = registry.add('s', [v('1.0.0'), v('1.0.0')])
@@ -370,7 +370,7 @@ describe('against a model', () => {
     fc.record({ do: fc.constant('wait' as const), ms: fc.constantFrom(1, 300, 999) }),
   )
 
-  test('C56: a lookup returns fresh instances, or else recent ones that are not known to be gone', async () => {
+  test('a lookup returns fresh instances, or else recent ones that are not known to be gone', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(act, { maxLength: 40, size: 'max' }), async (acts) => {
         const registry = new TestRegistry()

@@ -69,7 +69,7 @@ describe('held diffs are combined into', () => {
     ])
   })
 
-  test('C12: the leaves of the old incarnation with their reason, then the joins of the new one', () => {
+  test('the leaves of the old incarnation with their reason, then the joins of the new one', () => {
     const held = new HeldDiffs()
     held.add(diff({ leaves: [made(1), made(2)], reason: 'replaced' }))
     held.add(diff({ joins: [made(1, 2)] }))

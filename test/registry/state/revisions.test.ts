@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { positionOf, Revisions } from '../../../src/registry/state/revisions.ts'
 import { entry, TestRegistry } from '../test-registry.ts'
 
-test('C60: a revision is recognised as past, present or unknown', () => {
+test('a revision is recognised as past, present or unknown', () => {
   const present = { epoch: 'a/2', revision: 9, oldest: 4 }
   const at = (revision: number, epoch = 'a/2'): string => positionOf({ epoch, revision }, present)
   expect([3, 4, 8, 9, 10].map((revision) => at(revision))).toEqual([
@@ -17,7 +17,7 @@ test('C60: a revision is recognised as past, present or unknown', () => {
   expect(positionOf({ epoch: 'a/2', revision: 3 }, { ...present, revision: 3 })).toBe('present')
 })
 
-test('C8: the oldest names are forgotten first, and no revision gets lower because of that', () => {
+test('the oldest names are forgotten first, and no revision gets lower because of that', () => {
   const revisions = new Revisions()
   const kept = (name: string): number => {
     const revision = revisions.next()

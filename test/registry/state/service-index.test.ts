@@ -209,7 +209,7 @@ test('the changes of one diff are reported in the order leaves, updates, joins',
   ])
 })
 
-test('C8: 100,000 names used once leave no record behind', () => {
+test('100,000 names used once leave no record behind', () => {
   const registry = new TestRegistry()
   for (let i = 0; i < 100; i++) {
     const entries = Array.from({ length: 1_000 }, (_, ref) =>

@@ -46,7 +46,7 @@ const range = fc
   .filter((text) => parseVersion(text.trim()) === undefined && parseElixir(text) === undefined)
 
 describe('npm ranges', () => {
-  test(`C70: ${RUNS} random versions and ranges match as in node-semver, with and without pre-releases`, () => {
+  test(`${RUNS} random versions and ranges match as in node-semver, with and without pre-releases`, () => {
     let matched = 0
     fc.assert(
       fc.property(version, range, fc.boolean(), (v, r, includePrerelease) => {

@@ -225,7 +225,7 @@ const act = fc.oneof(
   fc.record({ do: fc.constant('settle' as const) }),
 )
 
-test('C60 C61 C62: every reader, fast or slow, sees real states in order, and in the end the last one', async () => {
+test('every reader, fast or slow, sees real states in order, and in the end the last one', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(act, { maxLength: 60, size: 'max' }), async (acts) => {
       const world = new World()

@@ -49,7 +49,7 @@ async function isSilent(loop: AsyncIterator<Snapshot, undefined>): Promise<boole
 const S = { name: 's', version: '1.0.0' }
 
 describe('a loop', () => {
-  test('C62: starts with the present state, continues with each change, and agrees with lookups', async () => {
+  test('starts with the present state, continues with each change, and agrees with lookups', async () => {
     const registry = await alone()
     const first = registry.register(S)
     const seen: string[] = []
@@ -130,7 +130,7 @@ describe('a loop', () => {
     expect(c?.instances).toHaveLength(1)
   })
 
-  test('C61: skips 10,000 states when it is slow, and gets the last one', async () => {
+  test('skips 10,000 states when it is slow, and gets the last one', async () => {
     const registry = await alone()
     const handle = registry.register(S)
     const loop = loopOf(registry.watch('s'))
@@ -198,7 +198,7 @@ describe('a loop', () => {
   })
 })
 
-describe('C60: since', () => {
+describe('since', () => {
   test('a change of `degraded` since then is delivered at once, although it has no revision', async () => {
     const registry = await alone()
     registry.register(S)
@@ -366,7 +366,7 @@ describe('a listener', () => {
     expect(seen).toHaveLength(2)
   })
 
-  test('C64: may throw, stop listeners or register, and all others still see the last state', async () => {
+  test('may throw, stop listeners or register, and all others still see the last state', async () => {
     const registry = await alone()
     const thrown: unknown[] = []
     const listeners = process.listeners('uncaughtException')
@@ -406,7 +406,7 @@ describe('a listener', () => {
     }
   })
 
-  test('C64: is not called for a change if another listener stops it first', async () => {
+  test('is not called for a change if another listener stops it first', async () => {
     const registry = await alone()
     const watch = registry.watch('s')
     const seen: string[] = []
@@ -522,7 +522,7 @@ test('silentMs is the longest silence among the owners of the shown instances', 
   })
 })
 
-test('C60: a node that restarts with the same identity has a new epoch, and resets its readers', async () => {
+test('a node that restarts with the same identity has a new epoch, and resets its readers', async () => {
   await simulate({ seed: 3 }, async (net) => {
     const [node] = await cluster(1, { net })
     node!.registry.register(S)
@@ -536,7 +536,7 @@ test('C60: a node that restarts with the same identity has a new epoch, and rese
   })
 })
 
-test('C63: when a node restarts 200 times, no snapshot shows two of its incarnations', async () => {
+test('when a node restarts 200 times, no snapshot shows two of its incarnations', async () => {
   await simulate({ seed: 2 }, async (net) => {
     const [a, b] = await cluster(2, { net, flush: 'eager' })
     const shown = new Set<string>()

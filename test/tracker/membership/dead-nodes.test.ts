@@ -52,7 +52,7 @@ test('isolation ends when at most half of the nodes are silent', async () => {
   }
 })
 
-test('C28: an old goodbye of a purged node does not end the dials to its later incarnation', async () => {
+test('an old goodbye of a purged node does not end the dials to its later incarnation', async () => {
   const a = new Observer('a')
   const b = new RemoteNode('b', 10)
   a.entries.receiveBeat('b', 'b', b.beat(0))

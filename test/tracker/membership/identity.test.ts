@@ -22,7 +22,7 @@ async function fight(pauseMs: number): Promise<number> {
   return Infinity
 }
 
-test('C40: a node stops when another process reacts to its incarnations three times within a minute', async () => {
+test('a node stops when another process reacts to its incarnations three times within a minute', async () => {
   expect(await fight(100)).toBe(5)
   expect(await fight(30_000)).toBe(Infinity)
 })

@@ -44,7 +44,7 @@ test('a node that connects is accepted, even if invented nodes have taken all ma
   expect(['b', 'relay'].map((id) => a.known.membership.get(id)?.status)).toEqual(['up', 'up'])
 })
 
-test('C28: invented nodes do not end the dials to a node behind a network split', async () => {
+test('invented nodes do not end the dials to a node behind a network split', async () => {
   const { a } = withNeighbours()
   await a.clock.advance(PERIODS.permdownPeriodMs + 1)
   a.members.judge(a.clock.now(), 0)

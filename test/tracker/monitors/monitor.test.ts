@@ -5,7 +5,7 @@ import { nextUncaught } from '../uncaught.ts'
 import { codeOf } from '../../wire/codes.ts'
 
 describe('close', () => {
-  test('C14: closes the monitor once, and keeps the first reason', () => {
+  test('closes the monitor once, and keeps the first reason', () => {
     const monitor = new Monitor()
     const reasons: unknown[] = []
     monitor.onClose((reason) => reasons.push(reason))
@@ -65,7 +65,7 @@ describe('close', () => {
     expect(seen).toEqual([1])
   })
 
-  test('C64: if a listener throws, the others still run, close returns, and the error becomes an uncaught exception', async () => {
+  test('if a listener throws, the others still run, close returns, and the error becomes an uncaught exception', async () => {
     const monitor = new Monitor()
     const seen: number[] = []
     const error = new Error('listener')

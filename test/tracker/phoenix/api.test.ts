@@ -12,7 +12,7 @@ const TOPICS = Array.from({ length: 100 }, (_, index) => `topic-${index}`)
 const isObserved = (monitor: Monitor): boolean => monitorState(monitor).isObserved
 
 describe('untrack', () => {
-  test('N12: removes only the entry with this topic and key', async () => {
+  test('removes only the entry with this topic and key', async () => {
     const { tracker } = await startAlone()
     const monitor = openMonitor()
     tracker.track(monitor, 'topic', 'key', 1)
@@ -26,7 +26,7 @@ describe('untrack', () => {
     expect(monitor.closed).toBe(false)
   })
 
-  test('N12: removes all entries of a topic in one batch, if there is no key', async () => {
+  test('removes all entries of a topic in one batch, if there is no key', async () => {
     const { tracker } = await startAlone()
     const monitor = openMonitor()
     for (const key of ['a', 'b', 'c']) tracker.track(monitor, 'topic', key, 1)
@@ -38,7 +38,7 @@ describe('untrack', () => {
     expect(tracker.topics().sort()).toEqual(['$node', 'other'])
   })
 
-  test('N13: removes all entries of the monitor, if there is no topic', async () => {
+  test('removes all entries of the monitor, if there is no topic', async () => {
     const { tracker } = await startAlone()
     const [monitor, another] = [openMonitor(), openMonitor()]
     for (const topic of ['one', 'two', 'three']) {
@@ -52,7 +52,7 @@ describe('untrack', () => {
     expect([isObserved(monitor), isObserved(another)]).toEqual([false, true])
   })
 
-  test('S11 (unlike Phoenix): finds an entry only by its own monitor, topic and key', async () => {
+  test('unlike Phoenix: finds an entry only by its own monitor, topic and key', async () => {
     const { tracker } = await startAlone()
     const monitor = openMonitor()
     tracker.track(monitor, 'topic', 'key', 1)
@@ -68,7 +68,7 @@ describe('untrack', () => {
   })
 })
 
-test('N17: a monitor can track each topic and key only once', async () => {
+test('a monitor can track each topic and key only once', async () => {
   const { tracker } = await startAlone()
   const [monitor, another] = [openMonitor(), openMonitor()]
   tracker.track(monitor, 'topic', 'key', 1)
@@ -107,7 +107,7 @@ describe.each<{ flush: NonNullable<TrackerOptions['flush']> }>([{ flush: 'period
       )
     const deliver = (net: SimulatedNetwork) => net.run(2 * PERIODS.broadcastPeriodMs)
 
-    scenario('P1: track returns the ref that list shows', async (net, primary, node1) => {
+    scenario('track returns the ref that list shows', async (net, primary, node1) => {
       const ref = primary.tracker.track(openMonitor(), TOPIC, 'key', { name: 'name' })
       await deliver(net)
       for (const node of [primary, node1]) {
@@ -118,7 +118,7 @@ describe.each<{ flush: NonNullable<TrackerOptions['flush']> }>([{ flush: 'period
     })
 
     scenario(
-      'P2 P3: 100 topics are listed, and are gone after their entries were removed one by one',
+      '100 topics are listed, and are gone after their entries were removed one by one',
       async (net, primary, node1) => {
         const monitor = openMonitor()
         const refs = TOPICS.map((topic) => primary.tracker.track(monitor, topic, 'key', topic))
@@ -136,7 +136,7 @@ describe.each<{ flush: NonNullable<TrackerOptions['flush']> }>([{ flush: 'period
       },
     )
 
-    scenario('P4: removing 100 entries at once causes one diff', async (net, primary, node1) => {
+    scenario('removing 100 entries at once causes one diff', async (net, primary, node1) => {
       const monitor = openMonitor()
       for (const topic of TOPICS) primary.tracker.track(monitor, topic, 'key', topic)
       await deliver(net)
@@ -151,7 +151,7 @@ describe.each<{ flush: NonNullable<TrackerOptions['flush']> }>([{ flush: 'period
     })
 
     scenario(
-      'P5 P6 (unlike Phoenix): an update keeps the ref, raises the version, and accepts a meta or a function',
+      'unlike Phoenix: an update keeps the ref, raises the version, and accepts a meta or a function',
       async (net, primary, node1) => {
         const monitor = openMonitor()
         const ref = primary.tracker.track(monitor, TOPIC, 'key', { count: 1 })
@@ -176,7 +176,7 @@ describe.each<{ flush: NonNullable<TrackerOptions['flush']> }>([{ flush: 'period
       },
     )
 
-    scenario('P7: a node that restarts after a close has no entries', async (net, primary, node1) => {
+    scenario('a node that restarts after a close has no entries', async (net, primary, node1) => {
       const monitor = openMonitor()
       node1.tracker.track(monitor, TOPIC, 'key', 1)
       await deliver(net)

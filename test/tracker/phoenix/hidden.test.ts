@@ -18,7 +18,7 @@ async function downAtC() {
 }
 
 describe('a node that is down', () => {
-  test('S9 (unlike Phoenix): its new entries are reported when it is up again', async () => {
+  test('unlike Phoenix: its new entries are reported when it is up again', async () => {
     const { c, a } = await downAtC()
     a.beat()
     a.join('bob')
@@ -35,7 +35,7 @@ describe('a node that is down', () => {
     expect(c.list()).toEqual(['alice', 'bob'])
   })
 
-  test('S10 (unlike Phoenix): its removed entries do not appear again', async () => {
+  test('unlike Phoenix: its removed entries do not appear again', async () => {
     const { c, a, alice } = await downAtC()
     a.join('bob')
     a.leave(alice)
@@ -48,7 +48,7 @@ describe('a node that is down', () => {
   })
 
   test.each([true, false])(
-    'S9 (unlike Phoenix): after a sync with a peer that heard it recently, it is dialled (alive: %s)',
+    'unlike Phoenix: after a sync with a peer that heard it recently, it is dialled (alive: %s)',
     async (isAlive) => {
       const { c, a } = await downAtC()
       if (isAlive) c.transport.alive.add('a')
@@ -77,7 +77,7 @@ describe('a node that is down', () => {
     ])
   })
 
-  test('S17 (unlike Phoenix): it is neither offered nor sent to peers', async () => {
+  test('unlike Phoenix: it is neither offered nor sent to peers', async () => {
     const { c, a } = await downAtC()
     const want = { owner: 'a', incarnation: 0, version: 0 }
     expect(c.reconciler.heads().map(({ owner }) => owner)).toEqual(['c'])
@@ -145,7 +145,7 @@ describe('an older incarnation', () => {
     expect(c.known.directory.all()[1]).toMatchObject({ id: 'a', status: 'up', incarnation: 11 })
   })
 
-  test('C12: all its entries leave before those of the new incarnation join', () => {
+  test('all its entries leave before those of the new incarnation join', () => {
     const c = new Observer('c')
     const old = new RemoteNode('a', 10)
     old.join('same')
@@ -158,7 +158,7 @@ describe('an older incarnation', () => {
     expect(c.known.replica.getByKey('lobby', 'same')).toMatchObject([{ incarnation: 11 }])
   })
 
-  test('N18 C15: it is purged at once by a goodbye, and never comes back', () => {
+  test('it is purged at once by a goodbye, and never comes back', () => {
     const c = new Observer('c')
     const a = new RemoteNode('a')
     a.join('alice')

@@ -27,13 +27,13 @@ describe('incarnations', () => {
     createTracker({ transport: new StubTransport(id), clock, random: new SeededRandom(seed), name: 'n1' })
   const incarnation = (tracker: Tracker): number => tracker.nodes()[0]?.incarnation ?? 0
 
-  test('R1: processes with one id that start in the same ms have different incarnations', async () => {
+  test('processes with one id that start in the same ms have different incarnations', async () => {
     const clock = new VirtualClock()
     const trackers = await Promise.all([1, 2, 3].map((seed) => startTracker(clock, seed)))
     expect(new Set(trackers.map(incarnation)).size).toBe(3)
   })
 
-  test('R1: a process that starts later has a higher incarnation, whatever its random part is', async () => {
+  test('a process that starts later has a higher incarnation, whatever its random part is', async () => {
     const clock = new VirtualClock()
     const later = new VirtualClock()
     const first = await createTracker({
@@ -51,7 +51,7 @@ describe('incarnations', () => {
     expect(Number.isSafeInteger(incarnation(second))).toBe(true)
   })
 
-  test('R2 (unlike Phoenix): two nodes can have one name, because only the id identifies them', async () => {
+  test('unlike Phoenix: two nodes can have one name, because only the id identifies them', async () => {
     const clock = new VirtualClock()
     const [one, other] = [await startTracker(clock, 1, 'id-1'), await startTracker(clock, 2, 'id-2')]
     expect([one, other].map(({ id, name }) => [id, name])).toEqual([
@@ -63,7 +63,7 @@ describe('incarnations', () => {
 })
 
 describe('a node', () => {
-  test('R4: comes up again after a heartbeat, and keeps its incarnation', () => {
+  test('comes up again after a heartbeat, and keeps its incarnation', () => {
     const membership = withPeer()
     const was = membership.get('b')
     membership.receiveSign('b', sign(2, 3), 3)
@@ -79,14 +79,14 @@ describe('a node', () => {
     })
   })
 
-  test('R5: is down after downPeriodMs, and still known', () => {
+  test('is down after downPeriodMs, and still known', () => {
     const membership = withPeer()
     expect(membership.judge(6)).toEqual({ down: ['b'], purged: [] })
     expect(membership.get('b')).toMatchObject({ status: 'down', lastBeat: { heardAt: 0, beat: 1 } })
     expect(membership.size).toBe(1)
   })
 
-  test('R6: is purged after permdownPeriodMs', () => {
+  test('is purged after permdownPeriodMs', () => {
     const membership = withPeer()
     membership.judge(6)
     expect(membership.judge(11)).toMatchObject({ down: [], purged: [{ node: 'b' }] })
@@ -94,7 +94,7 @@ describe('a node', () => {
     expect(membership.size).toBe(0)
   })
 
-  test('R7: is unchanged if it was just heard', () => {
+  test('is unchanged if it was just heard', () => {
     const membership = withPeer()
     const was = membership.get('b')
     expect(membership.judge(0)).toEqual({ down: [], purged: [] })

@@ -16,7 +16,7 @@ const track = (node: SimNode, key: string, monitor = openMonitor()): Monitor => 
 const scenario = (name: string, run: (net: SimulatedNetwork) => Promise<void>) =>
   test.each(SEEDS)(`${name} (seed %d)`, (seed) => simulate({ seed }, run))
 
-test('N1 (unlike Phoenix): a node without peers still sends a heartbeat every maxSilentPeriods', async () => {
+test('unlike Phoenix: a node without peers still sends a heartbeat every maxSilentPeriods', async () => {
   const { clock, transport } = await startAlone(PERIODS)
   await clock.advance(1_000)
   const { length } = transport.published
@@ -38,7 +38,7 @@ test('N1 (unlike Phoenix): a node without peers still sends a heartbeat every ma
 })
 
 describe('a node that was cut off', () => {
-  scenario('N2 (unlike Phoenix): gets the missed entries by one sync', async (net) => {
+  scenario('unlike Phoenix: gets the missed entries by one sync', async (net) => {
     const [primary] = await startNodes(net, 1)
     net.isolate(primary)
     const node1 = await startNode(net, 'node1')
@@ -54,7 +54,7 @@ describe('a node that was cut off', () => {
     expect(changes(primary)).toEqual(['+node1'])
   })
 
-  scenario('N3 (unlike Phoenix): fetches the missed entries of each owner once', async (net) => {
+  scenario('unlike Phoenix: fetches the missed entries of each owner once', async (net) => {
     const [primary, node1, node2] = await startNodes(net, 3)
     // The first beats are snapshots, which leave no gaps.
     await net.run(5_000)
@@ -105,7 +105,7 @@ describe('a node that was cut off', () => {
 describe('a node that fails', () => {
   for (const sameIdentity of [true, false]) {
     scenario(
-      `N4: is purged, and has no old entries after a restart (same identity: ${sameIdentity})`,
+      `is purged, and has no old entries after a restart (same identity: ${sameIdentity})`,
       async (net) => {
         const [primary, node1, node2] = await startNodes(net, 3)
         for (const node of [primary, node1, node2]) track(node, node.name)
@@ -138,7 +138,7 @@ describe('a node that fails', () => {
     )
   }
 
-  scenario('N5: is hidden while it is silent, and appears again with the same incarnation', async (net) => {
+  scenario('is hidden while it is silent, and appears again with the same incarnation', async (net) => {
     const [primary, node1, node2] = await startNodes(net, 3)
     track(node1, 'node1')
     await net.run(2 * PERIOD_MS)
@@ -157,7 +157,7 @@ describe('a node that fails', () => {
   })
 
   scenario(
-    'N6 N7 N8 (unlike Phoenix): is down at once when it is killed, and has a higher incarnation after a restart',
+    'unlike Phoenix: is down at once when it is killed, and has a higher incarnation after a restart',
     async (net) => {
       const [primary, node1, node2] = await startNodes(net, 3)
       track(node1, 'node1')
@@ -192,7 +192,7 @@ describe('a node that fails', () => {
     },
   )
 
-  scenario('N10 (unlike Phoenix): keeps its hidden entries until it is purged', async (net) => {
+  scenario('unlike Phoenix: keeps its hidden entries until it is purged', async (net) => {
     const [primary, node1] = await startNodes(net, 2)
     track(primary, 'local')
     track(node1, 'remote')
@@ -210,7 +210,7 @@ describe('a node that fails', () => {
   })
 })
 
-scenario('N9: a node lists and reports its own entries and those of other nodes', async (net) => {
+scenario('a node lists and reports its own entries and those of other nodes', async (net) => {
   const [primary, node1] = await startNodes(net, 2)
   const ref = primary.tracker.track(openMonitor(), TOPIC, 'local1', { name: 'l1' })
   expect(changes(primary)).toEqual(['+local1'])
@@ -236,48 +236,42 @@ scenario('N9: a node lists and reports its own entries and those of other nodes'
 })
 
 describe('updates', () => {
-  scenario(
-    'N14 (unlike Phoenix): an update is reported as one update, not as a leave and a join',
-    async (net) => {
-      const [primary, node1] = await startNodes(net, 2)
-      const monitor = openMonitor()
-      const ref = primary.tracker.track(monitor, TOPIC, 'me', { name: 'old' })
-      await net.run(2 * PERIOD_MS)
-      expect(primary.tracker.update(monitor, TOPIC, 'me', { name: 'new' })).toBe(ref)
-      await net.run(2 * PERIOD_MS)
-      for (const node of [primary, node1]) {
-        expect(changes(node)).toEqual(['+me', '~me'])
-        const diff = node.events('diff').at(-1)?.payload[0]
-        expect(diff).toMatchObject({
-          node: primary.id,
-          joins: [],
-          leaves: [],
-          updates: [{ entry: { ref, meta: { name: 'new' } }, previous: { ref, meta: { name: 'old' } } }],
-        })
-        expect(node.tracker.getByKey(TOPIC, 'me')).toMatchObject([{ ref, meta: { name: 'new' } }])
-      }
-    },
-  )
-
-  scenario(
-    'N15 (unlike Phoenix): a function receives the old meta, and returns the whole new one',
-    async (net) => {
-      const [primary, node1] = await startNodes(net, 2)
-      const monitor = openMonitor()
-      const ref = primary.tracker.track(monitor, TOPIC, 'me', { name: 'old', age: 1 })
-      const given: unknown[] = []
-      await net.run(2 * PERIOD_MS)
-      primary.tracker.update(monitor, TOPIC, 'me', (meta) => {
-        given.push(meta)
-        return { name: 'new' }
+  scenario('unlike Phoenix: an update is reported as one update, not as a leave and a join', async (net) => {
+    const [primary, node1] = await startNodes(net, 2)
+    const monitor = openMonitor()
+    const ref = primary.tracker.track(monitor, TOPIC, 'me', { name: 'old' })
+    await net.run(2 * PERIOD_MS)
+    expect(primary.tracker.update(monitor, TOPIC, 'me', { name: 'new' })).toBe(ref)
+    await net.run(2 * PERIOD_MS)
+    for (const node of [primary, node1]) {
+      expect(changes(node)).toEqual(['+me', '~me'])
+      const diff = node.events('diff').at(-1)?.payload[0]
+      expect(diff).toMatchObject({
+        node: primary.id,
+        joins: [],
+        leaves: [],
+        updates: [{ entry: { ref, meta: { name: 'new' } }, previous: { ref, meta: { name: 'old' } } }],
       })
-      await net.run(2 * PERIOD_MS)
-      expect(given).toEqual([{ name: 'old', age: 1 }])
-      expect(node1.tracker.getByKey(TOPIC, 'me')).toMatchObject([{ ref }])
-      expect(node1.tracker.getByKey(TOPIC, 'me')[0]?.meta).toEqual({ name: 'new' })
-      expect(changes(node1)).toEqual(['+me', '~me'])
-    },
-  )
+      expect(node.tracker.getByKey(TOPIC, 'me')).toMatchObject([{ ref, meta: { name: 'new' } }])
+    }
+  })
+
+  scenario('unlike Phoenix: a function receives the old meta, and returns the whole new one', async (net) => {
+    const [primary, node1] = await startNodes(net, 2)
+    const monitor = openMonitor()
+    const ref = primary.tracker.track(monitor, TOPIC, 'me', { name: 'old', age: 1 })
+    const given: unknown[] = []
+    await net.run(2 * PERIOD_MS)
+    primary.tracker.update(monitor, TOPIC, 'me', (meta) => {
+      given.push(meta)
+      return { name: 'new' }
+    })
+    await net.run(2 * PERIOD_MS)
+    expect(given).toEqual([{ name: 'old', age: 1 }])
+    expect(node1.tracker.getByKey(TOPIC, 'me')).toMatchObject([{ ref }])
+    expect(node1.tracker.getByKey(TOPIC, 'me')[0]?.meta).toEqual({ name: 'new' })
+    expect(changes(node1)).toEqual(['+me', '~me'])
+  })
 
   scenario('other nodes see only the result of all changes within one broadcast period', async (net) => {
     const [primary, node1] = await startNodes(net, 2)
@@ -293,7 +287,7 @@ describe('updates', () => {
   })
 })
 
-scenario('N18: a node that closes is purged at once', async (net) => {
+scenario('a node that closes is purged at once', async (net) => {
   const [primary, node1] = await startNodes(net, 2)
   track(node1, 'node1')
   await net.run(2 * PERIOD_MS)
@@ -309,7 +303,7 @@ scenario('N18: a node that closes is purged at once', async (net) => {
   expect(primary.events('node_down')).toHaveLength(1)
 })
 
-scenario('N18 (unlike Phoenix): two nodes can close at the same time', async (net) => {
+scenario('unlike Phoenix: two nodes can close at the same time', async (net) => {
   const [primary, node1, node2] = await startNodes(net, 3)
   track(node1, 'node1')
   track(node2, 'node2')
@@ -321,7 +315,7 @@ scenario('N18 (unlike Phoenix): two nodes can close at the same time', async (ne
   expect(changes(primary).slice(2).sort()).toEqual(['-node1 (left)', '-node2 (left)'])
 })
 
-scenario('N19: a new node fetches each owner at most once, and never sees a dead node', async (net) => {
+scenario('a new node fetches each owner at most once, and never sees a dead node', async (net) => {
   const [primary, node1] = await startNodes(net, 2)
   track(primary, 'primary')
   await net.run(2 * PERIOD_MS)

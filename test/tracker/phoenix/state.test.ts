@@ -6,13 +6,13 @@ import { meet, Node, NOTHING } from './replica.ts'
 const keys = (frame: Frame<string>): string[] =>
   frame.writes.map((write) => (write.kind === 'put' ? write.key : `-${write.ref}`))
 
-test('S1: an empty replica has an empty frame', () => {
+test('an empty replica has an empty frame', () => {
   const a = new Node('a')
   expect(a.frameFor(new Node('b'))).toEqual({ incarnation: 1, from: 0, to: 0, writes: [] })
   expect(a.replica.topics()).toEqual([])
 })
 
-test('S2: an entry is listed until it is removed', () => {
+test('an entry is listed until it is removed', () => {
   const a = new Node('a')
   a.join('john')
   expect(a.list()).toEqual(['john'])
@@ -29,14 +29,14 @@ describe('two nodes that know each other', () => {
     return { a, b }
   }
 
-  test('S3: a sync brings the entries of the other node, and reports only these', () => {
+  test('a sync brings the entries of the other node, and reports only these', () => {
     const { a, b } = pair()
     expect(a.sync(b)).toEqual({ ...NOTHING, joins: ['bob'] })
     expect(a.list()).toEqual(['alice', 'bob'])
     expect(b.list()).toEqual(['bob'])
   })
 
-  test('S4: a repeated sync changes and reports nothing', () => {
+  test('a repeated sync changes and reports nothing', () => {
     const { a, b } = pair()
     a.sync(b)
     const contents = a.contents()
@@ -47,7 +47,7 @@ describe('two nodes that know each other', () => {
     expect(b.sync(a)).toEqual(NOTHING)
   })
 
-  test('S4: a repeated frame is stale, and changes nothing', () => {
+  test('a repeated frame is stale, and changes nothing', () => {
     const { a, b } = pair()
     const frame = b.frameFor(a)
     expect(a.replica.receive('b', frame).kind).toBe('applied')
@@ -59,7 +59,7 @@ describe('two nodes that know each other', () => {
     }
   })
 
-  test('S5: a removal removes only this entry, on both nodes', () => {
+  test('a removal removes only this entry, on both nodes', () => {
     const { a, b } = pair()
     a.join('anna')
     b.sync(a)
@@ -72,7 +72,7 @@ describe('two nodes that know each other', () => {
     expect(b.contents()).toEqual(contents)
   })
 
-  test('S6: a later entry arrives by the next sync, and both nodes end with the same entries and versions', () => {
+  test('a later entry arrives by the next sync, and both nodes end with the same entries and versions', () => {
     const { a, b } = pair()
     a.sync(b)
     b.sync(a)
@@ -84,7 +84,7 @@ describe('two nodes that know each other', () => {
     expect(a.list()).toEqual(['alice', 'bob', 'carol'])
   })
 
-  test('S7 (unlike Phoenix): an update is reported as one update, not as a leave and a join', () => {
+  test('unlike Phoenix: an update is reported as one update, not as a leave and a join', () => {
     const { a, b } = pair()
     b.join('carol', 'first')
     a.sync(b)
@@ -96,7 +96,7 @@ describe('two nodes that know each other', () => {
     expect(a.replica.state('b')?.entries.size).toBe(2)
   })
 
-  test('S8: new entries of a hidden node are kept, and appear when it is shown again', () => {
+  test('new entries of a hidden node are kept, and appear when it is shown again', () => {
     const { a, b } = pair()
     a.sync(b)
     a.join('carol')
@@ -112,7 +112,7 @@ describe('two nodes that know each other', () => {
   })
 })
 
-test('S11 (unlike Phoenix): an entry is found by its ref, which is the version of its first write', () => {
+test('unlike Phoenix: an entry is found by its ref, which is the version of its first write', () => {
   const a = new Node('a')
   expect(a.replica.state('a')?.entries.size).toBe(0)
   const ref = a.join('alice', 'meta')
@@ -130,7 +130,7 @@ test('S11 (unlike Phoenix): an entry is found by its ref, which is the version o
   expect(a.replica.state('b')).toBeUndefined()
 })
 
-test('S12: getByKey returns all entries with this topic and key', () => {
+test('getByKey returns all entries with this topic and key', () => {
   const a = new Node('a')
   a.join('alice', 'one')
   a.join('alice', 'two')
@@ -139,7 +139,7 @@ test('S12: getByKey returns all entries with this topic and key', () => {
   expect(a.replica.getByKey('hall', 'alice')).toEqual([])
 })
 
-test('S13: a topic lists the entries of all visible nodes', () => {
+test('a topic lists the entries of all visible nodes', () => {
   const [a, b, c] = meet(new Node('a'), new Node('b'), new Node('c'))
   for (const node of [a, b, c]) {
     expect([a, b, c].map(({ id }) => node.replica.head(id))).toEqual(
@@ -161,7 +161,7 @@ test('S13: a topic lists the entries of all visible nodes', () => {
   expect(a.list('hall')).toEqual([])
 })
 
-test('S14 (unlike Phoenix): entries of a hidden node do not return after it was forgotten', () => {
+test('unlike Phoenix: entries of a hidden node do not return after it was forgotten', () => {
   const [a, b] = meet(new Node('a'), new Node('b'))
   a.join('alice')
   b.join('bob')
@@ -185,7 +185,7 @@ test('S14 (unlike Phoenix): entries of a hidden node do not return after it was 
 })
 
 describe('deltas', () => {
-  test('S15: a delta brings the changes since the last one, even if the two overlap', () => {
+  test('a delta brings the changes since the last one, even if the two overlap', () => {
     const [a, b] = meet(new Node('a'), new Node('b'))
     a.join('alice')
     const first = a.frameFor(b)
@@ -217,7 +217,7 @@ describe('deltas', () => {
     expect(b.replica.state('a')?.logLength).toBeLessThanOrEqual(3)
   })
 
-  test('S16 (unlike Phoenix): a delta that does not follow the last one is a gap, and is not applied', () => {
+  test('unlike Phoenix: a delta that does not follow the last one is a gap, and is not applied', () => {
     const a = new Node('a')
     for (const key of ['one', 'two', 'three']) a.join(key)
     const part = (from: number, to: number): Frame<string> => ({
@@ -240,7 +240,7 @@ describe('deltas', () => {
     expect(b.list()).toEqual(['one', 'three', 'two'])
   })
 
-  test('S17 (unlike Phoenix): a frame has only writes of the wanted owner', () => {
+  test('unlike Phoenix: a frame has only writes of the wanted owner', () => {
     const [a, b, c] = meet(new Node('a'), new Node('b'), new Node('c'))
     a.join('alice')
     b.join('bob')
@@ -250,7 +250,7 @@ describe('deltas', () => {
     expect(() => b.frameFor(c, new Node('z'))).toThrow('b has no entries of z')
   })
 
-  test('S18 (unlike Phoenix): a frame changes only the entries of its owner', () => {
+  test('unlike Phoenix: a frame changes only the entries of its owner', () => {
     const [a, b, c] = meet(new Node('a'), new Node('b'), new Node('c'))
     for (const node of [a, b]) for (const n of [1, 2]) node.join(`${node.id}${n}`)
     c.replica.receive('a', a.frameFor(c))
@@ -260,7 +260,7 @@ describe('deltas', () => {
     expect(['a', 'b'].map((id) => c.replica.head(id)?.version)).toEqual([2, 2])
   })
 
-  test('S19 (unlike Phoenix): two owners can use the same topic and key, and each changes only its own entry', () => {
+  test('unlike Phoenix: two owners can use the same topic and key, and each changes only its own entry', () => {
     const arrivals: ((c: Node, a: Node, b: Node) => void)[] = [
       (c, a, b) => {
         c.sync(a)
@@ -293,7 +293,7 @@ describe('deltas', () => {
     }
   })
 
-  test('S20 (unlike Phoenix): a repeated delta is stale', () => {
+  test('unlike Phoenix: a repeated delta is stale', () => {
     const [a, b] = meet(new Node('a'), new Node('b'))
     a.join('alice')
     b.sync(a)
@@ -306,7 +306,7 @@ describe('deltas', () => {
     expect(a.replica.state('a')!.frameSince({ incarnation: 1, version: 1 })).toEqual(delta)
   })
 
-  test('S21 (unlike Phoenix): a delta with an entry that was removed again has only its removal', () => {
+  test('unlike Phoenix: a delta with an entry that was removed again has only its removal', () => {
     const a = new Node('a')
     for (const key of ['l1', 'l2', 'l3', 'private', 'l4', 'l5']) a.join(key)
     const state = a.replica.state('a')!
@@ -326,7 +326,7 @@ describe('deltas', () => {
   })
 })
 
-test('C1 W4: an old snapshot that arrives after a newer delta is stale', () => {
+test('an old snapshot that arrives after a newer delta is stale', () => {
   const [a, b, c] = meet(new Node('a'), new Node('b'), new Node('c'))
   a.join('alice', 'v1')
   b.sync(a)

@@ -87,7 +87,7 @@ test('onIdle calls back once, after the given time without progress', async () =
 })
 
 test.each(['stop', 'abort'] as const)(
-  'C65: after %s no timer is left, even if a send resolves later',
+  'after %s no timer is left, even if a send resolves later',
   async (end) => {
     const clock = new CountedClock()
     const { channel, sends, aborts } = stubChannel()
@@ -107,7 +107,7 @@ test.each(['stop', 'abort'] as const)(
   },
 )
 
-test('C65: an aborted sleep rejects with the reason and leaves no timer', async () => {
+test('an aborted sleep rejects with the reason and leaves no timer', async () => {
   const clock = new CountedClock()
   const controller = new AbortController()
   const sleeping = sleep(clock, 1_000, controller.signal)

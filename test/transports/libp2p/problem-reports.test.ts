@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { ProblemReports } from '../../../src/transports/libp2p/problem-reports.ts'
 
 describe('problem reports', () => {
-  test('C42: a seed that alternates between two failures is reported once for each, until it recovers', () => {
+  test('a seed that alternates between two failures is reported once for each, until it recovers', () => {
     const reported: string[] = []
     const reports = new ProblemReports((where, { code }) => reported.push(`${where} ${code}`))
     const seed = '10.0.0.1:7400'

@@ -131,8 +131,8 @@ describe('a fault of the peer breaks the channel', () => {
     ['it drops inside a header', [[0, 0], 'end'], 'ROLLCALL_SYNC_FAILED'],
     ['it drops inside a message', [[0, 0, 0, 2, 5], 'end'], 'ROLLCALL_SYNC_FAILED'],
     ['it is reset', [new Error('reset')], 'ROLLCALL_SYNC_FAILED'],
-    ['C73: it announces a message above the limit', [[0, 0, 3, 0xe9]], 'ROLLCALL_FRAME_LIMIT'],
-    ['C73: it announces 4 GiB', [[0xff, 0xff, 0xff, 0xfe]], 'ROLLCALL_FRAME_LIMIT'],
+    ['it announces a message above the limit', [[0, 0, 3, 0xe9]], 'ROLLCALL_FRAME_LIMIT'],
+    ['it announces 4 GiB', [[0xff, 0xff, 0xff, 0xfe]], 'ROLLCALL_FRAME_LIMIT'],
   ])('%s', async (_what, arriving, code) => {
     const stream = new FakeStream()
     const channel = new FramedChannel(stream, LIMITS)
@@ -143,7 +143,7 @@ describe('a fault of the peer breaks the channel', () => {
     expect(await codeOf(channel.send(new Uint8Array(1)))).toBe(code)
   })
 
-  test('C73: it neither sends nor accepts data for too long', async () => {
+  test('it neither sends nor accepts data for too long', async () => {
     const silent = new FakeStream()
     const withShortStall = { ...LIMITS, stallMs: 20 }
     expect(await codeOf(readAll(new FramedChannel(silent, withShortStall)))).toBe('ROLLCALL_SYNC_FAILED')
@@ -259,7 +259,7 @@ describe.each([
     await until('no stream is left', () => syncStreams(connection) === 0)
   })
 
-  test('C73: a stalled channel is closed on both sides', async () => {
+  test('a stalled channel is closed on both sides', async () => {
     const { a, b, atA, connection } = await pair({ channelStallMs: 300 })
     const near = await b.transport.open(a.transport.id, 'sync', timeoutSignal(5_000))
     await until('a sees the channel', () => atA.channels.length === 1)

@@ -66,7 +66,7 @@ async function expectReportedOnce(node: Running, code: RollcallErrorCode, attemp
   )
 }
 
-describe('C42: a seed that is not a node of the cluster is reported once', () => {
+describe('a seed that is not a node of the cluster is reported once', () => {
   test('nothing listens there', async () => {
     const address = `127.0.0.1:${await freePort()}`
     const node = await start({ join: address })
@@ -157,7 +157,7 @@ describe('a secret', () => {
       'probably has a secret, but this node has none',
       'probably has no secret, but this node has one',
     ],
-  ])('C42: %s: both nodes report it at once, and only once', async (_name, ofSeed, ofNode, there, here) => {
+  ])('%s: both nodes report it at once, and only once', async (_name, ofSeed, ofNode, there, here) => {
     const withSecret = (secret?: string) => (secret === undefined ? {} : { secret })
     const a = await start(withSecret(ofSeed))
     for (let stranger = 0; stranger < 5; stranger += 1) {
@@ -336,7 +336,7 @@ test('dns: every address of the name is dialled as a separate node', async () =>
   await until('the nodes are neighbours', () => node.transport.neighbours().includes(a.transport.id))
 })
 
-test('C74: a peer with another version of the sync protocol is reported with both versions', async () => {
+test('a peer with another version of the sync protocol is reported with both versions', async () => {
   const a = await start()
   await a.node.unhandle(`/rollcall/${CLUSTER}/sync/2`)
   await a.node.handle(`/rollcall/${CLUSTER}/sync/3`, () => undefined, {})
@@ -349,7 +349,7 @@ test('C74: a peer with another version of the sync protocol is reported with bot
   expect(node.transport.neighbours()).toEqual([])
 })
 
-test('C73: the node survives invalid data on its port', async () => {
+test('the node survives invalid data on its port', async () => {
   // It closes a handshake that does not go on after four such times.
   const node = await start({ dialTimeoutMs: 1_000 })
   const port = Number(/tcp\/(\d+)/.exec(node.transport.addresses()[0]!)![1]!)

@@ -59,7 +59,7 @@ describe.each([
     return took
   }
 
-  test('C24: a neighbour killed with kill -9 is reported as dead within a second', async () => {
+  test('a neighbour killed with kill -9 is reported as dead within a second', async () => {
     // It takes some tens of ms on an idle machine.
     expect(await timeUntilDead()).toBeLessThan(1_000)
   })
@@ -83,7 +83,7 @@ describe.each([
   })
 })
 
-test('C65: the process ends by itself after stop', async () => {
+test('the process ends by itself after stop', async () => {
   const seed = await createV2()
   await start(seed)
   const peer = await startChild({ join: [...seed.transport.addresses(), '127.0.0.1:1'] })
@@ -98,7 +98,7 @@ test('C65: the process ends by itself after stop', async () => {
   expect(elapsedMs()).toBeLessThan(600)
 })
 
-test('C57: a new node at the address of an old one proves that the old one is dead', async () => {
+test('a new node at the address of an old one proves that the old one is dead', async () => {
   const address = `/ip4/127.0.0.1/tcp/${await freePort()}`
   const old = await startChild({ listen: address })
   const made = await createV2({})

@@ -224,7 +224,7 @@ test('libp2p’s data about a forgotten peer is deleted, but not while the peer 
   await until('the other node is forgotten', async () => (await storedPeers()).length === 0)
 })
 
-test('C26: twenty dead seeds cost few dials', async () => {
+test('twenty dead seeds cost few dials', async () => {
   const dead: string[] = []
   for (let n = 0; n < 20; n += 1) dead.push(`127.0.0.1:${String(1 + n)}`)
   const made = await createV2({ join: dead })
