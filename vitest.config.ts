@@ -47,7 +47,7 @@ export default defineConfig(({ mode }) => {
       // Its default of 1 s is too short on a busy machine.
       expect: { poll: { timeout: 30_000 } },
       globalSetup: 'test/bundled.ts',
-      setupFiles: ['test/compile-cache.setup.ts'],
+      setupFiles: ['test/compile-cache.setup.ts', 'test/forgotten-monitors.setup.ts'],
       experimental: { viteModuleRunner: !isNative, nodeLoader: false },
       // Vitest leaves one core idle by default: that is half of a machine with two.
       maxWorkers: availableParallelism(),

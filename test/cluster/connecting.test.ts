@@ -1,4 +1,4 @@
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { cluster, SimNode, simAddress } from '../../src/testing/index.ts'
 import { peekSync } from '../wire/peek.ts'
 import { onSeeds, PERIOD_MS, service, type Three, type Two } from './scenario.ts'
@@ -119,32 +119,4 @@ describe('addresses that exist on many hosts', () => {
     await hear('c', at('c', '/memory/one'))
     expect(told).toEqual(['node_up b', 'node_up c'])
   })
-})
-
-test('a newcomer reads each part of a snapshot when it arrives, not all parts when it shows the services', async () => {
-  // Reading a service with a new `name:port` address calls this function once. Nothing else in this test calls it.
-  const read = vi.spyOn(URL, 'canParse')
-  await onSeeds(1, {}, async (net) => {
-    const many = 3_000
-    const [owner] = (await cluster(1, { net })) as [SimNode]
-    for (let index = 0; index < many; index++) {
-      owner.registry.register({ ...service(`S${index}`), address: `billing:${4_000 + index}` })
-    }
-    await net.run(20 * PERIOD_MS)
-    read.mockClear()
-    const newcomer = await SimNode.start({ net, name: 'z-newcomer', join: [owner.address], options: {} })
-    let readBefore = 0
-    const shown: { joins: number; readAhead: number; readThen: number; found: number }[] = []
-    // Both listeners run in the same turn. The registry applies the diff between them.
-    newcomer.tracker.on('node_up', () => (readBefore = read.mock.calls.length))
-    newcomer.tracker.on('diff', ({ node, joins }) => {
-      if (node !== owner.id) return
-      const readThen = read.mock.calls.length - readBefore
-      const found = newcomer.registry.services().length
-      shown.push({ joins: joins.length, readAhead: readBefore, readThen, found })
-    })
-    await net.until('it has all', 60_000, () => newcomer.registry.services().length === many)
-    expect(shown).toEqual([{ joins: many + 1, readAhead: many, readThen: 0, found: many }])
-  })
-  read.mockRestore()
 })

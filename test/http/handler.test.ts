@@ -216,11 +216,11 @@ describe('options', () => {
       { metrics: true },
       'The option metrics is true: must be a Registry from prom-client, a list of them, or false',
     ],
-    [{ token: '' }, 'The option token is "…": must consist of A-Z a-z 0-9 - . _ ~ + / and may end with ='],
+    [{ token: '' }, 'The option token is "": must consist of A-Z a-z 0-9 - . _ ~ + / and may end with ='],
     [{ token: 7 }, 'The option token is 7: must consist of A-Z a-z 0-9 - . _ ~ + / and may end with ='],
     [
       { readToken: 'two words' },
-      'The option readToken is "…": must consist of A-Z a-z 0-9 - . _ ~ + / and may end with =',
+      'The option readToken is "…": has white space or a line break, but must consist of A-Z a-z 0-9 - . _ ~ + / and may end with =',
     ],
     [{ page: 'yes' }, 'The option page is "yes": must be true or false'],
     [

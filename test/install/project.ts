@@ -3,10 +3,10 @@ import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
-import { afterAll } from 'vitest'
 
 const folders: string[] = []
-afterAll(() => Promise.all(folders.map((folder) => rm(folder, { recursive: true, force: true }))))
+export const removeFolders = () =>
+  Promise.all(folders.map((folder) => rm(folder, { recursive: true, force: true })))
 
 /** The environment of a user's shell: without what npm and Vitest have added for this repository. */
 export const USER_ENV: NodeJS.ProcessEnv = {

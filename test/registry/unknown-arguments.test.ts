@@ -104,6 +104,8 @@ const REGISTRY = {
   nodes: NONE,
   diagnostics: NONE,
   reauthorize: NONE,
+  subscribe: [({ registry }) => registry.subscribe('all' as never)],
+  attach: NONE,
   reload: [
     ...withOptions(({ registry }, changes) => registry.reload(changes)),
     ({ registry }) => registry.reload({ authorize: 'all' as never }),
@@ -140,6 +142,7 @@ const HANDLE = {
   unregister: NONE,
   end: NONE,
   reviewIgnoredProbes: NONE,
+  moveTo: NONE,
 } satisfies Record<string, Calls>
 
 const TRACKER = {
