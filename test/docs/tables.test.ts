@@ -19,11 +19,14 @@ import { METRICS_DEFAULTS } from '../../src/metrics/index.ts'
 import { PROFILES } from '../../src/profiles.ts'
 import { PROXY_DEFAULTS } from '../../src/proxy/options.ts'
 import { REGISTRY_DEFAULTS } from '../../src/registry/options.ts'
+import { SECRET_VARIABLES, VARIABLES } from '../../src/settings/environment.ts'
 import { TRACKER_DEFAULTS } from '../../src/tracker/options.ts'
 import { MESH_DEFAULTS, NODE_DEFAULTS } from '../../src/transports/libp2p/options.ts'
 import { projectWithPackage } from '../bundled.ts'
 import { runCommand } from '../cli/run-command.ts'
 import { readPage, readPages, snippetsOf, tableUnder, type Page } from './pages.ts'
+
+const ALL_VARIABLES: readonly string[] = [...Object.values(VARIABLES), ...SECRET_VARIABLES]
 
 const reference = (name: string) => readPage(`docs/reference/${name}.md`)
 
@@ -54,7 +57,14 @@ describe('options', () => {
     [
       'Network',
       { ...MESH_DEFAULTS, ...NODE_DEFAULTS },
-      { identityFile: 'none', stateFile: 'none', secret: 'none', allow: 'none', transport: 'none' },
+      {
+        identityFile: 'none',
+        stateFile: 'none',
+        secret: 'none',
+        fallbackSecret: 'none',
+        allow: 'none',
+        transport: 'none',
+      },
     ],
     [
       'Tracker',
@@ -155,12 +165,18 @@ test('options of metrics', () => {
   })
 })
 
+test('environment variables', () => {
+  const listed = tableUnder(readPage('docs/settings.md'), 'Environment variables').map(([name = '']) => name)
+  expect(listed.toSorted()).toEqual(ALL_VARIABLES.toSorted())
+})
+
 test('every error code and every metric that a page names exists', () => {
   const known = new Set<string>([
     ...Object.keys(ERROR_CODES),
     ...Object.keys({ ...METRICS, ...PROXY_METRICS }).map((name) => `rollcall_${name}`),
+    ...ALL_VARIABLES,
   ])
-  const ofEnvironment = /^ROLLCALL_(?:TOKEN|READ_TOKEN|ADMIN_TOKEN|URL$|JOIN|TEST_|SOAK_|FUZZ_)/
+  const ofEnvironment = /^ROLLCALL_(?:(?:TOKEN|READ_TOKEN|ADMIN_TOKEN|URL|PORT)$|TEST_|SOAK_|FUZZ_)/
   const unknown = [...readPages(), readPage('CONTRIBUTING.md')].flatMap(({ path, text }) =>
     [...text.matchAll(/(?<!-)\b(?:ROLLCALL_[A-Z_]+|rollcall_\w+)\b/g)]
       .map(([name]) => name)
