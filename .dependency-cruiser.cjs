@@ -5,7 +5,7 @@ const TOOLS = '^src/tracker/(emitter|uncaught|validation|time/(system|deadline))
 
 /** What the parts outside the registry may know of it: its public types, and its checks. */
 const REGISTRY_API =
-  '^src/registry/(check|registry|types|(lookup|watch)/types|journal/types|definition/(address|validation))\\.ts$'
+  '^src/registry/(api/.*|registry|operations/(doctor|journal)/types|definition/(address|validation))\\.ts$'
 
 /** The parts that only a sub-path of the package, or the command, loads. */
 const FACES = 'metrics|opentelemetry|console|http|cli|fetch|grpc|proxy|docker'
@@ -50,14 +50,14 @@ module.exports = {
     ]),
     only('opentelemetry', [
       '^src/metrics/(definitions|event-counters|naming|samples|service-labels)\\.ts$',
-      '^src/registry/(check|registry)\\.ts$',
+      REGISTRY_API,
       '^src/version\\.ts$',
       TOOLS,
       '^node_modules/@opentelemetry/api/',
     ]),
     only('metrics', [
-      '^src/registry/((journal|levers)/types|balance/hash|definition/instance)\\.ts$',
-      '^src/registry/(check|events|registry|types)\\.ts$',
+      REGISTRY_API,
+      '^src/registry/(balance/hash|definition/instance)\\.ts$',
       '^src/proxy/proxy\\.ts$',
       '^src/health/types\\.ts$',
       TOOLS,
@@ -66,11 +66,10 @@ module.exports = {
       '^(node:)?events$',
     ]),
     only('console', [
-      '^src/registry/levers/(describe|types)\\.ts$',
-      '^src/registry/(diagnostics|forwarded-events|registry|types|(lookup|watch)/types|journal/types)\\.ts$',
+      REGISTRY_API,
+      '^src/registry/(diagnostics|forwarded-events)\\.ts$',
       TOOLS,
       '^src/tracker/types\\.ts$',
-      '^src/registry/doctor/types\\.ts$',
       '^src/metrics/collect\\.ts$',
       '^node_modules/prom-client/',
       '^(node:)?(events|fs/promises|fs|net|os|path|readline|repl|stream|string_decoder|util|worker_threads)$',
@@ -84,16 +83,13 @@ module.exports = {
     only('peers', ['^node_modules/(@grpc/grpc-js|@opentelemetry/api|prom-client|undici)/']),
     only('cli', [
       '^src/settings/',
-      '^src/registry/levers/describe\\.ts$',
-      '^src/registry/journal/log-position\\.ts$',
-      '^src/registry/levers/types\\.ts$',
+      REGISTRY_API,
+      '^src/registry/observers/log-position\\.ts$',
       '^src/console/',
       '^src/http/(options|server)\\.ts$',
       '^src/(proxy/(proxy|options|route-table)|docker/registrar|metrics/proxy)\\.ts$',
       '^src/(create|create-options|signals|version)\\.ts$',
-      '^src/registry/doctor/types\\.ts$',
       '^(node:)?timers/promises$',
-      '^src/registry/(registry|types|(lookup|watch)/types|journal/types)\\.ts$',
       TOOLS,
       '^node_modules/(commander|eventsource-parser)/',
       '^(node:)?(events|https?|fs/promises)$',
@@ -131,23 +127,21 @@ module.exports = {
       '^(node:)?(events|fs|https?|os|path|stream/consumers|timers/promises|util)$',
     ]),
     only('http', [
-      '^src/registry/(doctor|journal)/types\\.ts$',
       // Only for `page/client`, which has its own rule.
       '^(node_modules/(preact|eventsource-parser)/|src/tracker/diagnostics/diagnostics\\.ts$)',
-      '^src/registry/levers/(shares|types)\\.ts$',
+      '^src/registry/balance/shares\\.ts$',
       REGISTRY_API,
       '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain|handle))\\.ts$',
       TOOLS,
       '^src/core/bounded-map\\.ts$',
       '^src/rate-limiter\\.ts$',
-      '^src/registry/doctor/types\\.ts$',
       '^src/tracker/(ports|types|monitors/monitor)\\.ts$',
       '^src/version\\.ts$',
       '^(node:)?(crypto|http|net|timers/promises)$',
     ]),
     // It runs in a browser: of the rest it knows types alone.
     only('http/page/client', [
-      '^src/registry/((lookup|doctor|journal|levers)/)?types\\.ts$',
+      '^src/registry/(api/(types|lookups|levers)|operations/(doctor|journal)/types)\\.ts$',
       '^src/tracker/(ports|types|diagnostics/diagnostics)\\.ts$',
       '^src/http/streams/status\\.ts$',
       '^node_modules/(preact|eventsource-parser)/',

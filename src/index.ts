@@ -1,4 +1,4 @@
-import type { LookupResult } from './registry/lookup/types.ts'
+import type { LookupResult } from './registry/api/lookups.ts'
 import type { Suspicion } from './tracker/types.ts'
 
 export { createRegistry, createTracker } from './create.ts'
@@ -29,7 +29,7 @@ export type {
   PastLookup,
   WhyOptions,
   UnavailableService,
-} from './registry/journal/types.ts'
+} from './registry/operations/journal/types.ts'
 export type { LookupOutcome } from './registry/lookup/lookup-counts.ts'
 export { REGISTRY_DEFAULTS } from './registry/options.ts'
 export type { RegistryBehaviour, RegistryOptions, ReloadOptions } from './registry/options.ts'
@@ -42,7 +42,7 @@ export type { ShutdownOptions } from './registry/registration/shutdown.ts'
 export type { ServiceEvent } from './registry/subscription.ts'
 export type { Compat } from './registry/versions/requirement.ts'
 export { defineService } from './registry/definition/definition.ts'
-export { INSTANCE_STATES } from './registry/types.ts'
+export { INSTANCE_STATES } from './registry/api/types.ts'
 export type {
   Authorize,
   CallOptions,
@@ -58,7 +58,7 @@ export type {
   ServicePatch,
   ServiceRef,
   ServiceSpec,
-} from './registry/types.ts'
+} from './registry/api/types.ts'
 export type {
   Balance,
   CallOutcome,
@@ -79,7 +79,7 @@ export type {
   StalePolicy,
   VersionPolicy,
   WaitOptions,
-} from './registry/lookup/types.ts'
+} from './registry/api/lookups.ts'
 export type {
   AuditAction,
   AuditEvent,
@@ -88,7 +88,7 @@ export type {
   RejectedLever,
   RejectedService,
   ServiceDownReason,
-} from './registry/events.ts'
+} from './registry/api/events.ts'
 export type {
   AddInstanceSpec,
   FreezeSpec,
@@ -105,7 +105,7 @@ export type {
   LimitRemovalSpec,
   OutOfServiceSpec,
   ShiftSpec,
-} from './registry/levers/types.ts'
+} from './registry/api/levers.ts'
 export type {
   Examination,
   ExaminedNode,
@@ -120,8 +120,8 @@ export type {
   ViewedNode,
   ViewedOptions,
   ViewedService,
-} from './registry/doctor/types.ts'
-export type { ServiceWatch, Since, Snapshot, WatchOptions } from './registry/watch/types.ts'
+} from './registry/operations/doctor/types.ts'
+export type { ServiceWatch, Since, Snapshot, WatchOptions } from './registry/api/watches.ts'
 export { optionsFromEnv } from './settings/environment.ts'
 export type { EnvOptions } from './settings/environment.ts'
 export type {

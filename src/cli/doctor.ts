@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { printExamination } from '../console/output/examination.ts'
 import { printTime } from '../console/output/views.ts'
-import type { Examination } from '../registry/doctor/types.ts'
+import type { Examination } from '../registry/operations/doctor/types.ts'
 import { firstSignal } from '../signals.ts'
 import { EXIT } from './exit.ts'
 import type { Exit } from './exit.ts'

@@ -1,5 +1,5 @@
 import { InvalidArgumentError, type Command } from 'commander'
-import type { LeverKind } from '../registry/levers/types.ts'
+import type { LeverKind } from '../registry/api/levers.ts'
 import { withConsoleFlags, type DefineCommand, type SendQuery } from './commands.ts'
 import { UsageError } from './exit.ts'
 import { eachValue } from './flags.ts'

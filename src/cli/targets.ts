@@ -1,5 +1,5 @@
 import type { CommandName } from '../console/server/remote-commands.ts'
-import type { Instance } from '../registry/types.ts'
+import type { Instance } from '../registry/api/types.ts'
 import { UsageError } from './exit.ts'
 
 type Args = Readonly<Record<string, unknown>>

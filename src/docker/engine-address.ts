@@ -3,7 +3,7 @@ import type { RequestOptions } from 'node:https'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { RollcallError } from '../errors.ts'
-import { argumentError } from '../registry/check.ts'
+import { argumentError } from '../registry/api/check.ts'
 import type { RegistrarOptions } from './options.ts'
 
 /** How to connect to an engine. */

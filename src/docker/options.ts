@@ -1,4 +1,4 @@
-import { checkGiven, checkOptions, isRecord } from '../registry/check.ts'
+import { checkGiven, checkOptions, isRecord } from '../registry/api/check.ts'
 import { FIELD_FAULTS, numberFault } from '../registry/definition/validation.ts'
 import { MAX_TIMER_MS } from '../tracker/validation.ts'
 

@@ -1,5 +1,5 @@
 import { RollcallError, type RollcallErrorCode } from '../errors.ts'
-import type { Instance } from '../registry/types.ts'
+import type { Instance } from '../registry/api/types.ts'
 
 /**
  * How an attempt ended:

@@ -1,12 +1,12 @@
 import { Dispatcher } from 'undici'
-import { checkOptions } from '../registry/check.ts'
+import { checkOptions } from '../registry/api/check.ts'
 import type { Registry } from '../registry/registry.ts'
 import { Caller } from './caller.ts'
 import { HostNames } from './host-names.ts'
 import { modernHandler } from './legacy-handler.ts'
 import { DEFAULT_DOMAIN, planOf, REQUEST_FIELDS, resolveFetchOptions } from './options.ts'
 import type { CallPlan, FetchOptions, RequestOptions } from './options.ts'
-import type { ServiceRef } from '../registry/types.ts'
+import type { ServiceRef } from '../registry/api/types.ts'
 
 /** On Node 20, `undici.request` gives each request a hidden class of its own, so each read of a field is slow. Copies share one. */
 const HAS_SLOW_OPTIONS = process.version.startsWith('v20.')

@@ -1,6 +1,6 @@
 import { errors, type Dispatcher } from 'undici'
 import { toError } from '../errors.ts'
-import type { Instance } from '../registry/types.ts'
+import type { Instance } from '../registry/api/types.ts'
 import type { Timer } from '../tracker/ports.ts'
 import { setDeadline } from '../tracker/time/deadline.ts'
 import { systemClock } from '../tracker/time/system.ts'

@@ -1,6 +1,6 @@
 import { RollcallError } from '../errors.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { Instance } from '../registry/types.ts'
+import type { Instance } from '../registry/api/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'
 
 /** Names that are remembered after their last instance is gone. */

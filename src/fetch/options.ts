@@ -2,10 +2,10 @@ import { isIP } from 'node:net'
 import type { Pool } from 'undici'
 import { FIELD_FAULTS, numberFault } from '../registry/definition/validation.ts'
 import { LOOKUP_FIELDS } from '../registry/lookup/query.ts'
-import type { LookupOptions } from '../registry/lookup/types.ts'
+import type { LookupOptions } from '../registry/api/lookups.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { RetryOptions } from '../registry/types.ts'
-import { checkGiven, checkOptions, checkRegistry, flagFault, isRecord } from '../registry/check.ts'
+import type { RetryOptions } from '../registry/api/types.ts'
+import { checkGiven, checkOptions, checkRegistry, flagFault, isRecord } from '../registry/api/check.ts'
 import { MAX_TIMER_MS } from '../tracker/validation.ts'
 
 /** Options of one call, or defaults for all. The options of a lookup choose the instance. */

@@ -2,7 +2,7 @@ import { Pool } from 'undici'
 import { RollcallError } from '../errors.ts'
 import { endpointOf, httpOriginOf } from '../registry/definition/address.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { Instance } from '../registry/types.ts'
+import type { Instance } from '../registry/api/types.ts'
 import { watchingFactory } from './connections.ts'
 
 /**

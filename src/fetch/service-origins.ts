@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { nameOf } from '../registry/lookup/query.ts'
-import type { ServiceRef } from '../registry/types.ts'
+import type { ServiceRef } from '../registry/api/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'
 import { DEFAULT_DOMAIN } from './options.ts'
 

@@ -1,7 +1,7 @@
 import { connectivityState, experimental, status, type ChannelOptions, type Metadata } from '@grpc/grpc-js'
-import type { ServicePick } from '../registry/lookup/types.ts'
+import type { ServicePick } from '../registry/api/lookups.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { Instance } from '../registry/types.ts'
+import type { Instance } from '../registry/api/types.ts'
 import type { GrpcTarget } from './target.ts'
 
 /** What the resolver tells the policy. An endpoint of grpc-js has no attributes for zones or weights, so the policy asks the registry. */

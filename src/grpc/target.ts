@@ -1,9 +1,9 @@
 import { readOptions, readQueryString } from '../http/requests/query-string.ts'
 import { decodeParameter } from '../http/routes/router.ts'
-import { argumentError } from '../registry/check.ts'
+import { argumentError } from '../registry/api/check.ts'
 import { FILTER_FIELDS, LOOKUP_FIELDS, STALE_FIELDS } from '../registry/lookup/query.ts'
-import type { LookupOptions } from '../registry/lookup/types.ts'
-import type { WatchOptions } from '../registry/watch/types.ts'
+import type { LookupOptions } from '../registry/api/lookups.ts'
+import type { WatchOptions } from '../registry/api/watches.ts'
 
 /** The parts of a target such as `rollcall:///Billing?requirement=~>2.0&zone=north`. */
 export interface GrpcTarget {

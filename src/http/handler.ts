@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { RollcallError } from '../errors.ts'
 import type { Registry } from '../registry/registry.ts'
-import { checkRegistry } from '../registry/check.ts'
+import { checkRegistry } from '../registry/api/check.ts'
 import { HttpApi } from './http-api.ts'
 import type { Next } from './http-api.ts'
 import { resolveHttpOptions } from './options.ts'

@@ -1,7 +1,7 @@
 import type { EventEmitter } from 'node:events'
 import type { ProbeRun } from '../health/types.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { RegistryEvents, ServiceDownReason } from '../registry/events.ts'
+import type { RegistryEvents, ServiceDownReason } from '../registry/api/events.ts'
 import type { Emitter } from '../tracker/emitter.ts'
 import type { DownReason, TrackerEvents } from '../tracker/types.ts'
 import { Exemplars } from './exemplars.ts'

@@ -1,6 +1,6 @@
 import { incarnationOf } from '../registry/definition/instance.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { Instance } from '../registry/types.ts'
+import type { Instance } from '../registry/api/types.ts'
 import { systemClock } from '../tracker/time/system.ts'
 import type { NodeInfo } from '../tracker/types.ts'
 

@@ -1,5 +1,5 @@
 import { Counter, Histogram } from 'prom-client'
-import { argumentError, checkOptions } from '../registry/check.ts'
+import { argumentError, checkOptions } from '../registry/api/check.ts'
 import type { ProxiedRequest, ServiceProxy } from '../proxy/proxy.ts'
 import { hasMethods } from '../tracker/validation.ts'
 import { checkNamesAreFree, type MetricsCollection } from './collect.ts'

@@ -1,10 +1,10 @@
 import { RollcallError } from '../errors.ts'
 import { NAME_OF_ADDRESS } from '../fetch/connections.ts'
 import { planOf, REQUEST_FIELDS, type CallPlan, type RequestOptions } from '../fetch/options.ts'
-import { argumentError, checkGiven, checkOptions, flagFault } from '../registry/check.ts'
+import { argumentError, checkGiven, checkOptions, flagFault } from '../registry/api/check.ts'
 import { nameOf } from '../registry/lookup/query.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { ServiceRef } from '../registry/types.ts'
+import type { ServiceRef } from '../registry/api/types.ts'
 
 /** Sends some requests to a service. The options of a call apply too, such as `requirement`, `balance` and `retry`. */
 export interface ProxyRoute extends RequestOptions {

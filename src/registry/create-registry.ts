@@ -1,5 +1,5 @@
 import { createTracker } from '../tracker/tracker.ts'
-import { checkOption, isRecord } from './check.ts'
+import { checkOption, isRecord } from './api/check.ts'
 import { splitRegistryOptions, type RegistryOptions } from './options.ts'
 import { Registry } from './registry.ts'
 

@@ -1,7 +1,7 @@
 import type { TrackerDiagnostics } from '../tracker/diagnostics/diagnostics.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { LookupOutcome } from './lookup/lookup-counts.ts'
-import type { CallOutcome } from './lookup/types.ts'
+import type { CallOutcome } from './api/lookups.ts'
 import type { RegistryParts } from './parts.ts'
 
 /** What a registry knows of its own work: the diagnostics of its tracker, and its own. Plain frozen data. */

@@ -1,7 +1,7 @@
 import { RollcallError } from '../errors.ts'
 import { TRACKER_EVENTS } from '../tracker/types.ts'
 import type { Registry } from './registry.ts'
-import { REGISTRY_EVENTS, type RegistryEvents } from './events.ts'
+import { REGISTRY_EVENTS, type RegistryEvents } from './api/events.ts'
 
 /** Events that the console, HTTP and the command do not pass on: too frequent, or only of use inside the process. */
 type LocalEvent = 'audit' | 'diff' | 'error' | 'close' | 'service_unhealthy' | 'service_probed'

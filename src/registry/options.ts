@@ -1,15 +1,15 @@
 import { MAX_TIMER_MS } from '../tracker/validation.ts'
-import { checkOption, checkOptions } from './check.ts'
+import { checkOption, checkOptions } from './api/check.ts'
 import type { TrackerOptions } from '../tracker/options.ts'
 import type { AccessOptions, Clock, Random } from '../tracker/ports.ts'
 import { systemClock, systemRandom } from '../tracker/time/system.ts'
 import type { OutlierRules } from './balance/outlier.ts'
 import { Requirements, type Compat } from './versions/requirement.ts'
-import { RegistryLog } from './state/registry-log.ts'
+import { RegistryLog } from './observers/registry-log.ts'
 import { STALE_POLICIES, type QueryContext } from './lookup/query.ts'
 import { numberFault } from './definition/validation.ts'
-import type { Authorize, Logger } from './types.ts'
-import type { PrereleasePolicy, StalePolicy } from './lookup/types.ts'
+import type { Authorize, Logger } from './api/types.ts'
+import type { PrereleasePolicy, StalePolicy } from './api/lookups.ts'
 
 /** Options of the registry itself. */
 export interface RegistryBehaviour {

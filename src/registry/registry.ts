@@ -4,17 +4,17 @@ import type { Tracker } from '../tracker/tracker.ts'
 import type { NodeInfo } from '../tracker/types.ts'
 import { callOptionsOf } from './definition/definition.ts'
 import { diagnose, type RegistryDiagnostics } from './diagnostics.ts'
-import type { Examination, ExamineOptions } from './doctor/types.ts'
-import { REGISTRY_EVENTS, type RegistryEvents } from './events.ts'
-import { readHistory } from './journal/history.ts'
-import type { Levers } from './levers/types.ts'
+import type { Examination, ExamineOptions } from './operations/doctor/types.ts'
+import { REGISTRY_EVENTS, type RegistryEvents } from './api/events.ts'
+import { readHistory } from './operations/journal/history.ts'
+import type { Levers } from './api/levers.ts'
 import type {
   HistoryOptions,
   JournalRecord,
   PastLookup,
   UnavailableService,
   WhyOptions,
-} from './journal/types.ts'
+} from './operations/journal/types.ts'
 import type { CachedResolver, CachedResolverOptions } from './lookup/cached-resolver.ts'
 import type {
   Explanation,
@@ -24,7 +24,7 @@ import type {
   ServicePick,
   ServiceSelector,
   WaitOptions,
-} from './lookup/types.ts'
+} from './api/lookups.ts'
 import { splitReloadOptions, type ReloadOptions, type ResolvedRegistryBehaviour } from './options.ts'
 import { closeParts, createParts, type RegistryParts } from './parts.ts'
 import type { Dependent } from './registration/dependents.ts'
@@ -32,8 +32,8 @@ import type { RegistrationHandle } from './registration/handle.ts'
 import type { RegisterOptions } from './registration/registrations.ts'
 import { shutDown, type ShutdownOptions } from './registration/shutdown.ts'
 import { subscribe, type ServiceEvent } from './subscription.ts'
-import type { CallOptions, Instance, ServiceRef, ServiceSpec } from './types.ts'
-import type { ServiceWatch, WatchOptions } from './watch/types.ts'
+import type { CallOptions, Instance, ServiceRef, ServiceSpec } from './api/types.ts'
+import type { ServiceWatch, WatchOptions } from './api/watches.ts'
 import { openWatch } from './watch/watch.ts'
 
 /** Registers services of this process, and finds those of all. Reads are synchronous: this node's replica answers them. */

@@ -1,8 +1,8 @@
 import { EventQueue } from '../tracker/emitter.ts'
 import { throwUncaught } from '../tracker/uncaught.ts'
-import { argumentError } from './check.ts'
-import type { RegistryEvents } from './events.ts'
-import type { Instance } from './types.ts'
+import { argumentError } from './api/check.ts'
+import type { RegistryEvents } from './api/events.ts'
+import type { Instance } from './api/types.ts'
 
 const TYPES = ['service_up', 'service_changed', 'service_down'] as const
 type Type = (typeof TYPES)[number]

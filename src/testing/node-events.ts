@@ -1,6 +1,6 @@
 import type { NodeId } from '../core/frame.ts'
 import type { Registry } from '../registry/registry.ts'
-import { REGISTRY_EVENTS, type RegistryEvents } from '../registry/events.ts'
+import { REGISTRY_EVENTS, type RegistryEvents } from '../registry/api/events.ts'
 import { TRACKER_EVENTS, type TrackerEvents } from '../tracker/types.ts'
 
 /** All events of a node: those of its registry and its tracker. Without `audit`, which repeats them. */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { MAX_AUDITS } from '../../src/registry/state/audit-trail.ts'
-import type { Authorize } from '../../src/registry/types.ts'
-import type { AuditEvent } from '../../src/registry/events.ts'
+import { MAX_AUDITS } from '../../src/registry/observers/audit-trail.ts'
+import type { Authorize } from '../../src/registry/api/types.ts'
+import type { AuditEvent } from '../../src/registry/api/events.ts'
 import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
 
 const TOLD_MS = 2_000

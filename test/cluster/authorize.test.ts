@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Authorize, Instance } from '../../src/registry/types.ts'
+import type { Authorize, Instance } from '../../src/registry/api/types.ts'
 import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { nextUncaught } from '../tracker/uncaught.ts'
 import { onSeeds } from './scenario.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { splitPosition } from '../../src/registry/journal/log-position.ts'
-import type { Logger } from '../../src/registry/types.ts'
+import { splitPosition } from '../../src/registry/observers/log-position.ts'
+import type { Logger } from '../../src/registry/api/types.ts'
 import { cluster, simAddress, simulate, SimNode } from '../../src/testing/index.ts'
 import { Monitor } from '../../src/tracker/monitors/monitor.ts'
 import { createTracker } from '../../src/tracker/tracker.ts'

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { cluster, simulate } from '../../src/testing/index.ts'
 import type { SimNode, SimulatedNetwork } from '../../src/testing/index.ts'
-import type { LookupOptions } from '../../src/registry/lookup/types.ts'
-import type { Snapshot } from '../../src/registry/watch/types.ts'
+import type { LookupOptions } from '../../src/registry/api/lookups.ts'
+import type { Snapshot } from '../../src/registry/api/watches.ts'
 import { onSeeds, PERIOD_MS, service, told } from './scenario.ts'
 import type { Three } from './scenario.ts'
 

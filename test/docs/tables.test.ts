@@ -101,9 +101,9 @@ describe('options', () => {
 
   test('lookups', async () => {
     const declared = [
-      ...(await membersOf('src/registry/lookup/types.ts', 'FilterOptions')),
-      ...(await membersOf('src/registry/lookup/types.ts', 'LookupOptions')),
-      ...(await membersOf('src/registry/lookup/types.ts', 'StaleOptions')),
+      ...(await membersOf('src/registry/api/lookups.ts', 'FilterOptions')),
+      ...(await membersOf('src/registry/api/lookups.ts', 'LookupOptions')),
+      ...(await membersOf('src/registry/api/lookups.ts', 'StaleOptions')),
     ]
     const listed = tableUnder(page, 'Lookups').map(([option]) => option)
     expect(listed.sort()).toEqual(declared.sort())
@@ -138,7 +138,7 @@ test.each([
 })
 
 test.each([
-  ['Registry events', 'src/registry/events.ts', 'RegistryEvents'],
+  ['Registry events', 'src/registry/api/events.ts', 'RegistryEvents'],
   ['Tracker events', 'src/tracker/types.ts', 'TrackerEvents'],
 ])('%s', async (heading, file, name) => {
   const listed = tableUnder(reference('events'), heading).map(([event]) => event)

@@ -1,4 +1,4 @@
-import { findProblems } from '../../src/registry/doctor/findings.ts'
+import { findProblems } from '../../src/registry/operations/doctor/findings.ts'
 import { decodeView, encodeView, type View } from '../../src/wire/view.ts'
 
 const head = { incarnation: 1, version: 2 }

@@ -1,6 +1,6 @@
 import { printable } from '../../console/output/table.ts'
-import { splitPosition, withPosition, type LogPosition } from '../../registry/journal/log-position.ts'
-import type { Logger } from '../../registry/types.ts'
+import { splitPosition, withPosition, type LogPosition } from '../../registry/observers/log-position.ts'
+import type { Logger } from '../../registry/api/types.ts'
 import { systemClock } from '../../tracker/time/system.ts'
 
 /** From the least to the most important. */

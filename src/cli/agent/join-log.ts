@@ -1,5 +1,5 @@
 import type { Registry } from '../../registry/registry.ts'
-import type { Logger } from '../../registry/types.ts'
+import type { Logger } from '../../registry/api/types.ts'
 import { backgroundClock } from '../../tracker/time/system.ts'
 
 /** Time between two looks at the registry. The join is complete when nothing has changed in between. */

@@ -1,4 +1,4 @@
-import type { Examination, Finding } from '../../registry/doctor/types.ts'
+import type { Examination, Finding } from '../../registry/operations/doctor/types.ts'
 import { printable, withPrinter } from './table.ts'
 
 /** Formats the findings, the gravest first, and a last line with the result. Control characters are escaped. */

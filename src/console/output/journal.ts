@@ -1,4 +1,4 @@
-import type { JournalRecord, PastLookup } from '../../registry/journal/types.ts'
+import type { JournalRecord, PastLookup } from '../../registry/operations/journal/types.ts'
 import { printable, printTable, withPrinter } from './table.ts'
 import type { Columns } from './table.ts'
 import { printExplanations } from './views.ts'

@@ -1,6 +1,6 @@
-import type { ViewedLever } from '../../registry/doctor/types.ts'
-import { describeLever, viewOfLever } from '../../registry/levers/describe.ts'
-import type { Lever } from '../../registry/levers/types.ts'
+import type { ViewedLever } from '../../registry/operations/doctor/types.ts'
+import { describeLever, viewOfLever } from '../../registry/api/describe-lever.ts'
+import type { Lever } from '../../registry/api/levers.ts'
 import { printable, printTable, withPrinter, type Columns } from './table.ts'
 
 /** A lever as a table shows it. Of a lever that acts only on another node, no more is known. */

@@ -1,13 +1,18 @@
-import type { ExamineOptions } from '../../registry/doctor/types.ts'
+import type { ExamineOptions } from '../../registry/operations/doctor/types.ts'
 import type { Registry } from '../../registry/registry.ts'
-import type { Instance } from '../../registry/types.ts'
-import type { Explanation, LookupResult, LookupOptions } from '../../registry/lookup/types.ts'
-import type { WatchOptions } from '../../registry/watch/types.ts'
-import { filterOf, isIdle } from '../../registry/levers/describe.ts'
-import type { Lever, LeverSpec } from '../../registry/levers/types.ts'
+import type { Instance } from '../../registry/api/types.ts'
+import type { Explanation, LookupResult, LookupOptions } from '../../registry/api/lookups.ts'
+import type { WatchOptions } from '../../registry/api/watches.ts'
+import { filterOf, isIdle } from '../../registry/api/describe-lever.ts'
+import type { Lever, LeverSpec } from '../../registry/api/levers.ts'
 import { printIdle, viewLever, viewLevers } from '../output/lever-views.ts'
 import { viewExamination } from '../output/examination.ts'
-import type { HistoryOptions, JournalRecord, PastLookup, WhyOptions } from '../../registry/journal/types.ts'
+import type {
+  HistoryOptions,
+  JournalRecord,
+  PastLookup,
+  WhyOptions,
+} from '../../registry/operations/journal/types.ts'
 import { systemClock } from '../../tracker/time/system.ts'
 import { readMoment } from '../moment.ts'
 import { viewHistory, viewPastLookup } from '../output/journal.ts'

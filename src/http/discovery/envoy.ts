@@ -1,5 +1,5 @@
 import { isIP } from 'node:net'
-import type { Instance } from '../../registry/types.ts'
+import type { Instance } from '../../registry/api/types.ts'
 import { groupBy, serversOf, type Server } from './servers.ts'
 
 export const ENVOY_TYPE = 'type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment'

@@ -1,5 +1,5 @@
 import { endpointOf } from '../../registry/definition/address.ts'
-import type { Instance } from '../../registry/types.ts'
+import type { Instance } from '../../registry/api/types.ts'
 
 /** One target group for each instance with an address. https://prometheus.io/docs/prometheus/latest/http_sd/ */
 export function prometheusTargets(instances: readonly Instance[]): unknown[] {

@@ -1,6 +1,6 @@
 import { endpointOf, type Endpoint } from '../../registry/definition/address.ts'
-import { divide, isShifted } from '../../registry/levers/shares.ts'
-import type { Instance } from '../../registry/types.ts'
+import { divide, isShifted } from '../../registry/balance/shares.ts'
+import type { Instance } from '../../registry/api/types.ts'
 
 /** An instance as a load balancer needs it. */
 export interface Server {

@@ -1,5 +1,5 @@
 import { endpointOf, httpOriginOf, type Endpoint } from '../../registry/definition/address.ts'
-import type { Instance } from '../../registry/types.ts'
+import type { Instance } from '../../registry/api/types.ts'
 import { argumentError } from '../../tracker/validation.ts'
 import { groupBy, serversOf } from './servers.ts'
 

@@ -1,4 +1,4 @@
-import { FINDING_CODES } from '../../registry/doctor/types.ts'
+import { FINDING_CODES } from '../../registry/operations/doctor/types.ts'
 import { jsonResponse, queryParameter, readOperation } from './operations.ts'
 import { count, flag, head, listOf, ms, object, oneOf, orNull, text } from './schemas.ts'
 import type { Operation } from './types.ts'

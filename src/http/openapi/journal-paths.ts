@@ -1,4 +1,4 @@
-import { JOURNAL_KINDS } from '../../registry/journal/types.ts'
+import { JOURNAL_KINDS } from '../../registry/operations/journal/types.ts'
 import { jsonResponse, queryParameter, readOperation } from './operations.ts'
 import { flag, listOf, object, oneOf, ref, text } from './schemas.ts'
 import type { OpenApi, Parameter, Schema } from './types.ts'

@@ -1,4 +1,4 @@
-import type { ExplainReason } from '../../registry/lookup/types.ts'
+import type { ExplainReason } from '../../registry/api/lookups.ts'
 
 /** The values of the parameter `reason`. */
 export const EXPLAIN_REASONS: readonly string[] = [

@@ -1,4 +1,4 @@
-import type { LeverSpec } from '../../registry/levers/types.ts'
+import type { LeverSpec } from '../../registry/api/levers.ts'
 import type { Registry } from '../../registry/registry.ts'
 import { json } from '../responses/response.ts'
 import type { Routes } from './route.ts'

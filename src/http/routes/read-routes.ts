@@ -1,5 +1,5 @@
 import { FILTER_FIELDS, LOOKUP_FIELDS } from '../../registry/lookup/query.ts'
-import type { FilterOptions, LookupError, LookupOptions } from '../../registry/lookup/types.ts'
+import type { FilterOptions, LookupError, LookupOptions } from '../../registry/api/lookups.ts'
 import type { Registry } from '../../registry/registry.ts'
 import { argumentError } from '../../tracker/validation.ts'
 import { json } from '../responses/response.ts'

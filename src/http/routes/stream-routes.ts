@@ -1,5 +1,5 @@
 import { FILTER_FIELDS } from '../../registry/lookup/query.ts'
-import type { FilterOptions, StaleOptions } from '../../registry/lookup/types.ts'
+import type { FilterOptions, StaleOptions } from '../../registry/api/lookups.ts'
 import { argumentError } from '../../tracker/validation.ts'
 import { readOptions } from '../requests/query-string.ts'
 import type { Routes } from './route.ts'

@@ -1,4 +1,4 @@
-import type { UnavailableService } from '../../registry/journal/types.ts'
+import type { UnavailableService } from '../../registry/operations/journal/types.ts'
 
 /** Data of the event `status`: what a client cannot derive from the other events. */
 export interface NodeStatus {

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
-import type { Since, Snapshot } from '../../registry/watch/types.ts'
+import type { Since, Snapshot } from '../../registry/api/watches.ts'
 import type { Turns } from '../turns.ts'
 import type { EventStream } from './event-stream.ts'
 import { encodeEvent, eventHead, type EventId } from './sse.ts'

@@ -1,4 +1,4 @@
-import type { LookupHit } from '../lookup/types.ts'
+import type { LookupHit } from '../api/lookups.ts'
 
 /** Chooses between instances that all match. Each selector has its own balancer. */
 export interface Balancer {

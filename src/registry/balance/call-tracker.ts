@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../tracker/ports.ts'
-import type { Instance } from '../types.ts'
-import type { CallOutcome } from '../lookup/types.ts'
+import type { Instance } from '../api/types.ts'
+import type { CallOutcome } from '../api/lookups.ts'
 import { afterError, NO_STREAK } from './outlier.ts'
 import type { OutlierRules, Streak } from './outlier.ts'
 

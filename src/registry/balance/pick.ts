@@ -1,8 +1,8 @@
 import { addEarlierNames } from '../../deprecated.ts'
-import { argumentError } from '../check.ts'
+import { argumentError } from '../api/check.ts'
 import { incarnationOf } from '../definition/instance.ts'
-import type { Instance } from '../types.ts'
-import type { CallOutcome, LookupResult, ServicePick } from '../lookup/types.ts'
+import type { Instance } from '../api/types.ts'
+import type { CallOutcome, LookupResult, ServicePick } from '../api/lookups.ts'
 import type { CallRecord, CallTracker } from './call-tracker.ts'
 
 const isOutcome = (value: unknown): boolean => value === 'ok' || value === 'error'

@@ -1,4 +1,4 @@
-import type { LookupHit } from '../lookup/types.ts'
+import type { LookupHit } from '../api/lookups.ts'
 import type { Balancer } from './balancer.ts'
 import { hashText, mix } from './hash.ts'
 import { weightsOf } from './weights.ts'

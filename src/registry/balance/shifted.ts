@@ -1,6 +1,6 @@
 import type { Random } from '../../tracker/ports.ts'
-import type { Part } from '../levers/shares.ts'
-import type { Balance, LookupHit } from '../lookup/types.ts'
+import type { Part } from './shares.ts'
+import type { Balance, LookupHit } from '../api/lookups.ts'
 import type { Balancer } from './balancer.ts'
 import type { CallTracker } from './call-tracker.ts'
 import { createBalancer } from './create-balancer.ts'

@@ -1,5 +1,5 @@
 import type { Random } from '../../tracker/ports.ts'
-import type { LookupHit } from '../lookup/types.ts'
+import type { LookupHit } from '../api/lookups.ts'
 import type { Balancer } from './balancer.ts'
 import { SmoothTurns } from './smooth-turns.ts'
 import { inUnits, sum, weightsOf } from './weights.ts'

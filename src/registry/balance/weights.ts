@@ -1,4 +1,4 @@
-import type { LookupHit } from '../lookup/types.ts'
+import type { LookupHit } from '../api/lookups.ts'
 
 /** Weights with up to six decimals are counted in millionths. */
 const UNITS = 1_000_000

@@ -1,7 +1,7 @@
 import { copyJson } from '../../core/copy-json.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
 import { RollcallError, type RollcallErrorCode } from '../../errors.ts'
-import { argumentError, checkKeys, isRecord } from '../check.ts'
+import { argumentError, checkKeys, isRecord } from '../api/check.ts'
 import { metadataFault, schemaFault } from './schema.ts'
 import { FIELD_FAULTS, functionNameFault, serviceNameFault, stateFault } from './validation.ts'
 import type {
@@ -13,7 +13,7 @@ import type {
   ServiceDefinition,
   ServicePatch,
   ServiceSpec,
-} from '../types.ts'
+} from '../api/types.ts'
 
 /** 5 s is the timeout of an OTP call. There is no retry by default, because not every call can be repeated. */
 export const SERVICE_DEFAULTS = {

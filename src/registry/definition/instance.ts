@@ -2,11 +2,11 @@ import type { Entry } from '../../core/frame.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
 import { withDeprecatedInstanceFields } from '../../deprecated.ts'
 import { printValue } from '../../tracker/validation.ts'
-import { isRecord } from '../check.ts'
+import { isRecord } from '../api/check.ts'
 import { completeCallOptions, mapValues, NOTHING, SERVICE_DEFAULTS } from './definition.ts'
 import { FIELD_FAULTS, serviceNameFault } from './validation.ts'
 import type { Fault } from './validation.ts'
-import type { CallOptions, Instance } from '../types.ts'
+import type { CallOptions, Instance } from '../api/types.ts'
 
 /** Topic of all services in the tracker. The key of an entry is the name of the service. */
 export const SERVICE_TOPIC = '$service'

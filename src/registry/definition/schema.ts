@@ -1,5 +1,5 @@
 import type { JsonObject } from '../../core/json.ts'
-import type { MetadataSchema } from '../types.ts'
+import type { MetadataSchema } from '../api/types.ts'
 import type { Fault } from './validation.ts'
 
 /** Results by schema and metadata. Instances of one service share their metadata, so each is checked once. */

@@ -1,8 +1,8 @@
 import { MAX_REASON_BYTES } from '../../core/frame.ts'
 import { labelFault, nameFault } from '../../core/name.ts'
 import { printValue, MAX_TIMER_MS } from '../../tracker/validation.ts'
-import { isRecord } from '../check.ts'
-import { INSTANCE_STATES } from '../types.ts'
+import { isRecord } from '../api/check.ts'
+import { INSTANCE_STATES } from '../api/types.ts'
 import { parseVersion } from '../versions/version.ts'
 
 /** A service name is a key of the tracker: this is its default limit. */

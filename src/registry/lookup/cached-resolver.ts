@@ -1,10 +1,10 @@
 import type { Clock } from '../../tracker/ports.ts'
-import { argumentError } from '../check.ts'
+import { argumentError } from '../api/check.ts'
 import { numberFault } from '../definition/validation.ts'
-import type { ServiceView } from '../watch/service-view.ts'
-import type { Instance } from '../types.ts'
+import type { ServiceView } from './service-view.ts'
+import type { Instance } from '../api/types.ts'
 import type { ResolverCounts } from './resolver-counts.ts'
-import type { FilterOptions } from './types.ts'
+import type { FilterOptions } from '../api/lookups.ts'
 
 export interface CachedResolverOptions extends FilterOptions {
   /**

@@ -1,10 +1,10 @@
 import type { Outliers } from '../balance/call-tracker.ts'
-import { divide, isShifted, withoutZeroShare, type Part } from '../levers/shares.ts'
+import { divide, isShifted, withoutZeroShare, type Part } from '../balance/shares.ts'
 import { judge } from './query.ts'
 import type { NodeView, Query, Verdict } from './query.ts'
 import type { ServiceRecord } from '../state/service-record.ts'
-import type { Instance } from '../types.ts'
-import type { LookupError, LookupHit, LookupMiss } from './types.ts'
+import type { Instance } from '../api/types.ts'
+import type { LookupError, LookupHit, LookupMiss } from '../api/lookups.ts'
 import { compareVersions, versionOf } from '../versions/version.ts'
 
 /** Both forms of a miss are prepared, so that a lookup allocates nothing. */

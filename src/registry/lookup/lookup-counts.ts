@@ -1,4 +1,4 @@
-import type { LookupError } from './types.ts'
+import type { LookupError } from '../api/lookups.ts'
 
 /** Result of a lookup: an instance, a stale instance, or the reason for a miss. */
 export type LookupOutcome = 'found' | 'stale' | LookupError

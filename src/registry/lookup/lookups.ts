@@ -2,12 +2,12 @@ import type { RollcallError } from '../../errors.ts'
 import type { Clock, Random } from '../../tracker/ports.ts'
 import { CallTracker } from '../balance/call-tracker.ts'
 import type { OutlierRules } from '../balance/outlier.ts'
-import { checkOptions } from '../check.ts'
-import type { PastLookup, WhyOptions } from '../journal/types.ts'
-import { explainPast } from '../journal/why.ts'
+import { checkOptions } from '../api/check.ts'
+import type { PastLookup, WhyOptions } from '../operations/journal/types.ts'
+import { explainPast } from '../operations/journal/why.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
 import type { ServiceState } from '../state/service-state.ts'
-import type { Instance, ServiceRef } from '../types.ts'
+import type { Instance, ServiceRef } from '../api/types.ts'
 import type {
   CallOutcome,
   Explanation,
@@ -17,8 +17,8 @@ import type {
   ServicePick,
   ServiceSelector,
   WaitOptions,
-} from './types.ts'
-import { ServiceView } from '../watch/service-view.ts'
+} from '../api/lookups.ts'
+import { ServiceView } from './service-view.ts'
 import { CachedResolver, type CachedResolverOptions } from './cached-resolver.ts'
 import { explainHidden, explainInstances, explainInvalid, explainRefused, withFreeze } from './explain.ts'
 import { newLookupCounts, type LookupCounts } from './lookup-counts.ts'

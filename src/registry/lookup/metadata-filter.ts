@@ -1,8 +1,8 @@
 import type { JsonObject } from '../../core/json.ts'
 import { printValue } from '../../tracker/validation.ts'
-import { isRecord } from '../check.ts'
+import { isRecord } from '../api/check.ts'
 import type { Fault } from '../definition/validation.ts'
-import type { MetadataFilter, MetadataValue } from './types.ts'
+import type { MetadataFilter, MetadataValue } from '../api/lookups.ts'
 
 /** The accepted values of each field. A copy, because the caller may change its filter. */
 export type MetadataRules = ReadonlyMap<string, readonly MetadataValue[]>

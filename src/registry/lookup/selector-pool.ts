@@ -1,6 +1,6 @@
 import type { Random } from '../../tracker/ports.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
-import { isRecord } from '../check.ts'
+import { isRecord } from '../api/check.ts'
 import { GenerationCache } from '../versions/generation-cache.ts'
 import { instanceId } from '../definition/instance.ts'
 import type { LookupCounts } from './lookup-counts.ts'
@@ -10,8 +10,8 @@ import type { Query, QueryContext } from './query.ts'
 import { Selector } from './selector.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
-import type { Instance, ServiceRef } from '../types.ts'
-import type { FilterOptions, LookupOptions, LookupResult, ServicePick } from './types.ts'
+import type { Instance, ServiceRef } from '../api/types.ts'
+import type { FilterOptions, LookupOptions, LookupResult, ServicePick } from '../api/lookups.ts'
 
 /** Cached selectors: keys per service, see `keyOf`, and sets of options per key. */
 const MAX_KEYS = 256

@@ -5,15 +5,15 @@ import type { CallTracker } from '../balance/call-tracker.ts'
 import { createBalancer } from '../balance/create-balancer.ts'
 import { Shifted } from '../balance/shifted.ts'
 import { findCandidates, findEligible, noCandidates } from './candidates.ts'
-import { argumentError, isRecord } from '../check.ts'
+import { argumentError, isRecord } from '../api/check.ts'
 import type { LookupCounts } from './lookup-counts.ts'
 import { keyFault } from './query.ts'
 import type { Query } from './query.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { ServiceRecord } from '../state/service-record.ts'
 import { findStale, StaleChoice } from './stale.ts'
-import type { Instance } from '../types.ts'
-import type { LookupHit, LookupMiss, LookupResult, ServicePick, ServiceSelector } from './types.ts'
+import type { Instance } from '../api/types.ts'
+import type { LookupHit, LookupMiss, LookupResult, ServicePick, ServiceSelector } from '../api/lookups.ts'
 
 /** See `ServiceSelector`. It caches the candidates until the service changes. */
 export class Selector implements ServiceSelector {

@@ -1,4 +1,4 @@
-import type { Instance } from '../types.ts'
+import type { Instance } from '../api/types.ts'
 import { compareVersions } from '../versions/version.ts'
 
 /** The key of `util.inspect.custom`, which `console.log` uses. The symbol avoids an import of `node:util`. */

@@ -5,8 +5,8 @@ import type { Query } from './query.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { ServiceRecord } from '../state/service-record.ts'
-import type { Instance } from '../types.ts'
-import type { LookupHit } from './types.ts'
+import type { Instance } from '../api/types.ts'
+import type { LookupHit } from '../api/lookups.ts'
 import { compareVersions, versionOf } from '../versions/version.ts'
 
 /** Stale instances that a query may return. */

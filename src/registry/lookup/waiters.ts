@@ -2,10 +2,10 @@ import { RollcallError } from '../../errors.ts'
 import type { Clock } from '../../tracker/ports.ts'
 import { setDeadline } from '../../tracker/time/deadline.ts'
 import { MAX_TIMER_MS } from '../../tracker/validation.ts'
-import { argumentError, checkSignal } from '../check.ts'
+import { argumentError, checkSignal } from '../api/check.ts'
 import { numberFault } from '../definition/validation.ts'
-import type { Instance } from '../types.ts'
-import type { ServiceSelector, WaitOptions } from './types.ts'
+import type { Instance } from '../api/types.ts'
+import type { ServiceSelector, WaitOptions } from '../api/lookups.ts'
 
 type Finder = Pick<ServiceSelector, 'next'>
 

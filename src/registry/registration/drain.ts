@@ -2,7 +2,7 @@ import type { Clock } from '../../tracker/ports.ts'
 import { setDeadline } from '../../tracker/time/deadline.ts'
 import { sleep } from '../../tracker/time/sleep.ts'
 import { MAX_TIMER_MS } from '../../tracker/validation.ts'
-import { argumentError, checkOptions } from '../check.ts'
+import { argumentError, checkOptions } from '../api/check.ts'
 import { numberFault } from '../definition/validation.ts'
 
 /** How an instance, or a whole registry, ends without a lost call. */

@@ -5,14 +5,14 @@ import type { HealthOptions, ProbeRun } from '../../health/types.ts'
 import { monitorState, type Lease, type Monitor } from '../../tracker/monitors/monitor.ts'
 import type { Clock, Random } from '../../tracker/ports.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
-import { argumentError, checkOptions } from '../check.ts'
+import { argumentError, checkOptions } from '../api/check.ts'
 import { checkDrain, untilDrained, type DrainOptions } from './drain.ts'
 import { SERVICE_TOPIC, toInstance } from '../definition/instance.ts'
 import type { ServiceMeta } from '../definition/instance.ts'
 import { checkMetadata, patchService, toMeta } from '../definition/definition.ts'
 import { FIELD_FAULTS, stateFault } from '../definition/validation.ts'
-import { REMOVAL_REASONS } from '../events.ts'
-import type { Instance, InstanceState, ServiceDefinition, ServicePatch } from '../types.ts'
+import { REMOVAL_REASONS } from '../api/events.ts'
+import type { Instance, InstanceState, ServiceDefinition, ServicePatch } from '../api/types.ts'
 
 /** What a registration needs from its registry. */
 export interface RegistrationHost {

@@ -1,6 +1,6 @@
 import { endProcess, getsSignals, onFirstSignal } from '../../signals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
-import { argumentError, checkOptions } from '../check.ts'
+import { argumentError, checkOptions } from '../api/check.ts'
 import type { Dependents } from './dependents.ts'
 import { checkDrain, DRAIN_DEFAULTS, DRAIN_FIELDS, type DrainOptions } from './drain.ts'
 import type { Registrations } from './registrations.ts'

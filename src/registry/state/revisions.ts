@@ -1,4 +1,4 @@
-import type { Since } from '../watch/types.ts'
+import type { Since } from '../api/watches.ts'
 
 /** Names without instances whose last revision is kept. They take at most 300 KB. */
 const MAX_KEPT = 1_024

@@ -5,7 +5,7 @@ import { readEntry, SERVICE_TOPIC } from '../definition/instance.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
 import { ServiceRecord } from './service-record.ts'
 import type { RecordEdit } from './service-record.ts'
-import type { Instance } from '../types.ts'
+import type { Instance } from '../api/types.ts'
 
 /** One change of a service. A diff produces them in this order: leaves, updates, joins. */
 export type ServiceChange =

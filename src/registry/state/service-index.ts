@@ -1,18 +1,18 @@
 import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import type { Diff } from '../../tracker/types.ts'
-import type { Authorizer } from './authorizer.ts'
+import type { Authorizer } from '../stages/authorizer.ts'
 import { SERVICE_TOPIC, toInstance } from '../definition/instance.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
 import { StaleInstances } from './stale-instances.ts'
 import type { StaleInstancesPorts } from './stale-instances.ts'
-import { Overlay } from '../levers/overlay.ts'
+import { Overlay } from '../operations/levers/overlay.ts'
 import type { NodeView } from '../lookup/query.ts'
 import { Revisions } from './revisions.ts'
 import { classify, editRecords } from './service-changes.ts'
 import type { Records, ServiceChange } from './service-changes.ts'
 import type { ServiceRecord } from './service-record.ts'
-import type { Instance } from '../types.ts'
+import type { Instance } from '../api/types.ts'
 
 /**
  * All instances by service name, updated by the tracker's diffs. Invalid and unauthorized services are left out.

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
-import type { Instance } from '../types.ts'
-import type { LookupHit } from '../lookup/types.ts'
+import type { Instance } from '../api/types.ts'
+import type { LookupHit } from '../api/lookups.ts'
 import { compareVersions } from '../versions/version.ts'
 
 /** Changes of one service by one node. */

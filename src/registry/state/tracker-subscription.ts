@@ -5,7 +5,7 @@ import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
 import { throwUncaught } from '../../tracker/uncaught.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { Diff, Suspicion, NodeInfo } from '../../tracker/types.ts'
-import { HeldDiffs } from './held-diffs.ts'
+import { HeldDiffs } from '../stages/held-diffs.ts'
 import { SERVICE_TOPIC } from '../definition/instance.ts'
 
 export interface TrackerSubscriptionHandler {

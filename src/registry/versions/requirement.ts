@@ -5,7 +5,7 @@ import { printValue } from '../../tracker/validation.ts'
 import { RollcallError } from '../../errors.ts'
 import { parseElixir } from './elixir.ts'
 import { GenerationCache } from './generation-cache.ts'
-import type { PrereleasePolicy } from '../lookup/types.ts'
+import type { PrereleasePolicy } from '../api/lookups.ts'
 import { parseVersion } from './version.ts'
 import type { Term } from './version.ts'
 

@@ -1,5 +1,5 @@
 import { Subscription } from './subscription.ts'
-import type { Snapshot } from './types.ts'
+import type { Snapshot } from '../api/watches.ts'
 
 type Result = IteratorResult<Snapshot, undefined>
 

@@ -1,7 +1,7 @@
 import { throwUncaught } from '../../tracker/uncaught.ts'
 import { Subscription } from './subscription.ts'
 import type { SubscriptionParts } from './subscription.ts'
-import type { Snapshot } from './types.ts'
+import type { Snapshot } from '../api/watches.ts'
 
 /** Calls a listener with the snapshots of a watch. */
 export class WatchListener extends Subscription {

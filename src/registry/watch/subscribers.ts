@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../../tracker/ports.ts'
-import type { ServiceView } from './service-view.ts'
+import type { ServiceView } from '../lookup/service-view.ts'
 
 /**
  * Subscribers beyond this number are woken in later turns of the event loop. Waking one takes up to 25 µs while its code is

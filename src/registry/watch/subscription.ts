@@ -1,5 +1,5 @@
 import type { Subscribers, Subscriber } from './subscribers.ts'
-import type { Snapshot } from './types.ts'
+import type { Snapshot } from '../api/watches.ts'
 
 export interface SubscriptionParts {
   readonly subscribers: Subscribers

@@ -1,14 +1,14 @@
 import { addEarlierNames } from '../../deprecated.ts'
-import { argumentError, checkOptions, checkSignal, isRecord } from '../check.ts'
+import { argumentError, checkOptions, checkSignal, isRecord } from '../api/check.ts'
 import { FILTER_FIELDS, readQuery, STALE_FIELDS } from '../lookup/query.ts'
 import type { Query } from '../lookup/query.ts'
 import { positionOf } from '../state/revisions.ts'
 import { numberFault } from '../definition/validation.ts'
-import type { ServiceRef } from '../types.ts'
+import type { ServiceRef } from '../api/types.ts'
 import type { SubscriptionParts } from './subscription.ts'
 import { WatchListener } from './listener.ts'
 import { WatchIterator } from './iterator.ts'
-import type { ServiceWatch, Since, Snapshot, WatchOptions } from './types.ts'
+import type { ServiceWatch, Since, Snapshot, WatchOptions } from '../api/watches.ts'
 import type { Watches } from './watches.ts'
 
 const WATCH_FIELDS = [...FILTER_FIELDS, ...STALE_FIELDS, 'signal', 'since'] as const

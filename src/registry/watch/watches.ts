@@ -4,8 +4,8 @@ import { Subscribers, WatchCounts } from './subscribers.ts'
 import type { Query, QueryContext } from '../lookup/query.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
-import type { MetadataSchema } from '../types.ts'
-import { ServiceView } from './service-view.ts'
+import type { MetadataSchema } from '../api/types.ts'
+import { ServiceView } from '../lookup/service-view.ts'
 
 export interface WatchSources {
   readonly services: {

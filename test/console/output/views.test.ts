@@ -2,7 +2,7 @@ import { inspect } from 'node:util'
 import { expect, test } from 'vitest'
 import { printSnapshot, viewLookup, viewNodes, viewServices } from '../../../src/console/output/views.ts'
 import type { Registry } from '../../../src/registry/registry.ts'
-import type { Instance } from '../../../src/registry/types.ts'
+import type { Instance } from '../../../src/registry/api/types.ts'
 
 const instance = (fields: Partial<Instance>): Instance =>
   ({

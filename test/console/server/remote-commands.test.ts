@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { runCommand, failureOf } from '../../../src/console/server/remote-commands.ts'
 import { RollcallError } from '../../../src/errors.ts'
 import type { Registry } from '../../../src/registry/registry.ts'
-import type { Instance } from '../../../src/registry/types.ts'
+import type { Instance } from '../../../src/registry/api/types.ts'
 import { startRegistry } from '../fixtures.ts'
 
 type Values = AsyncIterator<unknown, undefined>

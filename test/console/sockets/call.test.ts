@@ -8,7 +8,7 @@ import { openConsole } from '../../../src/console/server/console.ts'
 import { CONSOLE_SCHEMA, encodeMessage, MessageReader } from '../../../src/console/message.ts'
 import type { ClientMessage, ConsoleMessage } from '../../../src/console/message.ts'
 import type { Registry } from '../../../src/registry/registry.ts'
-import type { Snapshot } from '../../../src/registry/watch/types.ts'
+import type { Snapshot } from '../../../src/registry/api/watches.ts'
 import { makeFolder, startRegistry } from '../fixtures.ts'
 import { waitFor } from '../../wait-for.ts'
 

@@ -6,7 +6,7 @@ import { expect, test, vi } from 'vitest'
 import { attach } from '../../../src/console/client/attach.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { encodeMessage } from '../../../src/console/message.ts'
-import type { ServiceWatch } from '../../../src/registry/watch/types.ts'
+import type { ServiceWatch } from '../../../src/registry/api/watches.ts'
 import { makeFolder, pipe, runLines, startRegistry } from '../fixtures.ts'
 import { waitFor } from '../../wait-for.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Examination } from '../../../src/registry/doctor/types.ts'
+import type { Examination } from '../../../src/registry/operations/doctor/types.ts'
 import { waitFor } from '../../wait-for.ts'
 import { describePage } from './page-fixture.ts'
 

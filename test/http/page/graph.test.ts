@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { graphOf } from '../../../src/http/page/client/data/graph.ts'
-import type { Examination } from '../../../src/registry/doctor/types.ts'
+import type { Examination } from '../../../src/registry/operations/doctor/types.ts'
 
 /** A view with only the fields that the picture uses. */
 const view = (id: string, neighbours: string[], beliefs: Record<string, object> = {}): object => ({

@@ -1,4 +1,4 @@
-import type { Instance } from '../../../src/registry/types.ts'
+import type { Instance } from '../../../src/registry/api/types.ts'
 import type { NodeInfo } from '../../../src/tracker/types.ts'
 
 /** An instance as the server sends it. `fields` replace the defaults. */

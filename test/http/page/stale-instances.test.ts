@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { StaleInstances } from '../../../src/http/page/client/data/stale-instances.ts'
-import type { Explanation } from '../../../src/registry/lookup/types.ts'
+import type { Explanation } from '../../../src/registry/api/lookups.ts'
 import { instance } from './sample-data.ts'
 
 const explanation = (id: string, reason: Explanation['reason']): Explanation => ({

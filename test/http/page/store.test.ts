@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Store, type PageState } from '../../../src/http/page/client/data/store.ts'
-import type { Instance } from '../../../src/registry/types.ts'
+import type { Instance } from '../../../src/registry/api/types.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import { instance } from './sample-data.ts'
 

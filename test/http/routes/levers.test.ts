@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { httpHandler } from '../../../src/http/index.ts'
-import type { Lever } from '../../../src/registry/levers/types.ts'
+import type { Lever } from '../../../src/registry/api/levers.ts'
 import { bearer, codeIn, detailIn, withHandler } from '../handler-fixture.ts'
 
 const TOKENS = { token: 'write-me', readToken: 'read-me', adminToken: 'pull-me' }

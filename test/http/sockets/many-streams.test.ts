@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { serveHttp } from '../../../src/http/server.ts'
-import type { Snapshot } from '../../../src/registry/watch/types.ts'
+import type { Snapshot } from '../../../src/registry/api/watches.ts'
 import { waitFor } from '../../wait-for.ts'
 import { createSingleRegistry } from '../streams-fixture.ts'
 

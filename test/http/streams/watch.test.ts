@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
-import type { Snapshot } from '../../../src/registry/watch/types.ts'
+import type { Snapshot } from '../../../src/registry/api/watches.ts'
 import { until } from '../sse-client.ts'
 import { settle } from '../../settle.ts'
 import type { SseClient } from '../sse-client.ts'

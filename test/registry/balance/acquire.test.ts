@@ -4,7 +4,7 @@ import { LeastPending } from '../../../src/registry/balance/least-pending.ts'
 import { readQuery } from '../../../src/registry/lookup/query.ts'
 import { REGISTRY_DEFAULTS } from '../../../src/registry/options.ts'
 import { Requirements } from '../../../src/registry/versions/requirement.ts'
-import type { Balance, CallOutcome, LookupOptions, ServicePick } from '../../../src/registry/lookup/types.ts'
+import type { Balance, CallOutcome, LookupOptions, ServicePick } from '../../../src/registry/api/lookups.ts'
 import { SeededRandom } from '../../../src/testing/random.ts'
 import { entry, TestRegistry } from '../test-registry.ts'
 

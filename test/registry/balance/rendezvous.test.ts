@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Rendezvous } from '../../../src/registry/balance/rendezvous.ts'
 import { hashText } from '../../../src/registry/balance/hash.ts'
-import type { Instance } from '../../../src/registry/types.ts'
-import type { LookupHit } from '../../../src/registry/lookup/types.ts'
+import type { Instance } from '../../../src/registry/api/types.ts'
+import type { LookupHit } from '../../../src/registry/api/lookups.ts'
 import { TestRegistry } from '../test-registry.ts'
 
 const instance = (id: string, weight = 1): LookupHit => ({

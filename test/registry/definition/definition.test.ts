@@ -3,7 +3,7 @@ import type { Entry } from '../../../src/core/frame.ts'
 import type { Json, JsonObject } from '../../../src/core/json.ts'
 import { readEntry, SERVICE_TOPIC, toInstance } from '../../../src/registry/definition/instance.ts'
 import { defineService, patchService, toMeta } from '../../../src/registry/definition/definition.ts'
-import type { Instance, ServiceSpec } from '../../../src/registry/types.ts'
+import type { Instance, ServiceSpec } from '../../../src/registry/api/types.ts'
 
 const failure = (code: string, ...words: string[]): unknown =>
   expect.objectContaining({

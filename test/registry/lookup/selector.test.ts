@@ -4,7 +4,7 @@ import { readQuery } from '../../../src/registry/lookup/query.ts'
 import { REGISTRY_DEFAULTS } from '../../../src/registry/options.ts'
 import { Requirements } from '../../../src/registry/versions/requirement.ts'
 import { findEligible } from '../../../src/registry/lookup/candidates.ts'
-import type { LookupResult, LookupOptions } from '../../../src/registry/lookup/types.ts'
+import type { LookupResult, LookupOptions } from '../../../src/registry/api/lookups.ts'
 import { entry, TestRegistry } from '../test-registry.ts'
 import type { Meta } from '../test-registry.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { explainInstances } from '../../../src/registry/lookup/explain.ts'
-import type { LookupOptions } from '../../../src/registry/lookup/types.ts'
+import type { LookupOptions } from '../../../src/registry/api/lookups.ts'
 import { TestRegistry, type Meta } from '../test-registry.ts'
 import { rollout } from './rollout.ts'
 

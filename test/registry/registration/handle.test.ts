@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
 import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
-import type { Instance } from '../../../src/registry/types.ts'
+import type { Instance } from '../../../src/registry/api/types.ts'
 import { Requirement } from '../../../src/registry/versions/requirement.ts'
 import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
 import { codeOf } from '../../wire/codes.ts'

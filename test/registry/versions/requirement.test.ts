@@ -3,7 +3,7 @@ import { Range } from 'semver'
 import { describe, expect, test } from 'vitest'
 import { parseElixir } from '../../../src/registry/versions/elixir.ts'
 import { Requirements } from '../../../src/registry/versions/requirement.ts'
-import type { PrereleasePolicy } from '../../../src/registry/lookup/types.ts'
+import type { PrereleasePolicy } from '../../../src/registry/api/lookups.ts'
 import { parseVersion } from '../../../src/registry/versions/version.ts'
 import { effort } from '../../effort.ts'
 

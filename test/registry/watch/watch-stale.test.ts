@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import type { Snapshot, WatchOptions } from '../../../src/registry/watch/types.ts'
+import type { Snapshot, WatchOptions } from '../../../src/registry/api/watches.ts'
 import type { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import type { Timer } from '../../../src/tracker/ports.ts'
 import { entry } from '../test-registry.ts'

@@ -1,7 +1,7 @@
 import { REGISTRY_DEFAULTS } from '../../../src/registry/options.ts'
 import { Requirements } from '../../../src/registry/versions/requirement.ts'
 import { openWatch } from '../../../src/registry/watch/watch.ts'
-import type { ServiceWatch, WatchOptions } from '../../../src/registry/watch/types.ts'
+import type { ServiceWatch, WatchOptions } from '../../../src/registry/api/watches.ts'
 import { Watches } from '../../../src/registry/watch/watches.ts'
 import type { Diff } from '../../../src/tracker/types.ts'
 import { TestRegistry } from '../test-registry.ts'

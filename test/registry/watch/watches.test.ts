@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { ServiceRecord } from '../../../src/registry/state/service-record.ts'
-import type { ServiceWatch, Snapshot, WatchOptions } from '../../../src/registry/watch/types.ts'
+import type { ServiceWatch, Snapshot, WatchOptions } from '../../../src/registry/api/watches.ts'
 import { entry, type Meta } from '../test-registry.ts'
 import { settle, WatchedRegistry } from './watched-registry.ts'
 

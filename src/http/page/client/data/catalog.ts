@@ -1,4 +1,4 @@
-import type { Instance } from '../../../../registry/types.ts'
+import type { Instance } from '../../../../registry/api/types.ts'
 import type { NodeInfo } from '../../../../tracker/types.ts'
 import { compareText, counted, nodeLabel, number, type Tone } from './format.ts'
 

@@ -1,5 +1,5 @@
-import type { JournalRecord } from '../../../../registry/journal/types.ts'
-import type { Instance } from '../../../../registry/types.ts'
+import type { JournalRecord } from '../../../../registry/operations/journal/types.ts'
+import type { Instance } from '../../../../registry/api/types.ts'
 import type { NodeInfo } from '../../../../tracker/types.ts'
 import { hostAndPort, nodeLabel, type Tone } from './format.ts'
 

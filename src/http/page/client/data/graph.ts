@@ -1,4 +1,4 @@
-import type { Examination } from '../../../../registry/doctor/types.ts'
+import type { Examination } from '../../../../registry/operations/doctor/types.ts'
 import { GRAVITY } from './catalog.ts'
 import { compareText, nodeLabel, type Tone } from './format.ts'
 

@@ -1,4 +1,4 @@
-import type { LeverKind } from '../../../../registry/levers/types.ts'
+import type { LeverKind } from '../../../../registry/api/levers.ts'
 import { readyCount, type Service } from './catalog.ts'
 import { counted, duration, number } from './format.ts'
 import type { Params } from './route.ts'

@@ -1,4 +1,4 @@
-import type { Instance } from '../../../../registry/types.ts'
+import type { Instance } from '../../../../registry/api/types.ts'
 
 /**
  * The instances of the node, kept current by one snapshot and the events of the stream.

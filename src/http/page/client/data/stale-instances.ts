@@ -1,5 +1,5 @@
-import type { Instance } from '../../../../registry/types.ts'
-import type { Explanation } from '../../../../registry/lookup/types.ts'
+import type { Instance } from '../../../../registry/api/types.ts'
+import type { Explanation } from '../../../../registry/api/lookups.ts'
 
 /** Services remembered. Further ones are ignored, because each costs one request per refresh. */
 const MAX_SERVICES = 100

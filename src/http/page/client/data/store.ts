@@ -1,4 +1,4 @@
-import type { Instance } from '../../../../registry/types.ts'
+import type { Instance } from '../../../../registry/api/types.ts'
 import type { Clock, Random } from '../../../../tracker/ports.ts'
 import type { NodeInfo } from '../../../../tracker/types.ts'
 import type { NodeStatus } from '../../../streams/status.ts'

@@ -1,6 +1,6 @@
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
-import type { Lever } from '../../../../registry/levers/types.ts'
+import type { Lever } from '../../../../registry/api/levers.ts'
 import type { NodeInfo } from '../../../../tracker/types.ts'
 import type { NodeStatus } from '../../../streams/status.ts'
 import type { Api } from '../data/api.ts'

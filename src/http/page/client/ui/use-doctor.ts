@@ -1,5 +1,5 @@
 import { useRef, useState } from 'preact/hooks'
-import type { Examination } from '../../../../registry/doctor/types.ts'
+import type { Examination } from '../../../../registry/operations/doctor/types.ts'
 import type { Api } from '../data/api.ts'
 import { messageOf } from '../data/read-error.ts'
 import { clock } from './clock.ts'

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
-import type { Examination } from '../../../../registry/doctor/types.ts'
+import type { Examination } from '../../../../registry/operations/doctor/types.ts'
 import { counted, type Tone } from '../data/format.ts'
 import { graphOf, type GraphNode } from '../data/graph.ts'
 import { hrefOf } from '../data/route.ts'

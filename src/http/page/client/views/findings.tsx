@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
-import type { Finding } from '../../../../registry/doctor/types.ts'
+import type { Finding } from '../../../../registry/operations/doctor/types.ts'
 import { duration, nodeLabel, number, timeOfDay, type Tone } from '../data/format.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Facts, NodeLink, ServiceLink, Tag } from '../ui/parts.tsx'

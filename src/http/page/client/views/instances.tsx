@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks'
-import type { CallOptions } from '../../../../registry/types.ts'
+import type { CallOptions } from '../../../../registry/api/types.ts'
 import { compareVersions, GRAVITY, stateOf, toneOfState, type InstanceRow } from '../data/catalog.ts'
 import { isFiltering, rowMatcher } from '../data/filter.ts'
 import { compareText, counted, dayAndTime, number } from '../data/format.ts'

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
-import type { Lever } from '../../../../registry/levers/types.ts'
+import type { Lever } from '../../../../registry/api/levers.ts'
 import { duration, nodeLabel, timeOfDay } from '../data/format.ts'
 import { describeLever, impactOf, LEVER_KINDS, specOf, textOf, type LeverData } from '../data/lever-kinds.ts'
 import { isTokenRefused, messageOf } from '../data/read-error.ts'

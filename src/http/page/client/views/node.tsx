@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
 import type { NodeInfo } from '../../../../tracker/types.ts'
-import type { Examination, ExaminedNode, ViewedNode } from '../../../../registry/doctor/types.ts'
+import type { Examination, ExaminedNode, ViewedNode } from '../../../../registry/operations/doctor/types.ts'
 import { GRAVITY } from '../data/catalog.ts'
 import { compareText, duration, nodeLabel, number } from '../data/format.ts'
 import { hrefOf } from '../data/route.ts'

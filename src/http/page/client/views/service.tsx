@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
-import type { Explanation } from '../../../../registry/lookup/types.ts'
+import type { Explanation } from '../../../../registry/api/lookups.ts'
 import type { InstanceRow } from '../data/catalog.ts'
 import { counted, number } from '../data/format.ts'
 import { hrefOf } from '../data/route.ts'

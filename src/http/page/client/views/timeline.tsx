@@ -1,5 +1,5 @@
 import type { VNode } from 'preact'
-import type { JournalRecord } from '../../../../registry/journal/types.ts'
+import type { JournalRecord } from '../../../../registry/operations/journal/types.ts'
 import { toneOfState } from '../data/catalog.ts'
 import { counted, timeOfDay, type Tone } from '../data/format.ts'
 import { usePage } from '../ui/page-context.ts'

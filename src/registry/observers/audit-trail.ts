@@ -1,0 +1,130 @@
+import type { NodeId } from '../../core/frame.ts'
+import type { Clock, Timer } from '../../tracker/ports.ts'
+import type { Tracker } from '../../tracker/tracker.ts'
+import type { NodeInfo, TrackerEvents } from '../../tracker/types.ts'
+import { isRecord } from '../api/check.ts'
+import { instanceId } from '../definition/instance.ts'
+import type { AuditAction, AuditEvent, RejectedLever } from '../api/events.ts'
+import type { Lever } from '../api/levers.ts'
+import type { ServiceChange } from '../state/service-changes.ts'
+
+/** Events in one second. A log can take them, and a large node that joins does not flood it. */
+export const MAX_AUDITS = 1_000
+
+const WINDOW_MS = 1_000
+
+const ACTIONS = { up: 'register', changed: 'update', down: 'unregister', rejected: 'reject' } as const
+
+type Node = Pick<NodeInfo, 'id' | 'name'>
+
+export interface AuditTrailPorts {
+  readonly clock: Clock
+  readonly self: NodeId
+  /** Name of a node; '' while it is not known yet. */
+  readonly nodeName: (node: NodeId) => string
+  readonly isHeard: () => boolean
+  readonly dispatch: (event: AuditEvent) => void
+}
+
+/** Emits one `audit` event for each change that this node applies, and at most `MAX_AUDITS` a second. */
+export class AuditTrail {
+  readonly #ports: AuditTrailPorts
+  /** End of the present second, ms on the clock. */
+  #endsAt = -Infinity
+  #events = 0
+  #omitted = 0
+  #timer: Timer | undefined
+  #unfollow: () => void = () => undefined
+
+  constructor(ports: AuditTrailPorts) {
+    this.#ports = ports
+  }
+
+  /** Reports nodes that come up and go down, until `stop`. */
+  follow(tracker: Tracker): void {
+    const onUp = ({ node }: TrackerEvents['node_up'][0]): void => this.#add('node_up', node)
+    const onDown = ({ node, reason }: TrackerEvents['node_down'][0]): void =>
+      this.#add('node_down', node, { reason })
+    tracker.on('node_up', onUp).on('node_down', onDown)
+    this.#unfollow = () => void tracker.off('node_up', onUp).off('node_down', onDown)
+  }
+
+  /** @param isRule - true if the option `authorize` caused the change, not the owner */
+  change(change: ServiceChange, reason: string | undefined, isRule: boolean): void {
+    const { kind, entry } = change
+    const action = isRule && (kind === 'up' || kind === 'changed') ? 'authorize' : ACTIONS[kind]
+    const version = isRecord(entry.meta) ? entry.meta['version'] : undefined
+    this.#add(action, this.#node(entry.node), {
+      service: entry.key,
+      version: typeof version === 'string' ? version : undefined,
+      instance: instanceId(entry),
+      reason,
+    })
+  }
+
+  /** Not limited: a flood of other changes must not hide who did what. */
+  lever(action: 'lever_pull' | 'lever_end', lever: Lever, by: Node, reason: string): void {
+    const service = 'service' in lever ? lever.service : undefined
+    const version = 'version' in lever ? lever.version : undefined
+    const instance = 'instance' in lever ? lever.instance : undefined
+    this.#emit(action, by, { service, version, instance, reason, lever })
+  }
+
+  leverRejected({ node, message }: RejectedLever): void {
+    this.#add('lever_reject', this.#node(node), { reason: message })
+  }
+
+  /** Reports how many events were left out until now, and ends. */
+  stop(): void {
+    this.#unfollow()
+    this.#reportOmitted()
+  }
+
+  #add(action: AuditAction, node: Node, details: Partial<AuditEvent> = {}): void {
+    const { clock, isHeard } = this.#ports
+    if (!isHeard()) return
+    const now = clock.now()
+    if (now >= this.#endsAt) {
+      this.#reportOmitted()
+      this.#endsAt = now + WINDOW_MS
+      this.#events = 0
+    }
+    if (++this.#events <= MAX_AUDITS) this.#emit(action, node, details)
+    else {
+      this.#omitted++
+      this.#timer ??= clock.setTimer(() => this.#reportOmitted(), this.#endsAt - now)
+    }
+  }
+
+  #reportOmitted(): void {
+    this.#timer?.cancel()
+    this.#timer = undefined
+    const omitted = this.#omitted
+    this.#omitted = 0
+    if (omitted > 0) this.#emit('omit', this.#node(this.#ports.self), { omitted })
+  }
+
+  #emit(action: AuditAction, { id, name }: Node, details: Partial<AuditEvent>): void {
+    const { clock, dispatch } = this.#ports
+    const { service, version, instance, reason, omitted = 0, lever } = details
+    const at = clock.wallNow()
+    dispatch(
+      Object.freeze({
+        at,
+        action,
+        node: id,
+        nodeName: name,
+        service,
+        version,
+        instance,
+        reason,
+        omitted,
+        ...(lever && { lever }),
+      }),
+    )
+  }
+
+  #node(id: NodeId): Node {
+    return { id, name: this.#ports.nodeName(id) }
+  }
+}

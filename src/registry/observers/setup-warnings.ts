@@ -1,0 +1,93 @@
+import type { Entry } from '../../core/frame.ts'
+import type { Json } from '../../core/json.ts'
+import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
+import type { Clock } from '../../tracker/ports.ts'
+import type { Tracker } from '../../tracker/tracker.ts'
+import type { Diff, NodeInfo, TrackerEvents } from '../../tracker/types.ts'
+import { readEntry, SERVICE_TOPIC } from '../definition/instance.ts'
+import { isLocalAddress, LOCAL_ADDRESS_ADVICE, onOtherHosts } from '../definition/local-addresses.ts'
+import { describeSeed, nameOf } from './words.ts'
+import type { Warning } from './repeated-warnings.ts'
+
+/** Processes that start together on a busy host need some seconds to find each other. */
+const ALONE_MS = 10_000
+/** Enough to see the reason, and still one line. */
+const MAX_SEEDS = 3
+
+/** Warns when a node that was told to join stays alone, after its start or after it lost the others. Returns the end. */
+export function warnWhenAlone(tracker: Tracker, clock: Clock, warn: (warning: Warning) => void): () => void {
+  const isAlone = (): boolean => tracker.diagnostics().alone
+  const text = (): string => {
+    const { seeds } = tracker.diagnostics()
+    const more = seeds.length > MAX_SEEDS ? `; and ${seeds.length - MAX_SEEDS} more` : ''
+    const reasons = `${seeds.slice(0, MAX_SEEDS).map(describeSeed).join('; ')}${more}`
+    return `this node is alone, although it was told to join (${reasons}). If other nodes run, check the option join`
+  }
+  const check = (): void => {
+    if (isAlone()) warn({ kind: 'alone', where: '', text, goesOn: isAlone })
+  }
+  let timer = clock.setTimer(check, ALONE_MS)
+  const wait = (): void => {
+    timer.cancel()
+    timer = clock.setTimer(check, ALONE_MS)
+  }
+  tracker.on('node_down', wait).on('node_purged', wait)
+  return () => {
+    timer.cancel()
+    tracker.off('node_down', wait).off('node_purged', wait)
+  }
+}
+
+/** Warns of own instances with a loopback or wildcard address, as soon as a node on another host is up. Returns the end. */
+export function warnOfLocalAddresses(tracker: Tracker, warn: (warning: Warning) => void): () => void {
+  /** By ref. */
+  const instances = new Map<
+    number,
+    { readonly name: string; readonly address: string; isReported: boolean }
+  >()
+  const elsewhere = (nodes: readonly NodeInfo[]): NodeInfo[] => onOtherHosts(nodes, tracker.addresses)
+
+  const report = (refs: readonly number[], nodes: readonly NodeInfo[]): void => {
+    const [other] = refs.length === 0 ? [] : elsewhere(nodes)
+    if (other === undefined) return
+    for (const ref of refs) {
+      const instance = instances.get(ref)
+      if (instance === undefined) continue
+      const { name, address } = instance
+      instance.isReported = true
+      warn({
+        kind: 'local_address',
+        where: name,
+        text: () =>
+          `${JSON.stringify(name)} has the address ${address}, which leads a caller on another host, such as ${nameOf(other)}, to its own machine. ${LOCAL_ADDRESS_ADVICE}`,
+        goesOn: () => instances.get(ref) === instance && elsewhere(tracker.nodes()).length > 0,
+      })
+    }
+  }
+  /** Returns whether the entry has a local address that it did not have before. */
+  const remember = (entry: Entry<Json>): boolean => {
+    const service = entry.topic === SERVICE_TOPIC ? readEntry(entry) : undefined
+    const address = typeof service === 'object' ? service.meta.address : undefined
+    if (address === instances.get(entry.ref)?.address) return false
+    instances.delete(entry.ref)
+    if (isLocalAddress(address)) instances.set(entry.ref, { name: entry.key, address, isReported: false })
+    return instances.has(entry.ref)
+  }
+  const reportAll = (node: NodeInfo | undefined): void => {
+    const refs = [...instances].flatMap(([ref, { isReported }]) => (isReported ? [] : [ref]))
+    if (node !== undefined) report(refs, [node])
+  }
+  const onDiff = ({ node, joins, leaves, updates }: Diff): void => {
+    if (node === tracker.id) {
+      for (const { ref } of leaves) instances.delete(ref)
+      const added = [...joins, ...updates.map(({ entry }) => entry)].filter(remember).map(({ ref }) => ref)
+      if (added.length > 0) report(added, tracker.nodes())
+    } else if (instances.size > 0 && updates.some(({ entry }) => entry.topic === NODE_TOPIC)) {
+      // It may have other addresses.
+      reportAll(tracker.nodeInfo(node))
+    }
+  }
+  const onUp = ({ node }: TrackerEvents['node_up'][0]): void => reportAll(node)
+  tracker.on('diff', onDiff).on('node_up', onUp)
+  return () => void tracker.off('diff', onDiff).off('node_up', onUp)
+}

@@ -1,0 +1,145 @@
+import { RollcallError } from '../../../errors.ts'
+import type { Clock } from '../../../tracker/ports.ts'
+import type { Tracker } from '../../../tracker/tracker.ts'
+import type { Survey } from '../../../tracker/views/types.ts'
+import { checkGiven, checkOptions, checkSignal } from '../../api/check.ts'
+import { freeze } from '../../../tracker/diagnostics/diagnostics.ts'
+import { viewOfLever } from '../../api/describe-lever.ts'
+import type { LeverDesk } from '../levers/lever-desk.ts'
+import type { ServiceState } from '../../state/service-state.ts'
+import { findProblems } from './findings.ts'
+import { pauseMsOf, type Observation } from './look.ts'
+import { ownFacts } from './own-facts.ts'
+import { ServiceCounts } from './service-counts.ts'
+import type { Examination, ExamineOptions } from './types.ts'
+
+const MIN_TIMEOUT_MS = 1_000
+const MAX_TIMEOUT_MS = 600_000
+const DEFAULT_TIMEOUT_MS = 10_000
+/** Default time for each known node. Two surveys take a third of the time each. */
+const TIMEOUT_PER_NODE_MS = 30
+/** In a shorter survey, even healthy nodes may answer too late. */
+const MIN_SURVEY_MS = 500
+/** Examinations with different timeouts that may run at once. */
+const MAX_RUNNING = 4
+/** Time between the starts of two examinations. Other nodes would refuse more requests. */
+const SPACING_MS = 500
+
+/**
+ * Examines the cluster. If the first survey shows a problem, a second one follows after a pause. Only what both show is
+ * a finding.
+ */
+export class Doctor {
+  readonly #tracker: Tracker
+  readonly #clock: Clock
+  readonly #services: ServiceState
+  /** By timeout. Callers with the same timeout share one examination. */
+  readonly #running = new Map<number, Promise<Examination>>()
+  #startedAt = -Infinity
+
+  constructor(tracker: Tracker, clock: Clock, services: ServiceState, levers: LeverDesk) {
+    const counts = new ServiceCounts({ services, clock, deadlines: tracker.views.deadlines })
+    tracker.views.useServices(async () => ({
+      ...(await counts.view()),
+      frozen: services.frozen,
+      levers: levers
+        .list()
+        .filter(({ scope }) => scope === 'node')
+        .map(viewOfLever),
+      administrators: [...levers.administrators],
+    }))
+    this.#tracker = tracker
+    this.#clock = clock
+    this.#services = services
+  }
+
+  /** See `Registry.examine`. */
+  async examine(options: ExamineOptions): Promise<Examination> {
+    checkOptions(options, ['timeoutMs', 'signal'])
+    checkGiven('timeoutMs', options.timeoutMs, timeoutFault)
+    checkSignal(options.signal)
+    const { timeoutMs = this.#defaultTimeoutMs(), signal } = options
+    signal?.throwIfAborted()
+    const examination = this.#running.get(timeoutMs) ?? this.#start(timeoutMs)
+    return await (signal === undefined ? examination : unlessAborted(examination, signal))
+  }
+
+  #defaultTimeoutMs(): number {
+    const { periods } = this.#tracker.views
+    // A request gets half of the time of its survey.
+    const forPeriods = pauseMsOf(periods) + 4 * periods.probeTimeoutMs + 2 * MIN_SURVEY_MS
+    const forNodes = TIMEOUT_PER_NODE_MS * this.#tracker.nodes().length
+    return Math.min(MAX_TIMEOUT_MS, Math.max(DEFAULT_TIMEOUT_MS, forPeriods, forNodes))
+  }
+
+  #start(timeoutMs: number): Promise<Examination> {
+    if (this.#running.size === MAX_RUNNING) {
+      const message = `${MAX_RUNNING} examinations with other timeouts are running: try again later`
+      throw new RollcallError('ROLLCALL_LIMIT_EXCEEDED', message)
+    }
+    const examination = this.#run(timeoutMs).finally(() => this.#running.delete(timeoutMs))
+    this.#running.set(timeoutMs, examination)
+    return examination
+  }
+
+  async #run(timeoutMs: number): Promise<Examination> {
+    const clock = this.#clock
+    const { id, name, views } = this.#tracker
+    const [at, calledAt] = [clock.wallNow(), clock.now()]
+    const leftMs = (): number => calledAt + timeoutMs - clock.now()
+    this.#startedAt = Math.max(calledAt, Math.min(this.#startedAt + SPACING_MS, calledAt + timeoutMs / 2))
+    if (this.#startedAt > calledAt) await views.deadlines.wait(this.#startedAt - calledAt)
+
+    const pauseMs = pauseMsOf(views.periods)
+    const canRepeat = leftMs() >= pauseMs + 2 * MIN_SURVEY_MS
+    const first = await this.#survey(canRepeat ? (leftMs() - pauseMs) / 2 : leftMs())
+    let survey = first
+    let findings = findProblems(first, first)
+    const isSuspect = findings.length > 0 || hasPendingDials(first)
+    if (isSuspect && canRepeat) {
+      await views.deadlines.wait(pauseMs)
+      survey = await this.#survey(Math.max(0, leftMs()))
+      findings = findProblems(first, survey)
+    }
+    const tookMs = Math.round(clock.now() - calledAt)
+    const confirmed = canRepeat || !isSuspect
+    return freeze({ at, by: { id, name }, tookMs, ...withLabels(survey), findings, confirmed })
+  }
+
+  async #survey(timeoutMs: number): Promise<Observation> {
+    const tracker = this.#tracker
+    const [survey, own] = tracker.closed
+      ? []
+      : await Promise.all([tracker.views.survey(timeoutMs), ownFacts(tracker, this.#services)])
+    if (survey === undefined || own === undefined || tracker.closed)
+      throw new RollcallError('ROLLCALL_CLOSED')
+    return { ...survey, own }
+  }
+}
+
+const timeoutFault = (ms: unknown): string | undefined =>
+  typeof ms === 'number' && ms >= MIN_TIMEOUT_MS && ms <= MAX_TIMEOUT_MS
+    ? undefined
+    : `must be a number from ${MIN_TIMEOUT_MS} to ${MAX_TIMEOUT_MS}`
+
+const hasPendingDials = ({ views }: Survey): boolean =>
+  views.some(({ nodes }) => nodes.some(({ dial }) => dial === 'pending'))
+
+/** Replaces the fingerprints of secrets by numbers. So nothing that depends on a secret leaves the members. */
+function withLabels({ views, unanswered }: Survey): Survey {
+  const fingerprints = [...new Set(views.flatMap(({ options }) => options.secrets ?? []))]
+  const labelOf = (fingerprint: string): string => `secret ${fingerprints.indexOf(fingerprint) + 1}`
+  const labelled = views.map((view) => ({
+    ...view,
+    options: { ...view.options, secrets: view.options.secrets?.map(labelOf) ?? null },
+  }))
+  return { views: labelled, unanswered }
+}
+
+function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason as Error)
+    signal.addEventListener('abort', abort)
+    void promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort))
+  })
+}

@@ -1,0 +1,84 @@
+import type { Clock } from '../../../tracker/ports.ts'
+import { stateOf, type ServiceEntry } from '../../definition/instance.ts'
+import type { ServiceChange } from '../../state/service-changes.ts'
+import type { ServiceIndex } from '../../state/service-index.ts'
+import type { UnavailableService } from './types.ts'
+
+/** Names that are followed. They take at most 400 KB. */
+const MAX_NAMES = 1_024
+/** A service without any instance is forgotten after this time, ms. It may have been removed on purpose. */
+const FORGET_AFTER_MS = 3_600_000
+
+/** Times are ms on the clock. */
+interface Outage {
+  readonly since: number
+  /** The last change of the service. */
+  changedAt: number
+  /** Whether that change left no instance. */
+  isEmpty: boolean
+}
+
+const isForgotten = ({ isEmpty, changedAt }: Outage, now: number): boolean =>
+  isEmpty && now - changedAt >= FORGET_AFTER_MS
+
+const isReady = ({ meta }: ServiceEntry): boolean => stateOf(meta) === 'ready'
+
+/** Follows which services have no ready instance, and since when. */
+export class UnavailableServices {
+  readonly #index: ServiceIndex
+  readonly #clock: Clock
+  /** By name, the longest first. */
+  readonly #outages = new Map<string, Outage>()
+
+  constructor(index: ServiceIndex, clock: Clock) {
+    this.#index = index
+    this.#clock = clock
+  }
+
+  /** The index has applied these changes. Cost: one pass over them, and over at most `MAX_NAMES` of their services. */
+  applied(changes: readonly ServiceChange[]): void {
+    let doubtful: Set<string> | undefined
+    for (const change of changes) {
+      if (change.kind === 'rejected') continue
+      const { key } = change.entry
+      if (change.kind !== 'down' && isReady(change.entry)) {
+        if (this.#outages.size > 0) this.#outages.delete(key)
+      } else if ((doubtful ??= new Set()).size < MAX_NAMES) doubtful.add(key)
+    }
+    if (doubtful !== undefined) for (const name of doubtful) this.#review(name)
+  }
+
+  /** See `Registry.unavailable`. */
+  list(): readonly UnavailableService[] {
+    const now = this.#clock.now()
+    const services: UnavailableService[] = []
+    for (const [name, outage] of this.#outages) {
+      if (isForgotten(outage, now)) continue
+      const instances = this.#index.get(name)?.size ?? 0
+      services.push(Object.freeze({ name, forMs: Math.round(now - outage.since), instances }))
+    }
+    return Object.freeze(services)
+  }
+
+  clear(): void {
+    this.#outages.clear()
+  }
+
+  #review(name: string): void {
+    const entries = this.#index.get(name)?.entries ?? []
+    if (entries.some(isReady)) return
+    const isEmpty = entries.length === 0
+    const now = this.#clock.now()
+    const known = this.#outages.get(name)
+    if (known !== undefined && !isForgotten(known, now)) {
+      known.changedAt = now
+      known.isEmpty = isEmpty
+      return
+    }
+    this.#outages.delete(name)
+    this.#outages.set(name, { since: now, changedAt: now, isEmpty })
+    if (this.#outages.size <= MAX_NAMES) return
+    const [oldest = name] = this.#outages.keys()
+    this.#outages.delete(oldest)
+  }
+}

@@ -1,0 +1,91 @@
+import { argumentError, checkGiven, checkOptions } from '../../api/check.ts'
+import { instanceId } from '../../definition/instance.ts'
+import { explainHidden, explainInstances } from '../../lookup/explain.ts'
+import { LOOKUP_FIELDS, readQuery, type Query, type QueryContext } from '../../lookup/query.ts'
+import { staleIds } from '../../lookup/stale.ts'
+import type { Explanation } from '../../api/lookups.ts'
+import type { ServiceRef } from '../../api/types.ts'
+import { inOrder, lastRecords, momentFault, recordsOf, type Selection } from './history.ts'
+import type { Journal } from './journal.ts'
+import { pastService, type Moment, type PastService, type Present } from './past-service.ts'
+import type { PastLookup, WhyOptions } from './types.ts'
+
+const WHY_FIELDS = [...LOOKUP_FIELDS, 'at']
+const MAX_BEFORE = 10
+const MAX_CHANGES = 1_000
+
+/** See `Registry.why`. */
+export function explainPast(
+  present: Present & { readonly queries: QueryContext },
+  service: ServiceRef,
+  requirement: string | undefined,
+  options: WhyOptions = {},
+): PastLookup {
+  checkOptions(options, WHY_FIELDS)
+  const now = present.clock.wallNow()
+  const { at = now, ...lookup } = options
+  checkGiven('at', at, momentFault)
+  if (at > now)
+    throw argumentError('The option at', at, `must not be in the future: it is ${timeOf(now)} on this node`)
+  const query = readQuery(present.queries, service, requirement, lookup)
+  const { journal } = present.services
+  const { horizon } = journal
+  const moment = divide(journal, at)
+  const state = pastService(query.name, present, moment)
+  const known = at >= horizon.at
+  const explanations = known ? explain(query, state) : []
+  const selection: Selection = {
+    service: query.name,
+    hasNode: (node) => state.names.has(node),
+    hasGeneral: true,
+  }
+  const later = moment.later.flatMap((item) => recordsOf(item, selection))
+  return Object.freeze({
+    service: query.name,
+    at,
+    known,
+    knownSince: horizon.at,
+    revision: known ? Math.max(horizon.revision, moment.past.at(-1)?.revision ?? 0) : 0,
+    degraded: known && state.index.nodes.isDegraded(),
+    explanations: Object.freeze(explanations.map((explanation) => Object.freeze(explanation))),
+    before: lastRecords(moment.past, selection, MAX_BEFORE),
+    changes: Object.freeze(later.slice(0, MAX_CHANGES).map((make) => make())),
+    omitted: Math.max(0, later.length - MAX_CHANGES),
+    text: known
+      ? summarize(query, at, explanations)
+      : `What lookups returned at ${timeOf(at)} is not known: the journal of this node begins at ${timeOf(horizon.at)}`,
+  })
+}
+
+/** If the wall clock was set back and showed this time twice, the later moment counts. */
+function divide(journal: Journal, at: number): Moment {
+  const items = inOrder(journal.steps(), journal.notes())
+  const end = items.findLastIndex((item) => item.at <= at) + 1
+  return { at, past: items.slice(0, end), later: items.slice(end) }
+}
+
+function explain(query: Query, { index, calls, hidden }: PastService): Explanation[] {
+  const record = index.get(query.name)
+  const stale = staleIds(query, index, calls)
+  const down = new Map(hidden)
+  for (const [entry] of index.staleInstances.hidden(query.name)) {
+    if (stale.has(instanceId(entry))) down.set(instanceId(entry), entry)
+  }
+  return [
+    ...(record === undefined ? [] : explainInstances(query, record, index.nodes, calls, stale)),
+    ...explainHidden(
+      [...down.values()].map((entry) => index.instanceOf(entry)),
+      stale,
+    ),
+  ]
+}
+
+function summarize({ name, text }: Query, at: number, explanations: readonly Explanation[]): string {
+  const start = `At ${timeOf(at)}, lookups of ${name}${text === undefined ? '' : ` ${text}`} returned`
+  const { length } = explanations
+  if (length === 0) return `${start} nothing: this node saw no instance`
+  const returned = explanations.filter((explanation) => explanation.returned).length
+  return `${start} ${returned} of ${length} instance${length === 1 ? '' : 's'}`
+}
+
+const timeOf = (ms: number): string => new Date(ms).toISOString()

@@ -1,0 +1,150 @@
+import type { NodeId } from '../../../core/frame.ts'
+import type { Clock, Timer } from '../../../tracker/ports.ts'
+import type { CheckedSpec } from './spec.ts'
+import type { Lever, LeverAuthor, LeverEndReason } from '../../api/levers.ts'
+
+/** A lever as its author gave it. It never changes. */
+export interface Order {
+  readonly id: string
+  readonly spec: CheckedSpec
+  readonly by: LeverAuthor
+  /** Ms since the epoch, on the clock of its author. */
+  readonly at: number
+}
+
+/** An order in force. Times are ms on the monotonic clock of this node. */
+interface Term {
+  readonly order: Order
+  /** It never moves to a later time (L3). */
+  endsAt: number
+  /** Undefined: the order acts already. */
+  actsAt: number | undefined
+}
+
+export interface OrderBookPorts {
+  readonly clock: Clock
+  readonly began: (lever: Lever) => void
+  /** @param by - who released it; otherwise its author */
+  readonly ended: (lever: Lever, reason: LeverEndReason, by: LeverAuthor) => void
+  /** An order that was added with a delay acts now. */
+  readonly delayEnded: () => void
+}
+
+/** Ids of ended orders that are remembered. They take about 250 KB. */
+const MAX_BARRED = 4_096
+
+/** The orders in force on this node. It ends each one on this node's own clock. Without orders it has no timer. */
+export class OrderBook {
+  readonly #ports: OrderBookPorts
+  readonly #terms = new Map<string, Term>()
+  /** Oldest first. */
+  readonly #barred = new Set<string>()
+  #timer: Timer | undefined
+
+  constructor(ports: OrderBookPorts) {
+    this.#ports = ports
+  }
+
+  /** Undefined unless the order is in force. */
+  get(id: string): Lever | undefined {
+    const term = this.#terms.get(id)
+    return term && this.#toLever(term)
+  }
+
+  /** Oldest first, in the same order on every node. */
+  list(): readonly Lever[] {
+    return Object.freeze(this.#sorted().map((term) => this.#toLever(term)))
+  }
+
+  /** The orders that act now, sorted as `list`. */
+  acting(): readonly Order[] {
+    return this.#sorted().flatMap(({ order, actsAt }) => (actsAt === undefined ? [order] : []))
+  }
+
+  /** Ids of the orders of one node. */
+  idsOf(node: NodeId): string[] {
+    return [...this.#terms].flatMap(([id, { order }]) => (order.by.id === node ? [id] : []))
+  }
+
+  /** Whether this id must never come into force again (L4). */
+  isBarred(id: string): boolean {
+    return this.#barred.has(id)
+  }
+
+  bar(id: string): void {
+    this.#barred.add(id)
+    if (this.#barred.size <= MAX_BARRED) return
+    const [oldest = ''] = this.#barred
+    this.#barred.delete(oldest)
+  }
+
+  /** Puts an order in force for `leftMs`. It acts after `delayMs`. */
+  add(order: Order, leftMs: number, delayMs = 0): Lever {
+    const now = this.#ports.clock.now()
+    const term = { order, endsAt: now + leftMs, actsAt: delayMs > 0 ? now + delayMs : undefined }
+    const lever = this.#toLever(term)
+    this.#terms.set(order.id, term)
+    this.#schedule()
+    this.#ports.began(lever)
+    return lever
+  }
+
+  /** The order ends after `leftMs` at the latest. */
+  shorten(id: string, leftMs: number): void {
+    const term = this.#terms.get(id)
+    if (term === undefined) return
+    term.endsAt = Math.min(term.endsAt, this.#ports.clock.now() + leftMs)
+    this.#schedule()
+  }
+
+  /** Does nothing unless the order is in force. */
+  end(id: string, reason: LeverEndReason, by?: LeverAuthor): void {
+    const term = this.#terms.get(id)
+    if (term === undefined) return
+    this.#terms.delete(id)
+    // An author that only took a new incarnation, or is listed again, still holds its order.
+    if (reason === 'expired' || reason === 'released') this.bar(id)
+    this.#schedule()
+    this.#ports.ended(this.#toLever(term), reason, by ?? term.order.by)
+  }
+
+  /** Forgets all orders, and reports nothing. */
+  clear(): void {
+    this.#terms.clear()
+    this.#schedule()
+  }
+
+  #schedule(): void {
+    this.#timer?.cancel()
+    this.#timer = undefined
+    if (this.#terms.size === 0) return
+    const { clock } = this.#ports
+    let dueAt = Infinity
+    for (const { endsAt, actsAt = Infinity } of this.#terms.values()) dueAt = Math.min(dueAt, endsAt, actsAt)
+    this.#timer = clock.setTimer(() => this.#tick(), Math.max(0, dueAt - clock.now()))
+  }
+
+  #tick(): void {
+    const now = this.#ports.clock.now()
+    for (const [id, term] of this.#terms) {
+      if (term.endsAt <= now) this.end(id, 'expired')
+      else if (term.actsAt !== undefined && term.actsAt <= now) {
+        term.actsAt = undefined
+        this.#ports.delayEnded()
+      }
+    }
+    this.#schedule()
+  }
+
+  #sorted(): Term[] {
+    return [...this.#terms.values()].sort(
+      ({ order: a }, { order: b }) => a.at - b.at || (a.id < b.id ? -1 : 1),
+    )
+  }
+
+  #toLever({ order: { id, spec, by, at }, endsAt }: Term): Lever {
+    const { clock } = this.#ports
+    const leftMs = Math.max(0, Math.round(endsAt - clock.now()))
+    return Object.freeze({ id, ...spec, by, at, leftMs, until: clock.wallNow() + leftMs })
+  }
+}
