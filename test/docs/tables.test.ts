@@ -53,40 +53,33 @@ const secondByFirst = (rows: readonly (readonly string[])[]): Record<string, str
 describe('options', () => {
   const page = reference('options')
 
-  test.each([
-    [
-      'Network',
-      { ...MESH_DEFAULTS, ...NODE_DEFAULTS },
-      {
-        identityFile: 'none',
-        stateFile: 'none',
-        secret: 'none',
-        fallbackSecret: 'none',
-        allow: 'none',
-        transport: 'none',
-      },
-    ],
-    [
-      'Tracker',
-      TRACKER_DEFAULTS,
-      { name: 'end of the node id', zone: 'none', clock: 'system clock', random: 'system random' },
-    ],
-    ['Registry', REGISTRY_DEFAULTS, { logger: 'none', authorize: 'none', administrators: 'none' }],
-  ])('%s: every default is right', (heading, defaults, others) => {
-    expect(secondByFirst(tableUnder(page, heading))).toEqual({ ...printedAll(defaults), ...others })
+  const rows = ['The first ten', 'Network', 'Tracker', 'Registry'].flatMap((heading) =>
+    tableUnder(page, heading),
+  )
+
+  test('every default is right', () => {
+    const listed = secondByFirst(rows)
+    const defaults = {
+      ...printedAll({ ...MESH_DEFAULTS, ...NODE_DEFAULTS, ...TRACKER_DEFAULTS, ...REGISTRY_DEFAULTS }),
+      ...{ profile: "'default'", name: 'end of the node id', clock: 'system clock', random: 'system random' },
+      // The empty list of `NODE_DEFAULTS` would allow no node.
+      allow: 'none',
+    }
+    const withoutDefault = Object.fromEntries(Object.keys(listed).map((option) => [option, 'none']))
+    expect(listed).toEqual({ ...withoutDefault, ...defaults })
   })
 
-  test('the tables list every declared option', async () => {
-    const declared = [
-      ...(await membersOf('src/transports/libp2p/options.ts', 'MeshOptions')),
-      ...(await membersOf('src/transports/libp2p/options.ts', 'Libp2pTransportOptions')),
-      ...(await membersOf('src/tracker/options.ts', 'TrackerOptions')),
-      ...(await membersOf('src/registry/options.ts', 'RegistryBehaviour')),
-    ]
-    const listed = ['Network', 'Tracker', 'Registry']
-      .flatMap((heading) => tableUnder(page, heading))
-      .map(([option]) => option)
-    expect(listed.sort()).toEqual(declared.sort())
+  test('the tables list every declared option once', async () => {
+    const declared = await Promise.all([
+      membersOf('src/transports/libp2p/options.ts', 'MeshOptions'),
+      membersOf('src/transports/libp2p/options.ts', 'Libp2pTransportOptions'),
+      membersOf('src/tracker/options.ts', 'TrackerOptions'),
+      membersOf('src/registry/options.ts', 'RegistryBehaviour'),
+      membersOf('src/create-options.ts', 'NetworkOptions'),
+      membersOf('src/create-options.ts', 'ProfileOption'),
+    ])
+    expect(rows.map(([option]) => option).sort()).toEqual([...new Set(declared.flat())].sort())
+    expect(tableUnder(page, 'The first ten')).toHaveLength(10)
   })
 
   test('profiles', () => {
