@@ -169,7 +169,8 @@ test('every error code and every metric that a page names exists', () => {
     ...Object.keys({ ...METRICS, ...PROXY_METRICS }).map((name) => `rollcall_${name}`),
     ...ALL_VARIABLES,
   ])
-  const ofEnvironment = /^ROLLCALL_(?:(?:TOKEN|READ_TOKEN|ADMIN_TOKEN|URL|PORT)$|TEST_|SOAK_|FUZZ_)/
+  const ofEnvironment =
+    /^ROLLCALL_(?:(?:TOKEN|READ_TOKEN|ADMIN_TOKEN|URL|PORT|PHOENIX_EBIN)$|TEST_|SOAK_|FUZZ_)/
   const unknown = [...readPages(), readPage('CONTRIBUTING.md')].flatMap(({ path, text }) =>
     [...text.matchAll(/(?<!-)\b(?:ROLLCALL_[A-Z_]+|rollcall_\w+)\b/g)]
       .map(([name]) => name)
