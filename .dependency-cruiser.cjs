@@ -8,7 +8,7 @@ const REGISTRY_API =
   '^src/registry/(api/.*|registry|operations/(doctor|journal)/types|definition/(address|validation))\\.ts$'
 
 /** The parts that only a sub-path of the package, or the command, loads. */
-const FACES = 'metrics|opentelemetry|console|http|cli|fetch|grpc|proxy|docker'
+const FACES = 'metrics|opentelemetry|console|http|cli|fetch|grpc|proxy|docker|presence'
 
 /** It runs when the package is built, and only its result is in the package. */
 const BUILD_STEP = '^src/http/page/built-page\\.mjs$'
@@ -79,6 +79,12 @@ module.exports = {
       '^src/(create-options|profiles)\\.ts$',
       '^node_modules/@humanwhocodes/momoa/',
       '^(node:)?(buffer|fs)$',
+    ]),
+    only('presence', [
+      TOOLS,
+      '^src/core/(bounded-map|frame|json)\\.ts$',
+      '^src/tracker/(arguments|ports|tracker|types|monitors/monitor)\\.ts$',
+      '^(node:)?crypto$',
     ]),
     only('peers', ['^node_modules/(@grpc/grpc-js|@opentelemetry/api|prom-client|undici)/']),
     only('cli', [
