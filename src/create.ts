@@ -10,7 +10,7 @@ import type { Registry } from './registry/registry.ts'
 import { setDeadline } from './tracker/time/deadline.ts'
 import { systemClock } from './tracker/time/system.ts'
 import { createTracker as startTracker, type Tracker } from './tracker/tracker.ts'
-import type { TrackerEvents } from './tracker/types.ts'
+import type { AnyTopics, TrackerEvents } from './tracker/types.ts'
 import { libp2pTransport } from './transports/libp2p/create.ts'
 
 /**
@@ -38,11 +38,15 @@ export async function createRegistry(options: CreateRegistryOptions = {}): Promi
  * Starts a tracker: the layer below the registry, for entries in your own topics.
  *
  * Rejects with the same codes as `createRegistry`.
+ *
+ * @typeParam Topics - the type of the metas of each topic. See `Tracker`
  */
-export async function createTracker(options: CreateTrackerOptions = {}): Promise<Tracker> {
+export async function createTracker<Topics = AnyTopics>(
+  options: CreateTrackerOptions = {},
+): Promise<Tracker<Topics>> {
   const { network, rest, joinTimeoutMs } = splitCreateTrackerOptions(options)
   const transport = options.transport ?? (await libp2pTransport(network))
-  const tracker = await startTracker({ ...rest, transport })
+  const tracker = await startTracker<Topics>({ ...rest, transport })
   if (joinTimeoutMs !== undefined) await waitForFirstPeer(tracker, joinTimeoutMs, options)
   return tracker
 }

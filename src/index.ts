@@ -9,7 +9,7 @@ export type {
   ProfileOption,
 } from './create-options.ts'
 export type { Entry, NodeId } from './core/frame.ts'
-export type { Json, JsonObject } from './core/json.ts'
+export type { Json, JsonInput, JsonObject } from './core/json.ts'
 export { ERROR_CODES, RollcallError } from './errors.ts'
 export type { RollcallErrorCode } from './errors.ts'
 export { eventLoopProbe } from './health/probes/event-loop.ts'
@@ -128,6 +128,7 @@ export type {
   DialDiagnostics,
   HeadDiagnostics,
   NodeDiagnostics,
+  SeedDiagnostics,
   SelfDiagnostics,
   SyncDiagnostics,
   SyncFailureDiagnostics,
@@ -147,6 +148,7 @@ export type {
   DialState,
   Random,
   Secret,
+  SeedState,
   Timer,
   Transport,
   TransportEvents,
@@ -154,14 +156,18 @@ export type {
 export type { SyncCause } from './tracker/sync/sync-counts.ts'
 export type { MetaUpdate, Tracker } from './tracker/tracker.ts'
 export type {
+  AnyTopics,
   Diff,
   DownReason,
   EntryUpdate,
+  MetaOf,
   NodeInfo,
   Suspicion,
   SuspicionReason,
   TrackerEvents,
 } from './tracker/types.ts'
+export type { TopicChange, TopicWatch, TopicWatchOptions } from './tracker/watch/types.ts'
+export type { JoinFunction } from './transports/libp2p/options.ts'
 export { MESH_DEFAULTS, NODE_DEFAULTS } from './transports/libp2p/options.ts'
 export type { Libp2pTransportOptions, MeshOptions } from './transports/libp2p/options.ts'
 

@@ -7,6 +7,8 @@ export interface JsonLimits {
   readonly maxBytes: number
   /** Levels of nested objects and arrays. */
   readonly maxDepth: number
+  /** Leaves out a property that is `undefined`, as JSON does. Default: it is an error. */
+  readonly omitsUndefined?: boolean
 }
 
 /** State of one copy. */
@@ -106,6 +108,7 @@ function copyObject(walk: Walk, object: object): Json {
   if (Object.getOwnPropertySymbols(object).length > 0) throw notJson(walk, 'an object with a symbol as a key')
   const copy: Record<string, Json> = {}
   for (const [key, value] of Object.entries(object)) {
+    if (value === undefined && walk.limits.omitsUndefined === true) continue
     walk.path.push(key)
     if (!isWellFormed(key)) throw notJson(walk, 'a key with a lone surrogate')
     countBytes(walk, key.length + 4)

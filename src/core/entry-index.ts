@@ -3,6 +3,12 @@ import type { Entry } from './frame.ts'
 /** The entries of one key. Most keys have a single entry, and a `Set` for each would cost 200 bytes. */
 type Slot<V> = Entry<V> | Set<Entry<V>>
 
+interface IndexedTopic<V> {
+  readonly keys: Map<string, Slot<V>>
+  /** Number of entries in `keys`. */
+  size: number
+}
+
 /** Entries of one topic that are added but not indexed by key yet. */
 interface PendingEntries<V> {
   readonly entries: Entry<V>[]
@@ -20,12 +26,12 @@ const DEFER_FROM = 1_000
  * every entry: a lookup in a topic indexes the rest of that topic first.
  */
 export class EntryIndex<V> {
-  readonly #topics = new Map<string, Map<string, Slot<V>>>()
+  readonly #topics = new Map<string, IndexedTopic<V>>()
   readonly #pending = new Map<string, PendingEntries<V>>()
 
   add(entry: Entry<V>): void {
     this.#indexTopic(entry.topic)
-    this.#insert(this.#keysOf(entry.topic), entry)
+    this.#insert(this.#indexOf(entry.topic), entry)
   }
 
   addAll(entries: readonly Entry<V>[]): void {
@@ -50,9 +56,9 @@ export class EntryIndex<V> {
     const [next] = this.#pending
     if (next === undefined) return false
     const [topic, pending] = next
-    const keys = this.#keysOf(topic)
+    const indexed = this.#indexOf(topic)
     const end = Math.min(pending.next + limit, pending.entries.length)
-    for (const entry of pending.entries.slice(pending.next, end)) this.#insert(keys, entry)
+    for (const entry of pending.entries.slice(pending.next, end)) this.#insert(indexed, entry)
     pending.next = end
     if (end === pending.entries.length) this.#pending.delete(topic)
     return this.#pending.size > 0
@@ -62,43 +68,44 @@ export class EntryIndex<V> {
     const pending = this.#pending.get(topic)
     if (pending === undefined) return
     this.#pending.delete(topic)
-    const keys = this.#keysOf(topic)
-    for (const entry of pending.entries.slice(pending.next)) this.#insert(keys, entry)
+    const indexed = this.#indexOf(topic)
+    for (const entry of pending.entries.slice(pending.next)) this.#insert(indexed, entry)
   }
 
-  #keysOf(topic: string): Map<string, Slot<V>> {
+  #indexOf(topic: string): IndexedTopic<V> {
     const known = this.#topics.get(topic)
     if (known !== undefined) return known
-    const keys = new Map<string, Slot<V>>()
-    this.#topics.set(topic, keys)
-    return keys
+    const indexed: IndexedTopic<V> = { keys: new Map(), size: 0 }
+    this.#topics.set(topic, indexed)
+    return indexed
   }
 
-  #insert(keys: Map<string, Slot<V>>, entry: Entry<V>): void {
+  #insert(indexed: IndexedTopic<V>, entry: Entry<V>): void {
+    const { keys } = indexed
     const slot = keys.get(entry.key)
     if (slot === undefined) keys.set(entry.key, entry)
     else if (slot instanceof Set) slot.add(entry)
     else keys.set(entry.key, new Set([slot, entry]))
+    indexed.size++
   }
 
   remove(entry: Entry<V>): void {
     this.#indexTopic(entry.topic)
-    const keys = this.#topics.get(entry.topic)
-    const slot = keys?.get(entry.key)
-    if (keys === undefined || slot === undefined) return
-    if (slot instanceof Set) {
-      slot.delete(entry)
+    const indexed = this.#topics.get(entry.topic)
+    if (indexed === undefined) return
+    const { keys } = indexed
+    const slot = keys.get(entry.key)
+    if (slot === entry) keys.delete(entry.key)
+    else if (slot instanceof Set && slot.delete(entry)) {
       const [only] = slot
       if (slot.size === 1 && only !== undefined) keys.set(entry.key, only)
-    } else if (slot === entry) {
-      keys.delete(entry.key)
-      if (keys.size === 0) this.#topics.delete(entry.topic)
-    }
+    } else return
+    if (--indexed.size === 0) this.#topics.delete(entry.topic)
   }
 
   /** Replaces the previous version of an entry. */
   replace(previous: Entry<V>, entry: Entry<V>): void {
-    const keys = previous.topic === entry.topic ? this.#topics.get(entry.topic) : undefined
+    const keys = previous.topic === entry.topic ? this.#topics.get(entry.topic)?.keys : undefined
     if (keys?.get(entry.key) === previous) {
       keys.set(entry.key, entry)
       return
@@ -111,17 +118,24 @@ export class EntryIndex<V> {
   list(topic: string): Entry<V>[] {
     this.#indexTopic(topic)
     const entries: Entry<V>[] = []
-    for (const slot of this.#topics.get(topic)?.values() ?? []) {
+    for (const slot of this.#topics.get(topic)?.keys.values() ?? []) {
       if (slot instanceof Set) for (const entry of slot) entries.push(entry)
       else entries.push(slot)
     }
     return entries
   }
 
+  /** Number of entries of a topic. Cost: O(1). */
+  count(topic: string): number {
+    const pending = this.#pending.get(topic)
+    const waiting = pending === undefined ? 0 : pending.entries.length - pending.next
+    return (this.#topics.get(topic)?.size ?? 0) + waiting
+  }
+
   /** Entries of a topic and key, at most `limit`. Cost: proportional to the result. */
   getByKey(topic: string, key: string, limit = Infinity): Entry<V>[] {
     this.#indexTopic(topic)
-    const slot = this.#topics.get(topic)?.get(key)
+    const slot = this.#topics.get(topic)?.keys.get(key)
     if (slot === undefined) return []
     if (!(slot instanceof Set)) return [slot]
     if (slot.size <= limit) return [...slot]

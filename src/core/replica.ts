@@ -50,6 +50,10 @@ export class Replica<V> {
     return this.#index.list(topic)
   }
 
+  count(topic: string): number {
+    return this.#index.count(topic)
+  }
+
   getByKey(topic: string, key: string, limit?: number): Entry<V>[] {
     return this.#index.getByKey(topic, key, limit)
   }

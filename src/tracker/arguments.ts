@@ -8,13 +8,14 @@ import { Monitor } from './monitors/monitor.ts'
 import { printValue } from './validation.ts'
 
 /**
- * Copies and deep-freezes a meta, so that later changes by the caller have no effect.
+ * Copies and deep-freezes a meta, so that later changes by the caller have no effect. Leaves out properties that are
+ * `undefined`.
  *
  * Throws `ROLLCALL_INVALID_META` for a value that JSON cannot hold unchanged. Throws `ROLLCALL_LIMIT_EXCEEDED` if the
  * meta is too deep, or longer than `maxBytes` as JSON.
  */
 export function copyMeta(meta: unknown, maxBytes: number): Json {
-  const copy = copyJson(meta, { maxBytes, maxDepth: WIRE_LIMITS.maxMetaDepth })
+  const copy = copyJson(meta, { maxBytes, maxDepth: WIRE_LIMITS.maxMetaDepth, omitsUndefined: true })
   const text = JSON.stringify(copy)
   if (isLonger(text, maxBytes)) {
     throw new RollcallError(

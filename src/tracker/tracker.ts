@@ -1,5 +1,5 @@
 import { MAX_REASON_BYTES, type Entry, type NodeId } from '../core/frame.ts'
-import type { Json } from '../core/json.ts'
+import type { Json, JsonInput } from '../core/json.ts'
 import { nameFault } from '../core/name.ts'
 import { addEarlierNames } from '../deprecated.ts'
 import { RollcallError, type RollcallErrorCode } from '../errors.ts'
@@ -15,13 +15,24 @@ import {
   type ResolvedTrackerOptions,
   type TrackerOptions,
 } from './options.ts'
-import type { AccessOptions } from './ports.ts'
-import { TRACKER_EVENTS, type NodeInfo, type Suspicion, type TrackerEvents } from './types.ts'
+import type { AccessOptions, Clock } from './ports.ts'
+import {
+  TRACKER_EVENTS,
+  type Diff,
+  type AnyTopics,
+  type MetaOf,
+  type NodeInfo,
+  type Suspicion,
+  type TrackerEvents,
+} from './types.ts'
 import { checkOptions } from './validation.ts'
 import type { Views } from './views/views.ts'
+import { TopicReaders } from './watch/topic-readers.ts'
+import type { TopicWatch, TopicWatchOptions } from './watch/types.ts'
+import { Watch } from './watch/watch.ts'
 
 /** A new meta, or a function that returns it from the current one. */
-export type MetaUpdate = Json | ((meta: Json) => Json)
+export type MetaUpdate<Meta = Json, Input = Meta> = Input | ((meta: Meta) => Input)
 
 /** Receives a part of an arriving snapshot. `first` is the first entry of the whole snapshot. */
 type SnapshotPartListener = (part: readonly Entry<Json>[], first: Entry<Json>) => void
@@ -31,8 +42,11 @@ type SnapshotPartListener = (part: readonly Entry<Json>[], first: Entry<Json>) =
  * disappears everywhere when the monitor closes or the node goes down. Reads use the local copy.
  *
  * All methods that return an array return a new one.
+ *
+ * @typeParam Topics - the type of the metas of each topic, as in `{ lobby: { status: string } }`. Nothing checks it at
+ * run time
  */
-export class Tracker extends Emitter<TrackerEvents> {
+export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   static {
     addEarlierNames(this.prototype, { doubtOf: 'suspicionOf', doubted: 'suspicionCounts' })
   }
@@ -49,6 +63,7 @@ export class Tracker extends Emitter<TrackerEvents> {
     this.#remove(refs, text)
   })
   readonly #events = new EventQueue()
+  readonly #readers = new TopicReaders((topic) => this.#engine.known.replica.list(topic), this.#events)
   #snapshotPartListener: SnapshotPartListener = () => undefined
   #closing: Promise<void> | undefined
 
@@ -63,8 +78,8 @@ export class Tracker extends Emitter<TrackerEvents> {
   }
 
   /** @internal Use `createTracker`. */
-  static async create(options: TrackerOptions): Promise<Tracker> {
-    const tracker = new Tracker(resolveTrackerOptions(options))
+  static async create<Topics>(options: TrackerOptions): Promise<Tracker<Topics>> {
+    const tracker = new Tracker<Topics>(resolveTrackerOptions(options))
     await tracker.#engine.start()
     return tracker
   }
@@ -96,13 +111,18 @@ export class Tracker extends Emitter<TrackerEvents> {
 
   /**
    * Adds an entry. It is removed when the monitor closes. Returns its ref, which is unique within this node's
-   * incarnation. `meta` is copied.
+   * incarnation. `meta` is copied, without properties that are `undefined`.
    *
    * Throws `ROLLCALL_ALREADY_TRACKED` if the monitor has this topic and key already. Also throws
    * `ROLLCALL_MONITOR_CLOSED`, `ROLLCALL_CLOSED`, `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_INVALID_META` and
    * `ROLLCALL_LIMIT_EXCEEDED`.
    */
-  track(monitor: Monitor, topic: string, key: string, meta: Json): number {
+  track<Topic extends string>(
+    monitor: Monitor,
+    topic: Topic,
+    key: string,
+    meta: MetaOf<Topics, Topic, JsonInput>,
+  ): number {
     this.#checkOpen()
     checkEntryKey(monitor, topic, key, this.#options.maxKeyBytes)
     const { maxEntriesPerNode, maxMetaBytes } = this.#options
@@ -143,11 +163,11 @@ export class Tracker extends Emitter<TrackerEvents> {
    * @param options - `urgent`: not refused because of `maxWritesPerSecond`, and the meta may have 512 bytes more. For
    * example to say that a service stops
    */
-  update(
+  update<Topic extends string>(
     monitor: Monitor,
-    topic: string,
+    topic: Topic,
     key: string,
-    meta: MetaUpdate,
+    meta: MetaUpdate<MetaOf<Topics, Topic>, MetaOf<Topics, Topic, JsonInput>>,
     options: { readonly urgent?: boolean } = {},
   ): number {
     this.#checkOpen()
@@ -157,12 +177,12 @@ export class Tracker extends Emitter<TrackerEvents> {
     if (ref === undefined || entry === undefined) {
       throw new RollcallError('ROLLCALL_NOT_TRACKED', `the monitor does not track ${describeKey(topic, key)}`)
     }
-    const next = typeof meta === 'function' ? meta(entry.meta) : meta
+    const next = typeof meta === 'function' ? (meta as (current: Json) => unknown)(entry.meta) : meta
     const isUrgent = options.urgent === true
     const copy = copyMeta(next, this.#options.maxMetaBytes + (isUrgent ? URGENT_META_BYTES : 0))
     // The function may have closed the monitor or the tracker, or changed the entry.
     if (this.#monitoredEntries.get(monitor, topic, key) !== ref)
-      return this.update(monitor, topic, key, copy, options)
+      return this.update(monitor, topic, key, copy as MetaOf<Topics, Topic, JsonInput>, options)
     if (!isUrgent) this.#checkWriteRate()
     this.#engine.write([{ kind: 'put', ref, topic, key, meta: copy }])
     return ref
@@ -197,16 +217,39 @@ export class Tracker extends Emitter<TrackerEvents> {
    * Visible entries of a topic, from all nodes that are up. Cost: proportional to the result. Throws
    * `ROLLCALL_INVALID_ARGUMENT` if `topic` is not a string.
    */
-  list(topic: string): Entry<Json>[] {
+  list<Topic extends string>(topic: Topic): Entry<MetaOf<Topics, Topic>>[] {
     checkString('topic', topic)
-    return this.#engine.known.replica.list(topic)
+    return this.#engine.known.replica.list(topic) as Entry<MetaOf<Topics, Topic>>[]
+  }
+
+  /** Number of entries that `list` returns. Cost: O(1). Throws as `list`. */
+  count(topic: string): number {
+    checkString('topic', topic)
+    return this.#engine.known.replica.count(topic)
+  }
+
+  /**
+   * Follows a topic: first its entries, then every change. Throws `ROLLCALL_INVALID_ARGUMENT`, or the reason of a signal
+   * that has already aborted.
+   *
+   * @example
+   * for await (const { joins, leaves } of tracker.watch('room:lobby')) console.log(joins, leaves)
+   */
+  watch<Topic extends string>(
+    topic: Topic,
+    options: TopicWatchOptions = {},
+  ): TopicWatch<MetaOf<Topics, Topic>> {
+    checkString('topic', topic)
+    return new Watch(this.#readers, topic, options) as TopicWatch<unknown> as TopicWatch<
+      MetaOf<Topics, Topic>
+    >
   }
 
   /** Visible entries under a topic and key. Cost: proportional to the result. Throws as `list`. */
-  getByKey(topic: string, key: string): Entry<Json>[] {
+  getByKey<Topic extends string>(topic: Topic, key: string): Entry<MetaOf<Topics, Topic>>[] {
     checkString('topic', topic)
     checkString('key', key)
-    return this.#engine.known.replica.getByKey(topic, key)
+    return this.#engine.known.replica.getByKey(topic, key) as Entry<MetaOf<Topics, Topic>>[]
   }
 
   /**
@@ -263,6 +306,11 @@ export class Tracker extends Emitter<TrackerEvents> {
   /** This node first, then all others that are up, or down and not yet purged. */
   nodes(): NodeInfo[] {
     return this.#engine.known.directory.all()
+  }
+
+  /** @internal The clock of this node. */
+  get clock(): Clock {
+    return this.#options.clock
   }
 
   /** @internal Asks other nodes what they believe, and answers them. */
@@ -324,6 +372,7 @@ export class Tracker extends Emitter<TrackerEvents> {
 
   #report<Event extends keyof TrackerEvents>(event: Event, payload: TrackerEvents[Event]): void {
     this.dispatch(event, ...payload)
+    if (event === 'diff') this.#readers.deliver(payload[0] as Diff)
     if (event === 'node_recovered') this.dispatch('node_trusted', (payload[0] as { node: NodeInfo }).node)
   }
 
@@ -344,6 +393,7 @@ export class Tracker extends Emitter<TrackerEvents> {
   async #shutDown(goodbye: boolean): Promise<void> {
     const stopping = this.#engine.stop(goodbye)
     this.#monitoredEntries.clear()
+    this.#events.push(() => this.#readers.close())
     await stopping
     this.dispatch('close')
   }
@@ -368,4 +418,5 @@ export class Tracker extends Emitter<TrackerEvents> {
  *
  * Rejects with `ROLLCALL_INVALID_OPTION`, and as `transport.start`.
  */
-export const createTracker = (options: TrackerOptions): Promise<Tracker> => Tracker.create(options)
+export const createTracker = <Topics = AnyTopics>(options: TrackerOptions): Promise<Tracker<Topics>> =>
+  Tracker.create(options)

@@ -48,10 +48,21 @@ export type SuspicionReason = 'unanswered' | 'unreachable' | 'flooding'
  */
 export type Suspicion = SuspicionReason | 'flapping'
 
-export interface EntryUpdate {
-  readonly entry: Entry<Json>
-  readonly previous: Entry<Json>
+export interface EntryUpdate<Meta = Json> {
+  readonly entry: Entry<Meta>
+  readonly previous: Entry<Meta>
 }
+
+/** The topics of a tracker without types. It is `any`, so that such a tracker and a typed one fit each other. */
+// oxlint-disable-next-line typescript/no-explicit-any
+export type AnyTopics = any
+
+/** The type of the metas of a topic. `Topics` maps topics to types. A topic that it lacks has the type `Otherwise`. */
+export type MetaOf<Topics, Topic extends string, Otherwise = Json> = unknown extends Topics
+  ? Otherwise
+  : Topic extends keyof Topics
+    ? Topics[Topic]
+    : Otherwise
 
 /**
  * Entries that change for readers at the same moment: because of one frame, or because a node went down or came up.

@@ -151,6 +151,13 @@ const TRACKER = {
   untrack: [({ tracker }) => tracker.untrack({} as never)],
   flush: NONE,
   list: [({ tracker }) => tracker.list(undefined as never)],
+  count: [({ tracker }) => tracker.count(undefined as never)],
+  watch: [
+    ...withOptions(({ tracker }, options) => tracker.watch('topic', options)),
+    ({ tracker }) => tracker.watch(undefined as never),
+    ({ tracker }) => tracker.watch('topic', { signal: {} as never }),
+    ({ tracker }) => tracker.watch('topic').subscribe({} as never),
+  ],
   getByKey: [({ tracker }) => tracker.getByKey('topic', undefined as never)],
   hidden: [({ tracker }) => tracker.hidden('topic', undefined as never)],
   topics: NONE,

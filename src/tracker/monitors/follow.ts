@@ -2,13 +2,8 @@ import { ChildProcess } from 'node:child_process'
 import { errorMonitor } from 'node:events'
 import { Server } from 'node:net'
 import { Worker } from 'node:worker_threads'
+import { endingOf, isEmitter, type EmitterLike } from './connections.ts'
 import { MonitorState } from './monitor-state.ts'
-
-/** The methods of `node:events` that `follow` uses. */
-interface EmitterLike {
-  on(event: string | symbol, listener: () => void): unknown
-  off(event: string | symbol, listener: () => void): unknown
-}
 
 /** A socket of `node:dgram`. */
 interface UdpSocket extends EmitterLike {
@@ -16,8 +11,8 @@ interface UdpSocket extends EmitterLike {
   address(): { readonly port: number }
 }
 
-/** Anything that ends: a monitor, a signal, or an emitter of `close` or `exit`. */
-export type Followable = MonitorState | AbortSignal | EmitterLike
+/** Anything that ends: a monitor, a signal, a connection, or an emitter of `close` or `exit`. */
+export type Followable = MonitorState | EventTarget | EmitterLike
 
 type OnEnd = (reason: unknown) => void
 
@@ -35,9 +30,7 @@ const followersOf = new WeakMap<Followable, Followers>()
 export function isFollowable(source: unknown): source is Followable {
   if (source instanceof MonitorState || source instanceof AbortSignal) return true
   if (typeof source !== 'object' || source === null) return false
-  return (
-    'on' in source && typeof source.on === 'function' && 'off' in source && typeof source.off === 'function'
-  )
+  return isEmitter(source) || endingOf(source) !== undefined
 }
 
 /**
@@ -86,6 +79,21 @@ function listen(source: Followable, end: OnEnd): () => void {
     source.addEventListener('abort', onAbort)
     return () => source.removeEventListener('abort', onAbort)
   }
+  const ending = endingOf(source)
+  if (ending !== undefined) {
+    const onEnd = (): void => end(ending.reason)
+    const stop = ending.listen(onEnd)
+    if (!isFollowable(ending.carrier)) return stop
+    const unfollow = follow(ending.carrier, onEnd)
+    return () => {
+      stop()
+      unfollow()
+    }
+  }
+  return listenToEmitter(source as EmitterLike, end)
+}
+
+function listenToEmitter(source: EmitterLike, end: OnEnd): () => void {
   // A child process that could not be started emits only `close`, and a worker only `exit`. The first event counts.
   const onClose = (): void => end('close')
   const onExit = (): void => end('exit')
@@ -135,6 +143,11 @@ function stateOfUdp(socket: UdpSocket): 'unbound' | 'bound' | 'closed' {
 export function endOf(source: Followable): { readonly reason: unknown } | undefined {
   if (source instanceof MonitorState) return source.closed ? { reason: source.reason } : undefined
   if (source instanceof AbortSignal) return source.aborted ? { reason: source.reason } : undefined
+  const ending = endingOf(source)
+  if (ending !== undefined) {
+    const hasEnded = ending.hasEnded || (isFollowable(ending.carrier) && endOf(ending.carrier) !== undefined)
+    return hasEnded ? { reason: ending.reason } : undefined
+  }
   if (source instanceof ChildProcess) {
     return source.exitCode !== null || source.signalCode !== null ? { reason: 'exit' } : undefined
   }

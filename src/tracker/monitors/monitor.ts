@@ -72,7 +72,8 @@ export class Monitor implements Disposable {
 
   /**
    * Creates a monitor that closes when an object ends: a `net` or `http` `Server` (`close`), a `Worker` or
-   * `ChildProcess` (`exit`), a socket, another monitor, an `AbortSignal`, or any emitter of `close` or `exit`. If the
+   * `ChildProcess` (`exit`), a socket of `net`, `ws` or Socket.IO, a standard `WebSocket`, a `ServerResponse`,
+   * another monitor, an `AbortSignal`, or any emitter of `close` or `exit`. If the
    * object has already ended, the monitor is closed. A server that does not listen yet counts as alive. If its `listen`
    * fails, the monitor closes. The object references the monitor, so you need not keep it.
    *
@@ -83,7 +84,7 @@ export class Monitor implements Disposable {
     if (!isFollowable(followed)) {
       throw new RollcallError(
         'ROLLCALL_INVALID_ARGUMENT',
-        'a monitor follows another monitor, an AbortSignal, or an emitter of close or exit',
+        'a monitor follows another monitor, an AbortSignal, a WebSocket, or an emitter of close or exit',
       )
     }
     const monitor = new Monitor()
@@ -101,8 +102,8 @@ export class Monitor implements Disposable {
   }
 
   /**
-   * Why the monitor closed: the argument of `close`, the reason of a signal, `'close'`, `'exit'` or `'expired'`.
-   * Undefined while open.
+   * Why the monitor closed: the argument of `close`, the reason of a signal, `'close'`, `'disconnect'`, `'exit'` or
+   * `'expired'`. Undefined while open.
    */
   get reason(): unknown {
     return this.#state.reason

@@ -1,0 +1,100 @@
+import { hasMethods, isRecord } from '../validation.ts'
+
+/** How a connection ends. */
+export interface Ending {
+  readonly reason: 'close' | 'disconnect'
+  readonly hasEnded: boolean
+  /** Calls back at the end. Returns a function that cancels this. */
+  listen(callback: () => void): () => void
+  /** The connection below. Set if its end would cause no event here. */
+  readonly carrier?: object | undefined
+}
+
+/** The methods of `node:events` that a monitor uses. */
+export interface EmitterLike {
+  on(event: string | symbol, listener: () => void): unknown
+  off(event: string | symbol, listener: () => void): unknown
+}
+
+/** A response of an HTTP server. Only that of HTTP/2 has a `stream`. */
+interface Response extends EmitterLike {
+  readonly writableEnded: boolean
+  readonly destroyed?: boolean
+  readonly stream?: { readonly destroyed: boolean }
+  readonly socket?: object | null
+  readonly req: { readonly socket: object }
+}
+
+interface SocketIoSocket extends EmitterLike {
+  readonly connected: boolean
+  /** Of a server's socket. */
+  readonly conn?: { readonly readyState: string }
+  /** Of a client's socket: it is connected, or tries to connect. */
+  readonly active?: boolean
+}
+
+interface WebSocketLike extends EventTarget {
+  readonly readyState: number
+}
+
+/** From this `readyState` on, a WebSocket carries no more messages. */
+const CLOSING = 2
+
+/**
+ * Recognises the connections of a web server. They are told by their shape, so that no package is imported. Undefined for
+ * any other object.
+ */
+export function endingOf(source: object): Ending | undefined {
+  if (isResponse(source)) {
+    // A response that waits behind another one on its connection has no socket yet, and misses its close.
+    const carrier = source.socket === null ? source.req.socket : undefined
+    const hasEnded = source.writableEnded || (source.stream ?? source).destroyed === true
+    return { reason: 'close', hasEnded, listen: listenTo(source, 'close'), carrier }
+  }
+  if (isWebSocket(source)) {
+    const listen = isEmitter(source) ? listenTo(source, 'close') : listenToStandard(source)
+    return { reason: 'close', hasEnded: source.readyState >= CLOSING, listen }
+  }
+  return isSocketIo(source) ? endingOfSocketIo(source) : undefined
+}
+
+export const isEmitter = (source: unknown): source is EmitterLike => hasMethods(source, ['on', 'off'])
+
+const isResponse = (source: object): source is Response =>
+  hasMethods(source, ['writeHead', 'on', 'off']) && 'req' in source && isRecord(source.req)
+
+const isWebSocket = (source: unknown): source is WebSocketLike =>
+  isRecord(source) &&
+  typeof source['readyState'] === 'number' &&
+  hasMethods(source, ['send', 'addEventListener', 'removeEventListener'])
+
+const isSocketIo = (source: unknown): source is SocketIoSocket =>
+  isRecord(source) && typeof source['connected'] === 'boolean' && 'nsp' in source && isEmitter(source)
+
+/** `close` and `exit` do not count: the other side can send events with these names. */
+function endingOfSocketIo(socket: SocketIoSocket): Ending {
+  const listen = listenTo(socket, 'disconnect')
+  if (socket.connected || socket.active === true) return { reason: 'disconnect', hasEnded: false, listen }
+  // A socket in a middleware is not connected either. The documented interface cannot tell it from one that has ended, but
+  // Socket.IO 4 replaces `join` at the end. A socket that a middleware refuses emits nothing.
+  const hasEnded =
+    socket.conn === undefined || socket.conn.readyState === 'closed' || Object.hasOwn(socket, 'join')
+  return { reason: 'disconnect', hasEnded, listen, carrier: socket.conn }
+}
+
+const listenTo =
+  (source: EmitterLike, event: string): Ending['listen'] =>
+  (callback) => {
+    source.on(event, callback)
+    return () => void source.off(event, callback)
+  }
+
+/** An `error` always ends a standard WebSocket, and Node 22 sends no `close` after a failed handshake. */
+const listenToStandard =
+  (source: EventTarget): Ending['listen'] =>
+  (callback) => {
+    for (const event of ['close', 'error']) source.addEventListener(event, callback)
+    return () => {
+      for (const event of ['close', 'error']) source.removeEventListener(event, callback)
+    }
+  }
