@@ -5,7 +5,7 @@ import { checkAnchors } from './check-anchors.ts'
 /** `npm run docs` fails on dead links. VitePress checks the pages, and `checkAnchors` the anchors. */
 export default defineConfig({
   title: 'rollcall',
-  description: 'An embedded service registry for Node',
+  description: 'An embedded service registry and presence tracker for Node',
   lang: 'en',
   // Works at any path, also behind a reverse proxy that removes a prefix.
   base: process.env['DOCS_BASE'] ?? '/',
@@ -64,7 +64,7 @@ export default defineConfig({
           { text: 'Console', link: '/console' },
           { text: 'HTTP', link: '/http' },
           { text: 'The status page', link: '/page' },
-          { text: 'What happened?', link: '/journal' },
+          { text: 'The journal', link: '/journal' },
           { text: 'Metrics', link: '/metrics' },
         ],
       },

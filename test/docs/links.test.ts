@@ -64,9 +64,19 @@ test('relative links lead to an existing file and heading', () => {
   expect(faults).toEqual([])
 })
 
-test('the README has no links to files, because package registries cannot follow them', () => {
-  const targets = linksOf(readPage('README.md')).map(({ target }) => target)
-  expect(targets.filter((target) => !/^(?:https:|#)/.test(target))).toEqual([])
+test('the index and the sidebar lead to every page', () => {
+  const indexes = pages.filter(({ path }) => path.endsWith('/index.md'))
+  const linked = indexes.flatMap((index) =>
+    linksOf(index).map(({ target }) => join(dirname(index.path), target)),
+  )
+  const sidebar = readPage('docs/.vitepress/config.ts').text
+  const paths = readPages()
+    .map(({ path }) => path)
+    .filter((path) => path !== 'README.md' && path !== 'docs/index.md')
+  expect(paths.filter((path) => !linked.includes(path))).toEqual([])
+  // The sidebar has only the list of the decisions.
+  const routes = paths.map((path) => path.replace(/^docs(.*?)(?:index|\d{4}-.*)?\.md$/, '$1'))
+  expect(routes.filter((route) => !sidebar.includes(`link: '${route}'`))).toEqual([])
 })
 
 test('every file of this repository that a page names exists', () => {

@@ -24,7 +24,7 @@ import { TRACKER_DEFAULTS } from '../../src/tracker/options.ts'
 import { MESH_DEFAULTS, NODE_DEFAULTS } from '../../src/transports/libp2p/options.ts'
 import { projectWithPackage } from '../bundled.ts'
 import { runCommand } from '../cli/run-command.ts'
-import { readPage, readPages, snippetsOf, tableUnder, type Page } from './pages.ts'
+import { readPage, readPages, snippetsOf, tableUnder } from './pages.ts'
 
 const ALL_VARIABLES: readonly string[] = [...Object.values(VARIABLES), ...SECRET_VARIABLES]
 
@@ -288,33 +288,36 @@ describe('the map in CONTRIBUTING.md', () => {
   })
 })
 
-describe('the table of faults', () => {
-  const rows = tableUnder(reference('faults'), 'Measured times')
+describe('measurements', () => {
+  const page = readPage('docs/measurements.md')
 
-  test('has the rows that `npm run bench -- faults` prints', () => {
+  /** The rows of the table that a benchmark prints first. */
+  function rowsPrintedBy(print: () => void): readonly (readonly string[])[] {
     const log = vi.spyOn(console, 'log').mockReturnValue()
-    printFaults({ default: new Samples(), local: new Samples() })
+    print()
     const [[table]] = log.mock.calls as [[string]]
     log.mockRestore()
-    const printed = tableUnder({ path: 'bench', text: `# Faults\n\n${table}` }, 'Faults')
-    expect(rows.map((row) => row.slice(0, 2))).toEqual(printed.map((row) => row.slice(0, 2)))
+    return tableUnder({ path: 'bench', text: `# Printed\n\n${table}` }, 'Printed')
+  }
+
+  test('the faults are those that `npm run bench -- faults` prints', () => {
+    const rows = rowsPrintedBy(() => printFaults({ default: new Samples(), local: new Samples() }))
+    expect(tableUnder(page, 'Faults').map((row) => row.slice(0, 2))).toEqual(
+      rows.map((row) => row.slice(0, 2)),
+    )
   })
 
-  test('has every row of the table in the README', () => {
-    for (const row of tableUnder(readPage('README.md'), 'What happens when …'))
-      expect(rows).toContainEqual(row)
+  test('the comparison has the rows that `npm run bench -- peers` prints', () => {
+    const rows = rowsPrintedBy(() => printResults({}))
+    expect(tableUnder(page, 'Compared with others').map(([name]) => name)).toEqual(rows.map(([name]) => name))
   })
-})
 
-test('the README has the rows that `npm run bench -- peers` prints', () => {
-  const log = vi.spyOn(console, 'log').mockReturnValue()
-  printResults({})
-  const [[table]] = log.mock.calls as [[string]]
-  log.mockRestore()
-  const names = (page: Page, heading: string): unknown[] => tableUnder(page, heading).map(([name]) => name)
-  expect(names(readPage('README.md'), 'Measured')).toEqual(
-    names({ path: 'bench', text: `# Peers\n\n${table}` }, 'Peers'),
-  )
+  test('each figure of the README is on this page', () => {
+    const figuresIn = (text = ''): string[] => text.match(/\d[\d.,]* (?:[nµm]?s|bytes)\b/g) ?? []
+    const headlines = tableUnder(readPage('README.md'), 'Figures').flatMap(([, cell]) => figuresIn(cell))
+    expect(headlines.length).toBeGreaterThan(0)
+    expect(figuresIn(page.text)).toEqual(expect.arrayContaining(headlines))
+  })
 })
 
 /**
