@@ -2,8 +2,11 @@ import { describe, expect, test } from 'vitest'
 import { createRegistry } from '../../src/registry/create-registry.ts'
 import { cluster, from, haveMet, simAddress, SimNode } from '../../src/testing/index.ts'
 import type { SimulatedNetwork } from '../../src/testing/index.ts'
+import { decodeGossip, encodeHint } from '../../src/wire/gossip.ts'
+import { WIRE_LIMITS } from '../../src/wire/limits.ts'
 import { onSeeds, PERIOD_MS, ROUGH, service, told } from './scenario.ts'
 import type { Three } from './scenario.ts'
+import { beatOf, observer } from './scripted.ts'
 
 const DOWN_MS = 30_000
 const MAX_GAP_MS = 2_000
@@ -17,26 +20,26 @@ function block(net: SimulatedNetwork, ones: readonly SimNode[], others: readonly
   for (const one of ones) for (const other of others) one.transport.sever(other.id)
 }
 
-/** How long the node was down on the observer each time, ms. Infinity if it still is. */
-function gaps(observer: SimNode, node: SimNode): number[] {
-  const ups = observer.events('node_up').filter(from(node))
-  return observer
+/** How long the node was down on the viewer each time, ms. Infinity if it still is. */
+function gaps(viewer: SimNode, node: SimNode): number[] {
+  const ups = viewer.events('node_up').filter(from(node))
+  return viewer
     .events('node_down')
     .filter(from(node))
     .map(({ atMs }) => (ups.find((up) => up.atMs >= atMs)?.atMs ?? Infinity) - atMs)
 }
 
 function expectAtMostOneShortGap(nodes: readonly SimNode[]): void {
-  for (const observer of nodes) {
+  for (const viewer of nodes) {
     for (const node of nodes) {
-      const [first = 0, ...further] = gaps(observer, node)
-      expect(first, `${node.name} on ${observer.name}`).toBeLessThan(MAX_GAP_MS)
-      expect(further, `${node.name} on ${observer.name}`).toEqual([])
+      const [first = 0, ...further] = gaps(viewer, node)
+      expect(first, `${node.name} on ${viewer.name}`).toBeLessThan(MAX_GAP_MS)
+      expect(further, `${node.name} on ${viewer.name}`).toEqual([])
     }
   }
 }
 
-const infoOf = (observer: SimNode, node: SimNode) => observer.tracker.nodes().find(({ id }) => id === node.id)
+const infoOf = (viewer: SimNode, node: SimNode) => viewer.tracker.nodes().find(({ id }) => id === node.id)
 
 const areNeighbours = (one: SimNode, other: SimNode): boolean => one.transport.neighbours().includes(other.id)
 
@@ -55,6 +58,23 @@ describe('a new rule that rejects', () => {
       }
       expect(gaps(a, c)).toHaveLength(1)
       expectAtMostOneShortGap(nodes)
+    })
+  })
+
+  test('one pair costs one gap with a node of an earlier release, which answers no challenge', async () => {
+    await onSeeds(10, {}, async (net) => {
+      const nodes = (await cluster(3, { net })) as Three
+      const [a, , c] = nodes
+      const publish = c.transport.publish.bind(c.transport)
+      c.transport.publish = async (message) => {
+        const gossip = decodeGossip(message, WIRE_LIMITS)
+        if (gossip.kind !== 'hint' || gossip.node !== c.id) await publish(message)
+      }
+      await net.run(30_000)
+      block(net, [a], [c])
+      await net.run(2 * DOWN_MS)
+      expect(gaps(a, c)).toHaveLength(1)
+      expect(gaps(a, c)[0]).toBeLessThan(DOWN_MS / 2)
     })
   })
 
@@ -122,6 +142,39 @@ test('late beats of a killed node do not end the proof of its death', async () =
       expect(infoOf(node, c)).toMatchObject({ status: 'down', reason: 'refused' })
     }
   })
+})
+
+test('only the answer of the node itself to a challenge since the loss ends the proof of its death', async () => {
+  const { transport, clock, told: said } = await observer()
+  const hear = (author: string, challenge: number): void =>
+    void transport.events.gossip(
+      author,
+      'c',
+      encodeHint({ node: 'b', incarnation: 1_000, rollCall: false, challenge }),
+    )
+  transport.events.gossip('b', 'b', beatOf('b'))
+  hear('c', 1)
+  await clock.advance(100)
+  transport.events.disconnected('b')
+  transport.events.dead('b', 'refused')
+  hear('b', 1)
+  await clock.advance(100)
+  hear('c', 2)
+  hear('d', 2)
+  hear('b', 1)
+  expect(said.at(-1)).toBe('node_down b refused')
+  hear('b', 2)
+  expect(said.slice(-2)).toEqual(['node_up b', 'service_up s'])
+})
+
+test('a dead node is suspected soon if all its neighbours died with it', async () => {
+  const { transport, clock, registry } = await observer()
+  transport.checkAlive = () => Promise.resolve('refused')
+  transport.events.gossip('b', 'c', beatOf('b'))
+  await clock.advance(2_000)
+  transport.events.dead('b', 'refused')
+  await clock.advance(3_000)
+  expect(registry.nodes().at(-1)).toMatchObject({ status: 'up', suspicion: 'unreachable' })
 })
 
 describe('a node that rejects all inbound connections', () => {

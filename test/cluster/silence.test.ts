@@ -7,7 +7,7 @@ import { onSeeds, PERIOD_MS } from './scenario.ts'
 import { beatOf, observer } from './scripted.ts'
 
 const DOWN_MS = 30_000
-/** A node is last heard up to a probe period before it falls silent. A hint leads to a later one if it says more. */
+/** The silence counts from the last time that any neighbour heard the node. */
 const EARLIEST_MS = 27_000
 /** The last message of a node is still on its way when it falls silent. */
 const LATEST_MS = DOWN_MS + PERIOD_MS + 50

@@ -82,8 +82,8 @@ export class Hints {
    */
   dead(node: NodeId, wasHinted: boolean): void {
     const since = this.#now
-    this.#send(node, wasHinted ? CONFIRMATION_DELAY : HINT_DELAY, ({ lossAt }, { outlivedRefusal }) =>
-      lossAt > since || outlivedRefusal ? undefined : { rollCall: true, challenge: this.#drawChallenge() },
+    this.#send(node, wasHinted ? CONFIRMATION_DELAY : HINT_DELAY, ({ lossAt }, { isCredible }) =>
+      lossAt > since || isCredible ? undefined : { rollCall: true, challenge: this.#drawChallenge() },
     )
   }
 
