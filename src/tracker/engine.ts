@@ -93,8 +93,11 @@ export class Engine {
       refute: (incarnation) => this.#refute(incarnation),
     })
     this.#syncer = new Syncer(options, known, this.#reconciler, report, ports.snapshotPart)
-    this.#rollCall = new RollCall(options, known.membership, (withinMs) =>
-      this.#broadcaster.beatSoon(withinMs),
+    this.#rollCall = new RollCall(
+      options,
+      known.membership,
+      (withinMs) => this.#broadcaster.beatSoon(withinMs),
+      () => beatRequests.send(),
     )
     this.#detectors = connectDetectors(
       options,

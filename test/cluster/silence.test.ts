@@ -51,10 +51,16 @@ describe('a silent node is down after downPeriodMs and at most one period', () =
     })
   })
 
-  test.each([2, LARGE / 2])('when %i nodes are split from a large cluster', async (count) => {
+  test.each([
+    [2, 'alone', 0],
+    [LARGE / 2, 'alone', 0],
+    [3, 'soon after a death', 8_000],
+  ])('when %i nodes are split from a large cluster, %s', async (count, _, afterMs) => {
     await onSeeds(2, { degree: 4 }, async (net) => {
       const many = await idle(net, LARGE)
       const few = many.splice(-count)
+      if (afterMs > 0) many.pop()!.crash()
+      await net.run(afterMs)
       const sinceMs = net.clock.now()
       net.partition(few, many)
       await net.run(DOWN_MS + 5_000)

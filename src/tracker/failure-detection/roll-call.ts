@@ -12,6 +12,8 @@ const ANSWER_WITHIN = 1 / 6
 const ANSWER_AGAIN_AFTER = 3 / 4
 /** A called node has at least this part of `downPeriodMs` to answer, however long a hint says that it is silent. */
 const GRACE = 1 / 2
+/** So many silent nodes suggest a network split. Then others are silent too, about which no hint comes. */
+const SPLIT_NODES = 3
 
 /** What a hint about a node that is only silent tells. */
 export interface Silence {
@@ -30,17 +32,29 @@ export class RollCall {
   readonly #options: ResolvedTrackerOptions
   readonly #membership: Membership
   readonly #answer: (withinMs: number) => void
+  readonly #requestBeats: () => void
+  /** Nodes whose silence could not be applied to all nodes in this roll call. */
+  readonly #uncovered = new Set<NodeId>()
   #calledAt = -Infinity
   #answeredAt = -Infinity
   /** The latest beginning of a silence that was applied to all nodes in this roll call. Infinity: none may be applied. */
   #silentSince = Infinity
   #hadNeighbour = false
 
-  /** @param answer - sends a beat of this node after at most so many ms */
-  constructor(options: ResolvedTrackerOptions, membership: Membership, answer: (withinMs: number) => void) {
+  /**
+   * @param answer - sends a beat of this node after at most so many ms
+   * @param requestBeats - asks all nodes for a beat, also those that have answered a roll call lately
+   */
+  constructor(
+    options: ResolvedTrackerOptions,
+    membership: Membership,
+    answer: (withinMs: number) => void,
+    requestBeats: () => void,
+  ) {
     this.#options = options
     this.#membership = membership
     this.#answer = answer
+    this.#requestBeats = requestBeats
   }
 
   /**
@@ -57,12 +71,21 @@ export class RollCall {
     // Nodes that have answered a call lately do not answer this one at once. They need the whole time.
     const allAnswer = now - this.#answeredAt >= downPeriodMs
     this.answer()
-    if (now - this.#calledAt >= downPeriodMs) {
-      this.#calledAt = now
-      this.#silentSince = allAnswer ? -Infinity : Infinity
-      this.#membership.call(now)
+    if (now - this.#calledAt >= downPeriodMs) this.#callAll(now, allAnswer)
+    if (node === undefined || silence === undefined) return
+    if (this.#silentSince === Infinity || silence.since > this.#calledAt) this.#uncovered.add(node)
+    if (this.#uncovered.size >= SPLIT_NODES) {
+      this.#requestBeats()
+      this.#callAll(now, true)
     }
-    if (node !== undefined && silence !== undefined) this.#backdate(node, silence, now)
+    this.#backdate(node, silence, now)
+  }
+
+  #callAll(now: number, allAnswer: boolean): void {
+    this.#calledAt = now
+    this.#silentSince = allAnswer ? -Infinity : Infinity
+    this.#uncovered.clear()
+    this.#membership.call(now)
   }
 
   #backdate(node: NodeId, { since, askedAt }: Silence, now: number): void {

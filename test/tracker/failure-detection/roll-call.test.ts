@@ -11,7 +11,12 @@ test('a node answers a new roll call before it would start one itself, because o
   const call = (_now: number, node = 'all'): void => void told.push(`calls ${node}`)
   const membership: Pick<Membership, 'upCount' | 'call'> = { upCount: 32, call }
   const options = resolveTrackerOptions({ transport: new StubTransport('a'), clock, downPeriodMs: 30_000 })
-  const rollCall = new RollCall(options, membership as Membership, () => told.push('answers'))
+  const rollCall = new RollCall(
+    options,
+    membership as Membership,
+    () => told.push('answers'),
+    () => told.push('requests'),
+  )
   const hear = async (afterMs: number): Promise<string[]> => {
     await clock.advance(afterMs)
     rollCall.start('b')
