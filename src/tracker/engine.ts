@@ -235,10 +235,10 @@ export class Engine {
       connected: (peer) => {
         if (running()) this.#connected(peer)
       },
-      disconnected: (peer) => {
+      disconnected: (peer, hasTimedOut = false) => {
         this.#syncer.disconnected(peer)
         this.#detectors.prober.disconnected(peer)
-        this.#detectors.lostNodes.disconnected(peer)
+        this.#detectors.lostNodes.disconnected(peer, hasTimedOut)
         this.views.disconnected(peer)
       },
       dead: (peer, reason) => {

@@ -87,8 +87,12 @@ export interface TransportEvents {
   channelOpened(peer: NodeId, purpose: ChannelPurpose, channel: Channel): void
   /** The peer is a neighbour now: gossip and `open` reach it. Called once until `disconnected`. */
   connected(peer: NodeId): void
-  /** The last connection to the neighbour closed. */
-  disconnected(peer: NodeId): void
+  /**
+   * The last connection to the neighbour closed.
+   *
+   * @param hasTimedOut - the transport closed it, because the neighbour was silent. That is no sign of its death
+   */
+  disconnected(peer: NodeId, hasTimedOut?: boolean): void
   /**
    * The peer seems dead: there is no connection to it, and a dial to each known address found nobody or another node. The
    * tracker decides what that proves.

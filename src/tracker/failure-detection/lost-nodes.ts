@@ -87,8 +87,8 @@ export class LostNodes {
     this.#searches.delete(node)
   }
 
-  disconnected(node: NodeId): void {
-    if (!this.#hungUp.delete(node)) this.#membership.noteLoss(node, this.#now)
+  disconnected(node: NodeId, hasTimedOut: boolean): void {
+    if (!this.#hungUp.delete(node) && !hasTimedOut) this.#membership.noteLoss(node, this.#now)
     if (this.#isUp(node)) this.#disconnected.add(node)
   }
 

@@ -21,7 +21,7 @@ export interface Process extends LinkEnd {
   /** A connection opened. */
   opened(end: ConnectionEnd): void
   /** A connection broke, or the other end closed it. Not called when this process closes it. */
-  closed(end: ConnectionEnd): void
+  closed(end: ConnectionEnd, hasTimedOut: boolean): void
   /** @param isRepeat - whether the link delivered a repeat of the message */
   gossipReceived(end: ConnectionEnd, gossip: Gossip, isRepeat: boolean): void
   /** The other end opened a channel. */
@@ -200,7 +200,7 @@ export class ConnectionEnd {
     const { partitionNoticeMs } = this.#settings
     this.#keepAlive = this.local.clock.setTimer(() => {
       if (this.local.clock.now() - this.#heardAt >= partitionNoticeMs) {
-        this.#break('the peer was silent for too long')
+        this.#break('the peer was silent for too long', true)
         return
       }
       // A piece that waits to be sent again serves as the sign of life.
@@ -210,12 +210,12 @@ export class ConnectionEnd {
   }
 
   /** The connection broke. */
-  #break(why: string): void {
+  #break(why: string, hasTimedOut = false): void {
     if (this.#state === 'closed') return
     const wasOpen = this.#state === 'open'
     this.#markClosed(why)
     this.#stream.sendLast({ kind: 'reset' })
-    if (wasOpen) this.local.closed(this)
+    if (wasOpen) this.local.closed(this, hasTimedOut)
     else this.#dialled?.broken()
   }
 

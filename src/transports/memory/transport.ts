@@ -246,7 +246,7 @@ export class MemoryTransport implements Transport {
       state: 'new',
       accepts: (dialler) => this.#accepts(dialler),
       opened: (end) => this.#opened(end),
-      closed: (end) => this.#closed(end),
+      closed: (end, hasTimedOut) => this.#closed(end, hasTimedOut),
       gossipReceived: (end, gossip, isRepeat) => this.#heard(end, gossip, isRepeat),
       channelOpened: (end, purpose, channel) => this.#events?.channelOpened(end.remote.id, purpose, channel),
     }
@@ -306,7 +306,7 @@ export class MemoryTransport implements Transport {
     this.#events?.connected(peer)
   }
 
-  #closed(end: ConnectionEnd): void {
+  #closed(end: ConnectionEnd, hasTimedOut: boolean): void {
     const peer = end.remote.id
     const rest = (this.#peers.get(peer) ?? []).filter((other) => other !== end)
     if (rest.length > 0) {
@@ -314,7 +314,7 @@ export class MemoryTransport implements Transport {
       return
     }
     this.#peers.delete(peer)
-    this.#events?.disconnected(peer)
+    this.#events?.disconnected(peer, hasTimedOut)
     this.#redialler.redialDisconnected()
     if (this.#redialler.target(peer) === undefined) this.#checkOnce(peer)
   }
