@@ -12,6 +12,9 @@ import { freePort } from '../../free-port.ts'
 import { waitedForCpuMs } from '../../processes/child-protocol.ts'
 import { Recorder, delay, until } from './harness.ts'
 import { fakePeers } from './storage/state-peers.ts'
+import { stayOffline } from './offline.ts'
+
+stayOffline()
 
 const cleanups: (() => Promise<unknown>)[] = []
 afterEach(async () => {

@@ -13,6 +13,9 @@ import { dialFailure, dialMessage } from '../../../../src/transports/libp2p/dial
 import { PeerBook } from '../../../../src/transports/libp2p/dialling/peer-book.ts'
 import { libp2pTransport } from '../../../../src/transports/libp2p/index.ts'
 import type { ConnectionLike } from '../../../../src/transports/libp2p/stack/libp2p-node.ts'
+import { stayOffline } from '../offline.ts'
+
+stayOffline()
 
 const errorOf = (action: () => unknown): RollcallError => {
   try {

@@ -7,6 +7,9 @@ import type { Libp2pTransportOptions } from '../../../../src/transports/libp2p/i
 import { CLUSTER } from '../../../cluster-name.ts'
 import { freePort } from '../../../free-port.ts'
 import { bytes, createV2, Recorder, until, type TestTransport } from '../harness.ts'
+import { stayOffline } from '../offline.ts'
+
+stayOffline()
 
 const cleanups: (() => Promise<unknown>)[] = []
 afterEach(async () => {

@@ -16,6 +16,9 @@ import { freePort } from '../../../free-port.ts'
 import { waitedForCpuMs } from '../../../processes/child-protocol.ts'
 import { spawnNode, type ChildNode } from '../process.ts'
 import { startStopwatch } from '../../../stopwatch.ts'
+import { stayOffline } from '../offline.ts'
+
+stayOffline()
 
 const cleanups: (() => Promise<void>)[] = []
 afterEach(async () => {
