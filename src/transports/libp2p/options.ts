@@ -7,7 +7,7 @@ import {
 } from '../../deprecated.ts'
 import { RollcallError } from '../../errors.ts'
 import type { AccessOptions, Secret } from '../../tracker/ports.ts'
-import { argumentError, checkOption, MAX_TIMER_MS } from '../../tracker/validation.ts'
+import { argumentError, MAX_TIMER_MS } from '../../tracker/validation.ts'
 import {
   parseAddress,
   parseAdvertisedAddress,
@@ -207,7 +207,7 @@ function parseJoin(join: NonNullable<MeshOptions['join']>): readonly JoinEntry[]
   return [join].flat().map((entry, index) => {
     if (typeof entry === 'string') return parseJoinAddress(entry)
     const rule = 'must be a string or a list of strings, or a function that returns them'
-    checkOption(typeof entry === 'function', 'join', entry, rule)
+    if (typeof entry !== 'function') throw invalid('join', entry, rule)
     return { text: entry === join ? 'join()' : `join[${String(index)}]()`, find: entry }
   })
 }
@@ -223,7 +223,7 @@ function parseListen(
   const listened = new Set(ranges.length === 0 ? ['one port'] : ranges.map(portsIn))
   for (const text of parseList('advertise', advertise)) {
     const rule = `must have ${[...listened].join(' or ')}, like the option listen`
-    checkOption(listened.has(portsIn(parseAddress(text))), 'advertise', text, rule)
+    if (!listened.has(portsIn(parseAddress(text)))) throw invalid('advertise', text, rule)
   }
   return ranges
 }

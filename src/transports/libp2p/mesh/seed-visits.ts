@@ -1,3 +1,4 @@
+import { MAX_TIMER_MS } from '../../../tracker/validation.ts'
 import type { ResolvedMesh } from '../options.ts'
 
 /**
@@ -14,8 +15,6 @@ const MAX_SHARING_NODES = 8
  * `maxBackoffMs`, or `memberGraceMs` if that is longer. The latter follows the profile, as the idle traffic does.
  */
 const MAX_GROWTH = 4
-/** The longest delay of a Node timer. */
-const MAX_TIMER_MS = 2 ** 31 - 1
 
 /**
  * Decides when to ask again who answers at a seed. A load balancer or a virtual IP leads to another node each time, so
