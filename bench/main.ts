@@ -22,6 +22,7 @@ const BENCHES = [
   'cluster',
   'faults',
   'peers',
+  'presence',
 ]
 
 /**

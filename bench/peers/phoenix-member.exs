@@ -1,12 +1,9 @@
-# A node with Phoenix.Tracker. It reads commands from its standard input, as lines like `7 register known-1`, and answers
-# with lines like `7 ok 123.45`. `MemberCommands` in system.ts describes the commands.
+# A node with Phoenix.Tracker as a service registry. `MemberCommands` in system.ts describes the commands.
 #
 # A service is a topic, and each instance is one presence in it. All options have their defaults.
 
 defmodule Bench.Tracker do
   use Phoenix.Tracker
-
-  def start_link(opts), do: Phoenix.Tracker.start_link(__MODULE__, opts, opts)
 
   def init(_opts), do: {:ok, nil}
 
@@ -31,35 +28,6 @@ defmodule Bench.Registry do
   end
 
   def list(service), do: for({_key, %{address: address}} <- Phoenix.Tracker.list(Bench.Tracker, service), do: address)
-end
-
-defmodule Bench.Clock do
-  # CLOCK_MONOTONIC in ms, as in the other processes of the measurement.
-  def now do
-    source = :erlang.system_info(:os_monotonic_time_source)
-    System.convert_time_unit(source[:time], :native, :nanosecond) / 1.0e6
-  end
-
-  # Returns the median time of a call, in ns. Calls it in batches for a second.
-  def median(fun) do
-    for _ <- 1..1000, do: fun.(0)
-    times = batches(fun, System.monotonic_time(:millisecond) + 1000, [])
-    times |> Enum.sort() |> Enum.at(div(length(times), 2))
-  end
-
-  defp batches(fun, until, times) do
-    start = System.monotonic_time(:nanosecond)
-    repeat(fun, 100)
-    time = (System.monotonic_time(:nanosecond) - start) / 100
-    if System.monotonic_time(:millisecond) < until, do: batches(fun, until, [time | times]), else: [time | times]
-  end
-
-  defp repeat(_fun, 0), do: :ok
-
-  defp repeat(fun, times) do
-    fun.(times)
-    repeat(fun, times - 1)
-  end
 end
 
 # Notes when lookups first do what `expect` says.
@@ -137,30 +105,7 @@ defmodule Bench.Commands do
     Phoenix.Tracker.graceful_permdown(Bench.Tracker)
     at
   end
-
-  def serve do
-    case IO.gets("") do
-      line when is_binary(line) ->
-        [id, name | args] = String.split(line)
-        spawn(fn -> IO.puts("#{id} #{answer(name, args)}") end)
-        serve()
-
-      # The parent process has ended.
-      _ ->
-        System.halt(3)
-    end
-  end
-
-  defp answer(name, args) do
-    "ok #{run(name, args)}"
-  rescue
-    error -> "error #{inspect(error)}"
-  end
 end
 
-{:ok, _} = Phoenix.PubSub.Application.start(:normal, [])
-{:ok, _} = Supervisor.start_link([{Phoenix.PubSub, name: Bench.PubSub}, Bench.Observer], strategy: :one_for_one)
-{:ok, _} = Bench.Tracker.start_link(name: Bench.Tracker, pubsub_server: Bench.PubSub)
-for seed <- System.argv(), do: true = Node.connect(String.to_atom(seed))
-IO.puts("0 ok 0")
-Bench.Commands.serve()
+{:ok, _} = Bench.Observer.start_link(nil)
+Bench.Member.run(Bench.Tracker, Bench.Commands)

@@ -1,0 +1,90 @@
+import { randomBytes } from 'node:crypto'
+import { bundled } from '../test/bundled.ts'
+import { Fleet } from '../test/processes/fleet.ts'
+import { formatTime, markdownTable } from './markdown.ts'
+import { elixirCluster, PHOENIX } from './peers/elixir-cluster.ts'
+import { measure } from './peers/measure.ts'
+import { TOPICS, type Cluster } from './presence/commands.ts'
+import type { RollcallCommands } from './presence/rollcall-member.ts'
+import { CHURN_PER_SECOND, measureAll, measureFill, type Results } from './presence/work.ts'
+
+// Compares the tracker with Phoenix.Tracker at the size of a fleet of WebSocket servers. A wrong result fails the
+// benchmark. `million` adds a fill of rollcall with ten times the users. `quick` has few users, to try the benchmark.
+
+const parts = process.argv.slice(2)
+const unknown = parts.find((part) => !['million', 'quick'].includes(part))
+if (unknown !== undefined) {
+  console.error(`unknown part: ${unknown}. Choose from: million, quick.`)
+  process.exit(2)
+}
+const load = parts.includes('quick')
+  ? { users: 5_000, churnSeconds: 1 }
+  : { users: 100_000, churnSeconds: 10 }
+
+const rollcall = {
+  name: 'rollcall',
+  async open(): Promise<Cluster> {
+    const script = await bundled(new URL('./presence/rollcall-member.ts', import.meta.url))
+    const fleet = new Fleet<RollcallCommands>(script, ['--expose-gc', '--max-old-space-size=6000'])
+    const secret = randomBytes(32).toString('hex')
+    let seeds: readonly string[] | undefined
+    return {
+      async start() {
+        const child = fleet.spawn()
+        const addresses = await child.ask('open', secret, seeds ?? [])
+        seeds ??= addresses
+        return child
+      },
+      end: () => fleet.end(),
+    }
+  },
+}
+
+/** Idle schedulers of Erlang spin for a while by default. That would count as CPU time of Phoenix. */
+const NO_SPINNING = '+sbwt none +sbwtdcpu none +sbwtdio none'
+
+const phoenix = {
+  name: PHOENIX.name,
+  open: (): Promise<Cluster> =>
+    elixirCluster(new URL('./presence/phoenix-member.exs', import.meta.url), NO_SPINNING),
+}
+
+const count = (value: number): string => Math.round(value).toLocaleString('en')
+const ratios = (values: readonly number[], references: readonly number[]): string =>
+  values.map((value, index) => (value / (references[index] ?? NaN)).toFixed(2)).join(' / ')
+
+const ROWS: readonly (readonly [keyof Results, string, (value: number) => string])[] = [
+  ['fillMs', 'fill, CPU of owner / observer', formatTime],
+  [
+    'churnMs',
+    `${count(CHURN_PER_SECOND)} joins and leaves a second for ${load.churnSeconds} s, CPU`,
+    formatTime,
+  ],
+  ['newcomerMs', 'a newcomer has all', formatTime],
+  ['listMs', `\`list\` of ${load.users / TOPICS}`, formatTime],
+  ['bytes', 'bytes an entry, owner / observer', count],
+]
+
+const own = await measure(rollcall, (cluster) => measureAll(cluster, load))
+if (PHOENIX.missing !== undefined) console.log(`skipping: ${PHOENIX.name}: ${PHOENIX.missing}`)
+const peer =
+  PHOENIX.missing === undefined ? await measure(phoenix, (cluster) => measureAll(cluster, load)) : undefined
+
+const heads = [`${count(load.users)} entries in ${count(TOPICS)} topics`, rollcall.name]
+const rows = ROWS.map(([row, title, format]) => [
+  title,
+  own[row].map(format).join(' / '),
+  ...(peer === undefined ? [] : [peer[row].map(format).join(' / '), ratios(own[row], peer[row])]),
+])
+console.log(markdownTable(peer === undefined ? heads : [...heads, phoenix.name, 'ratio'], rows))
+console.log(
+  '\nEach entry has its own monitor, or its own Erlang process. Their memory counts at the owner.' +
+    '\nBoth have their default periods. rollcall has a secret and raised limits. Erlang does not encrypt.',
+)
+
+if (parts.includes('million')) {
+  const users = 10 * load.users
+  const fillMs = await measure(rollcall, (cluster) => measureFill(cluster, users))
+  const times = `${fillMs.map(formatTime).join(' / ')}, ${ratios(fillMs, own.fillMs)} times as much`
+  console.log(`fill of ${count(users)}, CPU of owner / observer: ${times}`)
+}
