@@ -3,6 +3,7 @@ import { Converter } from 'typedoc'
 /** What a user imports, by the file that exports it. */
 const NAMES = {
   index: 'rollcall',
+  presence: 'rollcall/presence',
   fetch: 'rollcall/fetch',
   grpc: 'rollcall/grpc',
   proxy: 'rollcall/proxy',

@@ -1,0 +1,37 @@
+import type { JsonObject } from '../core/json.ts'
+import type { Row } from './metas.ts'
+import type { PresenceDiff, PresenceMessage, PresenceMeta, PresenceState } from './types.ts'
+
+/** Metas that join and leave a topic together. */
+export interface Change {
+  readonly joins: Row[]
+  readonly leaves: Row[]
+}
+
+/** The result of the option `fetch`. */
+export interface Fetched {
+  readonly fieldsByKey: ReadonlyMap<string, JsonObject>
+  readonly metasByRef: ReadonlyMap<string, PresenceMeta>
+}
+
+/** Groups metas by key, and adds what was fetched. */
+export function group(rows: Iterable<Row>, fetched?: Fetched): PresenceState {
+  const state = Object.create(null) as Record<string, { metas: PresenceMeta[] }>
+  for (const { key, meta } of rows) {
+    const presence = (state[key] ??= { ...fetched?.fieldsByKey.get(key), metas: [] })
+    presence.metas.push(fetched?.metasByRef.get(meta.phx_ref) ?? meta)
+  }
+  return state
+}
+
+export const stateMessage = (topic: string, rows: readonly Row[], fetched?: Fetched): PresenceMessage =>
+  messageOf(topic, 'presence_state', group(rows, fetched))
+
+export const diffMessage = (topic: string, { joins, leaves }: Change, fetched?: Fetched): PresenceMessage =>
+  messageOf(topic, 'presence_diff', { joins: group(joins, fetched), leaves: group(leaves, fetched) })
+
+/** `json` is not enumerable, so a caller who serialises the message does not send everything twice. */
+function messageOf(topic: string, event: string, payload: PresenceState | PresenceDiff): PresenceMessage {
+  const message = { topic, event, payload }
+  return Object.defineProperty(message, 'json', { value: JSON.stringify(message) }) as PresenceMessage
+}

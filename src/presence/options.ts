@@ -1,0 +1,54 @@
+import { checkOption, checkOptions, MAX_TIMER_MS } from '../tracker/validation.ts'
+import type { PresenceState } from './types.ts'
+
+type FieldsByKey =
+  | Readonly<Record<string, object | null | undefined>>
+  | ReadonlyMap<string, object | null | undefined>
+
+/**
+ * Returns more fields for the keys of a batch, such as `{ ada: { name: 'Ada' } }`. A key that the result lacks gets none.
+ * A meta in a field `metas` replaces the one with the same `phx_ref`.
+ *
+ * `signal` aborts after `fetchTimeoutMs`, and when the presence closes.
+ */
+export type PresenceFetch = (
+  topic: string,
+  presences: PresenceState,
+  context: { readonly signal: AbortSignal },
+) => FieldsByKey | PromiseLike<FieldsByKey>
+
+export interface PresenceOptions {
+  /** Adds data to the messages of subscribers, such as names from a database. */
+  readonly fetch?: PresenceFetch | undefined
+  /** Longest wait for `fetch`, ms. Later changes of the topic wait as long. */
+  readonly fetchTimeoutMs?: number | undefined
+  /** Time from the last leave of a key to the event `offline`, ms. Higher bridges longer reconnects. */
+  readonly graceMs?: number | undefined
+}
+
+export const PRESENCE_DEFAULTS = { fetchTimeoutMs: 5_000, graceMs: 0 } as const satisfies PresenceOptions
+
+export interface ResolvedPresenceOptions {
+  readonly fetch: PresenceFetch | undefined
+  readonly fetchTimeoutMs: number
+  readonly graceMs: number
+}
+
+/** Throws `ROLLCALL_INVALID_OPTION` for a wrong value, and `ROLLCALL_INVALID_ARGUMENT` for an unknown option. */
+export function resolvePresenceOptions(options: PresenceOptions): ResolvedPresenceOptions {
+  checkOptions(options, ['fetch', 'fetchTimeoutMs', 'graceMs'])
+  const {
+    fetch,
+    fetchTimeoutMs = PRESENCE_DEFAULTS.fetchTimeoutMs,
+    graceMs = PRESENCE_DEFAULTS.graceMs,
+  } = options
+  checkOption(fetch === undefined || typeof fetch === 'function', 'fetch', fetch, 'must be a function')
+  checkDuration('fetchTimeoutMs', fetchTimeoutMs, 1)
+  checkDuration('graceMs', graceMs, 0)
+  return { fetch, fetchTimeoutMs, graceMs }
+}
+
+function checkDuration(option: string, ms: number, least: number): void {
+  const isInRange = Number.isFinite(ms) && ms >= least && ms <= MAX_TIMER_MS
+  checkOption(isInRange, option, ms, `must be a number from ${least} to ${MAX_TIMER_MS}`)
+}

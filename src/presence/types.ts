@@ -1,0 +1,58 @@
+import type { JsonObject } from '../core/json.ts'
+import type { RollcallError } from '../errors.ts'
+
+/** The meta of one connection, with the two fields that Phoenix's client needs. */
+export type PresenceMeta<Meta = JsonObject> = Meta & {
+  /** Identifies this version of the meta. It is unique in the cluster, and the same on all nodes. */
+  readonly phx_ref: string
+  /** After an update: the `phx_ref` of the meta that this one replaced on this node. */
+  readonly phx_ref_prev?: string
+}
+
+/** One user in one topic. Other fields than `metas` come from the option `fetch`. */
+export interface KeyPresence<Meta = JsonObject> {
+  /** One for each connection, in no particular order. */
+  readonly metas: readonly PresenceMeta<Meta>[]
+  readonly [field: string]: unknown
+}
+
+/** Users by key. The object has no prototype, so `__proto__` and `constructor` are ordinary keys. */
+export type PresenceState<Meta = JsonObject> = Readonly<Record<string, KeyPresence<Meta>>>
+
+/** An update is a leave of the old meta and a join of the new one, in the same diff. */
+export interface PresenceDiff<Meta = JsonObject> {
+  readonly joins: PresenceState<Meta>
+  readonly leaves: PresenceState<Meta>
+}
+
+/** A message for a browser. All subscribers of a topic get the same object, so do not change it. */
+export type PresenceMessage<Meta = JsonObject> = {
+  readonly topic: string
+  /** `{ topic, event, payload }` as JSON. */
+  readonly json: string
+} & (
+  | { readonly event: 'presence_state'; readonly payload: PresenceState<Meta> }
+  | { readonly event: 'presence_diff'; readonly payload: PresenceDiff<Meta> }
+)
+
+export interface KeyEvent {
+  readonly topic: string
+  readonly key: string
+  /** The meta that came first, or left last. */
+  readonly meta: PresenceMeta
+}
+
+/** Payloads by event name. `online` and `offline` are about the whole cluster, and every node fires them. */
+export interface PresenceEvents {
+  /** A key has its first meta in a topic. A key that returns within `graceMs` was never offline. */
+  online: [event: KeyEvent]
+  /** A key has had no meta in a topic for `graceMs`. */
+  offline: [event: KeyEvent]
+  /**
+   * The option `fetch` has failed, so subscribers got a batch without its data. Without a listener, the first of a series
+   * of failures is a warning of the process.
+   */
+  problem: [event: { readonly topic: string; readonly error: RollcallError }]
+  /** The presence or its node has closed. This is the last event. */
+  close: []
+}

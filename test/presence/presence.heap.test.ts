@@ -1,0 +1,34 @@
+import { expect, test } from 'vitest'
+import { Monitor } from '../../src/index.ts'
+import { createPresence } from '../../src/presence/index.ts'
+import { cluster, simulate } from '../../src/testing/index.ts'
+import { heapGrowth } from '../heap-used.ts'
+
+const ROOMS = 2_000
+const LIMIT = 50 * ROOMS
+
+test('nothing stays of rooms that have become empty', () =>
+  simulate({ seed: 1, record: [] }, async (net) => {
+    const [node] = await cluster(1, { net, maxLogWrites: 100 })
+    const presence = createPresence(node!.tracker, { graceMs: 100, fetch: () => ({}) })
+    const server = new Monitor()
+    let rooms = 0
+    const visitRooms = async (): Promise<void> => {
+      const visits = Array.from({ length: ROOMS }, () => {
+        const [tab, topic] = [new Monitor(), `room:${rooms++}`]
+        presence.track(tab, topic, 'ada')
+        presence.subscribe(topic, () => undefined, { until: tab })
+        return { tab, topic, unsubscribe: presence.subscribe(topic, () => undefined, { until: server }) }
+      })
+      await net.run(2_000)
+      for (const { tab, topic, unsubscribe } of visits) {
+        for (const status of ['away', 'here']) presence.update(tab, topic, 'ada', { status })
+        tab.close()
+        unsubscribe()
+      }
+      await net.run(2_000)
+    }
+    await visitRooms()
+    expect(await heapGrowth(LIMIT, visitRooms)).toBeLessThan(LIMIT)
+    server.close()
+  }))

@@ -1,0 +1,140 @@
+import { expect, test } from 'vitest'
+import { Monitor } from '../../src/index.ts'
+import { createPresence, type Presence, type PresenceFetch } from '../../src/presence/index.ts'
+import { cluster, simulate, type SeededRandom, type SimNode } from '../../src/testing/index.ts'
+import { effort } from '../effort.ts'
+import { BrowserState, sorted } from './browser-state.ts'
+
+const TOPICS = ['room:a', 'room:b']
+const KEYS = ['ada', 'grace', 'linus', '__proto__', 'constructor']
+const STEPS = 250
+const GRACE_MS = 700
+const FETCH_TIMEOUT_MS = 4_000
+
+/** Short, so that a split of a few steps takes nodes down. */
+const PERIODS = { broadcastPeriodMs: 200, maxSilentPeriods: 2, downPeriodMs: 1_500, syncPeriodMs: 3_000 }
+
+interface Tab {
+  readonly monitor: Monitor
+  readonly topic: string
+  readonly key: string
+}
+
+/** One process of a server, with its users and their browsers. */
+class Server {
+  readonly presence: Presence
+  readonly tabs: Tab[] = []
+  readonly browsers: { readonly topic: string; readonly browser: BrowserState }[] = []
+  /** Built from the events `online` and `offline`. */
+  readonly #online = new Set<string>()
+  readonly #faults: string[] = []
+
+  constructor(node: SimNode, fetch: PresenceFetch | undefined) {
+    this.presence = createPresence(node.tracker, {
+      fetch,
+      fetchTimeoutMs: FETCH_TIMEOUT_MS,
+      graceMs: GRACE_MS,
+    })
+    for (const topic of TOPICS) {
+      for (const key of this.presence.online(topic)) this.#online.add(`${topic} ${key}`)
+      this.subscribe(topic)
+    }
+    this.presence.on('problem', () => undefined)
+    this.presence.on('online', ({ topic, key }) => {
+      if (this.#online.has(`${topic} ${key}`)) this.#faults.push(`${key} is online twice`)
+      this.#online.add(`${topic} ${key}`)
+    })
+    this.presence.on('offline', ({ topic, key }) => {
+      if (!this.#online.delete(`${topic} ${key}`)) this.#faults.push(`${key} is offline twice`)
+      if (this.presence.getByKey(topic, key) !== undefined) this.#faults.push(`${key} is offline, but listed`)
+    })
+  }
+
+  subscribe(topic: string): void {
+    this.browsers.push({ topic, browser: new BrowserState(this.presence, topic) })
+  }
+
+  expectBrowsersToEqualList(): void {
+    const lists = new Map(TOPICS.map((topic) => [topic, sorted(this.presence.list(topic))]))
+    for (const { topic, browser } of this.browsers) expect(sorted(browser.state)).toEqual(lists.get(topic))
+  }
+
+  expectEventsToEqualList(): void {
+    const listed = TOPICS.flatMap((topic) =>
+      Object.keys(this.presence.list(topic)).map((key) => `${topic} ${key}`),
+    )
+    expect([this.#faults, this.#online]).toEqual([[], new Set(listed)])
+  }
+}
+
+/** Is quick, slow, too slow or broken. It adds no data, so that a browser has exactly the list. */
+const unreliableFetch =
+  ({ clock }: SimNode, random: SeededRandom): PresenceFetch =>
+  (_topic, presences) =>
+    new Promise((resolve, reject) => {
+      const end = random.chance(0.1) ? () => reject(new Error('no database')) : () => resolve(presences)
+      clock.setTimer(end, random.pick([0, 10, 300, 3_000, 2 * FETCH_TIMEOUT_MS]))
+    })
+
+const seeds = Array.from({ length: effort(10, 3) }, (_, index) => index + 1)
+
+test.each(seeds)(
+  'under joins, updates, leaves, kills and splits, the client of Phoenix has the list: seed %i',
+  (seed) =>
+    simulate({ seed, loss: 0.05 }, async (net) => {
+      const random = net.random.fork('users')
+      const nodes = await cluster(3, { net, ...PERIODS })
+      // Only the first node has no `fetch`. So its browsers must be right after every step.
+      const serve = (node: SimNode): Server =>
+        new Server(node, node === nodes[0] ? undefined : unreliableFetch(node, random))
+      const servers = new Map(nodes.map((node) => [node, serve(node)]))
+
+      const join = ({ presence, tabs }: Server): void => {
+        const tab = { monitor: new Monitor(), topic: random.pick(TOPICS), key: random.pick(KEYS) }
+        presence.track(tab.monitor, tab.topic, tab.key, { status: 0 })
+        tabs.push(tab)
+      }
+      const update = ({ presence, tabs }: Server): void => {
+        if (tabs.length === 0) return
+        const { monitor, topic, key } = random.pick(tabs)
+        presence.update(monitor, topic, key, { status: random.uint32() })
+      }
+      const leave = ({ tabs }: Server): void =>
+        tabs.splice(random.uint32() % (tabs.length + 1), 1)[0]?.monitor.close()
+      const subscribe = (server: Server): void => {
+        if (server.browsers.length > 4) server.browsers.pop()?.browser.unsubscribe()
+        server.subscribe(random.pick(TOPICS))
+      }
+
+      for (let step = 0; step < STEPS; step++) {
+        const node = random.pick(nodes)
+        do random.pick([join, join, update, update, leave, leave, subscribe])(servers.get(node)!)
+        while (random.chance(0.5))
+        if (random.chance(0.03)) {
+          if (random.chance(0.3)) await net.settle(node.close())
+          await node.restart({ sameIdentity: random.chance(0.5) })
+          servers.set(node, serve(node))
+        }
+        if (random.chance(0.04)) net.isolate([node])
+        if (random.chance(0.08)) net.heal()
+        await net.run(random.pick([0, 1, 50, 300, 700]))
+        servers.get(nodes[0]!)?.expectBrowsersToEqualList()
+      }
+
+      net.heal()
+      await net.run(60_000)
+      const tabs = [...servers.values()].flatMap((server) =>
+        server.tabs.map(({ topic, key }) => `${topic} ${key}`),
+      )
+      for (const server of servers.values()) {
+        server.expectBrowsersToEqualList()
+        server.expectEventsToEqualList()
+        const listed = TOPICS.flatMap((topic) =>
+          Object.entries(server.presence.list(topic)).flatMap(([key, { metas }]) =>
+            metas.map(() => `${topic} ${key}`),
+          ),
+        )
+        expect(listed.toSorted()).toEqual(tabs.toSorted())
+      }
+    }),
+)
