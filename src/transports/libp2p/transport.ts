@@ -393,10 +393,12 @@ export class Libp2pTransport implements Transport {
   /** Reports what is at the addresses of a lost peer. The tracker judges it. */
   async #redial(peer: NodeId): Promise<void> {
     const found = await this.#connections.checkProcess(peer)
+    if (this.#neighbours.isConnected(peer)) return
     // A peer that was forgotten meanwhile has left in order.
-    if (this.#neighbours.isConnected(peer) || !this.#book.knows(peer)) return
-    if (found === 'unknown') this.#events?.unreachable(peer)
-    else if (found !== 'alive' && this.#book.noteAbsence(peer, found)) this.#events?.dead(peer, found)
+    if (found !== 'alive' && this.#book.knows(peer)) {
+      if (found === 'unknown') this.#events?.unreachable(peer)
+      else if (this.#book.noteAbsence(peer, found)) this.#events?.dead(peer, found)
+    }
     this.#forgotten.forgetStranger(peer)
   }
 
