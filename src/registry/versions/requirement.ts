@@ -1,5 +1,5 @@
 import Range from 'semver/classes/range.js'
-import SemVer from 'semver/classes/semver.js'
+import Version from 'semver/classes/semver.js'
 import { isLonger } from '../../core/name.ts'
 import { printValue } from '../../tracker/validation.ts'
 import { RollcallError } from '../../errors.ts'
@@ -7,7 +7,7 @@ import { parseElixir } from './elixir.ts'
 import { GenerationCache } from './generation-cache.ts'
 import type { PrereleasePolicy } from '../api/lookups.ts'
 import { parseVersion } from './version.ts'
-import type { Term } from './version.ts'
+import type { SemVer, Term } from './version.ts'
 
 /** Longest requirement, bytes. node-semver's limit for a version is the same. */
 const MAX_REQUIREMENT_BYTES = 256
@@ -172,7 +172,7 @@ function sameMajor(version: SemVer): readonly (readonly Term[])[] {
   const bound = parseVersion(`${version.major + 1}.0.0-0`)
   // No upper bound exists above the largest major version.
   const below: Term[] = bound === undefined ? [] : [{ operator: '<', version: bound }]
-  const major: Term[] = [{ operator: '>=', version: new SemVer(`${version.major}.0.0`) }, ...below]
+  const major: Term[] = [{ operator: '>=', version: new Version(`${version.major}.0.0`) }, ...below]
   return version.prerelease.length === 0 ? [major] : [major, [{ operator: '>=', version }, ...below]]
 }
 
@@ -180,7 +180,7 @@ function sameMajor(version: SemVer): readonly (readonly Term[])[] {
 function fromRange(range: Range): readonly (readonly Term[])[] {
   return range.set.map((comparators) =>
     comparators.flatMap(({ operator, semver: version }): Term[] =>
-      version instanceof SemVer ? [{ operator: operator === '' ? '=' : operator, version }] : [],
+      version instanceof Version ? [{ operator: operator === '' ? '=' : operator, version }] : [],
     ),
   )
 }
