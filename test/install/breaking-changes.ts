@@ -82,7 +82,18 @@ class Surface {
     if (ts.isUnionTypeNode(type)) for (const each of type.types) this.#addType(path, each)
     else if (ts.isTypeLiteralNode(type)) this.#addMembers(path, type.members)
     else if (ts.isFunctionTypeNode(type)) this.#addSignature(path, type)
-    else {
+    else if (ts.isTypeOperatorNode(type) && type.operator === ts.SyntaxKind.ReadonlyKeyword) {
+      this.#addType(`${path} readonly`, type.type)
+    } else if (ts.isParenthesizedTypeNode(type)) this.#addType(path, type.type)
+    else if (ts.isArrayTypeNode(type)) this.#addType(`${path}[]`, type.elementType)
+    // A list of codes may grow.
+    else if (
+      ts.isTupleTypeNode(type) &&
+      type.elements.length > 0 &&
+      type.elements.every(ts.isLiteralTypeNode)
+    ) {
+      for (const each of type.elements) this.#addType(`${path}[]`, each)
+    } else {
       this.promises.add(`${path}: ${textOf(type)}`)
       for (const [name] of textOf(type).matchAll(/\b[A-Z]\w+/g)) this.#addDeclaration(name, false)
     }

@@ -25,6 +25,8 @@ test.each([
   ['a new required option', 'interface RegisterOptions {', 'interface RegisterOptions { must: 1;', true],
   ['a new optional option', 'interface RegisterOptions {', 'interface RegisterOptions { may?: 1;', false],
   ['a new field of a result', 'interface Examination {', 'interface Examination { more: 1;', false],
+  ['a new finding', '["node-isolated",', '["node-isolated", "more",', false],
+  ['a removed finding', '["node-isolated",', '[', true],
   ['a new export', '        httpProbe,\n', '        httpProbe,\n        more,\n', false],
 ])('%s', (_, text, replacement, isBreaking) => {
   expect(recorded).toContain(text)
