@@ -20,6 +20,31 @@ const only = (from, allowed) => ({
   to: { pathNot: [`^src/${from}/`, '^src/(deprecated|errors)\\.ts$', ...allowed] },
 })
 
+/** The folders of the registry, the lowest first. The operations are above the core, which never imports them. */
+const REGISTRY_FOLDERS = [
+  'api',
+  'versions',
+  'definition',
+  'balance',
+  'state',
+  'stages',
+  'lookup',
+  'watch',
+  'observers',
+  'registration',
+  'operations/journal',
+  'operations/levers',
+  'operations/doctor',
+]
+
+/** A folder imports only those before it, and no file of `src/registry` itself. */
+const downwards = (folder, at) => ({
+  name: `registry/${folder}-imports-downwards`,
+  severity: 'error',
+  from: { path: `^src/registry/${folder}/` },
+  to: { path: '^src/registry/', pathNot: `^src/registry/(${REGISTRY_FOLDERS.slice(0, at + 1).join('|')})/` },
+})
+
 module.exports = {
   forbidden: [
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
@@ -41,6 +66,7 @@ module.exports = {
       '^(node:)?(events|http|http2|net|tls)$',
       '^node_modules/(@types/)?semver/',
     ]),
+    ...REGISTRY_FOLDERS.map(downwards),
     only('transports', [
       '^src/core/',
       '^src/(rate-limiter|this-host)\\.ts$',

@@ -9,7 +9,7 @@ import { newLookupCounts } from '../src/registry/lookup/lookup-counts.ts'
 import { SelectorPool } from '../src/registry/lookup/selector-pool.ts'
 import type { ServiceIndex } from '../src/registry/state/service-index.ts'
 import { systemClock, systemRandom } from '../src/tracker/time/system.ts'
-import { collectGarbage, emptyIndex } from './services.ts'
+import { collectGarbage, emptyIndex, join } from './services.ts'
 
 // Measures time and memory of successful lookups, for 1,000 services with 1, 10 and 100 instances.
 
@@ -38,10 +38,10 @@ const entry = (service: number, instance: number): Entry<Json> => ({
 
 /** Builds an index. Each service has `instances` instances per version, and only one version matches. */
 function build(instances: number): { readonly index: ServiceIndex; readonly pool: SelectorPool } {
-  const index = emptyIndex((node) => `name of ${node}`)
+  const index = emptyIndex()
   for (let instance = 0; instance < instances * VERSIONS.length; instance++) {
     const joins = Array.from({ length: SERVICES }, (_, service) => entry(service, instance))
-    index.apply({ node: `node-${instance}`, joins, leaves: [], updates: [], reason: undefined })
+    join(index, `node-${instance}`, joins)
   }
   const queries = { ...REGISTRY_DEFAULTS, requirements: new Requirements('semver') }
   const calls = new CallTracker({ clock: systemClock, rules: REGISTRY_DEFAULTS, changed: () => undefined })

@@ -8,7 +8,7 @@ import { WIRE_LIMITS } from '../src/wire/limits.ts'
 import { RecentMetas } from '../src/wire/recent-metas.ts'
 import { encodeChunks } from '../src/wire/split.ts'
 import { decodeSyncMessage } from '../src/wire/sync-message.ts'
-import { collectGarbage, emptyIndex, expectEqual, meta, signed, snapshot } from './services.ts'
+import { collectGarbage, emptyIndex, join, expectEqual, meta, signed, snapshot } from './services.ts'
 
 // Measures the heap that a replicated service uses, without its meta. The replica is filled from encoded snapshots,
 // as in a real sync.
@@ -48,11 +48,11 @@ function heapOf<T>(build: () => T): { readonly bytes: number; readonly built: T 
 
 function replicate(nameOf: NameOf) {
   const replica = new Replica<Json>()
-  const index = emptyIndex((node) => node)
+  const index = emptyIndex()
   const verified = new VerifiedReplica(replica)
   for (const { owner, frame, head } of decodeAll(nameOf)) {
     verified.receive(owner, frame, head)
-    index.apply({ node: owner, joins: replica.show(owner), leaves: [], updates: [], reason: undefined })
+    join(index, owner, replica.show(owner))
   }
   while (replica.indexPending(Infinity));
   return { replica, verified, index }

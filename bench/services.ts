@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks'
-import type { Frame, NodeId } from '../src/core/frame.ts'
+import type { Entry, Frame, NodeId } from '../src/core/frame.ts'
 import type { Json } from '../src/core/json.ts'
 import { SERVICE_TOPIC } from '../src/registry/definition/instance.ts'
 import { ServiceIndex } from '../src/registry/state/service-index.ts'
@@ -7,6 +7,7 @@ import { backgroundClock } from '../src/tracker/time/system.ts'
 import { Leaves } from '../src/tracker/trust/leaves.ts'
 import type { SignedFrame } from '../src/wire/split.ts'
 import { hashWrites } from '../src/wire/writes.ts'
+import { validate } from '../src/registry/stages/validate.ts'
 
 /** A realistic value. Large numbers need more memory than small ones. */
 export const INCARNATION = 1_777_346_150_400_397
@@ -19,11 +20,14 @@ export const meta = (version: number): Json => ({
   since: 1_700_000_000_000 + version,
 })
 
-export const emptyIndex = (nameOf: (node: NodeId) => string): ServiceIndex =>
-  new ServiceIndex({ nameOf, suspicionOf: () => undefined, isDegraded: () => false }, backgroundClock, {
-    now: () => 0,
-    returned: () => undefined,
-  })
+export const emptyIndex = (): ServiceIndex => new ServiceIndex(backgroundClock)
+
+/** Puts the entries of one node into the index, as a diff does. */
+export function join(index: ServiceIndex, node: NodeId, joins: readonly Entry<Json>[]): void {
+  const changes = validate({ node, joins, leaves: [], updates: [], reason: undefined })
+  index.name(node, `name of ${node}`)
+  index.apply(new Map([[node, changes]]), { by: 'owner', reason: undefined })
+}
 
 /** Creates the snapshot of an owner with `entries` services. By default, no other owner uses the same names. */
 export function snapshot(

@@ -12,7 +12,7 @@ import { ChunkAssembler, type AssembledFrame } from '../../src/wire/chunk-assemb
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'
 import { encodeChunks } from '../../src/wire/split.ts'
 import { decodeSyncMessage } from '../../src/wire/sync-message.ts'
-import { emptyIndex, expectEqual, signed, snapshot } from '../services.ts'
+import { emptyIndex, join, expectEqual, signed, snapshot } from '../services.ts'
 
 /** Entries that a sync indexes per turn of the event loop. */
 const INDEXED_PER_TURN = 4_000
@@ -34,7 +34,7 @@ export async function snapshotCost(owners: number, entries: number): Promise<Cos
   }).flat()
   const replica = new Replica<Json>()
   const verified = new VerifiedReplica(replica)
-  const index = emptyIndex((node) => node)
+  const index = emptyIndex()
   const assembler = new ChunkAssembler(WIRE_LIMITS)
   let totalMs = 0
   let longestMs = 0
@@ -68,7 +68,7 @@ export async function snapshotCost(owners: number, entries: number): Promise<Cos
     })
     await turn(() => {
       const joins: Entry<Json>[] = replica.show(owner)
-      index.apply({ node: owner, joins, leaves: [], updates: [], reason: undefined })
+      join(index, owner, joins)
     })
     const indexing = { hasMore: true }
     while (indexing.hasMore) {

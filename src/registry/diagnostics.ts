@@ -47,8 +47,9 @@ export interface RegistryDiagnostics extends TrackerDiagnostics {
 
 /** Cost: proportional to the number of known nodes. */
 export function diagnose(tracker: Tracker, parts: RegistryParts): RegistryDiagnostics {
-  const { rejected, unauthorized } = parts.services
-  const { outliers, counts, calls, resolvers } = parts.lookups
+  const { rejected, unauthorized } = parts.announcer
+  const { counts, resolvers } = parts.lookups
+  const { outliers, outcomes: calls } = parts.calls
   const { size: readers, lateMs } = parts.watches
   const { snapshots, coalesced } = parts.watches.counts
   return Object.freeze({

@@ -1,68 +1,125 @@
 import type { RollcallError } from '../errors.ts'
+import type { Clock } from '../tracker/ports.ts'
 import type { Tracker } from '../tracker/tracker.ts'
-import { LeverDesk } from './operations/levers/lever-desk.ts'
-import { Doctor } from './operations/doctor/doctor.ts'
+import { CallTracker } from './balance/call-tracker.ts'
 import { Lookups } from './lookup/lookups.ts'
+import type { QueryContext } from './lookup/query.ts'
+import { Announcer } from './observers/announcer.ts'
+import { AuditTrail } from './observers/audit-trail.ts'
+import type { Outlet } from './observers/outlet.ts'
+import type { RegistryLog } from './observers/registry-log.ts'
+import { Doctor } from './operations/doctor/doctor.ts'
+import { Journal } from './operations/journal/journal.ts'
+import { UnavailableServices } from './operations/journal/unavailable.ts'
+import { LeverDesk } from './operations/levers/lever-desk.ts'
+import { Overlay } from './operations/levers/overlay.ts'
 import type { ResolvedRegistryBehaviour } from './options.ts'
 import { Dependents } from './registration/dependents.ts'
 import { Registrations } from './registration/registrations.ts'
-import { ServiceState, type ServiceStatePorts } from './state/service-state.ts'
+import { Authorizer } from './stages/authorizer.ts'
+import { Line } from './stages/line.ts'
+import { followTracker } from './stages/tracker-causes.ts'
+import { ServiceIndex } from './state/service-index.ts'
 import { Watches } from './watch/watches.ts'
 
-/** The parts that do the work of a registry. */
-export interface RegistryParts {
-  readonly services: ServiceState
+/** The parts that do the work of a registry. Only this class knows both the core and the operations above it. */
+export class RegistryParts {
+  readonly clock: Clock
+  readonly queries: QueryContext
+  readonly index: ServiceIndex
+  readonly line: Line
+  readonly calls: CallTracker
   readonly lookups: Lookups
   readonly watches: Watches
+  readonly announcer: Announcer
   readonly registrations: Registrations
   readonly dependents: Dependents
+  readonly journal: Journal
+  readonly unavailable: UnavailableServices
   readonly levers: LeverDesk
   readonly doctor: Doctor
-}
+  readonly #tracker: Tracker
+  readonly #log: RegistryLog
+  readonly #audit: AuditTrail
+  #unfollow: () => void = () => undefined
 
-/** Creates the parts, and connects them with each other. `services.start()` starts them. */
-export function createParts(
-  tracker: Tracker,
-  options: ResolvedRegistryBehaviour,
-  ports: Pick<ServiceStatePorts, 'trackerClosed' | 'isHeard' | 'dispatch'>,
-): RegistryParts {
-  const services: ServiceState = new ServiceState({
-    ...options,
-    ...ports,
-    tracker,
-    changed: (changes) => {
-      lookups.changed(changes)
-      watches.wake(changes)
-    },
-    degradedChanged: () => watches.wakeAll(),
-  })
-  const lookups = new Lookups({ ...options, services })
-  const watches = new Watches({ ...options, tracker, services })
-  const registrations = new Registrations({
-    ...options,
-    tracker,
-    incarnation: () => services.incarnation,
-    probed: (instance, run) => ports.dispatch('service_probed', { instance, run }),
-    failed: (instance, run) => ports.dispatch('service_unhealthy', { instance, run }),
-  })
-  const levers = new LeverDesk({ ...options, ...ports, tracker, services, registrations })
-  const doctor = new Doctor(tracker, options.clock, services, levers)
-  return { services, lookups, watches, registrations, dependents: new Dependents(tracker), levers, doctor }
-}
+  constructor(tracker: Tracker, options: ResolvedRegistryBehaviour, outlet: Outlet) {
+    const { clock, queries, log } = options
+    this.clock = clock
+    this.queries = queries
+    this.#tracker = tracker
+    this.#log = log
+    // No two lives of a node share an incarnation, and no two nodes share an id.
+    const epoch = `${tracker.id}/${this.incarnation}`
 
-/** Closes the tracker and all parts. Those who still wait for an instance get `reason`. */
-export async function closeParts(
-  tracker: Tracker,
-  { services, lookups, watches, registrations, levers }: RegistryParts,
-  reason: RollcallError,
-): Promise<void> {
-  services.endAudit()
-  lookups.rejectWaiters(reason)
-  watches.close()
-  await tracker.close()
-  levers.stop()
-  services.stop()
-  registrations.end()
-  services.index.clear()
-  lookups.clear()
+    const index = (this.index = new ServiceIndex(clock, (name) => this.announcer.returnsStale(name)))
+    const authorizer = new Authorizer(options.authorize, tracker)
+    const overrides = new Overlay(index, clock, () => this.levers.apply())
+    const line = (this.line = new Line({ tracker, clock, authorizer, overrides, index }))
+    const audit = (this.#audit = new AuditTrail({ tracker, clock, nodes: index.nodes, outlet }))
+    const core = { ...options, tracker, epoch, index, line, authorizer, overrides, audit, outlet }
+
+    this.calls = new CallTracker({
+      clock,
+      rules: options.outliers,
+      changed: (service, instance, isOutlier) =>
+        line.avoid({ kind: isOutlier ? 'outlier' : 'outlier_ended', service, instance }),
+    })
+    this.lookups = new Lookups({ ...core, calls: this.calls })
+    this.watches = new Watches(core)
+    this.announcer = new Announcer(core)
+    this.dependents = new Dependents(tracker)
+    const registrations = (this.registrations = new Registrations({
+      ...options,
+      tracker,
+      incarnation: () => this.incarnation,
+      probed: (instance, run) => outlet.dispatch('service_probed', { instance, run }),
+      failed: (instance, run) => outlet.dispatch('service_unhealthy', { instance, run }),
+    }))
+
+    const journal = (this.journal = new Journal(core))
+    const unavailable = (this.unavailable = new UnavailableServices(index, clock))
+    this.levers = new LeverDesk({ ...core, overlay: overrides, journal, registrations })
+    this.doctor = new Doctor({ ...core, unavailable, levers: this.levers })
+  }
+
+  /** The present incarnation of this node. */
+  get incarnation(): number {
+    return this.#tracker.nodeInfo(this.#tracker.id)?.incarnation ?? 0
+  }
+
+  /** See `registry.revision`. */
+  get revision(): number {
+    return this.index.revision
+  }
+
+  /** @param closed - called when the tracker has closed */
+  start(closed: (reason: RollcallError) => void): void {
+    this.#log.follow(this.#tracker, this)
+    this.journal.start()
+    this.#unfollow = followTracker(this.#tracker, this.line, (reason) => {
+      if (reason.code === 'ROLLCALL_IDENTITY_CONFLICT') this.#log.identityConflict(reason)
+      closed(reason)
+    })
+    // Whatever a listener asks agrees with its event, because the announcer is the last.
+    this.line.start([this.journal, this.unavailable, this.lookups, this.watches, this.announcer])
+    this.#audit.start()
+    this.levers.start()
+  }
+
+  /** Closes the tracker and all parts. Those who still wait for an instance get `reason`. */
+  async close(reason: RollcallError): Promise<void> {
+    this.#audit.stop()
+    this.lookups.rejectWaiters(reason)
+    this.watches.close()
+    await this.#tracker.close()
+    this.levers.stop()
+    this.#unfollow()
+    this.calls.clear()
+    this.journal.stop()
+    this.unavailable.clear()
+    this.#log.stop()
+    this.registrations.end()
+    this.line.stop()
+  }
 }

@@ -26,7 +26,7 @@ import type {
   WaitOptions,
 } from './api/lookups.ts'
 import { splitReloadOptions, type ReloadOptions, type ResolvedRegistryBehaviour } from './options.ts'
-import { closeParts, createParts, type RegistryParts } from './parts.ts'
+import { RegistryParts } from './parts.ts'
 import type { Dependent } from './registration/dependents.ts'
 import type { RegistrationHandle } from './registration/handle.ts'
 import type { RegisterOptions } from './registration/registrations.ts'
@@ -35,6 +35,7 @@ import { subscribe, type ServiceEvent } from './subscription.ts'
 import type { CallOptions, Instance, ServiceRef, ServiceSpec } from './api/types.ts'
 import type { ServiceWatch, WatchOptions } from './api/watches.ts'
 import { openWatch } from './watch/watch.ts'
+import { explainPast } from './operations/journal/why.ts'
 
 /** Registers services of this process, and finds those of all. Reads are synchronous: this node's replica answers them. */
 export class Registry extends Emitter<RegistryEvents> {
@@ -47,13 +48,11 @@ export class Registry extends Emitter<RegistryEvents> {
   constructor(tracker: Tracker, options: ResolvedRegistryBehaviour) {
     super(REGISTRY_EVENTS)
     this.tracker = tracker
-    this.#parts = createParts(tracker, options, {
-      trackerClosed: (reason) => void (this.#closing ??= closeParts(tracker, this.#parts, reason)),
+    this.#parts = new RegistryParts(tracker, options, {
       isHeard: (event) => this.listenerCount(event) > 0,
       dispatch: (event, ...payload) => void this.dispatch(event, ...payload),
     })
-    this.#parts.services.start()
-    this.#parts.levers.start()
+    this.#parts.start((reason) => void (this.#closing ??= this.#parts.close(reason)))
   }
 
   /** Temporary overrides for an incident, on this node or on all. See `Levers`. */
@@ -73,27 +72,27 @@ export class Registry extends Emitter<RegistryEvents> {
 
   /** Counts the changes that this node has applied. Log lines and the records of `history` have the same numbers. */
   get revision(): number {
-    return this.#parts.services.revision
+    return this.#parts.index.revision
   }
 
   /** Identifies this life of the node. It rises with every restart under the same id. */
   get incarnation(): number {
-    return this.#parts.services.incarnation
+    return this.#parts.incarnation
   }
 
   /** Number of entries of peers that were not a valid service. */
   get rejected(): number {
-    return this.#parts.services.rejected
+    return this.#parts.announcer.rejected
   }
 
   /** True from `freeze` until `unfreeze`, and during a lever `freeze`: readers see the state of its first moment. */
   get frozen(): boolean {
-    return this.#parts.services.frozen
+    return this.#parts.line.frozen
   }
 
   /** True while everything known of other nodes may be old: this node is isolated (see `tracker.isolated`) or frozen. */
   get degraded(): boolean {
-    return this.#parts.services.degraded
+    return this.frozen || this.#parts.index.nodes.isDegraded
   }
 
   /**
@@ -182,8 +181,7 @@ export class Registry extends Emitter<RegistryEvents> {
    */
   subscribe(listener: (event: ServiceEvent) => void): () => void {
     this.#checkOpen()
-    const { services } = this.#parts
-    return subscribe(this, (callback) => services.betweenDiffs(callback), listener)
+    return subscribe(this, (callback) => this.#parts.line.enqueue(callback), listener)
   }
 
   /** Caches the result of `lookupAll` for `ttlMs`. See `CachedResolver`. Throws as `lookup`. */
@@ -214,7 +212,7 @@ export class Registry extends Emitter<RegistryEvents> {
    * false. Cost: one pass over the journal. Throws as `lookup`.
    */
   why(service: ServiceRef, requirement?: string, options?: WhyOptions): PastLookup {
-    return this.#parts.lookups.why(service, requirement, options)
+    return explainPast(this.#parts, service, requirement, options)
   }
 
   /**
@@ -222,7 +220,7 @@ export class Registry extends Emitter<RegistryEvents> {
    * `ROLLCALL_INVALID_ARGUMENT`.
    */
   history(name?: string, options?: HistoryOptions): readonly JournalRecord[] {
-    return readHistory(this.#parts.services.journal, name, options)
+    return readHistory(this.#parts.journal, name, options)
   }
 
   /**
@@ -230,7 +228,7 @@ export class Registry extends Emitter<RegistryEvents> {
    * 1,024 are listed.
    */
   unavailable(): readonly UnavailableService[] {
-    return this.#parts.services.unavailable.list()
+    return this.#parts.unavailable.list()
   }
 
   /** This node first, then every other known node: up, or down and not yet purged. */
@@ -260,7 +258,7 @@ export class Registry extends Emitter<RegistryEvents> {
    * the current event.
    */
   reauthorize(): void {
-    this.#parts.services.reauthorize()
+    this.#parts.line.reauthorize()
   }
 
   /**
@@ -275,7 +273,7 @@ export class Registry extends Emitter<RegistryEvents> {
   reload(changes: ReloadOptions): void {
     const { authorize, administrators, access } = splitReloadOptions(changes)
     this.tracker.reload(access)
-    if (authorize !== undefined) this.#parts.services.changeAuthorize(authorize)
+    if (authorize !== undefined) this.#parts.line.reauthorize(authorize)
     if (administrators !== undefined) this.#parts.levers.changeAdministrators(administrators)
   }
 
@@ -285,12 +283,15 @@ export class Registry extends Emitter<RegistryEvents> {
    * Idempotent. Does nothing after `close`.
    */
   freeze(): void {
-    this.#parts.services.freeze('caller')
+    this.#parts.line.freeze()
   }
 
-  /** Ends `freeze`, but not a lever. Events report the difference, but no instance that came and went meanwhile. Idempotent. */
+  /**
+   * Ends `freeze`, but not a lever. Events report the difference, but no instance that came and went meanwhile. Idempotent.
+   * Inside a listener, it acts after the events in progress.
+   */
   unfreeze(): void {
-    this.#parts.services.unfreeze('caller')
+    this.#parts.line.unfreeze()
   }
 
   /**
@@ -318,7 +319,7 @@ export class Registry extends Emitter<RegistryEvents> {
 
   /** Leaves the cluster and ends every registration. Idempotent. Never rejects. */
   close(): Promise<void> {
-    return (this.#closing ??= closeParts(this.tracker, this.#parts, new RollcallError('ROLLCALL_CLOSED')))
+    return (this.#closing ??= this.#parts.close(new RollcallError('ROLLCALL_CLOSED')))
   }
 
   /** `await using registry = await createRegistry(…)` closes it at the end of the block. */

@@ -19,7 +19,6 @@ test('no two folders import each other, unless one contains the other', () => {
     .flatMap(({ source, dependencies }) => dependencies.map(({ resolved }) => [source, resolved] as const))
     .map(([from, to]) => ({ from: `${dirname(from)}/`, to: `${dirname(to)}/`, text: `${from} -> ${to}` }))
     .filter(({ from, to }) => !from.startsWith(to) && !to.startsWith(from))
-    .filter(({ from, to }) => !(from.startsWith('src/registry/') && to.startsWith('src/registry/')))
   const pairs = new Set(imports.map(({ from, to }) => `${from} ${to}`))
   expect(pairs).toContain('src/wire/ src/core/')
   expect(imports.filter(({ from, to }) => pairs.has(`${to} ${from}`)).map(({ text }) => text)).toEqual([])

@@ -1,4 +1,4 @@
-import type { Entry, NodeId } from '../../src/core/frame.ts'
+import type { Entry } from '../../src/core/frame.ts'
 import type { Json } from '../../src/core/json.ts'
 import { SERVICE_TOPIC } from '../../src/registry/definition/instance.ts'
 import { CallTracker } from '../../src/registry/balance/call-tracker.ts'
@@ -9,10 +9,14 @@ import { SelectorPool } from '../../src/registry/lookup/selector-pool.ts'
 import { ServiceIndex } from '../../src/registry/state/service-index.ts'
 import type { ServiceChange } from '../../src/registry/state/service-changes.ts'
 import type { Compat } from '../../src/registry/versions/requirement.ts'
-import type { PrereleasePolicy } from '../../src/registry/api/lookups.ts'
+import type { Explanation, PrereleasePolicy } from '../../src/registry/api/lookups.ts'
 import { VirtualClock } from '../../src/testing/virtual-clock.ts'
 import type { Random } from '../../src/tracker/ports.ts'
-import type { Diff, Suspicion } from '../../src/tracker/types.ts'
+import type { Diff } from '../../src/tracker/types.ts'
+import { explainService } from '../../src/registry/lookup/explain.ts'
+import type { Query } from '../../src/registry/lookup/query.ts'
+import { validate } from '../../src/registry/stages/validate.ts'
+import type { Step } from '../../src/registry/state/steps.ts'
 
 /** Data of a service, as its owner sends it. */
 export type Meta = { readonly [field: string]: Json }
@@ -38,11 +42,10 @@ export class TestRegistry {
   readonly clock = new VirtualClock()
   readonly calls: CallTracker
   readonly lookups = newLookupCounts()
-  /** The suspected nodes, and why. */
-  readonly suspicions = new Map<NodeId, Suspicion>()
-  degraded = false
   /** Services whose lookups started to return stale instances. */
   readonly servedStale: string[] = []
+  /** Gets the steps of each diff. */
+  observe: (steps: readonly Step[]) => void = () => undefined
   #nextRandom = 0
 
   constructor({
@@ -50,19 +53,12 @@ export class TestRegistry {
     prerelease = 'include',
     random = { next: () => this.#nextRandom },
   }: { compat?: Compat; prerelease?: PrereleasePolicy; random?: Random } = {}) {
-    this.index = new ServiceIndex(
-      {
-        nameOf: (node) => `name-of-${node}`,
-        suspicionOf: (node) => this.suspicions.get(node),
-        isDegraded: () => this.degraded,
-      },
-      { now: () => this.clock.now(), returned: (name) => this.servedStale.push(name) },
-    )
+    this.index = new ServiceIndex(this.clock, (name) => this.servedStale.push(name))
     const queries = { ...REGISTRY_DEFAULTS, requirements: new Requirements(compat), prerelease }
     this.calls = new CallTracker({
       clock: this.clock,
       rules: REGISTRY_DEFAULTS,
-      changed: (service) => this.index.get(service)?.invalidate(),
+      changed: (service) => this.index.touch(service),
     })
     this.pool = new SelectorPool(this.index, queries, random, this.calls, this.lookups)
   }
@@ -74,9 +70,17 @@ export class TestRegistry {
 
   apply(diff: Partial<Diff>): readonly ServiceChange[] {
     const node = diff.node ?? [...(diff.joins ?? []), ...(diff.leaves ?? [])][0]?.node ?? 'n1'
-    const changes = this.index.apply({ node, joins: [], leaves: [], updates: [], reason: undefined, ...diff })
-    this.pool.forget(changes)
+    const changes = validate({ node, joins: [], leaves: [], updates: [], reason: undefined, ...diff })
+    this.index.name(node, `name-of-${node}`)
+    const steps = this.index.apply(new Map([[node, changes]]), { by: 'owner', reason: diff.reason })
+    this.pool.forget(steps)
+    this.observe(steps)
     return changes
+  }
+
+  explain(query: Query): Explanation[] {
+    const { visible, hidden } = explainService(query, this.index, this.calls, [])
+    return [...visible, ...hidden]
   }
 
   /** Adds instances of a service, each on a node of its own: n1, n2, … */

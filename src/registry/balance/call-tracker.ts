@@ -41,7 +41,6 @@ export class CallTracker {
   readonly #parts: CallTrackerParts
   readonly #records = new Map<string, CallRecord>()
   #outliers = 0
-  #outlierChanges = 0
 
   constructor(parts: CallTrackerParts) {
     this.#parts = parts
@@ -55,11 +54,6 @@ export class CallTracker {
   /** Number of outliers. */
   get outliers(): number {
     return this.#outliers
-  }
-
-  /** Rises when an instance becomes an outlier, or is no longer one. So cached choices can be checked. */
-  get outlierChanges(): number {
-    return this.#outlierChanges
   }
 
   pendingOf(id: string): number {
@@ -124,7 +118,6 @@ export class CallTracker {
     if (avoidMs === undefined) return
     record.timer = clock.setTimer(() => this.#readmit(record), avoidMs)
     this.#outliers++
-    this.#outlierChanges++
     changed(record.name, record.id, true)
   }
 
@@ -132,7 +125,6 @@ export class CallTracker {
     record.timer?.cancel()
     record.timer = undefined
     this.#outliers--
-    this.#outlierChanges++
     this.#parts.changed(record.name, record.id, false)
   }
 }

@@ -1,7 +1,7 @@
 import type { LookupHit } from '../api/lookups.ts'
-import type { Balancer } from './balancer.ts'
+import { splice, type Balancer } from './balancer.ts'
 import { hashText, mix } from './hash.ts'
-import { weightsOf } from './weights.ts'
+import { weightOf } from './weights.ts'
 
 /** Separates ids whose first hashes are equal. */
 const SECOND_SEED = 0x9747b28c
@@ -23,10 +23,10 @@ const RANGE = 2 ** 32
 export class Rendezvous implements Balancer {
   #hits: readonly LookupHit[] = []
   /** Two hashes per id. */
-  #first = new Uint32Array()
-  #second = new Uint32Array()
+  #first: number[] = []
+  #second: number[] = []
   /** 1 / weight. -ln h / weight is smallest where -weight / ln h is largest. */
-  #costs = new Float64Array()
+  #costs: number[] = []
 
   pick(hits: readonly LookupHit[], key: string): number {
     if (hits !== this.#hits) this.#take(hits)
@@ -51,13 +51,25 @@ export class Rendezvous implements Balancer {
     return best
   }
 
+  edited(hits: readonly LookupHit[], at: number, removes: boolean, added: LookupHit | undefined): void {
+    if (hits !== this.#hits) return
+    splice(this.#first, at, removes, added && firstOf(added))
+    splice(this.#second, at, removes, added && secondOf(added))
+    splice(this.#costs, at, removes, added && costOf(added))
+  }
+
   #take(hits: readonly LookupHit[]): void {
     this.#hits = hits
-    this.#first = Uint32Array.from(hits, ({ service }) => hashText(service.id, 0))
-    this.#second = Uint32Array.from(hits, ({ service }) => hashText(service.id, SECOND_SEED))
-    this.#costs = weightsOf(hits).map((weight) => 1 / weight)
+    this.#first = hits.map(firstOf)
+    this.#second = hits.map(secondOf)
+    this.#costs = hits.map(costOf)
   }
 }
+
+// With a sign, V8 stores 32 bits as a small integer.
+const firstOf = ({ service }: LookupHit): number => hashText(service.id, 0) | 0
+const secondOf = ({ service }: LookupHit): number => hashText(service.id, SECOND_SEED) | 0
+const costOf = (hit: LookupHit): number => 1 / weightOf(hit)
 
 /** Decides between equal numbers. The order of instances differs between processes. */
 const isBefore = (a: LookupHit | undefined, b: LookupHit | undefined): boolean =>

@@ -1,7 +1,7 @@
 import type { Random } from '../../tracker/ports.ts'
 import type { Part } from './shares.ts'
 import type { Balance, LookupHit } from '../api/lookups.ts'
-import type { Balancer } from './balancer.ts'
+import type { Balancer, Edited } from './balancer.ts'
 import type { CallTracker } from './call-tracker.ts'
 import { createBalancer } from './create-balancer.ts'
 import { hashText } from './hash.ts'
@@ -15,8 +15,6 @@ const SEED = 0x5f3759df
 interface Section {
   readonly hits: readonly LookupHit[]
   readonly balancer: Balancer
-  /** Index of its first instance in the list of all parts. */
-  readonly start: number
   /** Its share, plus those of the sections before it. */
   readonly upTo: number
 }
@@ -25,7 +23,7 @@ interface Section {
  * Chooses under a lever `shift`: first a part by its share, then an instance of it by the balance of the caller. With
  * the balance `hash` the key chooses the part too, so a key stays with its instance.
  */
-export class Shifted implements Balancer {
+export class Shifted {
   readonly #create: () => Balancer
   readonly #isHashed: boolean
   #sections: readonly Section[] = []
@@ -38,26 +36,28 @@ export class Shifted implements Balancer {
     this.#point = Float64Array.of(random.next())
   }
 
-  /** From now on, `pick` returns an index into the instances of these parts, one part after the other. */
+  /** From now on, `pick` chooses from these parts. */
   over(parts: readonly Part<LookupHit>[]): this {
-    let end = 0
     let upTo = 0
     this.#sections = parts.map(({ items: hits, share }, at) => {
       const balancer = this.#sections[at]?.balancer ?? this.#create()
-      end += hits.length
       // The sum of all shares may be a little below 1.
       upTo = at === parts.length - 1 ? Infinity : upTo + share
-      return { hits, balancer, start: end - hits.length, upTo }
+      return { hits, balancer, upTo }
     })
     return this
   }
 
-  pick(_: readonly LookupHit[], key: string): number {
+  edited(...edit: Parameters<Edited>): void {
+    for (const { balancer } of this.#sections) balancer.edited?.(...edit)
+  }
+
+  pick(key: string): LookupHit | undefined {
     let point = this.#isHashed ? hashText(key, SEED) / 2 ** 32 : (this.#point[0] ?? 0) + STEP
     if (point >= 1) point -= 1
     this.#point[0] = point
     for (const section of this.#sections)
-      if (point < section.upTo) return section.start + section.balancer.pick(section.hits, key)
-    return 0
+      if (point < section.upTo) return section.hits[section.balancer.pick(section.hits, key)]
+    return undefined
   }
 }

@@ -2,7 +2,7 @@ import type { Random } from '../../tracker/ports.ts'
 import type { LookupHit } from '../api/lookups.ts'
 import type { Balancer } from './balancer.ts'
 import { SmoothTurns } from './smooth-turns.ts'
-import { inUnits, sum, weightsOf } from './weights.ts'
+import { Scale, sum, weightOf } from './weights.ts'
 
 /**
  * Chooses in proportion to the weights, evenly spread (see `SmoothTurns`). When the list changes, remaining instances
@@ -12,36 +12,42 @@ import { inUnits, sum, weightsOf } from './weights.ts'
 export class Weighted implements Balancer {
   readonly #random: Random
   #hits: readonly LookupHit[] = []
-  #turns: SmoothTurns | undefined
+  #turns = new SmoothTurns([], [])
+  /** Undefined: it no longer fits the weights. */
+  #scale: Scale | undefined
 
   constructor(random: Random) {
     this.#random = random
   }
 
   pick(hits: readonly LookupHit[]): number {
-    if (this.#turns === undefined || hits !== this.#hits) this.#turns = this.#take(hits)
+    if (hits !== this.#hits || this.#scale === undefined) this.#take(hits)
     return this.#turns.next()
   }
 
-  #take(hits: readonly LookupHit[]): SmoothTurns {
-    const before = this.#gainsById()
+  edited(hits: readonly LookupHit[], at: number, removes: boolean, added: LookupHit | undefined): void {
+    if (hits !== this.#hits) return
+    const weight = added && weightOf(added)
+    this.#turns.edit(at, removes, weight === undefined ? undefined : (this.#scale?.unitsOf(weight) ?? 0))
+    if (this.#scale?.fits(weight, this.#turns.total) === false) this.#scale = undefined
+  }
+
+  #take(hits: readonly LookupHit[]): void {
+    const known = this.#turns.standings()
+    const before = new Map(this.#hits.map(({ service }, at) => [service.id, known[at]]))
     const standings = hits.map(({ service }) => before.get(service.id))
     const kept = standings.filter((standing) => standing !== undefined)
     const middle = kept.length === 0 ? 0 : sum(kept) / kept.length
     const isFirst = before.size === 0
-    const weights = inUnits(weightsOf(hits))
+    const scale = new Scale(hits.map(weightOf))
+    const weights = hits.map((hit) => scale.unitsOf(weightOf(hit)))
     const total = sum(weights)
     // Random whole numbers, so that many callers with few calls each start at different instances.
-    const gains = Float64Array.from(standings, (standing = isFirst ? this.#random.next() : middle) =>
+    const gains = standings.map((standing = isFirst ? this.#random.next() : middle) =>
       Math.round((standing - middle) * total),
     )
     this.#hits = hits
-    return new SmoothTurns(weights, gains)
-  }
-
-  /** Present gains by instance id. */
-  #gainsById(): Map<string, number> {
-    const standings = this.#turns?.standings() ?? []
-    return new Map(this.#hits.map(({ service }, at) => [service.id, standings[at] ?? 0]))
+    this.#scale = scale
+    this.#turns = new SmoothTurns(weights, gains)
   }
 }

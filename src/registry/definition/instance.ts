@@ -136,6 +136,10 @@ export const stateOf = (meta: ServiceMeta): string => meta.state ?? SERVICE_DEFA
 export const isOutOfService = ({ levers }: Pick<Instance, 'levers'>): boolean =>
   levers?.some(({ kind }) => kind === 'out-of-service') === true
 
+/** Whether a lever `add-instance` has made an entry. It has no owner. */
+export const isAddedByLever = ({ levers }: Pick<Instance, 'levers'>): boolean =>
+  levers?.some(({ kind }) => kind === 'add-instance') === true
+
 export const hasFunction = (meta: ServiceMeta, fn: string): boolean =>
   meta.functions !== undefined && Object.hasOwn(meta.functions, fn)
 

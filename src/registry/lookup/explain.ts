@@ -1,53 +1,72 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import type { Outliers } from '../balance/call-tracker.ts'
-import { findCandidates, findEligible } from './candidates.ts'
-import { isOutOfService, readEntry } from '../definition/instance.ts'
+import { instanceId, isOutOfService, readEntry, type ServiceEntry } from '../definition/instance.ts'
 import { metadataFault } from '../definition/schema.ts'
 import { describeLevers } from '../api/describe-lever.ts'
-import type { Order } from '../operations/levers/order-book.ts'
-import { toRule } from '../operations/levers/rules.ts'
 import { divide, isShifted } from '../balance/shares.ts'
 import { failingField } from './metadata-filter.ts'
-import { judge } from './query.ts'
-import type { NodeView, Query } from './query.ts'
-import type { ServiceRecord } from '../state/service-record.ts'
+import { judge, type Query } from './query.ts'
 import type { Suspicion } from '../../tracker/types.ts'
 import type { Instance } from '../api/types.ts'
-import type { Balance, ExplainReason, Explanation, LookupHit } from '../api/lookups.ts'
+import type { Balance, ExplainReason, Explanation } from '../api/lookups.ts'
 import { compareVersions, versionOf } from '../versions/version.ts'
+import type { LeverMark } from '../api/levers.ts'
+import type { ServiceIndex } from '../state/service-index.ts'
+import { Answer } from './answer.ts'
+import { lowestVersionOf } from './groups.ts'
 
 /** Reasons for instances on nodes that are up. */
 type VisibleReason = Exclude<ExplainReason, 'down' | 'invalid' | 'unauthorized'>
 
-const NOBODY: ReadonlySet<string> = new Set()
-
 /**
- * Explains each instance on nodes that are up, in the order in which lookups consider them. `staleInstances`: ids
- * that a lookup would return as stale.
+ * Explains each instance on nodes that are up, in the order in which lookups consider them. Then those on nodes that are
+ * down: the given ones, and all that may be stale.
  */
-export function explainInstances(
+export function explainService(
   query: Query,
-  record: ServiceRecord,
-  nodes: NodeView,
+  index: ServiceIndex,
   calls: Outliers,
-  staleInstances: ReadonlySet<string> = NOBODY,
+  down: Iterable<ServiceEntry>,
+): { readonly visible: Explanation[]; readonly hidden: Explanation[] } {
+  const answer = new Answer(query, index, calls)
+  answer.refresh()
+  const hidden = new Map<string, ServiceEntry>()
+  for (const entry of down) hidden.set(instanceId(entry), entry)
+  for (const [entry] of index.staleInstances.hidden(query.name)) hidden.set(instanceId(entry), entry)
+  // During a freeze, lookups may still find an instance whose node is down by now.
+  for (const entry of index.entries(query.name)) hidden.delete(instanceId(entry))
+  const returned = new Set(answer.instances.map(({ id }) => id))
+  return {
+    visible: explainVisible(answer, returned, index, calls),
+    hidden: [...hidden].map(([id, entry]) => explainHidden(index.instanceOf(entry), returned.has(id))),
+  }
+}
+
+function explainVisible(
+  answer: Answer,
+  returned: ReadonlySet<string>,
+  index: ServiceIndex,
+  calls: Outliers,
 ): Explanation[] {
-  const { hits, lowestVersion } = findCandidates(query, record, nodes, calls)
-  const peersOf = sharePeers(query, record, nodes, hits)
-  const chosen = new Set(hits.map(({ service }) => service.id))
-  return record.entries.map((entry, at) => {
-    const instance = record.instance(at)
+  const { query, isStale } = answer
+  const { nodes } = index
+  const chosen = isStale ? [] : answer.instances
+  const lowestVersion = lowestVersionOf(query, answer.groups)
+  const peersOf = sharePeers(query, index, returned)
+  return (index.get(query.name)?.slots ?? []).map((slot) => {
+    const { entry } = slot
+    const { service: instance } = index.hitOf(slot)
     const peers = peersOf?.get(instance.id)
-    const best = peers?.best ?? hits[0]?.service
+    const best = peers?.best ?? chosen[0]
     const lowest = peers?.lowest ?? lowestVersion
     const verdict = judge(query, entry, versionOf(entry.meta.version), nodes)
     const suspicion = nodes.suspicionOf(entry.node)
     let reason: VisibleReason
     if (verdict === 'state' && entry.meta.state === 'unready' && isOutOfService(entry))
       reason = 'out-of-service'
-    else if (verdict !== 'eligible') reason = staleInstances.has(instance.id) ? 'stale' : verdict
-    else if (chosen.has(instance.id)) reason = 'returned'
+    else if (verdict !== 'eligible') reason = returned.has(instance.id) ? 'stale' : verdict
+    else if (returned.has(instance.id)) reason = 'returned'
     else if (suspicion !== undefined && best !== undefined && nodes.suspicionOf(best.node) === undefined) {
       reason = suspicion === 'flapping' ? 'flapping' : 'suspected'
     } else if (peersOf !== undefined && peers === undefined)
@@ -80,13 +99,13 @@ interface Peers {
  */
 function sharePeers(
   query: Query,
-  record: ServiceRecord,
-  nodes: NodeView,
-  hits: readonly LookupHit[],
+  index: ServiceIndex,
+  chosen: ReadonlySet<string>,
 ): ReadonlyMap<string, Peers> | undefined {
-  const matching = record.entries.some(isShifted) ? findEligible(query, record, nodes) : []
+  const all = new Answer({ ...query, stale: 'fail-closed' }, index)
+  all.refresh()
+  const matching = all.instances
   if (!matching.some(isShifted)) return undefined
-  const chosen = new Set(hits.map(({ service }) => service.id))
   const peers = new Map<string, Peers>()
   for (const { items } of divide(matching, (instance) => instance)) {
     const [best, ...others] = items.filter(({ id }) => chosen.has(id))
@@ -100,10 +119,10 @@ function sharePeers(
 /** Adds the lever `freeze` to explanations. It acts on all instances, so none of them has its mark. */
 export function withFreeze(
   explanations: readonly Explanation[],
-  order: Order | undefined,
+  mark: LeverMark | undefined,
 ): readonly Explanation[] {
-  if (order === undefined) return explanations
-  const note = describeLevers({ levers: [toRule(order).mark] })
+  if (mark === undefined) return explanations
+  const note = describeLevers({ levers: [mark] })
   return explanations.map((explanation) => ({ ...explanation, text: explanation.text + note }))
 }
 
@@ -125,17 +144,11 @@ export const explainRefused = (instances: readonly Instance[]): Explanation[] =>
     return { instance, node, returned: false, reason: 'unauthorized', text }
   })
 
-/** Explains instances on nodes that are not up. */
-export const explainHidden = (
-  instances: readonly Instance[],
-  staleInstances: ReadonlySet<string> = NOBODY,
-): Explanation[] =>
-  instances.map((instance) => {
-    const returned = staleInstances.has(instance.id)
-    const { name, version, node, nodeName } = instance
-    const text = `${name} ${version} is on ${nodeName || node}, which is not up here${returned ? AS_STALE : ''}`
-    return { instance, node, returned, reason: returned ? 'stale' : 'down', text }
-  })
+function explainHidden(instance: Instance, returned: boolean): Explanation {
+  const { name, version, node, nodeName } = instance
+  const text = `${name} ${version} is on ${nodeName || node}, which is not up here${returned ? AS_STALE : ''}`
+  return { instance, node, returned, reason: returned ? 'stale' : 'down', text }
+}
 
 const AS_STALE = '. It is returned as a stale instance, because nothing else matches'
 

@@ -1,15 +1,10 @@
+import type { Entry } from '../../core/frame.ts'
+import type { Json } from '../../core/json.ts'
 import type { RollcallError } from '../../errors.ts'
 import type { Clock, Random } from '../../tracker/ports.ts'
-import { CallTracker } from '../balance/call-tracker.ts'
-import type { OutlierRules } from '../balance/outlier.ts'
 import { checkOptions } from '../api/check.ts'
-import type { PastLookup, WhyOptions } from '../operations/journal/types.ts'
-import { explainPast } from '../operations/journal/why.ts'
-import type { ServiceChange } from '../state/service-changes.ts'
-import type { ServiceState } from '../state/service-state.ts'
 import type { Instance, ServiceRef } from '../api/types.ts'
 import type {
-  CallOutcome,
   Explanation,
   FilterOptions,
   LookupOptions,
@@ -20,58 +15,50 @@ import type {
 } from '../api/lookups.ts'
 import { ServiceView } from './service-view.ts'
 import { CachedResolver, type CachedResolverOptions } from './cached-resolver.ts'
-import { explainHidden, explainInstances, explainInvalid, explainRefused, withFreeze } from './explain.ts'
 import { newLookupCounts, type LookupCounts } from './lookup-counts.ts'
-import { FILTER_FIELDS, nameOf, PRESENT_FIELDS, readQuery, type QueryContext } from './query.ts'
+import { checkName, FILTER_FIELDS, nameOf, PRESENT_FIELDS, readQuery, type QueryContext } from './query.ts'
 import { ResolverCounts } from './resolver-counts.ts'
 import { SelectorPool } from './selector-pool.ts'
 import { serviceList } from './service-list.ts'
-import { staleIds } from './stale.ts'
 import { Waiters } from './waiters.ts'
+import type { Tracker } from '../../tracker/tracker.ts'
+import type { CallTracker } from '../balance/call-tracker.ts'
+import { readEntry, SERVICE_TOPIC, type ServiceEntry } from '../definition/instance.ts'
+import type { Authorizer } from '../stages/authorizer.ts'
+import type { Overrides } from '../stages/line.ts'
+import type { ServiceIndex } from '../state/service-index.ts'
+import type { Observer, Step } from '../state/steps.ts'
+import { explainInvalid, explainRefused, explainService, withFreeze } from './explain.ts'
 
 export interface LookupsParts {
-  readonly services: ServiceState
+  readonly tracker: Tracker
+  readonly index: ServiceIndex
+  /** See `Snapshot.epoch`. */
+  readonly epoch: string
+  readonly calls: CallTracker
+  readonly authorizer: Pick<Authorizer, 'isRefused'>
+  readonly overrides: Pick<Overrides, 'freeze'>
   readonly clock: Clock
   readonly random: Random
   readonly queries: QueryContext
-  readonly outliers: OutlierRules
 }
 
 const WAIT_FIELDS = [...PRESENT_FIELDS, 'signal', 'timeoutMs'] as const
 const RESOLVER_FIELDS = [...FILTER_FIELDS, 'ttlMs', 'requirement'] as const
 
 /** Answers every kind of lookup. What each method does, and its errors, are documented at the `Registry` method of the same name. */
-export class Lookups {
+export class Lookups implements Observer {
   readonly counts: LookupCounts = newLookupCounts()
   readonly #parts: LookupsParts
-  readonly #calls: CallTracker
   readonly #pool: SelectorPool
   readonly #waiters: Waiters
   readonly #resolverCounts = new ResolverCounts()
 
   constructor(parts: LookupsParts) {
-    const { services, clock, random, queries, outliers } = parts
+    const { index, clock, random, queries, calls } = parts
     this.#parts = parts
-    this.#calls = new CallTracker({
-      clock,
-      rules: outliers,
-      changed: (service, instance, isOutlier) => {
-        services.index.get(service)?.invalidate()
-        services.journal.outlierChanged(service, instance, isOutlier)
-      },
-    })
-    this.#pool = new SelectorPool(services.index, queries, random, this.#calls, this.counts)
+    this.#pool = new SelectorPool(index, queries, random, calls, this.counts)
     this.#waiters = new Waiters(clock)
-  }
-
-  /** Number of instances that this process avoids because calls to them failed. */
-  get outliers(): number {
-    return this.#calls.outliers
-  }
-
-  /** Results that callers have reported since the start. */
-  get calls(): ReadonlyMap<string, Readonly<Record<CallOutcome, number>>> {
-    return this.#calls.outcomes
   }
 
   /** See `RegistryDiagnostics.resolvers`. */
@@ -132,51 +119,55 @@ export class Lookups {
   cachedResolver(name: string, options: CachedResolverOptions): CachedResolver {
     checkOptions(options, RESOLVER_FIELDS)
     const { ttlMs, requirement, ...filters } = options
-    const { queries, services, clock } = this.#parts
+    const { queries, index, epoch, clock } = this.#parts
     const query = readQuery(queries, name, requirement, { ...filters, stale: 'fail-closed' })
-    const view = new ServiceView(query, services.index, () => services.epoch)
+    const view = new ServiceView(query, index, epoch)
     return new CachedResolver(view, clock, ttlMs, this.#resolverCounts)
   }
 
   explain(service: ServiceRef, requirement?: string, options?: LookupOptions): readonly Explanation[] {
-    const { queries, services } = this.#parts
-    const { index } = services
+    const { queries, tracker, index, calls, authorizer, overrides } = this.#parts
     const query = readQuery(queries, service, requirement, options)
-    const { name } = query
-    const record = index.get(name)
-    const stale = staleIds(query, index, this.#calls)
-    const visible =
-      record === undefined ? [] : explainInstances(query, record, index.nodes, this.#calls, stale)
-    // During a freeze, lookups may still find an instance whose node is down by now.
-    const known = new Set(visible.map(({ instance }) => instance?.id))
+    const down = tracker.hidden(SERVICE_TOPIC, query.name).flatMap(validOf)
+    const { visible, hidden } = explainService(query, index, calls, down)
+    const entries = tracker.getByKey(SERVICE_TOPIC, query.name)
+    const refused = entries.filter((entry) => authorizer.isRefused(entry)).flatMap(validOf)
     return [
-      ...withFreeze(visible, services.freezeOrder),
-      ...explainHidden(services.hiddenInstances(name, known), stale),
-      ...explainRefused(services.refusedInstances(name)),
-      ...explainInvalid(services.entries(name)),
+      ...withFreeze(visible, overrides.freeze),
+      ...hidden,
+      ...explainRefused(refused.map((entry) => index.instanceOf(entry))),
+      ...explainInvalid(entries),
     ]
-  }
-
-  why(service: ServiceRef, requirement?: string, options?: WhyOptions): PastLookup {
-    return explainPast({ ...this.#parts, calls: this.#calls }, service, requirement, options)
   }
 
   services(name?: string, options: Pick<FilterOptions, 'node'> = {}): readonly Instance[] {
     checkOptions(options, ['node'])
-    return serviceList(this.#parts.services.instances(name, options.node))
+    const { node } = options
+    if (name !== undefined) checkName('The name of the service', name)
+    if (node !== undefined) checkName('The node', node)
+    const { index } = this.#parts
+    const instances: Instance[] = []
+    for (const record of index.records(name)) {
+      for (const [at, entry] of record.entries.entries()) {
+        if (node === undefined || node === entry.node || node === index.nodes.nameOf(entry.node))
+          instances.push(record.knownHit(at)?.service ?? index.instanceOf(entry))
+      }
+    }
+    return serviceList(instances)
   }
 
-  /** Takes in a change of services. Cost: proportional to the number of changes. */
-  changed(changes: readonly ServiceChange[]): void {
-    this.#pool.forget(changes)
-    this.#waiters.wake(changes)
+  /** Cost: proportional to the number of changes. */
+  observe(steps: readonly Step[]): void {
+    this.#pool.forget(steps)
+    this.#waiters.wake(steps)
   }
 
   rejectWaiters(reason: RollcallError): void {
     this.#waiters.rejectAll(reason)
   }
+}
 
-  clear(): void {
-    this.#calls.clear()
-  }
+function validOf(entry: Entry<Json>): ServiceEntry[] {
+  const service = readEntry(entry)
+  return typeof service === 'string' ? [] : [service]
 }

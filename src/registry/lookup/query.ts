@@ -1,6 +1,4 @@
-import type { NodeId } from '../../core/frame.ts'
 import { labelFault } from '../../core/name.ts'
-import type { Suspicion } from '../../tracker/types.ts'
 import { MAX_TIMER_MS } from '../../tracker/validation.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
 import { isDefinition } from '../definition/definition.ts'
@@ -14,6 +12,7 @@ import type { Fault } from '../definition/validation.ts'
 import { failingField, filterFault, readFilter, type MetadataRules } from './metadata-filter.ts'
 import type { Balance, LookupOptions, PrereleasePolicy, StalePolicy, VersionPolicy } from '../api/lookups.ts'
 import type { SemVer } from '../versions/version.ts'
+import type { NodeView } from '../state/node-states.ts'
 
 /** The checked arguments of a lookup, with all defaults filled in. */
 export interface Query {
@@ -199,16 +198,6 @@ export type Verdict =
   | 'metadata'
   | 'schema'
   | 'eligible'
-
-/** What lookups need to know about nodes. */
-export interface NodeView {
-  /** Name of a node; '' while it is not known yet. */
-  readonly nameOf: (node: NodeId) => string
-  /** Why lookups prefer other nodes. */
-  readonly suspicionOf: (node: NodeId) => Suspicion | undefined
-  /** See `registry.degraded`. */
-  readonly isDegraded: () => boolean
-}
 
 /**
  * Decides whether an instance matches a query. This is the only place that does. Zone, weight and suspicions are

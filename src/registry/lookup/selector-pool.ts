@@ -2,16 +2,16 @@ import type { Random } from '../../tracker/ports.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
 import { isRecord } from '../api/check.ts'
 import { GenerationCache } from '../versions/generation-cache.ts'
-import { instanceId } from '../definition/instance.ts'
+import { instanceId, type ServiceEntry } from '../definition/instance.ts'
 import type { LookupCounts } from './lookup-counts.ts'
 import { filterKey, isSameFilter } from './metadata-filter.ts'
 import { balanceOf, LOOKUP_DEFAULTS, LOOKUP_FIELDS, nameOf, readQuery, schemaOf } from './query.ts'
 import type { Query, QueryContext } from './query.ts'
 import { Selector } from './selector.ts'
-import type { ServiceChange } from '../state/service-changes.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { Instance, ServiceRef } from '../api/types.ts'
 import type { FilterOptions, LookupOptions, LookupResult, ServicePick } from '../api/lookups.ts'
+import type { Step } from '../state/steps.ts'
 
 /** Cached selectors: keys per service, see `keyOf`, and sets of options per key. */
 const MAX_KEYS = 256
@@ -100,13 +100,18 @@ export class SelectorPool {
   }
 
   /** Removes what is cached for instances and services that are gone. */
-  forget(changes: readonly ServiceChange[]): void {
+  forget(steps: readonly Step[]): void {
     if (this.#calls.size === 0 && this.#byName.size === 0) return
-    for (const { kind, entry } of changes) {
-      if (kind !== 'down') continue
-      if (this.#calls.size > 0) this.#calls.forget(instanceId(entry))
-      if (this.#byName.has(entry.key) && !this.#hasInstances(entry.key)) this.#byName.delete(entry.key)
+    for (const step of steps) {
+      if (step.kind === 'stale') for (const entry of step.replaced) this.#forget(entry)
+      if (step.kind !== 'services') continue
+      for (const change of step.changes) if (change.kind === 'down') this.#forget(change.entry)
     }
+  }
+
+  #forget(entry: ServiceEntry): void {
+    if (this.#calls.size > 0) this.#calls.forget(instanceId(entry))
+    if (this.#byName.has(entry.key) && !this.#hasInstances(entry.key)) this.#byName.delete(entry.key)
   }
 
   /** Whether a lookup can return an instance of the service. With `keep-last` it may be on a silent node. */

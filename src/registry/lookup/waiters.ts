@@ -6,6 +6,7 @@ import { argumentError, checkSignal } from '../api/check.ts'
 import { numberFault } from '../definition/validation.ts'
 import type { Instance } from '../api/types.ts'
 import type { ServiceSelector, WaitOptions } from '../api/lookups.ts'
+import { changedNames, type Step } from '../state/steps.ts'
 
 type Finder = Pick<ServiceSelector, 'next'>
 
@@ -56,10 +57,10 @@ export class Waiters {
     }
   }
 
-  /** These services changed. */
-  wake(changes: readonly { readonly entry: { readonly key: string } }[]): void {
+  /** Lets those resolve whose service these steps have changed. */
+  wake(steps: readonly Step[]): void {
     if (this.#byName.size === 0) return
-    for (const name of new Set(changes.map(({ entry }) => entry.key))) {
+    for (const name of changedNames(steps)) {
       for (const { selector, resolve } of this.#byName.get(name) ?? []) {
         const result = selector.next()
         if (result.ok) resolve(result.service)

@@ -1,41 +1,30 @@
-import type { Diff } from '../../tracker/types.ts'
-import type { ServiceEntry } from '../definition/instance.ts'
-import type { AuditTrail } from './audit-trail.ts'
+import type { Tracker } from '../../tracker/tracker.ts'
+import type { RejectedService } from '../api/events.ts'
+import { readEntry, SERVICE_TOPIC } from '../definition/instance.ts'
+import type { Authorizer } from '../stages/authorizer.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
+import type { ServiceIndex } from '../state/service-index.ts'
+import { downReason, type Cause, type Observer, type Step } from '../state/steps.ts'
+import type { AuditTrail } from './audit-trail.ts'
+import type { Outlet } from './outlet.ts'
 import type { RegistryLog } from './registry-log.ts'
-import { REMOVAL_REASONS } from '../api/events.ts'
-import type { Instance } from '../api/types.ts'
-import type { RegistryEvents, RejectedService, ServiceDownReason } from '../api/events.ts'
 
-/** What caused a change: a diff, the option `authorize`, or a lever. */
-export interface Cause extends Pick<Diff, 'reason' | 'reasons'> {
-  readonly isRule?: boolean
-  readonly isLever?: boolean
-}
-
-export interface AnnouncerPorts {
-  readonly isClosed: () => boolean
+export interface AnnouncerParts {
+  readonly tracker: Tracker
+  readonly index: ServiceIndex
+  readonly authorizer: Pick<Authorizer, 'isRefused'>
   readonly log: RegistryLog
   readonly audit: AuditTrail
-  readonly instanceOf: (entry: ServiceEntry) => Instance
-  /** Name of a node; '' while it is not known yet. */
-  readonly nodeName: (node: string) => string
-  /** Whether a node still publishes an invalid or unauthorized service under this name. */
-  readonly isRejected: (node: string, name: string) => boolean
-  readonly isHeard: (event: keyof RegistryEvents) => boolean
-  readonly dispatch: <Event extends keyof RegistryEvents>(
-    event: Event,
-    ...payload: RegistryEvents[Event]
-  ) => void
+  readonly outlet: Outlet
 }
 
-/** Emits events and writes log lines about changes of services. */
-export class Announcer {
-  readonly #ports: AnnouncerPorts
+/** Emits events and writes log lines about the steps. It calls listeners, so it is the last observer. */
+export class Announcer implements Observer {
+  readonly #parts: AnnouncerParts
   readonly #rejected = { ROLLCALL_SERVICE_INVALID: 0, ROLLCALL_SERVICE_UNAUTHORIZED: 0 }
 
-  constructor(ports: AnnouncerPorts) {
-    this.#ports = ports
+  constructor(parts: AnnouncerParts) {
+    this.#parts = parts
   }
 
   /** Number of entries of peers that were not a valid service. */
@@ -48,57 +37,77 @@ export class Announcer {
     return this.#rejected.ROLLCALL_SERVICE_UNAUTHORIZED
   }
 
-  announce(changes: readonly ServiceChange[], cause: Cause): void {
-    for (const change of changes) {
+  observe(steps: readonly Step[]): void {
+    const { tracker, outlet } = this.#parts
+    for (const step of steps) {
+      if (step.kind === 'degraded' || step.kind === 'restored')
+        outlet.dispatch(step.kind, { reason: step.reason })
+      if (step.kind !== 'services') continue
       // A listener may have closed the registry.
-      if (this.#ports.isClosed()) return
-      this.#announce(change, cause)
+      for (const change of step.changes) if (!tracker.closed) this.#announce(change, step)
     }
   }
 
+  /** Lookups of this service have started to return stale instances. */
+  returnsStale(name: string): void {
+    const { tracker, log, outlet } = this.#parts
+    // Not synchronously: a lookup is running. After the call of `close` there are no events about services.
+    queueMicrotask(() => {
+      if (tracker.closed) return
+      log.stale(name)
+      outlet.dispatch('service_stale', { name })
+    })
+  }
+
   #announce(change: ServiceChange, cause: Cause): void {
-    const { log, audit, instanceOf, isHeard, dispatch } = this.#ports
+    const { index, log, audit, outlet } = this.#parts
     if (change.kind === 'rejected') {
-      if (isHeard('audit')) audit.change(change, change.fault, false)
+      if (outlet.isHeard('audit')) audit.change(change, change.fault, false)
       this.#reject(change)
       return
     }
-    if (isHeard('audit')) {
+    if (outlet.isHeard('audit')) {
       const reason = change.kind === 'down' ? downReason(change, cause) : undefined
-      audit.change(change, cause.isLever === true ? 'lever' : reason, cause.isRule === true)
+      audit.change(change, cause.by === 'lever' ? 'lever' : reason, cause.by === 'authorize')
     }
     // Up to 100,000 instances can appear at once: make no objects that nobody will read.
-    const isEmitted = isHeard(EVENTS[change.kind])
+    const isEmitted = outlet.isHeard(EVENTS[change.kind])
     if (!isEmitted && (log.silent || change.kind === 'changed')) return
-    const instance = instanceOf(change.entry)
+    const instance = index.instanceOf(change.entry)
     switch (change.kind) {
       case 'up':
         log.up(instance)
-        dispatch('service_up', { instance })
+        outlet.dispatch('service_up', { instance })
         return
       case 'changed':
-        dispatch('service_changed', { instance, previous: instanceOf(change.previous) })
+        outlet.dispatch('service_changed', { instance, previous: index.instanceOf(change.previous) })
         return
       case 'down': {
         const reason = downReason(change, cause)
         log.down(instance, reason)
-        dispatch('service_down', { instance, reason })
+        outlet.dispatch('service_down', { instance, reason })
       }
     }
   }
 
   #reject({ entry: { node, key }, code, fault }: RejectedChange): void {
-    const { log, nodeName, isRejected, dispatch } = this.#ports
+    const { tracker, index, authorizer, log, outlet } = this.#parts
     this.#rejected[code]++
-    const message = `${nodeName(node) || node} published ${JSON.stringify(key)}, which is not ${RULES[code]}: ${fault}`
+    const message = `${index.nodes.nameOf(node) || node} published ${JSON.stringify(key)}, which is not ${RULES[code]}: ${fault}`
     const event: RejectedService = { node, name: key, code, message }
-    log.rejected(event, () => isRejected(node, key))
-    dispatch('service_rejected', event)
+    const goesOn = (): boolean =>
+      tracker
+        .getByKey(SERVICE_TOPIC, key)
+        .some(
+          (entry) =>
+            entry.node === node && (typeof readEntry(entry) === 'string' || authorizer.isRefused(entry)),
+        )
+    log.rejected(event, goesOn)
+    outlet.dispatch('service_rejected', event)
   }
 }
 
 type RejectedChange = Extract<ServiceChange, { readonly kind: 'rejected' }>
-type DownChange = Extract<ServiceChange, { readonly kind: 'down' }>
 
 const RULES = {
   ROLLCALL_SERVICE_INVALID: 'a valid service',
@@ -106,9 +115,3 @@ const RULES = {
 } as const satisfies Record<RejectedChange['code'], string>
 
 const EVENTS = { up: 'service_up', changed: 'service_changed', down: 'service_down' } as const
-
-/** Why an instance is gone. */
-export function downReason({ why, entry }: DownChange, { reason, reasons }: Cause): ServiceDownReason {
-  const own = reasons?.get(entry.ref)
-  return why ?? reason ?? REMOVAL_REASONS.find((each) => each === own) ?? 'unregistered'
-}

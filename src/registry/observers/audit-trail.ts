@@ -7,6 +7,8 @@ import { instanceId } from '../definition/instance.ts'
 import type { AuditAction, AuditEvent, RejectedLever } from '../api/events.ts'
 import type { Lever } from '../api/levers.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
+import type { NodeView } from '../state/node-states.ts'
+import type { Outlet } from './outlet.ts'
 
 /** Events in one second. A log can take them, and a large node that joins does not flood it. */
 export const MAX_AUDITS = 1_000
@@ -17,18 +19,16 @@ const ACTIONS = { up: 'register', changed: 'update', down: 'unregister', rejecte
 
 type Node = Pick<NodeInfo, 'id' | 'name'>
 
-export interface AuditTrailPorts {
+export interface AuditTrailParts {
   readonly clock: Clock
-  readonly self: NodeId
-  /** Name of a node; '' while it is not known yet. */
-  readonly nodeName: (node: NodeId) => string
-  readonly isHeard: () => boolean
-  readonly dispatch: (event: AuditEvent) => void
+  readonly tracker: Tracker
+  readonly nodes: NodeView
+  readonly outlet: Outlet
 }
 
 /** Emits one `audit` event for each change that this node applies, and at most `MAX_AUDITS` a second. */
 export class AuditTrail {
-  readonly #ports: AuditTrailPorts
+  readonly #parts: AuditTrailParts
   /** End of the present second, ms on the clock. */
   #endsAt = -Infinity
   #events = 0
@@ -36,12 +36,13 @@ export class AuditTrail {
   #timer: Timer | undefined
   #unfollow: () => void = () => undefined
 
-  constructor(ports: AuditTrailPorts) {
-    this.#ports = ports
+  constructor(parts: AuditTrailParts) {
+    this.#parts = parts
   }
 
   /** Reports nodes that come up and go down, until `stop`. */
-  follow(tracker: Tracker): void {
+  start(): void {
+    const { tracker } = this.#parts
     const onUp = ({ node }: TrackerEvents['node_up'][0]): void => this.#add('node_up', node)
     const onDown = ({ node, reason }: TrackerEvents['node_down'][0]): void =>
       this.#add('node_down', node, { reason })
@@ -81,8 +82,8 @@ export class AuditTrail {
   }
 
   #add(action: AuditAction, node: Node, details: Partial<AuditEvent> = {}): void {
-    const { clock, isHeard } = this.#ports
-    if (!isHeard()) return
+    const { clock, outlet } = this.#parts
+    if (!outlet.isHeard('audit')) return
     const now = clock.now()
     if (now >= this.#endsAt) {
       this.#reportOmitted()
@@ -101,14 +102,15 @@ export class AuditTrail {
     this.#timer = undefined
     const omitted = this.#omitted
     this.#omitted = 0
-    if (omitted > 0) this.#emit('omit', this.#node(this.#ports.self), { omitted })
+    if (omitted > 0) this.#emit('omit', this.#node(this.#parts.tracker.id), { omitted })
   }
 
   #emit(action: AuditAction, { id, name }: Node, details: Partial<AuditEvent>): void {
-    const { clock, dispatch } = this.#ports
+    const { clock, outlet } = this.#parts
     const { service, version, instance, reason, omitted = 0, lever } = details
     const at = clock.wallNow()
-    dispatch(
+    outlet.dispatch(
+      'audit',
       Object.freeze({
         at,
         action,
@@ -125,6 +127,6 @@ export class AuditTrail {
   }
 
   #node(id: NodeId): Node {
-    return { id, name: this.#ports.nodeName(id) }
+    return { id, name: this.#parts.nodes.nameOf(id) }
   }
 }

@@ -6,6 +6,7 @@ import { toInstance, type ServiceEntry } from '../definition/instance.ts'
 import { FIELD_FAULTS } from '../definition/validation.ts'
 import type { Authorize } from '../api/types.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
+import type { Tracker } from '../../tracker/tracker.ts'
 
 /** The answer about one entry. */
 interface Verdict {
@@ -16,18 +17,13 @@ interface Verdict {
   readonly round: number
 }
 
-export interface AuthorizerPorts {
-  readonly self: NodeId
-  readonly nodeInfo: (node: NodeId) => NodeInfo | undefined
-}
-
 /**
  * Asks the option `authorize` about each write of another node, and replaces what the owner wrote by what readers may
  * see. It stores nothing until the option is used.
  */
 export class Authorizer {
   #authorize: Authorize | undefined
-  readonly #ports: AuthorizerPorts
+  readonly #tracker: Pick<Tracker, 'id' | 'nodeInfo'>
   /** The entries of nodes that are up, refused or not. By node and ref. */
   readonly #present = new Map<NodeId, Map<number, Verdict>>()
   /** By the entry as written, and as shown. A node that was down comes back with the same entries. */
@@ -37,9 +33,9 @@ export class Authorizer {
   /** Rises with each `reauthorize`: older verdicts no longer count. */
   #round = 0
 
-  constructor(authorize: Authorize | undefined, ports: AuthorizerPorts) {
+  constructor(authorize: Authorize | undefined, tracker: Pick<Tracker, 'id' | 'nodeInfo'>) {
     this.#authorize = authorize
-    this.#ports = ports
+    this.#tracker = tracker
   }
 
   get isUsed(): boolean {
@@ -56,36 +52,30 @@ export class Authorizer {
     this.#authorize = authorize
     if (wasUsed) return
     for (const entry of shown) {
-      if (entry.node !== this.#ports.self) this.#remember({ entry, shown: entry, round: this.#round })
+      if (entry.node !== this.#tracker.id) this.#remember({ entry, shown: entry, round: this.#round })
     }
   }
 
-  /** Converts the changes that a node made to those that readers see. Returns the same array if they are equal. */
+  /** Converts the changes that a node made to those that readers see. */
   review(node: NodeId, changes: readonly ServiceChange[]): readonly ServiceChange[] {
-    if (node === this.#ports.self || !this.isUsed) return changes
-    const info = this.#ports.nodeInfo(node)
-    const reviewed = changes.flatMap((change) => this.#review(info, change))
-    const isSame =
-      reviewed.length === changes.length && reviewed.every((change, at) => isEqual(change, changes[at]))
-    return isSame ? changes : reviewed
+    if (node === this.#tracker.id || !this.isUsed) return changes
+    const info = this.#tracker.nodeInfo(node)
+    return changes.flatMap((change) => this.#review(info, change))
   }
 
-  /** Asks about all present entries again. Returns the changes for readers, by node. */
-  reauthorize(): ReadonlyMap<NodeId, readonly ServiceChange[]> {
+  /** Asks about all present entries again. Returns the changes for readers. */
+  reauthorize(): readonly ServiceChange[] {
     this.#round++
-    const changes = new Map<NodeId, readonly ServiceChange[]>()
-    for (const [node, verdicts] of this.#present) {
-      const info = this.#ports.nodeInfo(node)
-      const turns = [...verdicts.values()].flatMap(({ entry, shown }) => this.#turn(info, shown, entry))
-      if (turns.length > 0) changes.set(node, turns)
-    }
-    return changes
+    return [...this.#present].flatMap(([node, verdicts]) => {
+      const info = this.#tracker.nodeInfo(node)
+      return [...verdicts.values()].flatMap(({ entry, shown }) => this.#turn(info, shown, entry))
+    })
   }
 
   /** Asks again about an entry that readers saw before its node fell silent. Undefined: it is refused now. */
   reviewSilent(shown: ServiceEntry): ServiceEntry | undefined {
     const { entry } = this.#verdicts.get(shown) ?? { entry: shown }
-    return this.#ask(this.#ports.nodeInfo(entry.node), entry).shown
+    return this.#ask(this.#tracker.nodeInfo(entry.node), entry).shown
   }
 
   /** Whether this entry of a node that is up is hidden. */
@@ -188,9 +178,3 @@ function inZone(entry: ServiceEntry, zone: string | undefined): ServiceEntry {
   if (zone === claimed) return entry
   return Object.freeze({ ...entry, meta: Object.freeze(zone === undefined ? meta : { ...meta, zone }) })
 }
-
-const isEqual = (a: ServiceChange, b: ServiceChange | undefined): boolean =>
-  a.kind === b?.kind && a.entry === b.entry && previousOf(a) === previousOf(b)
-
-const previousOf = (change: ServiceChange): ServiceEntry | undefined =>
-  change.kind === 'changed' ? change.previous : undefined

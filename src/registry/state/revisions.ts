@@ -1,4 +1,4 @@
-import type { Since } from '../api/watches.ts'
+import { BoundedMap } from '../../core/bounded-map.ts'
 
 /** Names without instances whose last revision is kept. They take at most 300 KB. */
 const MAX_KEPT = 1_024
@@ -8,7 +8,7 @@ const MAX_KEPT = 1_024
  * own; this class keeps it for a limited number of names that have no instance any more.
  */
 export class Revisions {
-  readonly #kept = new Map<string, number>()
+  readonly #kept = new BoundedMap<string, number>(MAX_KEPT)
   #latest = 0
   #oldest = 0
 
@@ -29,40 +29,12 @@ export class Revisions {
 
   /** A name lost its last instance. */
   keep(name: string, revision: number): void {
-    // Delete first, so that the name moves to the end: the first one is the oldest.
-    this.#kept.delete(name)
+    if (this.#kept.size === MAX_KEPT && !this.#kept.has(name)) [this.#oldest = 0] = this.#kept.values()
     this.#kept.set(name, revision)
-    if (this.#kept.size <= MAX_KEPT) return
-    for (const [oldest, last] of this.#kept) {
-      this.#kept.delete(oldest)
-      this.#oldest = last
-      return
-    }
   }
 
   /** Last revision of a name without instances. */
   lastOf(name: string): number {
     return this.#kept.get(name) ?? this.#oldest
   }
-}
-
-/** The present position of one service. */
-export interface Present {
-  readonly epoch: string
-  readonly revision: number
-  /** Revisions below this one may have been dropped. */
-  readonly oldest: number
-}
-
-/**
- * Compares the position at which a watch stopped with the present one. `unknown`: it belongs to another epoch, or can
- * no longer be placed.
- */
-export function positionOf(
-  since: Since,
-  { epoch, revision, oldest }: Present,
-): 'present' | 'past' | 'unknown' {
-  if (since.epoch !== epoch || since.revision > revision) return 'unknown'
-  if (since.revision === revision) return 'present'
-  return since.revision < oldest ? 'unknown' : 'past'
 }

@@ -1,56 +1,58 @@
-import type { Entry, NodeId } from '../../core/frame.ts'
-import type { Json } from '../../core/json.ts'
-import type { Diff } from '../../tracker/types.ts'
-import type { Authorizer } from '../stages/authorizer.ts'
-import { SERVICE_TOPIC, toInstance } from '../definition/instance.ts'
-import type { ServiceEntry } from '../definition/instance.ts'
-import { StaleInstances } from './stale-instances.ts'
-import type { StaleInstancesPorts } from './stale-instances.ts'
-import { Overlay } from '../operations/levers/overlay.ts'
-import type { NodeView } from '../lookup/query.ts'
-import { Revisions } from './revisions.ts'
-import { classify, editRecords } from './service-changes.ts'
-import type { Records, ServiceChange } from './service-changes.ts'
-import type { ServiceRecord } from './service-record.ts'
+import type { NodeId } from '../../core/frame.ts'
+import type { Clock } from '../../tracker/ports.ts'
+import type { Suspicion } from '../../tracker/types.ts'
+import type { DegradedReason } from '../api/events.ts'
+import type { LookupHit } from '../api/lookups.ts'
 import type { Instance } from '../api/types.ts'
+import { toInstance, type ServiceEntry } from '../definition/instance.ts'
+import { NodeStates, put } from './node-states.ts'
+import { Revisions } from './revisions.ts'
+import { groupByName, type ServiceChange } from './service-changes.ts'
+import { ServiceRecord, type Slot, type SlotEdit } from './service-record.ts'
+import { StaleInstances } from './stale-instances.ts'
+import type { Cause, Step } from './steps.ts'
 
 /**
- * All instances by service name, updated by the tracker's diffs. Invalid and unauthorized services are left out.
+ * All that lookups read: the instances by service name, the stale ones, and their nodes. Each method that changes
+ * something returns its steps, for the observers.
  *
  * A replica can hold a million entries, and this node asks for few of them. So an entry takes only a reference here,
  * plus about 100 bytes per name. The instance that readers see is made on first use.
  */
 export class ServiceIndex {
-  readonly #records: Records = new Map()
-  readonly #revisions = new Revisions()
-  // Shared by all records: a closure per record would take as much memory as the record.
-  readonly #toInstance = (entry: ServiceEntry): Instance => this.instanceOf(entry)
-  readonly #hidden = new WeakMap<ServiceEntry, Instance>()
-  readonly nodes: NodeView
+  readonly nodes: NodeStates
   readonly staleInstances: StaleInstances
-  /** The effect of the levers. It comes after the option `authorize`. */
-  readonly overlay: Overlay
-  readonly #authorizer: Authorizer | undefined
+  /** In a `Map`, `__proto__` is an ordinary name. */
+  readonly #records = new Map<string, ServiceRecord>()
+  readonly #revisions = new Revisions()
+  readonly #hidden = new WeakMap<ServiceEntry, Instance>()
+  #edition = 0
+  /** The last edition that concerned all names, and the last one that concerned a name without a record. */
+  #editionOfAll = 0
+  #editionOfAbsent = 0
 
-  constructor(nodes: NodeView, ports: StaleInstancesPorts, authorizer?: Authorizer) {
-    this.nodes = nodes
-    this.#authorizer = authorizer
-    this.staleInstances = new StaleInstances(ports)
-    this.overlay = new Overlay({
-      nameOf: nodes.nameOf,
-      now: ports.now,
-      entries: (name) => this.entries(name),
-    })
+  /** @param returnsStale - lookups of this service have started to return stale instances. Called once per episode. */
+  constructor(clock: Pick<Clock, 'now'>, returnsStale: (service: string) => void = () => undefined) {
+    this.nodes = new NodeStates(clock)
+    this.staleInstances = new StaleInstances(returnsStale)
   }
 
-  /** Undefined for a name without instances. */
-  get(name: string): ServiceRecord | undefined {
-    return this.#records.get(name)
+  /**
+   * Rises with everything that can change an answer. Users see `revision` instead, which counts only the changes of
+   * instances.
+   */
+  get edition(): number {
+    return this.#edition
   }
 
-  /** Revision of the last change of the service. It never falls, even when the name disappears. */
-  revisionOf(name: string): number {
-    return this.#records.get(name)?.changedAt ?? this.#revisions.lastOf(name)
+  /** An answer about this service is valid if it was made in this edition, or in a later one. */
+  editionOf(name: string): number {
+    return Math.max(this.#editionOfAll, this.#records.get(name)?.edition ?? this.#editionOfAbsent)
+  }
+
+  /** See `ServiceRecord.editsAfter`. */
+  editsAfter(name: string, edition: number): readonly SlotEdit[] | undefined {
+    return edition < this.#editionOfAll ? undefined : this.#records.get(name)?.editsAfter(edition)
   }
 
   /** Revision of the last change of any service. */
@@ -58,38 +60,31 @@ export class ServiceIndex {
     return this.#revisions.latest
   }
 
+  /** Revision of the last change of the service. It never falls, even when the name disappears. */
+  revisionOf(name: string): number {
+    return this.#records.get(name)?.changedAt ?? this.#revisions.lastOf(name)
+  }
+
   /** Revisions below this one may have been dropped. */
   get oldestRevision(): number {
     return this.#revisions.oldest
   }
 
-  /** All records, in no particular order. */
-  records(): IterableIterator<ServiceRecord> {
-    return this.#records.values()
+  /** Undefined for a name without instances. */
+  get(name: string): ServiceRecord | undefined {
+    return this.#records.get(name)
+  }
+
+  /** The record of one service, or all records in no particular order. */
+  records(name?: string): Iterable<ServiceRecord> {
+    if (name === undefined) return this.#records.values()
+    const record = this.#records.get(name)
+    return record === undefined ? [] : [record]
   }
 
   /** The entries that readers see: of one service, or of all. */
   *entries(name?: string): Generator<ServiceEntry> {
-    if (name !== undefined) yield* this.#records.get(name)?.entries ?? []
-    else for (const { entries } of this.#records.values()) yield* entries
-  }
-
-  /** The suspicion about the owner of these entries changed: drops the prepared answers of their services. */
-  suspicionChanged(entries: readonly Entry<Json>[]): void {
-    for (const { topic, key } of entries) if (topic === SERVICE_TOPIC) this.#records.get(key)?.invalidate()
-  }
-
-  /** Drops the prepared answers of all services. */
-  invalidate(): void {
-    for (const record of this.#records.values()) record.invalidate()
-  }
-
-  clear(): void {
-    this.invalidate()
-    this.#records.clear()
-    this.#authorizer?.clear()
-    this.overlay.clear()
-    this.staleInstances.clear()
+    for (const { entries } of this.records(name)) yield* entries
   }
 
   instanceOf(entry: ServiceEntry): Instance {
@@ -106,56 +101,103 @@ export class ServiceIndex {
     return instance
   }
 
-  /** Cost: proportional to the diff, plus one pass over each service that loses or changes an instance. */
-  apply(diff: Diff): readonly ServiceChange[] {
-    const changes = this.#apply(diff)
-    this.staleInstances.apply(diff, changes)
-    return changes
+  /** The answer of a lookup that selects this slot. It is shared until `degraded` changes. */
+  hitOf(slot: Slot): LookupHit {
+    const degraded = this.nodes.isDegraded
+    if (slot.hit?.degraded !== degraded) {
+      const service = slot.hit?.service ?? this.instanceOf(slot.entry)
+      slot.hit = Object.freeze({ ok: true, service, stale: false, degraded })
+    }
+    return slot.hit
   }
 
   /**
-   * Asks about all services of nodes that are up again. Returns the changes for readers.
-   *
-   * @param applied - called after the changes of each node
+   * Applies the changes of one cause, as one revision. Cost: proportional to the changes, plus one pass over each service
+   * that loses or changes an instance.
    */
-  reauthorize(applied?: (node: NodeId, changes: readonly ServiceChange[]) => void): readonly ServiceChange[] {
-    const all: ServiceChange[] = []
-    for (const [node, authorized] of this.#authorizer?.reauthorize() ?? []) {
-      const changes = this.overlay.review(authorized)
-      this.override(node, changes)
-      applied?.(node, changes)
-      for (const change of changes) all.push(change)
+  apply(byNode: ReadonlyMap<NodeId, readonly ServiceChange[]>, { by, reason, reasons }: Cause): Step[] {
+    if (byNode.size === 0) return []
+    const revision = this.#revisions.next()
+    this.#edition++
+    const steps: Step[] = []
+    for (const [node, changes] of byNode) {
+      const step = { kind: 'services', node, changes, by, reason, reasons } as const
+      this.#edit(node, changes, revision)
+      this.staleInstances.apply(step, this.nodes.now)
+      steps.push(step)
     }
-    return all
+    return steps.concat(this.#staleSteps())
   }
 
-  /** Applies changes of the instances of one node that a rule of this node has caused, not their owner. */
-  override(node: NodeId, changes: readonly ServiceChange[]): void {
-    this.#edit(node, changes, this.#revisions.next())
-    this.staleInstances.apply({ node, reason: undefined }, changes)
+  /** Replaces each instance of a silent node by the result of `review`, or drops it if there is none. */
+  reviewSilent(review: (entry: ServiceEntry) => ServiceEntry | undefined): Step[] {
+    this.staleInstances.review(review)
+    return this.#staleSteps()
   }
 
-  /** Asks about the services of silent nodes again. Returns those that are no longer the same. */
-  reauthorizeStale(): readonly ServiceChange[] {
-    const authorizer = this.#authorizer
-    return authorizer === undefined
-      ? []
-      : this.staleInstances.review((shown) => {
-          const entry = authorizer.reviewSilent(this.overlay.writtenOf(shown))
-          return entry && this.overlay.show(entry, shown)
-        })
+  /** The instances of this node can no longer be returned as stale ones. */
+  forgetSilent(node: NodeId): Step[] {
+    this.staleInstances.forget(node)
+    return this.#staleSteps()
   }
 
-  #apply(diff: Diff): readonly ServiceChange[] {
-    const { node } = diff
-    const written = classify(diff)
-    const changes = this.overlay.review(this.#authorizer?.review(node, written) ?? written)
-    this.#edit(node, changes, this.#revisions.next())
-    return changes
+  /** Undefined forgets the name. */
+  name(node: NodeId, name: string | undefined): void {
+    if ((this.nodes.names.get(node) ?? name) !== name) this.#touchAll()
+    put(this.nodes.names, node, name)
+  }
+
+  suspect(node: NodeId, suspicion: Suspicion | undefined): Step[] {
+    const before = this.nodes.suspicionOf(node)
+    if (suspicion === before) return []
+    put(this.nodes.suspicions, node, suspicion)
+    this.#touchAll()
+    return [{ kind: 'suspicion', node, before }]
+  }
+
+  /** @param now - when the reason began, ms on the clock. Undefined: it has ended */
+  degrade(reason: DegradedReason, now: number | undefined): Step[] {
+    const since = this.nodes.degraded.get(reason)
+    if ((since === undefined) === (now === undefined)) return []
+    put(this.nodes.degraded, reason, now)
+    this.#touchAll()
+    return [{ kind: now === undefined ? 'restored' : 'degraded', reason, since }]
+  }
+
+  /** Answers about this service may be outdated, although its instances are the same. */
+  touch(name: string): void {
+    const record = this.#records.get(name)
+    if (record === undefined) this.#editionOfAbsent = ++this.#edition
+    else record.touch(++this.#edition)
+  }
+
+  clear(): void {
+    this.#touchAll()
+    this.#records.clear()
+    this.staleInstances.clear()
+  }
+
+  #touchAll(): void {
+    this.#editionOfAll = ++this.#edition
+  }
+
+  #staleSteps(): Step[] {
+    const step = this.staleInstances.takeStep()
+    if (step === undefined) return []
+    for (const { key } of step.replaced) this.touch(key)
+    return [step]
   }
 
   #edit(node: NodeId, changes: readonly ServiceChange[], revision: number): void {
-    const emptied = editRecords(this.#records, node, changes, this.#toInstance, revision)
-    for (const name of emptied) this.#revisions.keep(name, revision)
+    for (const [name, edit] of groupByName(changes)) {
+      let record = this.#records.get(name)
+      if (record === undefined) this.#records.set(name, (record = new ServiceRecord()))
+      record.edit(node, edit, revision, this.#edition)
+      if (record.size > 0) continue
+      // Names that are no longer used must not take memory.
+      this.#records.delete(name)
+      this.#revisions.keep(name, revision)
+      this.#editionOfAbsent = this.#edition
+    }
   }
 }

@@ -1,7 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { ServiceEntry } from '../definition/instance.ts'
-import type { Instance } from '../api/types.ts'
 import type { LookupHit } from '../api/lookups.ts'
+import type { ServiceEntry } from '../definition/instance.ts'
 import { compareVersions } from '../versions/version.ts'
 
 /** Changes of one service by one node. */
@@ -15,32 +14,56 @@ export interface RecordEdit {
   readonly added: ServiceEntry[]
 }
 
+/** An entry of a service that lookups read. */
+export interface Slot {
+  readonly entry: ServiceEntry
+  /** Orders the entries of one version. */
+  readonly rank: number
+  /** Made on first use. See `ServiceIndex.hitOf`. */
+  hit: LookupHit | undefined
+}
+
+/** One slot came, went, or took the place of another. */
+export interface SlotEdit {
+  readonly edition: number
+  readonly before: Slot | undefined
+  readonly after: Slot | undefined
+}
+
+/** What a record keeps from its first lookup on. */
+interface Readers {
+  /** At the index of their entry. */
+  slots: Slot[]
+  nextRank: number
+  /** All edits after the edition `since`, oldest first. */
+  readonly edits: SlotEdit[]
+  since: number
+}
+
 /**
  * Smaller arrays are copied to their exact size. A growing array reserves 17 more places, which would triple the
  * memory of a small service.
  */
 const TRIM_BELOW = 64
 
+/** A reader that has missed more edits than this, or more than one for so many entries, reads all entries again. */
+const MAX_EDITS = 256
+const ENTRIES_PER_EDIT = 4
+
 /**
  * The instances of one service: highest version first; within a version, the longest known first. Versions that
  * differ only in build metadata are equal.
  */
 export class ServiceRecord {
-  readonly #toInstance: (entry: ServiceEntry) => Instance
   /** A single entry gets its list when somebody reads it. Most names are never read, and a list takes 56 bytes. */
   #stored: ServiceEntry | ServiceEntry[] | undefined
-  /** Prepared answers, at the index of their entry. */
-  #hits: (LookupHit | undefined)[] | undefined
-  #revision = 0
+  #readers: Readers | undefined
+  #edition = 0
   #changedAt = 0
 
-  constructor(toInstance: (entry: ServiceEntry) => Instance) {
-    this.#toInstance = toInstance
-  }
-
-  /** Rises with every change, so that cached results can be checked. */
-  get revision(): number {
-    return this.#revision
+  /** See `ServiceIndex.editionOf`. */
+  get edition(): number {
+    return this.#edition
   }
 
   /** Revision of the registry at the last change of an instance. */
@@ -62,41 +85,43 @@ export class ServiceRecord {
     return this.#entries
   }
 
-  /**
-   * The answer of a lookup that selects the instance at this index. It is shared until the instance, or `degraded`,
-   * changes.
-   */
-  hit(at: number, degraded: boolean): LookupHit {
-    // Full length from the start: V8 turns an array into a hash table when it is written far beyond its end.
-    this.#hits ??= new Array<LookupHit | undefined>(this.#entries.length)
-    let hit = this.#hits[at]
-    if (hit?.degraded !== degraded) {
-      hit = Object.freeze<LookupHit>({ ok: true, service: this.instance(at), stale: false, degraded })
-      this.#hits[at] = hit
+  /** One for each of `entries`. Read it at once, too. */
+  get slots(): readonly Slot[] {
+    this.#readers ??= {
+      slots: this.#entries.map((entry, rank) => ({ entry, rank, hit: undefined })),
+      nextRank: this.size,
+      edits: [],
+      since: this.#edition,
     }
-    return hit
+    return this.#readers.slots
   }
 
-  /** The instance at this index. A new object is not cached. */
-  instance(at: number): Instance {
-    const entry = this.#entries[at]
-    if (entry === undefined) throw new RangeError(`no instance at ${at} of ${this.#entries.length}`)
-    return this.#hits?.[at]?.service ?? this.#toInstance(entry)
+  /** The answer that lookups have made for the entry at this index, if any. */
+  knownHit(at: number): LookupHit | undefined {
+    return this.#readers?.slots[at]?.hit
   }
 
-  /** Drops the prepared answers. */
-  invalidate(): void {
-    this.#revision++
+  /** What has happened to `slots` after this edition. Undefined: that is not known, or it is not all that has changed. */
+  editsAfter(edition: number): readonly SlotEdit[] | undefined {
+    if (this.#readers === undefined || edition < this.#readers.since) return undefined
+    const { edits } = this.#readers
+    return edits.slice(edits.findLastIndex((edit) => edit.edition <= edition) + 1)
+  }
+
+  /** Lookups judge the same entries differently from this edition on. */
+  touch(edition: number): void {
+    this.#edition = edition
+    if (this.#readers !== undefined) this.#readers.since = edition
   }
 
   /** Cost: at most one pass over the list. */
-  edit(node: NodeId, { replaced, added }: RecordEdit, revision: number): void {
-    this.#revision++
+  edit(node: NodeId, { replaced, added }: RecordEdit, revision: number, edition: number): void {
+    this.#edition = edition
     this.#changedAt = revision
     const newEntries = replaced === undefined ? added : added.concat(this.#replace(node, replaced))
     const [only] = newEntries
     if (only === undefined) return
-    if (this.size === 0 && newEntries.length === 1) {
+    if (this.#stored === undefined && newEntries.length === 1) {
       this.#stored = only
       return
     }
@@ -108,79 +133,94 @@ export class ServiceRecord {
   /** Returns the entries with a new version: they have to move. */
   #replace(node: NodeId, replaced: Map<number, ServiceEntry | undefined>): ServiceEntry[] {
     const entries = this.#entries
-    const hits = this.#hits
+    const slots = this.#readers?.slots
     const moved: ServiceEntry[] = []
     let read = 0
     let kept = 0
     for (let left = replaced.size; left > 0; read++) {
-      const entry = entries[read]
+      let entry = entries[read]
       if (entry === undefined) break
-      let next: ServiceEntry | undefined = entry
+      let slot = slots?.[read]
       if (entry.node === node && replaced.has(entry.ref)) {
         left--
-        next = replaced.get(entry.ref)
-        if (hits !== undefined) hits[read] = undefined
-        if (next !== undefined && byVersion(next, entry) !== 0) {
-          moved.push(next)
-          next = undefined
-        }
+        const next = replaced.get(entry.ref)
+        const stays = next !== undefined && byVersion(next, entry) === 0
+        if (next !== undefined && !stays) moved.push(next)
+        slot = this.#editSlot(slot, stays ? next : undefined)
+        if (!stays) continue
+        entry = next
+      } else if (kept === read) {
+        kept++
+        continue
       }
-      if (next === undefined) continue
-      if (next !== entry || kept !== read) entries[kept] = next
-      if (hits !== undefined && kept !== read) hits[kept] = hits[read]
-      kept++
+      if (slots !== undefined && slot !== undefined) slots[kept] = slot
+      entries[kept++] = entry
     }
     // Everything after the last change moves up as one block.
-    if (kept < read) {
-      entries.splice(kept, read - kept)
-      hits?.splice(kept, read - kept)
-    }
+    entries.splice(kept, read - kept)
+    slots?.splice(kept, read - kept)
     return moved
   }
 
-  #insert(newEntry: ServiceEntry): void {
-    const at = this.#endOf(newEntry)
-    this.#entries.splice(at, 0, newEntry)
-    this.#hits?.splice(at, 0, undefined)
+  #insert(entry: ServiceEntry): void {
+    const at = this.#endOf(entry)
+    this.#entries.splice(at, 0, entry)
+    const slot = this.#editSlot(undefined, entry)
+    if (slot !== undefined) this.#readers?.slots.splice(at, 0, slot)
   }
 
-  #merge(newEntries: ServiceEntry[]): void {
-    const before = this.#entries
-    const hitsBefore = this.#hits
-    const entries: ServiceEntry[] = []
-    const hits: (LookupHit | undefined)[] | undefined = hitsBefore && []
-    let from = 0
-    const copyTo = (end: number): void => {
-      for (; from < end; from++) {
-        const entry = before[from]
-        if (entry !== undefined) entries.push(entry)
-        hits?.push(hitsBefore?.[from])
-      }
+  #merge(added: ServiceEntry[]): void {
+    const places = added.sort(byVersion).map((entry) => this.#endOf(entry))
+    if (this.#readers !== undefined) {
+      const slots = added.flatMap((entry) => this.#editSlot(undefined, entry) ?? [])
+      this.#readers.slots = merged(this.#readers.slots, slots, places)
     }
-    for (const newEntry of newEntries.sort(byVersion)) {
-      copyTo(this.#endOf(newEntry))
-      entries.push(newEntry)
-      hits?.push(undefined)
-    }
-    copyTo(before.length)
-    this.#stored = entries
-    this.#hits = hits
+    this.#stored = merged(this.#entries, added, places)
+  }
+
+  /** Notes an edit, and returns the new slot. Does nothing before the first lookup. */
+  #editSlot(before: Slot | undefined, entry: ServiceEntry | undefined): Slot | undefined {
+    const readers = this.#readers
+    if (readers === undefined) return undefined
+    const after = entry && { entry, rank: before?.rank ?? readers.nextRank++, hit: undefined }
+    readers.edits.push({ edition: this.#edition, before, after })
+    while (readers.edits.length > Math.min(MAX_EDITS, this.size / ENTRIES_PER_EDIT))
+      readers.since = Math.max(readers.since, readers.edits.shift()?.edition ?? 0)
+    return after
   }
 
   /** Index after the last entry of an equal or higher version. */
-  #endOf(newEntry: ServiceEntry): number {
-    let low = 0
-    let high = this.#entries.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      const entry = this.#entries[middle]
-      if (entry !== undefined && byVersion(entry, newEntry) <= 0) low = middle + 1
-      else high = middle
-    }
-    return low
+  #endOf(added: ServiceEntry): number {
+    return firstIndex(this.#entries, (entry) => byVersion(entry, added) > 0)
   }
 }
 
 /** Order: highest version first. */
 const byVersion = (a: ServiceEntry, b: ServiceEntry): number =>
   compareVersions(b.meta.version, a.meta.version)
+
+/** Where a slot is, or belongs, in a list that has the order of its record. */
+export const placeOf = (slots: readonly Slot[], { entry, rank }: Slot): number =>
+  firstIndex(slots, (other) => (byVersion(other.entry, entry) || other.rank - rank) >= 0)
+
+/** Binary search. `isBehind` must be true for all items after the first one for which it is. */
+function firstIndex<Item>(items: readonly Item[], isBehind: (item: Item) => boolean): number {
+  let low = 0
+  let high = items.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (isBehind(items[middle] as Item)) high = middle
+    else low = middle + 1
+  }
+  return low
+}
+
+/** A new list, with each added item before the index in `places`. These must not fall. */
+function merged<Item>(items: readonly Item[], added: readonly Item[], places: readonly number[]): Item[] {
+  const all: Item[] = []
+  for (let at = 0, next = 0; at <= items.length; at++) {
+    while (places[next] === at) all.push(added[next++] as Item)
+    if (at < items.length) all.push(items[at] as Item)
+  }
+  return all
+}

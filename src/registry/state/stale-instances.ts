@@ -2,14 +2,14 @@ import type { NodeId } from '../../core/frame.ts'
 import type { Diff } from '../../tracker/types.ts'
 import { instanceId, hasCapability, hasFunction, isOutOfService, stateOf } from '../definition/instance.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
-import type { Query } from '../lookup/query.ts'
 import type { ServiceChange } from './service-changes.ts'
+import { put } from './node-states.ts'
 
 /** The instances of a node at the moment at which it went down as `silent`. */
 interface Hidden {
   /** Ms on the clock. */
   readonly at: number
-  readonly changes: readonly ServiceChange[]
+  readonly entries: readonly ServiceEntry[]
   /** Made on first use. */
   byName: Map<string, ServiceEntry[]> | undefined
 }
@@ -20,42 +20,38 @@ interface LostAbility {
   readonly capableUntil: ReadonlyMap<string, number>
 }
 
-export interface StaleInstancesPorts {
-  /** The clock by which stale instances age, ms. It stands still during a freeze. */
-  readonly now: () => number
-  /** Lookups of this service have started to return stale instances. Called once per episode. */
-  readonly returned: (service: string) => void
-  /** `review` has replaced an instance of a silent node, or dropped it. */
-  readonly replaced?: (entry: ServiceEntry, by: ServiceEntry | undefined) => void
+/** The stale instances changed. The maps have the values from before. */
+export interface StaleStep {
+  readonly kind: 'stale'
+  readonly hidden: Map<NodeId, Hidden | undefined>
+  readonly lostAbilities: Map<string, LostAbility | undefined>
+  /** Instances of silent nodes that were dropped or replaced. */
+  readonly replaced: ServiceEntry[]
+}
+
+/** The conditions of a lookup that a stale instance may fail. */
+interface Abilities {
+  readonly state: string
+  readonly capability: string | undefined
 }
 
 /**
  * Instances that matched recently and may still work: those on nodes that are `silent`, and those that became
  * unready. Instances that are known to be gone are not included.
  *
- * They are for `keep-last` lookups (see `findStale`); other lookups pay nothing. A silent node costs one reference,
- * an unready instance about 200 bytes.
+ * They are for `keep-last` lookups (see `findStale`); other lookups pay nothing. An instance of a silent node costs one
+ * reference, an unready one about 200 bytes.
  */
 export class StaleInstances {
-  readonly #ports: StaleInstancesPorts
-  readonly #hidden = new Map<NodeId, Hidden>()
+  readonly #returnsStale: (service: string) => void
+  #hidden = new Map<NodeId, Hidden>()
   /** By instance id. */
-  readonly #lostAbilities = new Map<string, LostAbility>()
+  #lostAbilities = new Map<string, LostAbility>()
   readonly #returned = new Set<string>()
-  #revision = 0
+  #step: StaleStep | undefined
 
-  constructor(ports: StaleInstancesPorts) {
-    this.#ports = ports
-  }
-
-  /** The clock by which stale instances age, ms. It stands still during a freeze. */
-  get now(): number {
-    return this.#ports.now()
-  }
-
-  /** Rises with every change, so that cached results can be checked. */
-  get revision(): number {
-    return this.#revision
+  constructor(returnsStale: (service: string) => void) {
+    this.#returnsStale = returnsStale
   }
 
   /** Silent nodes with instances. */
@@ -63,72 +59,80 @@ export class StaleInstances {
     return [...this.#hidden.keys()]
   }
 
-  apply({ node, reason }: Pick<Diff, 'node' | 'reason'>, changes: readonly ServiceChange[]): void {
+  /** Takes in the changes of one node, at the time `now`. */
+  apply(
+    { node, reason, changes }: Pick<Diff, 'node' | 'reason'> & { readonly changes: readonly ServiceChange[] },
+    now: number,
+  ): void {
     if (reason === 'silent') {
-      if (changes.length === 0) return
-      this.#hidden.set(node, { at: this.now, changes, byName: undefined })
-      this.#revision++
+      const entries = changes.flatMap((change) => (change.kind === 'down' ? [change.entry] : []))
+      if (entries.length > 0) this.#setHidden(node, { at: now, entries, byName: undefined })
       return
     }
     // The node is no longer silent: its present entries count.
     this.forget(node)
-    for (const change of changes) this.#follow(change)
+    for (const change of changes) this.#follow(change, now)
   }
 
-  /**
-   * Replaces each instance of a silent node by the result of `review`, or drops it if there is none. Returns the
-   * instances that are no longer the same.
-   */
-  review(review: (entry: ServiceEntry) => ServiceEntry | undefined): readonly ServiceChange[] {
-    const replaced: ServiceChange[] = []
-    for (const [node, { at, changes }] of this.#hidden) {
-      const kept = changes.flatMap((change): readonly ServiceChange[] => {
-        if (change.kind !== 'down') return [change]
-        const entry = review(change.entry)
-        if (entry === change.entry) return [change]
-        replaced.push(change)
-        this.#ports.replaced?.(change.entry, entry)
-        if (entry !== undefined) return [{ ...change, entry }]
-        this.#lostAbilities.delete(instanceId(change.entry))
-        return []
-      })
-      this.#hidden.set(node, { at, changes: kept, byName: undefined })
+  /** Replaces each instance of a silent node by the result of `review`, or drops it if there is none. */
+  review(review: (entry: ServiceEntry) => ServiceEntry | undefined): void {
+    for (const [node, { at, entries }] of this.#hidden) {
+      const reviewed = entries.map(review)
+      if (reviewed.every((entry, index) => entry === entries[index])) continue
+      this.#setHidden(node, { at, entries: reviewed.flatMap((entry) => entry ?? []), byName: undefined })
+      for (const [index, entry] of entries.entries()) {
+        if (reviewed[index] !== entry) this.#openStep.replaced.push(entry)
+        if (reviewed[index] === undefined) this.#forgetLoss(entry)
+      }
     }
-    if (replaced.length > 0) this.#revision++
-    return replaced
   }
 
-  /** Drops the instances of a silent node, and returns them. */
-  forget(node: NodeId): readonly ServiceChange[] {
+  /** Drops the instances of a silent node. */
+  forget(node: NodeId): void {
     const hidden = this.#hidden.get(node)
-    if (hidden === undefined) return NOTHING
-    this.#hidden.delete(node)
-    this.#revision++
-    for (const { entry } of hidden.changes) {
-      if (this.#lostAbilities.size > 0) this.#lostAbilities.delete(instanceId(entry))
+    if (hidden === undefined) return
+    this.#setHidden(node, undefined)
+    for (const entry of hidden.entries) {
+      this.#openStep.replaced.push(entry)
+      this.#forgetLoss(entry)
       this.#returned.delete(entry.key)
     }
-    return hidden.changes
+  }
+
+  /** What has changed since the last call, if anything. */
+  takeStep(): StaleStep | undefined {
+    const step = this.#step
+    this.#step = undefined
+    return step
+  }
+
+  /** Takes the state that `present` had before these steps. They are given newest first. */
+  rewind(present: StaleInstances, steps: readonly StaleStep[]): void {
+    this.#hidden = new Map(present.#hidden)
+    this.#lostAbilities = new Map(present.#lostAbilities)
+    for (const step of steps) {
+      for (const [node, hidden] of step.hidden) put(this.#hidden, node, hidden)
+      for (const [id, loss] of step.lostAbilities) put(this.#lostAbilities, id, loss)
+    }
   }
 
   clear(): void {
     this.#hidden.clear()
     this.#lostAbilities.clear()
     this.#returned.clear()
-    this.#revision++
   }
 
   /** A lookup returns stale instances of this service. */
   noteReturned(service: string): void {
     if (this.#returned.has(service)) return
     this.#returned.add(service)
-    this.#ports.returned(service)
+    this.#returnsStale(service)
   }
 
   /** The instances of a service on silent nodes, each with the time at which its node went down. */
   *hidden(name: string): Generator<readonly [ServiceEntry, at: number]> {
     for (const hidden of this.#hidden.values()) {
-      hidden.byName ??= indexByName(hidden.changes)
+      hidden.byName ??= indexByName(hidden.entries)
       for (const entry of hidden.byName.get(name) ?? []) yield [entry, hidden.at]
     }
   }
@@ -142,7 +146,7 @@ export class StaleInstances {
    * The last moment at which a query matched an instance that now fails only by its state, a capability, or a silent
    * node. `hiddenAt`: when its node went down. Undefined: the query never matched it, or the instance is draining or out of service.
    */
-  lastFoundAt(query: Query, entry: ServiceEntry, hiddenAt = Infinity): number | undefined {
+  lastFoundAt(query: Abilities, entry: ServiceEntry, hiddenAt = Infinity): number | undefined {
     const state = stateOf(entry.meta)
     if (state === 'draining' || isOutOfService(entry)) return undefined
     const loss = this.#lostAbilities.size === 0 ? undefined : this.#lostAbilities.get(instanceId(entry))
@@ -159,33 +163,37 @@ export class StaleInstances {
     return at
   }
 
-  #follow(change: ServiceChange): void {
-    switch (change.kind) {
-      case 'changed':
-        if (this.#lostAbilities.size > 0 || mayLack(change.entry))
-          this.#compare(change.entry, change.previous)
-        if (this.#returned.size > 0 && gains(change.entry, change.previous))
-          this.#returned.delete(change.entry.key)
-        return
-      case 'down':
-        if (this.#lostAbilities.size > 0 && this.#lostAbilities.delete(instanceId(change.entry)))
-          this.#revision++
-        if (this.#returned.size > 0) this.#returned.delete(change.entry.key)
-        return
-      case 'up':
-        // 10,000 instances can appear at once.
-        if (this.#returned.size > 0) this.#returned.delete(change.entry.key)
-        return
-      case 'rejected':
+  #follow(change: ServiceChange, now: number): void {
+    if (change.kind === 'rejected') return
+    const { entry } = change
+    if (change.kind === 'down') this.#forgetLoss(entry)
+    else if (change.kind === 'changed' && (this.#lostAbilities.size > 0 || mayLack(entry))) {
+      const id = instanceId(entry)
+      this.#setLoss(id, lossOf(entry, change.previous, this.#lostAbilities.get(id), now))
     }
+    // 10,000 instances can appear at once.
+    if (this.#returned.size > 0 && (change.kind !== 'changed' || gains(entry, change.previous)))
+      this.#returned.delete(entry.key)
   }
 
-  #compare(entry: ServiceEntry, previous: ServiceEntry): void {
-    const id = instanceId(entry)
-    const loss = lossOf(entry, previous, this.#lostAbilities.get(id), this.now)
-    if (loss !== undefined) this.#lostAbilities.set(id, loss)
-    else if (!this.#lostAbilities.delete(id)) return
-    this.#revision++
+  get #openStep(): StaleStep {
+    return (this.#step ??= { kind: 'stale', hidden: new Map(), lostAbilities: new Map(), replaced: [] })
+  }
+
+  #setHidden(node: NodeId, hidden: Hidden | undefined): void {
+    if (!this.#openStep.hidden.has(node)) this.#openStep.hidden.set(node, this.#hidden.get(node))
+    put(this.#hidden, node, hidden)
+  }
+
+  #setLoss(id: string, loss: LostAbility | undefined): void {
+    const before = this.#lostAbilities.get(id)
+    if (loss === before) return
+    if (!this.#openStep.lostAbilities.has(id)) this.#openStep.lostAbilities.set(id, before)
+    put(this.#lostAbilities, id, loss)
+  }
+
+  #forgetLoss(entry: ServiceEntry): void {
+    if (this.#lostAbilities.size > 0) this.#setLoss(instanceId(entry), undefined)
   }
 }
 
@@ -226,15 +234,12 @@ function lossOf(
   return readyUntil === undefined && capableUntil.size === 0 ? undefined : { readyUntil, capableUntil }
 }
 
-const NOTHING: readonly ServiceChange[] = []
-
-function indexByName(changes: readonly ServiceChange[]): Map<string, ServiceEntry[]> {
+function indexByName(entries: readonly ServiceEntry[]): Map<string, ServiceEntry[]> {
   const byName = new Map<string, ServiceEntry[]>()
-  for (const change of changes) {
-    if (change.kind !== 'down') continue
-    const entries = byName.get(change.entry.key)
-    if (entries === undefined) byName.set(change.entry.key, [change.entry])
-    else entries.push(change.entry)
+  for (const entry of entries) {
+    const named = byName.get(entry.key)
+    if (named === undefined) byName.set(entry.key, [entry])
+    else named.push(entry)
   }
   return byName
 }

@@ -2,7 +2,7 @@ import { addEarlierNames } from '../../deprecated.ts'
 import { argumentError, checkOptions, checkSignal, isRecord } from '../api/check.ts'
 import { FILTER_FIELDS, readQuery, STALE_FIELDS } from '../lookup/query.ts'
 import type { Query } from '../lookup/query.ts'
-import { positionOf } from '../state/revisions.ts'
+import { positionOf } from './position.ts'
 import { numberFault } from '../definition/validation.ts'
 import type { ServiceRef } from '../api/types.ts'
 import type { SubscriptionParts } from './subscription.ts'
@@ -84,7 +84,7 @@ export class Watch implements ServiceWatch {
   }
 
   #begin(): SubscriptionParts {
-    const { index, epoch } = this.#watches.sources.services
+    const { index, epoch } = this.#watches.sources
     const present = {
       epoch,
       revision: index.revisionOf(this.#query.name),
@@ -92,7 +92,7 @@ export class Watch implements ServiceWatch {
     }
     const position = this.#since && positionOf(this.#since, present)
     // `degraded` changes without a new revision.
-    const isDegraded = index.nodes.isDegraded()
+    const isDegraded = index.nodes.isDegraded
     const isSame = (this.#since?.degraded ?? isDegraded) === isDegraded
     return {
       subscribers: this.#watches.subscribersOf(this.#query),

@@ -2,24 +2,22 @@ import type { NodeId } from '../../core/frame.ts'
 import type { Clock } from '../../tracker/ports.ts'
 import { Subscribers, WatchCounts } from './subscribers.ts'
 import type { Query, QueryContext } from '../lookup/query.ts'
-import type { ServiceChange } from '../state/service-changes.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { MetadataSchema } from '../api/types.ts'
 import { ServiceView } from '../lookup/service-view.ts'
+import { changedNames, type Observer, type Step } from '../state/steps.ts'
 
 export interface WatchSources {
-  readonly services: {
-    readonly index: ServiceIndex
-    /** See `Snapshot.epoch`. */
-    readonly epoch: string
-  }
+  readonly index: ServiceIndex
+  /** See `Snapshot.epoch`. */
+  readonly epoch: string
   readonly tracker: { silenceOf(node: NodeId): number }
   readonly queries: QueryContext
   readonly clock: Clock
 }
 
 /** Subscribers by service name. A change wakes only those of its service. */
-export class Watches {
+export class Watches implements Observer {
   readonly sources: WatchSources
   readonly counts = new WatchCounts()
   readonly #byName = new Map<string, Map<string, Subscribers>>()
@@ -72,18 +70,12 @@ export class Watches {
     return this.#byName.get(query.name)?.get(keyOf(query))?.view ?? this.#makeView(query)
   }
 
-  /** These services changed. */
-  wake(changes: readonly ServiceChange[]): void {
+  /** Wakes the subscribers whose snapshots may have changed. */
+  observe(steps: readonly Step[]): void {
     if (this.#byName.size === 0) return
-    for (const { entry } of changes) {
-      for (const subscribers of this.#byName.get(entry.key)?.values() ?? []) subscribers.changed()
-    }
-  }
-
-  /** All snapshots may have changed. */
-  wakeAll(): void {
-    for (const groups of this.#byName.values())
-      for (const subscribers of groups.values()) subscribers.changed()
+    const isAll = steps.some(({ kind }) => kind === 'degraded' || kind === 'restored')
+    for (const name of isAll ? this.#byName.keys() : changedNames(steps))
+      for (const subscribers of this.#byName.get(name)?.values() ?? []) subscribers.changed()
   }
 
   /** Delivers the last snapshot to all subscribers, and ends them. */
@@ -95,8 +87,7 @@ export class Watches {
   }
 
   #makeView(query: Query): ServiceView {
-    const { services } = this.sources
-    return new ServiceView(query, services.index, () => services.epoch)
+    return new ServiceView(query, this.sources.index, this.sources.epoch)
   }
 
   #drop(name: string, key: string): void {

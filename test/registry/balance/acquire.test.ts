@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { explainInstances } from '../../../src/registry/lookup/explain.ts'
 import { LeastPending } from '../../../src/registry/balance/least-pending.ts'
 import { readQuery } from '../../../src/registry/lookup/query.ts'
 import { REGISTRY_DEFAULTS } from '../../../src/registry/options.ts'
@@ -186,7 +185,7 @@ describe('least-pending', () => {
       const three = registryWith(3)
       acquire(three, { node })
       const record = three.index.get('s')!
-      const hits = [0, 1, 2].map((at) => record.hit(at, false))
+      const hits = record.slots.map((slot) => three.index.hitOf(slot))
       return chance.map((draws) => {
         const left = [...draws]
         return new LeastPending({ next: () => left.shift() ?? 0 }, three.calls).pick(hits) + 1
@@ -377,12 +376,7 @@ describe('outliers', () => {
     const queries = { ...REGISTRY_DEFAULTS, requirements: new Requirements('semver') }
     const explain = (options: LookupOptions): string[] => {
       const query = readQuery(queries, 's', undefined, options)
-      const explanations = explainInstances(
-        query,
-        registry.index.get('s')!,
-        registry.index.nodes,
-        registry.calls,
-      )
+      const explanations = registry.explain(query)
       const returnedOnes = explanations.filter((each) => each.returned).map(({ node }) => node)
       expect(returned(registry, options)).toBe(returnedOnes.join(' '))
       return explanations.map(({ reason, text }) => `${reason}: ${text}`)

@@ -120,7 +120,7 @@ describe('a repeated cycle', () => {
       fc.property(instances, fc.integer({ min: 1, max: 400 }), (both, count) => {
         const weights = both.map(([weight]) => weight)
         const gains = both.map(([, gain]) => gain)
-        const turns = new SmoothTurns(Float64Array.from(weights), Float64Array.from(gains))
+        const turns = new SmoothTurns([...weights], [...gains])
         const places = Array.from({ length: count }, () => turns.next())
         expect(places).toEqual(simpleTurns(weights, gains, count))
         const total = weights.reduce((sum, each) => sum + each, 0)
@@ -131,10 +131,10 @@ describe('a repeated cycle', () => {
 
   test('a turn among 4,000 instances costs about as much as one among 4', async () => {
     const timeOf = (count: number): number => {
-      const [weight, gains] = [1_000_000, new Float64Array(count)]
+      const [weight, gains] = [1_000_000, new Array<number>(count).fill(0)]
       // The first instance starts so far ahead that the first cycle does not end where it began.
       gains[0] = 3 * count * weight
-      const turns = new SmoothTurns(new Float64Array(count).fill(weight), gains)
+      const turns = new SmoothTurns(new Array<number>(count).fill(weight), gains)
       for (let turn = 0; turn < 4 * count; turn++) turns.next()
       const times = Array.from({ length: 5 }, () => {
         const start = performance.now()

@@ -1,9 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { explainInstances, explainInvalid } from '../../../src/registry/lookup/explain.ts'
+import { explainInvalid } from '../../../src/registry/lookup/explain.ts'
 import { readQuery } from '../../../src/registry/lookup/query.ts'
 import { REGISTRY_DEFAULTS } from '../../../src/registry/options.ts'
 import { Requirements } from '../../../src/registry/versions/requirement.ts'
-import { findEligible } from '../../../src/registry/lookup/candidates.ts'
 import type { LookupResult, LookupOptions } from '../../../src/registry/api/lookups.ts'
 import { entry, TestRegistry } from '../test-registry.ts'
 import type { Meta } from '../test-registry.ts'
@@ -311,12 +310,10 @@ describe('balancing', () => {
   })
 })
 
-test('findEligible returns all instances that match, the highest version first', () => {
+test('lookupAll returns all instances that match, the highest version first', () => {
   const registry = new TestRegistry()
   registry.add('s', [v('1.0.0'), v('2.0.0'), v('1.5.0', { state: 'unready' }), v('2.0.0'), v('3.0.0')])
-  const queries = { ...REGISTRY_DEFAULTS, requirements: new Requirements('semver') }
-  const query = readQuery(queries, 's', '< 3.0.0')
-  const found = findEligible(query, registry.index.get('s')!, registry.index.nodes)
+  const found = registry.pool.lookupAll('s', '< 3.0.0', undefined)
   expect(found.map(({ version, node }) => `${version} ${node}`)).toEqual(['2.0.0 n2', '2.0.0 n4', '1.0.0 n1'])
 })
 
@@ -333,12 +330,7 @@ test('explain gives a reason for every instance, and agrees with lookup', () => 
   const queries = { ...REGISTRY_DEFAULTS, requirements: new Requirements('semver') }
   const explain = (options: LookupOptions): Record<string, string> => {
     const query = readQuery(queries, 's', '~> 2.0', options)
-    const explanations = explainInstances(
-      query,
-      registry.index.get('s')!,
-      registry.index.nodes,
-      registry.calls,
-    )
+    const explanations = registry.explain(query)
     for (const { returned, reason, instance, text } of explanations) {
       expect(returned).toBe(reason === 'returned')
       expect(text).toContain(`s ${instance?.version ?? ''} on name-of-${instance?.node ?? ''}`)
@@ -372,8 +364,7 @@ test('explain names the weight only if the balance uses it', () => {
   const queries = { ...REGISTRY_DEFAULTS, requirements: new Requirements('semver') }
   const reasons = (options: LookupOptions): string[] => {
     const query = readQuery(queries, 's', undefined, options)
-    const { index, calls } = registry
-    return explainInstances(query, index.get('s')!, index.nodes, calls).map(({ reason }) => reason)
+    return registry.explain(query).map(({ reason }) => reason)
   }
   expect(reasons({ zone: 'eu' })).toEqual(['returned', 'zone'])
   expect(reasons({ zone: 'eu', balance: 'weighted' })).toEqual(['returned', 'weight'])

@@ -2,12 +2,9 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Entry } from '../../../src/core/frame.ts'
 import type { Json } from '../../../src/core/json.ts'
-import { explainHidden, explainInstances } from '../../../src/registry/lookup/explain.ts'
-import type { ServiceEntry } from '../../../src/registry/definition/instance.ts'
 import { readQuery } from '../../../src/registry/lookup/query.ts'
 import { Requirements } from '../../../src/registry/versions/requirement.ts'
 import { REGISTRY_DEFAULTS } from '../../../src/registry/options.ts'
-import { staleIds } from '../../../src/registry/lookup/stale.ts'
 import type { LookupOptions, ServiceSelector } from '../../../src/registry/api/lookups.ts'
 import type { DownReason } from '../../../src/tracker/types.ts'
 import { codeOf } from '../../wire/codes.ts'
@@ -161,7 +158,7 @@ describe('keep-last', () => {
     const kept = select(registry)
     for (const each of [a, b, c]) hide(registry, each!)
     expect(resultOf(kept)).toBe('stale n1 n2 n3')
-    expect(registry.index.staleInstances.forget('n1').map(({ entry: { key } }) => key)).toEqual(['s'])
+    expect(registry.index.forgetSilent('n1')).toMatchObject([{ replaced: [{ key: 's' }] }])
     expect(resultOf(kept)).toBe('stale n2 n3')
     // The node is back without the service.
     registry.apply({ node: 'n2', joins: [entry('other', v('1.0.0'), { node: 'n2', ref: 9 })] })
@@ -332,12 +329,10 @@ describe('keep-last', () => {
     hide(registry, b!)
     const queries = { ...REGISTRY_DEFAULTS, requirements: new Requirements('semver') }
     const query = readQuery(queries, 's', undefined, KEEP)
-    const ids = staleIds(query, registry.index, registry.calls)
-    const known = explainInstances(query, registry.index.get('s')!, registry.index.nodes, registry.calls, ids)
-    const hidden = explainHidden([registry.index.instanceOf(b as ServiceEntry)], ids)
-    const lines = [...known, ...hidden].map(({ node, returned, reason }) => `${node} ${returned} ${reason}`)
+    const explanations = registry.explain(query)
+    const lines = explanations.map(({ node, returned, reason }) => `${node} ${returned} ${reason}`)
     expect(lines.sort()).toEqual(['n1 true stale', 'n2 true stale', 'n3 false state'])
-    for (const { returned, text } of [...known, ...hidden]) {
+    for (const { returned, text } of explanations) {
       expect(text.includes('returned as a stale instance')).toBe(returned)
     }
   })
@@ -404,7 +399,7 @@ describe('against a model', () => {
             end(registry, model.entry, each.reason)
             model.gone = true
           } else if (each.do === 'proof' && !model.shown) {
-            registry.index.staleInstances.forget(model.entry.node)
+            registry.index.forgetSilent(model.entry.node)
             model.gone = true
           }
           const fresh = models.filter(isFound)

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { explainInstances } from '../../../src/registry/lookup/explain.ts'
 import type { LookupOptions } from '../../../src/registry/api/lookups.ts'
 import { TestRegistry, type Meta } from '../test-registry.ts'
 import { rollout } from './rollout.ts'
@@ -51,15 +50,9 @@ describe('versions and minShare', () => {
   })
 
   test('explain does not call a version older while it gets calls', () => {
-    const { pool, index, calls } = registryWith(
-      { version: '1.0.0' },
-      { version: '1.0.0', weight: 0 },
-      { version: '1.1.0' },
-    )
+    const registry = registryWith({ version: '1.0.0' }, { version: '1.0.0', weight: 0 }, { version: '1.1.0' })
     const reasons = (options: LookupOptions) =>
-      explainInstances(pool.select('s', undefined, options).query, index.get('s')!, index.nodes, calls).map(
-        ({ reason }) => reason,
-      )
+      registry.explain(registry.pool.select('s', undefined, options).query).map(({ reason }) => reason)
     expect(reasons({ minShare: 0.5 })).toEqual(['returned', 'returned', 'weight'])
     expect(reasons({ minShare: 0.3 })).toEqual(['returned', 'older', 'older'])
   })

@@ -3,6 +3,9 @@ import { Waiters } from '../../../src/registry/lookup/waiters.ts'
 import { RollcallError } from '../../../src/errors.ts'
 import type { Clock } from '../../../src/tracker/ports.ts'
 import { entry, TestRegistry } from '../test-registry.ts'
+import type { Step } from '../../../src/registry/state/steps.ts'
+
+const changeOf = (key: string) => [{ kind: 'services', changes: [{ entry: { key } }] }] as unknown as Step[]
 
 /** A clock that stands still. The test runs its timers. */
 class ManualClock implements Clock {
@@ -59,11 +62,11 @@ test('every wait removes its waiter and its timer, however it ends', async () =>
 
   const found = [wait(), wait()]
   registry.apply({ joins: [entry('s', { version: '1.0.0' })] })
-  waiters.wake([{ entry: { key: 's' } }])
+  waiters.wake(changeOf('s'))
   expect(waiters.size).toBe(2)
   registry.apply({ node: 'n2', joins: [entry('s', { version: '2.0.0' }, { node: 'n2' })] })
-  waiters.wake([{ entry: { key: 'other' } }])
-  waiters.wake([{ entry: { key: 's' } }])
+  waiters.wake(changeOf('other'))
+  waiters.wake(changeOf('s'))
   for (const each of await Promise.all(found)) expect(each).toMatchObject({ version: '2.0.0', node: 'n2' })
   nothingLeft()
 

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
-import { positionOf, Revisions } from '../../../src/registry/state/revisions.ts'
+import { Revisions } from '../../../src/registry/state/revisions.ts'
 import { entry, TestRegistry } from '../test-registry.ts'
+import { positionOf } from '../../../src/registry/watch/position.ts'
 
 test('a revision is recognised as past, present or unknown', () => {
   const present = { epoch: 'a/2', revision: 9, oldest: 4 }

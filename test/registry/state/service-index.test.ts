@@ -101,9 +101,10 @@ test('after any changes, a record holds exactly its instances, sorted by version
   fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const model = new Model()
-      const { index } = new TestRegistry()
+      const registry = new TestRegistry()
+      const { index } = registry
       for (const each of steps) {
-        index.apply({ node: each.node, reason: undefined, ...model.take(each) })
+        registry.apply({ node: each.node, reason: undefined, ...model.take(each) })
         for (const name of NAMES) {
           const record = index.get(name)
           const expected = model.expected(name)
@@ -123,12 +124,12 @@ test('after any changes, a record holds exactly its instances, sorted by version
           // An answer must not outlive the instance that it shows.
           if (record !== undefined && each.look) {
             for (const [at, held] of record.entries.entries()) {
-              const { service } = record.hit(at, false)
+              const { service } = index.hitOf(record.slots[at]!)
               expect(service).toMatchObject({
                 version: held.meta.version,
                 id: `${held.node}/${held.incarnation}/${held.ref}`,
               })
-              expect(record.hit(at, false).service).toBe(service)
+              expect(index.hitOf(record.slots[at]!).service).toBe(service)
             }
           }
         }
@@ -163,12 +164,12 @@ test('an answer stays the same object while other instances come and go', () => 
   const registry = new TestRegistry()
   const entries = registry.add('s', [{ version: '1.0.0' }, { version: '1.0.0' }, { version: '1.0.0' }])
   const record = registry.index.get('s')!
-  const kept = record.hit(2, false)
+  const kept = registry.index.hitOf(record.slots[2]!)
   registry.apply({ leaves: [entries[0]!] })
   registry.apply({ joins: [entry('s', { version: '2.0.0' }, { node: 'n9' })] })
   expect(record.entries.map(({ node }) => node)).toEqual(['n9', 'n2', 'n3'])
-  expect(record.hit(2, false)).toBe(kept)
-  expect(record.hit(0, false).service.node).toBe('n9')
+  expect(registry.index.hitOf(record.slots[2]!)).toBe(kept)
+  expect(registry.index.hitOf(record.slots[0]!).service.node).toBe('n9')
   expect(Object.isFrozen(kept)).toBe(true)
 })
 
@@ -230,7 +231,7 @@ test('a diff with many changes takes one pass over the list, not one per change'
   const count = 50_000
   const joins = Array.from({ length: count }, (_, ref) => entry('s', { version: `1.0.${ref % 7}` }, { ref }))
   registry.apply({ joins })
-  registry.index.get('s')!.hit(0, false)
+  registry.pool.lookup('s', undefined, undefined)
   const updates = joins.map((previous) => ({ previous, entry: { ...previous, meta: { version: '1.0.9' } } }))
   registry.apply({ updates })
   expect(registry.index.get('s')!.entries.every(({ meta }) => meta.version === '1.0.9')).toBe(true)

@@ -13,18 +13,23 @@ export const EPOCH = 'e'
 export class WatchedRegistry {
   readonly registry = new TestRegistry()
   readonly watches = new Watches({
-    services: { index: this.registry.index, epoch: EPOCH },
+    index: this.registry.index,
+    epoch: EPOCH,
     tracker: { silenceOf: () => 0 },
     queries: { ...REGISTRY_DEFAULTS, requirements: new Requirements('semver') },
     clock: this.registry.clock,
   })
+
+  constructor() {
+    this.registry.observe = (steps) => this.watches.observe(steps)
+  }
 
   watch(name: string, requirement?: string, options: WatchOptions = {}): ServiceWatch {
     return openWatch(this.watches, name, requirement, options)
   }
 
   apply(diff: Partial<Diff>): void {
-    this.watches.wake(this.registry.apply(diff))
+    this.registry.apply(diff)
   }
 }
 

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { ServiceRecord } from '../../../src/registry/state/service-record.ts'
+import { Answer } from '../../../src/registry/lookup/answer.ts'
 import type { ServiceWatch, Snapshot, WatchOptions } from '../../../src/registry/api/watches.ts'
 import { entry, type Meta } from '../test-registry.ts'
 import { settle, WatchedRegistry } from './watched-registry.ts'
@@ -10,7 +10,7 @@ afterEach(() => {
 
 /** Counts how often the whole list of a service is read. */
 const countReads = (): { readonly count: number } => {
-  const spy = vi.spyOn(ServiceRecord.prototype, 'entries', 'get')
+  const spy = vi.spyOn(Answer.prototype, 'instances', 'get')
   return {
     get count() {
       return spy.mock.calls.length

@@ -6,12 +6,14 @@ import { checkGiven, checkOptions, checkSignal } from '../../api/check.ts'
 import { freeze } from '../../../tracker/diagnostics/diagnostics.ts'
 import { viewOfLever } from '../../api/describe-lever.ts'
 import type { LeverDesk } from '../levers/lever-desk.ts'
-import type { ServiceState } from '../../state/service-state.ts'
 import { findProblems } from './findings.ts'
 import { pauseMsOf, type Observation } from './look.ts'
 import { ownFacts } from './own-facts.ts'
 import { ServiceCounts } from './service-counts.ts'
 import type { Examination, ExamineOptions } from './types.ts'
+import type { Line } from '../../stages/line.ts'
+import type { ServiceIndex } from '../../state/service-index.ts'
+import type { UnavailableServices } from '../journal/unavailable.ts'
 
 const MIN_TIMEOUT_MS = 1_000
 const MAX_TIMEOUT_MS = 600_000
@@ -25,6 +27,15 @@ const MAX_RUNNING = 4
 /** Time between the starts of two examinations. Other nodes would refuse more requests. */
 const SPACING_MS = 500
 
+export interface DoctorParts {
+  readonly tracker: Tracker
+  readonly clock: Clock
+  readonly index: ServiceIndex
+  readonly line: Pick<Line, 'frozen'>
+  readonly unavailable: UnavailableServices
+  readonly levers: LeverDesk
+}
+
 /**
  * Examines the cluster. If the first survey shows a problem, a second one follows after a pause. Only what both show is
  * a finding.
@@ -32,16 +43,16 @@ const SPACING_MS = 500
 export class Doctor {
   readonly #tracker: Tracker
   readonly #clock: Clock
-  readonly #services: ServiceState
+  readonly #index: ServiceIndex
   /** By timeout. Callers with the same timeout share one examination. */
   readonly #running = new Map<number, Promise<Examination>>()
   #startedAt = -Infinity
 
-  constructor(tracker: Tracker, clock: Clock, services: ServiceState, levers: LeverDesk) {
-    const counts = new ServiceCounts({ services, clock, deadlines: tracker.views.deadlines })
+  constructor({ tracker, clock, index, line, unavailable, levers }: DoctorParts) {
+    const counts = new ServiceCounts({ index, unavailable, clock, deadlines: tracker.views.deadlines })
     tracker.views.useServices(async () => ({
       ...(await counts.view()),
-      frozen: services.frozen,
+      frozen: line.frozen,
       levers: levers
         .list()
         .filter(({ scope }) => scope === 'node')
@@ -50,7 +61,7 @@ export class Doctor {
     }))
     this.#tracker = tracker
     this.#clock = clock
-    this.#services = services
+    this.#index = index
   }
 
   /** See `Registry.examine`. */
@@ -110,7 +121,7 @@ export class Doctor {
     const tracker = this.#tracker
     const [survey, own] = tracker.closed
       ? []
-      : await Promise.all([tracker.views.survey(timeoutMs), ownFacts(tracker, this.#services)])
+      : await Promise.all([tracker.views.survey(timeoutMs), ownFacts(tracker, this.#index)])
     if (survey === undefined || own === undefined || tracker.closed)
       throw new RollcallError('ROLLCALL_CLOSED')
     return { ...survey, own }

@@ -2,7 +2,7 @@ import type { SeedDiagnostics } from '../../../tracker/diagnostics/diagnostics.t
 import type { Tracker } from '../../../tracker/tracker.ts'
 import type { NodeInfo } from '../../../tracker/types.ts'
 import type { ServiceEntry } from '../../definition/instance.ts'
-import type { ServiceState } from '../../state/service-state.ts'
+import type { ServiceIndex } from '../../state/service-index.ts'
 import { isLocalAddress, onOtherHosts } from '../../definition/local-addresses.ts'
 import { INSTANCES_PER_TURN } from './service-counts.ts'
 
@@ -17,12 +17,12 @@ export interface OwnFacts {
 }
 
 /** Cost: proportional to all instances. */
-export async function ownFacts(tracker: Tracker, services: ServiceState): Promise<OwnFacts> {
+export async function ownFacts(tracker: Tracker, index: ServiceIndex): Promise<OwnFacts> {
   const { alone, seeds, dials } = tracker.diagnostics()
   const nodesElsewhere = onOtherHosts(tracker.nodes(), tracker.addresses)
   const localInstances: ServiceEntry[] = []
   let seen = 0
-  for (const { entries } of nodesElsewhere.length === 0 ? [] : services.index.records()) {
+  for (const { entries } of nodesElsewhere.length === 0 ? [] : index.records()) {
     for (const entry of entries) if (isLocalAddress(entry.meta.address)) localInstances.push(entry)
     seen += entries.length
     if (seen < INSTANCES_PER_TURN) continue

@@ -2,7 +2,8 @@ import type { Clock } from '../../../tracker/ports.ts'
 import type { Deadlines } from '../../../tracker/views/deadlines.ts'
 import type { ServicesView, ViewedService } from '../../../tracker/views/types.ts'
 import type { ServiceRecord } from '../../state/service-record.ts'
-import type { ServiceState } from '../../state/service-state.ts'
+import type { ServiceIndex } from '../../state/service-index.ts'
+import type { UnavailableServices } from '../journal/unavailable.ts'
 
 type Counted = Pick<ServicesView, 'services' | 'omitted'>
 
@@ -16,7 +17,8 @@ const KEEP_FACTOR = 10
 const MAX_KEEP_MS = 800
 
 export interface ServiceCountsPorts {
-  readonly services: ServiceState
+  readonly index: ServiceIndex
+  readonly unavailable: UnavailableServices
   readonly clock: Clock
   readonly deadlines: Deadlines
 }
@@ -44,15 +46,15 @@ export class ServiceCounts {
   }
 
   async #count(): Promise<Counted> {
-    const { services, deadlines } = this.#ports
+    const { index, deadlines } = this.#ports
     const unavailable = new Map(
-      services.unavailable.list().map(({ name, forMs }) => [name, Math.round(forMs)]),
+      this.#ports.unavailable.list().map(({ name, forMs }) => [name, Math.round(forMs)]),
     )
     const first = new FirstRows()
     for (const [name, forMs] of unavailable)
-      if (services.index.get(name) === undefined) first.add(rowOf(name, undefined, forMs))
+      if (index.get(name) === undefined) first.add(rowOf(name, undefined, forMs))
     let counted = 0
-    for (const record of services.index.records()) {
+    for (const record of index.records()) {
       const name = record.entries[0]?.key
       if (name !== undefined) first.add(rowOf(name, record, unavailable.get(name)))
       counted += record.size

@@ -98,8 +98,7 @@ export function recordsOf(item: Step | Note, selection: Selection): LazyRecord[]
       return hasGeneral ? [() => recordOfDegraded(item)] : []
     // Only `why` needs them. A verdict or a change of the same moment tells the cause.
     case 'suspicion':
-    case 'stale_ended':
-    case 'stale_replaced':
+    case 'stale':
       return []
   }
 }

@@ -2,7 +2,7 @@ import { isRecord } from '../../api/check.ts'
 import { instanceId, stateOf, type ServiceEntry, type ServiceMeta } from '../../definition/instance.ts'
 import type { DegradedReason } from '../../api/events.ts'
 import { describeLever } from '../../api/describe-lever.ts'
-import { downReason } from '../../observers/announcer.ts'
+import { downReason } from '../../state/steps.ts'
 import type { ServiceChange } from '../../state/service-changes.ts'
 import type { DegradedStep, LeverNote, NodeVerdict, OutlierStep, ServicesStep } from './steps.ts'
 import type { JournalRecord } from './types.ts'
@@ -29,7 +29,7 @@ export function recordOfChange(step: ServicesStep, change: ServiceChange): Journ
     node,
     nodeName,
     ...details,
-    text: `${subject} ${text}${step.isLever === true ? ', because of a lever' : ''}`,
+    text: `${subject} ${text}${step.by === 'lever' ? ', because of a lever' : ''}`,
   })
 }
 

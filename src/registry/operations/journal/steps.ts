@@ -1,12 +1,10 @@
 import type { NodeId } from '../../../core/frame.ts'
 import { entrySizeOf } from '../../../core/heap-size.ts'
-import type { DownReason, Suspicion, SuspicionReason } from '../../../tracker/types.ts'
-import type { ServiceEntry } from '../../definition/instance.ts'
-import type { DegradedReason } from '../../api/events.ts'
+import type { DownReason, SuspicionReason } from '../../../tracker/types.ts'
 import type { Lever, LeverEndReason } from '../../api/levers.ts'
-import type { Cause } from '../../observers/announcer.ts'
-import type { ServiceChange } from '../../state/service-changes.ts'
 import type { Sized } from './bounded-log.ts'
+import type * as core from '../../state/steps.ts'
+import type { StaleStep } from '../../state/stale-instances.ts'
 
 /** When something happened. */
 export interface Stamp extends Sized {
@@ -14,6 +12,8 @@ export interface Stamp extends Sized {
   readonly order: number
   /** Ms since the epoch. */
   readonly at: number
+  /** The same moment on the monotonic clock, ms. */
+  readonly now: number
   readonly revision: number
 }
 
@@ -24,53 +24,17 @@ interface Subject {
   readonly incarnation: number
 }
 
-/** Instances of one node changed. `changes` is the list that the index has applied, not a copy. */
-export interface ServicesStep extends Stamp, Omit<Subject, 'incarnation'>, Cause {
-  readonly kind: 'services'
-  readonly changes: readonly ServiceChange[]
-}
+/** `changes` is the list that the index has applied, not a copy. */
+export type ServicesStep = core.ServicesStep & Stamp & Pick<Subject, 'nodeName'>
+export type OutlierStep = core.OutlierStep & Stamp & Subject
+export type DegradedStep = core.DegradedStep & Stamp & Subject
 
-/** Lookups began or ended to prefer other nodes. */
-interface SuspicionStep extends Stamp {
-  readonly kind: 'suspicion'
-  readonly node: NodeId
-  readonly before: Suspicion | undefined
-}
-
-/** The instances of a silent node can no longer be returned as stale ones. */
-interface StaleEndStep extends Stamp {
-  readonly kind: 'stale_ended'
-  readonly node: NodeId
-}
-
-/** The option `authorize` or a lever changed an instance of a silent node, or dropped it. */
-interface StaleReplacementStep extends Stamp {
-  readonly kind: 'stale_replaced'
-  readonly entry: ServiceEntry
-  readonly by: ServiceEntry | undefined
-}
-
-/** This process began or ended to avoid an instance. */
-export interface OutlierStep extends Stamp, Subject {
-  readonly kind: 'outlier' | 'outlier_ended'
-  readonly service: string
-  readonly instance: string
-}
-
-/** An isolation or a freeze of this node began or ended. */
-export interface DegradedStep extends Stamp, Subject {
-  readonly kind: 'degraded' | 'restored'
-  readonly reason: DegradedReason
-}
-
-/** A change of what lookups depend on. The present and the steps together give every past state. */
+/** A step of the index, as the journal keeps it. The present and the steps together give every past state. */
 export type Step =
   | ServicesStep
-  | SuspicionStep
-  | StaleEndStep
-  | StaleReplacementStep
   | OutlierStep
   | DegradedStep
+  | (Extract<core.Step, { readonly kind: 'suspicion' | 'stale' }> & Stamp)
 
 /** The events of the tracker that judge a node. */
 export const VERDICT_EVENTS = [
@@ -105,6 +69,8 @@ export type Note = NodeVerdict | LeverNote
 export const STEP_BYTES = 400
 /** A change and its place in the list, bytes. */
 const CHANGE_BYTES = 56
+/** What one instance had lost, with its id, bytes. */
+const LOSS_BYTES = 400
 /** The reason of one removal, bytes. */
 const REASON_BYTES = 128
 
@@ -114,11 +80,7 @@ const REASON_BYTES = 128
  * An entry counts in the step that removes or replaces it. Until then the replica holds it anyway. Older steps are
  * dropped first, so no step holds an entry that has stopped counting.
  */
-export function sizeOfChanges(
-  changes: readonly ServiceChange[],
-  { reasons }: Cause,
-  maxBytes: number,
-): number {
+export function sizeOfChanges({ changes, reasons }: core.ServicesStep, maxBytes: number): number {
   let bytes = STEP_BYTES + changes.length * CHANGE_BYTES + (reasons?.size ?? 0) * REASON_BYTES
   for (const change of changes) {
     if (bytes > maxBytes) break
@@ -126,6 +88,17 @@ export function sizeOfChanges(
     else if (change.kind === 'down') bytes += entrySizeOf(change.entry)
     // No change tells when a rejected entry goes.
     else if (change.kind === 'rejected') bytes += entrySizeOf(change.entry) + change.fault.length
+  }
+  return bytes
+}
+
+/** The same for a step of the stale instances. The step in which their node fell silent may be dropped long before. */
+export function sizeOfStale({ hidden, lostAbilities, replaced }: StaleStep, maxBytes: number): number {
+  let bytes = 2 * STEP_BYTES + lostAbilities.size * LOSS_BYTES
+  for (const before of hidden.values()) bytes += (before?.entries.length ?? 0) * CHANGE_BYTES
+  for (const entry of replaced) {
+    if (bytes > maxBytes) break
+    bytes += entrySizeOf(entry)
   }
   return bytes
 }

@@ -1,8 +1,10 @@
+import { BoundedMap } from '../../../core/bounded-map.ts'
 import type { Clock } from '../../../tracker/ports.ts'
 import { stateOf, type ServiceEntry } from '../../definition/instance.ts'
 import type { ServiceChange } from '../../state/service-changes.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
 import type { UnavailableService } from './types.ts'
+import type { Observer, Step } from '../../state/steps.ts'
 
 /** Names that are followed. They take at most 400 KB. */
 const MAX_NAMES = 1_024
@@ -24,28 +26,19 @@ const isForgotten = ({ isEmpty, changedAt }: Outage, now: number): boolean =>
 const isReady = ({ meta }: ServiceEntry): boolean => stateOf(meta) === 'ready'
 
 /** Follows which services have no ready instance, and since when. */
-export class UnavailableServices {
+export class UnavailableServices implements Observer {
   readonly #index: ServiceIndex
   readonly #clock: Clock
   /** By name, the longest first. */
-  readonly #outages = new Map<string, Outage>()
+  readonly #outages = new BoundedMap<string, Outage>(MAX_NAMES)
 
   constructor(index: ServiceIndex, clock: Clock) {
     this.#index = index
     this.#clock = clock
   }
 
-  /** The index has applied these changes. Cost: one pass over them, and over at most `MAX_NAMES` of their services. */
-  applied(changes: readonly ServiceChange[]): void {
-    let doubtful: Set<string> | undefined
-    for (const change of changes) {
-      if (change.kind === 'rejected') continue
-      const { key } = change.entry
-      if (change.kind !== 'down' && isReady(change.entry)) {
-        if (this.#outages.size > 0) this.#outages.delete(key)
-      } else if ((doubtful ??= new Set()).size < MAX_NAMES) doubtful.add(key)
-    }
-    if (doubtful !== undefined) for (const name of doubtful) this.#review(name)
+  observe(steps: readonly Step[]): void {
+    for (const step of steps) if (step.kind === 'services') this.#follow(step.changes)
   }
 
   /** See `Registry.unavailable`. */
@@ -64,6 +57,19 @@ export class UnavailableServices {
     this.#outages.clear()
   }
 
+  /** Cost: one pass over the changes, and over at most `MAX_NAMES` of their services. */
+  #follow(changes: readonly ServiceChange[]): void {
+    let doubtful: Set<string> | undefined
+    for (const change of changes) {
+      if (change.kind === 'rejected') continue
+      const { key } = change.entry
+      if (change.kind !== 'down' && isReady(change.entry)) {
+        if (this.#outages.size > 0) this.#outages.delete(key)
+      } else if ((doubtful ??= new Set()).size < MAX_NAMES) doubtful.add(key)
+    }
+    if (doubtful !== undefined) for (const name of doubtful) this.#review(name)
+  }
+
   #review(name: string): void {
     const entries = this.#index.get(name)?.entries ?? []
     if (entries.some(isReady)) return
@@ -75,10 +81,6 @@ export class UnavailableServices {
       known.isEmpty = isEmpty
       return
     }
-    this.#outages.delete(name)
     this.#outages.set(name, { since: now, changedAt: now, isEmpty })
-    if (this.#outages.size <= MAX_NAMES) return
-    const [oldest = name] = this.#outages.keys()
-    this.#outages.delete(oldest)
   }
 }

@@ -1,13 +1,11 @@
 import { argumentError, checkGiven, checkOptions } from '../../api/check.ts'
-import { instanceId } from '../../definition/instance.ts'
-import { explainHidden, explainInstances } from '../../lookup/explain.ts'
+import { explainService } from '../../lookup/explain.ts'
 import { LOOKUP_FIELDS, readQuery, type Query, type QueryContext } from '../../lookup/query.ts'
-import { staleIds } from '../../lookup/stale.ts'
 import type { Explanation } from '../../api/lookups.ts'
 import type { ServiceRef } from '../../api/types.ts'
 import { inOrder, lastRecords, momentFault, recordsOf, type Selection } from './history.ts'
 import type { Journal } from './journal.ts'
-import { pastService, type Moment, type PastService, type Present } from './past-service.ts'
+import { pastService, type Moment, type Present } from './past-service.ts'
 import type { PastLookup, WhyOptions } from './types.ts'
 
 const WHY_FIELDS = [...LOOKUP_FIELDS, 'at']
@@ -16,7 +14,7 @@ const MAX_CHANGES = 1_000
 
 /** See `Registry.why`. */
 export function explainPast(
-  present: Present & { readonly queries: QueryContext },
+  present: Present & { readonly queries: QueryContext; readonly journal: Journal },
   service: ServiceRef,
   requirement: string | undefined,
   options: WhyOptions = {},
@@ -28,15 +26,16 @@ export function explainPast(
   if (at > now)
     throw argumentError('The option at', at, `must not be in the future: it is ${timeOf(now)} on this node`)
   const query = readQuery(present.queries, service, requirement, lookup)
-  const { journal } = present.services
+  const { journal } = present
   const { horizon } = journal
   const moment = divide(journal, at)
-  const state = pastService(query.name, present, moment)
+  const { index, calls, hidden: down } = pastService(query.name, present, moment)
   const known = at >= horizon.at
-  const explanations = known ? explain(query, state) : []
+  const { visible, hidden } = explainService(query, index, calls, down.values())
+  const explanations = known ? [...visible, ...hidden] : []
   const selection: Selection = {
     service: query.name,
-    hasNode: (node) => state.names.has(node),
+    hasNode: (node) => index.nodes.names.has(node),
     hasGeneral: true,
   }
   const later = moment.later.flatMap((item) => recordsOf(item, selection))
@@ -46,7 +45,7 @@ export function explainPast(
     known,
     knownSince: horizon.at,
     revision: known ? Math.max(horizon.revision, moment.past.at(-1)?.revision ?? 0) : 0,
-    degraded: known && state.index.nodes.isDegraded(),
+    degraded: known && index.nodes.isDegraded,
     explanations: Object.freeze(explanations.map((explanation) => Object.freeze(explanation))),
     before: lastRecords(moment.past, selection, MAX_BEFORE),
     changes: Object.freeze(later.slice(0, MAX_CHANGES).map((make) => make())),
@@ -62,22 +61,6 @@ function divide(journal: Journal, at: number): Moment {
   const items = inOrder(journal.steps(), journal.notes())
   const end = items.findLastIndex((item) => item.at <= at) + 1
   return { at, past: items.slice(0, end), later: items.slice(end) }
-}
-
-function explain(query: Query, { index, calls, hidden }: PastService): Explanation[] {
-  const record = index.get(query.name)
-  const stale = staleIds(query, index, calls)
-  const down = new Map(hidden)
-  for (const [entry] of index.staleInstances.hidden(query.name)) {
-    if (stale.has(instanceId(entry))) down.set(instanceId(entry), entry)
-  }
-  return [
-    ...(record === undefined ? [] : explainInstances(query, record, index.nodes, calls, stale)),
-    ...explainHidden(
-      [...down.values()].map((entry) => index.instanceOf(entry)),
-      stale,
-    ),
-  ]
 }
 
 function summarize({ name, text }: Query, at: number, explanations: readonly Explanation[]): string {

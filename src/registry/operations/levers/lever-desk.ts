@@ -6,20 +6,29 @@ import type { Tracker } from '../../../tracker/tracker.ts'
 import { printValue } from '../../../tracker/validation.ts'
 import type { Registrations } from '../../registration/registrations.ts'
 import type { RegistryLog } from '../../observers/registry-log.ts'
-import type { ServiceState, ServiceStatePorts } from '../../state/service-state.ts'
 import { OrderBook } from './order-book.ts'
 import { OwnOrders } from './own-orders.ts'
 import { PeerOrders } from './peer-orders.ts'
-import { MAX_LEVERS, readSpec } from './spec.ts'
+import { MAX_LEVER_MS, MAX_LEVERS, readSpec } from './spec.ts'
 import type { Lever, LeverAuthor, LeverEndReason, Levers, LeverSpec } from '../../api/levers.ts'
+import type { AuditTrail } from '../../observers/audit-trail.ts'
+import type { Outlet } from '../../observers/outlet.ts'
+import type { Line } from '../../stages/line.ts'
+import type { Journal } from '../journal/journal.ts'
+import { LEVER_ID } from './order-entry.ts'
+import type { Overlay } from './overlay.ts'
 
-export interface LeverDeskParts extends Pick<ServiceStatePorts, 'dispatch'> {
+export interface LeverDeskParts {
   readonly tracker: Tracker
   readonly clock: Clock
   readonly random: Random
   readonly log: RegistryLog
   readonly administrators: ReadonlySet<NodeId>
-  readonly services: ServiceState
+  readonly line: Pick<Line, 'enqueue' | 'override'>
+  readonly overlay: Overlay
+  readonly audit: AuditTrail
+  readonly journal: Journal
+  readonly outlet: Outlet
   readonly registrations: Registrations
 }
 
@@ -34,7 +43,7 @@ export class LeverDesk implements Levers {
   #lastAt = -1
 
   constructor(parts: LeverDeskParts) {
-    const { tracker, clock, random, log, services, dispatch } = parts
+    const { tracker, clock, random, log, line, audit, outlet } = parts
     this.#parts = parts
     this.#administrators = parts.administrators
     this.#own = new OwnOrders(tracker, clock)
@@ -42,7 +51,7 @@ export class LeverDesk implements Levers {
       clock,
       began: (lever) => this.#began(lever),
       ended: (lever, reason, by) => this.#ended(lever, reason, by),
-      delayEnded: () => this.#apply(() => undefined),
+      delayEnded: () => this.apply(),
     })
     this.#peers = new PeerOrders({
       tracker,
@@ -52,9 +61,11 @@ export class LeverDesk implements Levers {
       isAdministrator: (node) => this.#administrators.has(node),
       rejected: (event) => {
         this.#rejected++
-        log.leverRejected(event)
-        services.audit.leverRejected(event)
-        dispatch('lever_rejected', event)
+        line.enqueue(() => {
+          log.leverRejected(event)
+          audit.leverRejected(event)
+          outlet.dispatch('lever_rejected', event)
+        })
       },
     })
   }
@@ -64,7 +75,7 @@ export class LeverDesk implements Levers {
     return this.#rejected
   }
 
-  /** Call it after `services.start()`. */
+  /** Call it after `line.start()`. */
   start(): void {
     this.#warnOfNames()
     this.#peers.start()
@@ -75,6 +86,7 @@ export class LeverDesk implements Levers {
     this.#peers.stop()
     this.#own.stop()
     this.#book.clear()
+    this.#parts.overlay.clear()
   }
 
   pull(given: LeverSpec): Lever {
@@ -101,8 +113,7 @@ export class LeverDesk implements Levers {
   release(id: string): Lever {
     this.#checkOpen()
     const lever = this.#book.get(id)
-    if (lever === undefined)
-      throw new RollcallError('ROLLCALL_LEVER_UNKNOWN', `No lever with the id ${printValue(id)} is in force`)
+    if (lever === undefined) return this.#releaseElsewhere(id)
     const by = this.#self
     if (lever.by.id !== by.id) {
       this.#checkAdministrator('release the lever on an administrator')
@@ -129,6 +140,37 @@ export class LeverDesk implements Levers {
     this.#peers.reconsider(all.filter((node) => before.has(node) !== administrators.has(node)))
   }
 
+  /** Applies the orders of the book, and then reports. So a lookup inside a listener agrees with the event. */
+  apply(report?: () => void): void {
+    const { line, overlay, registrations } = this.#parts
+    line.enqueue(() => {
+      const orders = this.#book.acting()
+      line.override(overlay.obey(orders))
+      registrations.ignoreProbes(orders.flatMap(({ spec }) => (spec.kind === 'ignore-probe' ? [spec] : [])))
+      report?.()
+    })
+  }
+
+  /**
+   * A node that was cut off may still obey a lever that has ended here. If its author is gone, only a release by
+   * another administrator ends it there.
+   */
+  #releaseElsewhere(id: string): Lever {
+    const { tracker } = this.#parts
+    const ended = this.#book.endedEarly(id)
+    const isOrphan = ended?.scope === 'cluster' && tracker.nodeInfo(ended.by.id)?.status !== 'up'
+    const isUnseen =
+      ended === undefined && typeof id === 'string' && LEVER_ID.test(id) && !this.#book.isBarred(id)
+    const isTold = (isOrphan || isUnseen) && this.#administrators.has(tracker.id) && !this.#own.has(id)
+    if (isTold) this.#own.publishRelease(id, ended?.leftMs ?? MAX_LEVER_MS)
+    if (isTold && isOrphan) return ended
+    const others = isTold ? ' on this node. Nodes that still have it are told to end it' : ''
+    throw new RollcallError(
+      'ROLLCALL_LEVER_UNKNOWN',
+      `No lever with the id ${printValue(id)} is in force${others}`,
+    )
+  }
+
   /** Other transports have ids of any form. */
   #warnOfNames(): void {
     const { tracker, log } = this.#parts
@@ -143,34 +185,23 @@ export class LeverDesk implements Levers {
   }
 
   #began(lever: Lever): void {
-    const { log, services, dispatch } = this.#parts
-    services.journal.leverChanged(lever, lever.by)
-    this.#apply(() => {
+    const { log, audit, journal, outlet } = this.#parts
+    journal.leverChanged(lever, lever.by)
+    this.apply(() => {
       log.leverPulled(lever)
-      services.audit.lever('lever_pull', lever, lever.by, lever.reason)
-      dispatch('lever_pulled', { lever })
+      audit.lever('lever_pull', lever, lever.by, lever.reason)
+      outlet.dispatch('lever_pulled', { lever })
     })
   }
 
   #ended(lever: Lever, reason: LeverEndReason, by: LeverAuthor): void {
-    const { tracker, log, services, dispatch } = this.#parts
+    const { tracker, log, audit, journal, outlet } = this.#parts
     if (lever.by.id === tracker.id) this.#own.withdraw(lever.id, reason)
-    services.journal.leverChanged(lever, by, reason)
-    this.#apply(() => {
+    journal.leverChanged(lever, by, reason)
+    this.apply(() => {
       log.leverEnded(lever, reason, by)
-      services.audit.lever('lever_end', lever, by, reason)
-      dispatch('lever_ended', { lever, reason, by })
-    })
-  }
-
-  /** Applies the orders of the book, and then reports. So a lookup inside a listener agrees with the event. */
-  #apply(report: () => void): void {
-    const { services, registrations } = this.#parts
-    services.betweenDiffs(() => {
-      const orders = this.#book.acting()
-      services.obey(orders)
-      registrations.ignoreProbes(orders.flatMap(({ spec }) => (spec.kind === 'ignore-probe' ? [spec] : [])))
-      report()
+      audit.lever('lever_end', lever, by, reason)
+      outlet.dispatch('lever_ended', { lever, reason, by })
     })
   }
 

@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../../core/bounded-map.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { Clock, Timer } from '../../../tracker/ports.ts'
 import type { CheckedSpec } from './spec.ts'
@@ -17,6 +18,8 @@ interface Term {
   readonly order: Order
   /** It never moves to a later time (L3). */
   endsAt: number
+  /** The life of its author in which this node last saw the order. 0 for its own orders. */
+  incarnation: number
   /** Undefined: the order acts already. */
   actsAt: number | undefined
 }
@@ -32,13 +35,15 @@ export interface OrderBookPorts {
 
 /** Ids of ended orders that are remembered. They take about 250 KB. */
 const MAX_BARRED = 4_096
+/** Ended orders that are remembered in full. */
+const MAX_ENDED = 256
 
 /** The orders in force on this node. It ends each one on this node's own clock. Without orders it has no timer. */
 export class OrderBook {
   readonly #ports: OrderBookPorts
   readonly #terms = new Map<string, Term>()
-  /** Oldest first. */
-  readonly #barred = new Set<string>()
+  readonly #barred = new BoundedMap<string, true>(MAX_BARRED)
+  readonly #ended = new BoundedMap<string, Term>(MAX_ENDED)
   #timer: Timer | undefined
 
   constructor(ports: OrderBookPorts) {
@@ -49,6 +54,12 @@ export class OrderBook {
   get(id: string): Lever | undefined {
     const term = this.#terms.get(id)
     return term && this.#toLever(term)
+  }
+
+  /** An order that has ended here, and whose time is not over. */
+  endedEarly(id: string): Lever | undefined {
+    const term = this.#ended.get(id)
+    return term !== undefined && term.endsAt > this.#ports.clock.now() ? this.#toLever(term) : undefined
   }
 
   /** Oldest first, in the same order on every node. */
@@ -72,16 +83,13 @@ export class OrderBook {
   }
 
   bar(id: string): void {
-    this.#barred.add(id)
-    if (this.#barred.size <= MAX_BARRED) return
-    const [oldest = ''] = this.#barred
-    this.#barred.delete(oldest)
+    this.#barred.set(id, true)
   }
 
   /** Puts an order in force for `leftMs`. It acts after `delayMs`. */
-  add(order: Order, leftMs: number, delayMs = 0): Lever {
+  add(order: Order, leftMs: number, delayMs = 0, incarnation = 0): Lever {
     const now = this.#ports.clock.now()
-    const term = { order, endsAt: now + leftMs, actsAt: delayMs > 0 ? now + delayMs : undefined }
+    const term = { order, endsAt: now + leftMs, incarnation, actsAt: delayMs > 0 ? now + delayMs : undefined }
     const lever = this.#toLever(term)
     this.#terms.set(order.id, term)
     this.#schedule()
@@ -89,10 +97,16 @@ export class OrderBook {
     return lever
   }
 
-  /** The order ends after `leftMs` at the latest. */
-  shorten(id: string, leftMs: number): void {
+  /** See `Term.incarnation`. */
+  incarnationOf(id: string): number | undefined {
+    return this.#terms.get(id)?.incarnation
+  }
+
+  /** Its author has written the order again. It ends after `leftMs` at the latest. */
+  renew(id: string, leftMs: number, incarnation: number): void {
     const term = this.#terms.get(id)
     if (term === undefined) return
+    term.incarnation = incarnation
     term.endsAt = Math.min(term.endsAt, this.#ports.clock.now() + leftMs)
     this.#schedule()
   }
@@ -102,6 +116,7 @@ export class OrderBook {
     const term = this.#terms.get(id)
     if (term === undefined) return
     this.#terms.delete(id)
+    this.#ended.set(id, term)
     // An author that only took a new incarnation, or is listed again, still holds its order.
     if (reason === 'expired' || reason === 'released') this.bar(id)
     this.#schedule()

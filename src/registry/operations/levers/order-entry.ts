@@ -22,7 +22,7 @@ export const CHALLENGE_MS = 10_000
  */
 export const REFRESH_MS = 5_000
 
-const LEVER_ID = /^[\da-f]{8}$/
+export const LEVER_ID = /^[\da-f]{8}$/
 export const NONCE = /^[\da-f]{16}$/
 
 /** Not from the port `random`: a member that can guess a nonce can record its answer in advance. */

@@ -1,19 +1,15 @@
-import type { NodeId } from '../../../core/frame.ts'
 import { instanceId, stateOf, type ServiceEntry } from '../../definition/instance.ts'
 import type { ServiceChange } from '../../state/service-changes.ts'
 import type { Order } from './order-book.ts'
 import { RemovalLimit } from './removal-limit.ts'
 import { actsOn, addedEntry, toRule, withMarks, type Rule } from './rules.ts'
 import type { LeverMark } from '../../api/levers.ts'
+import type { Clock, Timer } from '../../../tracker/ports.ts'
+import type { Overrides } from '../../stages/line.ts'
+import type { ServiceIndex } from '../../state/service-index.ts'
 
-export interface OverlayPorts {
-  /** Name of a node; '' while it is not known yet. */
-  readonly nameOf: (node: NodeId) => string
-  /** The clock of the windows of `limit-removal`, ms. It stands still during a freeze. */
-  readonly now: () => number
-  /** The entries that readers see now: of one service, or of all. */
-  readonly entries: (service: string | undefined) => Iterable<ServiceEntry>
-}
+/** The windows stand still during a freeze. So a short rest must not make the timer spin, ms. */
+const MIN_FROZEN_WAIT_MS = 1_000
 
 /** The newest `limit-removal` of a service. */
 interface Limit {
@@ -25,8 +21,10 @@ interface Limit {
  * Replaces what owners wrote by what readers see under the levers. It works before the index, so that all readers
  * agree and a lookup pays nothing. Without levers it stores nothing and passes every change on.
  */
-export class Overlay {
-  readonly #ports: OverlayPorts
+export class Overlay implements Overrides {
+  readonly #index: ServiceIndex
+  readonly #clock: Clock
+  readonly #due: () => void
   /** Oldest first. */
   #rules: readonly Rule[] = []
   /** By service. */
@@ -39,30 +37,24 @@ export class Overlay {
   readonly #added = new Map<string, ServiceEntry>()
   /** Ids of instances that a limit has let go, and that readers may still see as ready. */
   readonly #letGo: string[] = []
+  #freeze: LeverMark | undefined
+  #timer: Timer | undefined
 
-  constructor(ports: OverlayPorts) {
-    this.#ports = ports
+  /** @param due - called when a limit lets further instances leave: `obey` then returns their changes */
+  constructor(index: ServiceIndex, clock: Clock, due: () => void) {
+    this.#index = index
+    this.#clock = clock
+    this.#due = due
   }
 
-  /** Whether a lever `limit-removal` acts. */
-  get hasLimits(): boolean {
-    return this.#limits.size > 0
-  }
-
-  /** When `settle` has work without any other change, on the clock of the ports. Infinity: never. */
-  get dueAt(): number {
-    return Math.min(...[...this.#limits.values()].map(({ removals }) => removals.dueAt))
+  /** The oldest lever `freeze` that acts. */
+  get freeze(): LeverMark | undefined {
+    return this.#freeze
   }
 
   /** The entry without the effect of levers. */
   writtenOf(shown: ServiceEntry): ServiceEntry {
     return shown.levers === undefined ? shown : (this.#written.get(shown) ?? shown)
-  }
-
-  /** The entries of the index as their owners wrote them. Without those that levers have added. */
-  *written(): Generator<ServiceEntry> {
-    for (const shown of this.#ports.entries(undefined))
-      if (shown.levers?.some(({ kind }) => kind === 'add-instance') !== true) yield this.writtenOf(shown)
   }
 
   /** The entry under the present levers. Returns `before` if that is the same. */
@@ -79,12 +71,11 @@ export class Overlay {
     return shown
   }
 
-  /** Converts the changes of a node to those that readers see. Returns the same array if no lever acts on them. */
+  /** Converts the changes of a node to those that readers see. */
   review(changes: readonly ServiceChange[]): readonly ServiceChange[] {
     if (this.#rules.length === 0) return changes
     if (this.#limits.size > 0) this.#count(changes)
-    const reviewed = changes.map((change) => this.#review(change))
-    return reviewed.every((change, at) => change === changes[at]) ? changes : reviewed
+    return changes.map((change) => this.#review(change))
   }
 
   /**
@@ -99,6 +90,8 @@ export class Overlay {
     const ended = this.#rules.filter((rule) => !rules.includes(rule))
     const begun = rules.filter(({ id }) => !before.has(id))
     this.#rules = rules
+    const freeze = orders.find(({ spec }) => spec.kind === 'freeze')
+    this.#freeze = freeze && toRule(freeze).mark
     const added = this.#changeAdded(ended, begun)
     const gone = new Set(added.flatMap(({ kind, entry }) => (kind === 'down' ? [entry.node] : [])))
     this.#renewLimits()
@@ -108,15 +101,18 @@ export class Overlay {
     const changes = added.map((change) => this.#review(change))
     const services = new Set([...[...ended, ...begun].map(({ service }) => service), ...this.#limits.keys()])
     for (const service of services.has(undefined) ? [undefined] : services)
-      for (const shown of this.#ports.entries(service))
+      for (const shown of this.#index.entries(service))
         if (!gone.has(shown.node)) this.#compare(shown, changes)
+    this.#schedule()
     return changes
   }
 
   /** Lets waiting instances leave the rotation, as far as their limits allow. Returns the changes for readers. */
   settle(): ServiceChange[] {
     const changes: ServiceChange[] = []
+    if (this.#limits.size === 0) return changes
     this.#settleLimits()
+    this.#schedule()
     for (const id of this.#letGo.splice(0)) {
       const shown = this.#shown.get(id)
       if (shown !== undefined) this.#compare(shown, changes)
@@ -129,13 +125,22 @@ export class Overlay {
     this.#limits.clear()
     this.#shown.clear()
     this.#added.clear()
+    this.#schedule()
+  }
+
+  #schedule(): void {
+    const { nodes } = this.#index
+    const leftMs = Math.min(...[...this.#limits.values()].map(({ removals }) => removals.dueAt)) - nodes.now
+    const waitMs = Math.max(leftMs, nodes.degraded.has('frozen') ? MIN_FROZEN_WAIT_MS : 0)
+    this.#timer?.cancel()
+    this.#timer = waitMs < Infinity ? this.#clock.setTimer(this.#due, waitMs) : undefined
   }
 
   /** Undefined if there are none. Of two shifts of one version or zone, the newer one counts. */
   #marksOf(entry: ServiceEntry): LeverMark[] | undefined {
     let marks: LeverMark[] | undefined
     for (const rule of this.#rules) {
-      if (!actsOn(rule, entry, this.#ports.nameOf)) continue
+      if (!actsOn(rule, entry, this.#index.nodes)) continue
       const { shift } = rule.mark
       marks = [...(marks ?? []).filter((mark) => !shift || mark.shift?.of !== shift.of), rule.mark]
     }
@@ -205,7 +210,7 @@ export class Overlay {
       )
     }
     for (const [service, { removals }] of this.#limits)
-      for (const shown of this.#ports.entries(service)) this.#note(removals, this.writtenOf(shown))
+      for (const shown of this.#index.entries(service)) this.#note(removals, this.writtenOf(shown))
   }
 
   /** Tells the limits of these changes. An instance that may leave then does so with its own change. */
@@ -221,12 +226,12 @@ export class Overlay {
 
   #note(removals: RemovalLimit, entry: ServiceEntry): void {
     const isOut = (rule: Rule): boolean =>
-      rule.spec.kind === 'out-of-service' && actsOn(rule, entry, this.#ports.nameOf)
+      rule.spec.kind === 'out-of-service' && actsOn(rule, entry, this.#index.nodes)
     removals.note(instanceId(entry), this.#rules.some(isOut) ? undefined : stateOf(entry.meta))
   }
 
   #settleLimits(): void {
     for (const { removals } of this.#limits.values())
-      for (const id of removals.settle(this.#ports.now())) this.#letGo.push(id)
+      for (const id of removals.settle(this.#index.nodes.now)) this.#letGo.push(id)
   }
 }

@@ -5,12 +5,17 @@ import type { Order } from './order-book.ts'
 import { LEVER_TOPIC, orderMeta, REFRESH_MS, RELEASE_META } from './order-entry.ts'
 import type { LeverEndReason } from '../../api/levers.ts'
 
+/** A release can stay for a day, and every node holds it. This is enough for all levers of 16 administrators. */
+const MAX_RELEASES = 1_024
+
 /** The entries by which this node tells the cluster of its orders. It sends nothing while there are none. */
 export class OwnOrders {
   readonly #tracker: Tracker
   readonly #clock: Clock
   /** The next refresh of each order, and the end of each release. By the id of the lever. */
   readonly #timers = new Map<string, Timer>()
+  /** Oldest first. */
+  readonly #releases = new Set<string>()
   readonly #monitor = new Monitor()
 
   constructor(tracker: Tracker, clock: Clock) {
@@ -34,11 +39,20 @@ export class OwnOrders {
     this.#tracker.track(this.#monitor, LEVER_TOPIC, id, RELEASE_META)
     this.#tracker.flush()
     this.#after(leftMs + 2 * REFRESH_MS, id, () => this.withdraw(id, 'expired'))
+    this.#releases.add(id)
+    const [oldest = id] = this.#releases
+    if (this.#releases.size > MAX_RELEASES) this.withdraw(oldest, 'expired')
+  }
+
+  /** Whether this node publishes an order or a release with this id. */
+  has(id: string): boolean {
+    return this.#timers.has(id)
   }
 
   /** Removes an entry. Other nodes receive the reason. */
   withdraw(id: string, reason: LeverEndReason): void {
     this.#timers.get(id)?.cancel()
+    this.#releases.delete(id)
     if (!this.#timers.delete(id)) return
     this.#tracker.untrack(this.#monitor, LEVER_TOPIC, id, reason)
     this.#tracker.flush()

@@ -141,8 +141,12 @@ export class PeerOrders {
     }
     const present = new Set(entries.map(({ key }) => key))
     // New orders first, so that no lookup falls between a lever and its successor.
-    for (const id of book.idsOf(node))
-      if (!present.has(id)) this.#challenges.afterwards(node, () => this.#end(node, id, 'released'))
+    for (const id of book.idsOf(node)) {
+      if (present.has(id)) continue
+      // A restart loses the orders, and this node may have missed the crash.
+      const reason = book.incarnationOf(id) === info.incarnation ? 'released' : 'abandoned'
+      this.#challenges.afterwards(node, () => this.#end(node, id, reason))
+    }
   }
 
   /** Returns the rule that the entry breaks, if any. */
@@ -163,7 +167,7 @@ export class PeerOrders {
     const endsAt = clock.now() + leftMs
     const waiting = this.#unconfirmed.get(keyOf(node, id))
     if (known !== undefined) {
-      if (known.by.id === node) book.shorten(id, leftMs)
+      if (known.by.id === node) book.renew(id, leftMs, entry.incarnation)
     } else if (waiting !== undefined) waiting.endsAt = Math.min(waiting.endsAt, endsAt)
     else if (leftMs <= 0) book.bar(id)
     else if (!hasRoom) return `its node has more than ${MAX_LEVERS} levers`
@@ -188,7 +192,7 @@ export class PeerOrders {
       const now = clock.now()
       if (fault !== undefined) this.#reject(entry, 'ROLLCALL_LEVER_UNCONFIRMED', fault)
       else if (waiting.endsAt <= now) book.bar(id)
-      else book.add(order, waiting.endsAt - now, actsAt - now)
+      else book.add(order, waiting.endsAt - now, actsAt - now, entry.incarnation)
     })
   }
 

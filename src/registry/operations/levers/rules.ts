@@ -3,6 +3,7 @@ import { instanceId, SERVICE_TOPIC, stateOf, type ServiceEntry } from '../../def
 import { compareVersions } from '../../versions/version.ts'
 import type { Order } from './order-book.ts'
 import type { LeverMark } from '../../api/levers.ts'
+import type { NodeView } from '../../state/node-states.ts'
 
 /** An order that acts on instances, with the mark that they get. */
 export interface Rule extends Order {
@@ -40,14 +41,14 @@ export function addedEntry({ id, spec, at }: Rule): ServiceEntry | undefined {
 }
 
 /** Whether a rule acts on an instance. A `limit-removal` does not decide that alone: see `RemovalLimit`. */
-export function actsOn(rule: Rule, entry: ServiceEntry, nameOf: (node: NodeId) => string): boolean {
+export function actsOn(rule: Rule, entry: ServiceEntry, nodes: NodeView): boolean {
   const { id, spec, service, by } = rule
   if (service !== undefined && service !== entry.key) return false
   const { node, meta } = entry
   switch (spec.kind) {
     case 'out-of-service':
       return (
-        (spec.node === undefined || spec.node === node || spec.node === nameOf(node)) &&
+        (spec.node === undefined || spec.node === node || spec.node === nodes.nameOf(node)) &&
         (spec.version === undefined || compareVersions(spec.version, meta.version) === 0) &&
         (spec.instance === undefined ||
           (spec.instance.startsWith(node) && spec.instance === instanceId(entry)))

@@ -1,0 +1,99 @@
+import type { Instance } from '../api/types.ts'
+import { SERVICE_DEFAULTS } from '../definition/definition.ts'
+import { instanceId, type ServiceEntry } from '../definition/instance.ts'
+import type { Outliers } from '../balance/call-tracker.ts'
+import { divide, isShifted, withoutZeroShare, type Part } from '../balance/shares.ts'
+import type { NodeView } from '../state/node-states.ts'
+import { compareVersions, versionOf } from '../versions/version.ts'
+import { judge, type Query, type Verdict } from './query.ts'
+
+/** All that a lookup asks about an instance. */
+export interface Traits extends Pick<Instance, 'version' | 'levers'> {
+  /** Equal for instances that a lookup treats alike. */
+  readonly key: string
+  readonly verdict: Verdict
+  readonly isTrusted: boolean
+  readonly hasWeight: boolean
+  readonly isOutlier: boolean
+  /** It is in the zone of the query. */
+  readonly isNear: boolean
+}
+
+/** The instances of a service that have the same traits. */
+export interface Group extends Traits {
+  readonly size: number
+}
+
+export function traitsOf(query: Query, entry: ServiceEntry, nodes: NodeView, calls: Outliers): Traits {
+  const { version, weight = SERVICE_DEFAULTS.weight, zone } = entry.meta
+  const verdict = judge(query, entry, versionOf(version), nodes)
+  const matches = verdict === 'eligible'
+  const isTrusted = matches && nodes.suspicionOf(entry.node) === undefined
+  const hasWeight = weight > 0
+  const isOutlier = matches && calls.outliers > 0 && calls.isOutlier(instanceId(entry))
+  const isNear = zone === query.zone
+  const levers = entry.levers?.filter(({ shift }) => shift !== undefined) ?? NO_MARKS
+  const flags = +isTrusted + 2 * +hasWeight + 4 * +isOutlier + 8 * +isNear
+  const key = matches ? `${flags} ${version} ${levers.map(({ id }) => id).join()}` : verdict
+  return { key, verdict, version, levers, isTrusted, hasWeight, isOutlier, isNear }
+}
+
+const NO_MARKS: NonNullable<Instance['levers']> = []
+
+export const sizeOf = (groups: readonly Group[]): number => groups.reduce((sum, { size }) => sum + size, 0)
+
+/** All matching groups, as one part. */
+export const allMatching = (groups: readonly Group[]): readonly Part<Group>[] =>
+  asPart(groups.filter(matches))
+
+/**
+ * Narrows the matching groups down to those that get calls: by version, weight, outliers and zone. Instances on suspected
+ * nodes count only when there are no others, of any version: an answer is more important than a newer version.
+ */
+export function narrow(query: Query, groups: readonly Group[]): readonly Part<Group>[] {
+  const usable = usableOf(groups)
+  if (!usable.some(isShifted)) return asPart(choose(query, withVersions(query, usable)))
+  // Each part is narrowed down by itself. A part whose calls all fail loses its share.
+  return divide(withoutOutliers(withoutZeroShare(usable, itself)), itself).map(({ items, share }) => ({
+    items: choose(query, withVersions(query, items)),
+    share,
+  }))
+}
+
+/** The lowest version that may get calls, without a lever `shift`. Undefined when nothing matches. */
+export const lowestVersionOf = (query: Query, groups: readonly Group[]): string | undefined =>
+  withVersions(query, usableOf(groups)).at(-1)?.version
+
+const matches = ({ verdict }: Group): boolean => verdict === 'eligible'
+const itself = (group: Group): Group => group
+const asPart = (items: readonly Group[]): Part<Group>[] => (items.length === 0 ? [] : [{ items, share: 1 }])
+
+/** Highest version first. */
+const usableOf = (groups: readonly Group[]): readonly Group[] =>
+  prefer(groups.filter(matches), ({ isTrusted }) => isTrusted).toSorted((a, b) =>
+    compareVersions(b.version, a.version),
+  )
+
+/** Keeps the versions that get calls. The groups must be sorted, the highest version first. */
+function withVersions({ versions, minShare }: Query, groups: readonly Group[]): readonly Group[] {
+  const [first] = groups
+  if (versions === 'all' || first === undefined) return groups
+  const highest = groups.filter(({ version }) => compareVersions(first.version, version) === 0)
+  return sizeOf(highest) / sizeOf(groups) >= minShare ? highest : groups
+}
+
+/** Narrows groups down: by weight first, then outliers, then zone. */
+function choose({ balance, zone, minZoneInstances }: Query, groups: readonly Group[]): readonly Group[] {
+  const usesWeights = balance === 'weighted' || balance === 'hash'
+  const usable = withoutOutliers(usesWeights ? prefer(groups, ({ hasWeight }) => hasWeight) : groups)
+  return zone === undefined ? usable : prefer(usable, ({ isNear }) => isNear, minZoneInstances)
+}
+
+const withoutOutliers = (groups: readonly Group[]): readonly Group[] =>
+  prefer(groups, ({ isOutlier }) => !isOutlier)
+
+/** A condition that fewer than `min` instances meet is ignored. */
+function prefer(groups: readonly Group[], condition: (group: Group) => boolean, min = 1): readonly Group[] {
+  const preferred = groups.filter(condition)
+  return sizeOf(preferred) >= min ? preferred : groups
+}

@@ -1,0 +1,237 @@
+import type { NodeId } from '../../core/frame.ts'
+import type { Clock } from '../../tracker/ports.ts'
+import type { Tracker } from '../../tracker/tracker.ts'
+import type { Diff } from '../../tracker/types.ts'
+import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
+import type { LeverMark } from '../api/levers.ts'
+import type { Authorize } from '../api/types.ts'
+import { isAddedByLever, SERVICE_TOPIC, type ServiceEntry } from '../definition/instance.ts'
+import { groupByNode, type ServiceChange } from '../state/service-changes.ts'
+import type { ServiceIndex } from '../state/service-index.ts'
+import type { Observer, OutlierStep, Step } from '../state/steps.ts'
+import type { Authorizer } from './authorizer.ts'
+import { HeldDiffs } from './held-diffs.ts'
+import { validate } from './validate.ts'
+
+/** The stage before the index. It replaces what owners wrote by what readers see. The levers implement it. */
+export interface Overrides {
+  /** Converts the changes of a node to those that readers see. */
+  review(changes: readonly ServiceChange[]): readonly ServiceChange[]
+  /** The changes of other instances that follow from those that `review` has seen. */
+  settle(): readonly ServiceChange[]
+  /** The entry as readers see it. Returns `before` if that is the same. */
+  show(written: ServiceEntry, before: ServiceEntry): ServiceEntry
+  /** The reverse of `show`. */
+  writtenOf(shown: ServiceEntry): ServiceEntry
+  /** The lever that demands a freeze, if any. */
+  readonly freeze: LeverMark | undefined
+}
+
+export interface LineParts {
+  readonly tracker: Tracker
+  readonly clock: Clock
+  readonly authorizer: Authorizer
+  readonly overrides: Overrides
+  readonly index: ServiceIndex
+}
+
+/**
+ * The one way into the index: hold, validate, authorize, overrides, index, observers.
+ *
+ * Every cause runs in the event queue of the tracker: its own events do anyway, and all others go through `enqueue`. So
+ * what a listener causes comes after the events in progress. A stage calls nobody back.
+ */
+export class Line {
+  readonly #parts: LineParts
+  readonly #held = new HeldDiffs()
+  #observers: readonly Observer[] = []
+  #isHeld = false
+  #isFrozenByCaller = false
+  /** `reauthorize` was called during the hold. */
+  #mustReauthorize = false
+
+  constructor(parts: LineParts) {
+    this.#parts = parts
+  }
+
+  /** While it is true, readers see nothing new of the tracker. Overrides still act. */
+  get frozen(): boolean {
+    return this.#isHeld
+  }
+
+  /** Reads what the tracker already holds. The observers get each cause in this order. */
+  start(observers: readonly Observer[]): void {
+    this.#observers = observers
+    const { tracker } = this.#parts
+    this.enqueue(() => {
+      this.#readNodes()
+      const joins = tracker.list(SERVICE_TOPIC).map((entry) => ({ entry }))
+      for (const [node, ofNode] of groupByNode(joins))
+        this.receive({ node, joins: ofNode.map(({ entry }) => entry), ...NO_CHANGES })
+    })
+  }
+
+  stop(): void {
+    this.#held.clear()
+    this.#parts.authorizer.clear()
+    this.#parts.index.clear()
+  }
+
+  /** Runs a cause now, or after those that are running and waiting. Never after `close`. It must not throw. */
+  enqueue(cause: () => void): void {
+    const { tracker } = this.#parts
+    tracker.afterEvents(() => {
+      if (!tracker.closed) cause()
+    })
+  }
+
+  /** For the event `diff`. */
+  receive(diff: Diff): void {
+    if (this.#isHeld) this.#held.add(diff)
+    else this.#pass(diff)
+  }
+
+  /** For an event about a node. `isLost`: it is known to be dead, or it was purged. */
+  reviewNode(node: NodeId, isLost: boolean): void {
+    if (this.#isHeld) return
+    const { tracker, index } = this.#parts
+    index.name(node, tracker.nodeInfo(node)?.name)
+    this.#tell([...this.#suspect(node), ...(isLost ? index.forgetSilent(node) : [])])
+  }
+
+  /** For the events about an isolation. They pass a freeze. */
+  isolate(isIsolated: boolean): void {
+    const { index, clock } = this.#parts
+    this.#tell(index.degrade('isolated', isIsolated ? clock.now() : undefined))
+  }
+
+  /** It causes no event, so it need not wait. The next lookup knows it, also inside a listener. */
+  avoid(step: OutlierStep): void {
+    this.#parts.index.touch(step.service)
+    this.#tell([step])
+  }
+
+  /** See `registry.freeze`. The hold begins at once, so that readers keep what they see in this moment. */
+  freeze(): void {
+    if (!this.#parts.tracker.closed) this.#isHeld = true
+    this.enqueue(() => this.#settleFreeze(true))
+  }
+
+  unfreeze(): void {
+    this.enqueue(() => this.#settleFreeze(false))
+  }
+
+  /** See `registry.reauthorize`. A new `authorize` counts for new writes at once. */
+  reauthorize(authorize?: Authorize): void {
+    const { authorizer, overrides, index } = this.#parts
+    if (authorize !== undefined) {
+      const owned = [...index.entries()].filter((entry) => !isAddedByLever(entry))
+      authorizer.change(
+        authorize,
+        owned.map((shown) => overrides.writtenOf(shown)),
+      )
+    }
+    this.enqueue(() => {
+      this.#mustReauthorize = authorizer.isUsed
+      this.#catchUp()
+    })
+  }
+
+  /** The overrides have other rules, which give these changes. Call it within a cause. */
+  override(changes: readonly ServiceChange[]): void {
+    const { overrides, index } = this.#parts
+    this.#tell([
+      ...index.reviewSilent((shown) => overrides.show(overrides.writtenOf(shown), shown)),
+      ...index.apply(groupByNode(changes), BY_LEVER),
+    ])
+    if (index.nodes.degraded.has('frozen') !== (overrides.freeze !== undefined))
+      this.#settleFreeze(this.#isFrozenByCaller)
+  }
+
+  #pass(diff: Diff): void {
+    const { authorizer, overrides, index } = this.#parts
+    const { node, joins, updates, reason, reasons } = diff
+    for (const entry of joins) if (entry.topic === NODE_TOPIC) index.name(node, entry.key)
+    for (const { entry } of updates) if (entry.topic === NODE_TOPIC) index.name(node, entry.key)
+
+    const valid = validate(diff)
+    const authorized = authorizer.review(node, valid)
+    const shown = overrides.review(authorized)
+    const steps = index.apply(new Map([[node, shown]]), { by: 'owner', reason, reasons })
+    // A suspicion ends without an event when its node goes down.
+    this.#tell([...this.#suspect(node), ...steps])
+    this.#settleOverrides()
+  }
+
+  #reauthorize(): void {
+    const { authorizer, overrides, index } = this.#parts
+    const shown = overrides.review(authorizer.reauthorize())
+    this.#tell([
+      ...index.apply(groupByNode(shown), { by: 'authorize', reason: undefined }),
+      ...index.reviewSilent((before) => {
+        const authorized = authorizer.reviewSilent(overrides.writtenOf(before))
+        return authorized && overrides.show(authorized, before)
+      }),
+    ])
+    this.#settleOverrides()
+  }
+
+  #settleOverrides(): void {
+    const { tracker, overrides, index } = this.#parts
+    const changes = tracker.closed ? [] : overrides.settle()
+    if (changes.length > 0) this.#tell(index.apply(groupByNode(changes), BY_LEVER))
+  }
+
+  /** A freeze lasts while the caller or a lever wants it. */
+  #settleFreeze(isFrozenByCaller: boolean): void {
+    const { tracker, clock, overrides, index } = this.#parts
+    if (tracker.closed) return
+    const wasHeld = this.#isHeld
+    this.#isFrozenByCaller = isFrozenByCaller
+    this.#isHeld = isFrozenByCaller || overrides.freeze !== undefined
+    this.#tell(index.degrade('frozen', this.#isHeld ? clock.now() : undefined))
+    if (!wasHeld || !this.#isOpen()) return
+    this.#readNodes()
+    this.#catchUp()
+    if (this.#isOpen()) this.#forgetNodes()
+  }
+
+  /** Passes on what was held back, until a listener freezes or closes the registry. */
+  #catchUp(): void {
+    while (this.#isOpen()) {
+      const diff = this.#held.shift()
+      if (diff !== undefined) this.#pass(diff)
+      else if (this.#mustReauthorize) {
+        this.#mustReauthorize = false
+        this.#reauthorize()
+      } else return
+    }
+  }
+
+  #isOpen(): boolean {
+    return !this.#isHeld && !this.#parts.tracker.closed
+  }
+
+  #readNodes(): void {
+    for (const { id } of this.#parts.tracker.nodes()) this.reviewNode(id, false)
+  }
+
+  /** Makes up for the events about lost nodes that came during a hold. */
+  #forgetNodes(): void {
+    const { tracker, index } = this.#parts
+    for (const node of new Set([...index.nodes.names.keys(), ...index.staleInstances.nodes()]))
+      this.reviewNode(node, tracker.nodeInfo(node)?.reason !== 'silent')
+  }
+
+  #suspect(node: NodeId): Step[] {
+    const { tracker, index } = this.#parts
+    return index.suspect(node, index.nodes.names.has(node) ? tracker.suspicionOf(node) : undefined)
+  }
+
+  #tell(steps: readonly Step[]): void {
+    if (steps.length > 0) for (const observer of this.#observers) observer.observe(steps)
+  }
+}
+
+const NO_CHANGES = { leaves: [], updates: [], reason: undefined } as const
+const BY_LEVER = { by: 'lever', reason: undefined } as const

@@ -1,0 +1,40 @@
+import { RollcallError } from '../../errors.ts'
+import type { Tracker } from '../../tracker/tracker.ts'
+import type { Diff, NodeInfo } from '../../tracker/types.ts'
+import { throwUncaught } from '../../tracker/uncaught.ts'
+import type { Line } from './line.ts'
+
+const VERDICTS = ['node_up', 'node_suspected', 'node_flapping', 'node_recovered'] as const
+const LOSSES = ['node_dead', 'node_purged'] as const
+
+/**
+ * Gives the events of a tracker to the line. Returns a function that ends it.
+ *
+ * @param closed - called when the tracker has closed
+ */
+export function followTracker(
+  tracker: Tracker,
+  line: Line,
+  closed: (reason: RollcallError) => void,
+): () => void {
+  const onDiff = (diff: Diff): void => line.receive(diff)
+  const onVerdict = ({ node }: { readonly node: NodeInfo }): void => line.reviewNode(node.id, false)
+  const onLoss = ({ node }: { readonly node: NodeInfo }): void => line.reviewNode(node.id, true)
+  const onIsolated = (): void => line.isolate(true)
+  const onIsolationEnded = (): void => line.isolate(false)
+  const onError = (error: RollcallError): void => {
+    // An `error` event without listeners is thrown. Our own listener must not prevent that.
+    if (tracker.listenerCount('error') === 1) throwUncaught(error)
+    closed(error)
+  }
+  const onClose = (): void => closed(new RollcallError('ROLLCALL_CLOSED'))
+  const each = (method: 'on' | 'off'): void => {
+    tracker[method]('diff', onDiff)
+    for (const event of VERDICTS) tracker[method](event, onVerdict)
+    for (const event of LOSSES) tracker[method](event, onLoss)
+    tracker[method]('isolated', onIsolated)[method]('isolation_ended', onIsolationEnded)
+    tracker[method]('error', onError)[method]('close', onClose)
+  }
+  each('on')
+  return () => each('off')
+}
