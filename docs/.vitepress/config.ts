@@ -42,6 +42,7 @@ export default defineConfig({
           { text: 'Typed services', link: '/typed-services' },
           { text: 'Watching services', link: '/watching' },
           { text: 'When knowledge is old', link: '/stale-knowledge' },
+          { text: 'Presence', link: '/presence' },
           { text: 'Testing', link: '/testing' },
         ],
       },
