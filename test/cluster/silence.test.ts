@@ -84,17 +84,25 @@ describe('a silent node is down after downPeriodMs and at most one period', () =
     })
   })
 
-  test.each(['lan', 'wan'] as const)('with the profile %s', async (profile) => {
+  test.each([
+    ['local', 1],
+    ['local', 8],
+    ['lan', 1],
+    ['lan', 2],
+    ['lan', 8],
+    ['wan', 1],
+  ] as const)('with the profile %s, when %i of 16 nodes are cut off', async (profile, count) => {
     const { downPeriodMs, broadcastPeriodMs } = PROFILES[profile]
     await onSeeds(3, {}, async (net) => {
-      const [lost, ...others] = await cluster(16, { net, profile })
+      const others = await cluster(16, { net, profile })
+      const lost = others.splice(0, count)
       await net.run(4 * downPeriodMs)
       const sinceMs = net.clock.now()
-      net.isolate(lost!)
+      net.partition(lost, others)
       await net.run(2 * downPeriodMs)
       const latestMs = downPeriodMs + broadcastPeriodMs + 50
-      expectDown(others, [lost!], sinceMs, [downPeriodMs / 2, latestMs])
-      expectDown([lost!], others, sinceMs, [downPeriodMs / 2, latestMs])
+      expectDown(others, lost, sinceMs, [downPeriodMs / 2, latestMs])
+      expectDown(lost, others, sinceMs, [downPeriodMs / 2, latestMs])
     })
   })
 })

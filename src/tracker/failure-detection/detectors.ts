@@ -43,6 +43,9 @@ export function connectDetectors(
     unanswered: (peer, askedAt) => {
       if (suspicions.suspect(peer, 'unanswered', askedAt)) hints.suspected(peer)
     },
+    missed: (peer, withOthers) => {
+      if (rollCall.isOverdue(peer, withOthers)) hints.suspected(peer)
+    },
     hangUp: (peer) => lostNodes.hangUp(peer),
     report,
   })

@@ -61,6 +61,8 @@ export interface ProberPorts {
   readonly lastProbe: (peer: NodeId, askedAt: number) => void
   /** The peer answers neither this node nor others. `askedAt`: time of the first unanswered probe. */
   readonly unanswered: (peer: NodeId, askedAt: number) => void
+  /** A probe was not answered, and that is no reason for `unanswered` yet. `withOthers`: other neighbours fail too. */
+  readonly missed: (peer: NodeId, withOthers: boolean) => void
   /** The peer has not answered for so long that a new connection is worth a try. */
   readonly hangUp: (peer: NodeId) => void
   readonly report: Report
@@ -326,20 +328,14 @@ export class Prober {
   #recordFailure(peer: NodeId, neighbour: Neighbour, askedAt: number, isHung: boolean): void {
     neighbour.failures++
     neighbour.failingSince = Math.min(neighbour.failingSince, askedAt)
-    if (this.#mostNeighboursFail()) this.#observe('unanswered')
+    const failing = [...this.#neighbours.values()].filter(({ failures }) => failures > 0).length
+    // If most neighbours do not answer, this node itself may be at fault. A single neighbour proves nothing.
+    if (failing > 1 && failing > this.#neighbours.size / 2) this.#observe('unanswered')
     if (isHung) this.#ports.unanswered(peer, this.#firstProbeAt(askedAt))
+    else this.#ports.missed(peer, failing > 1)
     const { probePeriodMs, probeTimeoutMs } = this.#options
     const maxSilentMs = HANG_UP_PROBES * Math.max(probePeriodMs, probeTimeoutMs)
     if (this.#now - neighbour.failingSince >= maxSilentMs) this.#ports.hangUp(peer)
-  }
-
-  /**
-   * True if more than half of the neighbours do not answer, so that this node itself may be at fault. A single
-   * neighbour proves nothing.
-   */
-  #mostNeighboursFail(): boolean {
-    const all = [...this.#neighbours.values()]
-    return all.length > 1 && all.filter(({ failures }) => failures > 0).length > all.length / 2
   }
 
   #channelTo(peer: NodeId): ProbeChannel {

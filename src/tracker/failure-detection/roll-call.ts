@@ -91,7 +91,7 @@ export class RollCall {
   #backdate(node: NodeId, { since, askedAt }: Silence, now: number): void {
     const { downPeriodMs, probePeriodMs, probeTimeoutMs } = this.#options
     const probesMs = SUSPECT_AFTER * probeTimeoutMs
-    const least = { byMs: probePeriodMs + probesMs, graceMs: GRACE * downPeriodMs }
+    const least = { byMs: Math.min(probePeriodMs + probesMs, this.#overdueMs), graceMs: GRACE * downPeriodMs }
     // In a network split, the others fell silent at the same time.
     if (since > this.#silentSince && since <= this.#calledAt) {
       this.#silentSince = since
@@ -102,6 +102,25 @@ export class RollCall {
     // It has had some time already, if an earlier hint asked it for a beat.
     const graceMs = Math.max(probeTimeoutMs, least.graceMs - Math.min(now - askedAt, probesMs))
     this.#membership.backdate(since, { ...least, graceMs: Math.min(graceMs, least.graceMs) }, node)
+  }
+
+  /**
+   * Whether a roll call must begin now, to end when this node has been silent for `downPeriodMs`. It cannot wait for the
+   * suspicion if the probes take most of that time.
+   *
+   * @param maySplit - nodes that no hint names may be silent too, and they need more time to answer
+   */
+  isOverdue(node: NodeId, maySplit: boolean): boolean {
+    const member = this.#membership.get(node)
+    if (member?.status !== 'up' || !this.isLarge) return false
+    const { clock, downPeriodMs, probeTimeoutMs } = this.#options
+    const silentMs = clock.now() - member.lastBeat.heardAt
+    // One more probe, and then the time for the answer.
+    return silentMs >= this.#overdueMs && (maySplit || silentMs + 2 * probeTimeoutMs >= downPeriodMs)
+  }
+
+  get #overdueMs(): number {
+    return (1 - GRACE) * this.#options.downPeriodMs
   }
 
   /** This node has a neighbour. */

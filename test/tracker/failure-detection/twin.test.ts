@@ -25,6 +25,7 @@ function startProcess(clock: VirtualClock, id: NodeId, open: (peer: NodeId) => C
     answersOthers: ignore,
     late: ignore,
     lastProbe: ignore,
+    missed: ignore,
     unanswered: ignore,
     hangUp: ignore,
     report: ignore,
