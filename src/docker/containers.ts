@@ -44,6 +44,8 @@ export class Containers {
   readonly #inspecting = new Set<string>()
   /** Containers whose last inspection failed. */
   readonly #failed = new Set<string>()
+  /** Containers to inspect once more. Podman 4 sends the event of a health check before it stores the result. */
+  readonly #checked = new Set<string>()
   /** The containers of the last list that are not inspected yet, and what to do then. */
   #listing: { readonly ids: Set<string>; readonly done: () => void } | undefined
 
@@ -111,6 +113,7 @@ export class Containers {
         continue
       // The engine answers no inspection while it cleans up. So these two do not wait for one.
       if (action === 'die') this.#remove(id)
+      else if (action === 'health_status') this.#checked.add(id)
       else if (known !== undefined && isStopSignal(event, known)) {
         this.#stopping.set(id, { at: performance.now(), startedAt: known.State?.StartedAt })
         this.#ports.changed(known, true)
@@ -127,7 +130,10 @@ export class Containers {
       for (const id of [...ids]) this.#inspectSoon(id)
       this.#checkListing()
       while (performance.now() < listAt) {
+        const checked = [...this.#checked]
+        this.#checked.clear()
         await sleep(Math.min(REPEAT_MS, listAt - performance.now()), undefined, { signal })
+        for (const id of checked) this.#inspectSoon(id)
         for (const id of this.#failed) if (!this.#inspecting.has(id)) this.#inspectSoon(id)
       }
     }

@@ -71,6 +71,16 @@ test('follows the events with no further list, and only reads', async () => {
   ])
 })
 
+test('a result of a health check counts that the engine stores only after its event', async () => {
+  const { engine, states } = await setUp({ listPeriodMs: LONG_MS })
+  const withHealth = (Status: string) =>
+    containerWith(WEB, { State: { Status: 'running', Health: { Status } } })
+  engine.set(withHealth('starting'), 'health_status')
+  await states().toEqual(['c1 starting'])
+  engine.set(withHealth('unhealthy'))
+  await states().toEqual(['c1 unready'])
+})
+
 test('the stop signal makes a container drain until it runs again, and another signal does not', async () => {
   const { engine, states } = await setUp()
   engine.set(
