@@ -1,7 +1,9 @@
 import { EventEmitter } from 'node:events'
-import { describe, expect, expectTypeOf, test } from 'vitest'
+import { describe, expect, expectTypeOf, test, vi } from 'vitest'
 import { Monitor, type Tracker } from '../../src/index.ts'
 import { createPresence } from '../../src/presence/index.ts'
+import { CountedClock } from '../counted-clock.ts'
+import { settle } from '../settle.ts'
 import { BrowserState, sorted } from './browser-state.ts'
 import { ROOM, SPREAD_MS, withRooms } from './rooms.ts'
 
@@ -206,6 +208,31 @@ describe('close', () => {
       expect(() => here.subscribe(ROOM, () => undefined)).toThrow(coded('ROLLCALL_CLOSED'))
       here.untrack(tab)
       expect(a.tracker.list(ROOM)).toEqual([])
+    }))
+
+  test('it leaves no timer and no listener, whatever was pending', () =>
+    withRooms({}, async ({ a, here }) => {
+      here.close()
+      const clock = new CountedClock()
+      vi.spyOn(a.tracker, 'clock', 'get').mockReturnValue(clock)
+      const listeners = a.tracker.listenerCount('diff')
+      const presence = createPresence(a.tracker, {
+        graceMs: 5_000,
+        fetch: () => new Promise(() => undefined),
+      })
+      const [ada, grace] = [new Monitor(), new Monitor()]
+      presence.track(ada, ROOM, 'ada')
+      presence.track(grace, ROOM, 'grace')
+      presence.subscribe(ROOM, () => undefined)
+      ada.close()
+      await clock.pass(1)
+      grace.close()
+      presence.subscribe('room:other', () => undefined)
+      // Two leaves, a call of fetch and a batch.
+      expect(clock.pending).toBe(4)
+      presence.close()
+      await settle()
+      expect([clock.pending, a.tracker.listenerCount('diff')]).toEqual([0, listeners])
     }))
 
   test('a presence closes with its node, and does not tell its subscribers that everybody has left', () =>

@@ -1,6 +1,12 @@
 import { expect, test } from 'vitest'
 import { Monitor } from '../../src/index.ts'
-import { createPresence, type Presence, type PresenceFetch } from '../../src/presence/index.ts'
+import {
+  createPresence,
+  type Presence,
+  type PresenceFetch,
+  type PresenceMeta,
+  type PresenceState,
+} from '../../src/presence/index.ts'
 import { cluster, simulate, type SeededRandom, type SimNode } from '../../src/testing/index.ts'
 import { effort } from '../effort.ts'
 import { BrowserState, sorted } from './browser-state.ts'
@@ -57,6 +63,18 @@ class Server {
   expectBrowsersToEqualList(): void {
     const lists = new Map(TOPICS.map((topic) => [topic, sorted(this.presence.list(topic))]))
     for (const { topic, browser } of this.browsers) expect(sorted(browser.state)).toEqual(lists.get(topic))
+  }
+
+  /** No meta joins and leaves in one diff, and the meta that an update replaces leaves in the same diff. */
+  expectClearDiffs(): void {
+    const metasOf = (state: PresenceState) => Object.values(state).flatMap(({ metas }) => metas)
+    for (const { event, payload } of this.browsers.flatMap(({ browser }) => browser.messages)) {
+      if (event !== 'presence_diff') continue
+      const left = new Set(metasOf(payload.leaves).map((meta) => meta.phx_ref))
+      const isUnclear = ({ phx_ref: ref, phx_ref_prev: previous }: PresenceMeta): boolean =>
+        left.has(ref) || (previous !== undefined && !left.has(previous))
+      expect(metasOf(payload.joins).filter(isUnclear)).toEqual([])
+    }
   }
 
   expectEventsToEqualList(): void {
@@ -128,6 +146,7 @@ test.each(seeds)(
       )
       for (const server of servers.values()) {
         server.expectBrowsersToEqualList()
+        server.expectClearDiffs()
         server.expectEventsToEqualList()
         const listed = TOPICS.flatMap((topic) =>
           Object.entries(server.presence.list(topic)).flatMap(([key, { metas }]) =>
