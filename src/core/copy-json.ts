@@ -30,6 +30,9 @@ interface Walk {
  */
 const SHARING_BYTES = 16_384
 
+/** The longest number, such as `-0.0000012345678901234567`. It is counted as one byte. All other values are nearer. */
+const MAX_NUMBER_BYTES = 25
+
 /**
  * Returns a deep-frozen copy of a JSON value. `-0` becomes `0`. `__proto__` is an ordinary key.
  *
@@ -37,8 +40,16 @@ const SHARING_BYTES = 16_384
  * array, a symbol key, a cycle, a bigint, a lone surrogate. Throws `ROLLCALL_LIMIT_EXCEEDED` above a limit. Both
  * messages name the path, as in `meta.a["b c"][3]`.
  */
-export function copyJson(value: unknown, limits: JsonLimits): Json {
-  return copyValue({ limits, path: [], ancestors: [], bytes: 0 }, value)
+export const copyJson = (value: unknown, limits: JsonLimits): Json => copyAndMeasure(value, limits).copy
+
+/** As `copyJson`. Also returns an upper bound of the JSON text, bytes. */
+export function copyAndMeasure(
+  value: unknown,
+  limits: JsonLimits,
+): { readonly copy: Json; readonly mostBytes: number } {
+  const walk: Walk = { limits, path: [], ancestors: [], bytes: 0 }
+  const copy = copyValue(walk, value)
+  return { copy, mostBytes: walk.bytes * MAX_NUMBER_BYTES }
 }
 
 function copyValue(walk: Walk, value: unknown): Json {
@@ -72,7 +83,8 @@ function copyNested(walk: Walk, value: object): Json {
   const { ancestors, limits } = walk
   if (ancestors.includes(value)) throw notJson(walk, 'an object that contains itself')
   if (ancestors.length >= limits.maxDepth) throw tooDeep(walk)
-  const [before, depth] = [walk.bytes, ancestors.length]
+  const before = walk.bytes
+  const depth = ancestors.length
   const known = walk.copies?.get(value)
   // At a greater depth, the object may exceed the limit of nesting.
   if (known !== undefined && depth <= known.depth) {
@@ -107,7 +119,8 @@ function copyObject(walk: Walk, object: object): Json {
   if (!isPlain(object)) throw notJson(walk, `an instance of ${className(object)}`)
   if (Object.getOwnPropertySymbols(object).length > 0) throw notJson(walk, 'an object with a symbol as a key')
   const copy: Record<string, Json> = {}
-  for (const [key, value] of Object.entries(object)) {
+  for (const key of Object.keys(object)) {
+    const value = (object as Record<string, unknown>)[key]
     if (value === undefined && walk.limits.omitsUndefined === true) continue
     walk.path.push(key)
     if (!isWellFormed(key)) throw notJson(walk, 'a key with a lone surrogate')

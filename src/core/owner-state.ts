@@ -61,7 +61,7 @@ export class OwnerState<V> {
     return this.#log.horizon
   }
 
-  /** Number of remembered writes: less than twice the log limit. */
+  /** Number of remembered writes: less than twice the log limit, or than half the entries. */
   get logLength(): number {
     return this.#log.length
   }
@@ -147,7 +147,7 @@ export class OwnerState<V> {
         leaves.push(previous)
         if (write.reason !== undefined) (reasons ??= new Map()).set(write.ref, write.reason)
       }
-      this.#log.append(write)
+      this.#log.append(write, this.#entries.size)
     }
     this.#head = head
     return { joins, leaves, updates, reasons }

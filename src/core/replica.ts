@@ -93,7 +93,7 @@ export class Replica<V> {
     const received = owner.state.receive(frame, isRepair)
     if (received.kind !== 'applied') return received
     this.#owners.set(node, owner)
-    if (owner.isVisible) this.#reindex(received.change)
+    if (owner.isVisible) this.#reindex(received.change, frame.from === 0)
     return received
   }
 
@@ -124,9 +124,11 @@ export class Replica<V> {
     return entries
   }
 
-  #reindex({ joins, leaves, updates }: Change<V>): void {
+  #reindex({ joins, leaves, updates }: Change<V>, isSnapshot: boolean): void {
     for (const entry of leaves) this.#index.remove(entry)
     for (const { entry, previous } of updates) this.#index.replace(previous, entry)
-    this.#index.addAll(joins)
+    // Nobody calls `indexPending` after a beat, so the entries of many deltas would pile up.
+    if (isSnapshot) this.#index.addAll(joins)
+    else for (const entry of joins) this.#index.add(entry)
   }
 }

@@ -9,6 +9,11 @@ export type LoggedWrite = Pick<Put<unknown>, 'kind' | 'version' | 'ref'> | Remov
  * for longer before it needs a snapshot.
  */
 export const DEFAULT_LOG_LIMIT = 4_096
+/**
+ * The log of a large owner has at least one write for so many entries. Otherwise a peer would need snapshot after snapshot
+ * while the users of that owner reconnect.
+ */
+const ENTRIES_PER_WRITE = 4
 
 /**
  * The recent writes of one owner: which ref was written at which version.
@@ -47,13 +52,15 @@ export class WriteLog {
     return this.#reasons?.size ?? 0
   }
 
-  append(write: Write<unknown>): void {
+  /** @param entries - number of entries of the owner */
+  append(write: Write<unknown>, entries = 0): void {
     const { kind, version, ref } = write
     this.#writes.push(version, kind === 'remove' ? -ref : ref)
     if (kind === 'remove' && write.reason !== undefined)
       (this.#reasons ??= new Map()).set(version, write.reason)
+    const limit = Math.max(this.#limit, Math.floor(entries / ENTRIES_PER_WRITE))
     // One cut per `limit` writes keeps `append` at amortised O(1).
-    if (this.length >= 2 * this.#limit) this.#cut(this.length - this.#limit)
+    if (this.length >= 2 * limit) this.#cut(this.length - limit)
   }
 
   /** Number of writes after `version`, outdated ones included. */

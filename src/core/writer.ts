@@ -36,6 +36,11 @@ export class Writer<V> {
     return this.#version
   }
 
+  /** Number of entries. */
+  get size(): number {
+    return this.#state().entries.size
+  }
+
   /** Number of writes that `takeFrame` has not returned yet. */
   get pending(): number {
     return this.#version - this.#taken
@@ -46,7 +51,7 @@ export class Writer<V> {
     const from = this.#version
     const writes = drafts.map((draft, index): Write<V> => {
       const version = from + index + 1
-      if (draft.kind === 'remove') return { ...draft, version }
+      if (draft.kind === 'remove') return { kind: 'remove', version, ref: draft.ref, reason: draft.reason }
       const { topic, key, meta } = draft
       return { kind: 'put', version, ref: draft.ref ?? version, topic, key, meta }
     })

@@ -1,4 +1,4 @@
-import { copyJson } from '../core/copy-json.ts'
+import { copyAndMeasure } from '../core/copy-json.ts'
 import type { Json } from '../core/json.ts'
 import { isLonger, nameFault, utf8Length } from '../core/name.ts'
 import { RollcallError } from '../errors.ts'
@@ -15,7 +15,12 @@ import { printValue } from './validation.ts'
  * meta is too deep, or longer than `maxBytes` as JSON.
  */
 export function copyMeta(meta: unknown, maxBytes: number): Json {
-  const copy = copyJson(meta, { maxBytes, maxDepth: WIRE_LIMITS.maxMetaDepth, omitsUndefined: true })
+  const { copy, mostBytes } = copyAndMeasure(meta, {
+    maxBytes,
+    maxDepth: WIRE_LIMITS.maxMetaDepth,
+    omitsUndefined: true,
+  })
+  if (mostBytes <= maxBytes) return copy
   const text = JSON.stringify(copy)
   if (isLonger(text, maxBytes)) {
     throw new RollcallError(

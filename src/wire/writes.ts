@@ -7,6 +7,7 @@ import { allocateLeaves, LEAF_BYTES, leafOf } from './hash.ts'
 import type { WireLimits } from './limits.ts'
 import { decodeMeta } from './meta.ts'
 import { RecentMetas } from './recent-metas.ts'
+import { shareName } from './shared-values.ts'
 import { UniqueRefs } from './unique-refs.ts'
 
 /** Upper bound of a write without its texts, bytes: five lengths of 5 bytes, two numbers of 8 bytes, seven tags. */
@@ -57,7 +58,8 @@ export class WriteBatch {
     }
     const topic = write.topic === this.#topic ? '' : write.topic
     this.#topic = write.topic
-    const value = { topic, key: write.key, ...this.#recent.shorten(write.key, meta) }
+    const { like, start, end, meta: rest } = this.#recent.shorten(write.key, meta)
+    const value = { topic, key: write.key, like, start, end, meta: rest }
     this.writes.push({ version, ref, change: { $case: 'put', value } })
   }
 }
@@ -133,7 +135,11 @@ export function decodeWrites(
       if (ref === version) throw invalid(`the removal at version ${version} names itself`)
       const { reason } = change.value
       if (reason !== '') checkWireName('reason', reason, MAX_REASON_BYTES)
-      decoded.push({ kind: 'remove', version, ref, ...(reason === '' ? {} : { reason }) })
+      decoded.push(
+        reason === ''
+          ? { kind: 'remove', version, ref }
+          : { kind: 'remove', version, ref, reason: shareName(reason) },
+      )
     }
   }
   return { writes: decoded, leaves }
@@ -147,9 +153,9 @@ function decodePut(
   previousTopic: string,
   limits: WireLimits,
 ): Put<Json> {
-  // All entries of a topic share one string, which saves memory.
-  const topic = put.topic === '' ? previousTopic : put.topic
-  if (topic !== previousTopic || topic === '') checkWireName('topic', topic, limits.maxKeyBytes)
+  const isNewTopic = put.topic !== '' || previousTopic === ''
+  if (isNewTopic) checkWireName('topic', put.topic, limits.maxKeyBytes)
   checkWireName('key', put.key, limits.maxKeyBytes)
+  const topic = isNewTopic ? shareName(put.topic) : previousTopic
   return { kind: 'put', version, ref, topic, key: put.key, meta }
 }

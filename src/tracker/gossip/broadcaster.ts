@@ -1,4 +1,5 @@
 import type { Frame, SignedHead } from '../../core/frame.ts'
+import { metaSizeOf } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { Writer } from '../../core/writer.ts'
@@ -22,6 +23,13 @@ const MAX_FIRST_PERIODS = 4
  * other nodes have to sync.
  */
 const MANY_WRITES = 500
+/**
+ * A large owner waits for one write for so many entries, if they probably fit into one beat. Each beat costs every node a
+ * hash over all blocks of the owner.
+ */
+const ENTRIES_PER_WRITE = 20
+/** No owner waits for more writes. A beat with so many blocks each node for about 10 ms. */
+const MOST_WRITES = 2_000
 
 /**
  * Publishes the beats of this node.
@@ -53,6 +61,8 @@ export class Broadcaster {
   #flushedAt = -Infinity
   /** When the last beat was sent, also if it was a heartbeat. */
   #beatAt = -Infinity
+  /** Writes that fill half a beat, judged by the last beat with many of them. */
+  #fittingWrites = MANY_WRITES
   #stopped = false
 
   constructor(
@@ -118,7 +128,7 @@ export class Broadcaster {
   wrote(): void {
     const { clock, flush, flushIntervalMs } = this.#options
     if (this.#flushTimer !== undefined || this.#stopped) return
-    if (flush === 'period' && this.#writer.pending < MANY_WRITES) return
+    if (flush === 'period' && !this.#hasManyWrites()) return
     const waitMs = Math.max(0, this.#flushedAt + flushIntervalMs - clock.now())
     this.#flushTimer = clock.setTimer(() => {
       this.#flushTimer = undefined
@@ -180,6 +190,14 @@ export class Broadcaster {
     this.#answerTimer?.cancel()
   }
 
+  #hasManyWrites(): boolean {
+    const { pending } = this.#writer
+    return (
+      pending >= MANY_WRITES &&
+      pending >= Math.min(this.#fittingWrites, this.#writer.size / ENTRIES_PER_WRITE)
+    )
+  }
+
   #takeFrame(): Frame<Json> {
     return this.#writer.takeFrame(this.#beat < FIRST_BEATS ? FEW_ENTRIES : 0)
   }
@@ -200,9 +218,13 @@ export class Broadcaster {
     // A frame that is too large for gossip is replaced by its head. The other nodes see the gap and fetch the frame
     // by a sync.
     const { maxFrameBytes, maxSyncChunkBytes } = this.#options
-    const bytes =
-      encodeBeat(beat, maxFrameBytes, Math.max(maxFrameBytes, maxSyncChunkBytes)) ??
-      encodeBeat({ ...beat, from: frame.to, writes: [] }, maxFrameBytes)
+    const maxMetaUnits = Math.max(maxFrameBytes, maxSyncChunkBytes)
+    const whole = encodeBeat(beat, maxFrameBytes, maxMetaUnits)
+    if (frame.writes.length >= MANY_WRITES) {
+      const fullness = Math.max((whole?.length ?? Infinity) / maxFrameBytes, metaSizeOf(frame) / maxMetaUnits)
+      this.#fittingWrites = Math.min(MOST_WRITES, frame.writes.length / (2 * fullness))
+    }
+    const bytes = whole ?? encodeBeat({ ...beat, from: frame.to, writes: [] }, maxFrameBytes)
     if (bytes === undefined) return
     this.#traffic.send(bytes)
     await this.#options.transport.publish(bytes)

@@ -2,13 +2,22 @@ import { throwUncaught } from '../uncaught.ts'
 
 export type CloseListener = (reason: unknown) => void
 
+/** Something that is tied to monitors. One object can serve any number of them. */
+export interface Dependent {
+  closed(state: MonitorState): void
+}
+
 /**
  * The state of a monitor. `Monitor` is the handle of the caller. Code that ties something to a monitor references
  * only this state, so that a forgotten handle can be garbage collected.
+ *
+ * A server has a monitor for each connection, and most have one dependent. So the sets are made only when needed.
  */
 export class MonitorState {
-  readonly #firstListeners = new Set<{ readonly call: CloseListener }>()
-  readonly #listeners = new Set<{ readonly call: CloseListener }>()
+  /** Those of `beforeClose`. */
+  #early: Set<Dependent> | undefined
+  #first: Dependent | undefined
+  #later: Set<Dependent> | undefined
   #cleanup: (() => void) | undefined
   #closed = false
   #reason: unknown = undefined
@@ -24,7 +33,7 @@ export class MonitorState {
 
   /** Whether something is tied to this monitor. */
   get isObserved(): boolean {
-    return this.#listeners.size > 0
+    return this.#first !== undefined || (this.#later?.size ?? 0) > 0
   }
 
   /** Calls the listeners immediately, in the order in which they were added. Idempotent. */
@@ -34,12 +43,9 @@ export class MonitorState {
     this.#reason = reason
     this.#cleanup?.()
     this.#cleanup = undefined
-    for (const listeners of [this.#firstListeners, this.#listeners]) {
-      for (const listener of listeners) {
-        listeners.delete(listener)
-        call(listener.call, reason)
-      }
-    }
+    if (this.#early !== undefined) for (const dependent of this.#early) this.#tell(dependent)
+    if (this.#first !== undefined) this.#tell(this.#first)
+    if (this.#later !== undefined) for (const dependent of this.#later) this.#tell(dependent)
   }
 
   /**
@@ -55,11 +61,9 @@ export class MonitorState {
    * cancels the call.
    */
   beforeClose(listener: CloseListener): () => void {
-    const entry = { call: listener }
-    if (!this.#closed) this.#firstListeners.add(entry)
-    return () => {
-      this.#firstListeners.delete(entry)
-    }
+    const dependent = dependentOf(listener)
+    if (!this.#closed) (this.#early ??= new Set()).add(dependent)
+    return () => void this.untie(dependent)
   }
 
   /**
@@ -68,23 +72,34 @@ export class MonitorState {
    * surfaces as uncaught.
    */
   onClose(listener: CloseListener): () => void {
-    const entry = { call: listener }
-    this.#listeners.add(entry)
-    if (this.#closed) {
-      queueMicrotask(() => {
-        if (this.#listeners.delete(entry)) call(listener, this.#reason)
-      })
-    }
-    return () => {
-      this.#listeners.delete(entry)
+    const dependent = dependentOf(listener)
+    this.tie(dependent)
+    return () => void this.untie(dependent)
+  }
+
+  /** As `onClose`, without memory for each monitor. */
+  tie(dependent: Dependent): void {
+    if (this.isObserved) (this.#later ??= new Set()).add(dependent)
+    else this.#first = dependent
+    if (this.#closed) queueMicrotask(() => this.#tell(dependent))
+  }
+
+  /** Returns false if it was not tied. */
+  untie(dependent: Dependent): boolean {
+    if (this.#first !== dependent)
+      return this.#later?.delete(dependent) === true || this.#early?.delete(dependent) === true
+    this.#first = undefined
+    return true
+  }
+
+  #tell(dependent: Dependent): void {
+    if (!this.untie(dependent)) return
+    try {
+      dependent.closed(this)
+    } catch (error) {
+      throwUncaught(error)
     }
   }
 }
 
-function call(listener: CloseListener, reason: unknown): void {
-  try {
-    listener(reason)
-  } catch (error) {
-    throwUncaught(error)
-  }
-}
+const dependentOf = (listener: CloseListener): Dependent => ({ closed: ({ reason }) => listener(reason) })

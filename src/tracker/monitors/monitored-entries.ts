@@ -1,18 +1,22 @@
 import { monitorState, type Monitor } from './monitor.ts'
-import type { MonitorState } from './monitor-state.ts'
+import type { Dependent, MonitorState } from './monitor-state.ts'
 
-interface EntriesOfMonitor {
-  /** Refs by topic and key. */
-  readonly refs: Map<string, Map<string, number>>
-  readonly removeCloseListener: () => void
+interface OnlyEntry {
+  readonly topic: string
+  readonly key: string
+  readonly ref: number
 }
+
+/** Refs by topic and key. */
+type Refs = Map<string, Map<string, number>>
 
 /**
  * Which entries of this node belong to which monitor. It references only the state of a monitor, so that a forgotten
  * handle can be garbage collected.
  */
-export class MonitoredEntries {
-  readonly #monitors = new Map<MonitorState, EntriesOfMonitor>()
+export class MonitoredEntries implements Dependent {
+  /** Most monitors have one entry. Two maps for it would take 400 bytes. */
+  readonly #monitors = new Map<MonitorState, OnlyEntry | Refs>()
   readonly #onMonitorClosed: (refs: readonly number[], reason: unknown) => void
   #size = 0
 
@@ -27,18 +31,23 @@ export class MonitoredEntries {
   }
 
   get(monitor: Monitor, topic: string, key: string): number | undefined {
-    return this.#monitors.get(monitorState(monitor))?.refs.get(topic)?.get(key)
+    const held = this.#monitors.get(monitorState(monitor))
+    if (held instanceof Map) return held.get(topic)?.get(key)
+    return held?.topic === topic && held.key === key ? held.ref : undefined
   }
 
   add(monitor: Monitor, topic: string, key: string, ref: number): void {
-    const { refs } = this.#getOrCreate(monitorState(monitor))
-    let keys = refs.get(topic)
-    if (keys === undefined) {
-      keys = new Map()
-      refs.set(topic, keys)
-    }
-    keys.set(key, ref)
+    const state = monitorState(monitor)
+    const held = this.#monitors.get(state)
     this.#size++
+    if (held === undefined) {
+      this.#monitors.set(state, { topic, key, ref })
+      state.tie(this)
+      return
+    }
+    const refs: Refs = held instanceof Map ? held : new Map([[held.topic, new Map([[held.key, held.ref]])]])
+    refs.set(topic, (refs.get(topic) ?? new Map<string, number>()).set(key, ref))
+    this.#monitors.set(state, refs)
   }
 
   /**
@@ -46,52 +55,45 @@ export class MonitoredEntries {
    * first.
    */
   take(monitor: Monitor, topic?: string, key?: string): number[] {
-    const state = monitorState(monitor)
-    const entries = this.#monitors.get(state)
-    if (entries === undefined) return []
-    const taken: number[] = []
-    for (const eachTopic of topic === undefined ? [...entries.refs.keys()] : [topic]) {
-      const keys = entries.refs.get(eachTopic) ?? new Map<string, number>()
-      for (const eachKey of key === undefined ? [...keys.keys()] : [key]) {
-        const ref = keys.get(eachKey)
-        if (ref !== undefined) taken.push(ref)
-        keys.delete(eachKey)
-      }
-      if (keys.size === 0) entries.refs.delete(eachTopic)
-    }
-    if (entries.refs.size === 0) {
-      entries.removeCloseListener()
-      this.#monitors.delete(state)
-    }
-    this.#size -= taken.length
-    return taken.sort((a, b) => a - b)
+    return this.#take(monitorState(monitor), topic, key)
   }
 
   /** Forgets all monitors. They stay open. */
   clear(): void {
-    for (const { removeCloseListener } of this.#monitors.values()) removeCloseListener()
+    for (const state of this.#monitors.keys()) state.untie(this)
     this.#monitors.clear()
     this.#size = 0
   }
 
-  #getOrCreate(state: MonitorState): EntriesOfMonitor {
-    const known = this.#monitors.get(state)
-    if (known !== undefined) return known
-    const removeCloseListener = state.onClose(() => this.#closed(state))
-    const entries: EntriesOfMonitor = { refs: new Map(), removeCloseListener }
-    this.#monitors.set(state, entries)
-    return entries
+  closed(state: MonitorState): void {
+    this.#onMonitorClosed(this.#take(state), state.reason)
   }
 
-  #closed(state: MonitorState): void {
-    const entries = this.#monitors.get(state)
-    if (entries === undefined) return
-    this.#monitors.delete(state)
-    const refs = [...entries.refs.values()].flatMap((keys) => [...keys.values()])
-    this.#size -= refs.length
-    this.#onMonitorClosed(
-      refs.sort((a, b) => a - b),
-      state.reason,
-    )
+  #take(state: MonitorState, topic?: string, key?: string): number[] {
+    const held = this.#monitors.get(state)
+    if (held === undefined) return []
+    const isMany = held instanceof Map
+    if (!isMany && ((topic ?? held.topic) !== held.topic || (key ?? held.key) !== held.key)) return []
+    const taken = isMany ? takeFrom(held, topic, key) : [held.ref]
+    if (!isMany || held.size === 0) {
+      state.untie(this)
+      this.#monitors.delete(state)
+    }
+    this.#size -= taken.length
+    return taken
   }
+}
+
+function takeFrom(refs: Refs, topic: string | undefined, key: string | undefined): number[] {
+  const taken: number[] = []
+  for (const eachTopic of topic === undefined ? refs.keys() : [topic]) {
+    const keys = refs.get(eachTopic) ?? new Map<string, number>()
+    for (const eachKey of key === undefined ? keys.keys() : [key]) {
+      const ref = keys.get(eachKey)
+      if (ref !== undefined) taken.push(ref)
+      keys.delete(eachKey)
+    }
+    if (keys.size === 0) refs.delete(eachTopic)
+  }
+  return taken.sort((a, b) => a - b)
 }

@@ -16,6 +16,8 @@ interface Run {
 
 /** A run as it is kept. Most owners have a few entries only. */
 interface Block {
+  /** The first of `refs`. A search through all blocks is faster if it need not read their lists. */
+  readonly firstRef: number
   readonly refs: readonly number[]
   /** One character for each byte. A short typed array takes three times as much memory. */
   readonly leaves: string
@@ -25,8 +27,9 @@ interface Block {
 
 interface LeafWrite {
   readonly ref: number
-  /** Undefined for a removal. */
-  readonly leaf: Uint8Array | undefined
+  /** Where the leaf of this write begins in `leaves`. -1 for a removal. */
+  readonly start: number
+  readonly leaves: Uint8Array
 }
 
 const NO_LEAVES: Run = { refs: [], leaves: new Uint8Array() }
@@ -71,10 +74,11 @@ export class Leaves {
     /** Leaves after the last end of a block. */
     let open = NO_LEAVES
     let next = 0
-    for (const [index, block] of this.#blocks.entries()) {
+    let index = 0
+    for (const block of this.#blocks) {
       const first = next
-      const end = this.#blocks[index + 1]?.refs[0] ?? Infinity
-      while ((writes[next]?.ref ?? Infinity) < end) next++
+      const end = ++index < this.#blocks.length ? (this.#blocks[index]?.firstRef ?? 0) : Infinity
+      while (next < writes.length && (writes[next]?.ref ?? 0) < end) next++
       if (next === first && open.refs.length === 0) blocks.push(block)
       else open = cut(merge(concat(open, runOf(block)), writes.slice(first, next)), blocks)
     }
@@ -87,7 +91,8 @@ export class Leaves {
 function leafWrites({ writes, leaves }: HashedWrites): LeafWrite[] {
   const all = writes.map(({ kind, ref }, index) => ({
     ref,
-    leaf: kind === 'put' ? leaves.subarray(index * LEAF_BYTES, (index + 1) * LEAF_BYTES) : undefined,
+    start: kind === 'put' ? index * LEAF_BYTES : -1,
+    leaves,
   }))
   return isInOrder(writes) ? all : all.sort((a, b) => a.ref - b.ref)
 }
@@ -117,6 +122,7 @@ function close(open: Run, blocks: Block[]): void {
 }
 
 const blockOf = ({ refs, leaves }: Run): Block => ({
+  firstRef: refs[0] ?? 0,
   refs,
   leaves: textOf(leaves, 'binary'),
   hash: sha256(leaves, 'hex'),
@@ -139,14 +145,18 @@ function merge(run: Run, writes: readonly LeafWrite[]): Run {
   const leaves = allocateLeaves(run.refs.length + writes.length)
   let next = 0
   const keepUntil = (end: number): void => {
+    if (end === next) return
     leaves.set(run.leaves.subarray(next * LEAF_BYTES, end * LEAF_BYTES), refs.length * LEAF_BYTES)
     for (; next < end; next++) refs.push(run.refs[next] ?? 0)
   }
-  for (const { ref, leaf } of writes) {
-    keepUntil(firstAbove(run.refs.length, (index) => run.refs[index] ?? 0, ref - 1))
-    if (run.refs[next] === ref) next++
-    if (leaf === undefined) continue
-    leaves.set(leaf, refs.length * LEAF_BYTES)
+  for (const { ref, start, leaves: source } of writes) {
+    if (next < run.refs.length) {
+      keepUntil(firstAbove(run.refs.length, (index) => run.refs[index] ?? 0, ref - 1))
+      if (run.refs[next] === ref) next++
+    }
+    if (start < 0) continue
+    // A view of the leaf, for `set`, takes longer to make than this loop takes.
+    for (let at = 0; at < LEAF_BYTES; at++) leaves[refs.length * LEAF_BYTES + at] = source[start + at] ?? 0
     refs.push(ref)
   }
   keepUntil(run.refs.length)
