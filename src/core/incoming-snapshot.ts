@@ -8,8 +8,6 @@ export class IncomingSnapshot<V> {
   readonly #node: NodeId
   readonly #incarnation: number
   readonly #entries = new Map<number, Entry<V>>()
-  #first: Entry<V> | undefined
-  #topic = ''
 
   constructor(node: NodeId, incarnation: number) {
     this.#node = node
@@ -21,32 +19,20 @@ export class IncomingSnapshot<V> {
     return this.#entries
   }
 
-  /** The first entry. It identifies the snapshot in reports about its parts. Undefined before any entry. */
-  get first(): Entry<V> | undefined {
-    return this.#first
-  }
-
-  /** Adds the writes of the next part. Returns their entries. */
-  add(writes: readonly Write<V>[]): Entry<V>[] {
-    const added: Entry<V>[] = []
+  /** Adds the writes of the next part. */
+  add(writes: readonly Write<V>[]): void {
     for (const write of writes) {
       if (write.kind === 'remove') continue
       const { ref, version, topic, key, meta } = write
-      // Most entries of an owner share a topic. One string for all of them saves memory.
-      if (topic !== this.#topic) this.#topic = topic
-      const entry = {
+      this.#entries.set(ref, {
         node: this.#node,
         incarnation: this.#incarnation,
         ref,
         version,
-        topic: this.#topic,
+        topic,
         key,
         meta,
-      }
-      this.#first ??= entry
-      this.#entries.set(ref, entry)
-      added.push(entry)
+      })
     }
-    return added
   }
 }

@@ -84,18 +84,6 @@ export class OwnerState<V> {
     }
   }
 
-  /** Number of entries after `frame` would be applied. Used to check a limit beforehand. */
-  sizeAfter(frame: Frame<V>): number {
-    if (frame.from === 0 || frame.incarnation !== this.#head?.incarnation) return frame.writes.length
-    let size = this.#entries.size
-    for (const write of frame.writes) {
-      const held = this.#entries.has(write.ref)
-      if (write.kind === 'put' && !held) size++
-      else if (write.kind === 'remove' && held) size--
-    }
-    return size
-  }
-
   /**
    * Returns the frame that a replica at `have` needs to catch up. The frame is empty when nothing is missing.
    *

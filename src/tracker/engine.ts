@@ -1,4 +1,4 @@
-import type { Entry, NodeId } from '../core/frame.ts'
+import type { NodeId } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import type { Draft } from '../core/writer.ts'
 import { RollcallError, type RollcallErrorCode } from '../errors.ts'
@@ -19,14 +19,13 @@ import type { TransportEvents } from './ports.ts'
 import { Reconciler } from './sync/reconciler.ts'
 import { Syncer } from './sync/syncer.ts'
 import { Ticker } from './time/ticker.ts'
+import type { EntryKind } from './trust/entry-kinds.ts'
 import { OwnHead } from './trust/own-head.ts'
 import type { Report, TrackerEvents } from './types.ts'
 import { Views } from './views/views.ts'
 
 export interface EnginePorts {
   readonly report: Report
-  /** A part of a snapshot has arrived. `first` is the first entry of the whole snapshot. */
-  readonly snapshotPart: (part: readonly Entry<Json>[], first: Entry<Json>) => void
   /** Another process uses this node's id, so this node must stop. */
   readonly identityConflict: () => void
 }
@@ -92,7 +91,7 @@ export class Engine {
       head: () => this.#broadcaster.head(),
       refute: (incarnation) => this.#refute(incarnation),
     })
-    this.#syncer = new Syncer(options, known, this.#reconciler, report, ports.snapshotPart)
+    this.#syncer = new Syncer(options, known, this.#reconciler, report)
     this.#rollCall = new RollCall(
       options,
       known.membership,
@@ -173,8 +172,8 @@ export class Engine {
   }
 
   /** Whether this node may write again now. Counts the write. */
-  mayWrite(): boolean {
-    return this.known.writeRates.takeOwn()
+  mayWrite(kind: EntryKind): boolean {
+    return this.known.writeRates.takeOwn(kind)
   }
 
   /** Sends pending writes now, whatever the option `flush` says. */
@@ -281,6 +280,7 @@ export class Engine {
     this.#writeNodeEntry()
     this.#rollCall.tick(now, lateMs)
     this.#members.judge(now, lateMs)
+    this.#entries.suspectRefused()
     this.#syncer.tick()
     this.#detectors.lostNodes.tick()
     this.#broadcaster.tick()

@@ -3,6 +3,7 @@ import { DEFAULT_LOG_LIMIT } from '../core/write-log.ts'
 import { WIRE_LIMITS, type WireLimits } from '../wire/limits.ts'
 import type { Clock, Random, Transport } from './ports.ts'
 import { systemClock, systemRandom } from './time/system.ts'
+import { mostEntries } from './trust/entry-kinds.ts'
 import { checkOption, CLOCK_METHODS, hasMethods, isRecord, MAX_TIMER_MS } from './validation.ts'
 
 /** Options of a tracker. Only `transport` is required. */
@@ -74,11 +75,14 @@ export interface TrackerOptions {
   readonly maxConcurrentSyncs?: number
   /** Longest time that `close` waits until the neighbours have received the goodbye, ms. */
   readonly leaveTimeoutMs?: number
-  /** Largest number of entries of one node. Frames of peers that exceed it are rejected. */
+  /**
+   * Largest number of entries of one node. Its services and its levers each have the same limit, counted separately. A peer
+   * that exceeds it is suspected, and its last state stays.
+   */
   readonly maxEntriesPerNode?: number
   /**
    * Most writes of a node per second, on average over 10 s. A faster node gets `ROLLCALL_LIMIT_EXCEEDED`. Others keep its
-   * last state until it writes less. Must be the same on every node.
+   * last state until it writes less. Services and levers are counted separately. Must be the same on every node.
    */
   readonly maxWritesPerSecond?: number
   /** Largest number of known nodes, and of nodes that are remembered after they left or were purged. */
@@ -89,8 +93,8 @@ export interface TrackerOptions {
    */
   readonly maxMetaBytes?: number
   /**
-   * Estimated memory of all entries of other nodes, bytes. One owner may take a quarter of it. Frames above the limit are
-   * dropped, and the last state stays.
+   * Estimated memory of all entries of other nodes, bytes. One owner may take a quarter of it. An owner above the limit is
+   * suspected, and its last state stays.
    */
   readonly maxReplicaBytes?: number
   /** Longest topic, key and node name, bytes. Must be the same on every node. */
@@ -99,7 +103,7 @@ export interface TrackerOptions {
   readonly maxFrameBytes?: number
   /** Largest message of a sync, bytes. Must be the same on every node. */
   readonly maxSyncChunkBytes?: number
-  /** Recent writes that this node keeps for each owner. A peer that missed more needs a full snapshot. */
+  /** Recent writes that this node keeps for each owner, or one for four entries if that is more. A peer that missed more needs a full snapshot. */
   readonly maxLogWrites?: number
   /** Clock, for tests. Default: the system clock. */
   readonly clock?: Clock
@@ -112,7 +116,8 @@ export interface TrackerOptions {
  * - Broadcast, silence and purge (1.5 s, 10 periods, 30 s, 20 min): Phoenix.Tracker.
  * - Probes (1 s): SWIM and memberlist. One lost packet that TCP sends again fits into this time.
  * - `flushIntervalMs`: 20 ms limit an eager burst to 50 messages a second. One core signs 2,600.
- * - `maxWritesPerSecond`: 5 times the busiest cluster that was measured. One core applies some 100,000 a second.
+ * - `maxEntriesPerNode`: 200,000 users, and room for those who reconnect before their old connection has ended.
+ * - `maxWritesPerSecond`: all these entries can be written twice within ten seconds. One core applies some 100,000 a second.
  * - `maxReplicaBytes`: half of a heap of 1 GB, and room for a million small entries.
  * - Other sizes: see `WIRE_LIMITS`.
  */
@@ -131,8 +136,8 @@ export const TRACKER_DEFAULTS = {
   syncTimeoutMs: 10_000,
   maxConcurrentSyncs: 4,
   leaveTimeoutMs: 1_000,
-  maxEntriesPerNode: 10_000,
-  maxWritesPerSecond: 5_000,
+  maxEntriesPerNode: 250_000,
+  maxWritesPerSecond: 50_000,
   maxNodes: 10_000,
   maxReplicaBytes: 512 * 1024 * 1024,
   maxMetaBytes: WIRE_LIMITS.maxMetaBytes,
@@ -195,9 +200,9 @@ export const wireLimits = (options: ResolvedTrackerOptions): WireLimits => ({
   // A `$node` entry needs this size even if the application allows less for its own metas.
   maxMetaBytes: Math.max(options.maxMetaBytes, WIRE_LIMITS.maxMetaBytes) + URGENT_META_BYTES,
   maxKeyBytes: options.maxKeyBytes,
-  // A snapshot has all entries of a node. A delta has at most all writes in the log, which is cut at twice
+  // A snapshot has all entries of a node. A longer delta has at most all writes in a log that is cut at twice
   // `maxLogWrites`.
-  maxFrameWrites: Math.max(options.maxEntriesPerNode + 1, 2 * options.maxLogWrites),
+  maxFrameWrites: Math.max(mostEntries(options.maxEntriesPerNode), 2 * options.maxLogWrites),
 })
 
 /** Up to this many nodes, no period depends on their number, and a node may dial all of them. */

@@ -25,6 +25,7 @@ import {
   type Suspicion,
   type TrackerEvents,
 } from './types.ts'
+import { kindOf, type EntryKind } from './trust/entry-kinds.ts'
 import { checkOptions } from './validation.ts'
 import type { Views } from './views/views.ts'
 import { TopicReaders } from './watch/topic-readers.ts'
@@ -33,9 +34,6 @@ import { Watch } from './watch/watch.ts'
 
 /** A new meta, or a function that returns it from the current one. */
 export type MetaUpdate<Meta = Json, Input = Meta> = Input | ((meta: Meta) => Input)
-
-/** Receives a part of an arriving snapshot. `first` is the first entry of the whole snapshot. */
-type SnapshotPartListener = (part: readonly Entry<Json>[], first: Entry<Json>) => void
 
 /**
  * Tracks presence in a cluster. An entry `(topic, key, meta)` is tied to a local monitor and copied to every node. It
@@ -64,7 +62,6 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   })
   readonly #events = new EventQueue()
   readonly #readers = new TopicReaders((topic) => this.#engine.known.replica.list(topic), this.#events)
-  #snapshotPartListener: SnapshotPartListener = () => undefined
   #closing: Promise<void> | undefined
 
   private constructor(options: ResolvedTrackerOptions) {
@@ -72,7 +69,6 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     this.#options = options
     this.#engine = new Engine(options, {
       report: (event, ...payload) => this.#events.push(() => this.#report(event, payload)),
-      snapshotPart: (part, first) => this.#snapshotPartListener(part, first),
       identityConflict: () => this.#closeAfterIdentityConflict(),
     })
   }
@@ -140,13 +136,14 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
         `the monitor already tracks ${describeKey(topic, key)}`,
       )
     }
-    if (this.#monitoredEntries.size >= maxEntriesPerNode) {
+    const kind = kindOf(topic)
+    if (this.#monitoredEntries.counts[kind] >= maxEntriesPerNode) {
       throw new RollcallError(
         'ROLLCALL_LIMIT_EXCEEDED',
         `this node has ${maxEntriesPerNode} entries, the limit of maxEntriesPerNode`,
       )
     }
-    this.#checkWriteRate()
+    this.#checkWriteRate(kind)
     const [ref = 0] = this.#engine.write(
       [{ kind: 'put', ref: undefined, topic, key, meta: copy }],
       ([newRef = 0]) => this.#monitoredEntries.add(monitor, topic, key, newRef),
@@ -183,7 +180,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     // The function may have closed the monitor or the tracker, or changed the entry.
     if (this.#monitoredEntries.get(monitor, topic, key) !== ref)
       return this.update(monitor, topic, key, copy as MetaOf<Topics, Topic, JsonInput>, options)
-    if (!isUrgent) this.#checkWriteRate()
+    if (!isUrgent) this.#checkWriteRate(kindOf(topic))
     this.#engine.write([{ kind: 'put', ref, topic, key, meta: copy }])
     return ref
   }
@@ -343,14 +340,6 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     transport.reload(changes)
   }
 
-  /**
-   * @internal Calls back for each part of an arriving snapshot, so that the listener can prepare for the `diff`. The
-   * `diff` may have other entries, or may never come.
-   */
-  onSnapshotPart(listener: SnapshotPartListener): void {
-    this.#snapshotPartListener = listener
-  }
-
   /** @internal Calls back now, or after the events that are being dispatched. The callback must not throw. */
   afterEvents(callback: () => void): void {
     this.#events.push(callback)
@@ -399,8 +388,8 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   }
 
   /** Removals are always allowed. There can be at most one for each entry. */
-  #checkWriteRate(): void {
-    if (this.#engine.mayWrite()) return
+  #checkWriteRate(kind: EntryKind): void {
+    if (this.#engine.mayWrite(kind)) return
     const { maxWritesPerSecond } = this.#options
     throw new RollcallError(
       'ROLLCALL_LIMIT_EXCEEDED',

@@ -38,7 +38,8 @@ export interface NodeInfo extends DeprecatedNodeFields<SuspicionReason> {
  * - `unanswered`: it is connected, but answers no probes, neither of this node nor of others
  * - `unreachable`: its connection was lost, a dial is neither accepted nor refused, and other nodes do not reach it
  *   either
- * - `flooding`: it writes faster than `maxWritesPerSecond`. Its last state stays until it writes less
+ * - `flooding`: it exceeds `maxWritesPerSecond`, `maxEntriesPerNode` or `maxReplicaBytes` of this node. Its last state
+ *   stays until it is within the limits again
  */
 export type SuspicionReason = 'unanswered' | 'unreachable' | 'flooding'
 
@@ -110,7 +111,7 @@ export interface TrackerEvents extends DeprecatedTrackerEvents<NodeInfo> {
   /** A node that was down has been forgotten. */
   node_purged: [event: { readonly node: NodeInfo }]
   /**
-   * A node that is up does not answer, or writes too fast, so lookups prefer others. Ends with `node_recovered` or
+   * A node that is up does not answer, or exceeds a limit, so lookups prefer others. Ends with `node_recovered` or
    * `node_down`.
    */
   node_suspected: [event: { readonly node: NodeInfo; readonly reason: SuspicionReason }]

@@ -58,19 +58,24 @@ export class ChunkAssembler {
     return { owner, frame, head }
   }
 
+  /** The limit that the frame would exceed with a chunk of so many writes and bytes, in words. Undefined if there is none. */
+  excessOf(writes: number, bytes: number): string | undefined {
+    const { maxAssembledBytes, maxFrameWrites } = this.#limits
+    if (this.#bytes + bytes > maxAssembledBytes) return `the frame has more than ${maxAssembledBytes} bytes`
+    return this.#writes.length + writes > maxFrameWrites
+      ? `the frame has more than ${maxFrameWrites} writes`
+      : undefined
+  }
+
   #take(chunk: ChunkMessage, bytes: number): void {
     const first = this.#first
     this.#first ??= chunk
     if (first !== undefined && !isSameFrame(first, chunk)) {
       throw invalid(`a chunk of ${chunk.owner} came before the last chunk of ${first.owner}`)
     }
+    const excess = this.excessOf(chunk.writes.length, bytes)
+    if (excess !== undefined) throw aboveLimit(excess)
     this.#bytes += bytes
-    const { maxAssembledBytes, maxFrameWrites } = this.#limits
-    if (this.#bytes > maxAssembledBytes)
-      throw aboveLimit(`the frame has more than ${maxAssembledBytes} bytes`)
-    if (this.#writes.length + chunk.writes.length > maxFrameWrites) {
-      throw aboveLimit(`the frame has more than ${maxFrameWrites} writes`)
-    }
     // Otherwise a peer could send empty chunks without end.
     if (chunk.writes.length === 0 && chunk.head === undefined)
       throw invalid('only the last chunk may be empty')

@@ -10,13 +10,7 @@ import { effort } from '../effort.ts'
 /** The same snapshot, but built from parts of `size` writes. */
 function inParts(frame: Frame<number>, size: number): Frame<number> {
   const snapshot = new IncomingSnapshot<number>('owner', frame.incarnation)
-  const parts = []
-  for (let at = 0; at < frame.writes.length; at += size) {
-    const part = snapshot.add(frame.writes.slice(at, at + size))
-    parts.push(...part)
-    expect(snapshot.first).toBe(parts[0])
-  }
-  expect([...snapshot.entries.values()]).toEqual(parts)
+  for (let at = 0; at < frame.writes.length; at += size) snapshot.add(frame.writes.slice(at, at + size))
   return { ...frame, entries: snapshot.entries }
 }
 

@@ -220,27 +220,6 @@ describe('the log', () => {
   })
 })
 
-test('sizeAfter is the number of entries after the frame', () => {
-  fc.assert(
-    fc.property(historyAndFrames, ({ frames }) => {
-      const state = new OwnerState<number>('owner', 4)
-      for (const frame of frames) {
-        const expected = state.sizeAfter({
-          ...frame,
-          writes: frame.writes.filter(
-            (write) =>
-              write.version > (state.head?.version ?? 0) ||
-              frame.from === 0 ||
-              frame.incarnation !== state.head?.incarnation,
-          ),
-        })
-        if (state.receive(frame).kind === 'applied') expect(state.entries.size).toBe(expected)
-      }
-    }),
-    RUNS,
-  )
-})
-
 test('the generated logs are long enough', () => {
   const sizes = fc.sample(ownerLogs, 200).flatMap((all) => all.map((each) => each.writes.length))
   expect(Math.max(...sizes)).toBeGreaterThan(10)

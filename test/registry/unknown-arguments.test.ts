@@ -166,7 +166,6 @@ const TRACKER = {
   entriesOf: [({ tracker }) => tracker.entriesOf({ id: 'a' } as never)],
   nodes: NONE,
   diagnostics: NONE,
-  onSnapshotPart: NONE,
   afterEvents: NONE,
   reload: withOptions(({ tracker }, changes) => tracker.reload(changes)),
   nodeInfo: NONE,

@@ -6,6 +6,7 @@ import { Replica } from '../../core/replica.ts'
 import { Suspicions } from './suspicions.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import { MemoryBudget } from '../trust/memory-budget.ts'
+import { Refusals } from '../trust/refusals.ts'
 import { SignedHeads } from '../trust/signed-heads.ts'
 import { VerifiedReplica } from '../trust/verified-replica.ts'
 import { WriteRates } from '../trust/write-rates.ts'
@@ -23,6 +24,7 @@ export class KnownNodes {
   readonly directory: Directory
   readonly acquaintances: Acquaintances
   readonly writeRates: WriteRates
+  readonly refusals: Refusals
   /** Nodes that are down and were heard again. They come up when a sync has shown that their entries are complete. */
   readonly unconfirmed = new Set<NodeId>()
 
@@ -30,7 +32,7 @@ export class KnownNodes {
     const { clock, transport, maxNodes } = options
     this.replica = new Replica<Json>(options.maxLogWrites)
     this.budget = new MemoryBudget(options.maxReplicaBytes)
-    this.verified = new VerifiedReplica(this.replica, this.budget)
+    this.verified = new VerifiedReplica(this.replica, this.budget, options.maxEntriesPerNode)
     this.acquaintances = new Acquaintances(maxNodes)
     const { hasMet } = this.acquaintances
     // As many owners that are gone as owners that are here.
@@ -39,6 +41,7 @@ export class KnownNodes {
     this.suspicions = new Suspicions(options)
     this.directory = new Directory(transport.id, clock, this.replica, this.membership, this.suspicions)
     this.writeRates = new WriteRates(options)
+    this.refusals = new Refusals(clock)
   }
 
   /** True while writes of the owner are missing here, or may be missing. */
@@ -61,6 +64,7 @@ export class KnownNodes {
   /** An incarnation of the node is over, but the node may still be a member. */
   forgetEntries(node: NodeId): void {
     this.verified.forget(node)
+    this.refusals.forget(node)
     this.directory.delete(node)
   }
 }

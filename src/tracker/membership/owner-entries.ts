@@ -1,5 +1,4 @@
 import type { Entry, NodeId, SignedHead } from '../../core/frame.ts'
-import { writesSizeOf } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
 import type { Change } from '../../core/owner-state.ts'
 import type { RollcallErrorCode } from '../../errors.ts'
@@ -137,19 +136,17 @@ export class OwnerEntries {
    */
   receiveFrame(owner: NodeId, via: NodeId, frame: HashedFrame, head: SignedHead, author = via): void {
     const { replica, verified, membership } = this.#known
-    const size = replica.state(owner)?.sizeAfter(frame) ?? frame.writes.length
-    const { maxEntriesPerNode } = this.#options
-    // The `$node` entry does not count towards the limit.
-    if (size > maxEntriesPerNode + 1) {
-      this.#reject(owner, 'ROLLCALL_FRAME_LIMIT', `${size} entries, the limit is ${maxEntriesPerNode}`)
-      return
-    }
     if (!this.#mayWrite(owner, head)) return
     let received = verified.receive(owner, frame, head)
-    if (received.kind === 'full') {
-      const held = frame.from === 0 ? 0 : verified.sizeOf(owner)
-      if (this.makeRoom(owner, held + writesSizeOf(frame.writes)))
-        received = verified.receive(owner, frame, head)
+    if (received.kind === 'full' && this.#dropLargerStranger(owner, received.bytes))
+      received = verified.receive(owner, frame, head)
+    if (received.kind === 'full' || received.kind === 'crowded') {
+      membership.noteVersion(owner, frame.incarnation, frame.to)
+      const why =
+        received.kind === 'full'
+          ? this.#tooLarge
+          : `${received.count} entries, the limit is ${this.#options.maxEntriesPerNode} (maxEntriesPerNode)`
+      this.refuse(owner, owner, received.bytes, why)
     }
     // A wrong delta proves nothing against a neighbour: the owner may have signed two histories.
     if (received.kind === 'mismatch' && (author === owner || frame.from === 0))
@@ -159,25 +156,55 @@ export class OwnerEntries {
       membership.noteVersion(owner, frame.incarnation, frame.to)
       this.#readNodeEntries(owner, via, received.change)
       if (replica.isVisible(owner)) reportDiff(this.#ports.report, owner, received.change)
+      if (this.#known.refusals.forget(owner)) this.#suspicions.clearFlooding(owner)
     } else if (this.#known.isBehind(owner)) this.#ports.behind(owner, via)
   }
 
-  /**
-   * Makes room for an owner whose entries take so many bytes. Returns false if they take too much memory. Its last state
-   * stays then.
-   */
-  makeRoom(owner: NodeId, bytes: number): boolean {
-    if (this.#known.acquaintances.hasMet(owner) && this.#members.dropLargerStranger(bytes)) return true
-    const { maxReplicaBytes } = this.#options
-    const message = `its entries take more memory than maxReplicaBytes (${maxReplicaBytes}) allows`
-    this.#reject(owner, 'ROLLCALL_FRAME_LIMIT', message)
+  /** Makes room for a frame that is arriving from `via`. Refuses it, and returns false, if it takes too much memory. */
+  makeRoom(owner: NodeId, via: NodeId, bytes: number): boolean {
+    if (this.#dropLargerStranger(owner, bytes)) return true
+    this.refuse(owner, via, bytes, this.#tooLarge)
     return false
+  }
+
+  /**
+   * The entries of the owner exceed a limit. Its last state stays, and it is suspected until a frame of it fits.
+   *
+   * @param witness - who says that the owner has these entries: the owner itself if it has signed them
+   */
+  refuse(owner: NodeId, witness: NodeId, bytes: number, why: string): void {
+    // The owner may have been forgotten while its frame was arriving.
+    if (this.#known.membership.get(owner) !== undefined)
+      this.#known.refusals.add(owner, bytes, witness === owner ? undefined : witness)
+    this.#reject(owner, 'ROLLCALL_FRAME_LIMIT', why)
+    this.#suspectIfRefused(owner)
+  }
+
+  /** A refused owner may have been down, or suspected for another reason that has ended. */
+  suspectRefused(): void {
+    for (const owner of this.#known.refusals.owners()) this.#suspectIfRefused(owner)
+  }
+
+  #suspectIfRefused(owner: NodeId): void {
+    if (this.#isRefused(owner)) this.#suspicions.suspect(owner, 'flooding')
+  }
+
+  #isRefused(owner: NodeId): boolean {
+    return this.#known.refusals.isConfirmed(owner) && this.#known.isBehind(owner)
+  }
+
+  #dropLargerStranger(owner: NodeId, bytes: number): boolean {
+    return this.#known.acquaintances.hasMet(owner) && this.#members.dropLargerStranger(bytes)
+  }
+
+  get #tooLarge(): string {
+    return `its entries take more memory than maxReplicaBytes (${this.#options.maxReplicaBytes}) allows`
   }
 
   /** Whether the owner may write so fast. If not, its last state stays until it writes less. */
   #mayWrite(owner: NodeId, { incarnation, version }: SignedHead): boolean {
     if (this.#known.writeRates.take(owner, incarnation, version)) {
-      this.#suspicions.clearFlooding(owner)
+      if (!this.#isRefused(owner)) this.#suspicions.clearFlooding(owner)
       return true
     }
     if (this.#suspicions.suspect(owner, 'flooding')) {

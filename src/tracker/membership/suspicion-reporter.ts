@@ -27,7 +27,7 @@ export class SuspicionReporter {
   }
 
   /**
-   * A node that is up does not answer, or writes too fast.
+   * A node that is up does not answer, or exceeds a limit.
    *
    * @param askedAt - time of the unanswered probe. The node is not suspected if it was heard or came up since then
    * @returns true if the suspicion is new
@@ -59,7 +59,7 @@ export class SuspicionReporter {
     if (this.#known.suspicions.clear(node)) this.#reportRecovered(node)
   }
 
-  /** The node writes no faster than it may. */
+  /** The node is within the limits. */
   clearFlooding(node: NodeId): void {
     if (this.#known.suspicions.clearFlooding(node)) this.#reportRecovered(node)
   }

@@ -59,7 +59,7 @@ export class Suspicions {
     return this.#suspects.get(node)?.reason === 'flooding'
   }
 
-  /** The node writes no faster than it may. Returns true if this ended the suspicion and the node is not flapping. */
+  /** The node is within the limits. Returns true if this ended the suspicion and the node is not flapping. */
   clearFlooding(node: NodeId): boolean {
     return this.isFlooding(node) && this.#suspects.delete(node) && !this.isFlapping(node)
   }

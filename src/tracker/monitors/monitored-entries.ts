@@ -1,3 +1,4 @@
+import { kindOf, noEntries, type EntryCounts } from '../trust/entry-kinds.ts'
 import { monitorState, type Monitor } from './monitor.ts'
 import type { Dependent, MonitorState } from './monitor-state.ts'
 
@@ -18,7 +19,7 @@ export class MonitoredEntries implements Dependent {
   /** Most monitors have one entry. Two maps for it would take 400 bytes. */
   readonly #monitors = new Map<MonitorState, OnlyEntry | Refs>()
   readonly #onMonitorClosed: (refs: readonly number[], reason: unknown) => void
-  #size = 0
+  #counts = noEntries()
 
   /** @param onMonitorClosed - receives the entries of a monitor that closed, and the reason */
   constructor(onMonitorClosed: (refs: readonly number[], reason: unknown) => void) {
@@ -26,8 +27,8 @@ export class MonitoredEntries implements Dependent {
   }
 
   /** Number of entries of all monitors. */
-  get size(): number {
-    return this.#size
+  get counts(): Readonly<EntryCounts> {
+    return this.#counts
   }
 
   get(monitor: Monitor, topic: string, key: string): number | undefined {
@@ -39,7 +40,7 @@ export class MonitoredEntries implements Dependent {
   add(monitor: Monitor, topic: string, key: string, ref: number): void {
     const state = monitorState(monitor)
     const held = this.#monitors.get(state)
-    this.#size++
+    this.#counts[kindOf(topic)]++
     if (held === undefined) {
       this.#monitors.set(state, { topic, key, ref })
       state.tie(this)
@@ -62,7 +63,7 @@ export class MonitoredEntries implements Dependent {
   clear(): void {
     for (const state of this.#monitors.keys()) state.untie(this)
     this.#monitors.clear()
-    this.#size = 0
+    this.#counts = noEntries()
   }
 
   closed(state: MonitorState): void {
@@ -72,25 +73,37 @@ export class MonitoredEntries implements Dependent {
   #take(state: MonitorState, topic?: string, key?: string): number[] {
     const held = this.#monitors.get(state)
     if (held === undefined) return []
-    const isMany = held instanceof Map
-    if (!isMany && ((topic ?? held.topic) !== held.topic || (key ?? held.key) !== held.key)) return []
-    const taken = isMany ? takeFrom(held, topic, key) : [held.ref]
-    if (!isMany || held.size === 0) {
-      state.untie(this)
-      this.#monitors.delete(state)
+    if (held instanceof Map) {
+      const taken = takeFrom(held, topic, key, this.#counts)
+      if (held.size === 0) this.#forget(state)
+      return taken
     }
-    this.#size -= taken.length
-    return taken
+    if ((topic ?? held.topic) !== held.topic || (key ?? held.key) !== held.key) return []
+    this.#counts[kindOf(held.topic)]--
+    this.#forget(state)
+    return [held.ref]
+  }
+
+  #forget(state: MonitorState): void {
+    state.untie(this)
+    this.#monitors.delete(state)
   }
 }
 
-function takeFrom(refs: Refs, topic: string | undefined, key: string | undefined): number[] {
+function takeFrom(
+  refs: Refs,
+  topic: string | undefined,
+  key: string | undefined,
+  counts: EntryCounts,
+): number[] {
   const taken: number[] = []
   for (const eachTopic of topic === undefined ? refs.keys() : [topic]) {
     const keys = refs.get(eachTopic) ?? new Map<string, number>()
     for (const eachKey of key === undefined ? keys.keys() : [key]) {
       const ref = keys.get(eachKey)
-      if (ref !== undefined) taken.push(ref)
+      if (ref === undefined) continue
+      taken.push(ref)
+      counts[kindOf(eachTopic)]--
       keys.delete(eachKey)
     }
     if (keys.size === 0) refs.delete(eachTopic)

@@ -28,6 +28,8 @@ export interface GapPorts {
   readonly isBehind: (owner: NodeId) => boolean
   /** True for an owner that is down, was heard again, and may be several hops away. */
   readonly isReturning: (owner: NodeId) => boolean
+  /** The owner exceeds a limit, and is not fetched before this time. */
+  readonly pausedUntil: (owner: NodeId) => number
   readonly randomNeighbour: () => NodeId | undefined
   readonly sync: (peer: NodeId) => void
 }
@@ -134,6 +136,7 @@ export class Gaps {
         this.#gaps.delete(owner)
         continue
       }
+      gap.dueAt = Math.max(gap.dueAt, this.#ports.pausedUntil(owner))
       if (gap.dueAt > this.#now) continue
       const useVia = gap.tries % 2 === 0 && neighbours.includes(gap.via)
       let peer = useVia ? gap.via : this.#ports.randomNeighbour()

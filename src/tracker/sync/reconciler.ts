@@ -77,8 +77,13 @@ export class Reconciler {
   }
 
   /** Makes room for a frame of so many bytes. Returns false if it must be dropped. */
-  makeRoom(owner: NodeId, bytes: number): boolean {
-    return this.#entries.makeRoom(owner, bytes)
+  makeRoom(via: NodeId, owner: NodeId, bytes: number): boolean {
+    return this.#entries.makeRoom(owner, via, bytes)
+  }
+
+  /** A frame that `via` sends was dropped before its end. */
+  refuse(via: NodeId, owner: NodeId, bytes: number, why: string): void {
+    this.#entries.refuse(owner, via, bytes, why)
   }
 
   /** Indexes some entries of large frames. Returns true while there are more: call it again in a later turn. */
@@ -181,8 +186,9 @@ export class Reconciler {
       const held = this.#known.verified.isDiverged(owner) ? NO_HEAD : this.#headOf(owner)
       // If writes are missing, the owner comes up after its frame has arrived. Otherwise readers would see removed
       // entries again.
-      if (held.incarnation !== incarnation || held.version < version) wants.push({ owner, ...held })
-      else if (this.#known.membership.get(owner)?.status !== 'up')
+      if (held.incarnation !== incarnation || held.version < version) {
+        if (this.#known.refusals.pausedUntil(owner, peer) <= this.#now) wants.push({ owner, ...held })
+      } else if (this.#known.membership.get(owner)?.status !== 'up')
         void this.#members.bringUpAfterSync(owner, peer)
     }
     return { wants, later }

@@ -1,5 +1,5 @@
 import { IncomingSnapshot } from '../../core/incoming-snapshot.ts'
-import type { Entry, NodeId } from '../../core/frame.ts'
+import type { NodeId } from '../../core/frame.ts'
 import { writesSizeOf } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
 import { RollcallError, toError } from '../../errors.ts'
@@ -58,17 +58,14 @@ export interface SyncSource {
   frameFor(want: Want): SignedFrame | undefined
   /** The memory for entries that are arriving. */
   readonly budget: MemoryBudget
-  /**
-   * A part of a snapshot has arrived. Its entries become visible when the snapshot is complete. `first` is the first
-   * entry of the whole snapshot.
-   */
-  snapshotPart(part: readonly Entry<Json>[], first: Entry<Json>): void
   /** A complete frame has arrived. Throws `ROLLCALL_FRAME_INVALID`. */
   receiveFrame(frame: AssembledFrame): void
   /** Brings the owner of a received frame up. That makes all its entries visible at once. */
   bringUp(owned: OwnedHead): void
   /** Makes room for a frame that takes so many bytes up to now. If it returns false, the frame is dropped, and the sync goes on. */
   makeRoom(owner: NodeId, bytes: number): boolean
+  /** A frame has more writes or bytes than a frame may have. It is dropped, and the sync goes on. */
+  refuse(owner: NodeId, bytes: number, why: string): void
   /** Indexes some entries of large frames. Returns true while there are more. */
   indexPending(): boolean
   /** A message kind of a later protocol version was skipped. */
@@ -261,7 +258,7 @@ export class SyncSession {
   async #receiveChunk(chunk: ChunkMessage, bytes: number): Promise<void> {
     if (!this.#wants.isComplete) throw outOfOrder('a frame before wants')
     if (!this.#wanted.has(chunk.owner)) throw outOfOrder(`a frame of ${chunk.owner}, which was not wanted`)
-    if (!this.#reserveMemory(chunk)) return
+    if (!this.#reserveMemory(chunk, bytes)) return
     const assembled = this.#assembler.add(chunk, bytes)
     if (chunk.from === 0) this.#prepareSnapshot(chunk)
     if (assembled === undefined) return
@@ -282,11 +279,13 @@ export class SyncSession {
   }
 
   /** Returns false if the frame is dropped. */
-  #reserveMemory({ owner, writes, head }: ChunkMessage): boolean {
+  #reserveMemory({ owner, writes, head }: ChunkMessage, messageBytes: number): boolean {
     const bytes = writesSizeOf(writes)
     const { budget } = this.#source
     if (owner !== this.#dropped) {
-      if (budget.allows(this.#arriving, bytes) || this.#source.makeRoom(owner, this.#arriving + bytes)) {
+      const excess = this.#assembler.excessOf(writes.length, messageBytes)
+      if (excess !== undefined) this.#source.refuse(owner, this.#arriving + bytes, excess)
+      else if (budget.allows(this.#arriving, bytes) || this.#source.makeRoom(owner, this.#arriving + bytes)) {
         budget.add(bytes)
         this.#arriving += bytes
         return true
@@ -308,8 +307,7 @@ export class SyncSession {
   /** Prepares the entries of a snapshot that is not complete yet, so that less is left to do at the end. */
   #prepareSnapshot({ owner, incarnation, writes }: ChunkMessage): void {
     this.#snapshot ??= new IncomingSnapshot(owner, incarnation)
-    const part = this.#snapshot.add(writes)
-    if (this.#snapshot.first !== undefined) this.#source.snapshotPart(part, this.#snapshot.first)
+    this.#snapshot.add(writes)
   }
 
   #checkComplete(): void {

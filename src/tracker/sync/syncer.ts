@@ -50,7 +50,6 @@ export class Syncer {
   readonly #membership: Membership
   readonly #budget: MemoryBudget
   readonly #report: Report
-  readonly #snapshotPart: SyncSource['snapshotPart']
   readonly #gaps: Gaps
   readonly #fetches: Fetches
   readonly #newcomers: Newcomers
@@ -74,22 +73,16 @@ export class Syncer {
   #pauseMs: number
   #nextSyncAt: number
 
-  constructor(
-    options: ResolvedTrackerOptions,
-    known: KnownNodes,
-    reconciler: Reconciler,
-    report: Report,
-    snapshotPart: SyncSource['snapshotPart'],
-  ) {
+  constructor(options: ResolvedTrackerOptions, known: KnownNodes, reconciler: Reconciler, report: Report) {
     this.#options = options
     this.#reconciler = reconciler
     this.#budget = known.budget
     this.#membership = known.membership
     this.#report = report
-    this.#snapshotPart = snapshotPart
     this.#gaps = new Gaps(options, {
       isBehind: (owner) => known.isBehind(owner),
       isReturning: (owner) => known.membership.size >= FEW_NODES && known.unconfirmed.has(owner),
+      pausedUntil: (owner) => known.refusals.pausedUntil(owner),
       randomNeighbour: () => this.#randomNeighbour(),
       sync: (peer) => this.#enqueue(peer, 'gap'),
     })
@@ -284,14 +277,14 @@ export class Syncer {
       receiveLater: (later) => reconciler.receiveLater(later),
       frameFor: (want) => reconciler.frameFor(want),
       budget: this.#budget,
-      snapshotPart: this.#snapshotPart,
       receiveFrame: (frame) => {
         this.#fetches.delete(frame.owner)
         this.counts.byCause[cause].frames++
         reconciler.receiveFrame(peer, frame)
       },
       bringUp: (owned) => reconciler.bringUp(peer, owned),
-      makeRoom: (owner, bytes) => reconciler.makeRoom(owner, bytes),
+      makeRoom: (owner, bytes) => reconciler.makeRoom(peer, owner, bytes),
+      refuse: (owner, bytes, why) => reconciler.refuse(peer, owner, bytes, why),
       indexPending: () => reconciler.indexPending(),
       unknownMessage: (error) =>
         this.#report('rejected', { from: peer, code: error.code, message: error.message }),

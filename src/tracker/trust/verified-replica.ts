@@ -1,31 +1,42 @@
-import { compareHeads, type NodeId, type SignedHead } from '../../core/frame.ts'
+import { compareHeads, type Entry, type NodeId, type SignedHead, type Write } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import { entrySizeOf, writesSizeOf } from '../../core/heap-size.ts'
 import { join } from '../../core/join.ts'
-import type { Change, Received } from '../../core/owner-state.ts'
+import type { Received } from '../../core/owner-state.ts'
 import type { Replica } from '../../core/replica.ts'
 import { LEAF_BYTES } from '../../wire/hash.ts'
 import type { HashedFrame } from '../../wire/writes.ts'
+import { countAbove, kindOf, noEntries, type EntryCounts } from './entry-kinds.ts'
 import { Leaves } from './leaves.ts'
 import { MemoryBudget } from './memory-budget.ts'
 
-interface Owner {
+/** What the entries of an owner take. */
+interface Usage {
+  /** Estimated memory. */
+  readonly bytes: number
+  readonly counts: Readonly<EntryCounts>
+}
+
+interface Owner extends Usage {
   readonly leaves: Leaves
   /** The newest head that the owner signed for the entries held here. */
   head: SignedHead
   /** The owner signed other entries than those held here, so a snapshot must replace them. */
   isDiverged: boolean
-  /** Estimated memory of its entries, bytes. */
-  bytes: number
 }
 
 /**
  * Result of `receive`.
  *
  * - `mismatch`: the frame does not lead to the entries that the owner signed
- * - `full`: the entries would take too much memory
+ * - `full`: the entries would take too much memory, namely `bytes`
+ * - `crowded`: there would be too many entries of one kind, namely `count`
  */
-export type VerifiedResult = Received<Json> | { readonly kind: 'mismatch' | 'full' }
+export type VerifiedResult =
+  | Received<Json>
+  | { readonly kind: 'mismatch' }
+  | { readonly kind: 'full'; readonly bytes: number }
+  | { readonly kind: 'crowded'; readonly bytes: number; readonly count: number }
 
 /**
  * Applies the frames of other owners to the replica, if they lead to exactly the entries that the owner signed. So a node
@@ -34,10 +45,12 @@ export type VerifiedResult = Received<Json> | { readonly kind: 'mismatch' | 'ful
 export class VerifiedReplica {
   readonly #replica: Replica<Json>
   readonly #budget: MemoryBudget
+  readonly #maxEntries: number
   readonly #owners = new Map<NodeId, Owner>()
 
-  /** @param budget - default: no limit */
-  constructor(replica: Replica<Json>, budget = new MemoryBudget(Infinity)) {
+  /** Without `budget` and `maxEntries` there are no limits. */
+  constructor(replica: Replica<Json>, budget = new MemoryBudget(Infinity), maxEntries = Infinity) {
+    this.#maxEntries = maxEntries
     this.#replica = replica
     this.#budget = budget
   }
@@ -80,15 +93,22 @@ export class VerifiedReplica {
       if (owner !== undefined && joined.kind === 'extend') owner.isDiverged = true
       return { kind: 'mismatch' }
     }
-    const { bytes = 0 } = owner ?? {}
+    const before = owner?.bytes ?? 0
     const isSnapshot = joined.kind === 'replace'
-    const written = (isSnapshot ? frame.heapBytes : undefined) ?? writesSizeOf(joined.writes)
-    if (!this.#budget.allows(isSnapshot ? 0 : bytes, written)) return { kind: 'full' }
+    const { bytes, counts } = isSnapshot
+      ? usageOf(frame)
+      : usageAfter(owner, this.#replica.state(node)?.entries, joined.writes)
+    const count = countAbove(counts, this.#maxEntries)
+    if (count !== undefined) return { kind: 'crowded', bytes, count }
+    // A snapshot is in memory together with the entries that it replaces.
+    const fits = isSnapshot
+      ? this.#budget.allows(0, bytes)
+      : bytes <= before || this.#budget.allows(before, bytes - before)
+    if (!fits) return { kind: 'full', bytes }
     const received = this.#replica.receive(node, frame, isRepair)
     if (received.kind !== 'applied') return received
-    const added = written - (isSnapshot ? bytes : replacedSizeOf(received.change))
-    this.#budget.add(added)
-    this.#owners.set(node, { leaves, head, isDiverged: false, bytes: bytes + added })
+    this.#budget.add(bytes - before)
+    this.#owners.set(node, { leaves, head, isDiverged: false, bytes, counts })
     return received
   }
 
@@ -113,12 +133,32 @@ export class VerifiedReplica {
   }
 }
 
-/** Estimated memory of the entries that a change removed or replaced, bytes. */
-function replacedSizeOf({ leaves, updates }: Change<Json>): number {
-  let bytes = 0
-  for (const entry of leaves) bytes += entrySizeOf(entry)
-  for (const { previous } of updates) bytes += entrySizeOf(previous)
-  return bytes
+function usageOf({ writes, heapBytes }: HashedFrame): Usage {
+  const counts = noEntries()
+  for (const write of writes) if (write.kind === 'put') counts[kindOf(write.topic)]++
+  return { bytes: heapBytes ?? writesSizeOf(writes), counts }
+}
+
+/** The usage after the writes of a delta would be applied to the entries. */
+function usageAfter(
+  before: Usage | undefined,
+  entries: ReadonlyMap<number, Entry<Json>> | undefined,
+  writes: readonly Write<Json>[],
+): Usage {
+  let bytes = before?.bytes ?? 0
+  const counts = { ...(before?.counts ?? noEntries()) }
+  for (const write of writes) {
+    // A ref is the version of the first write of its entry. So this write is new, and no entry can have its ref.
+    const previous = write.ref === write.version ? undefined : entries?.get(write.ref)
+    if (previous !== undefined) {
+      bytes -= entrySizeOf(previous)
+      counts[kindOf(previous.topic)]--
+    }
+    if (write.kind === 'remove') continue
+    bytes += entrySizeOf(write)
+    counts[kindOf(write.topic)]++
+  }
+  return { bytes, counts }
 }
 
 /** Whether the owner signed `head` before `other`. */

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../core/frame.ts'
 import { TokenBucket } from '../../core/token-bucket.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
+import type { EntryKind } from './entry-kinds.ts'
 
 /** Writes that a node may make at once after a quiet time, in seconds of `maxWritesPerSecond`. */
 const BURST_SECONDS = 10
@@ -16,17 +17,18 @@ interface Rate {
 /** How fast this node and the others write. An owner above the limit is held at its last good state. */
 export class WriteRates {
   readonly #options: Pick<ResolvedTrackerOptions, 'clock' | 'maxWritesPerSecond'>
-  readonly #own: TokenBucket
+  readonly #own: Readonly<Record<EntryKind, TokenBucket>>
   readonly #rates = new Map<NodeId, Rate>()
 
   constructor(options: Pick<ResolvedTrackerOptions, 'clock' | 'maxWritesPerSecond'>) {
     this.#options = options
-    this.#own = new TokenBucket(options.maxWritesPerSecond, BURST_SECONDS)
+    const bucket = (): TokenBucket => new TokenBucket(options.maxWritesPerSecond, BURST_SECONDS)
+    this.#own = { application: bucket(), service: bucket(), library: bucket() }
   }
 
-  /** Whether this node may write again now. */
-  takeOwn(): boolean {
-    return this.#own.take(1, this.#options.clock.now())
+  /** Whether this node may write an entry of this kind now. */
+  takeOwn(kind: EntryKind = 'application'): boolean {
+    return this.#own[kind].take(1, this.#options.clock.now())
   }
 
   /**

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { Channel } from '../../../src/tracker/ports.ts'
 import { wireLimits, resolveTrackerOptions } from '../../../src/tracker/options.ts'
 import { SyncSession, type SyncSource } from '../../../src/tracker/sync/sync-session.ts'
@@ -26,7 +26,7 @@ const IDLE: SyncSource = {
   receiveLater: () => undefined,
   frameFor: ({ owner }) => new RemoteNode(owner).sent(0),
   budget: new MemoryBudget(1_000),
-  snapshotPart: () => undefined,
+  refuse: () => undefined,
   receiveFrame: () => undefined,
   bringUp: () => undefined,
   makeRoom: () => false,
@@ -120,14 +120,13 @@ test('a sync that breaks while a frame arrives gives back all memory', async () 
   const frame = { owner: owner.id, frame: owner.frame(0), head: owner.head(0).head }
   const [firstPart = new Uint8Array()] = encodeChunks(frame, 8_000)
   const budget = new MemoryBudget(1_000_000)
-  let most = 0
+  const add = vi.spyOn(budget, 'add')
   let goOn = (): void => undefined
   const source: SyncSource = {
     ...IDLE,
     budget,
     heads: () => [],
     compareHeads: () => ({ wants: [{ owner: owner.id, incarnation: 0, version: 0 }], later: [] }),
-    snapshotPart: () => void (most = budget.used),
     nextTurn: () => new Promise((resolve) => (goOn = resolve)),
   }
   const said = [
@@ -141,7 +140,7 @@ test('a sync that breaks while a frame arrives gives back all memory', async () 
   await expect(sync(source, said, send)).rejects.toThrow('reset')
   goOn()
   await setImmediate()
-  expect(most).toBeGreaterThan(0)
+  expect(add.mock.calls.some(([bytes]) => bytes > 0)).toBe(true)
   expect(budget.used).toBe(0)
 })
 

@@ -1,4 +1,4 @@
-import { compareHeads, type Head } from '../../../core/frame.ts'
+import { compareHeads, type Head, type NodeId } from '../../../core/frame.ts'
 import type { ExaminedNode, ViewedService } from '../../../tracker/views/types.ts'
 import { groupBy, lasting, pauseMsOf, type Check, type Look } from './look.ts'
 import type { Finding } from './types.ts'
@@ -10,6 +10,9 @@ function lacks(look: Look, viewer: ExaminedNode, owner: ExaminedNode, head: Head
   if (row === undefined) return viewer.id !== owner.id && viewer.omitted.nodes === 0
   return row.status !== 'down' && (row.head === null || compareHeads(row.head, head) < 0)
 }
+
+const refuses = (look: Look, viewer: ExaminedNode, owner: NodeId): boolean =>
+  look.rowOf(viewer.id, owner)?.suspicion === 'flooding'
 
 /** Compares with what the owner itself said earlier. So a busy owner is no finding, and no third node can cause one. */
 const headsDiffer: Check = (earlier, later) => {
@@ -47,6 +50,31 @@ function describeHead(look: Look, viewer: ExaminedNode, owner: ExaminedNode): st
   const since = row.behindMs > 0 ? `, and has been behind for ${timeOf(row.behindMs)}` : ''
   return `${nameOf(viewer)} has ${held}${since}`
 }
+
+const refused: Check = (earlier, later) =>
+  [...later.views, ...later.unanswered].flatMap((owner): Finding[] => {
+    const viewers = later
+      .opinionsOf(owner.id)
+      .filter(({ viewer }) => refuses(earlier, viewer, owner.id) && refuses(later, viewer, owner.id))
+      .map(({ viewer }) => viewer)
+    if (viewers.length === 0) return []
+    const own = later.viewOf(owner.id)
+    return [
+      {
+        code: 'node-refused',
+        severity: 'critical',
+        summary: `${nameOf(owner)} exceeds a limit of ${namesOf(viewers)}, so its entries are out of date there`,
+        evidence: [...(own === undefined ? [] : [own]), ...viewers].map(describeLimits),
+        cause: 'It has too many entries, they take too much memory, or it writes too fast.',
+        advice:
+          'The log of these nodes names the limit: maxEntriesPerNode, maxReplicaBytes or maxWritesPerSecond. Raise it on all nodes, or let the node track less.',
+        nodes: idsOf([owner, ...viewers]),
+      },
+    ]
+  })
+
+const describeLimits = (view: ExaminedNode): string =>
+  `${nameOf(view)} allows ${view.options.maxEntriesPerNode} entries, and ${view.options.maxWritesPerSecond} writes a second`
 
 /** A service in the later view of one node, and in its earlier one. */
 interface Count {
@@ -166,4 +194,4 @@ function whyNotReady({ counts }: ViewedService): Pick<Finding, 'cause' | 'advice
 }
 
 /** Checks of what the nodes hold. */
-export const REPLICA_CHECKS: readonly Check[] = [headsDiffer, zonesDisagree, noReadyInstance]
+export const REPLICA_CHECKS: readonly Check[] = [refused, headsDiffer, zonesDisagree, noReadyInstance]

@@ -18,6 +18,7 @@ export const FINDING_CODES = [
   'node-alone',
   'no-ready-instance',
   'no-answer',
+  'node-refused',
   'heads-differ',
   'zones-disagree',
   'options-conflict',

@@ -1,0 +1,29 @@
+/**
+ * `maxEntriesPerNode` and `maxWritesPerSecond` apply to each kind of entry by itself. So a node that is full of presences
+ * can still register a service, and a node that is full of services still follows levers.
+ */
+export const ENTRY_KINDS = ['application', 'service', 'library'] as const
+
+export type EntryKind = (typeof ENTRY_KINDS)[number]
+
+/** Number of entries of each kind. */
+export type EntryCounts = Record<EntryKind, number>
+
+export const noEntries = (): EntryCounts => ({ application: 0, service: 0, library: 0 })
+
+const LIBRARY_TOPICS: readonly string[] = ['$node', '$lever', '$lever-challenge', '$lever-answer']
+
+export function kindOf(topic: string): EntryKind {
+  if (!topic.startsWith('$')) return 'application'
+  if (topic === '$service') return 'service'
+  return LIBRARY_TOPICS.includes(topic) ? 'library' : 'application'
+}
+
+/** The most entries that an owner can have in all. Its `$node` entry does not count towards the limit. */
+export const mostEntries = (maxEntriesPerNode: number): number => ENTRY_KINDS.length * maxEntriesPerNode + 1
+
+/** Returns the count of a kind that is above the limit, or undefined. */
+export const countAbove = (
+  { application, service, library }: EntryCounts,
+  limit: number,
+): number | undefined => [application, service, library - 1].find((count) => count > limit)

@@ -1,0 +1,105 @@
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
+import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
+import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
+import { Refusals } from '../../../src/tracker/trust/refusals.ts'
+
+/** Tracks so many users with one monitor. */
+function fill({ tracker }: SimNode, count: number): Monitor {
+  const monitor = new Monitor()
+  onTestFinished(() => monitor.close())
+  for (let user = 0; user < count; user++) tracker.track(monitor, 'room', `user-${user}`, { status: 'here' })
+  return monitor
+}
+
+async function pair(net: SimulatedNetwork, first: object, second: object): Promise<[SimNode, SimNode]> {
+  const each = (index: number) => (index === 0 ? first : second)
+  return (await cluster(2, { net, names: ['peer', 'chat'], each })) as [SimNode, SimNode]
+}
+
+test('the default limits hold 200,000 entries, which all reconnect at once', { timeout: 120_000 }, () =>
+  simulate({ seed: 1, record: ['rejected', 'node_suspected'] }, async (net) => {
+    const [peer, chat] = await pair(net, {}, {})
+    fill(chat, 200_000).close()
+    fill(chat, 200_000)
+    await net.until('the peer has all', 10_000, () => peer.tracker.count('room') === 200_000)
+    expect(peer.events()).toEqual([])
+  }),
+)
+
+describe('a node that is full', () => {
+  const limits = { administrators: ['peer-1'], maxEntriesPerNode: 20, maxWritesPerSecond: 2 }
+  const lever = { kind: 'out-of-service', service: 'Billing', reason: 'a test', forMs: 60_000 } as const
+
+  test('of presences and of services follows levers, and its peers accept all its entries', () =>
+    simulate({ seed: 1, record: ['rejected', 'lever_rejected'] }, async (net) => {
+      const [peer, chat] = await pair(net, limits, limits)
+      const register = () => chat.registry.register({ name: 'Billing', version: '1.0.0' })
+      fill(chat, 20)
+      register()
+      await net.run(10_000)
+      for (let count = 1; count < 20; count++) register()
+      await net.run(30_000)
+      expect(() => fill(chat, 1)).toThrow('maxEntriesPerNode')
+      expect(register).toThrow('maxEntriesPerNode')
+      expect([peer.tracker.count('room'), peer.registry.lookupAll('Billing').length]).toEqual([20, 20])
+      peer.registry.levers.pull(lever)
+      await net.until('the lever acts', 20_000, () => !chat.registry.lookup('Billing').ok)
+      expect([...peer.events(), ...chat.events()]).toEqual([])
+    }))
+})
+
+describe.each([
+  ['a few entries too many', { maxEntriesPerNode: 1_000 }, 1_050, 'maxEntriesPerNode'],
+  ['more entries than a frame may have', { maxEntriesPerNode: 1_000, maxLogWrites: 100 }, 12_000, 'writes'],
+  ['entries that take too much memory', { maxReplicaBytes: 1_000_000 }, 12_000, 'maxReplicaBytes'],
+])('an owner with %s', (_, limits, count, named) => {
+  test('is suspected, told of and fetched rarely, until its entries fit again', () =>
+    simulate({ seed: 1, record: ['node_suspected', 'node_recovered'] }, async (net) => {
+      const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+      const [peer, chat] = await pair(net, { ...limits, logger }, {})
+      const service = chat.registry.register({ name: 'Chat', version: '1.0.0' })
+      await net.run(3_000)
+      const users = fill(chat, count)
+      await net.until('it is suspected', 3_000, () => peer.tracker.suspicionOf(chat.id) === 'flooding')
+      expect(logger.warn).toHaveBeenCalledWith(expect.stringMatching(`chat .*${named}`))
+
+      const refusals = () => peer.tracker.rejected.ROLLCALL_FRAME_LIMIT ?? 0
+      await net.run(15_000)
+      const before = refusals()
+      for (let weight = 1; weight <= 60; weight++) {
+        service.update({ weight })
+        await net.run(1_000)
+      }
+      expect(refusals() - before).toBe(2)
+      const { findings } = await net.settle(chat.registry.examine())
+      expect(findings[0]).toMatchObject({ code: 'node-refused', nodes: [chat.id, peer.id] })
+
+      users.close()
+      await net.until('it has recovered', 35_000, () => peer.tracker.suspicionOf(chat.id) === undefined)
+      expect(peer.registry.lookup('Chat')).toMatchObject({ service: { weight: 60 } })
+      expect(peer.events().map(({ name }) => name)).toEqual(['node_suspected', 'node_recovered'])
+    }))
+})
+
+test('an owner at the limit of memory can replace its entries', () =>
+  simulate({ seed: 1, record: ['rejected'] }, async (net) => {
+    const [peer, chat] = await pair(net, { maxReplicaBytes: 4 * 40_000 }, {})
+    const users = fill(chat, 100)
+    await net.run(3_000)
+    for (let user = 0; user < 100; user++)
+      chat.tracker.update(users, 'room', `user-${user}`, { status: 'away' })
+    await net.run(3_000)
+    expect(peer.tracker.getByKey('room', 'user-99')).toMatchObject([{ meta: { status: 'away' } }])
+    expect(peer.events()).toEqual([])
+  }))
+
+test('a frame without a signature pauses only its sender', () => {
+  const clock = new VirtualClock()
+  const refusals = new Refusals(clock)
+  const isPaused = (peer: string): boolean => refusals.pausedUntil('owner', peer) > clock.now()
+  refusals.add('owner', 0, 'relay')
+  expect([isPaused('relay'), isPaused('other'), refusals.isConfirmed('owner')]).toEqual([true, false, false])
+  refusals.add('owner', 0, undefined)
+  expect([isPaused('other'), refusals.isConfirmed('owner')]).toEqual([true, true])
+})
