@@ -2,6 +2,7 @@ import { RENAMED_NETWORK_OPTIONS, withPresentNames } from './deprecated.ts'
 import { RollcallError } from './errors.ts'
 import { profileOptions, type Profile } from './profiles.ts'
 import { REGISTRY_DEFAULTS, type RegistryOptions } from './registry/options.ts'
+import type { Logger } from './tracker/log/logger.ts'
 import { TRACKER_DEFAULTS, type TrackerOptions } from './tracker/options.ts'
 import type { Transport } from './tracker/ports.ts'
 import { checkOption, printValue, MAX_TIMER_MS } from './tracker/validation.ts'
@@ -32,6 +33,14 @@ export interface ProfileOption {
   readonly profile?: Profile
 }
 
+export interface TrackerLogOption {
+  /**
+   * Receives an info line when a node comes or goes, and a warning for each problem, with advice. A problem that goes on is
+   * logged again after 1 min, 10 min, and then each hour. Default: no log.
+   */
+  readonly logger?: Logger
+}
+
 /**
  * An undefined option counts as absent, so that `name: process.env['NAME']` works. Only `secret: undefined` is an
  * error, because the cluster would be open to everyone.
@@ -39,7 +48,7 @@ export interface ProfileOption {
 type AllowUndefined<T> = { readonly [K in keyof T]: T[K] | undefined }
 
 export type CreateTrackerOptions = AllowUndefined<
-  Omit<TrackerOptions, 'transport'> & NetworkOptions & ProfileOption
+  Omit<TrackerOptions, 'transport'> & NetworkOptions & ProfileOption & TrackerLogOption
 >
 
 export type CreateRegistryOptions = AllowUndefined<
@@ -61,11 +70,18 @@ const NETWORK_OPTIONS = [
   'fallbackSecret',
   'stateFile',
 ]
-const TRACKER_OPTIONS = [...Object.keys(TRACKER_DEFAULTS), 'transport', 'name', 'zone', 'clock', 'random']
+const TRACKER_OPTIONS = [
+  ...Object.keys(TRACKER_DEFAULTS),
+  'transport',
+  'name',
+  'zone',
+  'clock',
+  'random',
+  'logger',
+]
 const REGISTRY_OPTIONS = [
   ...TRACKER_OPTIONS,
   ...Object.keys(REGISTRY_DEFAULTS),
-  'logger',
   'authorize',
   'administrators',
 ]
@@ -73,7 +89,7 @@ const REGISTRY_OPTIONS = [
 /** Separates the options of a tracker from those of the network. Throws `ROLLCALL_INVALID_OPTION`. */
 export const splitCreateTrackerOptions = (
   options: CreateTrackerOptions,
-): Split<Omit<TrackerOptions, 'transport'>> => split(options, TRACKER_OPTIONS)
+): Split<Omit<TrackerOptions, 'transport'> & TrackerLogOption> => split(options, TRACKER_OPTIONS)
 
 /** Separates the options of a registry from those of the network. Throws `ROLLCALL_INVALID_OPTION`. */
 export const splitCreateRegistryOptions = (

@@ -7,6 +7,8 @@ import {
 import { RollcallError } from './errors.ts'
 import { createRegistry as startRegistry } from './registry/create-registry.ts'
 import type { Registry } from './registry/registry.ts'
+import { checkLogger } from './tracker/log/logger.ts'
+import { logTracker } from './tracker/log/tracker-log.ts'
 import { setDeadline } from './tracker/time/deadline.ts'
 import { systemClock } from './tracker/time/system.ts'
 import { createTracker as startTracker, type Tracker } from './tracker/tracker.ts'
@@ -45,8 +47,11 @@ export async function createTracker<Topics = AnyTopics>(
   options: CreateTrackerOptions = {},
 ): Promise<Tracker<Topics>> {
   const { network, rest, joinTimeoutMs } = splitCreateTrackerOptions(options)
+  const { logger, ...trackerOptions } = rest
+  checkLogger(logger)
   const transport = options.transport ?? (await libp2pTransport(network))
-  const tracker = await startTracker<Topics>({ ...rest, transport })
+  const tracker = await startTracker<Topics>({ ...trackerOptions, transport })
+  if (logger !== undefined) logTracker(tracker, logger)
   if (joinTimeoutMs !== undefined) await waitForFirstPeer(tracker, joinTimeoutMs, options)
   return tracker
 }

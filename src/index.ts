@@ -7,6 +7,7 @@ export type {
   CreateTrackerOptions,
   NetworkOptions,
   ProfileOption,
+  TrackerLogOption,
 } from './create-options.ts'
 export type { Entry, NodeId } from './core/frame.ts'
 export type { Json, JsonInput, JsonObject } from './core/json.ts'

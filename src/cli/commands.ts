@@ -25,6 +25,9 @@ export function addQueryCommands(define: DefineCommand, sendQuery: SendQuery): v
 
   queryOnRun(define('nodes', 'list all nodes that the process knows'), [], sendQuery)
 
+  queryOnRun(define('topics', 'list all topics of the tracker'), [], sendQuery)
+  queryOnRun(define('list <topic>', 'list the entries of a topic'), ['topic'], sendQuery)
+
   const lookup = define(
     'lookup <name> [requirement]',
     'look up an instance of a service',

@@ -12,9 +12,9 @@ export function formatHelp(command: Command, helper: Help): string {
     command.parent === null
       ? [
           'Usage: rollcall [--help | --version] [--url <url>] <command> [options]',
-          command.description(),
           ...formatCommands(command, helper),
-          'See also: rollcall <command> --help, rollcall --exit-codes',
+          // One line for both, so that all fits into a terminal of 24 lines.
+          `${command.description()} See also: rollcall <command> --help, rollcall --exit-codes`,
         ]
       : [
           `Usage: ${helper.commandUsage(command)}`,

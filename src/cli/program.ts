@@ -22,7 +22,7 @@ export interface CommandActions {
 /** Builds the parser of the command line. */
 export function buildProgram(actions: CommandActions): Command {
   const program = new Command('rollcall')
-    .description('Asks a node through its console (see openConsole) or over HTTP, or runs a node.')
+    .description('Asks or runs a node.')
     .version(LIBRARY_VERSION)
     .helpCommand(false)
     .helpOption('-h, --help', 'show this text')

@@ -7,6 +7,8 @@ import {
   printServices,
   printSnapshot,
 } from '../console/output/views.ts'
+import type { ListedEntry, TopicCount } from '../console/subject.ts'
+import { printEntries, printTopics } from '../console/output/entries.ts'
 import { printLeverRows, printLevers, toLeverRow } from '../console/output/lever-views.ts'
 import { printable } from '../console/output/table.ts'
 import type { Examination } from '../registry/operations/doctor/types.ts'
@@ -60,6 +62,10 @@ export async function queryConsole(call: CallNode, query: ConsoleQuery, printer:
   switch (command) {
     case 'nodes':
       return await printList(values as Node[], printNodes, printer)
+    case 'topics':
+      return await printList(values as TopicCount[], printTopics, printer)
+    case 'list':
+      return await printList(values as ListedEntry[], printEntries, printer)
     case 'explain':
       return await printList(values as Explanation[], printExplanations, printer)
     case 'why':

@@ -1,16 +1,14 @@
 import { Counter, Gauge } from 'prom-client'
 import type { Metric } from 'prom-client'
-import { RollcallError } from '../errors.ts'
 import type { Registry } from '../registry/registry.ts'
-import { argumentError, checkRegistry } from '../registry/api/check.ts'
-import { EventCounters } from './event-counters.ts'
+import type { Tracker } from '../tracker/tracker.ts'
+import { argumentError } from '../tracker/validation.ts'
 import type { Exemplars } from './exemplars.ts'
 import { resolveMetricsOptions } from './options.ts'
 import type { MetricsOptions, ResolvedMetricsOptions } from './options.ts'
-import { readSamples } from './samples.ts'
+import { startReading } from './reading.ts'
 import type { Samples } from './samples.ts'
-import { ServiceLabels } from './service-labels.ts'
-import { METRIC_NAMES, METRICS } from './definitions.ts'
+import { METRICS } from './definitions.ts'
 import type { MetricKind, MetricName } from './definitions.ts'
 
 /** The metrics of one registry, registered with prom-client. */
@@ -20,7 +18,7 @@ export interface MetricsCollection {
 }
 
 /**
- * Registers the metrics of a registry with prom-client. Event counters start at 0 now. Everything else is read at each scrape.
+ * Registers the metrics of a registry or a tracker with prom-client. Event counters start at 0 now. Everything else is read at each scrape.
  *
  * Cost of a scrape: proportional to the number of known instances and nodes.
  *
@@ -34,29 +32,32 @@ export interface MetricsCollection {
  * collectMetrics(registry)
  * http.createServer(async (_, response) => response.end(await register.metrics())).listen(9090)
  */
-export function collectMetrics(registry: Registry, options: MetricsOptions = {}): MetricsCollection {
+export function collectMetrics(source: Registry | Tracker, options: MetricsOptions = {}): MetricsCollection {
   const resolved = resolveMetricsOptions(options)
-  checkRegistry(registry)
-  if (registry.closed) throw new RollcallError('ROLLCALL_CLOSED')
-  checkNamesAreFree(METRIC_NAMES, resolved)
-
   const { register, prefix, maxServices } = resolved
-  const serviceLabels = new ServiceLabels(maxServices)
-  const counters = new EventCounters(registry, serviceLabels)
-  const getSamples = oncePerTurn(() => readSamples(registry, counters, serviceLabels))
-  const metrics = METRIC_NAMES.map(
-    (name) => [prefix + name, addMetric(name, resolved, getSamples, counters.exemplars)] as const,
+  const reading = startReading(source, maxServices)
+  const { tracker, names, exemplars } = reading
+  try {
+    checkNamesAreFree(names, resolved)
+  } catch (error) {
+    reading.stop()
+    throw error
+  }
+
+  const getSamples = oncePerTurn(reading.read)
+  const metrics = names.map(
+    (name) => [prefix + name, addMetric(name, resolved, getSamples, exemplars)] as const,
   )
 
   const stop = (): void => {
-    registry.tracker.off('close', stop)
-    counters.stop()
+    tracker.off('close', stop)
+    reading.stop()
     for (const [name, metric] of metrics) {
       // The program may have replaced the metric by its own.
       if (register.getSingleMetric(name) === metric) register.removeSingleMetric(name)
     }
   }
-  registry.tracker.once('close', stop)
+  tracker.once('close', stop)
   return { stop }
 }
 
@@ -77,7 +78,7 @@ export function checkNamesAreFree(
 function addMetric(
   name: MetricName,
   { register, prefix }: ResolvedMetricsOptions,
-  getSamples: () => Samples,
+  getSamples: () => Partial<Samples>,
   exemplars: Exemplars,
 ): Metric {
   const { type, help, labels }: MetricKind = METRICS[name]
@@ -87,7 +88,7 @@ function addMetric(
       ...definition,
       collect() {
         this.reset()
-        for (const { labels, value } of getSamples()[name]) this.set(labels, value)
+        for (const { labels, value } of getSamples()[name] ?? []) this.set(labels, value)
       },
     })
   }
@@ -95,7 +96,7 @@ function addMetric(
     ...definition,
     collect() {
       this.reset()
-      for (const { labels, value } of getSamples()[name]) this.inc(labels, value)
+      for (const { labels, value } of getSamples()[name] ?? []) this.inc(labels, value)
     },
   })
   // The exemplars of prom-client would have the time of the scrape. Only a register for OpenMetrics prints them.
@@ -114,8 +115,8 @@ function addMetric(
 }
 
 /** A scrape collects all metrics in one turn of the event loop. They share one reading, so they are consistent and cheap. */
-function oncePerTurn(read: () => Samples): () => Samples {
-  let latest: Samples | undefined
+function oncePerTurn(read: () => Partial<Samples>): () => Partial<Samples> {
+  let latest: Partial<Samples> | undefined
   return () => {
     if (latest === undefined) {
       latest = read()

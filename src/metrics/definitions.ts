@@ -21,6 +21,12 @@ export const METRICS = {
     labels: [],
   },
   registrations: { type: 'gauge', help: 'Registrations of this process.', labels: [] },
+  entries: {
+    type: 'gauge',
+    help: 'Visible entries, including services and levers: those of this node (own), and those of other nodes (remote).',
+    labels: ['kind'],
+  },
+  topics: { type: 'gauge', help: 'Topics of the application with at least one visible entry.', labels: [] },
   nodes: { type: 'gauge', help: 'Known nodes, including this one.', labels: ['status'] },
   nodes_suspected: {
     type: 'gauge',

@@ -3,6 +3,7 @@ import type { ProbeRun } from '../health/types.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RegistryEvents, ServiceDownReason } from '../registry/api/events.ts'
 import type { Emitter } from '../tracker/emitter.ts'
+import type { Tracker } from '../tracker/tracker.ts'
 import type { DownReason, TrackerEvents } from '../tracker/types.ts'
 import { Exemplars } from './exemplars.ts'
 import type { ServiceLabels } from './service-labels.ts'
@@ -14,7 +15,11 @@ type ProbeCounts = Record<ProbeRun['result'], number>
 
 const noRuns = (): ProbeCounts => ({ passed: 0, 'probe-failed': 0, 'probe-timeout': 0 })
 
-/** Counts the events of a registry and its tracker, from construction until `stop`. */
+/** The tracker, and the registry if there is one. */
+export const partsOf = (source: Registry | Tracker): readonly [Tracker, Registry?] =>
+  'tracker' in source ? [source.tracker, source] : [source]
+
+/** Counts the events of a tracker and its registry, if it has one, from construction until `stop`. */
 export class EventCounters {
   instanceUps = 0
   instanceChanges = 0
@@ -45,12 +50,32 @@ export class EventCounters {
   /** By the label of the service. Only probes that have run are listed. */
   readonly probeRuns = new Map<string, Partial<Record<ProbeKind, ProbeCounts>>>()
   readonly exemplars: Exemplars
-  readonly #removeListeners: readonly (() => void)[]
+  readonly #removeListeners: (() => void)[]
 
-  constructor(registry: Registry, serviceLabels: ServiceLabels) {
-    const exemplars = new Exemplars(registry)
+  constructor(source: Registry | Tracker, serviceLabels: ServiceLabels) {
+    const [tracker, registry] = partsOf(source)
+    const exemplars = new Exemplars(registry ?? { revision: 0 })
     this.exemplars = exemplars
     this.#removeListeners = [
+      listen<TrackerEvents>(tracker, {
+        node_up: ({ node }) => {
+          exemplars.note('node_ups_total', node)
+          this.nodeUps++
+        },
+        node_down: ({ node, reason }) => {
+          exemplars.note('node_downs_total', node, reason)
+          this.nodeDowns[reason]++
+        },
+        node_purged: () => {
+          this.nodePurges++
+        },
+        name_conflict: () => {
+          this.nameConflicts++
+        },
+      }),
+    ]
+    if (registry === undefined) return
+    this.#removeListeners.push(
       listen<RegistryEvents>(registry, {
         service_up: ({ instance }) => {
           exemplars.note('instance_ups_total', instance)
@@ -75,23 +100,7 @@ export class EventCounters {
           this.probeRuns.set(service, probes)
         },
       }),
-      listen<TrackerEvents>(registry.tracker, {
-        node_up: ({ node }) => {
-          exemplars.note('node_ups_total', node)
-          this.nodeUps++
-        },
-        node_down: ({ node, reason }) => {
-          exemplars.note('node_downs_total', node, reason)
-          this.nodeDowns[reason]++
-        },
-        node_purged: () => {
-          this.nodePurges++
-        },
-        name_conflict: () => {
-          this.nameConflicts++
-        },
-      }),
-    ]
+    )
   }
 
   stop(): void {

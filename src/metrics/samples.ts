@@ -3,8 +3,13 @@ import type { UnavailableService } from '../registry/operations/journal/types.ts
 import type { Lever, LeverKind } from '../registry/api/levers.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance, InstanceState } from '../registry/api/types.ts'
-import type { NodeDiagnostics, TrafficDiagnostics } from '../tracker/diagnostics/diagnostics.ts'
+import type {
+  NodeDiagnostics,
+  TrackerDiagnostics,
+  TrafficDiagnostics,
+} from '../tracker/diagnostics/diagnostics.ts'
 import type { SyncCause } from '../tracker/sync/sync-counts.ts'
+import type { Tracker } from '../tracker/tracker.ts'
 import type { Suspicion } from '../tracker/types.ts'
 import type { EventCounters } from './event-counters.ts'
 import { OTHER, type ServiceLabels } from './service-labels.ts'
@@ -26,35 +31,19 @@ export function readSamples(
 ): Samples {
   const instances = registry.services()
   const diagnostics = registry.diagnostics()
-  const { nodes, services, watches, traffic, syncs, suspicions } = diagnostics
-  const up = nodes.filter(({ status }) => status === 'up')
-  const silences = up.map(({ silentMs }) => silentMs)
+  const { services, watches } = diagnostics
   return {
+    ...readTrackerSamples(registry.tracker, diagnostics, counters),
     services: single(new Set(instances.map(({ name }) => name)).size),
     instances: instanceSamples(instances, serviceLabels),
     service_unavailable_seconds: unavailableSamples(registry.unavailable(), serviceLabels),
     levers: byLabel('kind', leverCounts(registry.levers.list())),
     outliers: single(services.outliers),
     registrations: single(services.registrations),
-    nodes: byLabel('status', {
-      up: up.length + 1,
-      down: count(nodes, ({ status }) => status === 'down'),
-      joining: count(nodes, ({ status }) => status === 'joining'),
-    }),
-    nodes_suspected: byLabel('reason', suspicionCounts(nodes)),
-    membership_digest: single(digestOf([diagnostics.self, ...up])),
-    nodes_behind: single(count(nodes, ({ behind }) => behind)),
-    writes_missing: single(sum(nodes.map(missingWrites))),
-    convergence_lag_seconds: single(max(nodes.map(({ behindMs }) => behindMs)) / 1_000),
-    neighbours: single(count(nodes, ({ neighbour }) => neighbour)),
-    longest_silence_seconds: single(max(silences) / 1_000),
     degraded: byLabel('reason', {
       isolated: Number(registry.tracker.isolated),
       frozen: Number(registry.frozen),
     }),
-    awareness: single(diagnostics.awareness),
-    tick_lateness_seconds: single(diagnostics.lateTicks.worstMs / 1_000),
-    dials_failing: single(count(diagnostics.dials, ({ failures }) => failures > 0)),
     instance_ups_total: single(counters.instanceUps),
     instance_downs_total: byLabel('reason', counters.instanceDowns),
     instance_changes_total: single(counters.instanceChanges),
@@ -70,6 +59,44 @@ export function readSamples(
     watch_lag_seconds: single(watches.lateMs / 1_000),
     watch_snapshots_total: single(watches.snapshots),
     watch_coalesced_total: single(watches.coalesced),
+    unauthorized_services_total: single(services.unauthorized),
+    rejected_levers_total: single(diagnostics.levers.rejected),
+    rejected_services_total: single(services.rejected),
+  }
+}
+
+/** Reads the values of the metrics that need no registry. Cost: proportional to the number of known nodes and topics. */
+export function readTrackerSamples(
+  tracker: Tracker,
+  diagnostics: TrackerDiagnostics,
+  counters: EventCounters,
+) {
+  const { nodes, traffic, syncs, suspicions } = diagnostics
+  const up = nodes.filter(({ status }) => status === 'up')
+  const silences = up.map(({ silentMs }) => silentMs)
+  const [self, ...others] = tracker.nodes().filter(({ status }) => status === 'up')
+  return {
+    entries: byLabel('kind', {
+      own: self?.entries ?? 0,
+      remote: sum(others.map(({ entries }) => entries)),
+    }),
+    topics: single(count(tracker.topics(), (topic) => !topic.startsWith('$'))),
+    degraded: byLabel('reason', { isolated: Number(tracker.isolated) }),
+    nodes: byLabel('status', {
+      up: up.length + 1,
+      down: count(nodes, ({ status }) => status === 'down'),
+      joining: count(nodes, ({ status }) => status === 'joining'),
+    }),
+    nodes_suspected: byLabel('reason', suspicionCounts(nodes)),
+    membership_digest: single(digestOf([diagnostics.self, ...up])),
+    nodes_behind: single(count(nodes, ({ behind }) => behind)),
+    writes_missing: single(sum(nodes.map(missingWrites))),
+    convergence_lag_seconds: single(max(nodes.map(({ behindMs }) => behindMs)) / 1_000),
+    neighbours: single(count(nodes, ({ neighbour }) => neighbour)),
+    longest_silence_seconds: single(max(silences) / 1_000),
+    awareness: single(diagnostics.awareness),
+    tick_lateness_seconds: single(diagnostics.lateTicks.worstMs / 1_000),
+    dials_failing: single(count(diagnostics.dials, ({ failures }) => failures > 0)),
     node_ups_total: single(counters.nodeUps),
     node_downs_total: byLabel('reason', counters.nodeDowns),
     node_purges_total: single(counters.nodePurges),
@@ -86,11 +113,8 @@ export function readSamples(
     sync_failures_total: bySync(syncs, 'failed'),
     sync_frames_received_total: bySync(syncs, 'frames'),
     rejected_messages_total: byLabel('code', diagnostics.rejected),
-    unauthorized_services_total: single(services.unauthorized),
     disallowed_total: single(diagnostics.disallowed),
-    rejected_levers_total: single(diagnostics.levers.rejected),
-    rejected_services_total: single(services.rejected),
-  }
+  } satisfies Partial<Samples>
 }
 
 const single = (value: number): Sample[] => [{ labels: {}, value }]

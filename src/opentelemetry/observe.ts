@@ -1,13 +1,10 @@
 import { metrics } from '@opentelemetry/api'
 import type { BatchObservableCallback, Meter, Observable } from '@opentelemetry/api'
-import { RollcallError } from '../errors.ts'
-import { METRIC_NAMES, METRICS, type MetricKind, type MetricName } from '../metrics/definitions.ts'
-import { EventCounters } from '../metrics/event-counters.ts'
+import { METRICS, type MetricKind, type MetricName } from '../metrics/definitions.ts'
 import { resolveNaming, type NamingOptions } from '../metrics/naming.ts'
-import { readSamples } from '../metrics/samples.ts'
-import { ServiceLabels } from '../metrics/service-labels.ts'
-import { checkRegistry } from '../registry/api/check.ts'
+import { startReading } from '../metrics/reading.ts'
 import type { Registry } from '../registry/registry.ts'
+import type { Tracker } from '../tracker/tracker.ts'
 import { argumentError, checkOptions, hasMethods } from '../tracker/validation.ts'
 import { LIBRARY_VERSION } from '../version.ts'
 
@@ -24,12 +21,12 @@ export interface MetricsObservation {
 }
 
 /**
- * Gives the metrics of a registry to OpenTelemetry: the same ones that `collectMetrics` gives to prom-client. Event counters
+ * Gives the metrics of a registry or a tracker to OpenTelemetry: the same ones that `collectMetrics` gives to prom-client. Event counters
  * start at 0 now. Cost of a collection: proportional to the number of known instances and nodes.
  *
  * Throws `ROLLCALL_INVALID_ARGUMENT`, or `ROLLCALL_CLOSED` if the registry is closed.
  */
-export function observeMetrics(registry: Registry, options: ObserveOptions = {}): MetricsObservation {
+export function observeMetrics(source: Registry | Tracker, options: ObserveOptions = {}): MetricsObservation {
   checkOptions(options, ['meter', 'prefix', 'maxServices'])
   const { meter = metrics.getMeter('rollcall', LIBRARY_VERSION) } = options
   if (!hasMethods(meter, ['addBatchObservableCallback'])) {
@@ -39,27 +36,25 @@ export function observeMetrics(registry: Registry, options: ObserveOptions = {})
   if (!/^[a-zA-Z]\w*$/.test(prefix)) {
     throw argumentError('The option prefix', prefix, 'must begin with a letter, and must not contain a colon')
   }
-  checkRegistry(registry)
-  if (registry.closed) throw new RollcallError('ROLLCALL_CLOSED')
 
-  const serviceLabels = new ServiceLabels(maxServices)
-  const counters = new EventCounters(registry, serviceLabels)
-  const instruments = new Map(METRIC_NAMES.map((name) => [name, createInstrument(meter, prefix, name)]))
+  const reading = startReading(source, maxServices)
+  const { tracker, names } = reading
+  const instruments = new Map(names.map((name) => [name, createInstrument(meter, prefix, name)]))
   const observe: BatchObservableCallback = (result) => {
-    const samples = readSamples(registry, counters, serviceLabels)
+    const samples = reading.read()
     for (const [name, instrument] of instruments) {
-      for (const { labels, value } of samples[name]) result.observe(instrument, value, labels)
+      for (const { labels, value } of samples[name] ?? []) result.observe(instrument, value, labels)
     }
   }
   const observables = [...instruments.values()]
   meter.addBatchObservableCallback(observe, observables)
 
   const stop = (): void => {
-    registry.tracker.off('close', stop)
-    counters.stop()
+    tracker.off('close', stop)
+    reading.stop()
     meter.removeBatchObservableCallback(observe, observables)
   }
-  registry.tracker.once('close', stop)
+  tracker.once('close', stop)
   return { stop }
 }
 

@@ -1,4 +1,5 @@
 import { RollcallError } from '../errors.ts'
+import type { Tracker } from '../tracker/tracker.ts'
 import { TRACKER_EVENTS } from '../tracker/types.ts'
 import type { Registry } from './registry.ts'
 import { REGISTRY_EVENTS, type RegistryEvents } from './api/events.ts'
@@ -30,17 +31,19 @@ interface Source {
 
 /**
  * Calls back for each of these events, with its payload in a form that JSON can represent. Returns a function that
- * ends it.
+ * ends it. A tracker has none of the events of a registry.
  */
 export function onForwardedEvents(
-  registry: Registry,
+  node: Registry | Tracker,
   events: readonly ForwardedEvent[],
   callback: (event: ForwardedEvent, payload: Payload) => void,
 ): () => void {
-  const subscriptions = events.map((event) => {
+  const [tracker, registry] = 'tracker' in node ? [node.tracker, node] : [node]
+  const subscriptions = events.flatMap((event) => {
     const isOfRegistry = (REGISTRY_EVENTS as readonly string[]).includes(event)
     // The type system cannot see that each event is fired by this source, with one object.
-    const source = (isOfRegistry ? registry : registry.tracker) as unknown as Source
+    const source = (isOfRegistry ? registry : tracker) as unknown as Source | undefined
+    if (source === undefined) return []
     const listener = (payload: Payload): void => callback(event, withPlainError(payload))
     source.on(event, listener)
     return { source, event, listener }

@@ -47,7 +47,11 @@ export class Emitter<Events extends { [Event in keyof Events]: unknown[] }> exte
   /** Calls the listeners in the order in which they were added. Returns true if there were any. */
   protected dispatch<Event extends keyof Events & string>(event: Event, ...payload: Events[Event]): boolean {
     const listeners = EventEmitter.prototype.rawListeners.call(this, event)
-    for (const listener of listeners) {
+    const monitors =
+      event === 'error'
+        ? EventEmitter.prototype.rawListeners.call(this, EventEmitter.errorMonitor)
+        : undefined
+    for (const listener of monitors === undefined ? listeners : [...monitors, ...listeners]) {
       try {
         Reflect.apply(listener, this, payload)
       } catch (error) {

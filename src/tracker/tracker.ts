@@ -62,6 +62,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   })
   readonly #events = new EventQueue()
   readonly #readers = new TopicReaders((topic) => this.#engine.known.replica.list(topic), this.#events)
+  readonly #dependents = new Set<{ close(): Promise<void> }>()
   #closing: Promise<void> | undefined
 
   private constructor(options: ResolvedTrackerOptions) {
@@ -340,6 +341,12 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     transport.reload(changes)
   }
 
+  /** @internal Closes `dependent` with this tracker, and makes `close` wait for it. Returns a function that ends this. */
+  attach(dependent: { close(): Promise<void> }): () => void {
+    this.#dependents.add(dependent)
+    return () => void this.#dependents.delete(dependent)
+  }
+
   /** @internal Calls back now, or after the events that are being dispatched. The callback must not throw. */
   afterEvents(callback: () => void): void {
     this.#events.push(callback)
@@ -375,7 +382,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
    */
   #closeAfterIdentityConflict(): void {
     this.#closing ??= this.#shutDown(false)
-    const message = `another process uses the node id ${this.id}, so this node has closed`
+    const message = `another process uses the node id ${this.id}, so this node has closed. Give each process an identity file of its own. Workers with the same options should leave out the option identityFile`
     this.dispatch('error', new RollcallError('ROLLCALL_IDENTITY_CONFLICT', message))
   }
 
@@ -384,6 +391,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     this.#monitoredEntries.clear()
     this.#events.push(() => this.#readers.close())
     await stopping
+    for (const dependent of this.#dependents) await dependent.close()
     this.dispatch('close')
   }
 

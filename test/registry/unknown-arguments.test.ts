@@ -167,6 +167,7 @@ const TRACKER = {
   nodes: NONE,
   diagnostics: NONE,
   afterEvents: NONE,
+  attach: NONE,
   reload: withOptions(({ tracker }, changes) => tracker.reload(changes)),
   nodeInfo: NONE,
   close: NONE,

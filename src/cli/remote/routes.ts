@@ -68,6 +68,8 @@ const ROUTES: Readonly<Partial<Record<CommandName, Route | string>>> = {
   },
   doctor: { request: (query) => ({ path: '/v1/cluster', query }) },
   metrics: { request: () => ({ path: '/metrics' }), type: 'text/plain' },
+  topics: 'Run it on the machine of the process',
+  list: 'Run it on the machine of the process',
   drain: 'Run it on the machine of the process, or use "rollcall lever out-of-service"',
 }
 

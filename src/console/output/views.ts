@@ -1,4 +1,3 @@
-import type { RegistryDiagnostics } from '../../registry/diagnostics.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Instance } from '../../registry/api/types.ts'
 import type { Explanation, LookupResult } from '../../registry/api/lookups.ts'
@@ -62,7 +61,7 @@ export const viewExplanations = (list: readonly Explanation[], width: number): r
 export const viewLookup = (result: LookupResult, width: number): LookupResult =>
   withPrinter(result, () => printLookup(result, width))
 
-export const viewDiagnostics = (diagnostics: RegistryDiagnostics): RegistryDiagnostics =>
+export const viewDiagnostics = <Diagnostics extends object>(diagnostics: Diagnostics): Diagnostics =>
   withPrinter(diagnostics, () => inspect(diagnostics, { depth: null, maxArrayLength: null }))
 
 /** Formats a snapshot as one line. */

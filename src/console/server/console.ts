@@ -3,8 +3,10 @@ import type { Server } from 'node:net'
 import { resolve } from 'node:path'
 import { RollcallError } from '../../errors.ts'
 import type { Registry } from '../../registry/registry.ts'
-import { argumentError, checkOptions } from '../../tracker/validation.ts'
+import type { Tracker } from '../../tracker/tracker.ts'
+import { argumentError, checkOptions, hasMethods } from '../../tracker/validation.ts'
 import { Session } from './session.ts'
+import { nounOf, type Subject } from '../subject.ts'
 import { defaultPath, listenAt } from '../socket-file.ts'
 import type { SocketFile } from '../socket-file.ts'
 
@@ -18,7 +20,7 @@ export interface ConsoleOptions {
 }
 
 /**
- * The open console of a registry. It closes with the registry. A user who can open its socket can run any code in this
+ * The open console of a registry or a tracker, with which it closes. A user who can open its socket can run any code in this
  * process.
  */
 export class Console implements AsyncDisposable {
@@ -33,7 +35,7 @@ export class Console implements AsyncDisposable {
   /** @internal See `openConsole`. */
   constructor(
     path: string,
-    registry: Registry,
+    subject: Subject,
     server: Server,
     socketFile: SocketFile,
     sessions: Set<Session>,
@@ -42,7 +44,7 @@ export class Console implements AsyncDisposable {
     this.#server = server
     this.#socketFile = socketFile
     this.#sessions = sessions
-    this.#detach = registry.attach({ close: () => this.#close('the registry has closed') })
+    this.#detach = subject.attach({ close: () => this.#close(`the ${nounOf(subject)} has closed`) })
   }
 
   /** Ends all sessions and deletes the socket. Idempotent, never rejects. */
@@ -69,33 +71,38 @@ export class Console implements AsyncDisposable {
 
 /**
  * Opens a console on a Unix socket, for `npx rollcall console` and `attach`. It accepts any number of sessions. They
- * share the registry, and each has its own variables. The console never keeps the process alive.
+ * share the registry or tracker, and each has its own variables. The console never keeps the process alive.
  *
  * Rejects with `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_CLOSED`, `ROLLCALL_CONSOLE_PATH`, `ROLLCALL_CONSOLE_UNTRUSTED` or
  * `ROLLCALL_CONSOLE_IN_USE`.
  *
  *     const { path } = await openConsole(registry)
  */
-export async function openConsole(registry: Registry, options: ConsoleOptions = {}): Promise<Console> {
+export async function openConsole(
+  subject: Registry | Tracker,
+  options: ConsoleOptions = {},
+): Promise<Console> {
+  if (!hasMethods(subject, ['nodes', 'attach']))
+    throw argumentError('The registry', subject, 'must come from createRegistry or createTracker')
   checkOptions(options, ['path'])
   const { path: given } = options
   if (given !== undefined && (typeof given !== 'string' || given === '' || given.includes('\0'))) {
     throw argumentError('The option path', given, 'must be the path of a socket')
   }
-  checkOpen(registry)
+  checkOpen(subject)
   const path = resolve(given ?? (await defaultPath()))
   const sessions = new Set<Session>()
   const server = createServer((socket) => {
     socket.unref()
-    const session = new Session(socket, registry)
+    const session = new Session(socket, subject)
     sessions.add(session)
     socket.once('close', () => sessions.delete(session))
   })
-  const console = new Console(path, registry, server, await listenAt(server, path), sessions)
+  const console = new Console(path, subject, server, await listenAt(server, path), sessions)
   server.unref()
   try {
-    // The registry may have closed while the socket was created.
-    checkOpen(registry)
+    // It may have closed while the socket was created.
+    checkOpen(subject)
   } catch (error) {
     await console.close()
     throw error
@@ -103,6 +110,6 @@ export async function openConsole(registry: Registry, options: ConsoleOptions = 
   return console
 }
 
-function checkOpen({ closed }: Registry): void {
+function checkOpen({ closed }: Subject): void {
   if (closed) throw new RollcallError('ROLLCALL_CLOSED')
 }

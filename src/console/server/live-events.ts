@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream'
 import { RollcallError } from '../../errors.ts'
 import { FORWARDED_EVENTS, onForwardedEvents } from '../../registry/forwarded-events.ts'
-import type { Registry } from '../../registry/registry.ts'
 import { systemClock } from '../../tracker/time/system.ts'
+import { nounOf, trackerOf, type Subject } from '../subject.ts'
 
 /** An event of the registry or its tracker, as plain JSON. */
 export interface LiveEvent {
@@ -21,14 +21,15 @@ const MAX_QUEUED_EVENTS = 200_000
 
 /**
  * Yields every event from now on, until the signal aborts. Throws `ROLLCALL_LIMIT_EXCEEDED` if the reader is too
- * slow, and `ROLLCALL_CLOSED` when the registry closes.
+ * slow, and `ROLLCALL_CLOSED` when the node closes.
  */
 export async function* liveEvents(
-  registry: Registry,
+  subject: Subject,
   signal: AbortSignal,
 ): AsyncGenerator<LiveEvent, undefined> {
   const queue = new Readable({ objectMode: true, signal, read: () => undefined })
-  const unsubscribe = onForwardedEvents(registry, FORWARDED_EVENTS, (event, data) => {
+  const tracker = trackerOf(subject)
+  const unsubscribe = onForwardedEvents(subject, FORWARDED_EVENTS, (event, data) => {
     if (queue.readableLength < MAX_QUEUED_EVENTS) {
       queue.push({ event, at: systemClock.wallNow(), data })
     } else {
@@ -37,12 +38,12 @@ export async function* liveEvents(
     }
   })
   const onClosed = (): void => void queue.push(null)
-  registry.tracker.once('close', onClosed)
+  tracker.once('close', onClosed)
   try {
     yield* queue as AsyncIterable<LiveEvent>
-    throw new RollcallError('ROLLCALL_CLOSED', 'The registry has closed')
+    throw new RollcallError('ROLLCALL_CLOSED', `The ${nounOf(subject)} has closed`)
   } finally {
-    registry.tracker.off('close', onClosed)
+    tracker.off('close', onClosed)
     unsubscribe()
   }
 }

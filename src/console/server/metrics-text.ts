@@ -1,11 +1,11 @@
 import type { Registry as PromRegistry } from 'prom-client'
 import { RollcallError } from '../../errors.ts'
-import type { Registry } from '../../registry/registry.ts'
+import type { Subject } from '../subject.ts'
 
 /** prom-client renames its counters for OpenMetrics, so each format needs a registry of its own. */
 const PROM_REGISTRIES = {
-  prometheus: new WeakMap<Registry, PromRegistry>(),
-  openmetrics: new WeakMap<Registry, PromRegistry>(),
+  prometheus: new WeakMap<Subject, PromRegistry>(),
+  openmetrics: new WeakMap<Subject, PromRegistry>(),
 }
 
 /** Kept, because in a bundle a module that failed to load fails only the first time. */
@@ -14,8 +14,8 @@ let loaded: ReturnType<typeof loadMetrics> | undefined
 type Format = keyof typeof PROM_REGISTRIES
 
 /** Returns the metrics of a registry in the text format of Prometheus. Rejects as `promRegistryOf`. */
-export const printMetrics = async (registry: Registry): Promise<string> =>
-  (await promRegistryOf(registry)).metrics()
+export const printMetrics = async (subject: Subject): Promise<string> =>
+  (await promRegistryOf(subject)).metrics()
 
 /**
  * Returns a prom-client registry with the metrics of a registry. Its counters start at the first call. They are independent
@@ -23,23 +23,20 @@ export const printMetrics = async (registry: Registry): Promise<string> =>
  *
  * Rejects with `ROLLCALL_METRICS_ABSENT` if prom-client is not installed.
  */
-export async function promRegistryOf(
-  registry: Registry,
-  format: Format = 'prometheus',
-): Promise<PromRegistry> {
+export async function promRegistryOf(subject: Subject, format: Format = 'prometheus'): Promise<PromRegistry> {
   const { createPromRegistry, collectMetrics } = await (loaded ??= loadMetrics())
-  let register = PROM_REGISTRIES[format].get(registry)
+  let register = PROM_REGISTRIES[format].get(subject)
   if (register === undefined) {
     register = createPromRegistry(format)
-    collectMetrics(registry, { register })
-    PROM_REGISTRIES[format].set(registry, register)
+    collectMetrics(subject, { register })
+    PROM_REGISTRIES[format].set(subject, register)
   }
   return register
 }
 
 /** One registry for each format, for the option `metrics` of the HTTP API. Only OpenMetrics has exemplars. Rejects as `promRegistryOf`. */
-export const promRegistriesOf = (registry: Registry): Promise<PromRegistry[]> =>
-  Promise.all([promRegistryOf(registry, 'openmetrics'), promRegistryOf(registry)])
+export const promRegistriesOf = (subject: Subject): Promise<PromRegistry[]> =>
+  Promise.all([promRegistryOf(subject, 'openmetrics'), promRegistryOf(subject)])
 
 /** Loads prom-client on demand, because it is an optional dependency. */
 async function loadMetrics() {

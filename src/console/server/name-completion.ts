@@ -1,28 +1,33 @@
 import type { AsyncCompleter } from 'node:readline'
 import type { REPLServer } from 'node:repl'
-import type { Registry } from '../../registry/registry.ts'
 import { printable } from '../output/table.ts'
+import { isRegistry, trackerOf, type Subject } from '../subject.ts'
 
 /** More names than these are of no use on a screen. */
 const MAX_NAMES = 200
 /** A longer text before the cursor cannot be the start of a name, which has at most 256 bytes. */
 const MAX_TAIL = 600
 
-/** An open string after `node:`, or as the first argument of a function that takes the name of a service. */
+/** An open string after `node:`, or as the first argument of a function that takes the name of a service or a topic. */
 const OPEN_NAME =
-  /\b(?:(node)\s*:|(?:services|lookup|lookupAll|select|explain|watch|waitFor|why|history)\s*\()\s*(['"])((?:(?!\2)[^\\]|\\.)*)$/u
+  /\b(?:(node)\s*:|(?:(list)|services|lookup|lookupAll|select|explain|watch|waitFor|why|history)\s*\()\s*(['"])((?:(?!\3)[^\\]|\\.)*)$/u
 
-/** Makes Tab complete the names of services and nodes inside strings. All other text completes as in every `repl`. */
-export function completeNames(repl: REPLServer, registry: Registry): void {
+/** Makes Tab complete the names of services, topics and nodes inside strings. All other text completes as in every `repl`. */
+export function completeNames(repl: REPLServer, subject: Subject): void {
   const completeCode: AsyncCompleter = repl.completer
   const completer: AsyncCompleter = (line, done) => {
-    const [, node, quote, typed = ''] = OPEN_NAME.exec(line.slice(-MAX_TAIL)) ?? []
-    if (quote === undefined || registry.closed) {
+    const [, node, list, quote, typed = ''] = OPEN_NAME.exec(line.slice(-MAX_TAIL)) ?? []
+    if (quote === undefined || subject.closed) {
       completeCode.call(repl, line, done)
       return
     }
-    const named = node === undefined ? registry.services() : registry.nodes()
-    const names = [...new Set(named.map(({ name }) => name))]
+    const services = (): readonly { readonly name: string }[] =>
+      isRegistry(subject) ? subject.services() : []
+    const known =
+      list === undefined
+        ? (node === undefined ? services() : subject.nodes()).map(({ name }) => name)
+        : trackerOf(subject).topics()
+    const names = [...new Set(known)]
       .filter((name) => name !== '' && printable(name) === name)
       // Peers choose these names, and the line runs as code. So a name must not end its string.
       .map((name) => name.replaceAll('\\', '\\\\').replaceAll(quote, `\\${quote}`) + quote)

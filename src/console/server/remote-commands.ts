@@ -7,11 +7,13 @@ import type { Snapshot, WatchOptions } from '../../registry/api/watches.ts'
 import { argumentError, checkKeys } from '../../tracker/validation.ts'
 import { liveEvents } from './live-events.ts'
 import type { ConsoleMessage } from '../message.ts'
+import { entriesIn, registryOf, topicsOf, trackerOf, type Subject } from '../subject.ts'
 import { printMetrics } from './metrics-text.ts'
 
 /** Arguments as the client sent them. Only the field names are checked here: the registry checks the values. */
 interface Args {
   readonly name?: string
+  readonly topic?: string
   readonly node?: string
   readonly requirement?: string
   readonly options?: LookupOptions
@@ -26,58 +28,66 @@ interface Args {
 
 type Result = Iterable<unknown> | AsyncIterable<unknown>
 
-interface Command {
+interface Command<Of> {
   readonly fields: readonly (keyof Args)[]
-  readonly run: (registry: Registry, args: Args, signal: AbortSignal) => Result | Promise<Result>
+  readonly run: (subject: Of, args: Args, signal: AbortSignal) => Result | Promise<Result>
 }
 
 const LOOKUP_FIELDS = ['name', 'requirement', 'options'] as const
 
+/** A command that a tracker lacks. */
+const ofRegistry = ({ fields, run }: Command<Registry>): Command<Subject> => ({
+  fields,
+  run: (subject, args, signal) => run(registryOf(subject), args, signal),
+})
+
 const COMMANDS = {
-  services: {
+  services: ofRegistry({
     fields: ['name', 'node'],
     run: (registry, { name, node }) => registry.services(name, { node }),
-  },
-  nodes: { fields: [], run: (registry) => registry.nodes() },
-  lookup: {
+  }),
+  nodes: { fields: [], run: (subject) => subject.nodes() },
+  topics: { fields: [], run: (subject) => topicsOf(trackerOf(subject)) },
+  list: { fields: ['topic'], run: (subject, { topic = '' }) => entriesIn(trackerOf(subject), topic) },
+  lookup: ofRegistry({
     fields: LOOKUP_FIELDS,
     run: (registry, { name = '', requirement, options }) => [registry.lookup(name, requirement, options)],
-  },
-  explain: {
+  }),
+  explain: ofRegistry({
     fields: LOOKUP_FIELDS,
     run: (registry, { name = '', requirement, options }) => registry.explain(name, requirement, options),
-  },
-  why: {
+  }),
+  why: ofRegistry({
     fields: LOOKUP_FIELDS,
     run: (registry, { name = '', requirement, options }) => [registry.why(name, requirement, options)],
-  },
-  history: {
+  }),
+  history: ofRegistry({
     fields: ['name', 'since', 'limit'],
     run: (registry, { name, since, limit }) => registry.history(name, { since, limit }),
-  },
-  watch: { fields: LOOKUP_FIELDS, run: watch },
-  events: { fields: [], run: (registry, _args, signal) => liveEvents(registry, signal) },
-  drain: { fields: ['name', 'graceMs', 'settleMs'], run: drain },
-  levers: { fields: [], run: ({ levers }) => levers.list() },
-  pull: { fields: ['spec'], run: ({ levers }, { spec }) => [levers.pull(spec as LeverSpec)] },
-  release: { fields: ['id'], run: ({ levers }, { id = '' }) => [levers.release(id)] },
-  doctor: {
+  }),
+  watch: ofRegistry({ fields: LOOKUP_FIELDS, run: watch }),
+  events: { fields: [], run: (subject, _args, signal) => liveEvents(subject, signal) },
+  drain: ofRegistry({ fields: ['name', 'graceMs', 'settleMs'], run: drain }),
+  levers: ofRegistry({ fields: [], run: ({ levers }) => levers.list() }),
+  pull: ofRegistry({ fields: ['spec'], run: ({ levers }, { spec }) => [levers.pull(spec as LeverSpec)] }),
+  release: ofRegistry({ fields: ['id'], run: ({ levers }, { id = '' }) => [levers.release(id)] }),
+  doctor: ofRegistry({
     fields: ['timeoutMs'],
     run: async (registry, { timeoutMs }, signal) => [await registry.examine({ timeoutMs, signal })],
-  },
-  metrics: { fields: [], run: async (registry) => [await printMetrics(registry)] },
-} as const satisfies Readonly<Record<string, Command>>
+  }),
+  metrics: { fields: [], run: async (subject) => [await printMetrics(subject)] },
+} as const satisfies Readonly<Record<string, Command<Subject>>>
 
 export type CommandName = keyof typeof COMMANDS
 
 /**
  * Runs a command of a client and returns the values of its result.
  *
- * Rejects with `ROLLCALL_INVALID_ARGUMENT` for an unknown command or field, and with every error of the registry.
- * `watch` and `events` throw `ROLLCALL_CLOSED` when the registry closes.
+ * Rejects with `ROLLCALL_INVALID_ARGUMENT` for an unknown command or field, for a command that a tracker lacks, and
+ * with every error of the registry. `watch` and `events` throw `ROLLCALL_CLOSED` when the node closes.
  */
 export async function runCommand(
-  registry: Registry,
+  subject: Subject,
   command: string,
   args: Readonly<Record<string, unknown>>,
   signal: AbortSignal,
@@ -85,9 +95,9 @@ export async function runCommand(
   if (!isCommand(command)) {
     throw argumentError('The command', command, `must be one of ${Object.keys(COMMANDS).join(', ')}`)
   }
-  const { fields, run }: Command = COMMANDS[command]
+  const { fields, run }: Command<Subject> = COMMANDS[command]
   checkKeys(`The command ${command}`, args, fields)
-  return await run(registry, args, signal)
+  return await run(subject, args, signal)
 }
 
 const isCommand = (command: string): command is CommandName => Object.hasOwn(COMMANDS, command)

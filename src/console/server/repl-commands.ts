@@ -15,6 +15,8 @@ import type {
 } from '../../registry/operations/journal/types.ts'
 import { systemClock } from '../../tracker/time/system.ts'
 import { readMoment } from '../moment.ts'
+import { entriesIn, isRegistry, topicsOf, trackerOf, type Subject } from '../subject.ts'
+import { viewEntries, viewTopics } from '../output/entries.ts'
 import { viewHistory, viewPastLookup } from '../output/journal.ts'
 import {
   printSnapshot,
@@ -39,39 +41,58 @@ type WithMoment<Options, Field extends string> = Omit<Options, Field> &
 const msOf = (moment: number | string | undefined): number | undefined =>
   typeof moment === 'string' ? readMoment(moment, systemClock.wallNow()) : moment
 
-const HELP = `services(), services('X')            all services, or the instances of one
+const REGISTRY_HELP = `services(), services('X')            all services, or the instances of one
 services(undefined, { node: 'a' })   the services of one node
 lookup('X', '~> 2.1')                look up an instance of a service
 explain('X', '~> 2.1')               why each instance is returned or not
 why('X', '2.1.0', { at: '13:02' })   what lookups returned then, and what changed
 history(), history('X')              the last changes, with their reasons
-nodes()                              this node and all nodes that it knows
 watch('X')                           a line per change, until Ctrl-C or .stop
 levers()                             the levers in force
 pull({ kind, reason, forMs })        pull a lever; release('id') ends it
 await examine()                      ask all nodes, and list what is wrong
-diagnostics()                        the internal state of this node
 registry                             the registry itself, with its whole API
+`
+
+const HELP = `nodes()                              this node and all nodes that it knows
+topics()                             all topics, with the number of their entries
+list('room:lobby')                   the entries of a topic
+diagnostics()                        the internal state of this node
+tracker                              the tracker itself, with its whole API
 help()                               this text
 .exit, Ctrl-D                        leave; the process keeps running
 
-Tables are plain data: try services()[0].version
-Tab completes the names of services and nodes: try lookup(' and Tab`
+Tables are plain data: try nodes()[0].name
+Tab completes the names of services, topics and nodes: try list(' and Tab`
 
 /** The functions and variables that a session offers in addition to JavaScript. */
 export class ReplCommands {
-  readonly #registry: Registry
+  readonly #subject: Subject
   readonly #output: CommandOutput
   readonly #unsubscribes = new Set<() => void>()
 
-  constructor(registry: Registry, output: CommandOutput) {
-    this.#registry = registry
+  constructor(subject: Subject, output: CommandOutput) {
+    this.#subject = subject
     this.#output = output
   }
 
   /** The global variables of the session, by name. */
   get globals(): Readonly<Record<string, unknown>> {
-    const registry = this.#registry
+    const subject = this.#subject
+    const tracker = trackerOf(subject)
+    const output = this.#output
+    return {
+      ...(isRegistry(subject) && this.#globalsOf(subject)),
+      tracker,
+      nodes: () => viewNodes(subject.nodes(), output.width),
+      topics: () => viewTopics(topicsOf(tracker), output.width),
+      list: (topic: string) => viewEntries(entriesIn(tracker, topic), output.width),
+      diagnostics: () => viewDiagnostics(subject.diagnostics()),
+      help: (): void => output.print(isRegistry(subject) ? REGISTRY_HELP + HELP : HELP),
+    }
+  }
+
+  #globalsOf(registry: Registry): Readonly<Record<string, unknown>> {
     const output = this.#output
     return {
       registry,
@@ -85,15 +106,12 @@ export class ReplCommands {
         viewPastLookup(registry.why(name, requirement, { ...options, at: msOf(options.at) }), output.width),
       history: (name?: string, options: WithMoment<HistoryOptions, 'since'> = {}): readonly JournalRecord[] =>
         viewHistory(registry.history(name, { ...options, since: msOf(options.since) })),
-      nodes: () => viewNodes(registry.nodes(), output.width),
       watch: (name: string, requirement?: string, options?: WatchOptions): void =>
-        this.#watch(name, requirement, options),
+        this.#watch(registry, name, requirement, options),
       levers: () => viewLevers(registry.levers.list(), output.width),
-      pull: (spec: LeverSpec) => viewLever(this.#pull(spec), output.width),
+      pull: (spec: LeverSpec) => viewLever(this.#pull(registry, spec), output.width),
       release: (id: string) => viewLever(registry.levers.release(id), output.width),
       examine: async (options?: ExamineOptions) => viewExamination(await registry.examine(options)),
-      diagnostics: () => viewDiagnostics(registry.diagnostics()),
-      help: (): void => output.print(HELP),
     }
   }
 
@@ -105,16 +123,16 @@ export class ReplCommands {
     return hadWatches
   }
 
-  #pull(spec: LeverSpec): Lever {
-    const lever = this.#registry.levers.pull(spec)
+  #pull(registry: Registry, spec: LeverSpec): Lever {
+    const lever = registry.levers.pull(spec)
     const filter = filterOf(lever)
-    if (filter !== undefined && isIdle(lever, this.#registry.services(filter.name, { node: filter.node })))
+    if (filter !== undefined && isIdle(lever, registry.services(filter.name, { node: filter.node })))
       this.#output.print(printIdle(lever))
     return lever
   }
 
-  #watch(name: string, requirement?: string, options?: WatchOptions): void {
-    const watch = this.#registry.watch(name, requirement, options)
+  #watch(registry: Registry, name: string, requirement?: string, options?: WatchOptions): void {
+    const watch = registry.watch(name, requirement, options)
     this.#unsubscribes.add(watch.subscribe((snapshot) => this.#output.print(printSnapshot(snapshot))))
   }
 }

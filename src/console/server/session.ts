@@ -3,7 +3,6 @@ import type { Socket } from 'node:net'
 import { clearLine, cursorTo } from 'node:readline'
 import type { REPLServer } from 'node:repl'
 import { PassThrough, Writable } from 'node:stream'
-import type { Registry } from '../../registry/registry.ts'
 import { backgroundClock } from '../../tracker/time/system.ts'
 import { failureOf, runCommand } from './remote-commands.ts'
 import { ReplCommands } from './repl-commands.ts'
@@ -13,6 +12,7 @@ import { nodeRepl } from './node-repl.ts'
 import { PipedLines } from './piped-lines.ts'
 import { CLIENT_SCHEMA, encodeMessage, MAX_LINE_LENGTH, MessageReader, OTHER_PROTOCOL } from '../message.ts'
 import type { Call, ClientMessage, ConsoleMessage, TerminalInfo, TerminalSize } from '../message.ts'
+import type { Subject } from '../subject.ts'
 import { printable } from '../output/table.ts'
 
 /**
@@ -30,7 +30,7 @@ const PLAIN_COLUMNS = 100
 /** One connected client. It either uses a `repl` with its own variables or runs one command. */
 export class Session {
   readonly #socket: Socket
-  readonly #registry: Registry
+  readonly #subject: Subject
   readonly #reader = new MessageReader<ClientMessage>(CLIENT_SCHEMA, MAX_LINE_LENGTH)
   #repl: REPLServer | undefined
   #input: PassThrough | PipedLines | undefined
@@ -42,9 +42,9 @@ export class Session {
   #readTimer: ReturnType<typeof backgroundClock.setTimer> | undefined
   #hasEnded = false
 
-  constructor(socket: Socket, registry: Registry) {
+  constructor(socket: Socket, subject: Subject) {
     this.#socket = socket
-    this.#registry = registry
+    this.#subject = subject
     socket.on('data', (chunk: Buffer) => this.#receive(chunk))
     socket.on('drain', () => this.#stopReadTimer())
     socket.on('close', () => {
@@ -95,7 +95,7 @@ export class Session {
   async #runCommand({ command, args }: Call): Promise<void> {
     const { signal } = (this.#commandAbort = new AbortController())
     try {
-      for await (const value of await runCommand(this.#registry, command, args, signal)) {
+      for await (const value of await runCommand(this.#subject, command, args, signal)) {
         this.#send({ kind: 'item', value })
         if (this.#socket.writableNeedDrain) await once(this.#socket, 'drain', { signal })
       }
@@ -109,7 +109,7 @@ export class Session {
     const terminal = new RemoteTerminal(info, (text) =>
       this.#send({ kind: 'output', text: withoutPrefix(text) }),
     )
-    const commands = new ReplCommands(this.#registry, {
+    const commands = new ReplCommands(this.#subject, {
       get width() {
         return terminal.isTTY ? terminal.columns : Infinity
       },
@@ -118,7 +118,7 @@ export class Session {
     const commandNames = Object.keys(commands.globals)
     const keys = new PassThrough()
     const repl = nodeRepl().start({
-      prompt: info.terminal ? `${printable(this.#registry.nodes()[0]?.name ?? '') || 'rollcall'}> ` : '',
+      prompt: info.terminal ? `${printable(this.#subject.nodes()[0]?.name ?? '') || 'rollcall'}> ` : '',
       input: keys,
       output: terminal,
       terminal: info.terminal,
@@ -146,7 +146,7 @@ export class Session {
       },
     })
     stopWatchesOnInterrupt(repl, commands)
-    completeNames(repl, this.#registry)
+    completeNames(repl, this.#subject)
   }
 
   /** Prints above the line that the user is typing. */

@@ -45,7 +45,7 @@ const downReason = explained({
 const suspicion = explained({
   unanswered: 'it does not answer',
   unreachable: 'it cannot be reached',
-  flooding: 'it writes too fast, so its last state stays until it writes less',
+  flooding: 'it writes too fast or has too many entries, so its last state stays',
   flapping: 'it goes down too often',
 } satisfies Record<Suspicion, string>)
 

@@ -1,5 +1,4 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { SeedDiagnostics } from '../../tracker/diagnostics/diagnostics.ts'
 
 const MAX_TEXT_LENGTH = 80
 const MAX_LISTED = 4
@@ -36,7 +35,3 @@ export function timeOf(ms: number): string {
   if (ms < 120_000) return `${(ms / 1_000).toFixed(1)} s`
   return ms < 7_200_000 ? `${Math.round(ms / 60_000)} min` : `${Math.round(ms / 3_600_000)} h`
 }
-
-/** Why a seed has not led to another node. */
-export const describeSeed = ({ where, own, lastFailure }: SeedDiagnostics): string =>
-  `${where}: ${own ? 'the address of this node' : (lastFailure ?? 'no node of this cluster has answered')}`

@@ -108,7 +108,7 @@ describe('when invented nodes have filled the memory', () => {
     const { a, b } = full()
     b.join('greedy', 'x'.repeat(15_000))
     a.entries.receiveBeat('b', 'b', b.beat(0))
-    expect(a.reported()).toEqual(['rejected b ROLLCALL_FRAME_LIMIT'])
+    expect(a.reported()).toEqual(['rejected b ROLLCALL_FRAME_LIMIT', 'node_suspected b flooding'])
   })
 })
 

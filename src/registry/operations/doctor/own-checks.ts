@@ -1,7 +1,8 @@
+import { describeSeed } from '../../../tracker/log/alone-warning.ts'
 import { instanceId } from '../../definition/instance.ts'
 import { LOCAL_ADDRESS_ADVICE } from '../../definition/local-addresses.ts'
 import { groupBy, type Check } from './look.ts'
-import { describeSeed, nameOf, namesOf, short } from '../../observers/words.ts'
+import { nameOf, namesOf, short } from '../../observers/words.ts'
 
 const alone: Check = (earlier, { own, views: [self] }) => {
   if (own === undefined || self === undefined) return []

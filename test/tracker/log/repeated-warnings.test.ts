@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { MAX_CAUSES, RepeatedWarnings } from '../../../src/registry/observers/repeated-warnings.ts'
+import { MAX_CAUSES, RepeatedWarnings } from '../../../src/tracker/log/repeated-warnings.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 
 const MIN_MS = 60_000

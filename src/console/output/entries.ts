@@ -1,0 +1,25 @@
+import type { ListedEntry, TopicCount } from '../subject.ts'
+import { printTable, withPrinter, type Columns } from './table.ts'
+
+const TOPIC: Columns<TopicCount> = {
+  topic: ({ topic }) => ({ id: topic }),
+  entries: ({ entries }) => String(entries),
+}
+
+const ENTRY: Columns<ListedEntry> = {
+  key: ({ key }) => ({ id: key }),
+  node: ({ node, nodeName }) => nodeName || { id: node },
+  meta: ({ meta }) => JSON.stringify(meta),
+}
+
+export const printTopics = (topics: readonly TopicCount[], width: number): string =>
+  printTable(topics, TOPIC, width)
+
+export const printEntries = (entries: readonly ListedEntry[], width: number): string =>
+  entries.length === 0 ? '(no entries)' : printTable(entries, ENTRY, width)
+
+export const viewTopics = (topics: readonly TopicCount[], width: number): readonly TopicCount[] =>
+  withPrinter(topics, () => printTopics(topics, width))
+
+export const viewEntries = (entries: readonly ListedEntry[], width: number): readonly ListedEntry[] =>
+  withPrinter(entries, () => printEntries(entries, width))

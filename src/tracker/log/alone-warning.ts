@@ -1,0 +1,37 @@
+import type { SeedDiagnostics } from '../diagnostics/diagnostics.ts'
+import type { Tracker } from '../tracker.ts'
+import type { Warning } from './repeated-warnings.ts'
+
+/** Processes that start together on a busy host need some seconds to find each other. */
+const ALONE_MS = 10_000
+/** Enough to see the reason, and still one line. */
+const MAX_SEEDS = 3
+
+/** Warns when a node that was told to join stays alone, after its start or after it lost the others. Returns the end. */
+export function warnWhenAlone(tracker: Tracker, warn: (warning: Warning) => void): () => void {
+  const { clock } = tracker
+  const isAlone = (): boolean => tracker.diagnostics().alone
+  const text = (): string => {
+    const { seeds } = tracker.diagnostics()
+    const more = seeds.length > MAX_SEEDS ? `; and ${seeds.length - MAX_SEEDS} more` : ''
+    const reasons = `${seeds.slice(0, MAX_SEEDS).map(describeSeed).join('; ')}${more}`
+    return `this node is alone, although it was told to join (${reasons}). If other nodes run, check the option join`
+  }
+  const check = (): void => {
+    if (isAlone()) warn({ kind: 'alone', where: '', text, goesOn: isAlone })
+  }
+  let timer = clock.setTimer(check, ALONE_MS)
+  const wait = (): void => {
+    timer.cancel()
+    timer = clock.setTimer(check, ALONE_MS)
+  }
+  tracker.on('node_down', wait).on('node_purged', wait)
+  return () => {
+    timer.cancel()
+    tracker.off('node_down', wait).off('node_purged', wait)
+  }
+}
+
+/** Why a seed has not led to another node. */
+export const describeSeed = ({ where, own, lastFailure }: SeedDiagnostics): string =>
+  `${where}: ${own ? 'the address of this node' : (lastFailure ?? 'no node of this cluster has answered')}`

@@ -1,0 +1,39 @@
+import { throwUncaught } from '../uncaught.ts'
+import { checkOption } from '../validation.ts'
+
+/** Receives log lines. `console` and pino loggers fit. */
+export interface Logger {
+  debug(message: string): void
+  info(message: string): void
+  warn(message: string): void
+  error(message: string): void
+}
+
+const LEVELS = ['debug', 'info', 'warn', 'error'] as const satisfies readonly (keyof Logger)[]
+
+/** Throws `ROLLCALL_INVALID_OPTION` unless the option is undefined or a logger. */
+export function checkLogger(logger: Logger | null | undefined): void {
+  const isValid =
+    logger === undefined || (logger !== null && LEVELS.every((level) => typeof logger[level] === 'function'))
+  checkOption(isValid, 'logger', logger, `must have the methods ${LEVELS.join(', ')}`)
+}
+
+/** Loggers whose last line could not be written. */
+const failing = new WeakSet<Logger>()
+
+/**
+ * Gives a line to a logger. If it cannot write, as on a full disk, the process gets one warning until it can again. Any other
+ * error of the logger becomes an `uncaughtException`.
+ */
+export function writeLine(logger: Logger, level: keyof Logger, line: string): void {
+  try {
+    logger[level](line)
+    failing.delete(logger)
+  } catch (error) {
+    if (!(error instanceof Error && 'syscall' in error)) throwUncaught(error)
+    else if (!failing.has(logger)) {
+      failing.add(logger)
+      process.emitWarning(`The logger cannot write: ${error.message}`, 'RollcallWarning')
+    }
+  }
+}

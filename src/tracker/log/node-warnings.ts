@@ -1,0 +1,93 @@
+import type { RollcallErrorCode } from '../../errors.ts'
+import type { Tracker } from '../tracker.ts'
+import type { TrackerEvents } from '../types.ts'
+import { warnWhenAlone } from './alone-warning.ts'
+import type { Warning } from './repeated-warnings.ts'
+
+/** What to do about an error that a peer or the network causes. */
+const ADVICE: Partial<Record<RollcallErrorCode, string>> = {
+  ROLLCALL_PEER_UNREACHABLE:
+    'Check the option join of this node, the option listen of the other node, and the firewall between them',
+  ROLLCALL_JOIN_FAILED: 'The node calls it again',
+  ROLLCALL_PROTOCOL_MISMATCH: 'Run the same version of rollcall on all nodes',
+  ROLLCALL_FRAME_INVALID: 'Run the same version of rollcall on all nodes',
+  ROLLCALL_MESSAGE_UNKNOWN: 'Run the same version of rollcall on all nodes',
+  ROLLCALL_FRAME_LIMIT: 'Set the same size limits (maxFrameBytes, maxMetaBytes and others) on all nodes',
+  ROLLCALL_SYNC_FAILED: 'The node tries again. If this goes on, check the network between the two nodes',
+  ROLLCALL_SERVICE_INVALID:
+    'Correct the program on that node, or run the same version of rollcall on all nodes',
+  ROLLCALL_SERVICE_UNAUTHORIZED: 'If the node may publish it, change the option authorize',
+  ROLLCALL_LEVER_FORBIDDEN: 'If the node may pull levers, add its id to the option administrators',
+  ROLLCALL_LEVER_INVALID: 'Run the same version of rollcall on all nodes',
+  ROLLCALL_LEVER_UNCONFIRMED: 'Run rollcall doctor: the administrator must be up, and must hear this node',
+  ROLLCALL_STATE_FILE: 'Check the path and its permissions. The node works without the file',
+}
+
+/** Warns of the problems that a node has with its peers and the network. Returns a function that ends this. */
+export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => void): () => void {
+  const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void =>
+    warn({
+      kind: 'problem',
+      where: `${error.code} ${where}`,
+      text: () => withAdvice(error.message.includes(where) ? '' : `${nameOf(tracker, where)}: `, error),
+      goesOn: () => tracker.diagnostics().dials.some((dial) => dial.where === where),
+    })
+  const onRejected = ({ from, code, message }: TrackerEvents['rejected'][0]): void =>
+    warn({
+      kind: 'rejected',
+      where: `${code} ${from}`,
+      text: () => withAdvice(`dropped a message from ${nameOf(tracker, from)}: `, { code, message }),
+    })
+  const onNameConflict = ({ older, newer }: TrackerEvents['name_conflict'][0]): void => {
+    const { name } = newer
+    warn({
+      kind: 'name_conflict',
+      where: name,
+      text: () =>
+        `two nodes have the name ${JSON.stringify(name)}: ${older.id} and ${newer.id}. Give each node a name of its own`,
+      goesOn: () => tracker.nodes().filter((node) => node.name === name && node.status === 'up').length > 1,
+    })
+  }
+  const onIsolated = ({ silent, known }: TrackerEvents['isolated'][0]): void =>
+    warn({
+      kind: 'isolated',
+      where: '',
+      text: () =>
+        `${silent} of ${known} other nodes became silent together, so this node is probably cut off, and its lookups may be out of date. Check the network of this machine`,
+      goesOn: () => tracker.isolated,
+    })
+  tracker.on('problem', onProblem).on('rejected', onRejected)
+  tracker.on('name_conflict', onNameConflict).on('isolated', onIsolated)
+  const onSuspected = ({ node, reason }: TrackerEvents['node_suspected'][0]): void => {
+    if (reason !== 'flooding') return
+    warn({
+      kind: 'flooding',
+      where: node.id,
+      text: () =>
+        `${nameOf(tracker, node.id)} exceeds a limit of this node, so its entries here are out of date. Raise the limit on all nodes, or let that node track less`,
+      goesOn: () => tracker.suspicionOf(node.id) === 'flooding',
+    })
+  }
+  tracker.on('node_suspected', onSuspected)
+  const stopAlone = warnWhenAlone(tracker, warn)
+  return () => {
+    stopAlone()
+    tracker.off('problem', onProblem).off('rejected', onRejected).off('node_suspected', onSuspected)
+    tracker.off('name_conflict', onNameConflict).off('isolated', onIsolated)
+  }
+}
+
+/** Adds what to do to the message of an error. */
+export function withAdvice(
+  start: string,
+  { code, message }: { readonly code: RollcallErrorCode; readonly message: string },
+): string {
+  const advice = ADVICE[code]
+  return `${start}${message}${advice === undefined ? '' : `. ${advice}`}`
+}
+
+/** Name and id of a node. Returns any other text unchanged, such as an address. */
+function nameOf(tracker: Tracker, id: string): string {
+  const name = tracker.nodes().find((node) => node.id === id)?.name ?? ''
+  return name === '' ? id : `${name} (${id})`
+}

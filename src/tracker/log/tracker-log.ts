@@ -1,0 +1,31 @@
+import { errorMonitor, type EventEmitter } from 'node:events'
+import { TokenBucket } from '../../core/token-bucket.ts'
+import type { Tracker } from '../tracker.ts'
+import type { NodeInfo } from '../types.ts'
+import { writeLine, type Logger } from './logger.ts'
+import { warnOfProblems } from './node-warnings.ts'
+import { RepeatedWarnings } from './repeated-warnings.ts'
+
+/** Lines per second about nodes that come and go, and how long a burst may be. A broken node must not fill the disk. */
+const NODE_LINES = { perSecond: 10, burstSeconds: 1_000 }
+
+/** Writes the log of a tracker without a registry, until it closes. */
+export function logTracker(tracker: Tracker, logger: Logger): void {
+  const { clock } = tracker
+  const warnings = new RepeatedWarnings(clock, (line) => writeLine(logger, 'warn', line))
+  const stop = warnOfProblems(tracker, (warning) => warnings.warn(warning))
+  const lines = new TokenBucket(NODE_LINES.perSecond, NODE_LINES.burstSeconds)
+  const tell = ({ id, name }: NodeInfo, what: string): void => {
+    if (lines.take(1, clock.now()))
+      writeLine(logger, 'info', `node ${name === '' ? id : `${name} (${id})`} ${what}`)
+  }
+  tracker.on('node_up', ({ node }) => tell(node, 'is up'))
+  tracker.on('node_down', ({ node, reason }) => tell(node, `is down: ${reason}`))
+  // A listener of `error` itself would hide the error from a program that does not listen for it.
+  const emitter = tracker as unknown as EventEmitter
+  emitter.on(errorMonitor, ({ message }: Error) => writeLine(logger, 'error', message))
+  tracker.once('close', () => {
+    stop()
+    warnings.stop()
+  })
+}

@@ -1,0 +1,67 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { createTracker } from '../../../src/create.ts'
+import { simulate, type SimulatedNetwork } from '../../../src/testing/index.ts'
+import { writeLine, type Logger } from '../../../src/tracker/log/logger.ts'
+import { nextUncaught } from '../uncaught.ts'
+
+function recordLog(): { logger: Logger; lines: string[] } {
+  const lines: string[] = []
+  const at = (level: string) => (line: string) => void lines.push(`${level} ${line}`)
+  return { logger: { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }, lines }
+}
+
+async function start(net: SimulatedNetwork, name: string, id: string, join: string[], logger?: Logger) {
+  const { clock, random } = net
+  const transport = net.transport({ id, address: `/memory/${name}`, join, clock })
+  const tracker = await createTracker({ transport, name, clock, random, logger })
+  net.onEnd(() => void tracker.close())
+  return tracker
+}
+
+test('a tracker logs its problems, and nodes that come and go', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { logger, lines } = recordLog()
+    await start(net, 'a', 'a-1', ['/memory/b'], logger)
+    await net.run(15_000)
+    expect(lines).toContainEqual(expect.stringMatching(/^warn .*\/memory\/b.*Check the option join/))
+    lines.length = 0
+    const b = await start(net, 'b', 'b-1', ['/memory/a'])
+    await net.run(5_000)
+    await net.settle(b.close())
+    await net.run(1_000)
+    expect(lines.filter((line) => line.startsWith('info'))).toEqual([
+      'info node b (b-1) is up',
+      'info node b (b-1) is down: left',
+    ])
+  }))
+
+test('an identity conflict is logged, and stays uncaught without a listener', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { logger, lines } = recordLog()
+    await start(net, 'seed', 'seed-1', [])
+    const first = await start(net, 'a', 'a-1', ['/memory/seed'], logger)
+    await net.run(5_000)
+    const uncaught = nextUncaught()
+    const copy = await start(net, 'copy', 'a-1', ['/memory/seed'], logger)
+    await net.until('one has closed', 300_000, () => first.closed || copy.closed)
+    expect(await uncaught).toMatchObject({ code: 'ROLLCALL_IDENTITY_CONFLICT' })
+    expect(lines).toContainEqual(expect.stringMatching(/^error another process .* identityFile$/))
+  }))
+
+test('the option must be a logger', async () => {
+  await expect(createTracker({ logger: {} as never })).rejects.toThrow('logger must have the methods')
+})
+
+test('a logger that cannot write causes one warning, and another one if it fails again later', () => {
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+  onTestFinished(() => emitWarning.mockRestore())
+  const info = (line: string): void => {
+    if (line === 'fails')
+      throw Object.assign(new Error('no space left'), { code: 'ENOSPC', syscall: 'write' })
+  }
+  const logger = { ...recordLog().logger, info }
+  for (const line of ['fails', 'fails', 'works', 'fails']) writeLine(logger, 'info', line)
+  expect(emitWarning.mock.calls.map(([text]) => text)).toEqual(
+    Array(2).fill('The logger cannot write: no space left'),
+  )
+})
