@@ -100,6 +100,7 @@ const QUOTED = [
   ': upgrade the older node',
   'no answer within',
   'another process uses the node id',
+  'exceeds a limit of this node',
   'no matching instance:',
   'several consoles are open; give the path of one:',
   'Instances exist, but none has a matching version',

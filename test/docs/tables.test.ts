@@ -18,6 +18,7 @@ import { METRICS, PROXY_METRICS } from '../../src/metrics/definitions.ts'
 import { METRICS_DEFAULTS } from '../../src/metrics/index.ts'
 import { PROFILES } from '../../src/profiles.ts'
 import { PROXY_DEFAULTS } from '../../src/proxy/options.ts'
+import { FINDING_CODES } from '../../src/registry/operations/doctor/types.ts'
 import { REGISTRY_DEFAULTS } from '../../src/registry/options.ts'
 import { SECRET_VARIABLES, VARIABLES } from '../../src/settings/environment.ts'
 import { TRACKER_DEFAULTS } from '../../src/tracker/options.ts'
@@ -124,6 +125,7 @@ test.each([
 
 test.each([
   ['docker', 'Labels', [...LABELS, 'metadata.*'].map((label) => `rollcall.${label}`)],
+  ['doctor', 'Findings', [...FINDING_CODES]],
   ['calling', 'Tracing', Object.values(CALL_CHANNELS)],
   ['proxy', 'Metrics', Object.keys(PROXY_METRICS).map((name) => `rollcall_${name}`)],
 ])('%s: the table "%s" is complete', (page, heading, names) => {
