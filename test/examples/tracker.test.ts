@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { LINGER_MS, Run } from './run.ts'
 
 test('tracker: one server sees the users of all servers come and go', async () => {
-  const example = new Run('presence.ts')
+  const example = new Run('tracker.ts')
   const { code, lingeredMs } = await example.end()
   expect(code, example.lines.join('\n')).toBe(0)
   const { lines } = example
