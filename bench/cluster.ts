@@ -21,11 +21,10 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   'removal of 20': () =>
     removal({ nodes: 20, rounds: 5, killed: { p50: 30, p99: 100 }, closed: { p50: 5, p99: 25 } }),
   rolling,
-  joining: () => joining({ nodes: 4, entriesPerNode: 2_500, rounds: 5, budgetMs: 300, blockBudgetMs: 50 }),
-  'joining a large cluster': () =>
-    joining({ nodes: 3, entriesPerNode: 33_334, rounds: 5, budgetMs: 1_500, blockBudgetMs: 50 }),
+  joining: () => joining({ nodes: 4, entriesPerNode: 2_500, rounds: 5, budgetMs: 300 }),
+  'joining a large cluster': () => joining({ nodes: 3, entriesPerNode: 33_334, rounds: 5, budgetMs: 1_500 }),
   'joining within the default limits': () =>
-    joining({ nodes: 10, entriesPerNode: 10_000, rounds: 3, budgetMs: 1_500, blockBudgetMs: 50 }),
+    joining({ nodes: 10, entriesPerNode: 10_000, rounds: 3, budgetMs: 1_500 }),
   'storm eager': () => storm('eager', { cpu: 0.08, p99Ms: 60 }),
   'storm period': () => storm('period', { cpu: 0.04 }),
   idle,

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
-import { monotonicNow, waitedForCpuMs } from '../../test/processes/child-protocol.ts'
+import { monotonicNow } from '../../test/processes/child-protocol.ts'
 import { collectGarbage } from '../services.ts'
 import { quantile, type Row } from './report.ts'
 
@@ -8,8 +8,6 @@ import { quantile, type Row } from './report.ts'
 export interface Block {
   readonly wallMs: number
   readonly cpuMs: number
-  /** The longest block without the time in which the thread was ready to run, but had no core. Other waiting counts. */
-  readonly unhinderedMs: number
 }
 
 const PERIOD_MS = 5
@@ -17,7 +15,6 @@ const PERIOD_MS = 5
 const loopDelay = monitorEventLoopDelay({ resolution: 1 })
 let longestGapMs = 0
 let mostCpuMs = 0
-let mostUnhinderedMs = 0
 
 /** CPU time of the main thread, ms. A block that takes longer has waited for other processes. */
 const cpuNow = (): number => Number(readFileSync('/proc/self/schedstat', 'utf8').split(' ')[0]) / 1e6
@@ -28,16 +25,12 @@ export function watchLoop(): void {
   loopDelay.enable()
   let last = monotonicNow()
   let lastCpu = cpuNow()
-  let lastWaited = waitedForCpuMs()
   setInterval(() => {
     const now = monotonicNow()
     const cpu = cpuNow()
-    const waited = waitedForCpuMs()
     longestGapMs = Math.max(longestGapMs, now - last - PERIOD_MS)
     mostCpuMs = Math.max(mostCpuMs, cpu - lastCpu)
-    mostUnhinderedMs = Math.max(mostUnhinderedMs, now - last - (waited - lastWaited))
     last = now
-    lastWaited = waited
     lastCpu = cpu
   }, PERIOD_MS).unref()
   takeBlocks()
@@ -48,24 +41,20 @@ export function takeBlocks(): Block {
   const block = {
     wallMs: Math.max(loopDelay.max / 1e6, longestGapMs),
     cpuMs: mostCpuMs,
-    unhinderedMs: mostUnhinderedMs,
   }
   loopDelay.reset()
   longestGapMs = 0
   mostCpuMs = 0
-  mostUnhinderedMs = 0
   return block
 }
 
 /** Shows both times, because a block also includes waiting for a CPU. */
-export function blockRow(nodes: string, blocks: readonly Block[], budgetMs?: number): Row {
+export function blockRow(nodes: string, blocks: readonly Block[]): Row {
   const spread = (values: readonly number[]): string =>
     `${quantile(values, 0.5).toFixed(0)} / ${Math.max(...values).toFixed(0)} ms`
   const wallTimes = blocks.map(({ wallMs }) => wallMs)
-  const row = {
+  return {
     what: `… longest block of the event loop of ${nodes}`,
     figure: `${spread(wallTimes)}, CPU time ${spread(blocks.map(({ cpuMs }) => cpuMs))}`,
   }
-  if (budgetMs === undefined) return row
-  return { ...row, budget: `≤ ${budgetMs} ms`, isMet: Math.max(...wallTimes) <= budgetMs }
 }

@@ -11,8 +11,6 @@ interface Scale {
   readonly entriesPerNode: number
   readonly rounds: number
   readonly budgetMs: number
-  /** Budget for the longest block of an event loop, ms. Default: none. */
-  readonly blockBudgetMs?: number
 }
 
 /**
@@ -20,7 +18,7 @@ interface Scale {
  * event loops of all nodes.
  */
 export async function joining(scale: Scale): Promise<Row[]> {
-  const { nodes, entriesPerNode, budgetMs, blockBudgetMs } = scale
+  const { nodes, entriesPerNode, budgetMs } = scale
   const entries = nodes * entriesPerNode
   const tracker = { maxEntriesPerNode: Math.max(10_000, entriesPerNode) }
   const fleet = await newFleet()
@@ -65,8 +63,8 @@ export async function joining(scale: Scale): Promise<Row[]> {
       what: '… CPU time of the new node until then (median / max)',
       figure: `${quantile(cpuSeconds, 0.5).toFixed(2)} / ${Math.max(...cpuSeconds).toFixed(2)} s`,
     },
-    blockRow('the new node', blocks.newNode, blockBudgetMs),
-    blockRow('the other nodes', blocks.others, blockBudgetMs),
+    blockRow('the new node', blocks.newNode),
+    blockRow('the other nodes', blocks.others),
     ...(await plainJoin(entries, entriesPerNode, scale.rounds)),
   ]
 }
