@@ -1,5 +1,6 @@
 import { MAX_TIMER_MS } from '../tracker/validation.ts'
 import { checkOption, checkOptions } from './api/check.ts'
+import { checkLogger } from '../tracker/log/logger.ts'
 import type { TrackerOptions } from '../tracker/options.ts'
 import type { AccessOptions, Clock, Random } from '../tracker/ports.ts'
 import { systemClock, systemRandom } from '../tracker/time/system.ts'
@@ -86,8 +87,6 @@ export interface ResolvedRegistryBehaviour {
   readonly random: Random
 }
 
-const LEVELS = ['debug', 'info', 'warn', 'error'] as const
-
 /**
  * Separates the options of the registry, checked and with all defaults, from those of its tracker.
  * Throws `ROLLCALL_INVALID_OPTION`.
@@ -109,7 +108,7 @@ export function splitRegistryOptions({
   readonly behaviour: ResolvedRegistryBehaviour
   readonly trackerOptions: TrackerOptions
 } {
-  checkOption(isLogger(logger), 'logger', logger, `must have the methods ${LEVELS.join(', ')}`)
+  checkLogger(logger)
   checkAuthorize(authorize)
   checkOption(
     ['include', 'exclude'].includes(prerelease),
@@ -188,6 +187,3 @@ function checkAuthorize(authorize: unknown): void {
   const isValid = authorize === undefined || typeof authorize === 'function'
   checkOption(isValid, 'authorize', authorize, 'must be a function')
 }
-
-const isLogger = (logger: Logger | null | undefined): boolean =>
-  logger === undefined || (logger !== null && LEVELS.every((level) => typeof logger[level] === 'function'))

@@ -139,10 +139,4 @@ export type Authorize = (
   instance: Instance,
 ) => boolean | { readonly zone: string | undefined }
 
-/** Receives log lines. `console` and pino loggers fit. */
-export interface Logger {
-  debug(message: string): void
-  info(message: string): void
-  warn(message: string): void
-  error(message: string): void
-}
+export type { Logger } from '../../tracker/log/logger.ts'

@@ -62,10 +62,9 @@ export class Answer {
 
   /** The instances of all parts. Frozen. */
   get instances(): readonly Instance[] {
-    // Not `flatMap`, which adds each item by itself.
-    return (this.#instances ??= Object.freeze(
-      ([] as Instance[]).concat(...this.parts.map(({ items }) => items.map(({ service }) => service))),
-    ))
+    if (this.#instances !== undefined) return this.#instances
+    const [first = [], ...others] = this.parts.map(({ items }) => items.map(({ service }) => service))
+    return (this.#instances = Object.freeze(others.reduce((all, part) => all.concat(part), first)))
   }
 
   /** The groups of the instances on nodes that are up. */

@@ -94,7 +94,7 @@ const EVIDENCE: Readonly<Record<NonNullable<NodeVerdict['reason']>, string>> = {
   disallowed: 'the option allow does not list it',
   unanswered: 'it answers no probes, neither of this node nor of others',
   unreachable: 'its connection was lost, and neither this node nor others reach it',
-  flooding: 'it writes faster than maxWritesPerSecond',
+  flooding: 'it exceeds maxWritesPerSecond, maxEntriesPerNode or maxReplicaBytes',
 }
 
 const VERDICTS: Readonly<Record<NodeVerdict['kind'], string>> = {
