@@ -10,6 +10,7 @@ import {
   withCluster,
   withNode,
 } from './lever-cluster.ts'
+import { RemovalLimit } from '../../../../src/registry/operations/levers/removal-limit.ts'
 
 const LIMIT = {
   kind: 'limit-removal',
@@ -142,4 +143,18 @@ test('no instance leaves during a freeze, and only one quarter at its end', asyn
     await node.net.run(MINUTE_MS - 1)
     expect(inRotation(node)).toBe(4)
   })
+})
+
+test('an instance that leaves again does not keep the place of one that left between its two times', () => {
+  const terms = { reason: 'test', forMs: 60_000, maxShare: 0.5, windowMs: 1_000 }
+  const limit = new RemovalLimit({ kind: 'limit-removal', service: 'Billing', ...terms })
+  for (const id of 'abcd') limit.note(id, 'ready')
+  const fail = (id: string, now: number): string[] => {
+    limit.note(id, 'unready')
+    return limit.settle(now)
+  }
+  expect([fail('a', 0), fail('b', 100)]).toEqual([['a'], ['b']])
+  limit.note('a', 'ready')
+  expect([fail('a', 500), fail('c', 600)]).toEqual([['a'], []])
+  expect([limit.dueAt, limit.settle(1_100)]).toEqual([1_100, ['c']])
 })

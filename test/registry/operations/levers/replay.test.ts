@@ -165,3 +165,14 @@ test('L3 L6: an order whose shortest time ends during the wait for the answer mo
   deliver(beatOf('b', { beat: 4, to: 5, writes: [NODE, long, { ...answerWrite(nonce), version: 5 }] }))
   expect([registry.tracker.list(ANSWER_TOPIC).length, events]).toEqual([1, []])
 })
+
+test('an order that is read late has lost the time for which its author has been silent', async () => {
+  const { registry, transport, clock } = await observer()
+  onTestFinished(() => void registry.close())
+  transport.events.gossip('b', 'b', PULL)
+  await clock.advance(4_000)
+  registry.reload({ administrators: ['b'] })
+  await clock.advance(10)
+  transport.events.gossip('b', 'b', answerOf('b', registry.tracker.list(CHALLENGE_TOPIC)[0]!.key))
+  expect(registry.levers.list().map(({ leftMs }) => leftMs)).toEqual([10 * MINUTE_MS - 4_010])
+})
