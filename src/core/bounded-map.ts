@@ -1,10 +1,15 @@
 /** A map that forgets the entries that were set longest ago, when it has more than its limit. */
 export class BoundedMap<Key, Value> extends Map<Key, Value> {
   readonly #limit: () => number
+  readonly #dropped: ((key: Key, value: Value) => void) | undefined
 
-  /** @param limit - a function, if it changes */
-  constructor(limit: number | (() => number)) {
+  /**
+   * @param limit - a function, if it changes
+   * @param dropped - called after the limit has pushed out an entry
+   */
+  constructor(limit: number | (() => number), dropped?: (key: Key, value: Value) => void) {
     super()
+    this.#dropped = dropped
     this.#limit = typeof limit === 'number' ? () => limit : limit
   }
 
@@ -12,8 +17,9 @@ export class BoundedMap<Key, Value> extends Map<Key, Value> {
   override set(key: Key, value: Value): this {
     this.delete(key)
     super.set(key, value)
-    for (const oldest of this.size > this.#limit() ? this.keys() : []) {
+    for (const [oldest, itsValue] of this.size > this.#limit() ? this : []) {
       this.delete(oldest)
+      this.#dropped?.(oldest, itsValue)
       if (this.size <= this.#limit()) break
     }
     return this

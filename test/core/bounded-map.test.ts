@@ -12,3 +12,10 @@ test('follows a limit that shrinks', () => {
   limit = 1
   expect([...map.set('d', 4).keys()]).toEqual(['d'])
 })
+
+test('reports what the limit pushes out, but not what is replaced or deleted', () => {
+  const dropped: unknown[] = []
+  const map = new BoundedMap<string, number>(2, (...entry) => dropped.push(entry))
+  map.set('a', 1).set('b', 2).set('a', 3).set('c', 4).delete('a')
+  expect(dropped).toEqual([['b', 2]])
+})

@@ -8,7 +8,7 @@ const MAX_KEPT = 1_024
  * own; this class keeps it for a limited number of names that have no instance any more.
  */
 export class Revisions {
-  readonly #kept = new BoundedMap<string, number>(MAX_KEPT)
+  readonly #kept = new BoundedMap<string, number>(MAX_KEPT, (_, revision) => (this.#oldest = revision))
   #latest = 0
   #oldest = 0
 
@@ -29,7 +29,6 @@ export class Revisions {
 
   /** A name lost its last instance. */
   keep(name: string, revision: number): void {
-    if (this.#kept.size === MAX_KEPT && !this.#kept.has(name)) [this.#oldest = 0] = this.#kept.values()
     this.#kept.set(name, revision)
   }
 

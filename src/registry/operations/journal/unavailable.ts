@@ -72,10 +72,11 @@ export class UnavailableServices implements Observer {
 
   #review(name: string): void {
     const entries = this.#index.get(name)?.entries ?? []
-    if (entries.some(isReady)) return
+    const known = this.#outages.get(name)
+    // A ready instance would have ended the outage.
+    if (known === undefined && entries.some(isReady)) return
     const isEmpty = entries.length === 0
     const now = this.#clock.now()
-    const known = this.#outages.get(name)
     if (known !== undefined && !isForgotten(known, now)) {
       known.changedAt = now
       known.isEmpty = isEmpty

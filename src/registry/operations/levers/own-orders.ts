@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../../core/bounded-map.ts'
 import { Monitor } from '../../../tracker/monitors/monitor.ts'
 import type { Clock, Timer } from '../../../tracker/ports.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
@@ -14,8 +15,7 @@ export class OwnOrders {
   readonly #clock: Clock
   /** The next refresh of each order, and the end of each release. By the id of the lever. */
   readonly #timers = new Map<string, Timer>()
-  /** Oldest first. */
-  readonly #releases = new Set<string>()
+  readonly #releases = new BoundedMap<string, true>(MAX_RELEASES, (id) => this.withdraw(id, 'expired'))
   readonly #monitor = new Monitor()
 
   constructor(tracker: Tracker, clock: Clock) {
@@ -39,9 +39,7 @@ export class OwnOrders {
     this.#tracker.track(this.#monitor, LEVER_TOPIC, id, RELEASE_META)
     this.#tracker.flush()
     this.#after(leftMs + 2 * REFRESH_MS, id, () => this.withdraw(id, 'expired'))
-    this.#releases.add(id)
-    const [oldest = id] = this.#releases
-    if (this.#releases.size > MAX_RELEASES) this.withdraw(oldest, 'expired')
+    this.#releases.set(id, true)
   }
 
   /** Whether this node publishes an order or a release with this id. */

@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../../core/bounded-map.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { DialState } from '../../../tracker/ports.ts'
 import type { ResolvedMesh } from '../options.ts'
@@ -65,7 +66,7 @@ export class SavedPeers {
   readonly #seeds: ReadonlySet<string>
   /** Addresses that the file had at the start. */
   #loaded: ReadonlySet<string> = new Set()
-  readonly #peers = new Map<NodeId, SavedPeer>()
+  readonly #peers = new BoundedMap<NodeId, SavedPeer>(2 * STATE_LIMITS.peers)
   /** Since when this node has a neighbour. Infinity: it has none. */
   #connectedSince = Infinity
   #timer: NodeJS.Timeout | undefined
@@ -142,10 +143,7 @@ export class SavedPeers {
     this.#saver.changed()
     const addresses = this.#book.addresses(id)
     if (!this.#book.isLearned(id) || addresses.length === 0) return
-    this.#peers.delete(id)
     this.#add(id, addresses, Infinity).goneAt = performance.now()
-    const [oldest] = this.#peers.keys()
-    if (this.#peers.size > 2 * STATE_LIMITS.peers && oldest !== undefined) this.#peers.delete(oldest)
   }
 
   /** Whether a multiaddr comes from the file. */
