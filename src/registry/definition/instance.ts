@@ -132,6 +132,8 @@ export const metadataOf = (meta: ServiceMeta): JsonObject => meta.metadata ?? NO
 
 export const stateOf = (meta: ServiceMeta): string => meta.state ?? SERVICE_DEFAULTS.state
 
+export const isReady = ({ meta }: ServiceEntry): boolean => stateOf(meta) === 'ready'
+
 /** Whether a lever `out-of-service` acts on an entry or instance. */
 export const isOutOfService = ({ levers }: Pick<Instance, 'levers'>): boolean =>
   levers?.some(({ kind }) => kind === 'out-of-service') === true

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { LookupHit } from '../api/lookups.ts'
-import type { ServiceEntry } from '../definition/instance.ts'
+import { isReady, type ServiceEntry } from '../definition/instance.ts'
 import { compareVersions } from '../versions/version.ts'
 
 /** Changes of one service by one node. */
@@ -60,6 +60,7 @@ export class ServiceRecord {
   #readers: Readers | undefined
   #edition = 0
   #changedAt = 0
+  #ready = 0
 
   /** See `ServiceIndex.editionOf`. */
   get edition(): number {
@@ -69,6 +70,11 @@ export class ServiceRecord {
   /** Revision of the registry at the last change of an instance. */
   get changedAt(): number {
     return this.#changedAt
+  }
+
+  /** Number of ready instances. */
+  get ready(): number {
+    return this.#ready
   }
 
   get size(): number {
@@ -118,6 +124,7 @@ export class ServiceRecord {
   edit(node: NodeId, { replaced, added }: RecordEdit, revision: number, edition: number): void {
     this.#edition = edition
     this.#changedAt = revision
+    for (const entry of added) if (isReady(entry)) this.#ready++
     const newEntries = replaced === undefined ? added : added.concat(this.#replace(node, replaced))
     const [only] = newEntries
     if (only === undefined) return
@@ -135,8 +142,8 @@ export class ServiceRecord {
     const entries = this.#entries
     const slots = this.#readers?.slots
     const moved: ServiceEntry[] = []
-    let read = 0
-    let kept = 0
+    let read = firstWithin(entries, [...replaced.keys()])
+    let kept = read
     for (let left = replaced.size; left > 0; read++) {
       let entry = entries[read]
       if (entry === undefined) break
@@ -144,14 +151,12 @@ export class ServiceRecord {
       if (entry.node === node && replaced.has(entry.ref)) {
         left--
         const next = replaced.get(entry.ref)
+        this.#ready += Number(next !== undefined && isReady(next)) - Number(isReady(entry))
         const stays = next !== undefined && byVersion(next, entry) === 0
         if (next !== undefined && !stays) moved.push(next)
         slot = this.#editSlot(slot, stays ? next : undefined)
         if (!stays) continue
         entry = next
-      } else if (kept === read) {
-        kept++
-        continue
       }
       if (slots !== undefined && slot !== undefined) slots[kept] = slot
       entries[kept++] = entry
@@ -202,6 +207,16 @@ const byVersion = (a: ServiceEntry, b: ServiceEntry): number =>
 /** Where a slot is, or belongs, in a list that has the order of its record. */
 export const placeOf = (slots: readonly Slot[], { entry, rank }: Slot): number =>
   firstIndex(slots, (other) => (byVersion(other.entry, entry) || other.rank - rank) >= 0)
+
+/** Index of the first entry that may have one of these refs. To compare numbers is much faster than to ask a map. */
+function firstWithin(entries: readonly ServiceEntry[], refs: readonly number[]): number {
+  const lowest = refs.reduce((a, b) => Math.min(a, b))
+  const highest = refs.reduce((a, b) => Math.max(a, b))
+  return Math.max(
+    0,
+    entries.findIndex(({ ref }) => ref >= lowest && ref <= highest),
+  )
+}
 
 /** Binary search. `isBehind` must be true for all items after the first one for which it is. */
 function firstIndex<Item>(items: readonly Item[], isBehind: (item: Item) => boolean): number {

@@ -66,6 +66,7 @@ export class Readers {
     const registry = this.#registry
     expect(this.#disorder).toEqual([])
     expect(sorted(this.#fromEvents.values())).toEqual(sorted(registry.services()))
+    expect(registry.unavailable().length === 0).toBe(registry.lookupAll(NAME).length > 0)
     const returned = QUERIES.map((query, at) => {
       const explained = returnedIn(registry.explain(NAME, ...query))
       expect(

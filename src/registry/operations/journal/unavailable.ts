@@ -1,6 +1,6 @@
 import { BoundedMap } from '../../../core/bounded-map.ts'
 import type { Clock } from '../../../tracker/ports.ts'
-import { stateOf, type ServiceEntry } from '../../definition/instance.ts'
+import { isReady } from '../../definition/instance.ts'
 import type { ServiceChange } from '../../state/service-changes.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
 import type { UnavailableService } from './types.ts'
@@ -22,8 +22,6 @@ interface Outage {
 
 const isForgotten = ({ isEmpty, changedAt }: Outage, now: number): boolean =>
   isEmpty && now - changedAt >= FORGET_AFTER_MS
-
-const isReady = ({ meta }: ServiceEntry): boolean => stateOf(meta) === 'ready'
 
 /** Follows which services have no ready instance, and since when. */
 export class UnavailableServices implements Observer {
@@ -57,7 +55,7 @@ export class UnavailableServices implements Observer {
     this.#outages.clear()
   }
 
-  /** Cost: one pass over the changes, and over at most `MAX_NAMES` of their services. */
+  /** Cost: one pass over the changes. */
   #follow(changes: readonly ServiceChange[]): void {
     let doubtful: Set<string> | undefined
     for (const change of changes) {
@@ -71,12 +69,11 @@ export class UnavailableServices implements Observer {
   }
 
   #review(name: string): void {
-    const entries = this.#index.get(name)?.entries ?? []
-    const known = this.#outages.get(name)
-    // A ready instance would have ended the outage.
-    if (known === undefined && entries.some(isReady)) return
-    const isEmpty = entries.length === 0
+    const record = this.#index.get(name)
+    if (record !== undefined && record.ready > 0) return
+    const isEmpty = record === undefined
     const now = this.#clock.now()
+    const known = this.#outages.get(name)
     if (known !== undefined && !isForgotten(known, now)) {
       known.changedAt = now
       known.isEmpty = isEmpty
