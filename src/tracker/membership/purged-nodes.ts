@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../core/bounded-map.ts'
 import type { Absence } from '../../core/dial-verdict.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Transport } from '../ports.ts'
@@ -12,7 +13,7 @@ const MAX_NODES = 32
 export class PurgedNodes {
   readonly #transport: Transport
   /** Whether each is dialled although it refuses. Oldest first. */
-  readonly #nodes = new Map<NodeId, boolean>()
+  readonly #nodes = new BoundedMap<NodeId, boolean>(MAX_NODES, (node) => this.#transport.forget(node))
 
   constructor(transport: Transport) {
     this.#transport = transport
@@ -30,10 +31,6 @@ export class PurgedNodes {
    */
   add(node: NodeId, despiteRefusals: boolean): void {
     this.#nodes.set(node, despiteRefusals)
-    for (const oldest of this.#nodes.keys()) {
-      if (this.#nodes.size <= MAX_NODES) return
-      this.stopDialling(oldest)
-    }
   }
 
   /** A dial found nobody, or another node, at the addresses of the node. */

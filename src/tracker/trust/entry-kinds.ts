@@ -2,7 +2,7 @@
  * `maxEntriesPerNode` and `maxWritesPerSecond` apply to each kind of entry by itself. So a node that is full of presences
  * can still register a service, and a node that is full of services still follows levers.
  */
-export const ENTRY_KINDS = ['application', 'service', 'library'] as const
+const ENTRY_KINDS = ['application', 'service', 'library'] as const
 
 export type EntryKind = (typeof ENTRY_KINDS)[number]
 
