@@ -103,3 +103,24 @@ test('a frame without a signature pauses only its sender', () => {
   refusals.add('owner', 0, undefined)
   expect([isPaused('other'), refusals.isConfirmed('owner')]).toEqual([true, true])
 })
+
+test('an owner that is no neighbour is suspected too, and does not hold up other owners', () =>
+  simulate({ seed: 1, record: [] }, async (net) => {
+    const each = (index: number) => (index === 0 ? { maxEntriesPerNode: 1_000, maxLogWrites: 100 } : {})
+    const [peer, relay, chat] = (await cluster(3, { net, each })) as [SimNode, SimNode, SimNode]
+    net.limitLinks([
+      [peer, relay],
+      [relay, chat],
+    ])
+    await net.run(60_000)
+    fill(chat, 12_000)
+    await net.until('it is suspected', 15_000, () => peer.tracker.suspicionOf(chat.id) === 'flooding')
+    fill(relay, 900)
+    await net.run(60_000)
+    expect(peer.tracker.count('room')).toBe(900)
+    expect([peer.tracker.suspicionOf(chat.id), peer.tracker.suspicionOf(relay.id)]).toEqual([
+      'flooding',
+      undefined,
+    ])
+    expect(peer.tracker.rejected.ROLLCALL_FRAME_LIMIT).toBeLessThan(7)
+  }))
