@@ -22,7 +22,7 @@ test('a node that writes too fast is suspected, and others keep its last state u
     await net.until('a suspects b', 5_000, () => a.registry.tracker.suspicionOf(b.id) === 'flooding')
     expect(explanation()).toMatchObject({
       reason: 'suspected',
-      text: `s 1.0.0 on ${b.name} matches, but its node writes too fast, and others do not`,
+      text: `s 1.0.0 on ${b.name} matches, but its node exceeds a limit, and others do not`,
     })
     expect(seen()).toBe(500)
     await net.until('a has the second burst', 30_000, () => seen() === 1_000)

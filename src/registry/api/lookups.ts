@@ -197,7 +197,7 @@ export type ExplainReason =
   | 'outlier'
   /** It matches, but it is not in the preferred zone, which has enough instances. */
   | 'zone'
-  /** It matches, but its node does not answer or writes too fast, and there are other instances. */
+  /** It matches, but its node does not answer or exceeds a limit, and there are other instances. */
   | 'suspected'
   /** It matches, but its node goes down too often, and there are other instances. */
   | 'flapping'

@@ -210,7 +210,7 @@ function describe(
       return `${subject} matches, but ${best?.version ?? 'another version'} is newer`
     case 'suspected':
       return suspicion === 'flooding'
-        ? `${subject} matches, but its node writes too fast, and others do not`
+        ? `${subject} matches, but its node exceeds a limit, and others do not`
         : `${subject} matches, but its node does not answer, and others do`
     case 'flapping':
       return `${subject} matches, but its node keeps going down, and others do not`
