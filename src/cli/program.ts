@@ -3,7 +3,7 @@ import { LIBRARY_VERSION } from '../version.ts'
 import { addAgents } from './agent/agent-command.ts'
 import type { AgentFlags } from './agent/agent-config.ts'
 import type { ConsoleQuery } from './query-console.ts'
-import { refuseRepeatedFlags } from './flags.ts'
+import { checkRepeatedFlags } from './flags.ts'
 import { formatExitCodes, formatHelp } from './help.ts'
 import { addLeverCommands } from './lever-commands.ts'
 import { addQueryCommands } from './commands.ts'
@@ -51,7 +51,7 @@ export function buildProgram(actions: CommandActions): Command {
     'Ctrl-D ends the session, and the process keeps running. If the process hangs,',
     'use Ctrl-\\. Piped input runs line by line and prints plain text.',
   ).action((path: string | undefined) => actions.attach(path))
-  addAgents(define, (flags) => actions.runAgent(flags))
+  const agents = addAgents(define, (flags) => actions.runAgent(flags))
   define(
     'completion',
     'print the script that completes commands',
@@ -60,6 +60,6 @@ export function buildProgram(actions: CommandActions): Command {
     .addArgument(new Argument('<shell>').choices(SHELLS))
     .action((shell: Shell) => program.configureOutput().writeOut?.(completionScript(program, shell)))
   addRemoteFlags(program)
-  refuseRepeatedFlags(program)
+  checkRepeatedFlags(program, agents)
   return program
 }

@@ -1,4 +1,4 @@
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { EXIT, EXIT_MEANINGS } from '../../src/cli/exit.ts'
 import { buildProgram } from '../../src/cli/program.ts'
 import { LIBRARY_VERSION } from '../../src/version.ts'
@@ -91,7 +91,6 @@ describe('an invalid command line gives exit code 2 and one line with the reason
     [['events', '--count', 'many'], 'It must be a whole number, at least 1.'],
     [['lookup', 'X', '--zone', 'a', '--zone=b'], '--zone is given twice'],
     [['--url', 'http://127.0.0.1:1', 'nodes', '--url', 'http://127.0.0.1:2'], '--url is given twice'],
-    [['agent', '--secret-file', 'a', '--secret-file', 'b'], '--secret-file is given twice'],
     [['lever', 'freeze', '--reason', 'a', '--for', '1h', '--for', '2h'], '--for is given twice'],
     [['agent', '--join', ''], 'It must not be empty.'],
     [['drain', '--grace-ms', '-1'], 'It must be a number of ms, at least 0.'],
@@ -130,3 +129,20 @@ test.each([
   await program.parseAsync(['agent', flag, 'a, b', '--name', 'n', flag, 'c', '--name', 'n'], { from: 'user' })
   expect(runAgent.mock.lastCall?.[0].registry).toMatchObject({ [option]: ['a', 'b', 'c'], name: 'n' })
 })
+
+test.each(['agent', 'proxy', 'docker'])(
+  '%s starts with the last value of a repeated flag, and warns',
+  async (command) => {
+    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    onTestFinished(() => warn.mockRestore())
+    const runAgent = vi.fn<(flags: { readonly registry: object }) => Promise<void>>()
+    const program = buildProgram({
+      runAgent,
+      attach: () => expect.unreachable(),
+      queryConsole: () => expect.unreachable(),
+    })
+    await program.parseAsync([command, '--zone', 'a', '--zone', 'b'], { from: 'user' })
+    expect(runAgent.mock.lastCall?.[0].registry).toMatchObject({ zone: 'b' })
+    expect(warn.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining('--zone is given twice')])
+  },
+)

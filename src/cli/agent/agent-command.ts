@@ -33,13 +33,10 @@ interface Flags
   readonly page: boolean
 }
 
-/** Adds the commands that run a standalone node: `agent`, and the two that add a role to it. */
-export function addAgents(define: DefineCommand, run: (flags: AgentFlags) => Promise<void>): void {
-  addNodeFlags(
-    define('agent', 'run a node with an HTTP API, until SIGTERM', FOR_LEVERS),
-    run,
-    () => undefined,
-  )
+/** Adds the commands that run a standalone node: `agent`, and the two that add a role to it. Returns them. */
+export function addAgents(define: DefineCommand, run: (flags: AgentFlags) => Promise<void>): Command[] {
+  const agent = define('agent', 'run a node with an HTTP API, until SIGTERM', FOR_LEVERS)
+  addNodeFlags(agent, run, () => undefined)
 
   const proxy = define('proxy', 'run a node with a reverse proxy', 'SIGHUP reads the routes again.', AS_AGENT)
     .option('--routes <file>', 'JSON file with a list of routes; see docs/proxy.md')
@@ -55,6 +52,7 @@ export function addAgents(define: DefineCommand, run: (flags: AgentFlags) => Pro
     name: 'docker',
     options: { engine, network, publishedHost },
   }))
+  return [agent, proxy, docker]
 }
 
 const FOR_LEVERS = 'For levers: --administrator <id> (repeatable), --admin-token-file <file>.'
