@@ -1,0 +1,35 @@
+import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
+import {
+  createTracker,
+  Monitor,
+  type CreateTrackerOptions,
+  type Entry,
+  type EntryUpdate,
+  type Json,
+  type MetaUpdate,
+  type Tracker,
+} from '../../src/index.ts'
+import { CLUSTER } from '../cluster-name.ts'
+
+/** The methods that have type parameters, as commit 1da77e8 declares them. */
+interface ReleasedTracker {
+  track: (monitor: Monitor, topic: string, key: string, meta: Json) => number
+  update: (monitor: Monitor, topic: string, key: string, meta: Json | ((meta: Json) => Json)) => unknown
+  list: (topic: string) => Entry<Json>[]
+  getByKey: (topic: string, key: string) => Entry<Json>[]
+}
+
+test('a tracker without types of metas fits its released declaration', async () => {
+  const create: (options?: CreateTrackerOptions) => Promise<Tracker> = createTracker
+  const tracker = await create({ cluster: CLUSTER })
+  onTestFinished(() => tracker.close())
+  const released: ReleasedTracker = tracker
+  using monitor = new Monitor()
+  released.track(monitor, 'room', 'ada', 1)
+  released.update(monitor, 'room', 'ada', (meta) => [meta])
+  expect(released.list('room')).toMatchObject([{ key: 'ada', meta: [1] }])
+
+  expectTypeOf<MetaUpdate>().toEqualTypeOf<Json | ((meta: Json) => Json)>()
+  expectTypeOf<EntryUpdate['entry']>().toEqualTypeOf<Entry<Json>>()
+  expectTypeOf<EntryUpdate['previous']>().toEqualTypeOf<Entry<Json>>()
+})
