@@ -106,7 +106,7 @@ export class Soak {
       `quiet moments checked: ${moments}; longest convergence: ${longestMs.toFixed(0)} ms`,
       `suspicions: ${suspicions}, of them without a disturbance: ${falseSuspicions}`,
       `${rounds} rounds, of them ${disturbed} in which a process paused by itself`,
-      ...this.#loads.flatMap((figures) => loadLines(figures).map((line) => `${line}`)),
+      ...this.#loads.flatMap((figures) => loadLines(figures)),
       ...this.#counts.flatMap(({ name, counts }) => [
         `${name}: longest pause of the event loop, including SIGSTOP, ${counts.worstLagMs.toFixed(0)} ms; ` +
           `messages published ${counts.published}, received ${counts.received}; syncs started ${counts.syncs}`,

@@ -23,7 +23,7 @@ interface Verdict {
  */
 export class Authorizer {
   #authorize: Authorize | undefined
-  readonly #tracker: Pick<Tracker, 'id' | 'nodeInfo'>
+  readonly #tracker: Tracker
   /** The entries of nodes that are up, refused or not. By node and ref. */
   readonly #present = new Map<NodeId, Map<number, Verdict>>()
   /** By the entry as written, and as shown. A node that was down comes back with the same entries. */
@@ -33,7 +33,7 @@ export class Authorizer {
   /** Rises with each `reauthorize`: older verdicts no longer count. */
   #round = 0
 
-  constructor(authorize: Authorize | undefined, tracker: Pick<Tracker, 'id' | 'nodeInfo'>) {
+  constructor(authorize: Authorize | undefined, tracker: Tracker) {
     this.#authorize = authorize
     this.#tracker = tracker
   }
