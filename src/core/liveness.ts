@@ -27,6 +27,8 @@ export interface Backdating {
   readonly byMs: number
   /** Least time for the answer, ms. */
   readonly graceMs: number
+  /** A hint has named this node. Then the silence of another node says nothing about it. */
+  readonly isNamed?: boolean
 }
 
 /** When a called node is down if it gives no sign of life. That is never before `downPeriodMs` of silence. */

@@ -223,10 +223,12 @@ export class Membership {
   backdate(silentSince: number, least: Backdating, node?: NodeId): void {
     for (const member of this.#oneOrAll(node)) {
       const { calledAt, backdating } = member
-      if (!isCalled(member) || silentSince > calledAt) continue
-      const byMs = Math.min(backdating?.byMs ?? Infinity, Math.max(least.byMs, calledAt - silentSince))
+      const [isNamed, wasNamed] = [node !== undefined, backdating?.isNamed === true]
+      if (!isCalled(member) || silentSince > calledAt || (wasNamed && !isNamed)) continue
+      const earlierMs = wasNamed === isNamed ? backdating?.byMs : undefined
+      const byMs = Math.min(earlierMs ?? Infinity, Math.max(least.byMs, calledAt - silentSince))
       const graceMs = Math.min(backdating?.graceMs ?? Infinity, least.graceMs)
-      this.#set({ ...member, backdating: { byMs, graceMs } })
+      this.#set({ ...member, backdating: { byMs, graceMs, isNamed } })
     }
   }
 
