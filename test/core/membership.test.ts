@@ -99,7 +99,7 @@ test('a silence longer than permdownPeriodMs gives a down and a purge in one tic
 function verdictsOf(membership: Membership, now: number) {
   const judged = [...membership.all()].map(({ node, status, calledAt, lastBeat }) => {
     const verdict = judge(now - lastBeat.heardAt, lastBeat.promiseMs, LIMITS)
-    const isMissing = calledAt > lastBeat.heardAt && now - calledAt > LIMITS.downPeriodMs
+    const isMissing = calledAt > lastBeat.heardAt && now > calledAt + LIMITS.downPeriodMs
     return { node, isPurged: verdict === 'purge', isDown: status === 'up' && (verdict !== 'up' || isMissing) }
   })
   return {
