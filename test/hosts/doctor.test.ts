@@ -7,9 +7,16 @@ import type { Host } from './host.ts'
 import { useHosts } from './hosts.ts'
 import { describeFaults } from './suite.ts'
 
-/** Waits until the doctor of a host has one finding, with this code and these nodes. Without a code: none. */
-async function expectOnly({ child }: Host, code?: FindingCode, ...about: readonly Host[]): Promise<void> {
-  const expected = code === undefined ? '' : [code, ...about.map(({ id }) => id).sort()].join()
+/** Waits until the doctor of a host has one finding for each code, each with these nodes. */
+async function expectOnly(
+  { child }: Host,
+  codes: FindingCode | FindingCode[] = [],
+  ...about: readonly Host[]
+): Promise<void> {
+  const expected = [codes]
+    .flat()
+    .flatMap((code) => [code, ...about.map(({ id }) => id).sort()])
+    .join()
   let findings: readonly Finding[] = []
   await until(
     async () => {
@@ -125,12 +132,12 @@ describeFaults('the doctor', () => {
     await expectOnly(a, 'library-versions', c)
   })
 
-  test('heads-differ', async () => {
+  test('node-refused and heads-differ', async () => {
     await cluster()
     await start(c, { tracker: { maxReplicaBytes: 40_000 } })
     await expectSame(hosts)
     await b.child.ask('update', b.instance, { metadata: { text: 'x'.repeat(15_000) } })
-    await expectOnly(a, 'heads-differ', b, c)
+    await expectOnly(a, ['node-refused', 'heads-differ'], b, c)
     await b.child.ask('update', b.instance, { metadata: {} })
   })
 

@@ -7,7 +7,7 @@ import { readEngineAddress } from '../../../src/docker/engine-address.ts'
 import { createRegistrar, type RegistrarOptions } from '../../../src/docker/index.ts'
 import { readServices } from '../../../src/docker/labels.ts'
 import { Offer } from '../../../src/docker/offer.ts'
-import { createRegistry, type Registry } from '../../../src/index.ts'
+import { createRegistry, Monitor, type Registry } from '../../../src/index.ts'
 import { CLUSTER } from '../../cluster-name.ts'
 import { isOpensslMissing, makeCertificate } from '../../certificate.ts'
 import { addServer, localRegistry, LONG_MS } from '../../fetch/servers.ts'
@@ -272,7 +272,8 @@ describe('a stall of this process', () => {
 
 test('a node that is full is a problem, and the process goes on', async () => {
   const registry = await localRegistry({ maxEntriesPerNode: 1 })
-  registry.register({ name: 'Own', version: '1.0.0' })
+  using monitor = new Monitor()
+  registry.tracker.track(monitor, 'room', 'ada', null)
   const { connected, problems } = follow(registry, { engine: await new FakeEngine().listen() })
   await connected
   expect(problems).toEqual([expect.stringContaining('cannot learn of this one')])
