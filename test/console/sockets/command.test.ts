@@ -94,8 +94,8 @@ describe.skipIf(isProgramMissing('python3', 'skipping the tests of the command i
       await untilShown(run, /> 1 \+ $/)
       run.type("\x15setTimeout(() => registry.register({ name: 'Mail', version: '2.0.0' }), 300), 0\r7 * ")
       await untilShown(run, /Mail at revision \d+: 2\.0\.0 on billing-1\s+billing-1> 7 \* $/)
-      // The cursor is back at its position.
-      await waitFor(() => expect(run.out().endsWith('billing-1> 7 * \x1b[16G')).toBe(true))
+      // The cursor is back at its position. Node 26 prints the 7 in colour.
+      await waitFor(() => expect(run.out().slice(-8)).toBe(' * \x1b[16G'))
       run.type('\x03')
       run.type('6\r')
       await untilShown(run, /\s42\s+billing-1> $/)

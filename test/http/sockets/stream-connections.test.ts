@@ -117,12 +117,15 @@ describe('a client that does not read its stream', () => {
     expect(slow.data(0)).toHaveProperty('instances.length', 1_000)
   })
 
-  test('is disconnected after two heartbeats', async () => {
+  test('is disconnected by the heartbeats, but not by the first one', async () => {
     const { clock } = await openStalled()
     await clock.advance(15_000)
     expect(readers()).toBe(2)
-    await clock.advance(15_000)
-    await waitFor(() => expect(readers()).toBe(1))
+    // The operating system may still enlarge its buffers, which counts as reading. `streams.test.ts` counts the heartbeats.
+    await waitFor(async () => {
+      await clock.advance(15_000)
+      expect(readers()).toBe(1)
+    })
   })
 
   test('delays the close of the server by one second', async () => {

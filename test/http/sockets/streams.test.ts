@@ -247,7 +247,8 @@ test('500 clients that never read use little memory, delay no other client, and 
     await waitFor(() => expect(numbersIn(events).at(-1)).toBe(weight))
     received += events.clear()
     watch.clear()
-    if (weight === 1_000 || weight === 10_000) memory.push(await memoryUsed())
+    // After 2,000 updates, the buffers of all slow clients are full.
+    if (weight === 2_000 || weight === 10_000) memory.push(await memoryUsed())
   }
   // The slow clients of `/v1/events` fell behind the log and were disconnected. The 250 slow watches and 2 fast clients
   // remain.
@@ -257,7 +258,7 @@ test('500 clients that never read use little memory, delay no other client, and 
   // Both ends of a connection, plus the data that is written but not read.
   expect((memory[0]! - before) / 500).toBeLessThan(100_000)
   // A separate list of missed events for each client would need 200 MB.
-  expect(memory.at(-1)! - memory[0]!).toBeLessThan(5 * MIB)
+  expect(memory.at(-1)! - memory[0]!).toBeLessThan(2 * MIB)
   for (let n = 0; n < 2; n++) {
     const heartbeats = watch.comments.length
     clock.heartbeat()
