@@ -61,4 +61,6 @@ testWithRelease(
     await startAgent(commandOf(project), COMMENT, alone)
     await expect.poll(alone.log).toContain('the peer has another secret')
   },
+  // Only this release takes a comment for a secret.
+  ['1da77e8'],
 )
