@@ -5,21 +5,24 @@ import type { Diff } from '../tracker/types.ts'
 import type { Change } from './messages.ts'
 import type { Row } from './metas.ts'
 import { TopicFeed, type FeedSource, type Subscriber } from './topic-feed.ts'
+import { Turns } from './turns.ts'
 
 /** The feeds of all topics that have subscribers. */
 export class Subscriptions {
   readonly #source: FeedSource
+  readonly #turns: Turns
   readonly #feeds = new Map<string, TopicFeed>()
   /** The function that ends each subscription. */
   readonly #ends = new Set<() => void>()
 
   constructor(source: FeedSource) {
     this.#source = source
+    this.#turns = new Turns(source.clock)
   }
 
   /** Returns a function that ends the subscription. */
   add(topic: string, listener: Subscriber['listener'], until: Monitor | undefined): () => void {
-    const feed = this.#feeds.get(topic) ?? new TopicFeed(topic, this.#source)
+    const feed = this.#feeds.get(topic) ?? new TopicFeed(topic, this.#source, this.#turns)
     const subscriber = { listener }
     const end = (): void => {
       if (!this.#ends.delete(end)) return
@@ -57,5 +60,6 @@ export class Subscriptions {
 
   close(): void {
     for (const end of this.#ends) end()
+    this.#turns.close()
   }
 }

@@ -1,7 +1,10 @@
-import type { Clock, Timer } from '../tracker/ports.ts'
+import type { Clock } from '../tracker/ports.ts'
 import { throwUncaught } from '../tracker/uncaught.ts'
+import { diffsOf, rowsOf } from './diffs.ts'
 import { diffMessage, stateMessage, type Change, type Fetched } from './messages.ts'
 import type { Row } from './metas.ts'
+import { FREE_SENDS, Pacer, type Batch } from './pacer.ts'
+import type { Turns } from './turns.ts'
 import type { PresenceMessage } from './types.ts'
 
 export interface Subscriber {
@@ -16,26 +19,27 @@ export interface FeedSource {
   readonly fetch: ((topic: string, rows: readonly Row[]) => Promise<Fetched | undefined>) | undefined
 }
 
+/** Each of these takes about as long as a short send: to build so many metas, and to send so many characters more. */
+const ROWS_PER_SEND = 10
+const LENGTH_PER_SEND = 8_192
+
 /**
- * The subscribers of one topic. It works in batches, one at a time, and at most one in a turn of the event loop. A batch has
- * the changes since the last one, and the state after them for those who have subscribed since then. So nobody misses a
- * change or gets it twice, however long `fetch` takes.
+ * The subscribers of one topic. It works in paced batches. A batch has the changes since the last one, and the state after
+ * them for those who have subscribed since then. So nobody misses a change or gets it twice, however long a batch takes.
  */
 export class TopicFeed {
   readonly #topic: string
   readonly #source: FeedSource
+  readonly #pacer: Pacer
   /** Those whose state is in the running batch or an earlier one. */
   readonly #followers = new Set<Subscriber>()
   readonly #newcomers = new Set<Subscriber>()
   #changes: Change[] = []
-  /** The refs in the last of the changes. */
-  readonly #lastRefs = new Set<string>()
-  /** Set from the moment that a batch is planned until it is sent. */
-  #batch: Timer | undefined
 
-  constructor(topic: string, source: FeedSource) {
+  constructor(topic: string, source: FeedSource, turns: Turns) {
     this.#topic = topic
     this.#source = source
+    this.#pacer = new Pacer(turns, () => this.#batch())
   }
 
   get isEmpty(): boolean {
@@ -44,7 +48,7 @@ export class TopicFeed {
 
   add(subscriber: Subscriber): void {
     this.#newcomers.add(subscriber)
-    this.#plan()
+    this.#pacer.request()
   }
 
   remove(subscriber: Subscriber): void {
@@ -52,61 +56,53 @@ export class TopicFeed {
     this.#followers.delete(subscriber)
   }
 
-  /** Changes share a diff unless they touch the same meta, because a client applies all joins before all leaves. */
   push(change: Change): void {
     if (this.#followers.size === 0) return
-    const refs = [...change.joins, ...change.leaves].map(({ meta }) => meta.phx_ref)
-    const last = this.#changes.at(-1)
-    if (last === undefined || refs.some((ref) => this.#lastRefs.has(ref))) {
-      this.#changes.push(change)
-      this.#lastRefs.clear()
-    } else {
-      for (const row of change.joins) last.joins.push(row)
-      for (const row of change.leaves) last.leaves.push(row)
-    }
-    for (const ref of refs) this.#lastRefs.add(ref)
-    this.#plan()
+    this.#changes.push(change)
+    this.#pacer.request()
   }
 
   /** Call it when the feed is empty. */
   close(): void {
-    this.#batch?.cancel()
+    this.#pacer.close()
     this.#changes = []
   }
 
-  #plan(): void {
-    this.#batch ??= this.#source.clock.setTimer(() => void this.#send(), 0)
-  }
-
   /** It starts in a timer. Then the tracker has reported all changes that its state contains. */
-  async #send(): Promise<void> {
+  *#batch(): Batch {
     const topic = this.#topic
-    const [followers, newcomers] = [[...this.#followers], [...this.#newcomers]]
-    const changes = this.#changes
+    const diffs = diffsOf(this.#changes, FREE_SENDS / this.#followers.size)
+    const followers = diffs.length === 0 ? [] : [...this.#followers]
+    const newcomers = [...this.#newcomers]
     const state = newcomers.length === 0 ? [] : this.#source.rows(topic)
     for (const newcomer of newcomers) this.#followers.add(newcomer)
     this.#newcomers.clear()
     this.#changes = []
-    this.#lastRefs.clear()
 
+    const rows = [...diffs.flatMap(rowsOf), ...state]
+    yield rows.length / ROWS_PER_SEND
     const { fetch } = this.#source
-    const fetched = fetch && (await fetch(topic, [...changes.flatMap(rowsOf), ...state]))
+    let fetched: Fetched | undefined
+    if (fetch !== undefined) yield fetch(topic, rows).then((result) => (fetched = result))
 
-    for (const change of changes) this.#deliver(followers, diffMessage(topic, change, fetched))
-    if (newcomers.length > 0) this.#deliver(newcomers, stateMessage(topic, state, fetched))
-    this.#batch = undefined
-    if (this.#changes.length + this.#newcomers.size > 0) this.#plan()
+    for (const diff of diffs) yield* this.#deliver(followers, diffMessage(topic, diff, fetched))
+    if (newcomers.length > 0) yield* this.#deliver(newcomers, stateMessage(topic, state, fetched))
+    return diffs.length * followers.length + state.length / ROWS_PER_SEND
   }
 
-  #deliver(subscribers: readonly Subscriber[], message: PresenceMessage): void {
+  *#deliver(
+    subscribers: readonly Subscriber[],
+    message: PresenceMessage,
+  ): Generator<number, void, undefined> {
+    const cost = 1 + message.json.length / LENGTH_PER_SEND
     for (const subscriber of subscribers) {
+      if (!this.#followers.has(subscriber)) continue
       try {
-        if (this.#followers.has(subscriber)) subscriber.listener.call(undefined, message)
+        subscriber.listener.call(undefined, message)
       } catch (error) {
         throwUncaught(error)
       }
+      yield cost
     }
   }
 }
-
-const rowsOf = ({ joins, leaves }: Change): Row[] => [...leaves, ...joins]
