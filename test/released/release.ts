@@ -1,5 +1,6 @@
 import { execFile, spawnSync } from 'node:child_process'
-import { mkdir, symlink } from 'node:fs/promises'
+import { mkdtemp, rm, symlink } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { test, type TestContext } from 'vitest'
@@ -22,14 +23,13 @@ const lacksHistory = (release: string): boolean =>
  */
 const releasedProject = (release: string): Promise<string> =>
   madeOnce(`release-${release}`, async (project) => {
-    const source = join(project, 'source')
+    // Inside `node_modules`, the bundler would ignore the `tsconfig.json` of the status page.
+    const source = await mkdtemp(join(tmpdir(), 'rollcall-release-'))
     const archive = join(project, 'source.tar')
-    await mkdir(source)
     await run('git', ['archive', '--output', archive, release, 'src', 'package.json', 'tsconfig.json'])
     await run('tar', ['-xf', archive, '-C', source])
-    // The build of the status page reads licences from there.
     await symlink(resolve('node_modules'), join(source, 'node_modules'))
-    await installPackage(source, project)
+    await installPackage(source, project).finally(() => rm(source, { recursive: true }))
   })
 
 /** One test for each release. It gets the folder of `releasedProject`. A shallow clone skips it. */
