@@ -2,7 +2,7 @@ import { CommanderError } from 'commander'
 import type { AttachOptions } from '../console/client/attach.ts'
 import { attach } from '../console/client/attach.ts'
 import { call } from '../console/client/call.ts'
-import { hasListener, listSockets } from '../console/socket-file.ts'
+import { checkPlatform, hasListener, listSockets } from '../console/socket-file.ts'
 import { RollcallError } from '../errors.ts'
 import { queryConsole } from './query-console.ts'
 import type { CallNode } from './targets.ts'
@@ -81,6 +81,7 @@ async function callerOf(remote: RemoteNode | undefined, path: string | undefined
  * `ROLLCALL_CONSOLE_UNTRUSTED`.
  */
 async function findSocket(): Promise<string> {
+  checkPlatform()
   const sockets = await listSockets()
   const isOpen = await Promise.all(sockets.map(hasListener))
   const open = sockets.filter((_, at) => isOpen[at])

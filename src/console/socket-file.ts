@@ -18,8 +18,18 @@ export { codeOf }
 /** The shortest limit of all systems for the path of a socket: 104 bytes on macOS, including the final zero. */
 const MAX_PATH_BYTES = 103
 
+/** On Windows, Node has only named pipes, and cannot say who may open one. A console runs any code. */
+export function checkPlatform(): void {
+  if (process.platform !== 'win32') return
+  throw new RollcallError(
+    'ROLLCALL_CONSOLE_UNSUPPORTED',
+    'The console needs a Unix socket, which Node lacks on Windows. Serve the HTTP API, and use rollcall --url',
+  )
+}
+
 /** Returns `<pid>.sock` in the default folder, and `<pid>-<threadId>.sock` in a worker thread. Creates the folder. */
 export async function defaultPath(): Promise<string> {
+  checkPlatform()
   const name = isMainThread ? `${process.pid}.sock` : `${process.pid}-${threadId}.sock`
   return join(await createDefaultFolder(), name)
 }
@@ -70,6 +80,7 @@ export interface SocketFile {
  * Rejects with `ROLLCALL_CONSOLE_PATH`, `ROLLCALL_CONSOLE_UNTRUSTED` or `ROLLCALL_CONSOLE_IN_USE`.
  */
 export async function listenAt(server: Server, path: string): Promise<SocketFile> {
+  checkPlatform()
   const ino = await atPrivatePlace(path, (place) => createSocket(server, place))
   const removeOwn = async ({ safePath }: Place): Promise<void> => {
     if ((await lstat(safePath)).ino === ino) await unlink(safePath)
@@ -109,6 +120,7 @@ async function createSocket(server: Server, { path, safePath }: Place): Promise<
  * Rejects with `ROLLCALL_CONSOLE_PATH`, `ROLLCALL_CONSOLE_ABSENT` or `ROLLCALL_CONSOLE_UNTRUSTED`.
  */
 export async function connectTo(path: string): Promise<Socket> {
+  checkPlatform()
   checkLength(path)
   if ((await statOf(path)) === undefined) throw absent(path, 'must be an existing socket')
   return await atExistingPlace(path, connectAt)

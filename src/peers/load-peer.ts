@@ -16,7 +16,7 @@ export function loadPeer(name: string, major: number, attempt: () => Attempt): u
   const [reason = ''] = message.split('\n')
   const advice = `run npm install ${name}@${major}`
   // Node, Jest and bundlers have different codes, but all quote the name.
-  if (reason.includes(`'${name}'`) || reason.includes(`"${name}"`)) {
+  if (reason.split(/['"]/).some((quoted) => quoted === name || quoted === `${name}/index.js`)) {
     throw new RollcallError(
       'ROLLCALL_PACKAGE_ABSENT',
       `this part of rollcall needs the package ${name}: ${advice}`,

@@ -74,7 +74,7 @@ export class Console implements AsyncDisposable {
  * share the registry or tracker, and each has its own variables. The console never keeps the process alive.
  *
  * Rejects with `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_CLOSED`, `ROLLCALL_CONSOLE_PATH`, `ROLLCALL_CONSOLE_UNTRUSTED` or
- * `ROLLCALL_CONSOLE_IN_USE`.
+ * `ROLLCALL_CONSOLE_IN_USE`. On Windows, it rejects with `ROLLCALL_CONSOLE_UNSUPPORTED`.
  *
  *     const { path } = await openConsole(registry)
  */

@@ -1,7 +1,8 @@
 import { once } from 'node:events'
-import { Server } from 'node:net'
+import type { Server } from 'node:net'
 import { RollcallError } from '../../errors.ts'
 import type { HealthOptions, ProbeRun } from '../../health/types.ts'
+import { isServer } from '../../tracker/monitors/follow.ts'
 import { Monitor, secondHandle } from '../../tracker/monitors/monitor.ts'
 import type { Clock, Random } from '../../tracker/ports.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
@@ -199,7 +200,7 @@ export class Registrations {
 function checkServer(server: unknown, { monitor, lease }: RegisterOptions): void {
   const fault = (rule: string): Error =>
     new RollcallError('ROLLCALL_INVALID_ARGUMENT', `the option server ${rule}`)
-  if (!(server instanceof Server)) {
+  if (!isServer(server)) {
     const rule =
       'must be a server of Node: what app.listen() returns in Express, app.server in Fastify, app.getHttpServer() in NestJS'
     throw argumentError('The option server', server, rule)

@@ -2,6 +2,7 @@ import { ChildProcess } from 'node:child_process'
 import { errorMonitor } from 'node:events'
 import { Server } from 'node:net'
 import { Worker } from 'node:worker_threads'
+import { hasMethods } from '../validation.ts'
 import { endingOf, isEmitter, type EmitterLike } from './connections.ts'
 import { MonitorState } from './monitor-state.ts'
 
@@ -99,14 +100,17 @@ function listenToEmitter(source: EmitterLike, end: OnEnd): () => void {
   const onExit = (): void => end('exit')
   source.on('close', onClose)
   source.on('exit', onExit)
-  const stopErrors =
-    source instanceof Server || isUdpSocket(source) ? onFailedListen(source, onClose) : undefined
+  const stopErrors = isServer(source) || isUdpSocket(source) ? onFailedListen(source, onClose) : undefined
   return () => {
     source.off('close', onClose)
     source.off('exit', onExit)
     stopErrors?.()
   }
 }
+
+/** On Bun, a server of `node:http` does not inherit from that of `node:net`. */
+export const isServer = (source: unknown): source is Server =>
+  source instanceof Server || hasMethods(source, ['listen', 'address', 'closeIdleConnections'])
 
 /** No other object of Node has both methods. */
 const isUdpSocket = (source: Followable): source is UdpSocket =>
@@ -122,7 +126,7 @@ const isUdpSocket = (source: Followable): source is UdpSocket =>
 function onFailedListen(source: Server | UdpSocket, callback: () => void): () => void {
   const emitter: EmitterLike = source
   const onError = (): void => {
-    if (!(source instanceof Server ? source.listening : stateOfUdp(source) === 'bound')) callback()
+    if (!(isServer(source) ? source.listening : stateOfUdp(source) === 'bound')) callback()
   }
   // A listener of `error` itself would hide the error from a program that does not listen for it.
   emitter.on(errorMonitor, onError)
@@ -152,8 +156,7 @@ export function endOf(source: Followable): { readonly reason: unknown } | undefi
     return source.exitCode !== null || source.signalCode !== null ? { reason: 'exit' } : undefined
   }
   if (source instanceof Worker) return source.threadId === -1 ? { reason: 'exit' } : undefined
-  if (source instanceof Server)
-    return hasListened(source) && !source.listening ? { reason: 'close' } : undefined
+  if (isServer(source)) return hasListened(source) && !source.listening ? { reason: 'close' } : undefined
   if (isUdpSocket(source)) return stateOfUdp(source) === 'closed' ? { reason: 'close' } : undefined
   return 'destroyed' in source && source.destroyed === true ? { reason: 'close' } : undefined
 }

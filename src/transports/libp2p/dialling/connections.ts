@@ -17,6 +17,8 @@ import type { CheckedStack } from '../stack/stack-check.ts'
 
 /** Time for one check of a peer. On a local network an answer takes a few ms. */
 const CHECK_TIMEOUT_MS = 1_000
+/** Windows repeats a connection that was refused, and reports the refusal only after this time. */
+const WINDOWS_REFUSAL_MS = 2_000
 /** With less time left, a dial would only keep both nodes busy. */
 const MIN_DIAL_MS = 100
 /** The node with the higher id waits this long for the other node to dial first. */
@@ -161,8 +163,9 @@ export class Connections {
     const endpoints = this.#book
       .conclusiveEndpoints(peer, onlyLoopback)
       .filter((endpoint) => !this.own.has(endpoint))
-    const until = performance.now() + CHECK_TIMEOUT_MS
-    return this.#withTimeout(CHECK_TIMEOUT_MS, (signal) =>
+    const timeoutMs = CHECK_TIMEOUT_MS + (process.platform === 'win32' ? WINDOWS_REFUSAL_MS : 0)
+    const until = performance.now() + timeoutMs
+    return this.#withTimeout(timeoutMs, (signal) =>
       checkProcess({
         endpoints,
         signal,

@@ -1,7 +1,7 @@
-import { noise } from '@chainsafe/libp2p-noise'
 import type { NodeId } from '../../../core/frame.ts'
+import { noiseOfRuntime } from './cipher.ts'
 
-type Encrypters = ReturnType<typeof noise>
+type Encrypters = ReturnType<typeof noiseOfRuntime>
 
 /**
  * Lets a dial end as soon as it is known who answers. The second message of a Noise handshake has the key of that node.
@@ -14,7 +14,7 @@ export class IdentityQuestions {
 
   /** The Noise encrypter of libp2p 2, whose handshakes ask these questions. */
   encrypter(): Encrypters {
-    const create = noise()
+    const create = noiseOfRuntime()
     return (components) => {
       const encrypter = create(components)
       const secureOutbound = encrypter.secureOutbound.bind(encrypter)
