@@ -78,6 +78,8 @@ const TRACKER_OPTIONS = [
   'clock',
   'random',
   'logger',
+  // `SimNode.options` has it, and a program may pass these on. Its value is ignored.
+  'hasFixedPace',
 ]
 const REGISTRY_OPTIONS = [
   ...TRACKER_OPTIONS,
@@ -132,6 +134,7 @@ function split<Rest>(
     if (isNetwork) network[option] = value
     else rest[option] = value
   }
+  rest['hasFixedPace'] = given['flushIntervalMs'] !== undefined
   for (const [option, networkOption] of SIZE_OPTIONS)
     fitNetworkLimit(network, networkOption, option, rest[option])
   checkJoinTimeout(joinTimeoutMs, options)

@@ -96,7 +96,7 @@ export const PROFILES = {
   lan: {
     /** A third of the default. Silence is checked as often, so a node goes down at most 0.5 s late. */
     broadcastPeriodMs: 500,
-    /** Messages are cheap here, so every write is sent at once. */
+    /** Messages are cheap here, so writes do not wait for the period. */
     flush: 'eager',
     /** At most 50 messages a second, as by default. */
     flushIntervalMs: 20,

@@ -2,7 +2,7 @@ import type { NodeId } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import type { Draft } from '../core/writer.ts'
 import { RollcallError, type RollcallErrorCode } from '../errors.ts'
-import type { Hint } from '../wire/gossip.ts'
+import type { Hint, ReceivedBeat } from '../wire/gossip.ts'
 import { diagnose, type TrackerDiagnostics } from './diagnostics/diagnostics.ts'
 import { TrafficCounter } from './traffic-counter.ts'
 import { connectDetectors, type Detectors } from './failure-detection/detectors.ts'
@@ -110,7 +110,7 @@ export class Engine {
     )
     const handlers = {
       heard: (author: NodeId) => this.#detectors.prober.heard(author),
-      beat: this.#entries.receiveBeat.bind(this.#entries),
+      beat: this.#receiveBeat.bind(this),
       hint: this.#receiveHint.bind(this),
       beatRequest: () => beatRequests.receive(),
     }
@@ -167,7 +167,7 @@ export class Engine {
     const { change, refs } = this.#self.writer.write(drafts)
     beforeEvents?.(refs)
     this.#entries.reportOwn(change)
-    this.#broadcaster.wrote()
+    this.#broadcaster.wrote(change)
     return refs
   }
 
@@ -261,6 +261,11 @@ export class Engine {
     this.#rollCall.connected()
     // Nobody heard this node until now. Its neighbour forwards the beat to the others before they connect to this node.
     if (this.#options.transport.neighbours().length === 1) this.#broadcaster.beatSoon(0)
+  }
+
+  #receiveBeat(author: NodeId, via: NodeId, beat: ReceivedBeat): void {
+    this.#entries.receiveBeat(author, via, beat)
+    if (this.known.membership.get(author) !== undefined) this.#broadcaster.heard(author, beat)
   }
 
   #receiveHint(author: NodeId, hint: Hint): void {

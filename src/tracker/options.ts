@@ -24,14 +24,21 @@ export interface TrackerOptions {
   readonly broadcastPeriodMs?: number
   /**
    * When writes are sent. `'period'`: with the next broadcast, so that many writes share one message. `'eager'`: in
-   * the next turn of the event loop, but at most one message per `flushIntervalMs`.
+   * the next turn of the event loop. A node that keeps writing waits longer the more other nodes write, but at most
+   * `broadcastPeriodMs`.
    */
   readonly flush?: 'period' | 'eager'
   /**
    * Shortest time between two messages with `flush: 'eager'`, ms. With a lower value the last write of a burst
-   * arrives sooner, and there are more messages.
+   * arrives sooner, and there are more messages. If you set it, the node keeps this pace also in a busy cluster.
    */
   readonly flushIntervalMs?: number
+  /**
+   * Whether the user has set `flushIntervalMs`, and not a profile.
+   *
+   * @internal
+   */
+  readonly hasFixedPace?: boolean
   /**
    * Longest time between two heartbeats of an idle node, in broadcast periods. A higher value saves messages, but lost
    * ones are noticed later. In a cluster of more than 8 nodes the time is longer, so that the traffic does not grow.
@@ -145,7 +152,10 @@ export const TRACKER_DEFAULTS = {
   maxFrameBytes: WIRE_LIMITS.maxFrameBytes,
   maxSyncChunkBytes: WIRE_LIMITS.maxChunkBytes,
   maxLogWrites: DEFAULT_LOG_LIMIT,
-} as const satisfies Omit<Required<TrackerOptions>, 'transport' | 'name' | 'zone' | 'clock' | 'random'>
+} as const satisfies Omit<
+  Required<TrackerOptions>,
+  'transport' | 'name' | 'zone' | 'clock' | 'random' | 'hasFixedPace'
+>
 
 /** All options with their values. */
 export type ResolvedTrackerOptions = Required<Omit<TrackerOptions, 'name' | 'zone'>> & {
@@ -168,6 +178,7 @@ export function resolveTrackerOptions(options: TrackerOptions): ResolvedTrackerO
     ...TRACKER_DEFAULTS,
     clock: systemClock,
     random: systemRandom,
+    hasFixedPace: options.flushIntervalMs !== undefined,
     ...defined(options),
     name: options.name === undefined ? transport.id.slice(-DEFAULT_NAME_LENGTH) : options.name,
     zone: options.zone,

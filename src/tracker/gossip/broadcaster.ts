@@ -1,7 +1,8 @@
-import type { Frame, SignedHead } from '../../core/frame.ts'
+import type { Frame, NodeId, SignedHead } from '../../core/frame.ts'
 import { metaSizeOf } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
 import type { Membership } from '../../core/membership.ts'
+import type { Change } from '../../core/owner-state.ts'
 import type { Writer } from '../../core/writer.ts'
 import { encodeBeat } from '../../wire/gossip.ts'
 import type { TrafficCounter } from '../traffic-counter.ts'
@@ -9,6 +10,7 @@ import { heartbeatPeriods, type ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../ports.ts'
 import type { OwnHead } from '../trust/own-head.ts'
 import { BeatRequests } from './beat-requests.ts'
+import { FlushSchedule } from './flush-schedule.ts'
 
 /**
  * The first beats of a node are snapshots, if it has few entries. Most other nodes do not know it yet. Otherwise each of
@@ -19,7 +21,7 @@ const FEW_ENTRIES = 16
 /** Most periods between a beat with writes and the first heartbeat, which shows others that they missed the beat. */
 const MAX_FIRST_PERIODS = 4
 /**
- * With `flush: 'period'`, this many writes do not wait for the next tick. More may not fit into one beat, and then all
+ * This many writes wait neither for the next tick nor for their pace. More may not fit into one beat, and then all
  * other nodes have to sync.
  */
 const MANY_WRITES = 500
@@ -34,8 +36,7 @@ const MOST_WRITES = 2_000
 /**
  * Publishes the beats of this node.
  *
- * - Writes go out with the next tick (`flush: 'period'`) or in the next turn of the event loop (`flush: 'eager'`, or many
- *   writes).
+ * - Writes go out with the next tick (`flush: 'period'`) or when `FlushSchedule` says (`flush: 'eager'`, or many writes).
  * - Without writes there are heartbeats, first after 1 period, then after 2, 4, … up to `heartbeatPeriods`. So other
  *   nodes notice a lost beat soon, and an idle node sends little. In a large cluster all these times are longer.
  */
@@ -46,6 +47,7 @@ export class Broadcaster {
   readonly #ownHead: OwnHead
   readonly #traffic: TrafficCounter
   readonly #membership: Membership
+  readonly #schedule: FlushSchedule
   #beat = 0
   /** The frame of the last beat. The goodbye repeats it. */
   #lastFrame: Frame<Json> | undefined
@@ -56,9 +58,7 @@ export class Broadcaster {
   #heartbeatDueAt = -Infinity
   /** Periods between the last two heartbeats. */
   #heartbeatPeriods = 1
-  #flushTimer: Timer | undefined
   #answerTimer: Timer | undefined
-  #flushedAt = -Infinity
   /** When the last beat was sent, also if it was a heartbeat. */
   #beatAt = -Infinity
   /** Writes that fill half a beat, judged by the last beat with many of them. */
@@ -77,6 +77,7 @@ export class Broadcaster {
     this.#ownHead = ownHead
     this.#traffic = traffic
     this.#membership = membership
+    this.#schedule = new FlushSchedule(options, () => this.flush())
     this.requests = new BeatRequests(options, membership, traffic, (withinMs) => this.beatSoon(withinMs))
   }
 
@@ -109,7 +110,7 @@ export class Broadcaster {
     // A listener of the same tick may have closed the tracker. Nothing may follow the goodbye.
     if (this.#stopped) return
     if (this.#writer.pending > 0) {
-      this.#flush()
+      if (!this.#schedule.replacesTick) this.#flush()
       return
     }
     const { clock, broadcastPeriodMs } = this.#options
@@ -125,15 +126,16 @@ export class Broadcaster {
   }
 
   /** The application wrote something. */
-  wrote(): void {
-    const { clock, flush, flushIntervalMs } = this.#options
-    if (this.#flushTimer !== undefined || this.#stopped) return
-    if (flush === 'period' && !this.#hasManyWrites()) return
-    const waitMs = Math.max(0, this.#flushedAt + flushIntervalMs - clock.now())
-    this.#flushTimer = clock.setTimer(() => {
-      this.#flushTimer = undefined
-      if (this.#writer.pending > 0) this.#flush()
-    }, waitMs)
+  wrote(change: Change<Json>): void {
+    // A listener may have flushed the change already.
+    if (this.#stopped || this.#writer.pending === 0) return
+    this.#schedule.wrote(change)
+    if (this.#hasManyWrites()) this.#schedule.hurry()
+  }
+
+  /** Another node sent a beat. */
+  heard(author: NodeId, frame: Frame<Json>): void {
+    this.#schedule.heard(author, frame)
   }
 
   /** Sends pending writes now, whatever the option `flush` says. */
@@ -185,8 +187,7 @@ export class Broadcaster {
 
   stop(): void {
     this.#stopped = true
-    this.#flushTimer?.cancel()
-    this.#flushTimer = undefined
+    this.#schedule.cancel()
     this.#answerTimer?.cancel()
   }
 
@@ -203,10 +204,11 @@ export class Broadcaster {
   }
 
   #flush(): void {
-    this.#flushedAt = this.#options.clock.now()
+    const now = this.#options.clock.now()
+    this.#schedule.flushed(now)
     this.#heartbeatPeriods = this.#minHeartbeatPeriods
     // Due with the next tick in a small cluster.
-    this.#heartbeatDueAt = this.#flushedAt + (this.#heartbeatPeriods - 1) * this.#options.broadcastPeriodMs
+    this.#heartbeatDueAt = now + (this.#heartbeatPeriods - 1) * this.#options.broadcastPeriodMs
     void this.#publish(this.#takeFrame(), false)
   }
 

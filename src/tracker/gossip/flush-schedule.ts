@@ -1,0 +1,91 @@
+import type { Frame, NodeId } from '../../core/frame.ts'
+import type { Change } from '../../core/owner-state.ts'
+import type { ResolvedTrackerOptions } from '../options.ts'
+import type { Timer } from '../ports.ts'
+import { kindOf, type EntryKind } from '../trust/entry-kinds.ts'
+import { Pace } from './pace.ts'
+
+/** Decides when unsent writes go out, if they do not wait for the next tick. */
+export class FlushSchedule {
+  readonly #options: ResolvedTrackerOptions
+  readonly #flush: () => void
+  /**
+   * Services have their own pace, so that busy presences do not delay them. Levers have none. Undefined: only
+   * `flushIntervalMs` spaces the beats.
+   */
+  readonly #paces: Readonly<Record<Exclude<EntryKind, 'library'>, Pace>> | undefined
+  /** The paces of the unsent writes. */
+  readonly #waiting = new Set<Pace>()
+  #next: { readonly at: number; readonly timer: Timer } | undefined
+  #flushedAt = -Infinity
+
+  /** @param flush - sends the unsent writes */
+  constructor(options: ResolvedTrackerOptions, flush: () => void) {
+    this.#options = options
+    this.#flush = flush
+    const { broadcastPeriodMs, hasFixedPace } = options
+    if (options.flush === 'eager' && !hasFixedPace)
+      this.#paces = { application: new Pace(broadcastPeriodMs), service: new Pace(broadcastPeriodMs) }
+  }
+
+  /** Whether a paced beat follows the last one within a period. Then a tick need not send the writes. */
+  get replacesTick(): boolean {
+    if (this.#paces === undefined || this.#next === undefined) return false
+    return this.#next.at <= this.#flushedAt + this.#options.broadcastPeriodMs
+  }
+
+  /** This node changed its entries. */
+  wrote({ joins, leaves, updates }: Change<unknown>): void {
+    if (this.#options.flush === 'period') return
+    for (const { topic } of joins) this.#wroteTo(topic)
+    for (const { topic } of leaves) this.#wroteTo(topic)
+    for (const { entry } of updates) this.#wroteTo(entry.topic)
+  }
+
+  /** Flushes as soon as `flushIntervalMs` allows. */
+  hurry(): void {
+    this.#flushAt(-Infinity)
+  }
+
+  /** Another node sent a beat. */
+  heard(author: NodeId, { from, writes }: Frame<unknown>): void {
+    // A new node repeats its entries in snapshots, also if it writes nothing.
+    if (this.#paces === undefined || from === 0 || writes.length === 0) return
+    const now = this.#options.clock.now()
+    this.#paces.application.heard(author, now)
+    if (writes.some((write) => write.kind === 'put' && kindOf(write.topic) === 'service'))
+      this.#paces.service.heard(author, now)
+  }
+
+  /** All writes were sent, for whatever reason. */
+  flushed(now: number): void {
+    this.cancel()
+    this.#flushedAt = now
+    for (const pace of this.#waiting) pace.sent(now)
+    this.#waiting.clear()
+  }
+
+  cancel(): void {
+    this.#next?.timer.cancel()
+    this.#next = undefined
+  }
+
+  #wroteTo(topic: string): void {
+    const kind = kindOf(topic)
+    const pace = kind === 'library' ? undefined : this.#paces?.[kind]
+    if (pace !== undefined) this.#waiting.add(pace)
+    this.#flushAt(pace?.dueAt ?? -Infinity)
+  }
+
+  #flushAt(dueAt: number): void {
+    const { clock, flushIntervalMs } = this.#options
+    const at = Math.max(dueAt, this.#flushedAt + flushIntervalMs)
+    if (this.#next !== undefined && this.#next.at <= at) return
+    this.cancel()
+    const fire = (): void => {
+      this.#next = undefined
+      this.#flush()
+    }
+    this.#next = { at, timer: clock.setTimer(fire, Math.max(0, at - clock.now())) }
+  }
+}
