@@ -17,7 +17,7 @@ const only = (from, allowed) => ({
   name: `${from}-imports-only`,
   severity: 'error',
   from: { path: `^src/${from}/`, pathNot: BUILD_STEP },
-  to: { pathNot: [`^src/${from}/`, '^src/(deprecated|errors)\\.ts$', ...allowed] },
+  to: { pathNot: [`^src/${from}/`, '^src/base/', '^src/(deprecated|errors)\\.ts$', ...allowed] },
 })
 
 /** The folders of the registry, the lowest first. The operations are above the core, which never imports them. */
@@ -62,7 +62,6 @@ module.exports = {
       '^src/core/',
       '^src/tracker/',
       '^src/health/',
-      '^src/signals\\.ts$',
       '^(node:)?(events|http|http2|net|tls)$',
       '^node_modules/(@types/)?semver/',
     ]),
@@ -121,7 +120,7 @@ module.exports = {
       '^src/console/',
       '^src/http/(options|server)\\.ts$',
       '^src/(proxy/(proxy|options|route-table)|docker/registrar|metrics/proxy)\\.ts$',
-      '^src/(create|create-options|signals|version)\\.ts$',
+      '^src/(create|create-options|version)\\.ts$',
       '^(node:)?timers/promises$',
       TOOLS,
       '^node_modules/(commander|eventsource-parser)/',

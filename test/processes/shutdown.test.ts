@@ -46,11 +46,14 @@ test('a process with its own SIGTERM listener is not killed by the signal', asyn
   expect(await child.ended).toMatchObject({ code: 0, signal: null })
 })
 
-test('a second SIGTERM ends the process at once', async () => {
+test('a later SIGTERM ends the process at once', async () => {
   const { child, observer, isOf } = await terminate(GRACE_MS)
   const at = monotonicNow()
-  child.signal('SIGTERM')
-  expect(await child.ended).toMatchObject({ code: null, signal: 'SIGTERM' })
+  const again = setInterval(() => child.signal('SIGTERM'), 100)
+  expect(await child.ended.finally(() => clearInterval(again))).toMatchObject({
+    code: null,
+    signal: 'SIGTERM',
+  })
   expect(monotonicNow() - at).toBeLessThan(GRACE_MS / 2)
   expect((await observer.waitFor('service_down', isOf)).reason).toBe('refused')
 })

@@ -10,11 +10,11 @@ import { AgentLog } from './agent-log.ts'
 import { startRole } from './roles.ts'
 import { logJoin } from './join-log.ts'
 import type { Printer } from '../printer.ts'
-import { firstSignal } from '../../signals.ts'
+import { firstSignal } from '../../base/signals.ts'
 
 /**
  * Runs a standalone node with an HTTP API until SIGTERM or SIGINT. Then it drains its services and leaves the
- * cluster. A second signal ends the process immediately. Log lines go to `errors`.
+ * cluster. Another signal after a second ends the process. Log lines go to `errors`.
  *
  * Rejects if the node cannot start, or if it closes because of an identity conflict.
  */

@@ -1,4 +1,4 @@
-import { endProcess, getsSignals, onFirstSignal } from '../../signals.ts'
+import { getsSignals, onFirstSignal } from '../../base/signals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
 import type { Dependents } from './dependents.ts'
@@ -48,18 +48,17 @@ export function shutDown(
   if (signals === undefined || registry.tracker.closed) return drainAndClose()
   return new Promise((resolve) => {
     let hasBegun = false
-    const off = onFirstSignal(signals, (signal) => {
+    const { stop, finish } = onFirstSignal(signals, () => {
       hasBegun = true
       void drainAndClose().then(() => {
-        off()
         resolve()
-        endProcess(signal)
+        finish()
       })
     })
     registry.tracker.once('close', () => {
       if (hasBegun) return
       // Closed in another way: there is nothing left to drain.
-      off()
+      stop()
       resolve(dependents.close())
     })
   })

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { setTimeout } from 'node:timers/promises'
 import { mkdir, rm } from 'node:fs/promises'
 import { monotonicNow } from '../../processes/child-protocol.ts'
 import type { Incident } from '../incident.ts'
@@ -67,6 +68,8 @@ export async function drainingStuck(incident: Incident): Promise<void> {
   await incident.notice({ shows: [/billing-2 .* draining/] })
   await incident.look('What to do', { shows: [/billing-[13] .* ready/] })
   await incident.act('What to do', { on: stuck, shows: [new RegExp(`${client.ip}:`)] })
+  // An operator is slower than this drill, and a repeat within a second is the same stop.
+  await setTimeout(1_500)
   assert.equal(stuck.child.end, undefined, 'the drain is stuck')
   await incident.act('What to do', { on: stuck })
   await client.sees('service_down', stuck, incident.faultAt)

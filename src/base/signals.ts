@@ -1,0 +1,122 @@
+import { constants } from 'node:os'
+import { isMainThread } from 'node:worker_threads'
+import { setDeadline } from '../tracker/time/deadline.ts'
+import { backgroundClock } from '../tracker/time/system.ts'
+import { sharedByCopies } from './copies.ts'
+
+/** Whether this thread gets signals. Node passes them only to the main thread. */
+export const getsSignals = isMainThread
+
+/** One stop often arrives twice: systemd and a terminal signal a whole group, whose parent passes the signal on. In ms. */
+const SAME_STOP_MS = 1_000
+/** Time for a process that no signal can end to end by itself, with its own exit code, ms. */
+const OWN_EXIT_MS = 1_000
+
+interface Waiter {
+  readonly signals: readonly NodeJS.Signals[]
+  /** Whether a signal has come. */
+  readonly isStopping: () => boolean
+  readonly stop: () => void
+}
+
+/** All that listen in this process, for example two registries. */
+const waiters = (): Set<Waiter> => sharedByCopies('signal-waiters', () => new Set<Waiter>())
+
+export interface SignalListener {
+  /** Removes the listeners. Idempotent. */
+  readonly stop: () => void
+  /** Like `stop`, after the work for a signal. The last one to finish ends the process, unless the program handles the signal. */
+  readonly finish: () => void
+}
+
+/**
+ * Calls back at the first of some signals. A repeat within a second is ignored. A later one ends the process, unless the
+ * program handles it.
+ */
+export function onFirstSignal(wanted: readonly NodeJS.Signals[], callback: () => void): SignalListener {
+  const signals = [...new Set(wanted)]
+  let first: NodeJS.Signals | undefined
+  let isSameStop = true
+  /** A handler that was added with `once` is gone while it works. */
+  let wasHandledOnce = false
+  const stop = (): void => {
+    waiters().delete(waiter)
+    for (const signal of signals) process.off(signal, listener)
+  }
+  const listener = (signal: NodeJS.Signals = signals[0] ?? 'SIGTERM'): void => {
+    if (!waiters().has(waiter)) return
+    if (signal === (first ?? signal))
+      wasHandledOnce = process.rawListeners(signal).some((each) => 'listener' in each)
+    if (first === undefined) {
+      first = signal
+      setDeadline(backgroundClock, () => (isSameStop = false), SAME_STOP_MS)
+      callback()
+    } else if (!isSameStop && !isHandled(signal)) endProcess(signal, 0)
+  }
+  const finish = (): void => {
+    if (!waiters().has(waiter)) return
+    stop()
+    if (first === undefined || wasHandledOnce || isHandled(first)) return
+    if (![...waiters()].some((other) => other.isStopping())) endProcess(first, OWN_EXIT_MS)
+  }
+  const waiter: Waiter = { signals, isStopping: () => first !== undefined, stop }
+  waiters().add(waiter)
+  // In front, to see the handlers that remove themselves.
+  for (const signal of signals) process.prependListener(signal, listener)
+  return { stop, finish }
+}
+
+export interface FirstSignal extends Pick<SignalListener, 'stop'> {
+  /** Resolves at the first signal. */
+  readonly received: Promise<void>
+}
+
+/** `onFirstSignal` as a promise. */
+export function firstSignal(signals: readonly NodeJS.Signals[]): FirstSignal {
+  let stop = (): void => undefined
+  const received = new Promise<void>((resolve) => ({ stop } = onFirstSignal(signals, resolve)))
+  return { received, stop }
+}
+
+/** Whether the program listens for a signal. Then it decides when the process ends. */
+function isHandled(signal: NodeJS.Signals): boolean {
+  const own = [...waiters()].filter(({ signals }) => signals.includes(signal)).length
+  return process.listenerCount(signal) > own + signalExitListeners(signal)
+}
+
+/**
+ * The package `signal-exit` also ends the process only if nobody else listens. Its versions 4 and 3 publish the number of
+ * their listeners in these places, so that they do not wait for each other.
+ */
+function signalExitListeners(signal: NodeJS.Signals): number {
+  if (signal === 'SIGUSR1' || signal === 'SIGBREAK') return 0
+  const emitters = [
+    Reflect.get(globalThis, Symbol.for('signal-exit emitter')),
+    Reflect.get(process, '__signal_exit_emitter__'),
+  ] as ({ readonly count?: number } | undefined)[]
+  return emitters.reduce((sum, emitter) => sum + (emitter?.count ?? 0), 0)
+}
+
+/** Ends this process as the signal would have. If it cannot, exits after `waitMs` with the code that a shell would report. */
+function endProcess(signal: NodeJS.Signals, waitMs: number): void {
+  for (const waiter of waiters()) waiter.stop()
+  if (raise(signal)) return
+  const exit = (): never => process.exit(128 + constants.signals[signal])
+  if (waitMs === 0) exit()
+  else backgroundClock.setTimer(exit, waitMs)
+}
+
+/** Returns false if no signal can end this process. */
+function raise(signal: NodeJS.Signals): boolean {
+  // Linux drops a signal for the first process of a container, unless it has a handler.
+  if (process.pid === 1) return false
+  try {
+    // Only `signal-exit` is left. It runs its hooks, and raises the signal itself.
+    if (process.listenerCount(signal) > 0) process.emit(signal, signal)
+    else process.kill(process.pid, signal)
+    return true
+  } catch {
+    // Windows cannot raise SIGHUP and SIGBREAK.
+    return false
+  }
+}
