@@ -16,6 +16,7 @@ import { OwnNode } from './membership/own-node.ts'
 import { OwnerEntries } from './membership/owner-entries.ts'
 import type { ResolvedTrackerOptions } from './options.ts'
 import type { TransportEvents } from './ports.ts'
+import { CatchingUp } from './sync/catching-up.ts'
 import { Reconciler } from './sync/reconciler.ts'
 import { Syncer } from './sync/syncer.ts'
 import { Ticker } from './time/ticker.ts'
@@ -37,6 +38,7 @@ export interface EnginePorts {
 export class Engine {
   readonly known: KnownNodes
   readonly views: Views
+  readonly catchingUp: CatchingUp
   /** Number of dropped messages of peers, by error code. */
   readonly rejected = new Map<RollcallErrorCode, number>()
   /** Number of `problem` events, by error code. */
@@ -92,6 +94,12 @@ export class Engine {
       refute: (incarnation) => this.#refute(incarnation),
     })
     this.#syncer = new Syncer(options, known, this.#reconciler, report)
+    this.catchingUp = new CatchingUp(options, {
+      known,
+      syncer: this.#syncer,
+      peerReports: this.#reconciler.peerReports,
+      flush: () => this.flush(),
+    })
     this.#rollCall = new RollCall(
       options,
       known.membership,
@@ -151,6 +159,7 @@ export class Engine {
     this.#ticker.stop()
     this.#broadcaster.stop()
     this.views.close()
+    this.catchingUp.close()
     if (goodbye) await this.#waitAtMost(this.#options.leaveTimeoutMs, this.#broadcaster.leave())
     this.#syncer.close()
     this.#detectors.prober.close()

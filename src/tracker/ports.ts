@@ -192,6 +192,8 @@ export interface Transport {
   dials?(): readonly DialState[]
   /** What this node was told to join. Optional, for diagnosis. */
   seeds?(): readonly SeedState[]
+  /** Whether peers of an earlier run remain whose dial has not failed. Optional: `announced` waits for them. */
+  hasUntriedPeers?(): boolean
   /**
    * Whether anything accepts a connection at an address of the node, even if the node is a neighbour. Changes nothing.
    * Undefined if it cannot be checked now. Never rejects. Optional, for diagnosis.

@@ -16,6 +16,7 @@ import {
   type TrackerOptions,
 } from './options.ts'
 import type { AccessOptions, Clock } from './ports.ts'
+import type { CatchingUp } from './sync/catching-up.ts'
 import {
   TRACKER_EVENTS,
   type Diff,
@@ -314,6 +315,11 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   /** @internal Asks other nodes what they believe, and answers them. */
   get views(): Views {
     return this.#engine.views
+  }
+
+  /** @internal Waits for the first sync, and for other nodes to have the writes of this one. */
+  get catchingUp(): CatchingUp {
+    return this.#engine.catchingUp
   }
 
   /** Diagnostics of this node. Cost: proportional to the number of known nodes. */

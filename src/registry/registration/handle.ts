@@ -128,6 +128,16 @@ export class RegistrationHandle implements AsyncDisposable {
   }
 
   /**
+   * Resolves when the other nodes can be expected to have this instance. Await it before you tell a supervisor that this
+   * process is ready. It waits until the node has joined and the probes have passed once, and then sends at once.
+   *
+   * It resolves soon if the node finds no other one, and after 5 s at the latest. Never rejects.
+   */
+  announced(): Promise<void> {
+    return this.#parts.host.tracker.catchingUp.announced(() => this.#health?.report.reason !== 'starting')
+  }
+
+  /**
    * Changes some fields in one write; readers never see the instance missing. Name and version cannot change: register another
    * service instead. A state that probes, `setState` or `drain` have set takes precedence over `state`.
    *

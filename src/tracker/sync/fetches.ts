@@ -44,6 +44,10 @@ export class Fetches {
     })
   }
 
+  get isEmpty(): boolean {
+    return this.#fetches.size === 0
+  }
+
   /** The frame of the owner has arrived. */
   delete(owner: NodeId): void {
     this.#fetches.delete(owner)

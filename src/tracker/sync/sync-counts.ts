@@ -6,7 +6,7 @@ import { TrafficCounter } from '../traffic-counter.ts'
  * Why a sync ran.
  *
  * - `connect`: two nodes connected, or many nodes joined through this one
- * - `gap`: writes were missing
+ * - `gap`: writes were missing here, or `announced` asked whether a neighbour misses some
  * - `periodic`: `syncPeriodMs` passed
  * - `retry`: another sync failed
  * - `hedge`: another sync stalled

@@ -45,6 +45,8 @@ const PEER_FAULTS: readonly RollcallErrorCode[] = ['ROLLCALL_FRAME_INVALID', 'RO
  */
 export class Syncer {
   readonly counts = new SyncCounts()
+  /** When the first sync had brought all that its peer offered. */
+  firstSyncAt: number | undefined
   readonly #options: ResolvedTrackerOptions
   readonly #reconciler: Reconciler
   readonly #membership: Membership
@@ -121,6 +123,11 @@ export class Syncer {
   /** Writes of `owner` are missing here, and `via` has them. */
   behind(owner: NodeId, via: NodeId): void {
     this.#gaps.add(owner, via)
+  }
+
+  /** The peer may miss writes of this node. */
+  syncWith(peer: NodeId): void {
+    this.#enqueue(peer, 'gap')
   }
 
   /** Since when writes of the owner are missing here. Undefined if none are. */
@@ -250,6 +257,8 @@ export class Syncer {
     const session = new SyncSession(timed, source, wireLimits(this.#options), maxNodes + 1)
     try {
       await session.run()
+      this.#fetches.release(timed)
+      if (this.#fetches.isEmpty) this.firstSyncAt ??= this.#now
     } catch (error) {
       this.#failed(peer, cause, error)
     }

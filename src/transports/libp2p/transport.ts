@@ -311,6 +311,10 @@ export class Libp2pTransport implements Transport {
     return this.#mesh.seeds.states()
   }
 
+  hasUntriedPeers(): boolean {
+    return this.#savedPeers?.hasUntried ?? false
+  }
+
   checkAddresses(peer: NodeId): Promise<boolean | undefined> {
     return this.#connections.checkAddresses(peer)
   }

@@ -64,8 +64,8 @@ export class SavedPeers {
   readonly #saver: StateSaver
   /** Addresses that the mesh dials. */
   readonly #seeds: ReadonlySet<string>
-  /** Addresses that the file had at the start. */
-  #loaded: ReadonlySet<string> = new Set()
+  /** Addresses that the file had at the start. Undefined until it is read. */
+  #loaded: ReadonlySet<string> | undefined
   readonly #peers = new BoundedMap<NodeId, SavedPeer>(2 * STATE_LIMITS.peers)
   /** Since when this node has a neighbour. Infinity: it has none. */
   #connectedSince = Infinity
@@ -148,7 +148,14 @@ export class SavedPeers {
 
   /** Whether a multiaddr comes from the file. */
   wasLoaded(address: string): boolean {
-    return this.#loaded.has(address)
+    return this.#loaded?.has(address) ?? false
+  }
+
+  /** Whether the file may still lead to a node. */
+  get hasUntried(): boolean {
+    const isUntried = ({ failures, addresses }: SavedPeer): boolean =>
+      failures === 0 && addresses.some((address) => !this.#seeds.has(address))
+    return this.#loaded === undefined || [...this.#peers.values()].some(isUntried)
   }
 
   /** Saved peers whose last dials failed. */

@@ -1,0 +1,111 @@
+import { compareHeads, type Head, type NodeId } from '../../core/frame.ts'
+import { NO_HEAD } from '../../core/owner-state.ts'
+import type { KnownNodes } from '../membership/known-nodes.ts'
+import type { ResolvedTrackerOptions } from '../options.ts'
+import { setDeadline } from '../time/deadline.ts'
+import type { PeerReports } from './peer-reports.ts'
+import type { Syncer } from './syncer.ts'
+
+/** The longest wait, ms. A dial of a silent seed takes as long. */
+const MAX_WAIT_MS = 5_000
+const POLL_MS = 20
+/** Time for gossip to reach the nodes that are no neighbours, ms. */
+const RELAY_MS = 500
+/** The same after the first sync. Neighbours may not forward for a new node yet, but by then it has dialled the others. */
+const FIRST_RELAY_MS = 2_500
+
+export interface CatchingUpParts {
+  readonly known: KnownNodes
+  readonly syncer: Syncer
+  readonly peerReports: PeerReports
+  readonly flush: () => void
+}
+
+/** Waits until this node has what the cluster knows, and until the cluster has what this node wrote. Never rejects. */
+export class CatchingUp {
+  readonly #options: ResolvedTrackerOptions
+  readonly #parts: CatchingUpParts
+  /** The function that ends each wait. */
+  readonly #waits = new Set<() => void>()
+  #isClosed = false
+
+  constructor(options: ResolvedTrackerOptions, parts: CatchingUpParts) {
+    this.#options = options
+    this.#parts = parts
+  }
+
+  /** Whether the first sync is still to come. False for a node that has tried all addresses, and found nobody. */
+  get isJoining(): boolean {
+    const { transport } = this.#options
+    if (this.#parts.syncer.firstSyncAt !== undefined) return false
+    if (transport.neighbours().length > 0 || transport.hasUntriedPeers?.() === true) return true
+    return (transport.seeds?.() ?? []).some(({ isOwn, lastFailure }) => !isOwn && lastFailure === undefined)
+  }
+
+  /** Sends the writes of this node as soon as `isWritten`, and resolves when the other nodes can be expected to have them. */
+  announced(isWritten: () => boolean): Promise<void> {
+    let hasArrived: (() => boolean) | undefined
+    return this.#until(() => {
+      if (!this.isJoining && isWritten()) hasArrived ??= this.#send()
+      return hasArrived?.() ?? false
+    })
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const end of this.#waits) end()
+  }
+
+  /** Returns a function that says whether the writes have arrived. A neighbour shows that by its heads in a sync. */
+  #send(): () => boolean {
+    const { clock, transport } = this.#options
+    const { known, syncer, flush } = this.#parts
+    flush()
+    const { incarnation, version } = known.replica.head(transport.id) ?? NO_HEAD
+    const sentAt = clock.now()
+    const relayedAt = Math.max(sentAt + RELAY_MS, (syncer.firstSyncAt ?? sentAt) + FIRST_RELAY_MS)
+    const asks = new Map<NodeId, { readonly at: number; readonly pauseMs: number }>()
+    const isAwaited = (node: NodeId): boolean => this.#lacks(node, { incarnation, version })
+    return () => {
+      const now = clock.now()
+      const neighbours = transport.neighbours().filter(isAwaited)
+      for (const peer of neighbours) {
+        const { at, pauseMs } = asks.get(peer) ?? { at: sentAt, pauseMs: POLL_MS / 2 }
+        if (now < at + pauseMs) continue
+        asks.set(peer, { at: now, pauseMs: 2 * pauseMs })
+        syncer.syncWith(peer)
+      }
+      if (neighbours.length > 0) return false
+      return now >= relayedAt || ![...known.membership.all()].some(({ node }) => isAwaited(node))
+    }
+  }
+
+  /** Whether a node that can answer has not shown these writes yet. */
+  #lacks(node: NodeId, head: Head): boolean {
+    const { known, peerReports } = this.#parts
+    if (known.membership.get(node)?.status === 'down' || known.suspicions.of(node) !== undefined) return false
+    return compareHeads(peerReports.get(node)?.head ?? NO_HEAD, head) < 0
+  }
+
+  async #until(isDone: () => boolean): Promise<void> {
+    // So the writes of one turn make one message.
+    await Promise.resolve()
+    if (this.#isClosed || isDone()) return
+    const { clock } = this.#options
+    await new Promise<void>((resolve) => {
+      const end = (): void => {
+        this.#waits.delete(end)
+        timer.cancel()
+        deadline.cancel()
+        resolve()
+      }
+      const poll = (): void => {
+        if (isDone()) end()
+        else timer = clock.setTimer(poll, POLL_MS)
+      }
+      let timer = clock.setTimer(poll, POLL_MS)
+      const deadline = setDeadline(clock, end, MAX_WAIT_MS)
+      this.#waits.add(end)
+    })
+  }
+}
