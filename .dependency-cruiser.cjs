@@ -17,7 +17,7 @@ const only = (from, allowed) => ({
   name: `${from}-imports-only`,
   severity: 'error',
   from: { path: `^src/${from}/`, pathNot: BUILD_STEP },
-  to: { pathNot: [`^src/${from}/`, '^src/base/', '^src/(deprecated|errors)\\.ts$', ...allowed] },
+  to: { pathNot: [`^src/${from}/`, '^src/base/', '^src/(deprecated|errors|signals)\\.ts$', ...allowed] },
 })
 
 /** The folders of the registry, the lowest first. The operations are above the core, which never imports them. */

@@ -1,3 +1,4 @@
+import { outsideRequests } from './base/context.ts'
 import {
   splitCreateRegistryOptions,
   splitCreateTrackerOptions,
@@ -5,6 +6,7 @@ import {
   type CreateTrackerOptions,
 } from './create-options.ts'
 import { RollcallError } from './errors.ts'
+import { warnOfPileUp } from './pile-up.ts'
 import { createRegistry as startRegistry } from './registry/create-registry.ts'
 import type { Registry } from './registry/registry.ts'
 import { checkLogger } from './tracker/log/logger.ts'
@@ -30,8 +32,9 @@ import { libp2pTransport } from './transports/libp2p/create.ts'
  */
 export async function createRegistry(options: CreateRegistryOptions = {}): Promise<Registry> {
   const { network, rest, joinTimeoutMs } = splitCreateRegistryOptions(options)
-  const transport = options.transport ?? (await libp2pTransport(network))
+  const transport = options.transport ?? (await outsideRequests(() => libp2pTransport(network)))
   const registry = await startRegistry({ ...rest, transport })
+  if (options.transport === undefined) warnOfPileUp(registry.tracker, network.cluster)
   if (joinTimeoutMs !== undefined) await waitForFirstPeer(registry.tracker, joinTimeoutMs, options)
   return registry
 }
@@ -49,8 +52,9 @@ export async function createTracker<Topics = AnyTopics>(
   const { network, rest, joinTimeoutMs } = splitCreateTrackerOptions(options)
   const { logger, ...trackerOptions } = rest
   checkLogger(logger)
-  const transport = options.transport ?? (await libp2pTransport(network))
+  const transport = options.transport ?? (await outsideRequests(() => libp2pTransport(network)))
   const tracker = await startTracker<Topics>({ ...trackerOptions, transport })
+  if (options.transport === undefined) warnOfPileUp(tracker, network.cluster)
   if (logger !== undefined) logTracker(tracker, logger)
   if (joinTimeoutMs !== undefined) await waitForFirstPeer(tracker, joinTimeoutMs, options)
   return tracker

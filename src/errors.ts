@@ -1,3 +1,6 @@
+import { isError } from './base/realms.ts'
+import { keyOfAllVersions, shareClass } from './base/copies.ts'
+
 /** Every error code and its meaning. Codes are stable between major versions; messages are not. */
 export const ERROR_CODES = {
   ROLLCALL_INVALID_OPTION:
@@ -106,6 +109,10 @@ export type RollcallErrorCode = keyof typeof ERROR_CODES
 
 /** The only error class of this package. Use `code` in programs; the message is for people. */
 export class RollcallError extends Error {
+  static {
+    shareClass(this, keyOfAllVersions('RollcallError'))
+  }
+
   override readonly name = 'RollcallError'
   readonly code: RollcallErrorCode
 
@@ -116,5 +123,4 @@ export class RollcallError extends Error {
 }
 
 /** Returns an error as it is, and wraps any other thrown value. */
-export const toError = (reason: unknown): Error =>
-  reason instanceof Error ? reason : new Error(String(reason))
+export const toError = (reason: unknown): Error => (isError(reason) ? reason : new Error(String(reason)))

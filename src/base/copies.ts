@@ -8,9 +8,11 @@ export const OTHER_COPY = `comes from another copy of rollcall, whose version is
 /** A key that is the same in all copies of this version. They may use each other's internal members. */
 export const keyOfVersion = (name: string): symbol => Symbol.for(`rollcall@${LIBRARY_VERSION}/${name}`)
 
-/** One value for all copies, of any version. So its shape must never change. */
-export function sharedByCopies<Value>(name: string, create: () => Value): Value {
-  const key = Symbol.for(`rollcall/${name}`)
+/** A key that is the same in all versions. So the shape of its value must never change. */
+export const keyOfAllVersions = (name: string): symbol => Symbol.for(`rollcall/${name}`)
+
+/** One value for all copies that use this key. */
+export function sharedByCopies<Value>(key: symbol, create: () => Value): Value {
   if (!(key in globalThis)) Object.defineProperty(globalThis, key, { value: create(), configurable: true })
   return Reflect.get(globalThis, key) as Value
 }

@@ -1,5 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isError } from '../base/realms.ts'
+import { performance } from '../base/timers.ts'
 import type { Container, ContainerEvent, Engine } from './engine.ts'
 import { isOwnLabel } from './label-text.ts'
 import { hasLabels } from './labels.ts'
@@ -168,7 +170,7 @@ export class Containers {
     this.#inspecting.delete(id)
     if (!this.#due.has(id)) {
       const hasFailedBefore = this.#failed.delete(id)
-      if (result instanceof Error) {
+      if (isError(result)) {
         this.#failed.add(id)
         if (!hasFailedBefore) this.#ports.inspectionFailed(id, result)
       } else if (result !== undefined) this.#update(result)

@@ -1,3 +1,4 @@
+import { clearInterval, setInterval } from '../base/timers.ts'
 import { RollcallError } from '../errors.ts'
 import { argumentError, checkRegistry } from '../registry/api/check.ts'
 import type { Registry } from '../registry/registry.ts'

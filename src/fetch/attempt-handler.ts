@@ -1,5 +1,7 @@
 import type { Duplex } from 'node:stream'
 import { Client, util, type Dispatcher } from 'undici'
+import { clearTimeout, setTimeout } from '../base/timers.ts'
+import type { Context } from '../base/context.ts'
 import { closeOf, type Close } from './connections.ts'
 import { LegacyHandler, rawHeadersOf, type LegacyMethods } from './legacy-handler.ts'
 
@@ -9,6 +11,8 @@ type Headers = Parameters<NonNullable<Handler['onResponseStart']>>[2]
 
 /** The call that an attempt belongs to. The handler of the caller sees it as the controller of its request. */
 export interface AttemptOwner extends Controller {
+  /** That of the caller. A connection serves many callers, and its events have the context of none. */
+  readonly context: Context
   /** The final response begins. Returns false if another attempt follows. */
   responded(status: number, retryAfter: Headers[string]): boolean
   /** The response is complete, or the connection was upgraded with this status. */
@@ -56,6 +60,7 @@ export const attemptHandler = (owner: AttemptOwner, caller: Handler): AttemptHan
 export abstract class AttemptHandler {
   /** Undefined until there is a connection. With the old methods it is always undefined. */
   controller: Controller | undefined
+  protected readonly context: Context
   /** Undefined when the attempt is no longer wanted. */
   #owner: AttemptOwner | undefined
   /** Undefined until there is a connection. */
@@ -68,6 +73,7 @@ export abstract class AttemptHandler {
 
   constructor(owner: AttemptOwner) {
     this.#owner = owner
+    this.context = owner.context
   }
 
   /** Whether the instance may have got the request. */
@@ -155,36 +161,44 @@ class ModernAttempt extends AttemptHandler implements Handler {
   }
 
   onResponseStart({ rawHeaders }: Controller, status: number, headers: Headers, statusText?: string): void {
-    const owner = this.responded(status, headers['retry-after'])
-    if (owner === undefined) return
-    const { location } = headers
-    const passed =
-      typeof location === 'string' ? { ...headers, location: owner.locationFor(location) } : headers
-    owner.rawHeaders = passed === headers ? (rawHeaders ?? null) : rawHeadersOf(passed)
-    this.#caller.onResponseStart?.(owner, status, passed, statusText)
+    this.context.runInAsyncScope(() => {
+      const owner = this.responded(status, headers['retry-after'])
+      if (owner === undefined) return
+      const { location } = headers
+      const passed =
+        typeof location === 'string' ? { ...headers, location: owner.locationFor(location) } : headers
+      owner.rawHeaders = passed === headers ? (rawHeaders ?? null) : rawHeadersOf(passed)
+      this.#caller.onResponseStart?.(owner, status, passed, statusText)
+    })
   }
 
   onResponseData(_: Controller, chunk: Buffer): void {
-    const owner = this.received(chunk)
-    if (owner !== undefined) this.#caller.onResponseData?.(owner, chunk)
+    this.context.runInAsyncScope(() => {
+      const owner = this.received(chunk)
+      if (owner !== undefined) this.#caller.onResponseData?.(owner, chunk)
+    })
   }
 
   onResponseEnd({ rawTrailers }: Pick<Controller, 'rawTrailers'>, trailers: Headers): void {
-    const owner = this.completed()
-    if (owner === undefined) return
-    owner.rawTrailers = rawTrailers ?? null
-    this.#caller.onResponseEnd?.(owner, trailers)
+    this.context.runInAsyncScope(() => {
+      const owner = this.completed()
+      if (owner === undefined) return
+      owner.rawTrailers = rawTrailers ?? null
+      this.#caller.onResponseEnd?.(owner, trailers)
+    })
   }
 
   onRequestUpgrade({ rawHeaders }: Controller, status: number, headers: Headers, socket: Duplex): void {
-    const owner = this.completed(status)
-    if (owner === undefined) return
-    owner.rawHeaders = rawHeaders ?? null
-    this.#caller.onRequestUpgrade?.(owner, status, headers, socket)
+    this.context.runInAsyncScope(() => {
+      const owner = this.completed(status)
+      if (owner === undefined) return
+      owner.rawHeaders = rawHeaders ?? null
+      this.#caller.onRequestUpgrade?.(owner, status, headers, socket)
+    })
   }
 
   onResponseError(_: Controller, error: Error): void {
-    this.failed(error)
+    this.context.runInAsyncScope(() => this.failed(error))
   }
 
   protected endWithoutBody(): void {
@@ -205,33 +219,41 @@ class LegacyAttempt extends AttemptHandler implements LegacyMethods {
   }
 
   onHeaders(status: number, rawHeaders: Buffer[], resume: () => void, statusText: string): boolean {
-    // Only an error can ask for a retry.
-    const retryAfter = status < 400 ? undefined : util.parseHeaders(rawHeaders)['retry-after']
-    const owner = this.responded(status, retryAfter)
-    if (owner === undefined) return true
-    this.#caller.legacy.onResponseStarted?.()
-    return (
-      this.#caller.legacy.onHeaders?.(status, withLocation(rawHeaders, owner), resume, statusText) !== false
-    )
+    return this.context.runInAsyncScope(() => {
+      // Only an error can ask for a retry.
+      const retryAfter = status < 400 ? undefined : util.parseHeaders(rawHeaders)['retry-after']
+      const owner = this.responded(status, retryAfter)
+      if (owner === undefined) return true
+      this.#caller.legacy.onResponseStarted?.()
+      return (
+        this.#caller.legacy.onHeaders?.(status, withLocation(rawHeaders, owner), resume, statusText) !== false
+      )
+    })
   }
 
   onData(chunk: Buffer): boolean {
-    return this.received(chunk) === undefined || this.#caller.legacy.onData?.(chunk) !== false
+    return this.context.runInAsyncScope(
+      () => this.received(chunk) === undefined || this.#caller.legacy.onData?.(chunk) !== false,
+    )
   }
 
   onComplete(rawTrailers: Buffer[]): void {
-    const owner = this.completed()
-    if (owner === undefined) return
-    owner.rawTrailers = rawTrailers
-    this.#caller.onResponseEnd(owner)
+    this.context.runInAsyncScope(() => {
+      const owner = this.completed()
+      if (owner === undefined) return
+      owner.rawTrailers = rawTrailers
+      this.#caller.onResponseEnd(owner)
+    })
   }
 
   onUpgrade(status: number, rawHeaders: Buffer[], socket: Duplex): void {
-    if (this.completed(status) !== undefined) this.#caller.legacy.onUpgrade?.(status, rawHeaders, socket)
+    this.context.runInAsyncScope(() => {
+      if (this.completed(status) !== undefined) this.#caller.legacy.onUpgrade?.(status, rawHeaders, socket)
+    })
   }
 
   onError(error: Error): void {
-    this.failed(error)
+    this.context.runInAsyncScope(() => this.failed(error))
   }
 
   protected endWithoutBody(): void {

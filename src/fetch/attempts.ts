@@ -1,3 +1,4 @@
+import { keyOfAllVersions, shareClass } from '../base/copies.ts'
 import { RollcallError, type RollcallErrorCode } from '../errors.ts'
 import type { Instance } from '../registry/api/types.ts'
 
@@ -51,6 +52,10 @@ export interface CallEvent {
 
 /** A call failed. Its code begins with `ROLLCALL_CALL`, and `cause` is the error of the last attempt. */
 export class CallError extends RollcallError {
+  static {
+    shareClass(this, keyOfAllVersions('CallError'))
+  }
+
   /** The name of the service. */
   readonly service: string
   /** Empty if no instance was found. */

@@ -1,6 +1,5 @@
 import { channel } from 'node:diagnostics_channel'
-// The global of this name is a getter, and each call would pay for it.
-import { performance } from 'node:perf_hooks'
+import { performance } from '../base/timers.ts'
 import type { RollcallErrorCode } from '../errors.ts'
 import { NOTHING } from '../registry/definition/definition.ts'
 import { nameOf } from '../registry/lookup/query.ts'

@@ -1,5 +1,7 @@
 import type { Socket } from 'node:net'
 import { Client, errors, type buildConnector, type Pool } from 'undici'
+import { setImmediate } from '../base/timers.ts'
+import { outsideRequests, type Context } from '../base/context.ts'
 
 /**
  * As a `servername`: the certificate must fit the address of the instance, whatever the `Host` header says. undici has no such
@@ -27,17 +29,33 @@ export function closeOf(error: Error): Close | undefined {
   return isGoAway ? 'idle' : closes.get(error)
 }
 
+const contexts = new WeakMap<object, Context>()
+
+/** Returns a request that starts in this context, also after a wait in its pool. Tracers take the parent of its span from there. */
+export function withContext<Request extends object>(request: Request, context: Context): Request {
+  const copy = { ...request }
+  contexts.set(copy, context)
+  return copy
+}
+
 /** Returns the option `factory` of a pool whose sockets are watched. */
 export function watchingFactory(pool: Pool.Options): NonNullable<Pool.Options['factory']> {
   return (origin, given) => {
     const { connect } = given as { readonly connect: buildConnector.connector }
     const watching: buildConnector.connector = (to, connected) =>
-      connect(to.servername === NAME_OF_ADDRESS ? { ...to, servername: '' } : to, (...result) => {
-        if (result[0] === null) watch(result[1])
-        connected(...result)
-      })
+      outsideRequests(() =>
+        connect(to.servername === NAME_OF_ADDRESS ? { ...to, servername: '' } : to, (...result) => {
+          if (result[0] === null) watch(result[1])
+          connected(...result)
+        }),
+      )
     const options = { ...given, connect: watching }
-    return pool.factory?.(origin, options) ?? new Client(origin, options)
+    const client = pool.factory?.(origin, options) ?? new Client(origin, options)
+    const dispatch = client.dispatch.bind(client)
+    client.dispatch = (request, handler) =>
+      contexts.get(request)?.runInAsyncScope(dispatch, undefined, request, handler) ??
+      dispatch(request, handler)
+    return client
   }
 }
 
@@ -59,7 +77,7 @@ function readBeforeFailing(socket: Socket): void {
   const late =
     (done: WriteCallback): WriteCallback =>
     (error) => {
-      if (error) setImmediate(() => setImmediate(done, error))
+      if (error) setImmediate(() => setImmediate(() => done(error)))
       else done()
     }
   const write = socket._write.bind(socket)

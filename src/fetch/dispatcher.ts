@@ -1,4 +1,5 @@
 import { Dispatcher } from 'undici'
+import { isError } from '../base/realms.ts'
 import { checkOptions } from '../registry/api/check.ts'
 import type { Registry } from '../registry/registry.ts'
 import { Caller } from './caller.ts'
@@ -91,7 +92,7 @@ export class ServiceDispatcher extends Dispatcher {
   override destroy(error?: Error | null): Promise<void>
   override destroy(...args: [callback: () => void] | [error: Error | null, callback: () => void]): void
   override destroy(...args: (Error | null | undefined | (() => void))[]): Promise<void> {
-    const error = args.find((arg) => arg instanceof Error)
+    const error = args.find((arg) => isError(arg))
     return this.parts.caller.destroy(error).then(args.find((arg) => typeof arg === 'function'))
   }
 

@@ -1,4 +1,6 @@
 import { errors, type Dispatcher } from 'undici'
+import { clearTimeout, performance, setTimeout } from '../base/timers.ts'
+import { currentContext } from '../base/context.ts'
 import { toError } from '../errors.ts'
 import type { Instance } from '../registry/api/types.ts'
 import type { Timer } from '../tracker/ports.ts'
@@ -6,7 +8,7 @@ import { setDeadline } from '../tracker/time/deadline.ts'
 import { systemClock } from '../tracker/time/system.ts'
 import { attemptHandler, type AttemptHandler, type AttemptOwner } from './attempt-handler.ts'
 import type { Call } from './call.ts'
-import type { Close } from './connections.ts'
+import { withContext, type Close } from './connections.ts'
 import { pathAtInstance, serviceLocation, type Destination } from './links.ts'
 import type { InstancePool, Pools, PoolUse } from './pools.ts'
 import { Upload, type UploadOwner } from './upload.ts'
@@ -31,6 +33,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
   rawHeaders: NonNullable<Controller['rawHeaders']> | null = null
   rawTrailers: NonNullable<Controller['rawTrailers']> | null = null
   reason: Error | null = null
+  readonly context = currentContext()
   readonly #call: Call
   readonly #pools: Pools
   readonly #handler: Handler
@@ -105,9 +108,11 @@ export class Exchange implements AttemptOwner, UploadOwner {
   abort(reason: Error = new DOMException('The call was aborted', 'AbortError')): void {
     if (this.#isOver) return
     this.reason = reason
-    this.#attempt?.cancel(reason)
-    this.#end(reason)
-    this.#handler.onResponseError?.(this, reason)
+    this.context.runInAsyncScope(() => {
+      this.#attempt?.cancel(reason)
+      this.#end(reason)
+      this.#handler.onResponseError?.(this, reason)
+    })
   }
 
   async #beginInMemory(body: AsyncIterable<unknown>, maxBytes: number): Promise<void> {
@@ -156,6 +161,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
     // A pool knows its origin.
     let request = path === given.path ? given : { ...given, path }
     if (isNamed) request = { ...request, servername: given.servername ?? name }
+    if (this.#pools.isLimited) request = withContext(request, this.context)
     target.pool.dispatch(request as Dispatcher.DispatchOptions, this.#attempt)
   }
 
@@ -174,7 +180,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
 
   #timedOut(): void {
     this.#attempt?.cancel(new Error('no response came in time'))
-    this.failed('timeout')
+    this.context.runInAsyncScope(() => this.failed('timeout'))
   }
 
   /** Stops the time-out while the source has no bytes. Otherwise a slow source would count against the instance. */
@@ -234,7 +240,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
   #retry(pauseMs: number): void {
     this.#setDueAt(Infinity)
     this.#attempt = undefined
-    this.#pauseTimer = setTimeout(() => this.#begin(), pauseMs)
+    this.#pauseTimer = setTimeout(() => this.context.runInAsyncScope(() => this.#begin()), pauseMs)
   }
 
   #end(error?: Error): void {

@@ -49,6 +49,11 @@ export class Pools {
     this.#options = { ...POOL_DEFAULTS, ...options, factory: watchingFactory(options) }
   }
 
+  /** Whether a request may have to wait for a connection of another one. */
+  get isLimited(): boolean {
+    return Boolean(this.#options.connections)
+  }
+
   /** Returns an error if the instance has no address for HTTP. Throws as undici's `Pool` for invalid options. */
   of({ id, address }: Instance, use: PoolUse, servername: string | undefined): InstancePool | RollcallError {
     const key = servername === undefined ? use : `${use} ${servername}`

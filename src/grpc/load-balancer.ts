@@ -1,4 +1,5 @@
 import { connectivityState, experimental, status, type ChannelOptions, type Metadata } from '@grpc/grpc-js'
+import { clearTimeout, setTimeout } from '../base/timers.ts'
 import type { ServicePick } from '../registry/api/lookups.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'

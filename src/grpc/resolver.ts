@@ -1,4 +1,5 @@
 import { experimental, Metadata, status, type ChannelOptions, type ServiceConfig } from '@grpc/grpc-js'
+import { clearImmediate, setImmediate } from '../base/timers.ts'
 import { RollcallError } from '../errors.ts'
 import { checkGiven, checkOptions, checkRegistry } from '../registry/api/check.ts'
 import { endpointOf } from '../registry/definition/address.ts'

@@ -1,3 +1,5 @@
+import { setImmediate } from '../base/timers.ts'
+
 /** A request needs up to 0.3 ms while its code is cold, and a write to a socket 0.05 ms. So a turn stays below 10 ms. */
 const TASKS_PER_TURN = 32
 

@@ -1,5 +1,6 @@
 import { Counter, Gauge } from 'prom-client'
 import type { Metric } from 'prom-client'
+import { queueMicrotask } from '../base/timers.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { argumentError } from '../tracker/validation.ts'

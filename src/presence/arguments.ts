@@ -1,8 +1,9 @@
+import { keyOfVersion, sharedByCopies } from '../base/copies.ts'
 import { checkString } from '../tracker/arguments.ts'
 import { Monitor } from '../tracker/monitors/monitor.ts'
 import { argumentError, isRecord } from '../tracker/validation.ts'
 
-const monitors = new WeakMap<object, Monitor>()
+const monitors = sharedByCopies(keyOfVersion('connections'), () => new WeakMap<object, Monitor>())
 
 /** Returns the same monitor for each call with one connection. Throws as `Monitor.of`. */
 export function monitorOf(connection: object): Monitor {

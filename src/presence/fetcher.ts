@@ -1,3 +1,4 @@
+import { isError, isMap } from '../base/realms.ts'
 import type { JsonObject } from '../core/json.ts'
 import { RollcallError } from '../errors.ts'
 import type { Clock } from '../tracker/ports.ts'
@@ -49,7 +50,7 @@ export class Fetcher {
     try {
       return read(await this.#fetch.call(undefined, topic, group(copies.values()), { signal }))
     } catch (cause) {
-      const why = cause instanceof Error ? cause.message : printValue(cause)
+      const why = isError(cause) ? cause.message : printValue(cause)
       throw failure(topic, `failed: ${why}`, { cause })
     }
   }
@@ -62,9 +63,7 @@ function read(result: unknown): Fetched {
   if (!isRecord(result)) throw new Error(`its result must be an object or a Map, not ${printValue(result)}`)
   const fieldsByKey = new Map<string, JsonObject>()
   const metasByRef = new Map<string, PresenceMeta>()
-  for (const [key, value] of result instanceof Map
-    ? (result as Map<unknown, unknown>)
-    : Object.entries(result)) {
+  for (const [key, value] of isMap(result) ? result : Object.entries(result)) {
     // What JSON cannot hold, such as a bigint, must fail here and not in the message.
     const fields: unknown = JSON.parse(JSON.stringify(value ?? {}))
     if (!isRecord(fields)) {

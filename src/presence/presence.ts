@@ -1,3 +1,5 @@
+import { OTHER_COPY } from '../base/copies.ts'
+import { inThisContext } from '../base/context.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json, JsonInput, JsonObject } from '../core/json.ts'
 import { RollcallError } from '../errors.ts'
@@ -5,7 +7,7 @@ import { checkString } from '../tracker/arguments.ts'
 import { Emitter, EventQueue } from '../tracker/emitter.ts'
 import { Tracker, type MetaUpdate } from '../tracker/tracker.ts'
 import type { AnyTopics, Diff, MetaOf } from '../tracker/types.ts'
-import { argumentError, checkOptions, isRecord } from '../tracker/validation.ts'
+import { argumentError, checkOptions, hasMethods, isRecord } from '../tracker/validation.ts'
 import { checkedMeta, checkTopic, isUserTopic, monitorOf } from './arguments.ts'
 import { Fetcher } from './fetcher.ts'
 import { group, type Fetched } from './messages.ts'
@@ -169,7 +171,11 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     const until = options.until === undefined ? undefined : monitorOf(options.until)
     if (until?.closed === true) return () => undefined
     this.#checkOpen()
-    return this.#subscriptions.add(topic, listener as (message: PresenceMessage) => void, until)
+    return this.#subscriptions.add(
+      topic,
+      inThisContext(listener as (message: PresenceMessage) => void),
+      until,
+    )
   }
 
   /**
@@ -256,5 +262,7 @@ export function createPresence<Topics = AnyTopics>(
 ): Presence<Topics> {
   const tracker = isRecord(node) && 'tracker' in node ? node['tracker'] : node
   if (tracker instanceof Tracker) return new Presence<Topics>(tracker, options)
+  if (hasMethods(tracker, ['track', 'getByKey', 'nodes']))
+    throw argumentError('The node', node, `it ${OTHER_COPY}`)
   throw argumentError('The node', node, 'must be a tracker or a registry. Did you forget an await?')
 }

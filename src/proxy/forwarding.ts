@@ -2,6 +2,7 @@ import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Dispatcher } from 'undici'
+import { performance } from '../base/timers.ts'
 import { ERROR_CODES, RollcallError, type RollcallErrorCode } from '../errors.ts'
 import { CallError } from '../fetch/attempts.ts'
 import type { Caller } from '../fetch/caller.ts'

@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http'
+import { clearTimeout, setTimeout } from '../base/timers.ts'
 
 /** nginx's `lingering_time` and `lingering_timeout`. */
 const MAX_LINGER_MS = 30_000

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { createServer, ServerResponse, type IncomingMessage, type Server } from 'node:http'
 import { isIPv6, type AddressInfo, type Socket } from 'node:net'
+import { clearInterval, performance, setInterval } from '../base/timers.ts'
 import { RollcallError } from '../errors.ts'
 import { Caller } from '../fetch/caller.ts'
 import { hasBody } from '../http/requests/body.ts'

@@ -1,3 +1,4 @@
+import { keyOfVersion, shareClass } from '../base/copies.ts'
 import { RollcallError } from '../errors.ts'
 import { Emitter } from '../tracker/emitter.ts'
 import type { Tracker } from '../tracker/tracker.ts'
@@ -39,6 +40,10 @@ import { explainPast } from './operations/journal/why.ts'
 
 /** Registers services of this process, and finds those of all. Reads are synchronous: this node's replica answers them. */
 export class Registry extends Emitter<RegistryEvents> {
+  static {
+    shareClass(this, keyOfVersion('Registry'))
+  }
+
   /** The tracker underneath: topics of your own, node events, counters. */
   readonly tracker: Tracker
   readonly #parts: RegistryParts

@@ -1,3 +1,4 @@
+import { inThisContext } from '../base/context.ts'
 import { EventQueue } from '../tracker/emitter.ts'
 import { throwUncaught } from '../tracker/uncaught.ts'
 import { argumentError } from './api/check.ts'
@@ -31,13 +32,13 @@ export function subscribe(
   if (typeof (listener as unknown) !== 'function')
     throw argumentError('The listener', listener, 'must be a function')
   let isActive = true
-  const tell = (event: ServiceEvent): void => {
+  const tell = inThisContext((event: ServiceEvent): void => {
     try {
       if (isActive) listener(event)
     } catch (error) {
       throwUncaught(error)
     }
-  }
+  })
   // What the listener itself changes comes after all that exists.
   const queue = new EventQueue()
   const listeners = TYPES.map((type): [Type, Listener] => [

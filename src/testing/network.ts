@@ -1,3 +1,4 @@
+import { isError } from '../base/realms.ts'
 import { MemoryNetwork } from '../transports/memory/network.ts'
 import { memoryTransport } from '../transports/memory/transport.ts'
 import type { MemoryTransport, MemoryTransportOptions } from '../transports/memory/transport.ts'
@@ -257,7 +258,7 @@ export class SimulatedNetwork {
   failure(reason: unknown): Error {
     if (reason instanceof SimulationFailure) return reason
     return new SimulationFailure(
-      `seed ${this.seed}, at ${this.clock.now().toFixed(3)} ms: ${reason instanceof Error ? reason.message : String(reason)}`,
+      `seed ${this.seed}, at ${this.clock.now().toFixed(3)} ms: ${isError(reason) ? reason.message : String(reason)}`,
       this.#log.lines(FAILURE_LOG_LINES),
       { cause: reason },
     )

@@ -4,7 +4,7 @@ import { isLonger, nameFault, utf8Length } from '../core/name.ts'
 import { RollcallError } from '../errors.ts'
 import { WIRE_LIMITS } from '../wire/limits.ts'
 import { NODE_TOPIC } from './membership/node-entry.ts'
-import { Monitor } from './monitors/monitor.ts'
+import { Monitor, refuseOtherVersion } from './monitors/monitor.ts'
 import { printValue } from './validation.ts'
 
 /**
@@ -63,6 +63,7 @@ export function checkName(what: string, value: unknown, maxBytes: number): asser
 /** Throws `ROLLCALL_INVALID_ARGUMENT` for any other value. */
 export function checkMonitor(monitor: unknown): void {
   if (monitor instanceof Monitor) return
+  refuseOtherVersion(monitor)
   throw new RollcallError(
     'ROLLCALL_INVALID_ARGUMENT',
     `monitor must be a Monitor, not ${printValue(monitor)}`,

@@ -1,3 +1,5 @@
+import { outsideRequests } from '../base/context.ts'
+import { keyOfVersion, shareClass } from '../base/copies.ts'
 import { MAX_REASON_BYTES, type Entry, type NodeId } from '../core/frame.ts'
 import type { Json, JsonInput } from '../core/json.ts'
 import { nameFault } from '../core/name.ts'
@@ -47,6 +49,7 @@ export type MetaUpdate<Meta = Json, Input = Meta> = Input | ((meta: Meta) => Inp
  */
 export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   static {
+    shareClass(this, keyOfVersion('Tracker'))
     addEarlierNames(this.prototype, { doubtOf: 'suspicionOf', doubted: 'suspicionCounts' })
   }
 
@@ -78,7 +81,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   /** @internal Use `createTracker`. */
   static async create<Topics>(options: TrackerOptions): Promise<Tracker<Topics>> {
     const tracker = new Tracker<Topics>(resolveTrackerOptions(options))
-    await tracker.#engine.start()
+    await outsideRequests(() => tracker.#engine.start())
     return tracker
   }
 

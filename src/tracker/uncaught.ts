@@ -3,7 +3,7 @@
  * caller goes on.
  */
 export function throwUncaught(error: unknown): void {
-  queueMicrotask(() => {
+  globalThis.queueMicrotask(() => {
     throw error
   })
 }

@@ -1,10 +1,12 @@
 import { expect, test, vi } from 'vitest'
+import { currentContext } from '../../src/base/context.ts'
 import { attemptHandler, type AttemptOwner } from '../../src/fetch/attempt-handler.ts'
 import { modernHandler, type LegacyMethods } from '../../src/fetch/legacy-handler.ts'
 
 /** An attempt of a caller with the old methods, as undici 7 sees it. */
 function attemptOf(legacy: LegacyMethods, isWanted = true) {
   const owner = {
+    context: currentContext(),
     responded: vi.fn<AttemptOwner['responded']>(() => isWanted),
     completed: vi.fn<AttemptOwner['completed']>(),
     abort: vi.fn<AttemptOwner['abort']>(),

@@ -10,7 +10,7 @@ import { AgentLog } from './agent-log.ts'
 import { startRole } from './roles.ts'
 import { logJoin } from './join-log.ts'
 import type { Printer } from '../printer.ts'
-import { firstSignal } from '../../base/signals.ts'
+import { firstSignal } from '../../signals.ts'
 
 /**
  * Runs a standalone node with an HTTP API until SIGTERM or SIGINT. Then it drains its services and leaves the

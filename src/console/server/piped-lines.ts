@@ -1,4 +1,5 @@
 import type { REPLServer } from 'node:repl'
+import { setImmediate } from '../../base/timers.ts'
 
 /** Passes piped text to a `repl` line by line. Each line waits until the previous one is done, even if that awaits. */
 export class PipedLines {

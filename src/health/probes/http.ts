@@ -1,6 +1,7 @@
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { request as httpsRequest, type RequestOptions } from 'node:https'
 import { isIP } from 'node:net'
+import { isBytes } from '../../base/realms.ts'
 import { RollcallError, toError } from '../../errors.ts'
 import { argumentError, checkKeys, checkOptions, isRecord } from '../../tracker/validation.ts'
 import type { Check } from '../types.ts'
@@ -106,7 +107,7 @@ const isServerName = (name: unknown): boolean =>
 
 /** Node ignores text that is no certificate, such as the name of a file. */
 function readCa(ca: NonNullable<HttpProbeOptions['ca']>): string[] {
-  const texts = [ca].flat().map((pem) => (pem instanceof Uint8Array ? new TextDecoder().decode(pem) : pem))
+  const texts = [ca].flat().map((pem) => (isBytes(pem) ? new TextDecoder().decode(pem) : pem))
   if (
     texts.length > 0 &&
     texts.every((text) => typeof text === 'string' && /-----BEGIN [\w ]*CERTIFICATE-----/.test(text))

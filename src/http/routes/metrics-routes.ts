@@ -1,3 +1,4 @@
+import { isError } from '../../base/realms.ts'
 import { RollcallError } from '../../errors.ts'
 import type { MetricsSource } from '../options.ts'
 import { HttpError } from '../responses/problem.ts'
@@ -29,7 +30,7 @@ async function readMetrics(source: MetricsSource): Promise<string> {
     return await source.metrics()
   } catch (error) {
     if (error instanceof RollcallError) throw error
-    process.emitWarning(error instanceof Error ? error : String(error))
+    process.emitWarning(isError(error) ? error : String(error))
     throw new HttpError(
       'ROLLCALL_HTTP_METRICS',
       500,

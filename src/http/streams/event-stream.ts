@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import { queueMicrotask } from '../../base/timers.ts'
 import { COMMON_HEADERS } from '../responses/response.ts'
 import type { Turns } from '../turns.ts'
 import { CHUNK_BYTES } from './sse.ts'

@@ -1,10 +1,11 @@
+import { isAbortSignal } from '../../base/realms.ts'
 import { argumentError, hasMethods } from '../../tracker/validation.ts'
 
 export { argumentError, checkKeys, checkOption, checkOptions, isRecord } from '../../tracker/validation.ts'
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT` unless the option is undefined or an `AbortSignal`. */
 export function checkSignal(signal: unknown): void {
-  if (signal === undefined || signal instanceof AbortSignal) return
+  if (signal === undefined || isAbortSignal(signal)) return
   throw argumentError('The option signal', signal, 'must be an AbortSignal')
 }
 

@@ -1,3 +1,4 @@
+import { keyOfVersion, OTHER_COPY, sharedByCopies } from '../../base/copies.ts'
 import { copyJson } from '../../core/copy-json.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
 import { RollcallError, type RollcallErrorCode } from '../../errors.ts'
@@ -53,7 +54,10 @@ const METADATA_LIMITS = { maxBytes: 64 * 1024 * 1024, maxDepth: 63 } as const
 export const NOTHING = Object.freeze({})
 
 /** The functions of each definition as they were given. A patch needs to know which call options a function had itself. */
-const givenFunctions = new WeakMap<ServiceDefinition, Readonly<Record<string, FunctionSpec>>>()
+const givenFunctions = sharedByCopies(
+  keyOfVersion('definitions'),
+  () => new WeakMap<ServiceDefinition, Readonly<Record<string, FunctionSpec>>>(),
+)
 
 /**
  * Checks a service, fills in defaults, and freezes the result. Functions without call options get those of the service.
@@ -201,6 +205,16 @@ function isEmpty(record: object): boolean {
 /** Whether `defineService` made this value. */
 export const isDefinition = (spec: unknown): spec is ServiceDefinition =>
   givenFunctions.has(spec as ServiceDefinition)
+
+/** Throws `ROLLCALL_INVALID_ARGUMENT` if a value looks like a definition, but `defineService` did not make it. */
+export function refuseLookalike(value: unknown): void {
+  if (!isRecord(value) || isDefinition(value) || !SPEC_FIELDS.every((field) => field in value)) return
+  throw argumentError(
+    'The service',
+    value,
+    `it is a copied definition, which needs defineService again. Or it ${OTHER_COPY}`,
+  )
+}
 
 function checkFields(spec: ServiceSpec): void {
   const name = serviceNameFault(spec.name)

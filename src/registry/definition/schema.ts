@@ -1,3 +1,4 @@
+import { isError, isPromise } from '../../base/realms.ts'
 import type { JsonObject } from '../../core/json.ts'
 import type { MetadataSchema } from '../api/types.ts'
 import type { Fault } from './validation.ts'
@@ -31,7 +32,7 @@ export function metadataFault(schema: MetadataSchema, metadata: JsonObject): Fau
 function validate(schema: MetadataSchema, metadata: JsonObject): Fault {
   try {
     const result = schema['~standard'].validate(metadata)
-    if (result instanceof Promise) {
+    if (isPromise(result)) {
       result.catch(() => undefined)
       return 'the schema is asynchronous, but a lookup cannot wait'
     }
@@ -41,6 +42,6 @@ function validate(schema: MetadataSchema, metadata: JsonObject): Fault {
     return keys.length === 0 ? message : `${keys.join('.')}: ${message}`
   } catch (error) {
     // A peer chooses the metadata. It must not be able to make a lookup throw.
-    return `the schema threw: ${error instanceof Error ? error.message : String(error)}`
+    return `the schema threw: ${isError(error) ? error.message : String(error)}`
   }
 }

@@ -1,7 +1,7 @@
 import { labelFault } from '../../core/name.ts'
 import { MAX_TIMER_MS } from '../../tracker/validation.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
-import { isDefinition } from '../definition/definition.ts'
+import { isDefinition, refuseLookalike } from '../definition/definition.ts'
 import { hasCapability, hasFunction, metadataOf, stateOf } from '../definition/instance.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
 import { metadataFault } from '../definition/schema.ts'
@@ -98,6 +98,7 @@ export function readQuery(
   text: string | undefined,
   options: LookupOptions = NO_OPTIONS,
 ): Query {
+  refuseLookalike(service)
   const name = nameOf(service)
   checkName('The name of the service', name)
   checkOptions(options, LOOKUP_FIELDS)

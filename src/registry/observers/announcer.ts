@@ -1,3 +1,4 @@
+import { queueMicrotask } from '../../base/timers.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { RejectedService } from '../api/events.ts'
 import { readEntry, SERVICE_TOPIC } from '../definition/instance.ts'

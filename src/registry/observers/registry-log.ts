@@ -1,3 +1,4 @@
+import { isError } from '../../base/realms.ts'
 import { TokenBucket } from '../../core/token-bucket.ts'
 import type { RollcallError } from '../../errors.ts'
 import { writeLine } from '../../tracker/log/logger.ts'
@@ -132,7 +133,7 @@ export class RegistryLog {
   }
 
   drainFailed(error: unknown): void {
-    const message = error instanceof Error ? error.message : String(error)
+    const message = isError(error) ? error.message : String(error)
     this.#write('warn', `the option until of shutdown failed, so calls may have been interrupted: ${message}`)
   }
 

@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import type { Server } from 'node:net'
+import { queueMicrotask } from '../../base/timers.ts'
 import { RollcallError } from '../../errors.ts'
 import type { HealthOptions, ProbeRun } from '../../health/types.ts'
 import { isServer } from '../../tracker/monitors/follow.ts'

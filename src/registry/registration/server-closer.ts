@@ -1,6 +1,7 @@
 import type { ServerResponse } from 'node:http'
 import type { Http2ServerResponse, ServerHttp2Session } from 'node:http2'
 import type { Server, Socket } from 'node:net'
+import { clearInterval, setInterval } from '../../base/timers.ts'
 
 /** How often a closing server looks for connections whose last response has ended, ms. */
 const SWEEP_MS = 100

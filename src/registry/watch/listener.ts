@@ -1,3 +1,4 @@
+import { queueMicrotask } from '../../base/timers.ts'
 import { throwUncaught } from '../../tracker/uncaught.ts'
 import { Subscription } from './subscription.ts'
 import type { SubscriptionParts } from './subscription.ts'

@@ -1,3 +1,4 @@
+import { queueMicrotask } from '../../base/timers.ts'
 import type { Clock, Timer } from '../../tracker/ports.ts'
 import type { ServiceView } from '../lookup/service-view.ts'
 

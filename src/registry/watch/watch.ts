@@ -1,3 +1,4 @@
+import { inThisContext } from '../../base/context.ts'
 import { addEarlierNames } from '../../deprecated.ts'
 import { argumentError, checkOptions, checkSignal, isRecord } from '../api/check.ts'
 import { FILTER_FIELDS, readQuery, STALE_FIELDS } from '../lookup/query.ts'
@@ -74,7 +75,7 @@ export class Watch implements ServiceWatch {
     if (typeof (listener as unknown) !== 'function') {
       throw argumentError('The listener', listener, 'must be a function')
     }
-    const called = new WatchListener(this.#begin(), listener)
+    const called = new WatchListener(this.#begin(), inThisContext(listener))
     called.enter(this.#watches.closed)
     return () => called.stop()
   }

@@ -1,3 +1,4 @@
+import { isError } from '../../base/realms.ts'
 import { throwUncaught } from '../uncaught.ts'
 import { checkOption } from '../validation.ts'
 
@@ -30,7 +31,7 @@ export function writeLine(logger: Logger, level: keyof Logger, line: string): vo
     logger[level](line)
     failing.delete(logger)
   } catch (error) {
-    if (!(error instanceof Error && 'syscall' in error)) throwUncaught(error)
+    if (!(isError(error) && 'syscall' in error)) throwUncaught(error)
     else if (!failing.has(logger)) {
       failing.add(logger)
       process.emitWarning(`The logger cannot write: ${error.message}`, 'RollcallWarning')

@@ -2,6 +2,7 @@ import { ChildProcess } from 'node:child_process'
 import { errorMonitor } from 'node:events'
 import { Server } from 'node:net'
 import { Worker } from 'node:worker_threads'
+import { isAbortSignal } from '../../base/realms.ts'
 import { hasMethods } from '../validation.ts'
 import { endingOf, isEmitter, type EmitterLike } from './connections.ts'
 import { MonitorState } from './monitor-state.ts'
@@ -29,7 +30,7 @@ interface Followers {
 const followersOf = new WeakMap<Followable, Followers>()
 
 export function isFollowable(source: unknown): source is Followable {
-  if (source instanceof MonitorState || source instanceof AbortSignal) return true
+  if (source instanceof MonitorState || isAbortSignal(source)) return true
   if (typeof source !== 'object' || source === null) return false
   return isEmitter(source) || endingOf(source) !== undefined
 }
@@ -75,7 +76,7 @@ function startFollowing(source: Followable): Followers {
 
 function listen(source: Followable, end: OnEnd): () => void {
   if (source instanceof MonitorState) return source.onClose(end)
-  if (source instanceof AbortSignal) {
+  if (isAbortSignal(source)) {
     const onAbort = (): void => end(source.reason)
     source.addEventListener('abort', onAbort)
     return () => source.removeEventListener('abort', onAbort)
@@ -146,7 +147,7 @@ function stateOfUdp(socket: UdpSocket): 'unbound' | 'bound' | 'closed' {
 /** Returns the reason if the source has already ended. Undefined if it is alive or has not begun. */
 export function endOf(source: Followable): { readonly reason: unknown } | undefined {
   if (source instanceof MonitorState) return source.closed ? { reason: source.reason } : undefined
-  if (source instanceof AbortSignal) return source.aborted ? { reason: source.reason } : undefined
+  if (isAbortSignal(source)) return source.aborted ? { reason: source.reason } : undefined
   const ending = endingOf(source)
   if (ending !== undefined) {
     const hasEnded = ending.hasEnded || (isFollowable(ending.carrier) && endOf(ending.carrier) !== undefined)

@@ -1,3 +1,5 @@
+import { queueMicrotask } from '../../base/timers.ts'
+import { keyOfVersion, shareClass } from '../../base/copies.ts'
 import { throwUncaught } from '../uncaught.ts'
 
 export type CloseListener = (reason: unknown) => void
@@ -14,6 +16,10 @@ export interface Dependent {
  * A server has a monitor for each connection, and most have one dependent. So the sets are made only when needed.
  */
 export class MonitorState {
+  static {
+    shareClass(this, keyOfVersion('MonitorState'))
+  }
+
   /** Those of `beforeClose`. */
   #early: Set<Dependent> | undefined
   #first: Dependent | undefined

@@ -1,3 +1,5 @@
+import { isAbortSignal } from '../../base/realms.ts'
+import { keyOfVersion, OTHER_COPY, shareClass } from '../../base/copies.ts'
 import { RollcallError } from '../../errors.ts'
 import { endOf, follow, isFollowable } from './follow.ts'
 import { MonitorState } from './monitor-state.ts'
@@ -31,7 +33,9 @@ const forgotten = new FinalizationRegistry<MonitorState>((state) => {
   })
 })
 
-let stateOf: (monitor: Monitor) => MonitorState
+/** Another copy of this package cannot read the private field. */
+const STATE = keyOfVersion('Monitor.state')
+const stateOf = (monitor: Monitor): MonitorState => Reflect.get(monitor, STATE) as MonitorState
 let copyHandle: (monitor: Monitor) => Monitor
 
 /**
@@ -45,10 +49,15 @@ export class Monitor implements Disposable {
   #state = new MonitorState()
 
   static {
-    stateOf = (monitor) => monitor.#state
+    shareClass(this, keyOfVersion('Monitor'))
+    Object.defineProperty(this.prototype, STATE, {
+      get(this: Monitor): MonitorState {
+        return this.#state
+      },
+    })
     copyHandle = (monitor) => {
       const copy = new Monitor()
-      copy.#state = monitor.#state
+      copy.#state = stateOf(monitor)
       return copy
     }
   }
@@ -60,12 +69,7 @@ export class Monitor implements Disposable {
   constructor(options: MonitorOptions = {}) {
     checkOptions(options, ['signal'])
     const { signal } = options
-    checkOption(
-      signal === undefined || signal instanceof AbortSignal,
-      'signal',
-      signal,
-      'must be an AbortSignal',
-    )
+    checkOption(signal === undefined || isAbortSignal(signal), 'signal', signal, 'must be an AbortSignal')
     forgotten.register(this, this.#state)
     if (signal !== undefined) this.#follow(signal)
   }
@@ -80,8 +84,9 @@ export class Monitor implements Disposable {
    * Throws `ROLLCALL_INVALID_ARGUMENT` for any other object.
    */
   static of(source: object): Monitor {
-    const followed = source instanceof Monitor ? source.#state : source
+    const followed = source instanceof Monitor ? stateOf(source) : source
     if (!isFollowable(followed)) {
+      refuseOtherVersion(source)
       throw new RollcallError(
         'ROLLCALL_INVALID_ARGUMENT',
         'a monitor follows another monitor, an AbortSignal, a WebSocket, or an emitter of close or exit',
@@ -188,6 +193,11 @@ export const monitorState = (monitor: Monitor): MonitorState => stateOf(monitor)
  * open, both close.
  */
 export const secondHandle = (monitor: Monitor): Monitor => copyHandle(monitor)
+
+/** @internal Throws `ROLLCALL_INVALID_ARGUMENT` if a value that is no `Monitor` looks like one. */
+export function refuseOtherVersion(value: unknown): void {
+  if (hasMethods(value, ['close', 'onClose'])) throw argumentError('The monitor', value, `it ${OTHER_COPY}`)
+}
 
 function checkDuration(ms: number): number {
   if (Number.isFinite(ms) && ms > 0) return ms

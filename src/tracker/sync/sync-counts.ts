@@ -1,3 +1,4 @@
+import { isError } from '../../base/realms.ts'
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError, type RollcallErrorCode } from '../../errors.ts'
 import { TrafficCounter } from '../traffic-counter.ts'
@@ -61,7 +62,7 @@ export class SyncCounts {
   failed(peer: NodeId, cause: SyncCause, error: unknown, at: number): void {
     this.byCause[cause].failed++
     const code = error instanceof RollcallError ? error.code : 'ROLLCALL_SYNC_FAILED'
-    const text = error instanceof Error ? error.message : String(error)
+    const text = isError(error) ? error.message : String(error)
     this.#failures.push({ peer, cause, code, message: text.slice(0, MAX_MESSAGE_LENGTH), at })
     if (this.#failures.length > MAX_FAILURES) this.#failures.shift()
   }

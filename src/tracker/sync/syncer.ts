@@ -1,3 +1,4 @@
+import { isError } from '../../base/realms.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Membership } from '../../core/membership.ts'
 import { RollcallError, type RollcallErrorCode } from '../../errors.ts'
@@ -332,7 +333,7 @@ export class Syncer {
       this.#report('rejected', { from: peer, code: error.code, message: error.message })
     } else if (!this.#reconciler.hasLeft(peer)) {
       // A peer that closes ends its syncs. That is no problem.
-      const message = error instanceof Error ? error.message : String(error)
+      const message = isError(error) ? error.message : String(error)
       this.#report('problem', {
         where: peer,
         error: new RollcallError('ROLLCALL_SYNC_FAILED', message, { cause: error }),

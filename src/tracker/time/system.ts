@@ -1,3 +1,4 @@
+import { clearImmediate, clearTimeout, performance, setImmediate, setTimeout } from '../../base/timers.ts'
 import type { Clock, Random, Timer } from '../ports.ts'
 import { MAX_TIMER_MS } from '../validation.ts'
 import { withStalls } from './deadline.ts'

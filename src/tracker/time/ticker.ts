@@ -47,7 +47,10 @@ export class Ticker {
     const lateMs = now - this.#dueAt
     this.lateness.note(lateMs)
     // A short delay does not shift the later ticks. After a long one the missed ticks are skipped.
-    this.#schedule((lateMs < this.#periodMs ? this.#dueAt : now) + this.#periodMs)
+    // Fake timers fire early.
+    this.#schedule(
+      (lateMs < this.#periodMs && lateMs > -NORMAL_DELAY_MS ? this.#dueAt : now) + this.#periodMs,
+    )
     this.#tick(now, lateMs > 2 * this.#periodMs ? Infinity : lateMs > NORMAL_DELAY_MS ? lateMs : 0)
   }
 }

@@ -1,3 +1,4 @@
+import { isError } from '../../base/realms.ts'
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError } from '../../errors.ts'
 import { aboveLimit, invalid } from '../../wire/check.ts'
@@ -75,9 +76,7 @@ export async function requestView(
 }
 
 const isUnsupported = (error: unknown): boolean =>
-  error instanceof Error &&
-  error.cause instanceof RollcallError &&
-  error.cause.code === 'ROLLCALL_PROTOCOL_MISMATCH'
+  isError(error) && error.cause instanceof RollcallError && error.cause.code === 'ROLLCALL_PROTOCOL_MISMATCH'
 
 const FAULTS = new Set(['ROLLCALL_FRAME_INVALID', 'ROLLCALL_FRAME_LIMIT', 'ROLLCALL_MESSAGE_UNKNOWN'])
 

@@ -1,3 +1,4 @@
+import { queueMicrotask } from '../../base/timers.ts'
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import type { EventQueue } from '../emitter.ts'

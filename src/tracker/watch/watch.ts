@@ -1,3 +1,5 @@
+import { isAbortSignal } from '../../base/realms.ts'
+import { inThisContext } from '../../base/context.ts'
 import { follow } from '../monitors/follow.ts'
 import { throwUncaught } from '../uncaught.ts'
 import { argumentError, checkOptions } from '../validation.ts'
@@ -15,7 +17,7 @@ export class Watch implements TopicWatch {
   constructor(readers: TopicReaders, topic: string, options: TopicWatchOptions) {
     checkOptions(options, ['signal'])
     const { signal } = options
-    if (signal !== undefined && !((signal as unknown) instanceof AbortSignal))
+    if (signal !== undefined && !isAbortSignal(signal))
       throw argumentError('The option signal', signal, 'must be an AbortSignal')
     signal?.throwIfAborted()
     this.topic = topic
@@ -37,7 +39,7 @@ export class Watch implements TopicWatch {
         throwUncaught(error)
       }
     }
-    return this.#start({ changed, ended: () => undefined })
+    return this.#start({ changed: inThisContext(changed), ended: () => undefined })
   }
 
   /** Adds a reader until the signal aborts. Returns a function that removes it. */

@@ -1,6 +1,7 @@
 import { lookup } from 'node:dns/promises'
 import { isIP, isIPv4, isIPv6 } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
+import { isError } from '../../base/realms.ts'
 import { RollcallError } from '../../errors.ts'
 import { wildcardHost } from '../../this-host.ts'
 
@@ -105,7 +106,7 @@ function parseMultiaddr(text: string): PortRange & { readonly address: string } 
   try {
     address = multiaddr(text).toString()
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error)
+    const reason = isError(error) ? error.message : String(error)
     throw new RollcallError(
       'ROLLCALL_INVALID_ADDRESS',
       `address ${JSON.stringify(text)} is not a multiaddr: ${reason}`,

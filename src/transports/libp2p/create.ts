@@ -1,3 +1,4 @@
+import { setImmediate } from '../../base/timers.ts'
 import { isLibp2pId, noIdWarning } from '../../core/node-id.ts'
 import type { AccessOptions, Transport, TransportEvents } from '../../tracker/ports.ts'
 import { topicOf } from './protocols.ts'

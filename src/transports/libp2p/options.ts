@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { isBytes } from '../../base/realms.ts'
 import {
   RENAMED_NETWORK_OPTIONS,
   withPresentNames,
@@ -297,13 +298,12 @@ export function resolveAccess(options: AccessOptions): Partial<AccessRules> {
 }
 
 function parseSecrets(secret: Secret | readonly Secret[]): readonly Uint8Array[] {
-  const given = typeof secret === 'string' || secret instanceof Uint8Array ? [secret] : secret
+  const given = typeof secret === 'string' || isBytes(secret) ? [secret] : secret
   const isList = Array.isArray(given) && given.length > 0
   if (!isList) throw invalid('secret', '(hidden)', 'must be a string, bytes, or a list of them')
   return given.map((each: unknown) => {
     const key = typeof each === 'string' ? new TextEncoder().encode(each) : each
-    if (!(key instanceof Uint8Array))
-      throw invalid('secret', '(hidden)', 'must be a string, bytes, or a list of them')
+    if (!isBytes(key)) throw invalid('secret', '(hidden)', 'must be a string, bytes, or a list of them')
     // Without its value, because messages end up in logs.
     // A copy, because the caller may overwrite the bytes.
     if (key.length >= MIN_SECRET_BYTES) return Uint8Array.from(key)

@@ -1,3 +1,4 @@
+import { isError } from '../../base/realms.ts'
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError } from '../../errors.ts'
 import type {
@@ -28,6 +29,7 @@ import { ProblemReports, type RefusalListener } from './problem-reports.ts'
 import type { Access } from './stack/access.ts'
 import { fingerprintsOf } from './stack/fingerprints.ts'
 import { adaptToSize, missingLimits } from './stack/gossip-settings.ts'
+import { spareHeartbeat } from './stack/heartbeat.ts'
 import { Keys } from './stack/keys.ts'
 import { listenToNode } from './stack/node-events.ts'
 import { startFailure, startNode, stopNode, waitAtMost } from './stack/node-lifecycle.ts'
@@ -179,6 +181,7 @@ export class Libp2pTransport implements Transport {
   }
 
   #createWatchdog(): Watchdog {
+    const beatIfOverdue = this.#isOwnNode ? spareHeartbeat(this.#stack.pubsub) : undefined
     return new Watchdog({
       periodMs: this.#options.watchdogPeriodMs,
       isFlooding: this.#stack.pubsub.opts?.floodPublish === true,
@@ -189,6 +192,7 @@ export class Libp2pTransport implements Transport {
         if (!this.#isOwnNode) return
         this.#connections.closeDuplicates(this.neighbours())
         this.#forgotten.cleanUp()
+        beatIfOverdue?.()
       },
     })
   }
@@ -249,7 +253,7 @@ export class Libp2pTransport implements Transport {
       if (connection === undefined || this.#events === undefined) throw new Error('not connected')
       return await this.#channels.open(connection, purpose, signal)
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error)
+      const reason = isError(error) ? error.message : String(error)
       throw new RollcallError('ROLLCALL_PEER_UNREACHABLE', `no ${purpose} channel to ${peer}: ${reason}`, {
         cause: error,
       })

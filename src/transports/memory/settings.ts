@@ -1,3 +1,4 @@
+import { clearImmediate, clearTimeout, performance, setImmediate, setTimeout } from '../../base/timers.ts'
 import type { Clock, Random, Timer } from '../../tracker/ports.ts'
 
 /** A message on a link, in one direction. */

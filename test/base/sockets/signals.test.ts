@@ -1,10 +1,9 @@
 import { expect, test } from 'vitest'
 import { mustSkip } from '../../programs.ts'
-import { startProgram } from './program.ts'
+import { runProgram } from './program.ts'
 
 /** The interval stands for a pool of connections. `stopOn` starts a registry whose drain awaits `work`. */
 const program = (body: string) => `
-  import { once } from 'node:events'
   import { setTimeout as sleep } from 'node:timers/promises'
   import { createRegistry } from 'rollcall'
   const pool = setInterval(() => {}, 1000)
@@ -17,7 +16,7 @@ const program = (body: string) => `
   }
   ${body}`
 
-const run = async (body: string, before?: string[]) => (await startProgram(program(body), before)).ended
+const run = (body: string, before?: string[]) => runProgram(program(body), before)
 
 test.each(['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'])(
   '%s drains, and ends the process',

@@ -31,7 +31,7 @@ describe('cost', () => {
     await settle()
     expect(woken).toHaveLength(1_000)
     woken.length = 0
-    const calls = vi.spyOn(globalThis, 'queueMicrotask')
+    const calls = vi.spyOn(Promise, 'resolve')
     watched.apply({ joins: [entry('s7', { version: '1.0.0' })] })
     watched.apply({ joins: [entry('nobody watches', { version: '1.0.0' }, { ref: 2 })] })
     await settle()
@@ -79,7 +79,7 @@ describe('cost', () => {
     const watched = new WatchedRegistry()
     const loop = watched.watch('s')[Symbol.asyncIterator]()
     await loop.next()
-    const calls = vi.spyOn(globalThis, 'queueMicrotask')
+    const calls = vi.spyOn(Promise, 'resolve')
     const reads = countReads()
     for (const each of many('s', 100)) watched.apply({ joins: [each] })
     await settle()
@@ -100,7 +100,7 @@ describe('cost', () => {
     for (const name of names) watched.watch(name).subscribe(({ service }) => woken.push(service))
     await settle()
     woken.length = 0
-    const calls = vi.spyOn(globalThis, 'queueMicrotask')
+    const calls = vi.spyOn(Promise, 'resolve')
     watched.apply({ leaves: entries, reason: 'silent' })
     await settle()
     expect(woken).toEqual(names)

@@ -1,3 +1,4 @@
+import { isError } from '../../../base/realms.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import { RollcallError } from '../../../errors.ts'
 import type { Channel, ChannelPurpose } from '../../../tracker/ports.ts'
@@ -56,7 +57,7 @@ export class Channels {
     try {
       return this.#add(await this.#adapter.open(connection, protocol, MAX_CHANNELS, signal))
     } catch (error) {
-      if (!(error instanceof Error) || error.name !== 'UnsupportedProtocolError') throw error
+      if (!isError(error) || error.name !== 'UnsupportedProtocolError') throw error
       throw new RollcallError('ROLLCALL_PROTOCOL_MISMATCH', `the peer lacks ${protocol}`, { cause: error })
     }
   }

@@ -1,3 +1,4 @@
+import { clearTimeout, setTimeout } from '../../../base/timers.ts'
 import { RollcallError } from '../../../errors.ts'
 import type { Channel } from '../../../tracker/ports.ts'
 import { setDeadline } from '../../../tracker/time/deadline.ts'

@@ -1,3 +1,4 @@
+import { setImmediate } from '../../../base/timers.ts'
 import type { NodeLike } from '../stack/libp2p-node.ts'
 import { endpointOf, multiaddrOf, type Endpoint } from '../addresses.ts'
 import { announcedBy, listenedAtBy } from './node-addresses.ts'

@@ -1,3 +1,4 @@
+import { clearTimeout, performance, setTimeout } from '../../../base/timers.ts'
 import { BoundedMap } from '../../../core/bounded-map.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { DialState } from '../../../tracker/ports.ts'

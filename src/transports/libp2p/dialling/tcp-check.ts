@@ -1,5 +1,6 @@
 import { connect, isIP } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
+import { clearTimeout, setTimeout } from '../../../base/timers.ts'
 import type { Liveness } from '../../../tracker/ports.ts'
 import { resolveHost, type Endpoint } from '../addresses.ts'
 

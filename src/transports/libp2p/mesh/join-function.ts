@@ -1,3 +1,4 @@
+import { clearTimeout, setTimeout } from '../../../base/timers.ts'
 import { toError } from '../../../errors.ts'
 import { parseJoinAddress, type JoinAddress } from '../addresses.ts'
 import type { JoinFunction } from '../options.ts'

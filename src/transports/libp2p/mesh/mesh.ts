@@ -1,3 +1,4 @@
+import { clearImmediate, clearTimeout, performance, setImmediate, setTimeout } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { DialState } from '../../../tracker/ports.ts'
 import { backoffMs } from '../dialling/backoff.ts'

@@ -1,3 +1,4 @@
+import { clearInterval, clearTimeout, setInterval, setTimeout } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import { clustersOf } from '../protocols.ts'
 

@@ -1,3 +1,4 @@
+import { clearTimeout, setTimeout } from '../../../base/timers.ts'
 import { MAX_TIMER_MS } from '../../../tracker/validation.ts'
 import type { ResolvedMesh } from '../options.ts'
 

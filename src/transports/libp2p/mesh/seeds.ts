@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { isIP } from 'node:net'
+import { performance } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { SeedState } from '../../../tracker/ports.ts'
 import { multiaddrOf } from '../addresses.ts'

@@ -1,3 +1,4 @@
+import { clearInterval, setInterval } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 
 /** Failed checks in a row before a reconnect. One is not enough: a check may run between a lost stream and its event. */

@@ -1,5 +1,6 @@
 import type { Server, Socket } from 'node:net'
 import { tcp } from '@libp2p/tcp'
+import { performance, setImmediate, setTimeout } from '../../../base/timers.ts'
 import { networkOf, RateLimiter } from '../../../rate-limiter.ts'
 import { systemClock } from '../../../tracker/time/system.ts'
 import { endpointOf } from '../addresses.ts'

@@ -118,6 +118,7 @@ export interface PubsubLike {
   addEventListener(type: string, listener: (event: { readonly detail: unknown }) => void): void
   removeEventListener(type: string, listener: (event: { readonly detail: unknown }) => void): void
   /** The members from here on exist in the classes of both versions, but not in their types. */
+  heartbeat?(): Promise<void>
   readonly status?: { readonly heartbeatTimeout?: NodeJS.Timeout }
   readonly opts?: { readonly floodPublish?: boolean }
   readonly peers?: ReadonlyMap<string, unknown>

@@ -1,3 +1,5 @@
+import { isError } from '../../../base/realms.ts'
+import { clearTimeout, setTimeout } from '../../../base/timers.ts'
 import { wildcardHost } from '../../../this-host.ts'
 import type { NodeLike } from './libp2p-node.ts'
 
@@ -9,7 +11,7 @@ const STOP_MS = 1_000
 /** Waits until the work has finished or failed, but at most `ms`. Never rejects. */
 export async function waitAtMost(ms: number, work: Promise<unknown>): Promise<void> {
   let timer: NodeJS.Timeout | undefined
-  const timeout = new Promise((resolve) => (timer = setTimeout(resolve, ms)))
+  const timeout = new Promise<void>((resolve) => (timer = setTimeout(resolve, ms)))
   await Promise.race([work.catch(() => undefined), timeout])
   clearTimeout(timer)
 }
@@ -27,7 +29,7 @@ function isStarted(node: NodeLike): boolean {
 
 /** Why the node did not start, and what to do. libp2p puts one error per address into a message, with stack traces. */
 export function startFailure(error: unknown): string {
-  const message = error instanceof Error ? error.message : String(error)
+  const message = isError(error) ? error.message : String(error)
   const causes = [...message.matchAll(/^.*\b\w*Error: (.*)$/gm)].map(([, cause = '']) => cause)
   if (causes.length === 0) return `libp2p did not start: ${message}`
   return [...new Set(causes.map(listenFailure))].join('; ')

@@ -3,6 +3,7 @@ import { link, open, unlink } from 'node:fs/promises'
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import { fromString } from 'uint8arrays/from-string'
 import { toString } from 'uint8arrays/to-string'
+import { isError } from '../../../base/realms.ts'
 import { RollcallError } from '../../../errors.ts'
 import { linkedPath } from './linked-path.ts'
 
@@ -18,7 +19,7 @@ function failed(path: string, what: string, cause: unknown): RollcallError {
 }
 
 function codeOf(error: unknown): unknown {
-  return error instanceof Error && 'code' in error ? error.code : undefined
+  return isError(error) && 'code' in error ? error.code : undefined
 }
 
 /** Only warns where it can: Kubernetes sets the mode at each mount, to 0660 or 0440 with `fsGroup`, and 0644 in a Secret. */

@@ -1,4 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import { isError } from '../../../base/realms.ts'
+import { clearTimeout, performance, setTimeout } from '../../../base/timers.ts'
 import { linkedPath } from './linked-path.ts'
 import {
   encodeState,
@@ -72,7 +74,7 @@ export class StateSaver {
       return read.peers
     }
     this.#mayWrite = await setAside(this.#path)
-    const cause = read.cause instanceof Error ? `: ${read.cause.message}` : ''
+    const cause = isError(read.cause) ? `: ${read.cause.message}` : ''
     const outcome = this.#mayWrite
       ? `it was renamed to ${this.#path}.broken`
       : 'it cannot be renamed, so no addresses are saved'
@@ -115,7 +117,7 @@ export class StateSaver {
       this.#text = text
       this.#ports.written()
     } catch (error) {
-      const why = error instanceof Error ? error.message : String(error)
+      const why = isError(error) ? error.message : String(error)
       this.#ports.failed('unwritable', `the state file ${this.#path} cannot be written: ${why}`)
       // The disk may have room again later.
       this.changed()

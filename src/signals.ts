@@ -1,8 +1,8 @@
 import { constants } from 'node:os'
 import { isMainThread } from 'node:worker_threads'
-import { setDeadline } from '../tracker/time/deadline.ts'
-import { backgroundClock } from '../tracker/time/system.ts'
-import { sharedByCopies } from './copies.ts'
+import { setDeadline } from './tracker/time/deadline.ts'
+import { backgroundClock } from './tracker/time/system.ts'
+import { keyOfAllVersions, sharedByCopies } from './base/copies.ts'
 
 /** Whether this thread gets signals. Node passes them only to the main thread. */
 export const getsSignals = isMainThread
@@ -20,7 +20,7 @@ interface Waiter {
 }
 
 /** All that listen in this process, for example two registries. */
-const waiters = (): Set<Waiter> => sharedByCopies('signal-waiters', () => new Set<Waiter>())
+const waiters = (): Set<Waiter> => sharedByCopies(keyOfAllVersions('signal-waiters'), () => new Set<Waiter>())
 
 export interface SignalListener {
   /** Removes the listeners. Idempotent. */
