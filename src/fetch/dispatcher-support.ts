@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto'
 import type { Dispatcher } from 'undici'
 import { RollcallError } from '../errors.ts'
 import { modernHandler } from './legacy-handler.ts'
@@ -31,7 +32,9 @@ export function checkDispatcherSupport(send: typeof fetch): Promise<void> | unde
       cause === undefined ? undefined : { cause },
     )
   }
-  const probe = async () => send(PROBE_URL, { ...PROBE, dispatcher: { dispatch } as never })
+  // A wrapper must not answer from its cache.
+  const url = `${PROBE_URL}#${randomUUID()}`
+  const probe = async () => send(url, { ...PROBE, dispatcher: { dispatch } as never })
   const decided = probe().then(() => decide(), decide)
   return supporting.has(send) ? undefined : decided
 }

@@ -1,9 +1,12 @@
+import { performance } from '../base/timers.ts'
+import { isError } from '../base/realms.ts'
 import { RollcallError, toError } from '../errors.ts'
 import { argumentError } from '../registry/api/check.ts'
-import { isDefinition } from '../registry/definition/definition.ts'
+import { isDefinition, refuseLookalike } from '../registry/definition/definition.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { ServiceDefinition, ServiceRef } from '../registry/api/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'
+import { markOf } from './call-mark.ts'
 import { Caller } from './caller.ts'
 import { checkDispatcherSupport } from './dispatcher-support.ts'
 import { ServiceDispatcher } from './dispatcher.ts'
@@ -14,6 +17,7 @@ import {
   type FetchOptions,
   type RequestOptions,
 } from './options.ts'
+import { initOf, isRequest } from './request-fields.ts'
 import { ServiceOrigins } from './service-origins.ts'
 
 /** The options of `fetch`, and those of a call. */
@@ -50,6 +54,7 @@ interface LastUrl {
 /** What the `fetch` of Node needs to call one service. */
 interface Route {
   readonly origin: string
+  readonly mark: string
   readonly dispatcher: ServiceDispatcher
 }
 
@@ -96,7 +101,8 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
 
   function newRoute(service: ServiceRef, own: CallPlan): Route {
     const origin = origins.originOf(service)
-    return { origin, dispatcher: new ServiceDispatcher(parts, fromNow(own), { origin, service }) }
+    const dispatcher = new ServiceDispatcher(parts, fromNow(own), { origin, service })
+    return { origin, mark: markOf(registry, service, own), dispatcher }
   }
 
   /** Calls without options of their own share a route for each service. */
@@ -108,12 +114,9 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   }
 
   function call({ service, path }: Target, given?: ServiceRequestInit, input?: unknown): Promise<Response> {
-    const { origin, dispatcher } = routeOf(service, given === undefined ? plan : planOf(given, plan))
+    const { origin, mark, dispatcher } = routeOf(service, given === undefined ? plan : planOf(given, plan))
     origins.remember(origin, service)
-    const isPlain = given === undefined && typeof input !== 'object'
-    return ifSupported(() =>
-      isPlain ? send(origin + path, dispatcher) : sendAny(origin + path, dispatcher, given, input),
-    )
+    return ifSupported(() => sendTo(origin + path, mark, dispatcher, given, input))
   }
 
   function ifSupported(start: () => Promise<Response>): Promise<Response> {
@@ -121,47 +124,42 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   }
 
   /** @param input - the first argument of the caller. If it is a `Request`, `url` replaces its URL. */
-  function sendAny(
-    url: unknown,
+  function sendTo(
+    url: string,
+    mark: string,
     dispatcher: ServiceDispatcher,
     given?: ServiceRequestInit,
     input?: unknown,
   ): Promise<Response> {
-    // A copy of the options would not have the fields of a `Request`.
-    const request = given instanceof Request ? given : input instanceof Request ? input : undefined
-    if (request === undefined) return send(url, dispatcher, given)
-    const moved = new Request(url as string, request)
-    // After a garbage collection, Node forgets a signal that it reaches only through `moved`.
-    const init = { signal: request.signal, ...given }
-    if (request.body === null || (init.body ?? null) !== null) return send(moved, dispatcher, init)
-    return bodyInMemory(request).then((body) => send(moved, dispatcher, { ...init, body }))
+    // A URL loses the white space at its end, but not that before a fragment.
+    const marked = url.trimEnd() + mark
+    const request = isRequest(given) ? given : isRequest(input) ? input : undefined
+    if (request === undefined) return send(marked, dispatcher, given)
+    return initOf(request, given).then((init) => send(marked, dispatcher, init))
   }
 
-  function send(
-    input: unknown,
-    dispatcher: ServiceDispatcher,
-    given?: ServiceRequestInit,
-  ): Promise<Response> {
+  function send(url: string, dispatcher: ServiceDispatcher, given?: ServiceRequestInit): Promise<Response> {
     // The types of Node have their own copy of undici's types.
     const own: RequestInit = { dispatcher: dispatcher as never }
     // With `...`, each copy would have a hidden class of its own on Node 20.
-    return fetch(input as string, given === undefined ? own : Object.assign({}, given, own)).catch(throwCause)
+    return fetch(url, given === undefined ? own : Object.assign({}, given, own)).catch(throwCause)
   }
 
   function serviceFetch(first: unknown, second?: unknown, third?: unknown): Promise<Response> {
     try {
       if (typeof first !== 'string' && isDefinition(first))
         return call({ service: first, path: checkPath(second) }, third ?? undefined)
+      refuseLookalike(first)
       const given: ServiceRequestInit | undefined = second ?? undefined
-      const url = typeof first === 'string' ? first : first instanceof Request ? first.url : String(first)
+      const url = typeof first === 'string' ? first : isRequest(first) ? first.url : String(first)
       const target = targetOf(url)
       if (target !== undefined) return call(target, given, first)
       if (parts.domain === undefined) return fetch(first as Request, given)
-      const dispatcher = new ServiceDispatcher(parts, fromNow(planOf(given ?? {}, plan)))
-      const start = (): Promise<Response> => sendAny(first, dispatcher, given)
-      return URL.canParse(url) && new URL(url).hostname.endsWith(`.${parts.domain}`)
-        ? ifSupported(start)
-        : start()
+      const own = planOf(given ?? {}, plan)
+      const dispatcher = new ServiceDispatcher(parts, fromNow(own))
+      if (URL.canParse(url) && new URL(url).hostname.endsWith(`.${parts.domain}`))
+        return ifSupported(() => sendTo(url, markOf(registry, '', own), dispatcher, given, first))
+      return sendTo(url, '', dispatcher, given, first)
     } catch (error) {
       return Promise.reject(toError(error))
     }
@@ -174,22 +172,11 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
 const fromNow = (plan: CallPlan): CallPlan =>
   plan.deadlineMs === undefined ? plan : { ...plan, deadlineAt: performance.now() + plan.deadlineMs }
 
-/**
- * The bytes of a body that is not a stream, or else null. A `Request` with another URL would send every body as a stream:
- * without its length, and only once.
- */
-function bodyInMemory(request: Request): Promise<ArrayBuffer | null> {
-  try {
-    // This mode refuses a stream, and leaves it unread: https://fetch.spec.whatwg.org/#dom-request
-    return new Request(request, { method: 'POST', mode: 'no-cors' }).arrayBuffer()
-  } catch {
-    return Promise.resolve(null)
-  }
-}
-
 /** `fetch` hides every error behind a `TypeError`. */
 function throwCause(error: unknown): never {
-  throw error instanceof TypeError && error.cause instanceof RollcallError ? error.cause : error
+  throw isError(error) && error.name === 'TypeError' && error.cause instanceof RollcallError
+    ? error.cause
+    : error
 }
 
 /** Undefined for any other URL. Throws `ROLLCALL_INVALID_ARGUMENT`. */

@@ -1,0 +1,73 @@
+import { Request as UndiciRequest } from 'undici'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { createFetch, type CallError, type ServiceFetch } from '../../../src/fetch/index.ts'
+import { defineService } from '../../../src/index.ts'
+import { addServer, echoes, localRegistry, says } from '../servers.ts'
+
+const real = globalThis.fetch
+
+/** It caches by the URL. It would lose the dispatcher of a `Request`. */
+function wrapFetch() {
+  const cache = new Map<string, Promise<Response>>()
+  vi.stubGlobal('fetch', async (url: unknown, init: RequestInit) => {
+    if (typeof url !== 'string') throw new Error('this would go to DNS')
+    if (!cache.has(url)) cache.set(url, real(url, init))
+    return (await cache.get(url)!).clone()
+  })
+  onTestFinished(() => void vi.unstubAllGlobals())
+}
+
+const answerOf = (call: Promise<Response>) =>
+  call.then(
+    (response) => response.text(),
+    (error: unknown) => (error as CallError).code,
+  )
+
+const FORMS: Record<string, (fetch: ServiceFetch, init: { requirement?: string }) => Promise<Response>> = {
+  text: (fetch, init) => fetch('service://Web/a', init),
+  'text with a fragment': (fetch, init) => fetch('service://Web/a#b', init),
+  URL: (fetch, init) => fetch(new URL('service://Web/a'), init),
+  Request: (fetch, init) => fetch(new Request('service://Web/a'), init),
+  'Request of undici': (fetch, init) => fetch(new UndiciRequest('service://Web/a') as never, init),
+  definition: (fetch, init) => fetch(defineService({ name: 'Web', version: '1.0.0' }), '/a', init),
+  'host name': (fetch, init) => fetch('http://web.svc/a', init),
+  'Request with a host name': (fetch, init) => fetch(new Request('http://web.svc/a'), init),
+}
+
+test.each(Object.entries(FORMS))('a cache merges only equal calls: %s', async (_, call) => {
+  wrapFetch()
+  const registry = await localRegistry()
+  const { requests } = await addServer(registry, says('two'), { version: '2.1.0' })
+  await addServer(registry, says('three'), { version: '3.0.0' })
+  const [own, byDefault] = [[] as string[], [] as string[]]
+  for (const requirement of ['~> 2.0', '~> 3.0', '~> 9.0']) {
+    own.push(await answerOf(call(createFetch(registry, { domain: 'svc' }), { requirement })))
+    byDefault.push(await answerOf(call(createFetch(registry, { domain: 'svc', requirement }), {})))
+  }
+  expect(own).toEqual(['two', 'three', 'ROLLCALL_CALL_NOVERSION'])
+  expect(byDefault).toEqual(own)
+  expect(requests.map(({ url }) => url)).toEqual(['/a'])
+})
+
+test('the calls of two registries stay apart, and their responses have the plain URL', async () => {
+  wrapFetch()
+  for (const name of ['east', 'west']) {
+    const registry = await localRegistry()
+    await addServer(registry, says(name))
+    const response = await createFetch(registry)('service://Web/a?b ')
+    expect([await response.text(), response.url]).toEqual([name, 'http://web.rollcall/a?b'])
+  }
+})
+
+test('a Request of another class keeps its method, its headers and the length of its body', async () => {
+  const registry = await localRegistry()
+  const { requests } = await addServer(registry, echoes)
+  const request = new UndiciRequest('service://Web/a', { method: 'PUT', body: 'abc', headers: { a: 'b' } })
+  expect(await answerOf(createFetch(registry)(request as never))).toBe('PUT /a abc')
+  expect(requests[0]?.headers).toMatchObject({ a: 'b', 'content-length': '3' })
+})
+
+test('an option that has no JSON gets the error of the lookup', async () => {
+  const call = createFetch(await localRegistry())('service://Web', { zone: 1n as never })
+  expect(await answerOf(call)).toBe('ROLLCALL_INVALID_ARGUMENT')
+})
