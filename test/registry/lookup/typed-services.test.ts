@@ -115,7 +115,7 @@ describe('a definition in place of a name', () => {
     expect(() => defineService({ name: 'a', version: '1.0.0', schema: {} as never })).toThrow(
       'must be a Standard Schema',
     )
-    expect(() => registry.lookup({ ...billing })).toThrow('The name of the service is an object')
+    expect(() => registry.lookup({ ...billing })).toThrow('it is a copied definition')
   })
 })
 
