@@ -57,9 +57,7 @@ if (unknown.length > 0) {
   console.error(`unknown part: ${unknown.join(', ')}. Choose from: many, ${Object.keys(PARTS).join(', ')}.`)
   process.exit(2)
 }
-const rows: Row[] = []
 for (const name of chosen) {
   console.log(`measuring: ${name}`)
-  rows.push(...((await PARTS[name]?.()) ?? []))
+  printTable(`cluster ${name}`, (await PARTS[name]?.()) ?? [])
 }
-printTable(rows)

@@ -9,7 +9,8 @@ import { RealEngine, whyNoEngine } from '../test/docker/real-engine.ts'
 import { until } from '../test/processes/fleet.ts'
 import { printTable, timesRow } from './cluster/report.ts'
 
-// Takes 50 containers through all faults. Then compares the registrar with one that polls the list of containers.
+// Compares the registrar with one that polls the list of containers. Unless the part is `times`, it then takes 50 containers
+// through all faults.
 
 const CONTAINERS = 50
 const TIMED_CONTAINERS = 20
@@ -31,7 +32,7 @@ async function poll(registry: Registry, address: string, signal: AbortSignal): P
   }
 }
 
-async function compareWithPolling(engine: RealEngine): Promise<void> {
+async function compareWithPolling(engine: RealEngine, kind: string): Promise<void> {
   await using watcher = await Watcher.open(engine)
   await watcher.addRegistrar('events')
   await using poller = await createRegistry({
@@ -63,7 +64,7 @@ async function compareWithPolling(engine: RealEngine): Promise<void> {
   const containers = lines.split('\n').map((line) => line.split(' '))
   const delays = (key: string, column: number): number[] =>
     containers.map((fields) => (seenAt.get(`${key} ${fields[0]}`) ?? NaN) - Date.parse(fields[column] ?? ''))
-  printTable([
+  printTable(kind, [
     timesRow('started → visible on another node, by events', delays('web service_up', 1)),
     timesRow('… by a poll every 3 s', delays('polled service_up', 1)),
     timesRow('died → gone on another node, by events', delays('web service_down', 2)),
@@ -76,6 +77,7 @@ for (const kind of ['docker', 'podman'] as const) {
   console.log(why === undefined ? `${kind}:` : `${kind} is skipped: ${why}`)
   if (why !== undefined) continue
   await using engine = await RealEngine.start(kind)
-  await compareWithPolling(engine)
+  await compareWithPolling(engine, kind)
+  if (process.argv.includes('times')) continue
   await followContainers(engine, CONTAINERS, (step) => console.log(`  ${step}`))
 }

@@ -18,3 +18,16 @@ export function formatTime(ms: number): string {
     ms < 1e-3 ? [ms * 1e6, 'ns'] : ms < 1 ? [ms * 1e3, 'µs'] : ms < 1e3 ? [ms, 'ms'] : [ms / 1e3, 's']
   return `${value.toFixed(value < 10 || unit === 's' ? 1 : 0)} ${unit}`
 }
+
+/** A table with one row for each record, and one column for each field. */
+export function tableOfRecords(
+  head: string,
+  records: Readonly<Record<string, Readonly<Record<string, string | number>>>>,
+): string {
+  const fields = Object.keys(Object.values(records)[0] ?? {})
+  const rows = Object.entries(records).map(([name, record]) => [
+    name,
+    ...fields.map((field) => record[field]?.toLocaleString('en') ?? '–'),
+  ])
+  return markdownTable([head, ...fields], rows)
+}

@@ -1,3 +1,5 @@
+import { markdownTable } from './markdown.ts'
+import { publish } from './record/publish.ts'
 import type { Json } from '../src/core/json.ts'
 import { Replica } from '../src/core/replica.ts'
 import { SERVICE_TOPIC } from '../src/registry/definition/instance.ts'
@@ -58,7 +60,7 @@ function replicate(nameOf: NameOf) {
   return { replica, verified, index }
 }
 
-function measure(what: string, names: number, nameOf: NameOf): void {
+function measure(what: string, names: number, nameOf: NameOf): string[] {
   const metas = heapOf(() =>
     decodeAll(nameOf).flatMap(({ frame }) =>
       frame.writes.map((write) => (write.kind === 'put' ? write.meta : null)),
@@ -68,16 +70,21 @@ function measure(what: string, names: number, nameOf: NameOf): void {
   const replicated = heapOf(() => replicate(nameOf))
   expectEqual('entries', replicated.built.replica.list(SERVICE_TOPIC).length, OWNERS * ENTRIES)
   expectEqual('names', [...replicated.built.index.records()].length, names)
-  const perEntry = (bytes: number): string => `${(bytes / OWNERS / ENTRIES).toFixed(0)} B`
-  console.log(
-    `${what}: ${perEntry(replicated.bytes - metas.bytes)} per service, plus ${perEntry(metas.bytes)} for its meta`,
-  )
+  const perEntry = (bytes: number): string => `${(bytes / OWNERS / ENTRIES).toFixed(0)} bytes`
+  return [what, perEntry(replicated.bytes - metas.bytes), perEntry(metas.bytes)]
 }
 
 const total = (OWNERS * ENTRIES).toLocaleString('en')
-console.log(`${total} services on ${OWNERS} nodes; a meta is ${JSON.stringify(meta(1)).length} B of JSON`)
-measure(`${OWNERS} instances per name`, ENTRIES, (_, index) => `service-${index}`)
-measure('one instance per name', OWNERS * ENTRIES, (owner, index) => `${owner}-service-${index}`)
+const heads = [
+  `${total} instances on ${OWNERS} nodes`,
+  'heap of an instance',
+  `its description, ${JSON.stringify(meta(1)).length} bytes of JSON`,
+]
+const rows = [
+  measure(`${OWNERS} instances per name`, ENTRIES, (_, index) => `service-${index}`),
+  measure('one instance per name', OWNERS * ENTRIES, (owner, index) => `${owner}-service-${index}`),
+]
+publish('memory', markdownTable(heads, rows))
 
 // In a sync, an instance carries only what differs from an earlier one, see `RecentMetas`.
 const INSTANCES = 1_000

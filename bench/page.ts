@@ -2,6 +2,7 @@ import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout } from 'node:timers/promises'
 import type { CDPSession, Page } from 'playwright-core'
+import { publish } from './record/publish.ts'
 import { launch } from '../test/http/browser/browser.ts'
 import { quantile } from './cluster/report.ts'
 import { formatTime, markdownTable } from './markdown.ts'
@@ -64,8 +65,9 @@ async function measureTraffic({ page, session, server }: Scene): Promise<void> {
   }
   await page.getByText(`${(5_000 - CHANGES).toLocaleString('en')} of 5,000`).waitFor()
   const later = bytes - first
-  console.log(
-    `5,000 instances: ${(first / 1e6).toFixed(1)} MB to open the page, then ${(later / 1e3).toFixed(0)} kB in 15 s with two changes a second`,
+  publish(
+    'page traffic',
+    `5,000 instances: ${(first / 1e6).toFixed(1)} MB to open the page, then ${(later / 1e3).toFixed(0)} kB in 15 s with two changes a second.`,
   )
   check(later > 0 && later <= MAX_BYTES, `the page received ${later} bytes`)
 }
@@ -130,7 +132,8 @@ for (const [title, services, hash] of [
   await withPage(10_000, services, hash, async (scene) => void rows.push(await measureKeys(scene, title)))
 }
 await browser.close()
-console.log(
+publish(
+  'page',
   markdownTable(
     ['10,000 instances in', 'elements', 'first rows', 'key, median / max', 'its CPU, median / max'],
     rows,

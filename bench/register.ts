@@ -36,7 +36,7 @@ const { p50: ns } = await measure(() => do_not_optimize(registry.lookupAll('Invo
 await registry.close()
 
 const [us, millions] = [quantile(times, 0.5), 1_000 / ns]
-printTable([
+printTable('register', [
   {
     what: `register, median of ${ROUNDS} rounds`,
     figure: `${us.toFixed(1)} µs`,

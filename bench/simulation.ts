@@ -1,3 +1,5 @@
+import { tableOfRecords } from './markdown.ts'
+import { publish } from './record/publish.ts'
 import { cpuMsSince, type Row } from './simulation/cluster.ts'
 import { measureCosts, printGrowth, rowOf, type Costs } from './simulation/costs.ts'
 import { measureFaults, measureLoss } from './simulation/faults.ts'
@@ -38,12 +40,9 @@ for (const [name, measure] of Object.entries(PARTS)) {
   for (const size of sizes.length > 0 ? sizes.map(Number) : [10, 30, 100]) {
     console.log(`measuring: ${name} of ${size} nodes`)
     const before = process.cpuUsage()
-    const row = await measure(size)
-    table[`${size} nodes`] = {
-      ...row,
-      'CPU of the simulator': `${(cpuMsSince(before) / 1_000).toFixed(0)} s`,
-    }
+    table[size.toLocaleString('en')] = await measure(size)
+    console.log(`  CPU of the simulator: ${(cpuMsSince(before) / 1_000).toFixed(0)} s`)
   }
-  console.table(table)
+  publish(`simulation ${name}`, tableOfRecords('nodes', table))
   if (name === 'costs') printGrowth(costs.slice(-2))
 }

@@ -168,7 +168,7 @@ async function measureClusters(): Promise<void> {
     ]
     rows.push(...measured.map(({ what, figure }) => ({ what: `${signatures} signatures: ${what}`, figure })))
   }
-  printTable(rows)
+  printTable('trust', rows)
 }
 
 const transport = await libp2pTransport()

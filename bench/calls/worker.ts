@@ -14,38 +14,42 @@ import { quantile } from '../cluster/report.ts'
 
 type Cluster = Pick<CreateRegistryOptions, 'cluster' | 'join'>
 
-type ClientKind = 'undici.request' | 'dispatcher' | 'fetch' | 'createFetch'
+type ClientKind = 'undici.request' | 'fetch' | `${'' | 'released '}${'dispatcher' | 'createFetch'}`
 
-type Side = 'bare' | 'own'
+type Side = 'bare' | 'own' | 'released'
 
-/** Two clients that take turns. The speed of a machine drifts, so a turn lasts only some tens of ms. */
+/** Clients that take turns. The speed of a machine drifts, so a turn lasts only some tens of ms. */
 export interface Comparison {
   readonly bare: ClientKind
   readonly own: ClientKind
+  readonly released: ClientKind
   /** In one turn. */
   readonly requests: number
-  /** Pairs of turns. */
-  readonly pairs: number
+  /** Rounds, in which each has one turn. */
+  readonly rounds: number
 }
 
 const CALLERS = 32
-const WARM_UP_PAIRS = 40
+const WARM_UP_ROUNDS = 20
 /** As many come before them, because a single caller takes other paths through the code. */
-const SINGLE_PAIRS = 3_000
+const SINGLE_ROUNDS = 2_000
 /** Instances that take part in a storm. Each changes ten times a second. */
 const STORM_INSTANCES = 100
 
 let clients: Record<ClientKind, () => Promise<unknown>> | undefined
 let changesSeen = 0
 
-async function join(cluster: Cluster) {
-  const registry = await createRegistry({ ...cluster, flush: 'eager' })
+async function join(cluster: Cluster, create = createRegistry) {
+  const registry = await create({ ...cluster, flush: 'eager' })
   const { address = '' } = await registry.waitFor('web', undefined, { timeoutMs: 60_000 })
   return { registry, address }
 }
 
 /** A turn pays for the garbage of the one before it. So the order is random. */
-const sides = (): readonly Side[] => (Math.random() < 0.5 ? ['bare', 'own'] : ['own', 'bare'])
+const sides = (): readonly Side[] => {
+  const left: Side[] = ['bare', 'own', 'released']
+  return [3, 2, 1].flatMap((count) => left.splice(Math.floor(Math.random() * count), 1))
+}
 
 async function send(kind: ClientKind, answer: string): Promise<void> {
   if ((await clients?.[kind]()) !== answer) throw new Error('wrong answer')
@@ -64,7 +68,18 @@ async function call(kind: ClientKind, count: number, answer: string) {
 }
 
 const commands = {
-  async openClients(cluster: Cluster): Promise<void> {
+  /** @param dist - the URL of that folder of a release */
+  async openClients(cluster: Cluster, dist: string): Promise<void> {
+    const release = {
+      ...(await import(`${dist}/index.js`)),
+      ...(await import(`${dist}/fetch/index.js`)),
+    } as {
+      createRegistry: typeof createRegistry
+      dispatcher: typeof dispatcher
+      createFetch: typeof createFetch
+    }
+    const old = (await join(cluster, release.createRegistry)).registry
+    const [oldServices, oldFetch] = [release.dispatcher(old), release.createFetch(old)]
     const { registry, address } = await join(cluster)
     const [agent, services, serviceFetch] = [new Agent(), dispatcher(registry), createFetch(registry)]
     clients = {
@@ -73,39 +88,50 @@ const commands = {
         (await request('http://web.rollcall/items/7', { dispatcher: services })).body.text(),
       fetch: async () => (await fetch(`${address}/items/7`, { dispatcher: agent as never })).text(),
       createFetch: async () => (await serviceFetch('service://web/items/7')).text(),
+      'released dispatcher': async () =>
+        (await request('http://web.rollcall/items/7', { dispatcher: oldServices })).body.text(),
+      'released createFetch': async () => (await oldFetch('service://web/items/7')).text(),
     }
   },
 
   /** Returns the mean time and CPU time for one request of each client, in µs. */
-  async compare({ requests, pairs, ...kinds }: Comparison, answer: string) {
-    const means = { bare: { us: 0, cpuUs: 0 }, own: { us: 0, cpuUs: 0 } }
-    for (let pair = -WARM_UP_PAIRS; pair < pairs; pair++) {
+  async compare({ requests, rounds, ...kinds }: Comparison, answer: string) {
+    const means = { bare: { us: 0, cpuUs: 0 }, own: { us: 0, cpuUs: 0 }, released: { us: 0, cpuUs: 0 } }
+    for (let round = -WARM_UP_ROUNDS; round < rounds; round++) {
       for (const side of sides()) {
         const { us, cpuUs } = await call(kinds[side], requests, answer)
-        if (pair < 0) continue
-        means[side].us += us / pairs
-        means[side].cpuUs += cpuUs / pairs
+        if (round < 0) continue
+        means[side].us += us / rounds
+        means[side].cpuUs += cpuUs / rounds
       }
     }
     return means
   },
 
   /**
-   * Returns how much longer a request of the own client takes, in µs: the median of pairs of single requests. The drift of the
+   * Returns how much longer a request takes than with the bare client, in µs: the median of rounds of single requests. The drift of the
    * machine does not reach it, and neither does garbage collection.
    */
-  async compareSingly(kinds: Pick<Comparison, Side>, answer: string): Promise<number> {
-    const added = []
-    while (added.length < 2 * SINGLE_PAIRS) {
-      const us = { bare: 0, own: 0 }
+  async compareSingly(
+    kinds: Pick<Comparison, Side>,
+    answer: string,
+  ): Promise<Record<'own' | 'released', number>> {
+    const added: Record<Side, number>[] = []
+    while (added.length < 2 * SINGLE_ROUNDS) {
+      const us = { bare: 0, own: 0, released: 0 }
       for (const side of sides()) {
         const startedAt = performance.now()
         await send(kinds[side], answer)
         us[side] = 1_000 * (performance.now() - startedAt)
       }
-      added.push(us.own - us.bare)
+      added.push(us)
     }
-    return quantile(added.slice(SINGLE_PAIRS), 0.5)
+    const medianOf = (side: Side): number =>
+      quantile(
+        added.slice(SINGLE_ROUNDS).map((us) => us[side] - us.bare),
+        0.5,
+      )
+    return { own: medianOf('own'), released: medianOf('released') }
   },
 
   async rollcallProxy(cluster: Cluster): Promise<string> {

@@ -1,3 +1,6 @@
+import { markdownTable } from '../markdown.ts'
+import { publish } from '../record/publish.ts'
+
 /** One row of the result. */
 export interface Row {
   readonly what: string
@@ -37,20 +40,9 @@ export function timesRow(
   }
 }
 
-export function printTable(rows: readonly Row[]): void {
-  const cells = rows.map(({ what, figure, budget = '', isMet }) => [
-    what,
-    figure,
-    budget,
-    isMet === undefined ? '' : isMet ? 'met' : 'MISSED',
-  ])
-  const widths = [0, 1, 2].map((column) => Math.max(...cells.map((row) => row[column]?.length ?? 0)))
-  for (const row of cells) {
-    console.log(
-      row
-        .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-        .join('  ')
-        .trimEnd(),
-    )
-  }
+export function printTable(id: string, rows: readonly Row[]): void {
+  const cells = rows.map(({ what, figure }) => [what, figure])
+  publish(id, markdownTable(['what', 'figure'], cells))
+  for (const { what, budget = '', isMet } of rows)
+    if (isMet !== undefined) console.log(`budget ${isMet ? 'met' : 'MISSED'}: ${what}: ${budget}`)
 }

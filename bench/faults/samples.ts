@@ -1,4 +1,4 @@
-import { cpus } from 'node:os'
+import { publish } from '../record/publish.ts'
 import { quantile } from '../cluster/report.ts'
 import { formatTime, markdownTable } from '../markdown.ts'
 
@@ -60,17 +60,13 @@ export class Samples {
   }
 }
 
-/** Prints the table for `docs/reference/faults.md`. The README has some of its rows. */
 export function printFaults(samples: Readonly<Record<'default' | 'local', Samples>>): void {
   const counts = Object.values(samples).flatMap((each) => NAMES.map((row) => each.of(row).length))
   const least = Math.min(...counts.filter((count) => count > 0))
   const rows = NAMES.map((row) => [...ROWS[row], cell(samples.default.of(row)), cell(samples.local.of(row))])
   const heads = ['what happens', 'what a caller on another node sees', 'by default', "`profile: 'local'`"]
-  console.log(markdownTable(heads, rows))
-  console.log(
-    `\nMedian and, in brackets, maximum of at least ${least} measurements by three observers, in a cluster of five processes` +
-      `\non one machine (${cpus().length} cores, ${cpus()[0]?.model ?? 'unknown processor'}, Node ${process.versions.node}; \`npm run bench -- faults\`).`,
-  )
+  const note = `Each cell has the median of at least ${least} measurements, and the maximum in brackets.`
+  publish('faults', `${markdownTable(heads, rows)}\n\n${note}`)
 }
 
 const cell = (times: readonly number[]): string =>

@@ -1,4 +1,4 @@
-import { cpus } from 'node:os'
+import { publish } from '../record/publish.ts'
 import { quantile } from '../cluster/report.ts'
 import { formatTime, markdownTable } from '../markdown.ts'
 import { INSTANCES, PROCESSES, REMOVALS, SERVICES, type Times } from './work.ts'
@@ -20,22 +20,18 @@ const ROWS: Readonly<Record<RowName, string>> = {
 
 const NAMES = Object.keys(ROWS) as RowName[]
 
-/** Prints the table for the README. The first system must be rollcall, because the others are compared with it. */
+/** The first system must be rollcall, because the others are compared with it. */
 export function printResults(results: Readonly<Record<string, Results>>): void {
   const systems = Object.values(results)
   const rows = NAMES.map((row) => [
     ROWS[row],
     ...systems.map((system) => cell(system[row] ?? [], systems[0]?.[row === 'asked' ? 'lookup' : row] ?? [])),
   ])
-  console.log(markdownTable(['', ...Object.keys(results)], rows))
   const count = (row: 'registered' | 'closed' | 'killed'): number => systems[0]?.[row].length ?? 0
-  console.log(
-    '\nMedian and, in brackets, calls per second or the 99th percentile. Then the ratio to rollcall.' +
-      `\nOf each system: ${count('registered')} times after a registration, ${count('closed')} after a process left, ${count('killed')} after a kill.` +
-      `\nA cluster of ${PROCESSES} processes, and ${REMOVALS} more that leave, on one machine (${cpus().length} cores, ${cpus()[0]?.model ?? 'unknown processor'}, Node ${process.versions.node}; \`npm run bench -- peers\`).` +
-      '\nAll have their default periods, but etcd has one server, and leases of 2 s, the shortest that it grants.' +
-      '\nEach measured kill is the first one that these processes see. With rollcall, they notice later kills sooner.',
-  )
+  const note =
+    `The cluster has ${PROCESSES} processes, and ${REMOVALS} more that leave. Each system was measured ${count('registered')} times after a registration, ` +
+    `${count('closed')} times after a process left, and ${count('killed')} times after a kill.`
+  publish('peers', `${markdownTable(['', ...Object.keys(results)], rows)}\n\n${note}`)
 }
 
 /** A single time is the median of many calls. */

@@ -23,8 +23,8 @@ interface Cost {
   readonly cpuMs: number
 }
 
-const printCost = ({ messages, bytes, cpuMs }: Cost): string =>
-  `${messages.toFixed(0)} msg, ${bytes.toFixed(0)} B, ${cpuMs.toFixed(1)} ms CPU`
+const printCost = ({ messages, bytes }: Cost): string =>
+  `${messages.toFixed(0)} messages, ${(bytes / 1_000).toFixed(1)} kB`
 
 /** Runs for so many ms. Returns what one node costs per second. */
 async function costOf(
