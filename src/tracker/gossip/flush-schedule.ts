@@ -1,4 +1,6 @@
 import type { Frame, NodeId } from '../../core/frame.ts'
+import { entrySizeOf } from '../../core/heap-size.ts'
+import type { Json } from '../../core/json.ts'
 import type { Change } from '../../core/owner-state.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../ports.ts'
@@ -16,6 +18,8 @@ export class FlushSchedule {
   readonly #paces: Readonly<Record<Exclude<EntryKind, 'library'>, Pace>> | undefined
   /** The paces of the unsent writes. */
   readonly #waiting = new Set<Pace>()
+  /** Estimated size of the unsent entries. */
+  #bytes = 0
   #next: { readonly at: number; readonly timer: Timer } | undefined
   #flushedAt = -Infinity
 
@@ -35,11 +39,13 @@ export class FlushSchedule {
   }
 
   /** This node changed its entries. */
-  wrote({ joins, leaves, updates }: Change<unknown>): void {
+  wrote({ joins, leaves, updates }: Change<Json>): void {
     if (this.#options.flush === 'period') return
-    for (const { topic } of joins) this.#wroteTo(topic)
-    for (const { topic } of leaves) this.#wroteTo(topic)
-    for (const { entry } of updates) this.#wroteTo(entry.topic)
+    for (const entry of joins) this.#add(entry.topic, entrySizeOf(entry))
+    for (const { entry } of updates) this.#add(entry.topic, entrySizeOf(entry))
+    for (const { topic } of leaves) this.#add(topic, 0)
+    // A beat that is too large for gossip makes every other node sync.
+    if (this.#bytes >= this.#options.maxFrameBytes / 2) this.hurry()
   }
 
   /** Flushes as soon as `flushIntervalMs` allows. */
@@ -48,7 +54,7 @@ export class FlushSchedule {
   }
 
   /** Another node sent a beat. */
-  heard(author: NodeId, { from, writes }: Frame<unknown>): void {
+  heard(author: NodeId, { from, writes }: Frame<Json>): void {
     // A new node repeats its entries in snapshots, also if it writes nothing.
     if (this.#paces === undefined || from === 0 || writes.length === 0) return
     const now = this.#options.clock.now()
@@ -63,6 +69,7 @@ export class FlushSchedule {
     this.#flushedAt = now
     for (const pace of this.#waiting) pace.sent(now)
     this.#waiting.clear()
+    this.#bytes = 0
   }
 
   cancel(): void {
@@ -70,7 +77,8 @@ export class FlushSchedule {
     this.#next = undefined
   }
 
-  #wroteTo(topic: string): void {
+  #add(topic: string, bytes: number): void {
+    this.#bytes += bytes
     const kind = kindOf(topic)
     const pace = kind === 'library' ? undefined : this.#paces?.[kind]
     if (pace !== undefined) this.#waiting.add(pace)

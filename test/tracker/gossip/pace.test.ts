@@ -1,3 +1,4 @@
+import { randomBytes, randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { cluster, simulate } from '../../../src/testing/index.ts'
 import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
@@ -120,6 +121,23 @@ test('services that change all the time are paced too, but a drain does not wait
     await net.run(TRAVEL_MS)
     void handles.get(owner).drain()
     await net.until('it gets no calls', TRAVEL_MS, () => !other.registry.lookup(owner.name).ok)
+  }))
+
+test('long metas go out before they are too many for one beat', () =>
+  inFleet(8, {}, async ({ nodes, join, write }) => {
+    const [owner, other] = nodes
+    const monitor = new Monitor()
+    await write(nodes, 1_000)
+    const { gaps } = other.tracker.diagnostics()
+    await write(nodes, 1_500, (node) => {
+      join(node)
+      if (node !== owner) return
+      for (let user = 0; user < 10; user++)
+        owner.tracker.track(monitor, 'long', randomUUID(), randomBytes(1_000).toString('hex'))
+    })
+    expect(other.tracker.count('long')).toBeGreaterThan(500)
+    expect(other.tracker.diagnostics().gaps).toBe(gaps)
+    monitor.close()
   }))
 
 test('flush(), a full beat and a goodbye do not wait for the pace', () =>
