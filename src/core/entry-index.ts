@@ -53,14 +53,16 @@ export class EntryIndex<V> {
 
   /** Indexes up to `limit` pending entries. Returns true while there are more. */
   indexPending(limit: number): boolean {
-    const [next] = this.#pending
-    if (next === undefined) return false
-    const [topic, pending] = next
-    const indexed = this.#indexOf(topic)
-    const end = Math.min(pending.next + limit, pending.entries.length)
-    for (const entry of pending.entries.slice(pending.next, end)) this.#insert(indexed, entry)
-    pending.next = end
-    if (end === pending.entries.length) this.#pending.delete(topic)
+    let left = limit
+    for (const [topic, pending] of this.#pending) {
+      const indexed = this.#indexOf(topic)
+      const entries = pending.entries.slice(pending.next, pending.next + left)
+      for (const entry of entries) this.#insert(indexed, entry)
+      pending.next += entries.length
+      if (pending.next === pending.entries.length) this.#pending.delete(topic)
+      left -= entries.length
+      if (left === 0) break
+    }
     return this.#pending.size > 0
   }
 
@@ -97,8 +99,8 @@ export class EntryIndex<V> {
     const slot = keys.get(entry.key)
     if (slot === entry) keys.delete(entry.key)
     else if (slot instanceof Set && slot.delete(entry)) {
-      const [only] = slot
-      if (slot.size === 1 && only !== undefined) keys.set(entry.key, only)
+      // The size comes first: to find its first item, a set walks over the deleted ones.
+      if (slot.size === 1) for (const only of slot) keys.set(entry.key, only)
     } else return
     if (--indexed.size === 0) this.#topics.delete(entry.topic)
   }
@@ -130,6 +132,12 @@ export class EntryIndex<V> {
     const pending = this.#pending.get(topic)
     const waiting = pending === undefined ? 0 : pending.entries.length - pending.next
     return (this.#topics.get(topic)?.size ?? 0) + waiting
+  }
+
+  /** Whether a key has an entry. Cost: O(1). */
+  has(topic: string, key: string): boolean {
+    this.#indexTopic(topic)
+    return this.#topics.get(topic)?.keys.has(key) ?? false
   }
 
   /** Entries of a topic and key, at most `limit`. Cost: proportional to the result. */

@@ -54,6 +54,10 @@ export class Replica<V> {
     return this.#index.count(topic)
   }
 
+  has(topic: string, key: string): boolean {
+    return this.#index.has(topic, key)
+  }
+
   getByKey(topic: string, key: string, limit?: number): Entry<V>[] {
     return this.#index.getByKey(topic, key, limit)
   }

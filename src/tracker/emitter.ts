@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events'
+import { Queue } from '../core/queue.ts'
 import { RollcallError } from '../errors.ts'
 import { throwUncaught } from './uncaught.ts'
 import { printValue } from './validation.ts'
@@ -87,15 +88,17 @@ for (const method of ['on', 'addListener', 'prependListener'] as const) {
 
 /** Runs functions one after the other. So events that a listener causes are dispatched after the current event. */
 export class EventQueue {
-  readonly #waiting: (() => void)[] = []
+  readonly #waiting = new Queue<() => void>()
+  #isRunning = false
 
   /** Runs a function now, or after the functions that are running and waiting. It must not throw. */
   push(run: () => void): void {
-    this.#waiting.push(run)
-    if (this.#waiting.length > 1) return
-    for (let next = this.#waiting[0]; next !== undefined; next = this.#waiting[0]) {
-      next()
-      this.#waiting.shift()
+    if (this.#isRunning) {
+      this.#waiting.push(run)
+      return
     }
+    this.#isRunning = true
+    for (let next: (() => void) | undefined = run; next !== undefined; next = this.#waiting.shift()) next()
+    this.#isRunning = false
   }
 }

@@ -1,4 +1,5 @@
 import { RollcallError } from '../../errors.ts'
+import { follow } from '../../tracker/monitors/follow.ts'
 import type { Clock } from '../../tracker/ports.ts'
 import { setDeadline } from '../../tracker/time/deadline.ts'
 import { MAX_TIMER_MS } from '../../tracker/validation.ts'
@@ -41,18 +42,17 @@ export class Waiters {
 
     const { promise, resolve, reject } = deferred<Instance>()
     const waiter: Waiter = { selector, resolve, reject }
-    const abort = (): void => reject(signal?.reason)
     const timer =
       timeoutMs === undefined
         ? undefined
         : setDeadline(this.#clock, () => reject(timeout(name, timeoutMs, selector)), timeoutMs)
-    signal?.addEventListener('abort', abort, { once: true })
+    const unfollow = signal && follow(signal, reject)
     this.#add(name, waiter)
     try {
       return await promise
     } finally {
       this.#remove(name, waiter)
-      signal?.removeEventListener('abort', abort)
+      unfollow?.()
       timer?.cancel()
     }
   }

@@ -1,3 +1,4 @@
+import { follow } from '../../tracker/monitors/follow.ts'
 import type { Subscribers, Subscriber } from './subscribers.ts'
 import type { Snapshot } from '../api/watches.ts'
 
@@ -14,6 +15,7 @@ export abstract class Subscription implements Subscriber {
   readonly #signal: AbortSignal | undefined
   #seen: Snapshot | undefined
   #mustReset: boolean
+  #unfollow: (() => void) | undefined
 
   constructor({ subscribers, position: place, signal }: SubscriptionParts) {
     this.#subscribers = subscribers
@@ -40,7 +42,7 @@ export abstract class Subscription implements Subscriber {
   /** Starts. Ends at once when the signal has aborted or the registry has closed. */
   enter(closed: boolean): void {
     this.#subscribers.enter(this)
-    this.#signal?.addEventListener('abort', this.#aborted)
+    this.#unfollow = this.#signal && follow(this.#signal, this.#aborted)
     if (this.#signal?.aborted === true) this.#aborted()
     else if (closed) {
       this.leave()
@@ -50,7 +52,7 @@ export abstract class Subscription implements Subscriber {
 
   /** Stops. Idempotent. */
   leave(): void {
-    this.#signal?.removeEventListener('abort', this.#aborted)
+    this.#unfollow?.()
     this.#subscribers.leave(this)
   }
 

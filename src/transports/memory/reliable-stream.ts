@@ -1,3 +1,4 @@
+import { Queue } from '../../core/queue.ts'
 import type { Clock, Timer } from '../../tracker/ports.ts'
 import { deliveryDelays } from './settings.ts'
 import type { NetworkSettings } from './settings.ts'
@@ -37,9 +38,9 @@ export class ReliableStream<P> {
   readonly #from: LinkEnd
   readonly #to: LinkEnd
   readonly #deliver: (piece: P) => void
-  #queue: Queued<P>[] = []
+  readonly #queue = new Queue<Queued<P>>()
   /** Every arrival delivers the first of these, so that equal arrival times cannot change the order. */
-  readonly #inFlight: P[] = []
+  readonly #inFlight = new Queue<P>()
   #retry: Timer | undefined
   #retryMs = RETRANSMIT_MS
   #notBefore = 0
@@ -72,7 +73,7 @@ export class ReliableStream<P> {
    * `partitionNoticeMs`.
    */
   sendLast(piece: P): void {
-    this.#queue = []
+    this.#queue.clear()
     this.#giveUpAt = this.#settings.clock.now() + this.#settings.partitionNoticeMs
     this.send(piece)
   }
@@ -88,7 +89,7 @@ export class ReliableStream<P> {
   #pump(): void {
     const { clock } = this.#settings
     for (;;) {
-      const next = this.#queue[0]
+      const next = this.#queue.first
       if (next === undefined) return
       const [delay] = deliveryDelays(this.#settings, {
         from: this.#from.address,
@@ -112,7 +113,7 @@ export class ReliableStream<P> {
   #retryLater(): void {
     const { clock } = this.#settings
     if (clock.now() >= this.#giveUpAt) {
-      this.#queue = []
+      this.#queue.clear()
       return
     }
     this.#retry = clock.setTimer(() => {
