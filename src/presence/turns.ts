@@ -46,10 +46,11 @@ export class Turns {
   #serve(line: Queue<Job>): void {
     let left = SENDS_PER_TURN
     let job = line.shift()
-    while (job !== undefined) {
+    while (job !== undefined && left > 0) {
       const cost = job()
       if (cost === undefined) job = line.shift()
-      else if ((left -= cost) <= 0) return this.#lines.busy.push(job)
+      else left -= cost
     }
+    if (job !== undefined) this.#lines.busy.push(job)
   }
 }

@@ -1,44 +1,51 @@
 import { expect, test } from 'vitest'
 import { Monitor } from '../../src/index.ts'
 import { diffsOf } from '../../src/presence/diffs.ts'
-import { createPresence } from '../../src/presence/index.ts'
-import { cluster, simulate } from '../../src/testing/index.ts'
+import {
+  createPresence,
+  type Presence,
+  type PresenceMessage,
+  type PresenceState,
+} from '../../src/presence/index.ts'
+import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { BrowserState } from './browser-state.ts'
 import { ROOM, withRooms } from './rooms.ts'
 
 /** Longer than the longest pause of a topic. */
 const CALM_MS = 1_100
 
-function enter(presence, key, topic = ROOM) {
-  const user = { key, tab: new Monitor(), messages: [] }
-  presence.track(user.tab, topic, key, { step: 0 })
-  presence.subscribe(topic, (message) => user.messages.push(message), { until: user.tab })
+type User = ReturnType<typeof enter>
+
+function enter(presence: Presence, key: string) {
+  const user = { key, tab: new Monitor(), messages: [] as PresenceMessage[] }
+  presence.track(user.tab, ROOM, key, { step: 0 })
+  presence.subscribe(ROOM, (message) => user.messages.push(message), { until: user.tab })
   return user
 }
 
-const crowdOf = (presence, length, topic = ROOM) =>
-  Array.from({ length }, (_, at) => enter(presence, `user${at}`, topic))
+const crowdOf = (presence: Presence, length: number) =>
+  Array.from({ length }, (_, at) => enter(presence, `user${at}`))
 
 /** Acts once in each ms, each time in a turn of its own. */
-async function eachMs(net, node, times, act) {
+async function eachMs(net: SimulatedNetwork, node: SimNode, times: number, act: (at: number) => unknown) {
   for (let at = 0; at < times; at++) node.clock.setTimer(() => act(at), at)
   await net.run(times + CALM_MS)
 }
 
 /** The most messages that a user got since the last call. */
-const mostSends = (users) => Math.max(...users.map(({ messages }) => messages.splice(0).length))
+const mostSends = (users: User[]) => Math.max(...users.map(({ messages }) => messages.splice(0).length))
 
-const refsOf = (state) =>
+const refsOf = (state: PresenceState) =>
   Object.values(state)
     .flatMap(({ metas }) => metas.map((meta) => meta.phx_ref))
     .sort()
 
 test('2,000 users who enter, update and leave within 2 s get at most 50 messages each time', () =>
   withRooms({}, async ({ net, a, here }) => {
-    const users = []
+    const users: User[] = []
     const browser = new BrowserState(here, ROOM)
     await eachMs(net, a, 2_000, (at) => users.push(enter(here, `user${at}`)))
-    const states = [...new Set(users.map(({ messages }) => messages[0]))]
+    const states = [...new Set(users.map(({ messages }) => messages[0]!))]
     expect(new Set(states.map(({ event }) => event))).toEqual(new Set(['presence_state']))
     expect(states.length).toBeLessThanOrEqual(50)
     expect(mostSends(users)).toBeLessThanOrEqual(50)
@@ -64,12 +71,13 @@ test('5,000 users of a killed server are served by two others', () =>
     nodes[0].crash()
     await eachMs(net, nodes[1], 5_000, (at) => (users[at] = enter(others[at % 2], `user${at}`)))
     await net.run(3_000)
-    const growth = new Map()
+    const growth = new Map<PresenceMessage, number>()
     for (const message of new Set(users.flatMap(({ messages }) => messages))) {
-      const { joins = message.payload, leaves = {} } = message.payload
+      const { joins, leaves } =
+        message.event === 'presence_diff' ? message.payload : { joins: message.payload, leaves: {} }
       growth.set(message, refsOf(joins).length - refsOf(leaves).length)
     }
-    const seen = users.map(({ messages }) => messages.reduce((sum, message) => sum + growth.get(message), 0))
+    const seen = users.map(({ messages }) => messages.reduce((sum, message) => sum + growth.get(message)!, 0))
     expect(new Set(seen)).toEqual(new Set([5_000]))
     expect(mostSends(users)).toBeLessThanOrEqual(50)
   }))
@@ -93,7 +101,7 @@ test('busy rooms leave turns to the process, and a small room overtakes them', (
     let sends = 0
     for (let at = 0; at < 20_000; at++) here.subscribe(`room:${at % 20}`, () => sends++)
     const sendsAtTurn = [0]
-    let sendsAtSmallRoom
+    let sendsAtSmallRoom = 0
     const turn = () => {
       sendsAtTurn.push(sends)
       if (sendsAtTurn.length === 25) here.subscribe(ROOM, () => (sendsAtSmallRoom = sends))
@@ -115,14 +123,14 @@ test('a large room gets only the outcome of a batch, and phx_ref_prev names what
     const before = here.list(ROOM)
     const [late, brief] = [enter(here, 'late'), enter(here, 'brief')]
     for (const step of [1, 2, 3]) {
-      for (const { tab, key } of [first, second, late, brief]) here.update(tab, ROOM, key, { step })
+      for (const { tab, key } of [first!, second!, late, brief]) here.update(tab, ROOM, key, { step })
     }
     second.tab.close()
     brief.tab.close()
     await net.run(CALM_MS)
     enter(here, 'unseen').tab.close()
     await net.run(CALM_MS)
-    const now = (key) => ({ step: 3, phx_ref: here.getByKey(ROOM, key).metas[0].phx_ref })
+    const now = (key: string) => ({ step: 3, phx_ref: here.getByKey(ROOM, key).metas[0].phx_ref })
     expect(first.messages.slice(1).map(({ payload }) => payload)).toEqual([
       {
         joins: {
