@@ -27,6 +27,11 @@ export const METRICS = {
     labels: ['kind'],
   },
   topics: { type: 'gauge', help: 'Topics of the application with at least one visible entry.', labels: [] },
+  limit_usage_ratio: {
+    type: 'gauge',
+    help: 'Share of a limit that is in use: entries, writes, own_bytes, replica_bytes or nodes. The node warns at 0.8.',
+    labels: ['limit'],
+  },
   nodes: { type: 'gauge', help: 'Known nodes, including this one.', labels: ['status'] },
   nodes_suspected: {
     type: 'gauge',

@@ -80,6 +80,7 @@ export function readTrackerSamples(
       own: self?.entries ?? 0,
       remote: sum(others.map(({ entries }) => entries)),
     }),
+    limit_usage_ratio: byLabel('limit', tracker.limitShares),
     topics: single(count(tracker.topics(), (topic) => !topic.startsWith('$'))),
     degraded: byLabel('reason', { isolated: Number(tracker.isolated) }),
     nodes: byLabel('status', {

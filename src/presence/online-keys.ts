@@ -75,7 +75,7 @@ export class OnlineKeys {
       const { topic, key } = entry
       const keys = this.#topics.get(topic)
       if (keys?.get(key) !== wave) continue
-      if (this.#tracker.getByKey(topic, key).length > 0) {
+      if (this.#tracker.has(topic, key)) {
         keys.set(key, undefined)
         continue
       }

@@ -20,8 +20,8 @@ import { CatchingUp } from './sync/catching-up.ts'
 import { Reconciler } from './sync/reconciler.ts'
 import { Syncer } from './sync/syncer.ts'
 import { Ticker } from './time/ticker.ts'
-import type { EntryKind } from './trust/entry-kinds.ts'
 import { OwnHead } from './trust/own-head.ts'
+import { OwnLimits } from './trust/own-limits.ts'
 import type { Report, TrackerEvents } from './types.ts'
 import { Views } from './views/views.ts'
 
@@ -37,6 +37,7 @@ export interface EnginePorts {
  */
 export class Engine {
   readonly known: KnownNodes
+  readonly limits: OwnLimits
   readonly views: Views
   readonly catchingUp: CatchingUp
   /** Number of dropped messages of peers, by error code. */
@@ -68,6 +69,7 @@ export class Engine {
     const { clock, transport } = options
     const report: Report = (event, ...payload) => this.#report(event, ...payload)
     const { known } = this
+    this.limits = new OwnLimits(options, known, report)
     this.#self = new OwnNode(options, known.replica)
     const ownHead = new OwnHead(transport, known.replica, this.#self.writer)
     this.#broadcaster = new Broadcaster(
@@ -174,15 +176,11 @@ export class Engine {
    */
   write(drafts: readonly Draft<Json>[], beforeEvents?: (refs: readonly number[]) => void): readonly number[] {
     const { change, refs } = this.#self.writer.write(drafts)
+    this.limits.wrote(change)
     beforeEvents?.(refs)
     this.#entries.reportOwn(change)
     this.#broadcaster.wrote(change)
     return refs
-  }
-
-  /** Whether this node may write again now. Counts the write. */
-  mayWrite(kind: EntryKind): boolean {
-    return this.known.writeRates.takeOwn(kind)
   }
 
   /** Sends pending writes now, whatever the option `flush` says. */
@@ -298,6 +296,7 @@ export class Engine {
     this.#syncer.tick()
     this.#detectors.lostNodes.tick()
     this.#broadcaster.tick()
+    this.limits.tick()
   }
 
   /** Creates or updates the `$node` entry of this node, if necessary. */

@@ -1,3 +1,4 @@
+import { getHeapStatistics } from 'node:v8'
 import { labelFault, nameFault } from '../core/name.ts'
 import { DEFAULT_LOG_LIMIT } from '../core/write-log.ts'
 import { WIRE_LIMITS, type WireLimits } from '../wire/limits.ts'
@@ -100,8 +101,8 @@ export interface TrackerOptions {
    */
   readonly maxMetaBytes?: number
   /**
-   * Estimated memory of all entries of other nodes, bytes. One owner may take a quarter of it. An owner above the limit is
-   * suspected, and its last state stays.
+   * Estimated memory of the entries of all nodes, bytes. One owner may take a quarter of it. Above that, its writes throw
+   * `ROLLCALL_LIMIT_EXCEEDED`. Services and levers have room beyond it. With a heap below 2 GB, the default is lower.
    */
   readonly maxReplicaBytes?: number
   /** Longest topic, key and node name, bytes. Must be the same on every node. */
@@ -125,7 +126,7 @@ export interface TrackerOptions {
  * - `flushIntervalMs`: 20 ms limit an eager burst to 50 messages a second. One core signs 2,600.
  * - `maxEntriesPerNode`: 200,000 users, and room for those who reconnect before their old connection has ended.
  * - `maxWritesPerSecond`: all these entries can be written twice within ten seconds. One core applies some 100,000 a second.
- * - `maxReplicaBytes`: half of a heap of 1 GB, and room for a million small entries.
+ * - `maxReplicaBytes`: a quarter of a heap of 2 GB, and room for a million small entries.
  * - Other sizes: see `WIRE_LIMITS`.
  */
 export const TRACKER_DEFAULTS = {
@@ -161,6 +162,8 @@ export const TRACKER_DEFAULTS = {
 export type ResolvedTrackerOptions = Required<Omit<TrackerOptions, 'name' | 'zone'>> & {
   readonly name: string
   readonly zone: string | undefined
+  /** The limit of the heap, which lowers the default of `maxReplicaBytes`. Undefined if that option is given. */
+  readonly heapBytes: number | undefined
 }
 
 /** Fills in the defaults. Throws `ROLLCALL_INVALID_OPTION`, which names the option, the value and the rule. */
@@ -182,6 +185,7 @@ export function resolveTrackerOptions(options: TrackerOptions): ResolvedTrackerO
     ...defined(options),
     name: options.name === undefined ? transport.id.slice(-DEFAULT_NAME_LENGTH) : options.name,
     zone: options.zone,
+    heapBytes: options.maxReplicaBytes === undefined ? getHeapStatistics().heap_size_limit : undefined,
   }
   checkNumbers(resolved)
   checkRelations(resolved)
@@ -211,6 +215,8 @@ export const wireLimits = (options: ResolvedTrackerOptions): WireLimits => ({
   // A `$node` entry needs this size even if the application allows less for its own metas.
   maxMetaBytes: Math.max(options.maxMetaBytes, WIRE_LIMITS.maxMetaBytes) + URGENT_META_BYTES,
   maxKeyBytes: options.maxKeyBytes,
+  // The snapshot of a full owner must fit. A character counts as one byte of memory, and has up to three in UTF-8.
+  maxAssembledBytes: Math.max(WIRE_LIMITS.maxAssembledBytes, options.maxReplicaBytes),
   // A snapshot has all entries of a node. A longer delta has at most all writes in a log that is cut at twice
   // `maxLogWrites`.
   maxFrameWrites: Math.max(mostEntries(options.maxEntriesPerNode), 2 * options.maxLogWrites),

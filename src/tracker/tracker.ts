@@ -28,7 +28,6 @@ import {
   type Suspicion,
   type TrackerEvents,
 } from './types.ts'
-import { kindOf, type EntryKind } from './trust/entry-kinds.ts'
 import { checkOptions } from './validation.ts'
 import type { Views } from './views/views.ts'
 import { TopicReaders } from './watch/topic-readers.ts'
@@ -126,8 +125,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   ): number {
     this.#checkOpen()
     checkEntryKey(monitor, topic, key, this.#options.maxKeyBytes)
-    const { maxEntriesPerNode, maxMetaBytes } = this.#options
-    const copy = copyMeta(meta, maxMetaBytes)
+    const copy = copyMeta(meta, this.#options.maxMetaBytes)
     // Copying the meta may have run getters of the caller, which may have closed the tracker or the monitor.
     this.#checkOpen()
     if (monitor.closed)
@@ -141,14 +139,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
         `the monitor already tracks ${describeKey(topic, key)}`,
       )
     }
-    const kind = kindOf(topic)
-    if (this.#monitoredEntries.counts[kind] >= maxEntriesPerNode) {
-      throw new RollcallError(
-        'ROLLCALL_LIMIT_EXCEEDED',
-        `this node has ${maxEntriesPerNode} entries, the limit of maxEntriesPerNode`,
-      )
-    }
-    this.#checkWriteRate(kind)
+    this.#engine.limits.admit({ topic, key, meta: copy })
     const [ref = 0] = this.#engine.write(
       [{ kind: 'put', ref: undefined, topic, key, meta: copy }],
       ([newRef = 0]) => this.#monitoredEntries.add(monitor, topic, key, newRef),
@@ -175,7 +166,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     this.#checkOpen()
     checkEntryKey(monitor, topic, key, this.#options.maxKeyBytes)
     const ref = this.#monitoredEntries.get(monitor, topic, key)
-    const entry = ref === undefined ? undefined : this.#engine.known.replica.state(this.id)?.entries.get(ref)
+    const entry = ref === undefined ? undefined : this.#ownEntry(ref)
     if (ref === undefined || entry === undefined) {
       throw new RollcallError('ROLLCALL_NOT_TRACKED', `the monitor does not track ${describeKey(topic, key)}`)
     }
@@ -185,7 +176,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     // The function may have closed the monitor or the tracker, or changed the entry.
     if (this.#monitoredEntries.get(monitor, topic, key) !== ref)
       return this.update(monitor, topic, key, copy as MetaOf<Topics, Topic, JsonInput>, options)
-    if (!isUrgent) this.#checkWriteRate(kindOf(topic))
+    this.#engine.limits.admit({ topic, key, meta: copy }, this.#ownEntry(ref), isUrgent)
     this.#engine.write([{ kind: 'put', ref, topic, key, meta: copy }])
     return ref
   }
@@ -310,6 +301,16 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     return this.#engine.known.directory.all()
   }
 
+  /** @internal Whether `getByKey` has a result. Cost: O(1). */
+  has(topic: string, key: string): boolean {
+    return this.#engine.known.replica.has(topic, key)
+  }
+
+  /** @internal How much of each limit is in use, by its name. */
+  get limitShares(): Readonly<Record<string, number>> {
+    return this.#engine.limits.shares
+  }
+
   /** @internal The clock of this node. */
   get clock(): Clock {
     return this.#options.clock
@@ -404,14 +405,8 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     this.dispatch('close')
   }
 
-  /** Removals are always allowed. There can be at most one for each entry. */
-  #checkWriteRate(kind: EntryKind): void {
-    if (this.#engine.mayWrite(kind)) return
-    const { maxWritesPerSecond } = this.#options
-    throw new RollcallError(
-      'ROLLCALL_LIMIT_EXCEEDED',
-      `this node writes more often than maxWritesPerSecond (${maxWritesPerSecond})`,
-    )
+  #ownEntry(ref: number): Entry<Json> | undefined {
+    return this.#engine.known.replica.state(this.id)?.entries.get(ref)
   }
 
   #checkOpen(): void {

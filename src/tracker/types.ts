@@ -132,7 +132,7 @@ export interface TrackerEvents extends DeprecatedTrackerEvents<NodeInfo> {
   rejected: [event: { readonly from: NodeId; readonly code: RollcallErrorCode; readonly message: string }]
   /**
    * Something failed that this node tries again: a connection to a peer or a seed, or the state file. `where` is a
-   * node id, an address or a path.
+   * node id, an address or a path. Also a limit that is near or reached: then `where` is its name.
    */
   problem: [event: { readonly where: string; readonly error: RollcallError }]
   /**

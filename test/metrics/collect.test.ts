@@ -337,6 +337,7 @@ describe('limits', () => {
           'service',
           'state',
           'status',
+          'limit',
           'reason',
           'probe',
           'result',

@@ -1,5 +1,6 @@
 import type { RollcallErrorCode } from '../../errors.ts'
 import type { Tracker } from '../tracker.ts'
+import { WARNING_SHARE } from '../trust/own-limits.ts'
 import type { TrackerEvents } from '../types.ts'
 import { warnWhenAlone } from './alone-warning.ts'
 import type { Warning } from './repeated-warnings.ts'
@@ -8,6 +9,8 @@ import type { Warning } from './repeated-warnings.ts'
 const ADVICE: Partial<Record<RollcallErrorCode, string>> = {
   ROLLCALL_PEER_UNREACHABLE:
     'Check the option join of this node, the option listen of the other node, and the firewall between them',
+  ROLLCALL_LIMIT_NEAR: 'Raise the limit on all nodes, or use less',
+  ROLLCALL_LIMIT_EXCEEDED: 'Raise the limit on all nodes, or use less',
   ROLLCALL_JOIN_FAILED: 'The node calls it again',
   ROLLCALL_PROTOCOL_MISMATCH: 'Run the same version of rollcall on all nodes',
   ROLLCALL_FRAME_INVALID: 'Run the same version of rollcall on all nodes',
@@ -23,6 +26,9 @@ const ADVICE: Partial<Record<RollcallErrorCode, string>> = {
   ROLLCALL_STATE_FILE: 'Check the path and its permissions. The node works without the file',
 }
 
+/** A limit refuses the entry that does not fit, so a little of it stays free. */
+const FULL_SHARE = 0.99
+
 /** Warns of the problems that a node has with its peers and the network. Returns a function that ends this. */
 export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => void): () => void {
   const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void =>
@@ -30,7 +36,7 @@ export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => voi
       kind: 'problem',
       where: `${error.code} ${where}`,
       text: () => withAdvice(error.message.includes(where) ? '' : `${nameOf(tracker, where)}: `, error),
-      goesOn: () => tracker.diagnostics().dials.some((dial) => dial.where === where),
+      goesOn: () => problemGoesOn(tracker, where, error.code),
     })
   const onRejected = ({ from, code, message }: TrackerEvents['rejected'][0]): void =>
     warn({
@@ -75,6 +81,13 @@ export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => voi
     tracker.off('problem', onProblem).off('rejected', onRejected).off('node_suspected', onSuspected)
     tracker.off('name_conflict', onNameConflict).off('isolated', onIsolated)
   }
+}
+
+function problemGoesOn(tracker: Tracker, where: string, code: RollcallErrorCode): boolean {
+  const share = tracker.limitShares[where] ?? 0
+  if (code === 'ROLLCALL_LIMIT_NEAR') return share >= WARNING_SHARE
+  if (code === 'ROLLCALL_LIMIT_EXCEEDED') return share >= FULL_SHARE
+  return tracker.diagnostics().dials.some((dial) => dial.where === where)
 }
 
 /** Adds what to do to the message of an error. */

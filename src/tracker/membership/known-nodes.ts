@@ -31,7 +31,7 @@ export class KnownNodes {
   constructor(options: ResolvedTrackerOptions) {
     const { clock, transport, maxNodes } = options
     this.replica = new Replica<Json>(options.maxLogWrites)
-    this.budget = new MemoryBudget(options.maxReplicaBytes)
+    this.budget = new MemoryBudget(options.maxReplicaBytes, options.heapBytes)
     this.verified = new VerifiedReplica(this.replica, this.budget, options.maxEntriesPerNode)
     this.acquaintances = new Acquaintances(maxNodes)
     const { hasMet } = this.acquaintances

@@ -198,7 +198,8 @@ export class OwnerEntries {
   }
 
   get #tooLarge(): string {
-    return `its entries take more memory than maxReplicaBytes (${this.#options.maxReplicaBytes}) allows`
+    const { limit, ownerLimit, origin } = this.#known.budget
+    return `its entries do not fit into ${ownerLimit} bytes for one node and ${limit} for all, the limits of ${origin}`
   }
 
   /** Whether the owner may write so fast. If not, its last state stays until it writes less. */

@@ -1,4 +1,3 @@
-import { kindOf, noEntries, type EntryCounts } from '../trust/entry-kinds.ts'
 import { monitorState, type Monitor } from './monitor.ts'
 import type { Dependent, MonitorState } from './monitor-state.ts'
 
@@ -19,16 +18,10 @@ export class MonitoredEntries implements Dependent {
   /** Most monitors have one entry. Two maps for it would take 400 bytes. */
   readonly #monitors = new Map<MonitorState, OnlyEntry | Refs>()
   readonly #onMonitorClosed: (refs: readonly number[], reason: unknown) => void
-  #counts = noEntries()
 
   /** @param onMonitorClosed - receives the entries of a monitor that closed, and the reason */
   constructor(onMonitorClosed: (refs: readonly number[], reason: unknown) => void) {
     this.#onMonitorClosed = onMonitorClosed
-  }
-
-  /** Number of entries of all monitors. */
-  get counts(): Readonly<EntryCounts> {
-    return this.#counts
   }
 
   get(monitor: Monitor, topic: string, key: string): number | undefined {
@@ -40,7 +33,6 @@ export class MonitoredEntries implements Dependent {
   add(monitor: Monitor, topic: string, key: string, ref: number): void {
     const state = monitorState(monitor)
     const held = this.#monitors.get(state)
-    this.#counts[kindOf(topic)]++
     if (held === undefined) {
       this.#monitors.set(state, { topic, key, ref })
       state.tie(this)
@@ -63,7 +55,6 @@ export class MonitoredEntries implements Dependent {
   clear(): void {
     for (const state of this.#monitors.keys()) state.untie(this)
     this.#monitors.clear()
-    this.#counts = noEntries()
   }
 
   closed(state: MonitorState): void {
@@ -74,12 +65,11 @@ export class MonitoredEntries implements Dependent {
     const held = this.#monitors.get(state)
     if (held === undefined) return []
     if (held instanceof Map) {
-      const taken = takeFrom(held, topic, key, this.#counts)
+      const taken = takeFrom(held, topic, key)
       if (held.size === 0) this.#forget(state)
       return taken
     }
     if ((topic ?? held.topic) !== held.topic || (key ?? held.key) !== held.key) return []
-    this.#counts[kindOf(held.topic)]--
     this.#forget(state)
     return [held.ref]
   }
@@ -90,12 +80,7 @@ export class MonitoredEntries implements Dependent {
   }
 }
 
-function takeFrom(
-  refs: Refs,
-  topic: string | undefined,
-  key: string | undefined,
-  counts: EntryCounts,
-): number[] {
+function takeFrom(refs: Refs, topic: string | undefined, key: string | undefined): number[] {
   const taken: number[] = []
   for (const eachTopic of topic === undefined ? refs.keys() : [topic]) {
     const keys = refs.get(eachTopic) ?? new Map<string, number>()
@@ -103,7 +88,6 @@ function takeFrom(
       const ref = keys.get(eachKey)
       if (ref === undefined) continue
       taken.push(ref)
-      counts[kindOf(eachTopic)]--
       keys.delete(eachKey)
     }
     if (keys.size === 0) refs.delete(eachTopic)

@@ -22,8 +22,9 @@ export function kindOf(topic: string): EntryKind {
 /** The most entries that an owner can have in all. Its `$node` entry does not count towards the limit. */
 export const mostEntries = (maxEntriesPerNode: number): number => ENTRY_KINDS.length * maxEntriesPerNode + 1
 
-/** Returns the count of a kind that is above the limit, or undefined. */
-export const countAbove = (
-  { application, service, library }: EntryCounts,
-  limit: number,
-): number | undefined => [application, service, library - 1].find((count) => count > limit)
+/** The entries of a kind that count towards the limit. */
+export const limitedCount = (counts: EntryCounts, kind: EntryKind): number =>
+  counts[kind] - Number(kind === 'library')
+
+export const mostOfOneKind = (counts: EntryCounts): number =>
+  Math.max(...ENTRY_KINDS.map((kind) => limitedCount(counts, kind)))

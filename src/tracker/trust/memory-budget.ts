@@ -1,28 +1,104 @@
-/** Largest share of the budget that one owner may take. */
-const MAX_SHARE = 1 / 4
+import type { EntryKind } from './entry-kinds.ts'
+import type { Size } from './usage.ts'
 
-/** Limits the memory of everything that other nodes send, whether it is shown already or still arriving. */
+/** How far entries may fill a limit, in multiples of it. An owner stops before its peers would refuse it. */
+interface Marks {
+  /** An owner writes entries of each kind up to here. So each kind leaves room for the next. */
+  readonly written: Readonly<Record<EntryKind, number>>
+  /** Its peers accept so much. */
+  readonly accepted: Readonly<Size>
+}
+
+const OF_OWNER: Marks = {
+  written: { application: 1, service: 1.125, library: 1.2 },
+  accepted: { applicationBytes: 1, bytes: 1.25 },
+}
+/** Owners hear of each other's writes late, so together they overshoot. Peers allow a quarter for that. */
+const OF_CLUSTER: Marks = {
+  written: { application: 1, service: 1.325, library: 1.375 },
+  accepted: { applicationBytes: 1.25, bytes: 1.4 },
+}
+/** A snapshot is in memory together with the entries that it replaces. It may be the one that removes some. */
+const WITH_ARRIVING = 1.75
+
+/** The limit of the heap includes its young generation, in which no entry stays. It is largest on Node 24. */
+const YOUNG_BYTES = 192 * 1024 * 1024
+
+/** Limits the estimated memory of entries: what this node accepts from others, and what it may write itself. */
 export class MemoryBudget {
-  readonly #limit: number
-  #used = 0
+  /** For the entries of all owners, bytes. */
+  readonly limit: number
+  /** For those of one owner, bytes. */
+  readonly ownerLimit: number
+  /** Where the limit comes from, for messages. */
+  readonly origin: string
+  /** The entries of other owners, visible or hidden. */
+  readonly #held: Size = { bytes: 0, applicationBytes: 0 }
+  #arriving = 0
 
-  /** @param limit - estimated bytes */
-  constructor(limit: number) {
-    this.#limit = limit
+  /**
+   * @param heapBytes - lowers the limit to about a quarter of this heap, because entries can take twice their estimate. One
+   * owner may then take up to half, since its own heap may be larger
+   */
+  constructor(maxBytes: number, heapBytes = Infinity) {
+    this.limit = Math.min(maxBytes, Math.floor(Math.max(heapBytes - YOUNG_BYTES, heapBytes / 2) / 4))
+    this.ownerLimit = Math.floor(Math.min(maxBytes / 4, this.limit / 2))
+    this.origin =
+      this.limit < maxBytes
+        ? 'maxReplicaBytes, whose default follows --max-old-space-size'
+        : 'maxReplicaBytes'
   }
 
-  /** Estimated bytes in use. */
+  /** Bytes of the entries of other owners. */
+  get held(): number {
+    return this.#held.bytes
+  }
+
+  /** `held`, and the frames that are arriving. */
   get used(): number {
-    return this.#used
+    return this.#held.bytes + this.#arriving
   }
 
-  /** Adds bytes, or removes them if negative. */
+  /** Adds bytes of an arriving frame, or removes them if negative. */
   add(bytes: number): void {
-    this.#used += bytes
+    this.#arriving += bytes
   }
 
-  /** Whether an owner that has `ofOwner` bytes may take `more`. */
-  allows(ofOwner: number, more: number): boolean {
-    return ofOwner + more <= this.#limit * MAX_SHARE && this.#used + more <= this.#limit
+  /** Whether an arriving frame that has `ofFrame` bytes may take `more`. */
+  allows(ofFrame: number, more: number): boolean {
+    return (
+      ofFrame + more <= this.ownerLimit * OF_OWNER.accepted.bytes &&
+      this.used + more <= this.limit * WITH_ARRIVING
+    )
   }
+
+  /** Whether the entries of another owner may change so. They may always shrink. */
+  accepts(before: Size, after: Size): boolean {
+    const fits = (part: keyof Size): boolean =>
+      after[part] <= this.ownerLimit * OF_OWNER.accepted[part] &&
+      this.#held[part] - before[part] + after[part] <= this.limit * OF_CLUSTER.accepted[part]
+    return fits('applicationBytes') && fits('bytes')
+  }
+
+  /** The entries of another owner have changed. */
+  replace(before: Size, after: Size): void {
+    this.#held.bytes += after.bytes - before.bytes
+    this.#held.applicationBytes += after.applicationBytes - before.applicationBytes
+  }
+
+  /** The limit that this node would exceed with `more` bytes of a kind. Undefined if they fit. */
+  excessOf(own: Size, kind: EntryKind, more: number): 'own_bytes' | 'replica_bytes' | undefined {
+    if (more > roomFor(kind, own, this.ownerLimit, OF_OWNER)) return 'own_bytes'
+    const all = {
+      bytes: own.bytes + this.#held.bytes,
+      applicationBytes: own.applicationBytes + this.#held.applicationBytes,
+    }
+    return more > roomFor(kind, all, this.limit, OF_CLUSTER) ? 'replica_bytes' : undefined
+  }
+}
+
+/** Entries of the application that no peer accepts take no room from the other kinds. */
+function roomFor(kind: EntryKind, size: Size, limit: number, { written, accepted }: Marks): number {
+  const unaccepted = Math.max(0, size.applicationBytes - limit * accepted.applicationBytes)
+  return limit * written[kind] - (size.bytes - unaccepted)
 }

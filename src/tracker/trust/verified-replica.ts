@@ -1,21 +1,14 @@
-import { compareHeads, type Entry, type NodeId, type SignedHead, type Write } from '../../core/frame.ts'
+import { compareHeads, type NodeId, type SignedHead } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
-import { entrySizeOf, writesSizeOf } from '../../core/heap-size.ts'
 import { join } from '../../core/join.ts'
 import type { Received } from '../../core/owner-state.ts'
 import type { Replica } from '../../core/replica.ts'
 import { LEAF_BYTES } from '../../wire/hash.ts'
 import type { HashedFrame } from '../../wire/writes.ts'
-import { countAbove, kindOf, noEntries, type EntryCounts } from './entry-kinds.ts'
+import { mostOfOneKind } from './entry-kinds.ts'
 import { Leaves } from './leaves.ts'
 import { MemoryBudget } from './memory-budget.ts'
-
-/** What the entries of an owner take. */
-interface Usage {
-  /** Estimated memory. */
-  readonly bytes: number
-  readonly counts: Readonly<EntryCounts>
-}
+import { noUsage, usageAfter, usageOf, type Usage } from './usage.ts'
 
 interface Owner extends Usage {
   readonly leaves: Leaves
@@ -93,22 +86,19 @@ export class VerifiedReplica {
       if (owner !== undefined && joined.kind === 'extend') owner.isDiverged = true
       return { kind: 'mismatch' }
     }
-    const before = owner?.bytes ?? 0
-    const isSnapshot = joined.kind === 'replace'
-    const { bytes, counts } = isSnapshot
-      ? usageOf(frame)
-      : usageAfter(owner, this.#replica.state(node)?.entries, joined.writes)
-    const count = countAbove(counts, this.#maxEntries)
-    if (count !== undefined) return { kind: 'crowded', bytes, count }
-    // A snapshot is in memory together with the entries that it replaces.
-    const fits = isSnapshot
-      ? this.#budget.allows(0, bytes)
-      : bytes <= before || this.#budget.allows(before, bytes - before)
-    if (!fits) return { kind: 'full', bytes }
+    const before = owner ?? noUsage()
+    const after =
+      joined.kind === 'replace'
+        ? usageOf(frame)
+        : usageAfter(before, this.#replica.state(node)?.entries, joined.writes)
+    const { bytes, applicationBytes, counts } = after
+    const count = mostOfOneKind(counts)
+    if (count > this.#maxEntries) return { kind: 'crowded', bytes, count }
+    if (!this.#budget.accepts(before, after)) return { kind: 'full', bytes }
     const received = this.#replica.receive(node, frame, isRepair)
     if (received.kind !== 'applied') return received
-    this.#budget.add(bytes - before)
-    this.#owners.set(node, { leaves, head, isDiverged: false, bytes, counts })
+    this.#budget.replace(before, after)
+    this.#owners.set(node, { leaves, head, isDiverged: false, bytes, applicationBytes, counts })
     return received
   }
 
@@ -119,7 +109,7 @@ export class VerifiedReplica {
   }
 
   forget(node: NodeId): void {
-    this.#budget.add(-(this.#owners.get(node)?.bytes ?? 0))
+    this.#budget.replace(this.#owners.get(node) ?? noUsage(), noUsage())
     this.#owners.delete(node)
     this.#replica.forget(node)
   }
@@ -131,34 +121,6 @@ export class VerifiedReplica {
     if (head.digest === owner.head.digest) owner.head = head
     else owner.isDiverged = true
   }
-}
-
-function usageOf({ writes, heapBytes }: HashedFrame): Usage {
-  const counts = noEntries()
-  for (const write of writes) if (write.kind === 'put') counts[kindOf(write.topic)]++
-  return { bytes: heapBytes ?? writesSizeOf(writes), counts }
-}
-
-/** The usage after the writes of a delta would be applied to the entries. */
-function usageAfter(
-  before: Usage | undefined,
-  entries: ReadonlyMap<number, Entry<Json>> | undefined,
-  writes: readonly Write<Json>[],
-): Usage {
-  let bytes = before?.bytes ?? 0
-  const counts = { ...(before?.counts ?? noEntries()) }
-  for (const write of writes) {
-    // A ref is the version of the first write of its entry. So this write is new, and no entry can have its ref.
-    const previous = write.ref === write.version ? undefined : entries?.get(write.ref)
-    if (previous !== undefined) {
-      bytes -= entrySizeOf(previous)
-      counts[kindOf(previous.topic)]--
-    }
-    if (write.kind === 'remove') continue
-    bytes += entrySizeOf(write)
-    counts[kindOf(write.topic)]++
-  }
-  return { bytes, counts }
 }
 
 /** Whether the owner signed `head` before `other`. */

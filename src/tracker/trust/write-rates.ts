@@ -14,21 +14,47 @@ interface Rate {
   version: number
 }
 
+interface OwnRate {
+  readonly bucket: TokenBucket
+  /** The writes up to the time `at`. Each counts less as it gets older. */
+  recent: number
+  at: number
+}
+
+const recentWrites = ({ recent, at }: OwnRate, now: number): number =>
+  recent * Math.exp((at - now) / (BURST_SECONDS * 1_000))
+
 /** How fast this node and the others write. An owner above the limit is held at its last good state. */
 export class WriteRates {
   readonly #options: Pick<ResolvedTrackerOptions, 'clock' | 'maxWritesPerSecond'>
-  readonly #own: Readonly<Record<EntryKind, TokenBucket>>
+  readonly #own: Readonly<Record<EntryKind, OwnRate>>
   readonly #rates = new Map<NodeId, Rate>()
 
   constructor(options: Pick<ResolvedTrackerOptions, 'clock' | 'maxWritesPerSecond'>) {
     this.#options = options
-    const bucket = (): TokenBucket => new TokenBucket(options.maxWritesPerSecond, BURST_SECONDS)
-    this.#own = { application: bucket(), service: bucket(), library: bucket() }
+    const rate = (): OwnRate => ({
+      bucket: new TokenBucket(options.maxWritesPerSecond, BURST_SECONDS),
+      recent: 0,
+      at: -Infinity,
+    })
+    this.#own = { application: rate(), service: rate(), library: rate() }
   }
 
   /** Whether this node may write an entry of this kind now. */
   takeOwn(kind: EntryKind = 'application'): boolean {
-    return this.#own[kind].take(1, this.#options.clock.now())
+    const rate = this.#own[kind]
+    const now = this.#options.clock.now()
+    if (!rate.bucket.take(1, now)) return false
+    rate.recent = recentWrites(rate, now) + 1
+    rate.at = now
+    return true
+  }
+
+  /** The moving average of the busiest kind of own writes, as a share of the limit. A burst does not take it above 1. */
+  get ownShare(): number {
+    const { clock, maxWritesPerSecond } = this.#options
+    const most = Math.max(...Object.values(this.#own).map((rate) => recentWrites(rate, clock.now())))
+    return Math.min(1, most / (BURST_SECONDS * maxWritesPerSecond))
   }
 
   /**

@@ -69,6 +69,7 @@ describe.each([
       expect.arrayContaining([
         'rollcall_entries{kind="own"} 2',
         'rollcall_topics 1',
+        'rollcall_limit_usage_ratio{limit="entries"} 0.000008',
         'rollcall_nodes{status="up"} 1',
       ]),
     )

@@ -16,6 +16,6 @@ test('the entries of one monitor can end one by one, however many there are', ()
   }
   // It takes some 50 ms. With a search for each, it would take many seconds.
   expect(take(100_000)).toBeLessThan(2_000)
-  expect(entries.counts.application).toBe(0)
+  expect(entries.take(monitor)).toEqual([])
   monitor.close()
 })

@@ -1,0 +1,199 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Monitor } from '../../../src/index.ts'
+import { cluster, simulate, SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
+import { MemoryBudget } from '../../../src/tracker/trust/memory-budget.ts'
+
+const MIB = 1024 * 1024
+const OPTIONS = { administrators: ['a-1'], maxReplicaBytes: 400_000 }
+const EXCEEDED: unknown = expect.objectContaining({ code: 'ROLLCALL_LIMIT_EXCEEDED' })
+const run = (work: (net: SimulatedNetwork) => Promise<void>) =>
+  simulate({ seed: 1, record: ['rejected', 'node_suspected'] }, work)
+
+/** Tracks entries of an estimated 500 bytes, until there are `most` or the node refuses. */
+function fill({ tracker }: SimNode, most = 1_000) {
+  const tabs: Monitor[] = []
+  onTestFinished(() => tabs.forEach((tab) => tab.close()))
+  try {
+    while (tabs.length < most) {
+      const tab = new Monitor()
+      tracker.track(tab, 'room', 'user', 'x'.repeat(230))
+      tabs.push(tab)
+    }
+  } catch (error) {
+    expect(error).toEqual(EXCEEDED)
+  }
+  return tabs
+}
+
+function recordProblems({ tracker }: SimNode) {
+  const problems: string[] = []
+  tracker.on('problem', ({ where, error }) => {
+    if (error.code.startsWith('ROLLCALL_LIMIT_')) problems.push(`${where} ${error.code.split('_').at(-1)}`)
+  })
+  return problems
+}
+
+/** Its services reach the administrator, it follows a lever, and its users can leave. */
+async function expectMember(net: SimulatedNetwork, admin: SimNode, node: SimNode, tabs: Monitor[]) {
+  const service = node.registry.register({
+    name: 'Chat',
+    version: '1.0.0',
+    metadata: { text: 'x'.repeat(3_000) },
+  })
+  admin.registry.register({ name: 'Billing', version: '1.0.0' })
+  await net.until(
+    'both are seen',
+    5_000,
+    () => admin.registry.lookup('Chat').ok && node.registry.lookup('Billing').ok,
+  )
+  service.update({ state: 'unready' })
+  admin.registry.levers.pull({ kind: 'out-of-service', service: 'Billing', reason: 'a test', forMs: 60_000 })
+  await net.until(
+    'both are out',
+    20_000,
+    () => !admin.registry.lookup('Chat').ok && !node.registry.lookup('Billing').ok,
+  )
+  // So many removals travel as a snapshot.
+  for (const tab of tabs.slice(60)) tab.close()
+  const users = () => admin.tracker.entriesOf(node.id).filter(({ topic }) => topic === 'room').length
+  await net.until('the users have left', 5_000, () => users() === 60)
+}
+
+test('an owner refuses what its peers would refuse, and stays a member', () =>
+  run(async (net) => {
+    const [admin, chat] = await cluster(2, { net, ...OPTIONS })
+    const tabs = fill(chat)
+    expect(tabs).toHaveLength(199)
+    const update = (meta: string, options = {}) => chat.tracker.update(tabs[0], 'room', 'user', meta, options)
+    expect(() => update('x'.repeat(1_000))).toThrow(/100000 bytes.*maxReplicaBytes/)
+    expect(() => update('x'.repeat(1_000), { urgent: true })).toThrow(EXCEEDED)
+    update('y'.repeat(230))
+    await expectMember(net, admin, chat, tabs)
+    expect(fill(chat, 100)).toHaveLength(100)
+    expect([...admin.events(), ...chat.events()]).toEqual([])
+  }))
+
+test('a node that is full of services in bytes still follows levers, and can drain', () =>
+  run(async (net) => {
+    const [admin, chat] = await cluster(2, { net, ...OPTIONS })
+    const register = () => chat.registry.register({ name: 'Chat', version: '1.0.0' })
+    const first = register()
+    expect(() => Array.from({ length: 1_000 }, register)).toThrow(EXCEEDED)
+    await net.run(3_000)
+    admin.registry.levers.pull({ kind: 'out-of-service', service: 'Chat', reason: 'a test', forMs: 60_000 })
+    await net.until('the lever acts', 20_000, () => !chat.registry.lookup('Chat').ok)
+    await net.settle(first.drain())
+    expect(admin.events()).toEqual([])
+  }))
+
+test('owners that fill the replica together stop, stay members, and fit into a new node', () =>
+  run(async (net) => {
+    const nodes = await cluster(7, { net, ...OPTIONS })
+    const [admin, chat, ...others] = nodes
+    const tabs = fill(chat)
+    // In each round, they write before they hear of each other.
+    for (let round = 0; round < 6; round++) {
+      for (const node of others) fill(node, 36)
+      await net.run(2_000)
+    }
+    expect(admin.tracker.count('room')).toBe(199 + 4 * 5 * 36)
+    expect(() => admin.tracker.track(tabs[0], 'room', 'late', 1)).toThrow(/all nodes may take 400000 bytes/)
+    const late = await SimNode.start({ net, name: 'late', join: admin.tracker.addresses, options: OPTIONS })
+    await net.until('it has all', 10_000, () => late.tracker.count('room') === admin.tracker.count('room'))
+    await expectMember(net, admin, chat, tabs)
+    expect(nodes.flatMap((node) => node.events())).toEqual([])
+  }))
+
+test('owners that do not stop leave room for the services, levers and removals of the others', () =>
+  run(async (net) => {
+    const each = (at: number) => (at < 2 ? {} : { maxReplicaBytes: 512 * MIB })
+    const [admin, chat, ...others] = await cluster(8, { net, ...OPTIONS, each })
+    const tabs = fill(chat)
+    for (const count of [130, 2, 1, 1, 1, 40]) {
+      await net.run(2_000)
+      for (const node of others) fill(node, count)
+    }
+    await net.run(2_000)
+    expect(admin.tracker.count('room')).toBe(1_000)
+    await expectMember(net, admin, chat, tabs)
+  }))
+
+test('a node that runs alone only warns, and can register a service when a peer comes', () =>
+  run(async (net) => {
+    const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn<(line: string) => void>(), error: vi.fn() }
+    const [alone] = await cluster(1, { net, ...OPTIONS, logger })
+    expect(fill(alone, 400)).toHaveLength(400)
+    await net.run(62_000)
+    expect(logger.warn.mock.calls.flat().filter((line) => line.includes('maxReplicaBytes'))).toEqual([
+      expect.stringContaining('100000 bytes in a cluster'),
+      expect.stringContaining('still so after 1 min'),
+    ])
+    await SimNode.start({ net, name: 'late', join: alone.tracker.addresses, options: OPTIONS })
+    await net.run(2_000)
+    expect(fill(alone)).toEqual([])
+    expect(alone.registry.register({ name: 'Chat', version: '1.0.0' }).active).toBe(true)
+  }))
+
+test.each([
+  ['entries', { maxEntriesPerNode: 200 }],
+  ['own_bytes', OPTIONS],
+])('a node reports %s at four fifths and when it is full, and again after it had room', (limit, options) =>
+  run(async (net) => {
+    const [node] = await cluster(2, { net, ...options })
+    const problems = recordProblems(node)
+    const reported = () => net.run(5_000).then(() => problems.splice(0))
+    const tabs = fill(node, 158)
+    expect(await reported()).toEqual([])
+    fill(node, 2)
+    expect(await reported()).toEqual([`${limit} NEAR`])
+    fill(node)
+    expect(await reported()).toEqual([`${limit} EXCEEDED`])
+    fill(node)
+    expect(await reported()).toEqual([])
+    for (const tab of tabs) tab.close()
+    expect(await reported()).toEqual([])
+    fill(node, 130)
+    expect(await reported()).toEqual([`${limit} NEAR`])
+  }),
+)
+
+test('a node that writes nothing reports the limits that the others fill', () =>
+  run(async (net) => {
+    const [node, ...others] = await cluster(5, { net, ...OPTIONS, maxNodes: 5, formWithinMs: 0 })
+    const problems = recordProblems(node)
+    for (const other of others) fill(other, 165)
+    await net.run(10_000)
+    expect(problems.sort()).toEqual(['nodes NEAR', 'replica_bytes NEAR'])
+  }))
+
+test.each([
+  [7, []],
+  [9, ['writes NEAR']],
+])('a node that makes %i of 10 writes a second reports %j', (rate, expected) =>
+  run(async (net) => {
+    const [node] = await cluster(1, { net, maxWritesPerSecond: 10 })
+    const problems = recordProblems(node)
+    for (let second = 0; second < 60; second++) {
+      fill(node, rate)
+      await net.run(1_000)
+    }
+    expect(problems).toEqual(expected)
+  }),
+)
+
+test('a full replica has room for the snapshot of its largest owner', () => {
+  const budget = new MemoryBudget(1_000)
+  budget.replace({ bytes: 0, applicationBytes: 0 }, { bytes: 1_400, applicationBytes: 1_250 })
+  expect([budget.allows(0, 312), budget.allows(0, 313)]).toEqual([true, false])
+  budget.add(312)
+  expect(budget.allows(0, 100)).toBe(false)
+})
+
+test.each([
+  [304, 38, 19],
+  [448, 64, 32],
+  [1_216, 256, 128],
+  [4_144, 512, 128],
+])('a heap limit of %i MiB gives %i MiB to all entries, and %i MiB to one owner', (heap, all, one) => {
+  expect(new MemoryBudget(512 * MIB, heap * MIB)).toMatchObject({ limit: all * MIB, ownerLimit: one * MIB })
+})
