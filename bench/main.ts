@@ -23,6 +23,7 @@ const BENCHES = [
   'faults',
   'peers',
   'presence',
+  'fleet',
 ]
 
 /**

@@ -2,14 +2,15 @@ import { randomBytes } from 'node:crypto'
 import { bundled } from '../test/bundled.ts'
 import { Fleet } from '../test/processes/fleet.ts'
 import { formatTime, markdownTable } from './markdown.ts'
-import { elixirCluster, PHOENIX } from './peers/elixir-cluster.ts'
+import { elixirCluster, NO_SPINNING, PHOENIX } from './peers/elixir-cluster.ts'
 import { measure } from './peers/measure.ts'
 import { TOPICS, type Cluster } from './presence/commands.ts'
 import type { RollcallCommands } from './presence/rollcall-member.ts'
-import { CHURN_PER_SECOND, measureAll, measureFill, type Results } from './presence/work.ts'
+import { CHURN_PER_SECOND, measureAll, type Results } from './presence/work.ts'
+import { publish } from './record/publish.ts'
 
 // Compares the tracker with Phoenix.Tracker at the size of a fleet of WebSocket servers. A wrong result fails the
-// benchmark. `million` adds a fill of rollcall with ten times the users. `quick` has few users, to try the benchmark.
+// benchmark. `million` adds a table of rollcall with ten times the users. `quick` has few users, to try the benchmark.
 
 const parts = process.argv.slice(2)
 const unknown = parts.find((part) => !['million', 'quick'].includes(part))
@@ -40,9 +41,6 @@ const rollcall = {
   },
 }
 
-/** Idle schedulers of Erlang spin for a while by default. That would count as CPU time of Phoenix. */
-const NO_SPINNING = '+sbwt none +sbwtdcpu none +sbwtdio none'
-
 const phoenix = {
   name: PHOENIX.name,
   open: (): Promise<Cluster> =>
@@ -61,7 +59,7 @@ const ROWS: readonly (readonly [keyof Results, string, (value: number) => string
     formatTime,
   ],
   ['newcomerMs', 'a newcomer has all', formatTime],
-  ['listMs', `\`list\` of ${load.users / TOPICS}`, formatTime],
+  ['listMs', '`list` of one topic', formatTime],
   ['bytes', 'bytes an entry, owner / observer', count],
 ]
 
@@ -70,21 +68,29 @@ if (PHOENIX.missing !== undefined) console.log(`skipping: ${PHOENIX.name}: ${PHO
 const peer =
   PHOENIX.missing === undefined ? await measure(phoenix, (cluster) => measureAll(cluster, load)) : undefined
 
-const heads = [`${count(load.users)} entries in ${count(TOPICS)} topics`, rollcall.name]
+const titleOf = (users: number): string => `${count(users)} entries in ${count(TOPICS)} topics`
+const heads = [titleOf(load.users), rollcall.name]
 const rows = ROWS.map(([row, title, format]) => [
   title,
   own[row].map(format).join(' / '),
   ...(peer === undefined ? [] : [peer[row].map(format).join(' / '), ratios(own[row], peer[row])]),
 ])
-console.log(markdownTable(peer === undefined ? heads : [...heads, phoenix.name, 'ratio'], rows))
+publish('presence', markdownTable(peer === undefined ? heads : [...heads, phoenix.name, 'ratio'], rows))
 console.log(
-  '\nEach entry has its own monitor, or its own Erlang process. Their memory counts at the owner.' +
+  'Each entry has its own monitor, or its own Erlang process. Their memory counts at the owner.' +
     '\nBoth have their default periods. rollcall has a secret and raised limits. Erlang does not encrypt.',
 )
 
 if (parts.includes('million')) {
   const users = 10 * load.users
-  const fillMs = await measure(rollcall, (cluster) => measureFill(cluster, users))
-  const times = `${fillMs.map(formatTime).join(' / ')}, ${ratios(fillMs, own.fillMs)} times as much`
-  console.log(`fill of ${count(users)}, CPU of owner / observer: ${times}`)
+  const large = await measure(rollcall, (cluster) => measureAll(cluster, { ...load, users }))
+  const largeRows = ROWS.map(([row, title, format]) => [
+    title,
+    large[row].map(format).join(' / '),
+    ratios(large[row], own[row]),
+  ])
+  publish(
+    'presence million',
+    markdownTable([titleOf(users), rollcall.name, `ratio to ${count(load.users)}`], largeRows),
+  )
 }

@@ -21,6 +21,9 @@ function whyMissing(): string | undefined {
     : `set ${MODULES} to a folder with the compiled modules of phoenix_pubsub, such as _build/prod/lib/phoenix_pubsub/ebin of a Mix project`
 }
 
+/** Idle schedulers of Erlang spin for a while by default. That would count as CPU time of Phoenix. */
+export const NO_SPINNING = '+sbwt none +sbwtdcpu none +sbwtdio none'
+
 /** The name of the system, and why it cannot run here. */
 export const PHOENIX = { name: `Phoenix.Tracker ${version ?? ''}`.trim(), missing: whyMissing() }
 

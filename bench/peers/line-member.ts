@@ -16,6 +16,7 @@ interface Settle {
 export class LineMember implements Member {
   /** Resolves when the process can be asked. */
   readonly ready: Promise<number>
+  readonly pid: number
   readonly #process: ChildProcess
   readonly #ended: Promise<unknown>
   readonly #asked = new Map<string, Settle>()
@@ -24,6 +25,7 @@ export class LineMember implements Member {
   constructor(command: string, args: readonly string[], env: NodeJS.ProcessEnv) {
     const child = spawn(command, args, { stdio: ['pipe', 'pipe', 'inherit'], env })
     this.#process = child
+    this.pid = child.pid ?? 0
     this.ready = this.#answer()
     createInterface({ input: child.stdout }).on('line', (line) => this.#receive(line))
     // The process can end before it has read a command.

@@ -1,6 +1,12 @@
 import { randomBytes, randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { cluster, simulate } from '../../../src/testing/index.ts'
+import {
+  cluster,
+  simulate,
+  type SimNode,
+  type SimNodeOptions,
+  type SimulatedNetwork,
+} from '../../../src/testing/index.ts'
 import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
 import { service } from '../../cluster/scenario.ts'
 
@@ -10,21 +16,31 @@ const TRAVEL_MS = 20
 /** The default of `flushIntervalMs`, and the way to the others. */
 const AT_ONCE_MS = 20 + TRAVEL_MS
 
-const beatsOf = (node) => node.tracker.diagnostics().self.beat
+const beatsOf = (node: SimNode) => node.tracker.diagnostics().self.beat
 
-/** Runs `body` in an eager cluster. `write` lets users join at some nodes, and returns the beats a second of them all. */
-const inFleet = (size, options, body) =>
+interface Fleet {
+  net: SimulatedNetwork
+  nodes: [SimNode, SimNode, ...SimNode[]]
+  join: (node: SimNode, topic?: string) => void
+  /** Lets users join at some nodes. Returns the beats a second of these nodes together. */
+  write: (writers: SimNode[], ms: number, change?: (node: SimNode) => void) => Promise<number>
+  untilBeatOf: (node: SimNode) => Promise<void>
+  delays: number[]
+}
+
+const inFleet = (size: number, options: SimNodeOptions, body: (fleet: Fleet) => Promise<void>) =>
   simulate({ seed: 1, record: [] }, async (net) => {
-    const nodes = await cluster(size, { net, flush: 'eager', ...options })
+    const nodes = (await cluster(size, { net, flush: 'eager', ...options })) as Fleet['nodes']
     await net.run(5_000)
     const monitor = new Monitor()
     let [users, nowMs] = [0, 0]
-    const delays = []
+    const delays: number[] = []
     nodes[0].tracker.on('diff', ({ joins }) => {
-      for (const { topic, meta } of joins) if (topic === 'room') delays.push(nowMs - meta)
+      for (const { topic, meta } of joins) if (topic === 'room') delays.push(nowMs - Number(meta))
     })
-    const join = (node, topic = 'room') => node.tracker.track(monitor, topic, `user-${users++}`, nowMs)
-    const write = async (writers, ms, change = join) => {
+    const join: Fleet['join'] = (node, topic = 'room') =>
+      node.tracker.track(monitor, topic, `user-${users++}`, nowMs)
+    const write: Fleet['write'] = async (writers, ms, change = join) => {
       const beats = () => writers.reduce((sum, node) => sum + beatsOf(node), 0)
       const before = beats()
       for (const end = nowMs + ms; nowMs < end; nowMs += STEP_MS) {
@@ -34,7 +50,7 @@ const inFleet = (size, options, body) =>
       return ((beats() - before) * 1_000) / ms
     }
     /** All nodes write until this one has just sent a beat. So its next one is as far away as possible. */
-    const untilBeatOf = async (node) => {
+    const untilBeatOf = async (node: SimNode) => {
       for (const before = beatsOf(node); beatsOf(node) === before;) await write(nodes, STEP_MS)
     }
     await body({ net, nodes, join, write, untilBeatOf, delays })
@@ -99,10 +115,8 @@ test('busy presences delay no change of a service', () =>
       const handle = owner.registry.register(service('s'))
       await net.until('it is up', AT_ONCE_MS, () => other.registry.lookup('s').ok)
       handle.update({ metadata: { round } })
-      await net.until(
-        'it has changed',
-        AT_ONCE_MS,
-        () => other.tracker.list('$service')[0].meta.metadata?.round === round,
+      await net.until('it has changed', AT_ONCE_MS, () =>
+        JSON.stringify(other.tracker.list('$service')).includes(`"round":${round}`),
       )
       handle.unregister()
       await net.until('it is gone', AT_ONCE_MS, () => other.tracker.count('$service') === 0)
@@ -113,13 +127,13 @@ test('services that change all the time are paced too, but a drain does not wait
   inFleet(8, {}, async ({ net, nodes, write }) => {
     const handles = new Map(nodes.map((node) => [node, node.registry.register(service(node.name))]))
     let load = 0
-    const update = (node) => handles.get(node).update({ metadata: { load: load++ } })
+    const update = (node: SimNode) => handles.get(node)!.update({ metadata: { load: load++ } })
     await write(nodes, 1_000, update)
     expect(await write(nodes, 3_000, update)).toBeLessThanOrEqual(20)
     const [owner, other] = nodes
     owner.tracker.flush()
     await net.run(TRAVEL_MS)
-    void handles.get(owner).drain()
+    void handles.get(owner)!.drain()
     await net.until('it gets no calls', TRAVEL_MS, () => !other.registry.lookup(owner.name).ok)
   }))
 
@@ -143,7 +157,7 @@ test('long metas go out before they are too many for one beat', () =>
 test('flush(), a full beat and a goodbye do not wait for the pace', () =>
   inFleet(8, {}, async ({ net, nodes, join, write, untilBeatOf }) => {
     const [owner, other] = nodes
-    const sees = (count) => () => other.tracker.count('lobby') === count
+    const sees = (count: number) => () => other.tracker.count('lobby') === count
     await write(nodes, 1_000)
     await untilBeatOf(owner)
     join(owner, 'lobby')
