@@ -3,7 +3,7 @@ import { RollcallError } from './errors.ts'
 import { profileOptions, type Profile } from './profiles.ts'
 import { REGISTRY_DEFAULTS, type RegistryOptions } from './registry/options.ts'
 import type { Logger } from './tracker/log/logger.ts'
-import { TRACKER_DEFAULTS, type TrackerOptions } from './tracker/options.ts'
+import { HAS_FIXED_PACE, TRACKER_DEFAULTS, type TrackerOptions } from './tracker/options.ts'
 import type { Transport } from './tracker/ports.ts'
 import { checkOption, printValue, MAX_TIMER_MS } from './tracker/validation.ts'
 import {
@@ -78,8 +78,6 @@ const TRACKER_OPTIONS = [
   'clock',
   'random',
   'logger',
-  // `SimNode.options` has it, and a program may pass these on. Its value is ignored.
-  'hasFixedPace',
 ]
 const REGISTRY_OPTIONS = [
   ...TRACKER_OPTIONS,
@@ -109,7 +107,7 @@ function split<Rest>(
     'must be an object',
   )
   const network: Record<string, unknown> = {}
-  const rest: Record<string, unknown> = {}
+  const rest: Record<string | symbol, unknown> = {}
   checkSecretGiven(options)
   const { profile, joinTimeoutMs, ...given } = withPresentNames(options, RENAMED_NETWORK_OPTIONS) as Record<
     string,
@@ -134,7 +132,7 @@ function split<Rest>(
     if (isNetwork) network[option] = value
     else rest[option] = value
   }
-  rest['hasFixedPace'] = given['flushIntervalMs'] !== undefined
+  rest[HAS_FIXED_PACE] = given['flushIntervalMs'] !== undefined
   for (const [option, networkOption] of SIZE_OPTIONS)
     fitNetworkLimit(network, networkOption, option, rest[option])
   checkJoinTimeout(joinTimeoutMs, options)

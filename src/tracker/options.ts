@@ -35,12 +35,6 @@ export interface TrackerOptions {
    */
   readonly flushIntervalMs?: number
   /**
-   * Whether the user has set `flushIntervalMs`, and not a profile.
-   *
-   * @internal
-   */
-  readonly hasFixedPace?: boolean
-  /**
    * Longest time between two heartbeats of an idle node, in broadcast periods. A higher value saves messages, but lost
    * ones are noticed later. In a cluster of more than 8 nodes the time is longer, so that the traffic does not grow.
    */
@@ -153,10 +147,7 @@ export const TRACKER_DEFAULTS = {
   maxFrameBytes: WIRE_LIMITS.maxFrameBytes,
   maxSyncChunkBytes: WIRE_LIMITS.maxChunkBytes,
   maxLogWrites: DEFAULT_LOG_LIMIT,
-} as const satisfies Omit<
-  Required<TrackerOptions>,
-  'transport' | 'name' | 'zone' | 'clock' | 'random' | 'hasFixedPace'
->
+} as const satisfies Omit<Required<TrackerOptions>, 'transport' | 'name' | 'zone' | 'clock' | 'random'>
 
 /** All options with their values. */
 export type ResolvedTrackerOptions = Required<Omit<TrackerOptions, 'name' | 'zone'>> & {
@@ -166,8 +157,15 @@ export type ResolvedTrackerOptions = Required<Omit<TrackerOptions, 'name' | 'zon
   readonly heapBytes: number | undefined
 }
 
+/** Says whether `flushIntervalMs` comes from the user, and not from a profile. A symbol, because it is no option. */
+export const HAS_FIXED_PACE: unique symbol = Symbol('hasFixedPace')
+
+export interface PaceMark {
+  readonly [HAS_FIXED_PACE]?: boolean
+}
+
 /** Fills in the defaults. Throws `ROLLCALL_INVALID_OPTION`, which names the option, the value and the rule. */
-export function resolveTrackerOptions(options: TrackerOptions): ResolvedTrackerOptions {
+export function resolveTrackerOptions(options: TrackerOptions & PaceMark): ResolvedTrackerOptions {
   checkOption(isRecord(options), 'options', options, 'must be an object')
   const { transport } = options
   checkOption(
@@ -177,11 +175,11 @@ export function resolveTrackerOptions(options: TrackerOptions): ResolvedTrackerO
     transport,
     'must be a Transport',
   )
-  const resolved: ResolvedTrackerOptions = {
+  const resolved: ResolvedTrackerOptions & PaceMark = {
     ...TRACKER_DEFAULTS,
     clock: systemClock,
     random: systemRandom,
-    hasFixedPace: options.flushIntervalMs !== undefined,
+    [HAS_FIXED_PACE]: options[HAS_FIXED_PACE] ?? options.flushIntervalMs !== undefined,
     ...defined(options),
     name: options.name === undefined ? transport.id.slice(-DEFAULT_NAME_LENGTH) : options.name,
     zone: options.zone,

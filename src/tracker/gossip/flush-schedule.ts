@@ -2,7 +2,7 @@ import type { Frame, NodeId } from '../../core/frame.ts'
 import { entrySizeOf } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
 import type { Change } from '../../core/owner-state.ts'
-import type { ResolvedTrackerOptions } from '../options.ts'
+import { HAS_FIXED_PACE, type PaceMark, type ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../ports.ts'
 import { kindOf, type EntryKind } from '../trust/entry-kinds.ts'
 import { Pace } from './pace.ts'
@@ -24,11 +24,11 @@ export class FlushSchedule {
   #flushedAt = -Infinity
 
   /** @param flush - sends the unsent writes */
-  constructor(options: ResolvedTrackerOptions, flush: () => void) {
+  constructor(options: ResolvedTrackerOptions & PaceMark, flush: () => void) {
     this.#options = options
     this.#flush = flush
-    const { broadcastPeriodMs, hasFixedPace } = options
-    if (options.flush === 'eager' && !hasFixedPace)
+    const { broadcastPeriodMs } = options
+    if (options.flush === 'eager' && options[HAS_FIXED_PACE] !== true)
       this.#paces = { application: new Pace(broadcastPeriodMs), service: new Pace(broadcastPeriodMs) }
   }
 
