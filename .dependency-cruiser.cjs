@@ -71,7 +71,7 @@ module.exports = {
       '^src/(rate-limiter|this-host)\\.ts$',
       '^src/tracker/(ports|validation|time/(system|deadline))\\.ts$',
       '^node_modules/',
-      '^(node:)?(fs|net|dns|os|path|crypto|events|timers)(/promises)?$',
+      '^(node:)?(fs|net|dns|os|path|crypto|events|timers|worker_threads)(/promises)?$',
     ]),
     only('opentelemetry', [
       '^src/metrics/(definitions|naming|reading)\\.ts$',

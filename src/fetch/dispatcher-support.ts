@@ -13,7 +13,7 @@ const PROBE = { method: 'HEAD', headers: { expect: '100-continue' } }
 const supporting = new WeakSet<typeof fetch>()
 
 /**
- * Finds out whether a `fetch` uses the option `dispatcher`. Those of Bun and Deno do not, and neither do some wrappers. They
+ * Finds out whether a `fetch` uses the option `dispatcher`. Some wrappers do not. They
  * would ask DNS for the name of a service. Returns undefined if it does. Otherwise the promise decides, and may reject with
  * `ROLLCALL_FETCH_UNSUPPORTED`.
  */

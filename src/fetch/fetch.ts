@@ -18,6 +18,7 @@ import {
   type RequestOptions,
 } from './options.ts'
 import { initOf, isRequest } from './request-fields.ts'
+import { fetchOfRuntime } from './runtime-fetch.ts'
 import { ServiceOrigins } from './service-origins.ts'
 
 /** The options of `fetch`, and those of a call. */
@@ -76,7 +77,7 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   const caller = new Caller(registry, callerOptions)
   const parts = { registry, caller, domain: defaults.domain }
   // Taken now, because the program may put the result in its place.
-  const { fetch } = globalThis
+  const fetch = fetchOfRuntime()
   const routes = new GenerationCache<ServiceRef, Route>(MAX_ROUTES)
   const origins = new ServiceOrigins()
   let last: LastUrl | undefined

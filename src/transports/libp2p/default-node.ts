@@ -15,6 +15,7 @@ import { withListeners } from './stack/listeners.ts'
 import type { ResolvedMesh, ResolvedNode } from './options.ts'
 import type { OwnNodeService } from './mesh/seed-node.ts'
 import { MAX_PATIENCE } from './mesh/seeds.ts'
+import { provideChannelUnref } from './stack/polyfill.ts'
 import { secretProtector } from './stack/pre-shared-key.ts'
 import { SecretFallback } from './dialling/secret-fallback.ts'
 import type { RefusalListener } from './problem-reports.ts'
@@ -31,6 +32,7 @@ export async function createDefaultNode(
   mesh: ResolvedMesh,
   refusalListener: RefusalListener,
 ): Promise<Libp2pNode> {
+  provideChannelUnref()
   const fallback = new SecretFallback(options.access)
   const settings = await defaultNodeSettings(options, mesh, refusalListener, fallback)
   // Of a range of ports, it announces the one that it took.

@@ -13,8 +13,8 @@ function imitate(platform: string) {
   onTestFinished(() => void Object.defineProperty(process, 'platform', { value: real }))
 }
 
-function replace(module, name: string, implementation) {
-  const spy = vi.spyOn(module, name).mockImplementation(implementation)
+function replace(module: object, name: string, implementation: () => unknown) {
+  const spy = vi.spyOn(module as Record<string, () => unknown>, name).mockImplementation(implementation)
   syncBuiltinESMExports()
   onTestFinished(() => {
     spy.mockRestore()
@@ -52,7 +52,7 @@ test('on Windows, both ends of the console say what to use instead', async () =>
   const registry = await startRegistry({})
   imitate('win32')
   const path = String.raw`\\.\pipe\billing`
-  const error = { code: 'ROLLCALL_CONSOLE_UNSUPPORTED', message: expect.stringContaining('--url') }
+  const error = { code: 'ROLLCALL_CONSOLE_UNSUPPORTED', message: expect.stringContaining('--url') as unknown }
   await expect(openConsole(registry)).rejects.toMatchObject(error)
   await expect(openConsole(registry, { path })).rejects.toMatchObject(error)
   await expect(attach(path, { input: process.stdin, output: process.stdout })).rejects.toMatchObject(error)

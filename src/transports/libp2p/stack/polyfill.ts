@@ -1,3 +1,5 @@
+import { BroadcastChannel } from 'node:worker_threads'
+
 interface Resolvers<T> {
   readonly promise: Promise<T>
   readonly resolve: (value: T | PromiseLike<T>) => void
@@ -21,4 +23,14 @@ function withResolvers<T>(): Resolvers<T> {
 export function providePromiseWithResolvers(): void {
   const target = Promise as { withResolvers?: unknown }
   target.withResolvers ??= withResolvers
+}
+
+/**
+ * The peer store of libp2p opens a global `BroadcastChannel`, never closes it, and calls `unref` if there is one. Deno has
+ * that method only in `node:worker_threads`. Without it, a program would not end after its node has closed.
+ */
+export function provideChannelUnref(): void {
+  if (!('deno' in process.versions)) return
+  const target = globalThis.BroadcastChannel.prototype as { unref?: unknown }
+  target.unref ??= Reflect.get(BroadcastChannel.prototype, 'unref')
 }
