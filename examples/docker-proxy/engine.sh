@@ -31,8 +31,8 @@ if [ "${ENGINE:-docker}" = podman ]; then
     system service --time 0 "$DOCKER_HOST")
 else
   echo '{}' >"$folder/daemon.json"
-  engine=(dockerd --config-file "$folder/daemon.json" --host "$DOCKER_HOST" --data-root "$folder/data" --storage-driver vfs
-    --live-restore --iptables=false --log-level warn)
+  engine=(dockerd --config-file "$folder/daemon.json" --host "$DOCKER_HOST" --data-root "$folder/data"
+    --storage-driver "${STORAGE_DRIVER:-vfs}" --live-restore --iptables=false --log-level warn)
 fi
 
 while true; do

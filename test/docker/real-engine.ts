@@ -29,11 +29,11 @@ export class RealEngine implements AsyncDisposable {
   readonly #lines: AsyncIterator<string, undefined>
   readonly #ended: Promise<unknown>
 
-  private constructor(kind: EngineKind, folder: string) {
+  private constructor(kind: EngineKind, folder: string, env: NodeJS.ProcessEnv) {
     this.kind = kind
     this.folder = folder
     this.#shell = spawn('bash', [SCRIPT, folder, 'bash'], {
-      env: { ...process.env, ENGINE: kind },
+      env: { ...env, ENGINE: kind },
       stdio: ['pipe', 'pipe', 'inherit'],
     })
     this.#shell.stdin.on('error', () => undefined)
@@ -41,8 +41,8 @@ export class RealEngine implements AsyncDisposable {
     this.#ended = once(this.#shell, 'exit')
   }
 
-  static async start(kind: EngineKind): Promise<RealEngine> {
-    const engine = new RealEngine(kind, await mkdtemp(join(tmpdir(), 'rollcall-engine-')))
+  static async start(kind: EngineKind, env = process.env): Promise<RealEngine> {
+    const engine = new RealEngine(kind, await mkdtemp(join(tmpdir(), 'rollcall-engine-')), env)
     await engine.run('true')
     return engine
   }

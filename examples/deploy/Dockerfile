@@ -1,0 +1,10 @@
+ARG BASE=node:24-slim
+FROM $BASE
+WORKDIR /app
+COPY rollcall-*.tgz ./
+RUN npm install --no-audit --no-fund ./rollcall-*.tgz undici@7
+COPY *.mjs routes.json ./
+# A number, so that Kubernetes can check runAsNonRoot.
+USER 1000:1000
+# Without a shell or npm in between, Node receives the signal to stop.
+CMD ["node", "billing.mjs"]

@@ -1,0 +1,38 @@
+name: shop
+
+x-node: &node
+  image: shop:1.0.0
+  environment:
+    ROLLCALL_CLUSTER: shop
+    ROLLCALL_LISTEN: 0.0.0.0:7400
+    ROLLCALL_JOIN: billing:7400,orders:7400
+    ROLLCALL_SECRET_FILE: /run/secrets/rollcall
+  secrets: [rollcall]
+  stop_grace_period: 30s
+  read_only: true
+  tmpfs: [/tmp] # for the console
+  cap_drop: [ALL]
+  security_opt: [no-new-privileges]
+  restart: unless-stopped
+  healthcheck: &probe
+    test: [CMD, node, ready.mjs, '8080']
+    interval: 3s
+    start_period: 90s
+
+x-proxy: &proxy
+  <<: *node
+  command: node node_modules/.bin/rollcall proxy --routes routes.json --host 0.0.0.0 --http-port 7780 --console
+  healthcheck:
+    <<: *probe
+    test: [CMD, node, ready.mjs, '7780']
+
+services:
+  billing: { <<: *node, command: node billing.mjs }
+  orders: { <<: *node, command: node orders.mjs }
+  # Two, so that your load balancer can use one while you replace the other.
+  proxy-a: { <<: *proxy, ports: ['127.0.0.1:8080:8080'] }
+  proxy-b: { <<: *proxy, ports: ['127.0.0.1:8081:8080'] }
+
+secrets:
+  rollcall:
+    file: secrets/rollcall
