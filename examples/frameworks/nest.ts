@@ -15,12 +15,15 @@ class BillingController {
 @Module({ controllers: [BillingController] })
 class AppModule {}
 
-const app = await NestFactory.create<NestExpressApplication>(AppModule)
-await app.listen(process.env['PORT'] ?? 0)
-const registry = await createRegistry(optionsFromEnv())
-registry.register({ name: 'Billing', version: '1.0.0' }, { server: app.getHttpServer() })
+async function bootstrap(): Promise<void> {
+  const app = await NestFactory.create<NestExpressApplication>(AppModule)
+  await app.listen(process.env['PORT'] ?? 0)
+  const registry = await createRegistry(optionsFromEnv())
+  registry.register({ name: 'Billing', version: '1.0.0' }, { server: app.getHttpServer() })
 
-// In place of app.enableShutdownHooks(). app.close() runs the same hooks.
-await Promise.race([once(process, 'SIGTERM'), once(process, 'SIGINT')])
-await registry.shutdown()
-await app.close()
+  // In place of app.enableShutdownHooks(). app.close() runs the same hooks.
+  await Promise.race([once(process, 'SIGTERM'), once(process, 'SIGINT')])
+  await registry.shutdown()
+  await app.close()
+}
+void bootstrap()

@@ -1,0 +1,34 @@
+import { expect, test } from 'vitest'
+import { stopOneOfTwo } from './load.ts'
+import { startMachine } from './machine.ts'
+import { recipe } from './recipes.ts'
+
+test('Jest runs its recipe, also after a test with fake timers, and ends', async () => {
+  const machine = await startMachine({
+    'package.json': '{}',
+    'billing.test.js': `${recipe('// billing.test.js')}
+      test('fake timers, for longer than the periods of a node', async () => {
+        const realTime = new Promise((resolve) => setTimeout(resolve, 3_000))
+        jest.useFakeTimers()
+        billing.register({ name: 'During', version: '1.0.0' })
+        await realTime
+        jest.useRealTimers()
+      })
+      test('the nodes go on', async () => {
+        billing.register({ name: 'After', version: '1.0.0' }, { server })
+        for (const name of ['During', 'After']) await orders.waitFor(name, '1.0.0', { timeoutMs: 30_000 })
+        expect(await (await createFetch(orders)('service://After/')).text()).toBe('paid')
+        await expect(createFetch(orders)('service://None/')).rejects.toMatchObject({ code: 'ROLLCALL_CALL_NOSERVICE' })
+      })`,
+  })
+  const report = await machine.run('timeout 120 jest --json --testTimeout 60000 --cacheDirectory cache')
+  expect(JSON.parse(report)).toMatchObject({ numPassedTests: 3 })
+})
+
+test('the recipe for NestJS compiles as CommonJS, and stops without a lost call', async () => {
+  const machine = await startMachine({ 'main.ts': recipe('NestFactory') })
+  await machine.run(
+    'tsc --module commonjs --target es2022 --strict --skipLibCheck --types node --experimentalDecorators main.ts',
+  )
+  expect(await stopOneOfTwo(machine, 'ROLLCALL_JOIN=127.0.0.1:7400 node main.js')).toBe(0)
+})

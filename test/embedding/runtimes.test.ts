@@ -1,0 +1,83 @@
+import { describe, expect, test } from 'vitest'
+import { stopOneOfTwo } from './load.ts'
+import { startMachine } from './machine.ts'
+import { BILLING, recipe, recipeFiles } from './recipes.ts'
+
+const RUNTIMES = recipe('bun billing.mjs').replaceAll(' billing.mjs', '').split('\n')
+
+/** Offers an echo service with a large entry, and calls that of the other runtime in each way. */
+const PEER = `import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { createRegistry } from 'rollcall'
+import { openConsole } from 'rollcall/console'
+import { createFetch } from 'rollcall/fetch'
+import { serveHttp } from 'rollcall/http'
+import { serveProxy } from 'rollcall/proxy'
+
+const [name, other] = process.argv.slice(2)
+const range = '127.0.0.1:7400-7401'
+const registry = await createRegistry({ listen: range, join: range, secret: 'a secret of this test' })
+await openConsole(registry, { path: name + '.sock' })
+const server = createServer((request, response) => request.pipe(response.setHeader('content-type', request.headers['content-type'] ?? 'text/plain')))
+await once(server.listen(), 'listening')
+registry.register({ name, version: '1.0.0', metadata: { text: randomBytes(1_500).toString('base64') } }, { server })
+await registry.waitFor(other, '1.0.0', { timeoutMs: 90_000 })
+
+const call = createFetch(registry, { timeoutMs: 60_000 })
+const url = 'service://' + other
+const post = (body) => ({ method: 'POST', body, duplex: 'half' })
+const form = new FormData()
+form.set('field', 'form')
+const proxy = await serveProxy(registry, { port: 0, routes: [{ service: other, timeoutMs: 60_000 }] })
+const api = await serveHttp(registry, { port: 0 })
+const responses = await Promise.all([
+  call(url, post('text')),
+  call(new Request(url, post('request'))),
+  call(url, post(new Blob(['stream']).stream())),
+  fetch(proxy.url, post('proxy')),
+  fetch(api.url + '/v1/services'),
+])
+console.log(JSON.stringify({
+  texts: await Promise.all(responses.map((response) => response.text())),
+  field: (await (await call(url, post(form))).formData()).get('field'),
+  areResponses: responses.every((response) => response instanceof Response),
+  missing: await call('service://None').catch(({ code }) => code),
+  aborted: await call(url, { signal: AbortSignal.abort() }).catch(({ name }) => name),
+}))`
+
+describe.each(RUNTIMES)('%s', (runtime) => {
+  test('runs the two services of the README', async () => {
+    const machine = await startMachine(recipeFiles('billing.mjs', 'orders.mjs'))
+    await machine.start(`${runtime} billing.mjs`)
+    expect(await machine.run(`timeout 90 ${runtime} orders.mjs`)).toBe('paid')
+  })
+
+  test('stops without a lost call', async () => {
+    const machine = await startMachine({ 'billing.mjs': BILLING })
+    expect(['SIGTERM', 143]).toContain(
+      await stopOneOfTwo(machine, `${runtime} billing.mjs`, undefined, runtime),
+    )
+  })
+
+  test('exchanges large entries and calls with Node, and serves the proxy, the HTTP API and the console', async () => {
+    const machine = await startMachine({ 'peer.mjs': PEER })
+    // The console writes its socket.
+    const trusted = runtime.replace('--allow-read', '--allow-read --allow-write')
+    const peers = [
+      await machine.start('node peer.mjs Node Guest'),
+      await machine.start(`${trusted} peer.mjs Guest Node`),
+    ]
+    for (const { lines } of peers) {
+      await expect.poll(() => lines).toHaveLength(1)
+      expect(JSON.parse(lines[0]!)).toEqual({
+        texts: ['text', 'request', 'stream', 'proxy', expect.stringContaining('Guest')],
+        areResponses: true,
+        field: 'form',
+        missing: 'ROLLCALL_CALL_NOSERVICE',
+        aborted: 'AbortError',
+      })
+    }
+    expect(await machine.run('rollcall nodes --socket Guest.sock')).toMatch(/ up /)
+  })
+})

@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest'
+import { startLoad, stopOneOfTwo } from './load.ts'
+import { startMachine } from './machine.ts'
+import { BILLING, recipe, recipeFiles, slowed } from './recipes.ts'
+
+test.each([
+  ['SIGTERM for the group of npm, as from systemd', 'npm start', 'kill -TERM -$pid'],
+  ['Ctrl-C under npm', 'npm start', 'kill -INT -$pid'],
+  ['Ctrl-C under node --watch', 'node --watch billing.mjs', 'kill -INT -$pid'],
+])('%s loses no call', async (_, command, stop) => {
+  const machine = await startMachine({
+    'billing.mjs': BILLING,
+    'package.json': JSON.stringify({ scripts: { start: 'exec node billing.mjs' } }),
+  })
+  await stopOneOfTwo(machine, command, stop)
+})
+
+test('the process with the id 1 drains and ends, although a timer runs', async () => {
+  const machine = await startMachine({ 'billing.mjs': `setInterval(() => {}, 1_000)\n${BILLING}` })
+  // `unshare` ignores the signal, and ends as its child does.
+  expect(await stopOneOfTwo(machine, 'unshare --pid --fork node billing.mjs', 'kill -TERM -$pid')).toBe(143)
+})
+
+test.each([1, 2])('pm2 reloads %i workers without a lost call', async (workers) => {
+  const machine = await startMachine({
+    'worker.mjs': slowed(recipe('// worker.mjs')),
+    ...recipeFiles('orders.mjs'),
+  })
+  const load = await startLoad(machine)
+  await machine.run(recipe('pm2 start').replace('--instances 2', `--instances ${workers}`))
+  await load.sees(workers)
+  await machine.run('pm2 reload worker')
+  await load.sees(workers, workers)
+  await load.expectNoLoss()
+  expect(await machine.run('node orders.mjs')).toBe('paid')
+})

@@ -1,0 +1,13 @@
+import { projectWith, removeFolders } from '../install/project.ts'
+
+const TOOLS = [
+  'next@16.5.3 react@19.3.1 react-dom@19.3.1',
+  'pm2@7.0.4 jest@30.5.2 bun@1.5.0 deno@2.9.6',
+  '@nestjs/common@11 @nestjs/core@11 @nestjs/platform-express@11 typescript@5.9 @types/node@20',
+]
+
+/** Installs the packed package and the tools, unless `ROLLCALL_TEST_TOOLS` names a folder that has them. */
+export default async function setup() {
+  process.env['ROLLCALL_TEST_TOOLS'] ??= await projectWith(`undici@7 ${TOOLS.join(' ')}`)
+  return removeFolders
+}
