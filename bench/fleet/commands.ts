@@ -39,7 +39,10 @@ export interface System {
 export async function startServers(cluster: Cluster, count: number, users: number): Promise<Server[]> {
   const seed = await cluster.start()
   const servers = [seed, ...(await Promise.all(Array.from({ length: count - 1 }, () => cluster.start())))]
-  await askAll(servers, 'fill', users)
+  // The servers meet before they fill, so that they need not exchange whole states.
+  await askAll(servers, 'fill', 1)
+  await askAll(servers, 'until', count, 0)
+  await askAll(servers, 'fill', users - 1)
   await askAll(servers, 'until', count * users, 0)
   return servers
 }

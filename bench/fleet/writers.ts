@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises'
 import { cpuSecondsOf } from '../cluster/cpu.ts'
 import { formatTime, markdownTable } from '../markdown.ts'
 import { measure } from '../peers/measure.ts'
@@ -9,6 +10,11 @@ interface Load {
   readonly perSecond: number
 }
 
+interface Result {
+  readonly cpuMs: number
+  readonly delayMs: number
+}
+
 const LOADS: readonly Load[] = [
   { count: 4, perSecond: 50 },
   { count: 8, perSecond: 50 },
@@ -17,6 +23,8 @@ const LOADS: readonly Load[] = [
 const USERS_EACH = 1_000
 const WARM_UP_SECONDS = 5
 const SECONDS = 10
+/** Start, warm-up and load take half as long, unless the machine is overloaded. */
+const PATIENCE_MS = 90_000
 
 /** Users come and go at every server. Each cell has the CPU of all processes, its ratio to Redis, and the delay. */
 export async function writers(): Promise<string> {
@@ -26,20 +34,37 @@ export async function writers(): Promise<string> {
     const row = [`${load.count} × ${load.perSecond}`]
     let redisMs: number | undefined
     for (const system of systems) {
-      const { cpuMs, delayMs } = await measure(system, (cluster) => measureLoad(cluster, load))
+      const work = system === phoenix ? measureUnlessOverloaded : measureLoad
+      const result = await measure(system, (cluster) => work(cluster, load))
+      if (result === undefined) {
+        row.push('did not finish')
+        continue
+      }
+      const { cpuMs, delayMs } = result
       const ratio = redisMs === undefined ? '' : ` (${(cpuMs / redisMs).toFixed(2)} ×)`
       if (system === redis) redisMs = cpuMs
       row.push(`${formatTime(cpuMs)}${ratio}, ${formatTime(delayMs)}`)
+      console.log(`  ${row[0]}: ${row.at(-1)}`)
     }
     rows.push(row)
   }
   return markdownTable(['servers × joins a second each', ...systems.map(({ name }) => name)], rows)
 }
 
-async function measureLoad(
-  cluster: Cluster,
-  { count, perSecond }: Load,
-): Promise<{ cpuMs: number; delayMs: number }> {
+/** Many nodes of Phoenix.Tracker can overload a small machine. Then their calls time out. That is a result too. */
+async function measureUnlessOverloaded(cluster: Cluster, load: Load): Promise<Result | undefined> {
+  try {
+    return await Promise.race([
+      measureLoad(cluster, load),
+      setTimeout(PATIENCE_MS, undefined, { ref: false }),
+    ])
+  } catch (error) {
+    console.log(`  ${String(error)}`)
+    return undefined
+  }
+}
+
+async function measureLoad(cluster: Cluster, { count, perSecond }: Load): Promise<Result> {
   const servers = await startServers(cluster, count, USERS_EACH)
   const pids = servers.map(({ pid }) => pid).concat(cluster.databasePid ?? [])
   const readCpuMs = async (): Promise<number> =>
