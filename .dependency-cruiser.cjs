@@ -54,7 +54,7 @@ module.exports = {
       '^src/core/',
       '^src/wire/',
       '^src/version\\.ts$',
-      '^(node:)?(events|net|child_process|worker_threads)$',
+      '^(node:)?(events|net|child_process|v8|worker_threads)$',
     ]),
     only('health', [TOOLS, '^src/tracker/ports\\.ts$', '^(node:)?(events|https?|net|tls)$']),
     only('registry', [
@@ -108,7 +108,7 @@ module.exports = {
     ]),
     only('presence', [
       TOOLS,
-      '^src/core/(bounded-map|frame|json)\\.ts$',
+      '^src/core/(bounded-map|frame|json|queue)\\.ts$',
       '^src/tracker/(arguments|ports|tracker|types|monitors/monitor)\\.ts$',
       '^(node:)?crypto$',
     ]),
