@@ -112,7 +112,7 @@ module.exports = {
       '^src/tracker/(arguments|ports|tracker|types|monitors/monitor)\\.ts$',
       '^(node:)?crypto$',
     ]),
-    only('peers', ['^node_modules/(@grpc/grpc-js|@opentelemetry/api|prom-client|undici)/']),
+    only('optional-packages', ['^node_modules/(@grpc/grpc-js|@opentelemetry/api|prom-client|undici)/']),
     only('cli', [
       '^src/settings/',
       REGISTRY_API,
@@ -187,7 +187,7 @@ module.exports = {
     {
       name: 'nobody-imports-a-face',
       severity: 'error',
-      from: { path: '^src/', pathNot: `^src/(${FACES}|peers)/` },
+      from: { path: '^src/', pathNot: `^src/(${FACES}|optional-packages)/` },
       to: { path: `^(src/(${FACES})/|node_modules/(prom-client|@opentelemetry|undici|@grpc)/)` },
     },
     {

@@ -11,8 +11,8 @@ import { build } from 'rolldown'
 import license from 'rollup-plugin-license'
 import { pagePlugin } from './page-plugin.mjs'
 
-/** The file in `src/peers` that loads each optional peer. */
-const PEERS = {
+/** The file in `src/optional-packages` that loads each optional package. */
+const OPTIONAL = {
   '@grpc/grpc-js': 'grpc',
   '@opentelemetry/api': 'opentelemetry',
   'prom-client': 'prom-client',
@@ -26,14 +26,14 @@ const inputOf = (names) => Object.fromEntries(names.map((name) => [name, `src/${
 const partOf = (names) => (id) => names.some((name) => id === name || id.startsWith(`${name}/`))
 const { resolve: locate } = createRequire(import.meta.url)
 
-/** See `src/peers/README.md`. In an ES module, a `require` must stay in a file of its own. */
-const peers = (format) => ({
-  name: 'peers',
+/** See `src/optional-packages/README.md`. In an ES module, a `require` must stay in a file of its own. */
+const optionalPackages = (format) => ({
+  name: 'optional-packages',
   resolveId(source, importer = '') {
-    if (Object.hasOwn(PEERS, source))
-      return importer.endsWith('.cjs') ? false : resolve(`src/peers/${PEERS[source]}.ts`)
+    if (Object.hasOwn(OPTIONAL, source))
+      return importer.endsWith('.cjs') ? false : resolve(`src/optional-packages/${OPTIONAL[source]}.ts`)
     if (format === 'esm' && source.endsWith('.cjs'))
-      return { id: `#peers/${basename(source, '.cjs')}`, external: true }
+      return { id: `#optional-packages/${basename(source, '.cjs')}`, external: true }
     return null
   },
 })
@@ -46,11 +46,12 @@ async function buildModules() {
     ...shared,
     input: inputOf([...entries, nameOf(bin.rollcall)]),
     external: partOf(Object.keys(dependencies)),
-    plugins: [pagePlugin, peers('esm')],
+    plugins: [pagePlugin, optionalPackages('esm')],
     output: { dir: 'dist', format: 'esm', chunkFileNames: 'chunks/[name]-[hash].js', comments },
   })
-  await mkdir('dist/peers')
-  for (const name of Object.values(PEERS)) await copyFile(`src/peers/${name}.cjs`, `dist/peers/${name}.cjs`)
+  await mkdir('dist/optional-packages')
+  for (const name of Object.values(OPTIONAL))
+    await copyFile(`src/optional-packages/${name}.cjs`, `dist/optional-packages/${name}.cjs`)
 }
 
 async function buildCommonJs() {
@@ -60,7 +61,7 @@ async function buildCommonJs() {
     input: inputOf(entries),
     // These have CommonJS of their own.
     external: partOf(['@bufbuild/protobuf', 'semver']),
-    plugins: [pagePlugin, peers('cjs'), license({ thirdParty })],
+    plugins: [pagePlugin, optionalPackages('cjs'), license({ thirdParty })],
     output: {
       dir: 'dist/cjs',
       format: 'cjs',

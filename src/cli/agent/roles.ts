@@ -51,14 +51,8 @@ async function startProxy(
     (typeof routes === 'string'
       ? readJsonFile(routes, (message) => log.warn(message))
       : routes) as readonly ProxyRoute[]
-  const { serveProxy } = await import('../../proxy/proxy.ts').catch((cause: unknown) => {
-    if (codeOf(cause) !== 'ERR_MODULE_NOT_FOUND') throw cause
-    throw new RollcallError(
-      'ROLLCALL_PACKAGE_ABSENT',
-      'the proxy needs the package undici: npm install undici',
-      { cause },
-    )
-  })
+  // Without undici, the loader of optional packages says what to install.
+  const { serveProxy } = await import('../../proxy/proxy.ts')
   const proxy = await serveProxy(registry, { ...options, routes: readRoutes() })
   proxy.on('request', requestLogger(log))
   await addMetrics(proxy, registry)

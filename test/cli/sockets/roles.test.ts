@@ -6,7 +6,7 @@ import { EXIT } from '../../../src/cli/exit.ts'
 import { createRegistry } from '../../../src/index.ts'
 import { CLUSTER } from '../../cluster-name.ts'
 import { makeFolder } from '../../console/fixtures.ts'
-import { spawnCommand, withoutPackage } from '../../console/processes.ts'
+import { spawnCommand } from '../../console/processes.ts'
 import { addServer } from '../../fetch/servers.ts'
 import { waitFor } from '../../wait-for.ts'
 
@@ -66,19 +66,14 @@ test('the proxy serves its routes and metrics, reads the routes again at SIGHUP,
 })
 
 test.each([
-  ['no routes', '{}', undefined, 'the proxy needs --routes'],
+  ['no routes', '{}', 'the proxy needs --routes'],
   [
     'a wrong route',
     '{ "proxy": { "routes": [{ "service": "Web", "pth": "/" }] } }',
-    undefined,
     'routes[0]: there is no option "pth"',
   ],
-  ['no undici', '{ "proxy": { "routes": [] } }', 'undici', 'npm install undici'],
-])('with %s, the proxy ends and says why', async (_, config, absent, message) => {
-  const run = spawnCommand(
-    ['proxy', '--port', '0', '--config', await fileWith(config)],
-    absent === undefined ? {} : await withoutPackage(absent),
-  )
+])('with %s, the proxy ends and says why', async (_, config, message) => {
+  const run = spawnCommand(['proxy', '--port', '0', '--config', await fileWith(config)])
   expect([await run.code, run.errors()]).toEqual([EXIT.failed, expect.stringContaining(message)])
 })
 

@@ -4,11 +4,11 @@ import { RollcallError } from '../errors.ts'
 export type Attempt = { readonly module: unknown } | { readonly error: unknown }
 
 /**
- * Returns the module of an optional peer. Throws `ROLLCALL_PACKAGE_ABSENT` or `ROLLCALL_PACKAGE_MISMATCH`.
+ * Returns the module of an optional package. Throws `ROLLCALL_PACKAGE_ABSENT` or `ROLLCALL_PACKAGE_MISMATCH`.
  *
  * @param major - a version that works on every supported Node
  */
-export function loadPeer(name: string, major: number, attempt: () => Attempt): unknown {
+export function loadPackage(name: string, major: number, attempt: () => Attempt): unknown {
   const result = attempt()
   if ('module' in result) return result.module
   const { error: cause } = result
