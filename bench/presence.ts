@@ -6,11 +6,11 @@ import { elixirCluster, NO_SPINNING, PHOENIX } from './peers/elixir-cluster.ts'
 import { measure } from './peers/measure.ts'
 import { TOPICS, type Cluster } from './presence/commands.ts'
 import type { RollcallCommands } from './presence/rollcall-member.ts'
-import { CHURN_PER_SECOND, measureAll, type Results } from './presence/work.ts'
+import { CHURN_PER_SECOND, measureAll, measureFill, type Results } from './presence/work.ts'
 import { publish } from './record/publish.ts'
 
 // Compares the tracker with Phoenix.Tracker at the size of a fleet of WebSocket servers. A wrong result fails the
-// benchmark. `million` adds a table of rollcall with ten times the users. `quick` has few users, to try the benchmark.
+// benchmark. `million` adds a fill of rollcall with ten times the users. `quick` has few users, to try the benchmark.
 
 const parts = process.argv.slice(2)
 const unknown = parts.find((part) => !['million', 'quick'].includes(part))
@@ -83,14 +83,14 @@ console.log(
 
 if (parts.includes('million')) {
   const users = 10 * load.users
-  const large = await measure(rollcall, (cluster) => measureAll(cluster, { ...load, users }))
-  const largeRows = ROWS.map(([row, title, format]) => [
-    title,
-    large[row].map(format).join(' / '),
-    ratios(large[row], own[row]),
-  ])
+  const fillMs = await measure(rollcall, (cluster) => measureFill(cluster, users))
+  const row = [
+    'fill, CPU of owner / observer',
+    fillMs.map(formatTime).join(' / '),
+    ratios(fillMs, own.fillMs),
+  ]
   publish(
     'presence million',
-    markdownTable([titleOf(users), rollcall.name, `ratio to ${count(load.users)}`], largeRows),
+    markdownTable([titleOf(users), rollcall.name, `ratio to ${count(load.users)}`], [row]),
   )
 }
