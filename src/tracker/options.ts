@@ -153,8 +153,8 @@ export const TRACKER_DEFAULTS = {
 export type ResolvedTrackerOptions = Required<Omit<TrackerOptions, 'name' | 'zone'>> & {
   readonly name: string
   readonly zone: string | undefined
-  /** The limit of the heap, which lowers the default of `maxReplicaBytes`. Undefined if that option is given. */
-  readonly heapBytes: number | undefined
+  /** @internal The limit of the heap, which lowers the default of `maxReplicaBytes`. Undefined if that option is given. */
+  readonly heapBytes?: number
 }
 
 /** Says whether `flushIntervalMs` comes from the user, and not from a profile. A symbol, because it is no option. */
@@ -183,8 +183,10 @@ export function resolveTrackerOptions(options: TrackerOptions & PaceMark): Resol
     ...defined(options),
     name: options.name === undefined ? transport.id.slice(-DEFAULT_NAME_LENGTH) : options.name,
     zone: options.zone,
-    heapBytes: options.maxReplicaBytes === undefined ? getHeapStatistics().heap_size_limit : undefined,
   }
+  // Not enumerable, because it is no option, and a program may pass `SimNode.options` on.
+  if (options.maxReplicaBytes === undefined)
+    Object.defineProperty(resolved, 'heapBytes', { value: getHeapStatistics().heap_size_limit })
   checkNumbers(resolved)
   checkRelations(resolved)
   const { clock, random, flush, maxKeyBytes } = resolved
