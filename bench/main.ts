@@ -1,10 +1,12 @@
 import { spawn } from 'node:child_process'
 import { cpus } from 'node:os'
 import { bundled } from '../test/bundled.ts'
+import { record } from './record/record.ts'
 
 /**
  * `npm run bench` runs all benchmarks, `npm run bench -- join memory` only these two. Each checks its own results. Other
  * words choose parts of the benchmark before them: `npm run bench -- cluster many`, `npm run bench -- faults quick`.
+ * `--record` writes the results into `docs/measurements.md`.
  */
 const BENCHES = [
   'lookup',
@@ -24,6 +26,7 @@ const BENCHES = [
   'peers',
   'presence',
   'fleet',
+  'start',
 ]
 
 /**
@@ -41,7 +44,8 @@ const BUNDLED: Readonly<Record<string, readonly string[]>> = {
 }
 
 const runs: { readonly name: string; readonly parts: string[] }[] = []
-for (const word of process.argv.slice(2)) {
+const isRecorded = process.argv.includes('--record')
+for (const word of process.argv.slice(2).filter((each) => each !== '--record')) {
   if (BENCHES.includes(word)) runs.push({ name: word, parts: [] })
   else if (runs.length > 0) runs.at(-1)?.parts.push(word)
   else {
@@ -60,15 +64,19 @@ for (const { name, parts } of runs) {
   const flags = BUNDLED[name]
   const script =
     flags === undefined ? ['--import', 'tsx', file.pathname] : [...flags, (await bundled(file)).pathname]
-  const code = await run([...script, ...parts])
+  const start = (env = {}): Promise<number | null> => run([...script, ...parts], env)
+  const code = await (isRecorded ? record([name, ...parts], start) : start())
   if (code !== 0) {
     console.error(`${name} failed`)
     process.exitCode = 1
   }
 }
 
-function run(args: readonly string[]): Promise<number | null> {
-  const child = spawn(process.execPath, ['--expose-gc', ...args], { stdio: 'inherit' })
+function run(args: readonly string[], env: NodeJS.ProcessEnv): Promise<number | null> {
+  const child = spawn(process.execPath, ['--expose-gc', ...args], {
+    stdio: 'inherit',
+    env: { ...process.env, ...env },
+  })
   // Waits until the benchmark has cleaned up, then runs no further one.
   const end = (signal: NodeJS.Signals): void => {
     child.kill(signal)

@@ -18,7 +18,7 @@ const SECONDS = 8
 export async function loneWrite(): Promise<string> {
   const release = {
     ...rollcall('eager', () => releasedProject(RELEASE)),
-    name: `commit ${RELEASE}`,
+    name: '0.1.0',
     missing: lacksHistory(RELEASE) ? 'this clone lacks it. Run git fetch --unshallow' : undefined,
   }
   const rows: string[][] = []
