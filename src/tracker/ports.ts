@@ -37,6 +37,11 @@ export interface Channel {
   close(): Promise<void>
   /** Ends both directions immediately. Idempotent. */
   abort(reason: Error): void
+  /**
+   * Sets the function to call whenever some bytes of a message were sent or received. Optional: without it, only whole
+   * messages count as progress.
+   */
+  onProgress?(listener: (bytes: number, direction: 'sent' | 'received') => void): void
 }
 
 /**

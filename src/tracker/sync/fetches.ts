@@ -1,65 +1,152 @@
-import type { NodeId } from '../../core/frame.ts'
+import { BoundedMap } from '../../core/bounded-map.ts'
+import type { Head, NodeId } from '../../core/frame.ts'
+import { NO_HEAD } from '../../core/owner-state.ts'
 import type { OfferedHead, Want } from '../../wire/sync-message.ts'
-import type { Clock } from '../ports.ts'
+import type { ResolvedTrackerOptions } from '../options.ts'
 import type { TimedChannel } from './timed-channel.ts'
 
-/** A sync without progress for this long is stalled, ms. Other syncs may then fetch the same owners. */
-export const STALLED_AFTER_MS = 500
+/**
+ * If the writes of an owner are missing for longer, a second peer may try, although the first one makes progress. That one
+ * may have the slower link, or may withhold them. The time doubles with each try, ms.
+ */
+const OVERDUE_AFTER_MS = 10_000
+/** Two syncs that fetch the same owner are compared whenever the earlier one has received so many bytes. */
+const LAP_BYTES = 16 * 1024
+/** The later one goes on only if it is so many times as fast. Otherwise both probably share one slow link. */
+const MIN_SPEED_UP = 3
 
-interface Fetch {
+/** One sync, as a source of frames. */
+export class Fetch {
+  readonly peer: NodeId
   readonly channel: TimedChannel
-  readonly incarnation: number
-  readonly version: number
-}
+  hasEnded = false
+  /** Whether it was aborted because another sync brings its frames. */
+  isNeedless = false
+  /** Whether the peer sent data that was of no use. Then its bytes are no sign that a frame comes. */
+  isWasteful = false
+  /** The owners that it waits for, with the heads that its peer offered. */
+  readonly owners = new Map<NodeId, Head>()
+  /** Later syncs for the same owners, with the bytes of both at the last comparison. */
+  readonly #rivals = new Map<Fetch, { readonly own: number; readonly theirs: number }>()
+  /** A peer that offered later writes of one of the owners meanwhile. */
+  successor: NodeId | undefined
 
-/** Which sync fetches which owner, so that no owner is fetched from two peers at the same time. */
-export class Fetches {
-  readonly #clock: Clock
-  readonly #isOverdue: (owner: NodeId) => boolean
-  readonly #fetches = new Map<NodeId, Fetch>()
-
-  /** @param isOverdue - whether writes of the owner are missing for so long that every sync must fetch them */
-  constructor(clock: Clock, isOverdue: (owner: NodeId) => boolean) {
-    this.#clock = clock
-    this.#isOverdue = isOverdue
+  constructor(peer: NodeId, channel: TimedChannel) {
+    this.peer = peer
+    this.channel = channel
+    channel.onReceived = () => this.#judgeRivals()
   }
 
-  /**
-   * Assigns owners to the sync on `channel`.
-   *
-   * @param heads - heads that the peer offers
-   * @returns the wants without the owners that another sync fetches already, at the same or a later version
-   */
-  claim(channel: TimedChannel, wants: readonly Want[], heads: readonly OfferedHead[]): Want[] {
-    const offers = new Map(heads.map(({ owner, head }) => [owner, head]))
-    return wants.filter(({ owner }) => {
-      const { incarnation, version } = offers.get(owner) ?? { incarnation: 0, version: 0 }
-      const other = this.#fetches.get(owner)
-      const isMoving =
-        other !== undefined && this.#clock.now() - other.channel.lastProgressAt < STALLED_AFTER_MS
-      const isSame = other?.incarnation === incarnation && other.version >= version
-      if (isMoving && isSame && !this.#isOverdue(owner)) return false
-      this.#fetches.set(owner, { channel, incarnation, version })
-      return true
-    })
+  addRival(rival: Fetch): void {
+    this.#rivals.set(rival, { own: this.channel.receivedBytes, theirs: rival.channel.receivedBytes })
+  }
+
+  /** Aborts the rivals that are behind, and not clearly faster. */
+  #judgeRivals(): void {
+    const own = this.channel.receivedBytes
+    for (const [rival, before] of this.#rivals) {
+      if (this.isWasteful || own - before.own < LAP_BYTES) continue
+      const theirs = rival.channel.receivedBytes
+      if (![...rival.owners.keys()].some((owner) => this.owners.has(owner))) this.#rivals.delete(rival)
+      else if (theirs >= own || theirs - before.theirs >= MIN_SPEED_UP * (own - before.own)) this.addRival(rival)
+      else {
+        rival.isNeedless = true
+        rival.channel.abort(new Error('another peer sends the same entries'))
+      }
+    }
+  }
+}
+
+/** The syncs that fetch one owner. */
+interface Claim {
+  readonly fetches: Set<Fetch>
+  tries: number
+  triedAt: number
+}
+
+/** Which sync fetches which owner, so that the same entries do not cross a link twice. */
+export class Fetches {
+  readonly #options: ResolvedTrackerOptions
+  readonly #missingSince: (owner: NodeId) => number | undefined
+  readonly #claims = new Map<NodeId, Claim>()
+  /** When a sync with each peer last ended without a frame that the peer had offered. */
+  readonly #failedAt: BoundedMap<NodeId, number>
+
+  constructor(options: ResolvedTrackerOptions, missingSince: (owner: NodeId) => number | undefined) {
+    this.#options = options
+    this.#missingSince = missingSince
+    this.#failedAt = new BoundedMap(options.maxNodes)
+  }
+
+  get #now(): number {
+    return this.#options.clock.now()
   }
 
   get isEmpty(): boolean {
-    return this.#fetches.size === 0
+    return this.#claims.size === 0
+  }
+
+  /** A sync has stalled after this time without a byte: when a probe counts as late, unless its link is known to be slower. */
+  patienceMs({ channel }: Fetch): number {
+    return Math.max(this.#options.probeTimeoutMs / 2, 2 * channel.longestPauseMs)
+  }
+
+  /**
+   * Assigns owners to a sync.
+   *
+   * @param heads - heads that the peer offers
+   * @returns the wants without the owners that another sync brings
+   */
+  claim(fetch: Fetch, wants: readonly Want[], heads: readonly OfferedHead[]): Want[] {
+    // A sync that has failed may still compare the rest of its heads.
+    if (fetch.hasEnded) return []
+    const offers = new Map(heads.map(({ owner, head }) => [owner, head]))
+    return wants.filter(({ owner }) => this.#claim(fetch, owner, offers.get(owner) ?? NO_HEAD))
+  }
+
+  #claim(fetch: Fetch, owner: NodeId, head: Head): boolean {
+    const claim = this.#claims.get(owner) ?? { fetches: new Set(), tries: 0, triedAt: this.#now }
+    const others = [...claim.fetches].filter(
+      (other) => other.owners.get(owner)?.incarnation === head.incarnation && this.#isCredible(other, owner),
+    )
+    const moving = others.find((other) => this.#now - other.channel.lastProgressAt < this.patienceMs(other))
+    if (moving !== undefined) {
+      if (moving.peer === fetch.peer || this.#now - claim.triedAt <= OVERDUE_AFTER_MS * 2 ** claim.tries) {
+        if (head.version > (moving.owners.get(owner)?.version ?? 0)) moving.successor = fetch.peer
+        return false
+      }
+      claim.tries++
+    }
+    for (const other of others) other.addRival(fetch)
+    claim.triedAt = this.#now
+    claim.fetches.add(fetch)
+    fetch.owners.set(owner, head)
+    this.#claims.set(owner, claim)
+    return true
+  }
+
+  /** A peer must not keep an overdue owner for itself by useless data, or by one new sync after the other. */
+  #isCredible({ peer, isWasteful }: Fetch, owner: NodeId): boolean {
+    const since = this.#missingSince(owner)
+    if (since === undefined || this.#now - since <= OVERDUE_AFTER_MS) return true
+    return !isWasteful && (this.#failedAt.get(peer) ?? -Infinity) < since
   }
 
   /** The frame of the owner has arrived. */
   delete(owner: NodeId): void {
-    this.#fetches.delete(owner)
+    for (const fetch of this.#claims.get(owner)?.fetches ?? []) fetch.owners.delete(owner)
+    this.#claims.delete(owner)
   }
 
-  /** Whether the sync on this channel still waits for a frame. */
-  hasAny(channel: TimedChannel): boolean {
-    return [...this.#fetches.values()].some((fetch) => fetch.channel === channel)
-  }
-
-  /** The sync on this channel has ended. */
-  release(channel: TimedChannel): void {
-    for (const [owner, fetch] of this.#fetches) if (fetch.channel === channel) this.#fetches.delete(owner)
+  /** The sync has ended. Idempotent. */
+  release(fetch: Fetch): void {
+    if (fetch.owners.size > 0 && !fetch.isNeedless) this.#failedAt.set(fetch.peer, this.#now)
+    for (const owner of fetch.owners.keys()) {
+      const fetches = this.#claims.get(owner)?.fetches
+      fetches?.delete(fetch)
+      if (fetches?.size === 0) this.#claims.delete(owner)
+    }
+    fetch.owners.clear()
+    fetch.hasEnded = true
   }
 }

@@ -8,7 +8,7 @@ import type { Channel, Timer } from '../ports.ts'
 import { sleep } from '../time/sleep.ts'
 import type { MemoryBudget } from '../trust/memory-budget.ts'
 import type { Report } from '../types.ts'
-import { Fetches, STALLED_AFTER_MS } from './fetches.ts'
+import { Fetch, Fetches } from './fetches.ts'
 import { Gaps } from './gaps.ts'
 import { Newcomers } from './newcomers.ts'
 import type { Reconciler } from './reconciler.ts'
@@ -21,11 +21,6 @@ import { TimedChannel } from './timed-channel.ts'
  * this time, ms.
  */
 const CONNECT_TIMEOUT_MS = 1_000
-/**
- * If the writes of an owner are missing for longer, every sync fetches them, ms. A peer could otherwise offer an owner, and
- * never send it. Long enough for a large frame over a slow connection.
- */
-const OVERDUE_AFTER_MS = 10_000
 /** Part of the pause between two periodic syncs that is random. */
 const SYNC_JITTER = 0.1
 /** Pause after a sync that told of unknown nodes, for each ms that the peer needed to tell of them. */
@@ -89,10 +84,7 @@ export class Syncer {
       randomNeighbour: () => this.#randomNeighbour(),
       sync: (peer) => this.#enqueue(peer, 'gap'),
     })
-    this.#fetches = new Fetches(
-      options.clock,
-      (owner) => this.#now - (this.#gaps.since(owner) ?? Infinity) > OVERDUE_AFTER_MS,
-    )
+    this.#fetches = new Fetches(options, (owner) => this.#gaps.since(owner))
     this.#newcomers = new Newcomers(options.clock, (peer) => this.#enqueue(peer, 'connect'))
     this.#pauseMs = options.broadcastPeriodMs
     this.#nextSyncAt = this.#now + this.#pauseMs * (0.5 + options.random.next())
@@ -251,24 +243,28 @@ export class Syncer {
       return
     }
     this.#cancelConnectTimer(peer)
-    const { clock, syncTimeoutMs, maxNodes } = this.#options
+    const { clock, transport, syncTimeoutMs, maxNodes } = this.#options
     const timed = new TimedChannel(channel, clock, syncTimeoutMs, signal, this.counts.traffic)
-    const source = this.#source(peer, timed, cause)
+    const fetch = new Fetch(peer, timed)
+    const source = this.#source(fetch, cause)
     // A peer may know `maxNodes` others, and offers itself as well.
     const session = new SyncSession(timed, source, wireLimits(this.#options), maxNodes + 1)
     try {
       await session.run()
-      this.#fetches.release(timed)
+      this.#fetches.release(fetch)
       if (this.#fetches.isEmpty) this.firstSyncAt ??= this.#now
     } catch (error) {
-      this.#failed(peer, cause, error)
+      if (!fetch.isNeedless) this.#failed(peer, cause, error)
     }
     timed.stop()
-    this.#fetches.release(timed)
+    this.#fetches.release(fetch)
+    const { successor } = fetch
+    if (successor !== undefined && transport.neighbours().includes(successor)) this.#enqueue(successor, 'gap')
   }
 
-  /** Connects a sync with `peer` to the reconciler. */
-  #source(peer: NodeId, channel: TimedChannel, cause: SyncCause): SyncSource {
+  /** Connects a sync to the reconciler. */
+  #source(fetch: Fetch, cause: SyncCause): SyncSource {
+    const { peer } = fetch
     const reconciler = this.#reconciler
     const startedAt = this.#now
     return {
@@ -280,8 +276,8 @@ export class Syncer {
         const known = this.#membership.size + (this.#membership.get(peer) === undefined ? 1 : 0)
         const { wants, later } = reconciler.compareHeads(peer, heads)
         if (this.#membership.size > known) this.#syncSoon(this.#now - startedAt)
-        const claimed = this.#fetches.claim(channel, wants, heads)
-        if (claimed.length > 0) this.#hedge(peer, channel, STALLED_AFTER_MS)
+        const claimed = this.#fetches.claim(fetch, wants, heads)
+        if (claimed.length > 0) this.#hedge(fetch, this.#fetches.patienceMs(fetch))
         return { wants: claimed, later }
       },
       receiveLater: (later) => reconciler.receiveLater(later),
@@ -293,11 +289,20 @@ export class Syncer {
         reconciler.receiveFrame(peer, frame)
       },
       bringUp: (owned) => reconciler.bringUp(peer, owned),
-      makeRoom: (owner, bytes) => reconciler.makeRoom(peer, owner, bytes),
-      refuse: (owner, bytes, why) => reconciler.refuse(peer, owner, bytes, why),
+      makeRoom: (owner, bytes) => {
+        const hasRoom = reconciler.makeRoom(peer, owner, bytes)
+        fetch.isWasteful ||= !hasRoom
+        return hasRoom
+      },
+      refuse: (owner, bytes, why) => {
+        fetch.isWasteful = true
+        reconciler.refuse(peer, owner, bytes, why)
+      },
       indexPending: () => reconciler.indexPending(),
-      unknownMessage: (error) =>
-        this.#report('rejected', { from: peer, code: error.code, message: error.message }),
+      unknownMessage: ({ code, message }) => {
+        fetch.isWasteful = true
+        this.#report('rejected', { from: peer, code, message })
+      },
       nextTurn: () => this.#nextTurn(),
     }
   }
@@ -316,13 +321,14 @@ export class Syncer {
    * If the sync stalls, another neighbour is asked for the same frames: lost packets may delay a connection for
    * seconds. Only one further sync runs at a time, because this node's own link may be the slow one.
    */
-  #hedge(peer: NodeId, channel: TimedChannel, idleMs: number): void {
+  #hedge(fetch: Fetch, idleMs: number): void {
+    const { peer, channel } = fetch
     channel.onIdle(idleMs, () => {
-      if (!this.#fetches.hasAny(channel)) return
+      if (fetch.owners.size === 0) return
       const other = this.#randomNeighbour(peer)
       const isOnlySync = [...this.#outgoing].every((each) => each === peer)
       if (isOnlySync && other !== undefined && other !== peer) this.#enqueue(other, 'hedge')
-      this.#hedge(peer, channel, 2 * idleMs)
+      this.#hedge(fetch, 2 * idleMs)
     })
   }
 

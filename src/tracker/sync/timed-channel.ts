@@ -11,7 +11,7 @@ const MIN_RATE = 4
 
 /**
  * A channel that is aborted by the signal, after `timeoutMs` without progress, or if it stays below `MIN_RATE` for longer
- * than `timeoutMs`. Progress means that a message was sent or received. Also counts the traffic. Call `stop` when the channel is no longer needed: it cancels all timers.
+ * than `timeoutMs`. Progress means that bytes were sent or received. Also counts the traffic. Call `stop` when the channel is no longer needed: it cancels all timers.
  */
 export class TimedChannel implements Channel {
   readonly messages: AsyncIterable<Uint8Array>
@@ -23,8 +23,13 @@ export class TimedChannel implements Channel {
   /** Undefined after `stop`. */
   #timeoutTimer: Timer | undefined
   #idleTimer: Timer | undefined
-  /** When a message was last sent or received, on the clock. */
+  /** When bytes were last sent or received, on the clock. */
   lastProgressAt: number
+  /** The longest time without progress, among those that have ended. */
+  longestPauseMs = 0
+  receivedBytes = 0
+  /** Called after `receivedBytes` has grown. */
+  onReceived: (() => void) | undefined
   /** When the channel is aborted, if no further bytes come. Each byte moves it back. */
   #dueAt: number
 
@@ -42,6 +47,7 @@ export class TimedChannel implements Channel {
     this.lastProgressAt = clock.now()
     this.#dueAt = this.lastProgressAt + timeoutMs
     this.messages = this.#receive()
+    channel.onProgress?.((bytes, direction) => this.#progressed(bytes, direction))
     const abort = (): void => {
       this.stop()
       channel.abort(toError(signal.reason))
@@ -54,7 +60,7 @@ export class TimedChannel implements Channel {
   async send(message: Uint8Array): Promise<void> {
     this.#traffic.send(message)
     await this.#channel.send(message)
-    this.#progressed(message.length)
+    this.#completed(message, 'sent')
   }
 
   close(): Promise<void> {
@@ -89,14 +95,23 @@ export class TimedChannel implements Channel {
   async *#receive(): AsyncGenerator<Uint8Array, void> {
     for await (const message of this.#channel.messages) {
       this.#traffic.receive(message)
-      this.#progressed(message.length)
+      this.#completed(message, 'received')
       yield message
     }
   }
 
-  #progressed(bytes: number): void {
-    this.lastProgressAt = this.#clock.now()
+  #completed({ length }: Uint8Array, direction: 'sent' | 'received'): void {
+    this.#progressed(this.#channel.onProgress === undefined ? length : 0, direction)
+  }
+
+  #progressed(bytes: number, direction: 'sent' | 'received'): void {
+    const now = this.#clock.now()
+    this.longestPauseMs = Math.max(this.longestPauseMs, now - this.lastProgressAt)
+    this.lastProgressAt = now
     this.#dueAt += bytes / MIN_RATE
+    if (direction === 'sent') return
+    this.receivedBytes += bytes
+    this.onReceived?.()
   }
 
   /** Progress only moves the deadline back. So the timer is set again when it fires, and not for each message. */

@@ -2,8 +2,10 @@ import { isError } from '../../../base/realms.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import { RollcallError } from '../../../errors.ts'
 import type { Channel, ChannelPurpose } from '../../../tracker/ports.ts'
+import { systemClock } from '../../../tracker/time/system.ts'
 import type { ConnectionLike, NodeLike } from '../stack/libp2p-node.ts'
 import type { CheckedStack } from '../stack/stack-check.ts'
+import { PacedStream } from './paced-stream.ts'
 import { StreamAdapter } from './stream-adapter.ts'
 import { FramedChannel, type ByteStream, type ChannelLimits } from './framed-channel.ts'
 import { protocolOf } from '../protocols.ts'
@@ -39,8 +41,8 @@ export class Channels {
   async listen(opened: (peer: NodeId, purpose: ChannelPurpose, channel: Channel) => void): Promise<void> {
     for (const purpose of PURPOSES) {
       const protocol = this.protocolOf(purpose)
-      await this.#adapter.handle(this.#node, protocol, MAX_CHANNELS, (peer, stream) => {
-        opened(peer, purpose, this.#add(stream))
+      await this.#adapter.handle(this.#node, protocol, MAX_CHANNELS, (connection, stream) => {
+        opened(connection.remotePeer.toString(), purpose, this.#add(connection, purpose, stream))
       })
       this.#accepted.push(protocol)
     }
@@ -55,17 +57,17 @@ export class Channels {
   async open(connection: ConnectionLike, purpose: ChannelPurpose, signal: AbortSignal): Promise<Channel> {
     const protocol = this.protocolOf(purpose)
     try {
-      return this.#add(await this.#adapter.open(connection, protocol, MAX_CHANNELS, signal))
+      return this.#add(connection, purpose, await this.#adapter.open(connection, protocol, MAX_CHANNELS, signal))
     } catch (error) {
       if (!isError(error) || error.name !== 'UnsupportedProtocolError') throw error
       throw new RollcallError('ROLLCALL_PROTOCOL_MISMATCH', `the peer lacks ${protocol}`, { cause: error })
     }
   }
 
-  /** Resolves when the peer has read everything that was sent over the connection, or on `stop`. Never rejects. */
-  async flush(connection: ConnectionLike): Promise<void> {
+  /** Resolves when the peer has read everything that was sent over the connection, or when the signal aborts. Never rejects. */
+  async flush(connection: ConnectionLike, signal: AbortSignal = this.#stopped.signal): Promise<void> {
     // The peer reads in order, and must answer before the channel is open.
-    const channel = await this.open(connection, 'probe', this.#stopped.signal).catch(() => undefined)
+    const channel = await this.open(connection, 'probe', signal).catch(() => undefined)
     channel?.abort(new Error('the channel is not needed'))
   }
 
@@ -75,8 +77,9 @@ export class Channels {
     for (const channel of this.#open) channel.abort(this.#stopped.signal.reason as Error)
   }
 
-  #add(stream: ByteStream): FramedChannel {
-    const channel = new FramedChannel(stream, this.#limits)
+  #add(connection: ConnectionLike, purpose: ChannelPurpose, stream: ByteStream): FramedChannel {
+    const paced = purpose === 'probe' ? stream : new PacedStream(stream, (signal) => this.flush(connection, signal), systemClock)
+    const channel = new FramedChannel(paced, this.#limits)
     this.#open.add(channel)
     void channel.done.then(() => this.#open.delete(channel))
     if (this.#stopped.signal.aborted) channel.abort(this.#stopped.signal.reason as Error)

@@ -18,12 +18,16 @@ const LINGER_MS = 5_000
 export interface ByteStream {
   /** Resolves when the stream has room again. Rejects when the stream is closed. Call it again only after that. */
   write(bytes: Uint8Array): Promise<void>
+  /** The size for the next `write`, if the stream prefers small ones. */
+  readonly pieceBytes?: number
   /** Received bytes. Ends when the peer closed its side or the connection dropped. Throws when the stream was reset. */
   readonly chunks: AsyncIterator<Uint8Array>
   /** Closes this side. Bytes already written still arrive. */
   closeWrite(): Promise<void>
   abort(reason: Error): void
 }
+
+type ProgressListener = Parameters<NonNullable<Channel['onProgress']>>[0]
 
 export interface ChannelLimits {
   readonly maxMessageBytes: number
@@ -71,6 +75,7 @@ export class FramedChannel implements Channel {
    * leak memory: it would keep all their results for as long as the channel lives.
    */
   readonly #pending = new Set<(error: Error) => void>()
+  #onProgress: ProgressListener | undefined
   #error: Error | undefined
   #writing: Promise<void> = Promise.resolve()
   #closing: Promise<void> | undefined
@@ -112,6 +117,10 @@ export class FramedChannel implements Channel {
     this.#fail(syncError(reason.message, reason))
   }
 
+  onProgress(listener: ProgressListener): void {
+    this.#onProgress = listener
+  }
+
   #fail(error: Error): Error {
     if (this.#error !== undefined) return this.#error
     this.#error = error
@@ -140,16 +149,14 @@ export class FramedChannel implements Channel {
 
   async #write(length: number, message: Uint8Array): Promise<void> {
     if (this.#error !== undefined) throw this.#error
-    const first = new Uint8Array(HEADER_BYTES + Math.min(message.length, PIECE_BYTES))
-    first.set(header(length))
-    first.set(message.subarray(0, PIECE_BYTES), HEADER_BYTES)
-    await this.#withStallTimeout(this.#stream.write(first), 'the peer takes no data')
-    for (let at = PIECE_BYTES; at < message.length; at += PIECE_BYTES) {
-      await this.#withStallTimeout(
-        this.#stream.write(message.slice(at, at + PIECE_BYTES)),
-        'the peer takes no data',
-      )
-    }
+    let at = 0
+    do {
+      const part = message.subarray(at, at + Math.min(PIECE_BYTES, this.#stream.pieceBytes ?? Infinity))
+      const piece = at === 0 ? concat([header(length), part], HEADER_BYTES + part.length) : part.slice()
+      await this.#withStallTimeout(this.#stream.write(piece), 'the peer takes no data')
+      this.#onProgress?.(piece.length, 'sent')
+      at += part.length
+    } while (at < message.length)
   }
 
   async #finish(): Promise<void> {
@@ -240,6 +247,7 @@ export class FramedChannel implements Channel {
         throw this.#fail(syncError('the connection dropped before the peer closed the channel'))
       pieces.push(step.value)
       have += step.value.length
+      this.#onProgress?.(step.value.length, 'received')
     }
     const all = pieces.length === 1 ? this.#buffered : concat(pieces, have)
     this.#buffered = all.subarray(count)

@@ -133,9 +133,9 @@ export class StreamAdapter {
     const handler =
       this.#major === 2
         ? ({ stream, connection }: { stream: StreamLike; connection: ConnectionLike }) =>
-            onStream(connection.remotePeer.toString(), this.#byteStreamOf(stream))
+            onStream(connection, this.#byteStreamOf(stream))
         : (stream: StreamLike, connection: ConnectionLike) =>
-            onStream(connection.remotePeer.toString(), this.#byteStreamOf(stream))
+            onStream(connection, this.#byteStreamOf(stream))
     await node.handle(protocol, handler, { maxInboundStreams: limit, maxOutboundStreams: limit })
   }
 
@@ -162,4 +162,4 @@ export class StreamAdapter {
   }
 }
 
-type StreamHandler = (peer: string, stream: ByteStream) => void
+type StreamHandler = (connection: ConnectionLike, stream: ByteStream) => void
