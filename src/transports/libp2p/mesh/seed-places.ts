@@ -85,6 +85,29 @@ function placesAt(
   )
 }
 
+/** Ports of one host that are dialled together, and hosts that are searched in one attempt. A refused dial is cheap. */
+const SEARCH_WIDTH = 16
+
+/**
+ * The groups of places at which a node with neighbours looks for other parts of the cluster: host by host, in random order.
+ * Of a wide range in which it knows a node already, it dials only one port.
+ *
+ * @param knownHosts - hosts with a known node at another place
+ */
+export function hostByHost(
+  places: readonly Place[],
+  knownHosts: ReadonlySet<string>,
+  isLowestFirst: boolean,
+): Place[][] {
+  const hosts = new Set(inBatches(places, 1, false).flatMap((batch) => batch.map(({ host }) => host)))
+  return [...hosts].slice(0, SEARCH_WIDTH).flatMap((host) => {
+    const ports = places.filter((place) => place.host === host)
+    return knownHosts.has(host) && ports.length > SEARCH_WIDTH
+      ? inBatches(ports, 1, isLowestFirst).slice(0, 1)
+      : inBatches(ports, SEARCH_WIDTH, isLowestFirst)
+  })
+}
+
 /**
  * Splits places into the groups that are dialled together, in random order. Each group has one IP version, because a node
  * often has an address of both, and needs only one connection.

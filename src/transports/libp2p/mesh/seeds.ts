@@ -8,7 +8,7 @@ import type { PeerBook } from '../dialling/peer-book.ts'
 import type { JoinEntry, ResolvedMesh } from '../options.ts'
 import { callJoinFunction, type Found } from './join-function.ts'
 import { SeedDialler, type Answer } from './seed-dialler.ts'
-import { findPlaces, inBatches, type Place } from './seed-places.ts'
+import { findPlaces, hostByHost, inBatches, type Place } from './seed-places.ts'
 import { SeedVisits, type Visit } from './seed-visits.ts'
 import { reportFailure, type Attempt, type MeshNode, type Target } from './target.ts'
 
@@ -37,6 +37,16 @@ const isLiteral = (entry: JoinEntry): boolean =>
 const isFixed = (entry: JoinEntry): boolean =>
   'host' in entry && isIP(entry.host) !== 0 && entry.lastPort === entry.port
 
+/** What one attempt at a seed is for. */
+interface Goal {
+  /** Whether a node that is not connected needs no dial. */
+  isMetBy(peer: NodeId): boolean
+  /** The groups of places to dial, one after the other, until a node answers. */
+  batches(places: readonly Place[], knownHosts: ReadonlySet<string>, isLowestFirst: boolean): Place[][]
+  /** @param last - the node that answered there before */
+  dial(place: Place, timeoutMs: number, last: NodeId | undefined): Promise<Answer>
+}
+
 /** Dials the seeds and remembers which nodes answered there. */
 export class Seeds {
   readonly all: readonly Seed[]
@@ -47,6 +57,24 @@ export class Seeds {
   readonly #dialler: SeedDialler
   readonly #visits: SeedVisits
   readonly #stopped = new AbortController()
+
+  /** A connection to any node of the seed. */
+  readonly #connection: Goal = {
+    isMetBy: () => false,
+    batches: (places, _, isLowestFirst) => inBatches(places, this.#options.largeDegree, isLowestFirst),
+    dial: (place, timeoutMs, last) =>
+      this.#dialler.connect(place, timeoutMs, place.peer ?? (last === this.#node.id ? undefined : last)),
+  }
+
+  /** Nodes that the cluster does not list. To connect to all nodes of a name would give a large cluster too many connections. */
+  readonly #strangers: Goal = {
+    isMetBy: (peer) => peer === this.#node.id || this.#isListed(peer),
+    batches: hostByHost,
+    dial: (place, timeoutMs) =>
+      place.peer === undefined
+        ? this.#dialler.ask(place, timeoutMs, this.#isKnown)
+        : this.#dialler.connect(place, timeoutMs, place.peer),
+  }
 
   /** @param isFailing - whether the last dial of a known peer failed */
   constructor(node: MeshNode, book: PeerBook, options: ResolvedMesh, isFailing: (peer: NodeId) => boolean) {
@@ -131,19 +159,14 @@ export class Seeds {
     }
     this.#moveTo(seed, places)
 
-    // If every node dialled all nodes of a name, a large cluster would have far too many connections.
-    const wantsStrangers = this.#node.hasNeighbours() && !isFixed(entry)
-    const others = places.filter(({ own }) => own !== 'listening')
-    const known = this.#knownAt(seed, others, wantsStrangers)
-    const unknown = others.filter(({ address }) => !known.has(address))
-    const answers = await this.#dialSome(seed, unknown, wantsStrangers)
-    const found = [...known.values(), ...answers.flatMap((answer) => (answer.ok ? [answer.peer] : []))]
-    const hasNode = found.some((peer) => peer !== this.#node.id)
+    const goal = this.#node.hasNeighbours() && !isFixed(entry) ? this.#strangers : this.#connection
+    const { found, answers } = await this.#search(seed, goal)
+    const hasNode = found.length > 0
     const hasFailed = this.#reportFailures(seed, answers, hasNode, whereabouts.interfaces)
 
     if (hasNode) {
       // Nobody else ends the failures of a seed that leads to a node which was a neighbour before.
-      if (found.some((peer) => this.#node.isNeighbour(peer) || this.#isListed(peer, wantsStrangers))) {
+      if (found.some((peer) => this.#node.isNeighbour(peer) || goal.isMetBy(peer))) {
         seed.failures = 0
         if (fault === undefined) this.#node.clearProblems(entry.text)
       }
@@ -174,14 +197,33 @@ export class Seeds {
    * Whether the cluster lists a peer, so that the mesh connects to it if it needs to. After a restart, a node may have
    * another id at the same address. Then dials of the old id fail.
    */
-  #isListed(peer: NodeId, hasNeighbours: boolean): boolean {
-    return hasNeighbours && this.#book.isLearned(peer) && !this.#isFailing(peer)
+  #isListed(peer: NodeId): boolean {
+    return this.#book.isLearned(peer) && !this.#isFailing(peer)
   }
 
-  readonly #isKnown = (peer: NodeId): boolean => this.#node.isConnected(peer) || this.#isListed(peer, true)
+  readonly #isKnown = (peer: NodeId): boolean => this.#node.isConnected(peer) || this.#isListed(peer)
+
+  /** Dials the places without a known node. `found` has the other nodes at the seed, known or new. */
+  async #search(seed: Seed, goal: Goal): Promise<{ found: NodeId[]; answers: Answer[] }> {
+    const others = seed.places.filter(({ own }) => own !== 'listening')
+    const known = this.#knownAt(seed, others, (peer) => goal.isMetBy(peer))
+    const unknown = others.filter(({ address }) => !known.has(address))
+    const knownHosts = new Set(others.flatMap(({ address, host }) => (known.has(address) ? host : [])))
+    // Every other attempt ignores the order of the ports. Otherwise dead ones could hide the rest for ever.
+    const batches = goal.batches(unknown, knownHosts, seed.attempts++ % 2 === 0)
+    const answers = await this.#dialBatches(seed, batches, async (place, timeoutMs) =>
+      this.#remember(seed, await goal.dial(place, timeoutMs, seed.peers.get(place.address))),
+    )
+    const found = [...known.values(), ...answers.flatMap((answer) => (answer.ok ? [answer.peer] : []))]
+    return { found: found.filter((peer) => peer !== this.#node.id), answers }
+  }
 
   /** The nodes that need no dial, by the address of their place. */
-  #knownAt(seed: Seed, places: readonly Place[], wantsStrangers: boolean): ReadonlyMap<string, NodeId> {
+  #knownAt(
+    seed: Seed,
+    places: readonly Place[],
+    needsNoDial: (peer: NodeId) => boolean,
+  ): ReadonlyMap<string, NodeId> {
     const listed = this.#book.byAddress()
     const known = new Map<string, NodeId>()
     for (const { address, routes } of places) {
@@ -189,11 +231,7 @@ export class Seeds {
         ...routes.flatMap((route) => listed.get(route) ?? []),
         seed.peers.get(address) ?? [],
       ].flat()
-      const peer =
-        peers.find((each) => this.#node.isConnected(each)) ??
-        peers.findLast(
-          (each) => this.#isListed(each, wantsStrangers) || (wantsStrangers && each === this.#node.id),
-        )
+      const peer = peers.find((each) => this.#node.isConnected(each)) ?? peers.findLast(needsNoDial)
       if (peer === undefined) continue
       known.set(address, peer)
       seed.peers.set(address, peer)
@@ -201,32 +239,28 @@ export class Seeds {
     return known
   }
 
-  /**
-   * A node without a neighbour dials `largeDegree` places at a time, until a node answers. Any other node dials one place,
-   * which may lead to another part of the cluster.
-   */
-  async #dialSome(seed: Seed, places: readonly Place[], wantsStrangers: boolean): Promise<Answer[]> {
-    const { dialTimeoutMs, largeDegree } = this.#options
-    // Every other attempt ignores the order of the ports. Otherwise dead ones could hide the rest for ever.
-    const batches = inBatches(places, wantsStrangers ? 1 : largeDegree, seed.attempts++ % 2 === 0)
+  /** Dials one batch after the other, until a node answers. */
+  async #dialBatches(
+    seed: Seed,
+    batches: readonly Place[][],
+    dial: (place: Place, timeoutMs: number) => Promise<Answer>,
+  ): Promise<Answer[]> {
+    const { dialTimeoutMs } = this.#options
     const timeoutMs = this.#node.hasNeighbours() ? dialTimeoutMs : this.#patientMs(seed.failures)
     // Then names are resolved again. One batch that gets no answer must not end the attempt: the next may have the other IP version.
     const endsAt = performance.now() + 1.5 * timeoutMs
     const answers: Answer[] = []
     for (const batch of batches) {
-      const dials = batch.map((place) => this.#dialPlace(seed, place, timeoutMs, wantsStrangers))
+      const dials = batch.map((place) => dial(place, timeoutMs))
       answers.push(...(await Promise.all(dials)))
       const hasNode = answers.some((answer) => answer.ok && answer.peer !== this.#node.id)
-      if (hasNode || wantsStrangers || performance.now() > endsAt || this.#stopped.signal.aborted) break
+      if (hasNode || performance.now() > endsAt || this.#stopped.signal.aborted) break
     }
     return answers
   }
 
-  async #dialPlace(seed: Seed, place: Place, timeoutMs: number, wantsStrangers: boolean): Promise<Answer> {
-    const last = seed.peers.get(place.address)
-    const answer = await (wantsStrangers && place.peer === undefined
-      ? this.#dialler.ask(place, timeoutMs, this.#isKnown)
-      : this.#dialler.connect(place, timeoutMs, place.peer ?? (last === this.#node.id ? undefined : last)))
+  #remember(seed: Seed, answer: Answer): Answer {
+    const { place } = answer
     if (answer.ok) seed.peers.set(place.address, answer.peer)
     else if (answer.failure === 'other-identity' && place.peer === undefined) {
       // The seed restarted with another node id. The next dial accepts any id.
@@ -281,7 +315,7 @@ export class Seeds {
     const answer = await this.#dialler.ask(place, this.#options.dialTimeoutMs, this.#isKnown)
     if (!answer.ok || answer.peer === this.#node.id || this.#node.isNeighbour(answer.peer))
       return 'nothing-new'
-    if (!this.#isListed(answer.peer, true)) return 'stranger'
+    if (!this.#isListed(answer.peer)) return 'stranger'
     return this.#node.isConnected(answer.peer) ? 'connected' : 'nothing-new'
   }
 }

@@ -93,6 +93,27 @@ describe('a range of ports', () => {
     expectNoComplaint(net)
   })
 
+  test.each([
+    [7401, 7415, 'nobody'],
+    [7415, 7415, 'nobody'],
+    [7409, 7415, 'a known node'],
+    [7409, 7415, 'a firewall'],
+    [7555, 7599, 'nobody'],
+  ])(
+    'leads a node with a neighbour to port %d of 7400-%d in one back-off, beside %s',
+    async (port, last, other) => {
+      const net = new SeedNetwork({ join: ['10.0.0.3:7400', `10.0.0.2:7400-${last}`] })
+      net.nodes.set('10.0.0.3:7400', 'b')
+      if (other === 'a known node') net.nodes.set('10.0.0.2:7400', 'c')
+      if (other === 'a firewall')
+        for (let each = 7400; each <= last; each++) net.nodes.set(`10.0.0.2:${each}`, DROPPED)
+      await net.run(5 * MINUTE)
+      net.nodes.set(`10.0.0.2:${port}`, 'worker')
+      await net.run(36_000)
+      expect(net.neighbours).toContain('worker')
+    },
+  )
+
   test('leads to a node behind ports that drop all packets', async () => {
     const net = new SeedNetwork({ join: '10.0.0.2:7400-7411' })
     for (let port = 7400; port < 7411; port++) net.nodes.set(`10.0.0.2:${port}`, DROPPED)
