@@ -25,7 +25,7 @@ const FAILURE_TEXTS = {
   self: 'this node itself answers',
   'other-identity': 'a node with another id answers',
   'other-secret': undefined,
-  refused: 'it is not a node of this cluster, or it refuses this node',
+  refused: 'something answers, but the handshake fails',
 } as const satisfies Record<DialFailure, string | undefined>
 
 /** Reports each problem once, although the transport runs into it again at every retry. */

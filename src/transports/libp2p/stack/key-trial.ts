@@ -9,7 +9,7 @@ type Sendable = Parameters<RawConnection['sink']>[0]
 /** With a secret, each side first sends this many random bytes, and waits for those of the other side. */
 export const NONCE_BYTES = 24
 
-async function* once(...chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+export async function* once(...chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
   for (const chunk of chunks) yield await Promise.resolve(chunk)
 }
 
@@ -35,13 +35,13 @@ async function cipher(protector: Protector, nonce: Uint8Array, data: Sendable): 
  * Protects an inbound connection with the secret that its peer uses.
  *
  * @param hello - the first bytes that a peer sends, before encryption
- * @returns undefined if the peer uses none of the secrets
+ * @returns `wrong` if the peer uses none of the secrets, and `ended` if it sent too little to tell
  */
 export async function protectWithAny(
   protectors: readonly Protector[],
   connection: RawConnection,
   hello: Uint8Array,
-): Promise<RawConnection | undefined> {
+): Promise<RawConnection | 'wrong' | 'ended'> {
   const ownNonce = randomBytes(NONCE_BYTES)
   let send: (encrypted: Promise<Source>) => void = () => undefined
   const encrypted = new Promise<Source>((resolve) => (send = resolve))
@@ -56,7 +56,7 @@ export async function protectWithAny(
   let start: Uint8Array = new Uint8Array()
   while (start.length < NONCE_BYTES + hello.length) {
     const next = await iterator.next()
-    if (next.done === true) return undefined
+    if (next.done === true) return 'ended'
     start = Buffer.concat([start, next.value.subarray()])
   }
   const [nonce, data] = [start.subarray(0, NONCE_BYTES), start.subarray(NONCE_BYTES)]
@@ -76,5 +76,5 @@ export async function protectWithAny(
       },
     }
   }
-  return undefined
+  return 'wrong'
 }

@@ -1,7 +1,7 @@
 import { preSharedKey } from '@libp2p/pnet'
 import { setDeadline } from '../../../tracker/time/deadline.ts'
 import { systemClock } from '../../../tracker/time/system.ts'
-import { NONCE_BYTES, protectWithAny, type Protector, type RawConnection } from './key-trial.ts'
+import { NONCE_BYTES, once, protectWithAny, type Protector, type RawConnection } from './key-trial.ts'
 import { SECRET_FAILURES } from './secret-failures.ts'
 import { swarmKey } from './swarm-key.ts'
 
@@ -12,6 +12,11 @@ type Source = RawConnection['source']
 /** The first bytes of every connection, after decryption if there is a secret. */
 const HELLO = Buffer.from('\x13/multistream/1.0.0\n', 'latin1')
 
+/** Before it has an answer, a node sends only its random bytes, `HELLO` and the name of one protocol. */
+const MAX_START_BYTES = 128
+
+/** Says nothing about the secret. A proxy does this while nothing listens behind it, and so does a process that ends. */
+const CLOSED_WITHOUT_DATA = 'it closed the connection without any data'
 const NOT_ROLLCALL = 'the peer speaks another protocol, so it is not a rollcall node'
 
 /** Receives each connection whose first bytes show that the peer has another secret or none. */
@@ -75,7 +80,8 @@ export const secretProtector =
       const [first, ...others] = secrets(connection).map((secret) =>
         preSharedKey({ psk: swarmKey(secret), timeout: timeoutMs })(components),
       )
-      if (first === undefined) return detectSecret(onMismatch)(connection, options)
+      if (first === undefined)
+        return (isInbound(connection) ? acceptPlain : dialPlain)(onMismatch)(connection, options)
       return others.length > 0 && isInbound(connection)
         ? protectInbound([first, ...others], timeoutMs, onMismatch)(connection, options)
         : protectWith(first, onMismatch)(connection, options)
@@ -95,29 +101,65 @@ class SilentPeerError extends Error {
   override readonly name = 'TimeoutError'
 
   constructor() {
-    super('the peer sent nothing in time: it is busy, or it has no secret')
+    super('the connection was accepted, but no data came in time')
   }
 }
 
 /** The error for a peer that did not send its random bytes. Without a cause, because reports show the innermost error. */
 const noNonceError = ({ name }: Error): Error =>
-  name === 'TimeoutError' ? new SilentPeerError() : new Error(SECRET_FAILURES.probablyMissingThere)
+  name === 'TimeoutError' ? new SilentPeerError() : new Error(CLOSED_WITHOUT_DATA)
 
-const detectSecret =
+/** Whether these are the first bytes of a node with a secret. Other programs send text, or more bytes at once. */
+const isNonce = (bytes: Uint8Array): boolean =>
+  bytes.length === NONCE_BYTES && !isHello(bytes) && isBinary(bytes)
+
+/** Waits for the first bytes of a connection. `source` still has them. */
+async function peek(connection: RawConnection): Promise<{ start: Uint8Array; source: Source }> {
+  const iterator = connection.source[Symbol.asyncIterator]()
+  const first = await iterator.next().catch(() => undefined)
+  if (first === undefined || first.done === true) throw new Error(CLOSED_WITHOUT_DATA)
+  const source = (async function* () {
+    yield first.value
+    yield* rest(iterator)
+  })()
+  return { start: first.value.subarray(), source }
+}
+
+const dialPlain =
   (onMismatch: MismatchListener): Protect =>
   (connection) => {
-    const source = checkFirstChunk(connection.source, (bytes) => {
-      // Other programs send text, or more bytes at once.
-      if (bytes.length !== NONCE_BYTES || isHello(bytes) || !isBinary(bytes)) return
-      throw refuse(connection, SECRET_FAILURES.probablyMissingHere, onMismatch)
-    })
-    return Promise.resolve({ ...connection, source })
+    const checked = async function* (): Source {
+      const { start, source } = await peek(connection)
+      if (isNonce(start)) throw refuse(connection, SECRET_FAILURES.probablyMissingHere, onMismatch)
+      yield* source
+    }
+    return Promise.resolve({ ...connection, source: checked() })
   }
+
+const acceptPlain =
+  (onMismatch: MismatchListener): Protect =>
+  async (connection, { signal } = {}) => {
+    const abort = (): void => connection.abort(new SilentPeerError())
+    signal?.addEventListener('abort', abort)
+    try {
+      const { start, source } = await peek(connection)
+      if (!isNonce(start)) return { ...connection, source }
+      // The plain greeting is the peer's evidence that this node has no secret.
+      await connection.sink(once(HELLO))
+      throw refuse(connection, SECRET_FAILURES.probablyMissingHere, onMismatch)
+    } finally {
+      signal?.removeEventListener('abort', abort)
+    }
+  }
+
+/** Whether a node with any secret can begin like this. TLS, for example, sends more or fewer bytes. */
+const mayBeEncrypted = (start: Uint8Array): boolean =>
+  start.length >= NONCE_BYTES && start.length <= MAX_START_BYTES && isBinary(start)
 
 /** What the first bytes of a peer say, if they cannot be decrypted. */
 function wrongStart(start: Uint8Array): string {
   if (isHello(start)) return SECRET_FAILURES.missingThere
-  return isBinary(start) ? SECRET_FAILURES.other : NOT_ROLLCALL
+  return mayBeEncrypted(start) ? SECRET_FAILURES.other : NOT_ROLLCALL
 }
 
 /** Accepts every one of several secrets. */
@@ -129,11 +171,12 @@ const protectInbound =
     const timer = setDeadline(systemClock, () => connection.abort(new SilentPeerError()), timeoutMs)
     try {
       const result = await protectWithAny(protectors, { ...connection, source }, HELLO)
-      if (result !== undefined) return result
+      if (typeof result === 'object') return result
+      // A peer that left after its random bytes has not shown its secret.
+      if (result === 'ended' && (start.length === 0 || isNonce(start))) throw new SilentPeerError()
     } finally {
       timer.cancel()
     }
-    if (start.length === 0) throw new SilentPeerError()
     throw refuse(connection, wrongStart(start), onMismatch)
   }
 
@@ -152,7 +195,7 @@ const protectWith =
       throw noNonceError(error as Error)
     }
     const checked = checkHello(protectedConnection.source, (cause) =>
-      cause === 'ended' && isBinary(start)
+      cause === 'ended' && mayBeEncrypted(start)
         ? new Error(SECRET_FAILURES.probablyOther)
         : refuse(connection, wrongStart(start), onMismatch),
     )

@@ -4,9 +4,8 @@ const ADVICE = 'set the option secret to the same value on both nodes'
 /** What the first bytes of a connection say about the secret of the peer. */
 export const SECRET_FAILURES = {
   other: `the peer has another secret: ${ADVICE}`,
-  probablyOther: `the peer probably has another secret: ${ADVICE}`,
+  probablyOther: `the peer hung up at the first encrypted bytes, so it probably has another secret: ${ADVICE}`,
   missingThere: `the peer has no secret, but this node has one: ${ADVICE}`,
-  probablyMissingThere: `the peer probably has no secret, but this node has one: ${ADVICE}`,
   probablyMissingHere: `the peer probably has a secret, but this node has none: ${ADVICE}`,
 } as const
 

@@ -145,7 +145,13 @@ describe('a secret', () => {
   const ADVICE = ': set the option secret to the same value on both nodes'
 
   test.each([
-    ['both have different secrets', SECRET, OTHER, 'another secret', 'probably has another secret'],
+    [
+      'both have different secrets',
+      SECRET,
+      OTHER,
+      'another secret',
+      'hung up at the first encrypted bytes, so it probably has another secret',
+    ],
     [
       'only the seed has one',
       SECRET,
@@ -158,7 +164,7 @@ describe('a secret', () => {
       undefined,
       SECRET,
       'probably has a secret, but this node has none',
-      'probably has no secret, but this node has one',
+      'has no secret, but this node has one',
     ],
   ])('%s: both nodes report it at once, and only once', async (_name, ofSeed, ofNode, there, here) => {
     const withSecret = (secret?: string) => (secret === undefined ? {} : { secret })
@@ -188,13 +194,24 @@ describe('a secret', () => {
     expect(node.events.problems[0]!.error.message).toContain('it is not a rollcall node')
   })
 
-  test('a seed that sends nothing is reported as busy or as a node without a secret', async () => {
+  test('a seed that sends nothing is reported as silent', async () => {
     const address = await listen(createServer())
     const node = await start({ secret: SECRET, join: address, dialTimeoutMs: 60_000 })
     await until('the seed is reported', () => node.events.problems.length > 0)
     expect(node.events.codes()).toEqual(['ROLLCALL_PEER_UNREACHABLE'])
-    expect(node.events.problems[0]!.error.message).toContain('it is busy, or it has no secret')
+    expect(node.events.problems[0]!.error.message).toContain('accepted, but no data came in time')
   })
+
+  test.each([{ secret: SECRET }, {}])(
+    'a proxy with nothing behind it is reported as seen (%j)',
+    async (access) => {
+      const address = await listen(createServer((socket) => socket.resume().end()))
+      const node = await start({ ...access, join: address })
+      await until('the seed is reported', () => node.events.problems.length > 0)
+      expect(node.events.codes()).toEqual(['ROLLCALL_PEER_REFUSED'])
+      expect(node.events.problems[0]!.error.message).toMatch(/closed the connection without any data\)$/)
+    },
+  )
 
   test('a node without a secret does not report clients of other protocols', async () => {
     const node = await start()
