@@ -27,14 +27,21 @@ export function kindOf(host: string): AddressKind {
   return KINDS.find(({ list }) => list.check(host, isIPv6(host) ? 'ipv6' : 'ipv4'))?.kind ?? 'normal'
 }
 
-/** The IP addresses of this machine. Empty if the system does not tell, for example without a free file descriptor. */
-export function interfaceAddresses(): string[] {
+/** The IP addresses of each interface. Empty if the system does not tell, for example without a free file descriptor. */
+function addressesByInterface(): string[][] {
   try {
-    return Object.values(networkInterfaces()).flatMap((each = []) => each.map(({ address }) => address))
+    return Object.values(networkInterfaces()).map((each = []) => each.map(({ address }) => address))
   } catch {
     return []
   }
 }
+
+/** The IP addresses of this machine. Empty if the system does not tell. */
+export const interfaceAddresses = (): string[] => addressesByInterface().flat()
+
+/** For each IP address of this machine, how many others come before it in its interface. */
+export const placesInInterfaces = (): ReadonlyMap<string, number> =>
+  new Map(addressesByInterface().flatMap((each) => each.map((address, place) => [address, place] as const)))
 
 /** The host in `listen` that lets other machines connect to this one. For advice. */
 export function wildcardHost(): string {

@@ -1,9 +1,9 @@
-import { lookup } from 'node:dns/promises'
 import { isIP, isIPv4, isIPv6 } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
 import { isError } from '../../base/realms.ts'
 import { RollcallError } from '../../errors.ts'
-import { wildcardHost } from '../../this-host.ts'
+import { placesInInterfaces, wildcardHost } from '../../this-host.ts'
+import { lookUpName } from './name-lookups.ts'
 
 /** Host and port of a TCP connection. */
 export interface Endpoint {
@@ -176,9 +176,7 @@ export function parseJoinAddress(text: string): JoinAddress {
 
 /** The IP addresses of a host. Resolves names again at every call. Rejects with the error of `node:dns`. */
 export async function resolveHost(host: string): Promise<readonly string[]> {
-  if (isIP(host) !== 0) return [host]
-  const found = await lookup(host, { all: true })
-  return found.map(({ address }) => address)
+  return isIP(host) === 0 ? lookUpName(host) : [host]
 }
 
 export function isLoopback(host: string): boolean {
@@ -201,5 +199,18 @@ export function advertisable(addresses: readonly string[]): string[] {
     const host = endpointOf(address)?.host ?? ''
     return !isLoopback(host) && !host.startsWith('fe80:') && !address.startsWith('/ip6zone')
   })
-  return reachable.length > 0 ? reachable : unique
+  return likeliestFirst(reachable.length > 0 ? reachable : unique)
+}
+
+/** Addresses that a node keeps of each peer. Most hosts have a handful. */
+export const MAX_ADDRESSES = 16
+
+/** If peers cannot keep all addresses, one interface with hundreds of them must not push out the others. */
+function likeliestFirst(addresses: string[]): string[] {
+  if (addresses.length <= MAX_ADDRESSES) return addresses
+  const places = placesInInterfaces()
+  return addresses
+    .map((address) => ({ address, place: places.get(endpointOf(address)?.host ?? '') ?? 0 }))
+    .sort((a, b) => a.place - b.place)
+    .map(({ address }) => address)
 }

@@ -3,7 +3,14 @@ import { identify } from '@libp2p/identify'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2p, type Libp2pOptions } from 'libp2p'
-import { endpointOf, multiaddrOf, resolveListenAddress } from './addresses.ts'
+import {
+  advertisable,
+  endpointOf,
+  MAX_ADDRESSES,
+  multiaddrOf,
+  resolveListenAddress,
+  withoutPeerId,
+} from './addresses.ts'
 import { advertisedBy } from './dialling/node-addresses.ts'
 import { loadIdentity } from './storage/identity-file.ts'
 import { checkedYamux } from './stack/frame-check.ts'
@@ -22,6 +29,8 @@ import type { RefusalListener } from './problem-reports.ts'
 
 /** Time for a peer to send its first bytes. A flooded peer may let the connection wait for a second. */
 const MAX_NONCE_MS = 2_500
+/** Released nodes, and those that a caller built, list all addresses of their host. This is room for about 2,500. */
+const MAX_IDENTIFY_BYTES = 64 * 1024
 
 /**
  * Builds the default libp2p node, not started: libp2p 2 over TCP with noise, yamux, identify and signed gossip.
@@ -37,7 +46,7 @@ export async function createDefaultNode(
   const settings = await defaultNodeSettings(options, mesh, refusalListener, fallback)
   // Of a range of ports, it announces the one that it took.
   const announceFilter = (addresses: Multiaddr[]): Multiaddr[] => {
-    if (mesh.advertise.every((range) => range.length === 1)) return addresses
+    if (mesh.advertise.every((range) => range.length === 1)) return fitIdentify(addresses)
     const ports = advertisedBy(node, mesh).map((address) => endpointOf(address)?.port)
     return addresses.filter((address) => ports.includes(endpointOf(address.toString())?.port))
   }
@@ -48,6 +57,13 @@ export async function createDefaultNode(
   fallback.addTo(node)
   if (mesh.advertise.length === 0) announcePublicAddresses(node)
   return node
+}
+
+/** By default, a peer refuses an identify message above 8 KiB, which is about 350 addresses. */
+function fitIdentify(addresses: Multiaddr[]): Multiaddr[] {
+  if (addresses.length <= MAX_ADDRESSES) return addresses
+  const kept = advertisable(addresses.map(String)).slice(0, MAX_ADDRESSES)
+  return addresses.filter((address) => kept.includes(withoutPeerId(address.toString())))
 }
 
 /**
@@ -84,6 +100,8 @@ export async function defaultNodeSettings(
     refusalListener.onRefused(peer, 'the option allow does not list this peer')
     return true
   }
+  // libp2p's 10 s to open a stream must not overrule the options for a slower network.
+  const negotiationMs = Math.max(10_000, Math.ceil(mesh.memberGraceMs))
   return {
     start: false,
     privateKey,
@@ -125,16 +143,23 @@ export async function defaultNodeSettings(
       inboundConnectionThreshold: 1_000_000,
       maxIncomingPendingConnections: 1_000_000,
       maxConnections: 2_000,
-      maxParallelDials: 100,
+      // The mesh limits its dials. Silent ports of ranges must not make those of members wait, or fail.
+      maxParallelDials: 500,
+      maxDialQueueLength: 5_000,
+      inboundStreamProtocolNegotiationTimeout: negotiationMs,
+      outboundStreamProtocolNegotiationTimeout: negotiationMs,
       dialTimeout: mesh.dialTimeoutMs,
       inboundUpgradeTimeout: MAX_PATIENCE * mesh.dialTimeoutMs,
       // The mesh reconnects by itself. libp2p's own queue gives up within 0.6 s or exhausts its memory.
       reconnectRetries: 0,
     },
+    // By default, a peer expires after 6 hours of the wall clock, even if it is connected. Gossipsub then misses its
+    // disconnect. `ForgottenPeers` cleans the store.
+    peerStore: { maxPeerAge: Infinity, maxAddressAge: Infinity },
     // The tracker probes neighbours over one open stream. libp2p's monitor would open a new stream for each ping.
     connectionMonitor: { enabled: false },
     services: {
-      identify: identify({ timeout: mesh.memberGraceMs }),
+      identify: identify({ timeout: mesh.memberGraceMs, maxMessageSize: MAX_IDENTIFY_BYTES }),
       pubsub: gossipService(mesh.cluster, refusalListener),
       rollcall: (): OwnNodeService => ({ gate, questions }),
     },

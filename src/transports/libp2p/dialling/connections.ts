@@ -12,7 +12,7 @@ import { endpointOf, isLoopback, multiaddrOf, peerIdOf, resolveHost, withoutPeer
 import { dialFailure, dialMessage, type DialResult } from './dial-result.ts'
 import { OwnAddresses } from './own-addresses.ts'
 import { checkProcess, isAnyPortOpen } from './tcp-check.ts'
-import type { ConnectionLike } from '../stack/libp2p-node.ts'
+import type { ConnectionLike, DialOptions } from '../stack/libp2p-node.ts'
 import type { PeerBook } from './peer-book.ts'
 import type { CheckedStack } from '../stack/stack-check.ts'
 
@@ -92,16 +92,18 @@ export class Connections {
   }
 
   /**
-   * Dials one address after the other. Each has an equal part of the time that is left. Otherwise the first one that does
-   * not answer would use up the time of the others (fixed in libp2p 3.2.1).
+   * Dials one address after the other. Each has a part of the time to answer. Otherwise the first one that does not would
+   * use up the time of the others (fixed in libp2p 3.2.1). The first is the most likely one, and has half of the time.
    */
   async #dialEach(addresses: readonly string[], timeoutMs: number): Promise<ConnectionLike> {
     const until = performance.now() + timeoutMs
     const errors: unknown[] = []
     for (const [index, address] of addresses.entries()) {
-      const partMs = (until - performance.now()) / (addresses.length - index)
+      // An address that answered, and then hung, must leave the others their time.
+      const leftMs = Math.max((timeoutMs / 2) * (1 - index / addresses.length), until - performance.now())
+      const parts = index === 0 ? Math.min(2, addresses.length) : addresses.length - index
       try {
-        return await this.#withTimeout(Math.max(1, partMs), (signal) => this.#dialAddress(address, signal))
+        return await this.#dialInTime(address, leftMs / parts, leftMs)
       } catch (error) {
         errors.push(error)
       }
@@ -109,21 +111,27 @@ export class Connections {
     throw new AggregateError(errors, 'no address answered')
   }
 
-  async #dialAddress(address: string, signal: AbortSignal): Promise<ConnectionLike> {
+  /** An address that has answered within `answerMs` may finish its handshake, which takes several round trips. */
+  async #dialInTime(address: string, answerMs: number, totalMs: number): Promise<ConnectionLike> {
+    return this.#withTimeout(totalMs, (signal, abort) => {
+      const timer = setDeadline(systemClock, () => abort(new TimeoutError(answerMs)), answerMs)
+      const onProgress: DialOptions['onProgress'] = ({ type }) => {
+        if (type.startsWith('upgrader:')) timer.cancel()
+      }
+      return this.#dialAddress(address, { signal, onProgress }).finally(() => timer.cancel())
+    })
+  }
+
+  async #dialAddress(address: string, options: DialOptions): Promise<ConnectionLike> {
     const { host } = endpointOf(address) ?? { host: '' }
-    const found =
-      isIP(host) === 0
-        ? await beforeAbort(
-            resolveHost(host).catch(() => []),
-            signal,
-          )
-        : []
+    // A failure ends the dial. libp2p would look the name up again, and take the thread that is left to the program.
+    const found = isIP(host) === 0 ? await beforeAbort(resolveHost(host), options.signal) : []
     if (!mayDialName(host, found, this.own.announced()))
       throw new Error(`${host} leads to an address that is special on each machine`)
     // libp2p looks up only the IPv4 addresses of a name in `/dns/`.
     const isOnlyIPv6 = found.length > 0 && found.every((each) => isIPv6(each))
     const target = isOnlyIPv6 ? address.replace(/^\/dns\//, '/dns6/') : address
-    return this.#stack.node.dial([multiaddr(target)], { signal })
+    return this.#stack.node.dial([multiaddr(target)], options)
   }
 
   /** Closes a new connection of a peer that has too many. Otherwise one peer could use up all of this node's. */
@@ -252,7 +260,10 @@ export class Connections {
     }
   }
 
-  async #withTimeout<T>(timeoutMs: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async #withTimeout<T>(
+    timeoutMs: number,
+    work: (signal: AbortSignal, abort: (reason: Error) => void) => Promise<T>,
+  ): Promise<T> {
     const controller = new AbortController()
     // One for each address of a peer. Node warns above ten.
     setMaxListeners(0, controller.signal)
@@ -260,7 +271,7 @@ export class Connections {
     const timer = setDeadline(systemClock, () => controller.abort(new TimeoutError(timeoutMs)), timeoutMs)
     this.#pending.add(controller)
     try {
-      return await work(controller.signal)
+      return await work(controller.signal, (reason) => controller.abort(reason))
     } finally {
       timer.cancel()
       this.#pending.delete(controller)

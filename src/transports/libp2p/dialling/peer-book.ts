@@ -2,7 +2,14 @@ import type { Absence } from '../../../core/dial-verdict.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import { RateLimiter } from '../../../rate-limiter.ts'
 import { systemClock } from '../../../tracker/time/system.ts'
-import { endpointOf, isLoopback, multiaddrOf, withoutPeerId, type Endpoint } from '../addresses.ts'
+import {
+  endpointOf,
+  isLoopback,
+  MAX_ADDRESSES,
+  multiaddrOf,
+  withoutPeerId,
+  type Endpoint,
+} from '../addresses.ts'
 import type { ConnectionLike } from '../stack/libp2p-node.ts'
 
 /** The addresses of one peer, by source. All multiaddrs are without a node id. */
@@ -21,8 +28,6 @@ interface PeerRecord {
   absence?: Absence | undefined
 }
 
-/** Addresses kept per peer. A host has a handful of network interfaces. */
-const MAX_ADDRESSES = 16
 /**
  * Addresses per second that this node dials although no dial ever reached them. Another node may have invented them.
  * A burst of two seconds is enough for a new node to find a cluster of 50 through one seed.

@@ -14,7 +14,7 @@ const PING = 2
 const OPEN_FLAG = 1
 
 /** Time between two pings of yamux, ms. They only measure the round trip, from which yamux chooses its window. */
-const KEEP_ALIVE_MS = 300_000
+export const KEEP_ALIVE_MS = 300_000
 
 /** Libp2p sends frames of at most 64 KiB. */
 const MAX_FRAME_BYTES = 1024 * 1024

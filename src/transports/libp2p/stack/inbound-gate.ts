@@ -4,6 +4,7 @@ import { performance, setImmediate, setTimeout } from '../../../base/timers.ts'
 import { networkOf, RateLimiter } from '../../../rate-limiter.ts'
 import { systemClock } from '../../../tracker/time/system.ts'
 import { endpointOf } from '../addresses.ts'
+import { KEEP_ALIVE_MS } from './frame-check.ts'
 
 type Transports = ReturnType<typeof tcp>
 
@@ -80,7 +81,14 @@ export class InboundGate {
   transport(): Transports {
     // Without `exclusive`, all workers of node:cluster would share one port. The types of libp2p do not know it.
     const listenOpts: object = { exclusive: true }
-    const create = tcp({ backlog: BACKLOG, listenOpts })
+    // By default, libp2p closes a socket after 2 minutes of silence. With long periods, a healthy one is silent for longer.
+    const idleMs = 2 * KEEP_ALIVE_MS
+    const create = tcp({
+      backlog: BACKLOG,
+      listenOpts,
+      inboundSocketInactivityTimeout: idleMs,
+      outboundSocketInactivityTimeout: idleMs,
+    })
     return (components) => {
       const transport = create(components)
       const createListener = transport.createListener.bind(transport)

@@ -55,13 +55,18 @@ export interface ConnectionLike {
   abort(reason: Error): void
 }
 
+export interface DialOptions {
+  readonly signal: AbortSignal
+  readonly onProgress?: (event: { readonly type: string }) => void
+}
+
 /** The members of a libp2p node that this transport uses. */
 export interface NodeLike extends Libp2pNode {
   start(): void | Promise<void>
   stop(): void | Promise<void>
   getMultiaddrs(): readonly { toString(): string }[]
   getConnections(): readonly ConnectionLike[]
-  dial(address: unknown, options: { readonly signal: AbortSignal }): Promise<ConnectionLike>
+  dial(address: unknown, options: DialOptions): Promise<ConnectionLike>
   handle(protocol: string, handler: unknown, options: object): Promise<void>
   unhandle(protocol: string): Promise<void>
   addEventListener(type: string, listener: (event: { readonly detail: unknown }) => void): void

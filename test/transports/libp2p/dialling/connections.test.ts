@@ -26,6 +26,22 @@ test('when an address does not answer, there is time left to dial the others', a
   expect(dialled).toEqual(addresses)
 })
 
+test('an address that has answered gets the whole time for its handshake', async () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const dial: NodeLike['dial'] = async (_, { signal, onProgress }) => {
+    onProgress?.({ type: 'upgrader:encrypt-outbound-connection' })
+    await new Promise((resolve) => setTimeout(resolve, 3_000))
+    signal.throwIfAborted()
+    return { remotePeer: 'peer' } as never
+  }
+  const node: Partial<NodeLike> = { peerId: 'self', getMultiaddrs: () => [], dial }
+  const addresses = [1, 2, 3, 4].map((n) => `/ip4/10.0.0.${n}/tcp/1`)
+  const result = new Connections({ node } as CheckedStack, new PeerBook()).dial(addresses, 4_000)
+  await vi.advanceTimersByTimeAsync(20_000)
+  expect(await result).toEqual({ ok: true, peer: 'peer' })
+})
+
 /** Replaces the answer of the name server until the end of the test. */
 function answerLookups(answer: Promise<readonly object[]>): void {
   const lookup = vi.spyOn(dns, 'lookup').mockReturnValue(answer as never)

@@ -1,0 +1,75 @@
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Monitor } from '../../../src/index.ts'
+import { portOf, startRegistry } from './dialling/started-registries.ts'
+import { until } from './harness.ts'
+
+const PACKET_BYTES = 1_400
+/** Nothing listens there, so the nodes find no way around the link. */
+const advertise = '127.0.0.1:1'
+
+/** A link to a port. All connections share its bandwidth, and its queue has no limit. */
+async function linkTo(port: number, bytesPerMs: number, roundTripMs: number) {
+  const sockets: Socket[] = []
+  const [up, down] = [
+    { freeAt: 0, bytes: 0 },
+    { freeAt: 0, bytes: 0 },
+  ]
+  const carry = (from: Socket, to: Socket, way: typeof up): void => {
+    const packets: Buffer[] = []
+    sockets.push(from.setNoDelay())
+    from.on('error', () => undefined).on('close', () => to.destroy())
+    from.on('data', (data: Buffer) => {
+      for (let at = 0; at < data.length; at += PACKET_BYTES) {
+        const packet = data.subarray(at, at + PACKET_BYTES)
+        packets.push(packet)
+        way.bytes += packet.length
+        way.freeAt = Math.max(way.freeAt, performance.now()) + packet.length / bytesPerMs
+        setTimeout(
+          () => to.write(packets.shift()!),
+          Math.max(0, way.freeAt + roundTripMs / 2 - performance.now()),
+        )
+      }
+    })
+  }
+  const server = createServer((near) => {
+    const far = connect(port, '127.0.0.1')
+    carry(near, far, up)
+    carry(far, near, down)
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  const reset = (): void => sockets.splice(0).forEach((socket) => socket.destroy())
+  return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, down, reset }
+}
+
+test('a state crosses 256 kbit/s with a round trip of 300 ms once, although each message takes longer than syncTimeoutMs', async () => {
+  const options = { syncTimeoutMs: 1_900 }
+  const a = await startRegistry(options)
+  using monitor = new Monitor()
+  for (let n = 0; n < 200; n++)
+    a.tracker.track(monitor, 'room', `${n}`, { about: randomBytes(500).toString('hex') })
+  a.tracker.flush()
+  const link = await linkTo(portOf(a), 32, 300)
+  const b = await startRegistry({ ...options, advertise, join: link.address })
+  await vi.waitFor(() => expect(b.tracker.count('room')).toBe(200), 40_000)
+  expect(link.down.bytes / 200_000).toBeGreaterThan(1)
+  expect(link.down.bytes / 200_000).toBeLessThan(1.5)
+}, 60_000)
+
+test('after the wall clock jumped by a night, a new connection carries gossip', async () => {
+  // Without a repair by the watchdog, or at the end of the grace period.
+  const options = { flush: 'eager', watchdogPeriodMs: 600_000, memberGraceMs: 600_000 } as const
+  const a = await startRegistry(options)
+  const link = await linkTo(portOf(a), Infinity, 0)
+  const b = await startRegistry({ ...options, join: link.address, joinTimeoutMs: 20_000 })
+  const { now } = Date
+  const jumped = vi.spyOn(Date, 'now').mockImplementation(() => now() + 7 * 3_600_000)
+  onTestFinished(() => jumped.mockRestore())
+  link.reset()
+  b.register({ name: 'Late', version: '1.0.0' })
+  await until('the service arrives', () => a.lookup('Late').ok)
+  expect(a.tracker.nodeInfo(b.tracker.id)?.status).toBe('up')
+})
