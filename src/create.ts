@@ -10,6 +10,7 @@ import { warnOfPileUp } from './pile-up.ts'
 import { createRegistry as startRegistry } from './registry/create-registry.ts'
 import type { Registry } from './registry/registry.ts'
 import { checkLogger } from './tracker/log/logger.ts'
+import { describeFirstSync } from './tracker/log/alone-warning.ts'
 import { logTracker } from './tracker/log/tracker-log.ts'
 import { setDeadline } from './tracker/time/deadline.ts'
 import { systemClock } from './tracker/time/system.ts'
@@ -96,6 +97,8 @@ async function waitForFirstPeer(
 
 /** Lists each address to join with its last failure. A transport of the caller lists only those that failed. */
 function timeoutMessage(tracker: Tracker, timeoutMs: number, join: unknown): string {
+  const unfinished = describeFirstSync(tracker)
+  if (unfinished !== undefined) return `this node has not joined within ${timeoutMs} ms: ${unfinished}`
   const failures = new Map(tracker.diagnostics().dials.map(({ where, lastFailure }) => [where, lastFailure]))
   const addresses = [join].flat().filter((each) => typeof each === 'string')
   const places = [...new Set([...addresses, ...failures.keys()])]

@@ -9,15 +9,20 @@ const isLocalHost = (host: string): boolean => ['loopback', 'unspecified'].inclu
 /** Whether the valid address of an instance leads each caller to its own machine: loopback, `0.0.0.0` or `[::]`. */
 export function isLocalAddress(address: string | undefined): address is string {
   if (address === undefined || !MAY_BE_LOCAL.test(address)) return false
-  const { hostname } = new URL(address.includes('://') ? address : `http://${address}`)
-  return isLocalHost(hostname.replace(/^\[(.*)\]$/, '$1'))
+  return isLocalHost(hostOf(address))
+}
+
+/** The name or IP address in the valid address of an instance. */
+export function hostOf(address: string): string {
+  const url = address.includes('://') ? address : `http://${address}`
+  return URL.canParse(url) ? new URL(url).hostname.replace(/^\[(.*)\]$/, '$1') : ''
 }
 
 /** What to do about such an address. */
 export const LOCAL_ADDRESS_ADVICE =
   'Register an address of its host that the other nodes reach, or let register(spec, { server }) choose one'
 
-const hostsIn = (multiaddrs: readonly string[]): string[] =>
+export const hostsIn = (multiaddrs: readonly string[]): string[] =>
   multiaddrs.flatMap((address) => /^\/(?:ip[46]|dns[46]?)\/([^/]+)/.exec(address)?.[1] ?? [])
 
 /**

@@ -12,6 +12,7 @@ import type { Instance, Logger } from '../api/types.ts'
 import type { RejectedLever, RejectedService, ServiceDownReason } from '../api/events.ts'
 import { describeLever } from '../api/describe-lever.ts'
 import type { Lever, LeverAuthor, LeverEndReason } from '../api/levers.ts'
+import { warnOfLostAddresses } from './lost-addresses.ts'
 import { warnOfLocalAddresses } from './setup-warnings.ts'
 
 /**
@@ -46,7 +47,11 @@ export class RegistryLog {
     this.#position = position
     if (this.silent) return
     const warn = (warning: Warning): void => this.#warn(warning)
-    const ends = [warnOfProblems(tracker, warn), warnOfLocalAddresses(tracker, warn)]
+    const ends = [
+      warnOfProblems(tracker, warn),
+      warnOfLocalAddresses(tracker, warn),
+      warnOfLostAddresses(tracker, warn),
+    ]
     this.#unfollow = () => {
       for (const end of ends) end()
     }

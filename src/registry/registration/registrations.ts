@@ -12,7 +12,7 @@ import { argumentError, checkOptions } from '../api/check.ts'
 import { untilDrained, type DrainOptions } from './drain.ts'
 import { RegistrationHandle } from './handle.ts'
 import type { RegistrationHost } from './handle.ts'
-import { ServerAddress } from './server-address.ts'
+import { ServerAddress, ServerAddresses } from './server-address.ts'
 import { ServerCloser } from './server-closer.ts'
 import { defineService } from '../definition/definition.ts'
 import type { IgnoreProbeSpec } from '../api/levers.ts'
@@ -61,11 +61,13 @@ export class Registrations {
   readonly #served = new Map<RegistrationHandle, () => void>()
   /** Their servers, until these close. */
   readonly #servers = new Map<Server, ServerCloser>()
+  readonly #addresses: ServerAddresses
   readonly #ended = new AbortController()
   #ignored: readonly IgnoreProbeSpec[] = []
 
   constructor(parts: RegistrationsParts) {
     this.#parts = parts
+    this.#addresses = new ServerAddresses(parts.tracker)
     this.#host = {
       ...parts,
       // At the end of this turn, so that changes of many registrations make one message.
@@ -131,9 +133,9 @@ export class Registrations {
         { ...definition, address: address?.text ?? definition.address },
         { monitor, health: options.health },
       )
-      const stop = address?.keepRight(registration)
+      if (address !== undefined) this.#addresses.add(registration, address)
       this.#served.set(registration, () => {
-        stop?.()
+        this.#addresses.delete(registration)
         monitor.close()
       })
       if (!this.#servers.has(server))

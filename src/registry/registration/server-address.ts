@@ -1,7 +1,12 @@
 import { isIPv4, isIPv6, type AddressInfo, type Server } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
+import type { NodeId } from '../../core/frame.ts'
 import { RollcallError } from '../../errors.ts'
+import { kindOf } from '../../this-host.ts'
+import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
+import type { Diff } from '../../tracker/types.ts'
+import { hostsIn } from '../definition/local-addresses.ts'
 import type { RegistrationHandle } from './handle.ts'
 
 /** What the choice of a host depends on. */
@@ -59,9 +64,6 @@ function bitsOf(host: string): string | undefined {
   return [0, 1, 2, 3].map((at) => bits(groups[at] || '0', 16, 16)).join('')
 }
 
-const hostsIn = (multiaddrs: readonly string[]): string[] =>
-  multiaddrs.flatMap((address) => /^\/(?:ip[46]|dns[46]?)\/([^/]+)/.exec(address)?.[1] ?? [])
-
 /** The address of a listening TCP server, for other nodes. */
 export class ServerAddress {
   readonly #tracker: Tracker
@@ -95,23 +97,52 @@ export class ServerAddress {
     return `${this.#scheme}${isIPv6(host) ? `[${host}]` : host}:${this.#bound.port}`
   }
 
-  /** Corrects the address of the registration when other nodes show the right network. Returns a function that ends this. */
-  keepRight(registration: RegistrationHandle): () => void {
-    const stop = (): void => void this.#tracker.off('diff', review)
-    const review = ({ joins }: { readonly joins: readonly { readonly topic: string }[] }): void => {
-      if (this.#tracker.closed || !joins.some(({ topic }) => topic === '$node')) return
-      const before = this.text
-      this.#choice = this.#choose() ?? this.#choice
-      if (this.#choice.isFinal) stop()
-      // The program may have set another address meanwhile.
-      if (this.text !== before && registration.instance.address === before) registration.moveTo(this.text)
-    }
-    if (!this.#choice.isFinal) this.#tracker.on('diff', review)
-    return stop
+  /** Corrects the address of the registration when this host gets other addresses, or other nodes show the right network. */
+  review(registration: RegistrationHandle, changed: NodeId): void {
+    if (this.#choice.isFinal && changed !== this.#tracker.id) return
+    const [before, { host }] = [this.text, this.#choice]
+    const choice = this.#choose(host)
+    // Between two addresses, a host has only loopback. That would lead callers to their own machines.
+    if (choice === undefined || (kindOf(choice.host) === 'loopback' && kindOf(host) !== 'loopback')) return
+    this.#choice = choice
+    // The program may have set another address meanwhile.
+    if (this.text !== before && registration.instance.address === before) registration.moveTo(this.text)
   }
 
-  #choose(): Choice | undefined {
+  /** @param present - stays, unless another host is better */
+  #choose(present?: string): Choice | undefined {
+    const own = hostsIn(this.#tracker.addresses).sort((a, b) => Number(b === present) - Number(a === present))
     const others = this.#tracker.nodes().flatMap(({ self, addresses }) => (self ? [] : addresses))
-    return chooseHost(this.#bound.address, { own: hostsIn(this.#tracker.addresses), others: hostsIn(others) })
+    return chooseHost(this.#bound.address, { own, others: hostsIn(others) })
+  }
+}
+
+/** Keeps the chosen addresses of all registrations right, with one listener. */
+export class ServerAddresses {
+  readonly #tracker: Tracker
+  readonly #addresses = new Map<RegistrationHandle, ServerAddress>()
+
+  constructor(tracker: Tracker) {
+    this.#tracker = tracker
+  }
+
+  add(registration: RegistrationHandle, address: ServerAddress): void {
+    if (this.#addresses.size === 0) this.#tracker.on('diff', this.#review)
+    this.#addresses.set(registration, address)
+  }
+
+  delete(registration: RegistrationHandle): void {
+    if (this.#addresses.delete(registration) && this.#addresses.size === 0)
+      this.#tracker.off('diff', this.#review)
+  }
+
+  readonly #review = ({ node, joins, updates }: Diff): void => {
+    if (
+      !joins.some(({ topic }) => topic === NODE_TOPIC) &&
+      !updates.some(({ entry }) => entry.topic === NODE_TOPIC)
+    )
+      return
+    for (const [registration, address] of this.#addresses)
+      if (!this.#tracker.closed && registration.active) address.review(registration, node)
   }
 }

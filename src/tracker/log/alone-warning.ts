@@ -12,6 +12,8 @@ export function warnWhenAlone(tracker: Tracker, warn: (warning: Warning) => void
   const { clock } = tracker
   const isAlone = (): boolean => tracker.diagnostics().alone
   const text = (): string => {
+    const unfinished = describeFirstSync(tracker)
+    if (unfinished !== undefined) return `this node has not joined yet: ${unfinished}. ${FIRST_SYNC_ADVICE}`
     const { seeds } = tracker.diagnostics()
     const more = seeds.length > MAX_SEEDS ? `; and ${seeds.length - MAX_SEEDS} more` : ''
     const reasons = `${seeds.slice(0, MAX_SEEDS).map(describeSeed).join('; ')}${more}`
@@ -30,6 +32,19 @@ export function warnWhenAlone(tracker: Tracker, warn: (warning: Warning) => void
     timer.cancel()
     tracker.off('node_down', wait).off('node_purged', wait)
   }
+}
+
+export const FIRST_SYNC_ADVICE =
+  'If this goes on, check the speed and the MTU of the link, and the load of both nodes'
+
+/** How far a node has come that knows no other node yet. Undefined if it is connected to none. */
+export function describeFirstSync(tracker: Tracker): string | undefined {
+  const count = tracker.views.neighbours().length
+  if (count === 0) return undefined
+  const { traffic, syncFailures } = tracker.diagnostics()
+  const failure = syncFailures.at(-1)
+  const seen = `${traffic.sync.received.bytes} bytes received${failure === undefined ? '' : `, last failure: ${failure.message}`}`
+  return `it is connected to ${count === 1 ? '1 node' : `${count} nodes`}, but no sync has finished (${seen})`
 }
 
 /** Why a seed has not led to another node. */

@@ -56,6 +56,11 @@ export class Views {
     return this.#options
   }
 
+  /** The nodes that this one is connected to, also those of which it has no entries yet. */
+  neighbours(): readonly NodeId[] {
+    return this.#options.transport.neighbours()
+  }
+
   /** Sets where the services of the view come from. A tracker without a registry has none. */
   useServices(services: () => Promise<ServicesView>): void {
     this.#services = services

@@ -11,6 +11,7 @@ import { pauseMsOf, type Observation } from './look.ts'
 import { ownFacts } from './own-facts.ts'
 import { ServiceCounts } from './service-counts.ts'
 import type { Examination, ExamineOptions } from './types.ts'
+import { LostAddresses } from '../../observers/lost-addresses.ts'
 import type { Line } from '../../stages/line.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
 import type { UnavailableServices } from '../journal/unavailable.ts'
@@ -44,6 +45,7 @@ export class Doctor {
   readonly #tracker: Tracker
   readonly #clock: Clock
   readonly #index: ServiceIndex
+  readonly #lost: LostAddresses
   /** By timeout. Callers with the same timeout share one examination. */
   readonly #running = new Map<number, Promise<Examination>>()
   #startedAt = -Infinity
@@ -62,6 +64,8 @@ export class Doctor {
     this.#tracker = tracker
     this.#clock = clock
     this.#index = index
+    this.#lost = new LostAddresses(tracker)
+    this.#lost.followNodes()
   }
 
   /** See `Registry.examine`. */
@@ -121,7 +125,10 @@ export class Doctor {
     const tracker = this.#tracker
     const [survey, own] = tracker.closed
       ? []
-      : await Promise.all([tracker.views.survey(timeoutMs), ownFacts(tracker, this.#index)])
+      : await Promise.all([
+          tracker.views.survey(timeoutMs),
+          ownFacts(tracker, this.#index, this.#lost.byNode()),
+        ])
     if (survey === undefined || own === undefined || tracker.closed)
       throw new RollcallError('ROLLCALL_CLOSED')
     return { ...survey, own }

@@ -1,7 +1,8 @@
-import { describeSeed } from '../../../tracker/log/alone-warning.ts'
-import { instanceId } from '../../definition/instance.ts'
+import { describeSeed, FIRST_SYNC_ADVICE } from '../../../tracker/log/alone-warning.ts'
+import { instanceId, type ServiceEntry } from '../../definition/instance.ts'
 import { LOCAL_ADDRESS_ADVICE } from '../../definition/local-addresses.ts'
-import { groupBy, type Check } from './look.ts'
+import { groupBy, type Check, type Look } from './look.ts'
+import { LOST_ADDRESS_ADVICE } from '../../observers/lost-addresses.ts'
 import { nameOf, namesOf, short } from '../../observers/words.ts'
 
 const alone: Check = (earlier, { own, views: [self] }) => {
@@ -18,22 +19,32 @@ const alone: Check = (earlier, { own, views: [self] }) => {
         'No other node runs, or the option join does not lead to one. Lookups find only its own services.',
       advice: 'Check the option join, the option listen of the other nodes, and the firewall between them.',
       nodes: [self.id],
+      ...(own.unfinishedSync !== undefined && {
+        severity: 'warning',
+        evidence: [own.unfinishedSync],
+        cause: 'The entries of the cluster have not arrived yet. Lookups find only its own services.',
+        advice: `${FIRST_SYNC_ADVICE}.`,
+      }),
     },
   ]
 }
+
+const named = (look: Look, id: string): string => nameOf(look.viewOf(id) ?? { id, name: '' })
+
+const describeAddress = (look: Look, { node, meta }: ServiceEntry): string =>
+  `${named(look, node)} registered ${short(meta.address ?? '')}`
 
 const localInstance: Check = (earlier, later) => {
   const before = new Set(earlier.own?.localInstances.map(instanceId))
   const { localInstances = [], nodesElsewhere = [] } = later.own ?? {}
   const lasting = localInstances.filter((entry) => before.has(instanceId(entry)))
-  const named = (id: string): string => nameOf(later.viewOf(id) ?? { id, name: '' })
   return groupBy(lasting, ({ key }) => key).map(([service, entries]) => ({
     code: 'address-local',
     severity: 'warning',
     summary: `${short(service)} has an address that leads each caller to its own host`,
     evidence: [
-      `not on the host of ${named(later.views[0]?.id ?? '')}: ${namesOf(nodesElsewhere)}`,
-      ...entries.map(({ node, meta }) => `${named(node)} registered ${short(meta.address ?? '')}`),
+      `not on the host of ${named(later, later.views[0]?.id ?? '')}: ${namesOf(nodesElsewhere)}`,
+      ...entries.map((entry) => describeAddress(later, entry)),
     ],
     cause: 'It has a loopback or wildcard address. On another host, a call fails or reaches a wrong server.',
     advice: `${LOCAL_ADDRESS_ADVICE}.`,
@@ -42,5 +53,36 @@ const localInstance: Check = (earlier, later) => {
   }))
 }
 
+const strandedInstance: Check = (earlier, later) => {
+  const before = new Set(earlier.own?.strandedInstances.map(instanceId))
+  const lasting = (later.own?.strandedInstances ?? []).filter((entry) => before.has(instanceId(entry)))
+  return groupBy(lasting, ({ key }) => key).map(([service, entries]) => ({
+    code: 'address-unreachable',
+    severity: 'warning',
+    summary: `${short(service)} has an address that its host no longer has`,
+    evidence: entries.map((entry) => describeAddress(later, entry)),
+    cause: 'The host had this IP address, and lost it. A call fails or reaches another machine.',
+    advice: `${LOST_ADDRESS_ADVICE.instance}.`,
+    nodes: [...new Set(entries.map(({ node }) => node))],
+    service,
+  }))
+}
+
+const strandedNode: Check = (earlier, { own, views: [self] }) => {
+  const hosts = own?.lostHosts.filter((host) => earlier.own?.lostHosts.includes(host) === true) ?? []
+  if (self === undefined || hosts.length === 0) return []
+  return [
+    {
+      code: 'address-unreachable',
+      severity: 'warning',
+      summary: `${nameOf(self)} advertises an address that its host no longer has`,
+      evidence: hosts.map((host) => `no interface has ${host} any more`),
+      cause: 'The option listen or advertise names an IP address that the host has lost.',
+      advice: `${LOST_ADDRESS_ADVICE.node}.`,
+      nodes: [self.id],
+    },
+  ]
+}
+
 /** Checks of what only the asking node knows. */
-export const OWN_CHECKS: readonly Check[] = [alone, localInstance]
+export const OWN_CHECKS: readonly Check[] = [alone, localInstance, strandedInstance, strandedNode]

@@ -1,29 +1,48 @@
+import type { NodeId } from '../../../core/frame.ts'
+import { describeFirstSync } from '../../../tracker/log/alone-warning.ts'
 import type { SeedDiagnostics } from '../../../tracker/diagnostics/diagnostics.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
 import type { NodeInfo } from '../../../tracker/types.ts'
 import type { ServiceEntry } from '../../definition/instance.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
-import { isLocalAddress, onOtherHosts } from '../../definition/local-addresses.ts'
+import { hostOf, hostsIn, isLocalAddress, onOtherHosts } from '../../definition/local-addresses.ts'
 import { INSTANCES_PER_TURN } from './service-counts.ts'
 
 /** What the asking node knows, and no view tells. So these findings also cover nodes of older versions. */
 export interface OwnFacts {
   /** The seeds of this node if it is alone. Otherwise empty. */
   readonly fruitlessSeeds: readonly SeedDiagnostics[]
+  /** What was seen, if it is alone although it is connected. */
+  readonly unfinishedSync: string | undefined
   readonly hasFailingDials: boolean
   readonly nodesElsewhere: readonly NodeInfo[]
   /** Instances with a loopback or wildcard address. Empty if the whole cluster is on one host. */
   readonly localInstances: readonly ServiceEntry[]
+  /** Instances with an address that their host has lost. */
+  readonly strandedInstances: readonly ServiceEntry[]
+  /** IP addresses that this node advertises, and that its host has lost. */
+  readonly lostHosts: readonly string[]
 }
 
 /** Cost: proportional to all instances. */
-export async function ownFacts(tracker: Tracker, index: ServiceIndex): Promise<OwnFacts> {
+export async function ownFacts(
+  tracker: Tracker,
+  index: ServiceIndex,
+  lost: ReadonlyMap<NodeId, readonly string[]>,
+): Promise<OwnFacts> {
   const { alone, seeds, dials } = tracker.diagnostics()
   const nodesElsewhere = onOtherHosts(tracker.nodes(), tracker.addresses)
   const localInstances: ServiceEntry[] = []
+  const strandedInstances: ServiceEntry[] = []
+  const unfinishedSync = alone ? describeFirstSync(tracker) : undefined
+  const lostHosts = hostsIn(tracker.addresses).filter((host) => lost.get(tracker.id)?.includes(host) === true)
   let seen = 0
-  for (const { entries } of nodesElsewhere.length === 0 ? [] : index.records()) {
-    for (const entry of entries) if (isLocalAddress(entry.meta.address)) localInstances.push(entry)
+  for (const { entries } of nodesElsewhere.length + lost.size === 0 ? [] : index.records()) {
+    for (const entry of entries) {
+      const { address = '' } = entry.meta
+      if (lost.get(entry.node)?.includes(hostOf(address)) === true) strandedInstances.push(entry)
+      if (nodesElsewhere.length > 0 && isLocalAddress(address)) localInstances.push(entry)
+    }
     seen += entries.length
     if (seen < INSTANCES_PER_TURN) continue
     seen = 0
@@ -34,5 +53,8 @@ export async function ownFacts(tracker: Tracker, index: ServiceIndex): Promise<O
     hasFailingDials: dials.length > 0,
     nodesElsewhere,
     localInstances,
+    strandedInstances,
+    lostHosts,
+    unfinishedSync,
   }
 }

@@ -36,6 +36,22 @@ describe('a node that is alone', () => {
       expect(about(lines, 'is alone')).toHaveLength(2)
     }))
 
+  test('but connected is told of its sync, and not of the option join', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const lines: string[] = []
+      const a = await SimNode.start({
+        net,
+        name: 'a',
+        join: [simAddress('b')],
+        options: { logger: warningsTo(lines) },
+      })
+      vi.spyOn(a.transport, 'neighbours').mockReturnValue(['b'])
+      await net.run(11_000)
+      expect(about(lines, 'is alone')).toEqual([])
+      expect(about(lines, 'connected to 1 node, but no sync has finished')).toHaveLength(1)
+      expect(expectOnly(await examine(a), 'node-alone').advice).toContain('MTU')
+    }))
+
   test.each([[[]], [[simAddress('a')]]])('says nothing if it was told to join %j', (join) =>
     simulate({ seed: 1 }, async (net) => {
       const lines: string[] = []
