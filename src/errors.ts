@@ -72,6 +72,8 @@ export const ERROR_CODES = {
     'The labels of a container describe no valid service. Reported by an event, never thrown.',
   ROLLCALL_PRESENCE_FETCH:
     'The option fetch of a presence threw, did not answer in time, or returned an invalid result. Subscribers get the change without its data.',
+  ROLLCALL_PRESENCE_SHOW:
+    'The option show of a presence threw, or returned an invalid result. Subscribers get the meta without its fields.',
   ROLLCALL_PACKAGE_ABSENT: 'A sub-path or a command needs a package that is not installed.',
   ROLLCALL_PACKAGE_MISMATCH:
     'An installed package cannot run on this Node, or lacks an API that rollcall needs.',

@@ -9,6 +9,8 @@ export interface JsonLimits {
   readonly maxDepth: number
   /** Leaves out a property that is `undefined`, as JSON does. Default: it is an error. */
   readonly omitsUndefined?: boolean
+  /** Replaces a value that has `toJSON` by its result, as JSON does. Default: it is an error. */
+  readonly callsToJson?: boolean
 }
 
 /** State of one copy. */
@@ -48,8 +50,14 @@ export function copyAndMeasure(
   limits: JsonLimits,
 ): { readonly copy: Json; readonly mostBytes: number } {
   const walk: Walk = { limits, path: [], ancestors: [], bytes: 0 }
-  const copy = copyValue(walk, value)
+  const copy = copyValue(walk, replaced(walk, value, ''))
   return { copy, mostBytes: walk.bytes * MAX_NUMBER_BYTES }
+}
+
+function replaced({ limits }: Walk, value: unknown, key: string | number): unknown {
+  if (limits.callsToJson !== true || (typeof value !== 'object' && typeof value !== 'bigint')) return value
+  const toJson = (value as { readonly toJSON?: unknown } | null)?.toJSON
+  return typeof toJson === 'function' ? toJson.call(value, String(key)) : value
 }
 
 function copyValue(walk: Walk, value: unknown): Json {
@@ -109,7 +117,7 @@ function copyArray(walk: Walk, array: readonly unknown[]): Json {
   const copy: Json[] = []
   for (let i = 0; i < array.length; i++) {
     walk.path.push(i)
-    copy.push(copyValue(walk, array[i]))
+    copy.push(copyValue(walk, replaced(walk, array[i], i)))
     walk.path.pop()
   }
   return Object.freeze(copy)
@@ -120,7 +128,7 @@ function copyObject(walk: Walk, object: object): Json {
   if (Object.getOwnPropertySymbols(object).length > 0) throw notJson(walk, 'an object with a symbol as a key')
   const copy: Record<string, Json> = {}
   for (const key of Object.keys(object)) {
-    const value = (object as Record<string, unknown>)[key]
+    const value = replaced(walk, (object as Record<string, unknown>)[key], key)
     if (value === undefined && walk.limits.omitsUndefined === true) continue
     walk.path.push(key)
     if (!isWellFormed(key)) throw notJson(walk, 'a key with a lone surrogate')

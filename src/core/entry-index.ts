@@ -134,6 +134,12 @@ export class EntryIndex<V> {
     return (this.#topics.get(topic)?.size ?? 0) + waiting
   }
 
+  /** Number of keys of a topic. Cost: O(1). */
+  countKeys(topic: string): number {
+    this.#indexTopic(topic)
+    return this.#topics.get(topic)?.keys.size ?? 0
+  }
+
   /** Whether a key has an entry. Cost: O(1). */
   has(topic: string, key: string): boolean {
     this.#indexTopic(topic)

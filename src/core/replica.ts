@@ -54,6 +54,10 @@ export class Replica<V> {
     return this.#index.count(topic)
   }
 
+  countKeys(topic: string): number {
+    return this.#index.countKeys(topic)
+  }
+
   has(topic: string, key: string): boolean {
     return this.#index.has(topic, key)
   }

@@ -1,14 +1,24 @@
 import { keyOfVersion, sharedByCopies } from '../base/copies.ts'
+import { copyJson } from '../core/copy-json.ts'
+import type { JsonObject } from '../core/json.ts'
 import { checkString } from '../tracker/arguments.ts'
-import { Monitor } from '../tracker/monitors/monitor.ts'
+import { isConnected } from '../tracker/monitors/connections.ts'
+import { closeIfEnded } from '../tracker/monitors/follow.ts'
+import { Monitor, monitorState } from '../tracker/monitors/monitor.ts'
 import { argumentError, isRecord } from '../tracker/validation.ts'
+import { WIRE_LIMITS } from '../wire/limits.ts'
 
 const monitors = sharedByCopies(keyOfVersion('connections'), () => new WeakMap<object, Monitor>())
 
-/** Returns the same monitor for each call with one connection. Throws as `Monitor.of`. */
+/** Returns the same monitor for each call with one connection, until it connects again. Throws as `Monitor.of`. */
 export function monitorOf(connection: object): Monitor {
   if (connection instanceof Monitor) return connection
-  const monitor = monitors.get(connection) ?? Monitor.of(connection)
+  const known = monitors.get(connection)
+  if (known !== undefined) {
+    closeIfEnded(monitorState(known))
+    if (!known.closed || !isConnected(connection)) return known
+  }
+  const monitor = Monitor.of(connection)
   monitors.set(connection, monitor)
   return monitor
 }
@@ -24,8 +34,32 @@ export function checkTopic(topic: string): void {
   throw argumentError('The topic', topic, 'topics that begin with $ or rollcall/ belong to the library')
 }
 
-/** Returns the meta. Throws `ROLLCALL_INVALID_META` unless it can hold a `phx_ref`. */
-export function checkedMeta<Meta>(meta: Meta): Meta {
-  if (isRecord(meta)) return meta
-  throw argumentError('The meta', meta, 'must be an object', 'ROLLCALL_INVALID_META')
+/** Throws `ROLLCALL_INVALID_ARGUMENT`. */
+export function keyOf(key: unknown): string {
+  if (typeof key === 'string') return key
+  if (typeof key === 'bigint' || Number.isSafeInteger(key)) return String(key)
+  throw argumentError('The key', key, 'a key must be a string, a safe integer or a bigint')
+}
+
+/** Returns each key once. Throws `ROLLCALL_INVALID_ARGUMENT`. */
+export function keysOf(keys: unknown): string[] {
+  if (typeof keys !== 'object' || keys === null || !(Symbol.iterator in keys)) {
+    throw argumentError('The list of keys', keys, 'must be an array, a Set or another iterable object')
+  }
+  return [...new Set(Array.from(keys as Iterable<unknown>, keyOf))]
+}
+
+/** The tracker checks the size. */
+const AS_JSON = {
+  maxBytes: Infinity,
+  maxDepth: WIRE_LIMITS.maxMetaDepth,
+  omitsUndefined: true,
+  callsToJson: true,
+}
+
+/** Returns the meta as JSON has it. Throws as `copyJson`, and `ROLLCALL_INVALID_META` unless it can hold a `phx_ref`. */
+export function checkedMeta(meta: unknown): JsonObject {
+  const copy = isRecord(meta) ? copyJson(meta, AS_JSON) : meta
+  if (isRecord(copy)) return copy as JsonObject
+  throw argumentError('The meta', copy, 'must be an object', 'ROLLCALL_INVALID_META')
 }

@@ -4,6 +4,7 @@ import { RollcallError } from '../errors.ts'
 import type { Clock } from '../tracker/ports.ts'
 import { setDeadline } from '../tracker/time/deadline.ts'
 import { isRecord, printValue } from '../tracker/validation.ts'
+import { HiddenFields } from './hidden-fields.ts'
 import { group, type Fetched } from './messages.ts'
 import type { Row } from './metas.ts'
 import type { PresenceFetch } from './options.ts'
@@ -11,6 +12,7 @@ import type { PresenceMeta } from './types.ts'
 
 /** Calls the option `fetch`, limits its time, and checks its result. */
 export class Fetcher {
+  readonly hidden = new HiddenFields()
   readonly #fetch: PresenceFetch
   readonly #timeoutMs: number
   readonly #clock: Clock
@@ -45,10 +47,16 @@ export class Fetcher {
   }
 
   async #call(topic: string, rows: readonly Row[], signal: AbortSignal): Promise<Fetched> {
-    // Copies, because the function may change them. One meta can be in several messages of a batch.
-    const copies = new Map(rows.map(({ key, meta }) => [meta.phx_ref, { key, meta: { ...meta } }]))
+    // Copies, because the function may change them.
+    const copies = rows.map(({ key, meta }) => ({ key, meta: { ...meta } }))
     try {
-      return read(await this.#fetch.call(undefined, topic, group(copies.values()), { signal }))
+      const result = read(await this.#fetch.call(undefined, topic, group(copies), { signal }))
+      const changed = rows.filter(({ meta }) =>
+        this.hidden.learn(meta, result.metasByRef.get(meta.phx_ref) ?? meta),
+      )
+      const hasData =
+        changed.length > 0 || !this.hidden.isEmpty || [...result.fieldsByKey.values()].some(hasFields)
+      return { ...result, outcome: hasData ? 'data' : 'nothing' }
     } catch (cause) {
       const why = isError(cause) ? cause.message : printValue(cause)
       throw failure(topic, `failed: ${why}`, { cause })
@@ -59,7 +67,7 @@ export class Fetcher {
 const failure = (topic: string, what: string, options?: ErrorOptions): RollcallError =>
   new RollcallError('ROLLCALL_PRESENCE_FETCH', `fetch for ${printValue(topic)} ${what}`, options)
 
-function read(result: unknown): Fetched {
+function read(result: unknown): Omit<Fetched, 'outcome'> {
   if (!isRecord(result)) throw new Error(`its result must be an object or a Map, not ${printValue(result)}`)
   const fieldsByKey = new Map<string, JsonObject>()
   const metasByRef = new Map<string, PresenceMeta>()
@@ -77,3 +85,5 @@ function read(result: unknown): Fetched {
 }
 
 const hasRef = (meta: unknown): meta is PresenceMeta => isRecord(meta) && typeof meta['phx_ref'] === 'string'
+
+const hasFields = (fields: JsonObject): boolean => Object.keys(fields).some((name) => name !== 'metas')

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { BoundedMap } from '../core/bounded-map.ts'
 import type { Entry, NodeId } from '../core/frame.ts'
-import type { Json } from '../core/json.ts'
+import type { Json, JsonObject } from '../core/json.ts'
 import { isRecord } from '../tracker/validation.ts'
 import type { PresenceMeta } from './types.ts'
 
@@ -27,11 +27,11 @@ export class Metas {
   rowOf(entry: Entry<Json>): Row {
     const fields = isRecord(entry.meta) ? entry.meta : { value: entry.meta }
     const ref = this.#refOf(entry)
-    const meta: Record<string, Json> = { ...fields, phx_ref: ref }
     const previous = wasUpdated(entry) ? this.#previous.get(ref) : undefined
-    if (previous !== undefined) meta['phx_ref_prev'] = previous
-    else if (Object.hasOwn(meta, 'phx_ref_prev')) delete meta['phx_ref_prev']
-    return { key: entry.key, meta: meta as PresenceMeta }
+    return {
+      key: entry.key,
+      meta: withFields({ phx_ref: ref, phx_ref_prev: previous }, fields),
+    }
   }
 
   /** Notes that `entry` replaces `previous`, until `forget`. */
@@ -55,3 +55,17 @@ export class Metas {
 }
 
 const wasUpdated = ({ ref, version }: Entry<Json>): boolean => version !== ref
+
+/** A meta with the same refs, and other fields. */
+export function withFields(
+  {
+    phx_ref: ref,
+    phx_ref_prev: previous,
+  }: { readonly phx_ref: string; readonly phx_ref_prev?: string | undefined },
+  fields: JsonObject,
+): PresenceMeta {
+  const meta: Record<string, Json> = { ...fields, phx_ref: ref }
+  if (previous !== undefined) meta['phx_ref_prev'] = previous
+  else if (Object.hasOwn(meta, 'phx_ref_prev')) delete meta['phx_ref_prev']
+  return meta as PresenceMeta
+}

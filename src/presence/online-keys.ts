@@ -6,9 +6,22 @@ import type { Tracker } from '../tracker/tracker.ts'
 
 type Entries = readonly Entry<Json>[]
 
-/** The entries that left in one turn of the event loop. They share a timer, because there may be 100,000. */
+/** The last leave of a key. An entry can leave twice, so it cannot stand for its leave. */
+interface Leave {
+  readonly entry: Entry<Json>
+}
+
+/** A diff in which the last leave of each key is held back. */
+interface Seen {
+  readonly joins: Entry<Json>[]
+  readonly leaves: Entry<Json>[]
+  /** The joins of keys that were offline. */
+  readonly firsts: Entry<Json>[]
+}
+
+/** The keys that left in one turn of the event loop. They share a timer, because there may be 100,000. */
 interface Wave {
-  readonly entries: Entry<Json>[]
+  readonly leaves: Leave[]
   timer: Timer
 }
 
@@ -17,8 +30,9 @@ export class OnlineKeys {
   readonly #tracker: Tracker
   readonly #graceMs: number
   readonly #onOffline: (last: Entry<Json>) => void
-  /** By topic and key: the wave of its last leave, unless a join came after it. */
-  readonly #topics = new Map<string, Map<string, Wave | undefined>>()
+  readonly #topics = new Map<string, Set<string>>()
+  /** By topic and key, for the online keys without an entry. */
+  readonly #held = new Map<string, Map<string, Leave>>()
   readonly #waves = new Set<Wave>()
   #waveOfTurn: Wave | undefined
 
@@ -32,30 +46,76 @@ export class OnlineKeys {
     return [...(this.#topics.get(topic)?.keys() ?? [])]
   }
 
-  /** Returns the entries whose keys were offline. */
-  join(entries: Entries): Entry<Json>[] {
-    return entries.filter(({ topic, key }) => {
-      const keys = this.#topics.get(topic) ?? new Map<string, Wave | undefined>()
-      const isFirst = !keys.has(key)
-      this.#topics.set(topic, keys.set(key, undefined))
-      return isFirst
-    })
+  heldIn(topic: string): ReadonlyMap<string, Leave> | undefined {
+    return this.#held.get(topic)
   }
 
-  leave(entries: Entries): void {
-    for (const entry of entries) {
-      const keys = this.#topics.get(entry.topic)
-      if (keys?.has(entry.key) !== true) continue
-      const wave = (this.#waveOfTurn ??= this.#startWave())
-      wave.entries.push(entry)
-      keys.set(entry.key, wave)
+  apply(joins: Entries, leaves: Entries): Seen {
+    const seen: Seen = { joins: [], leaves: [], firsts: [] }
+    for (const entry of leaves) {
+      const { topic, key } = entry
+      const isLast = this.#topics.get(topic)?.has(key) === true && !this.#tracker.has(topic, key)
+      const gone = isLast ? this.#hold(entry) : entry
+      if (gone !== undefined) seen.leaves.push(gone)
     }
+    for (const entry of joins) {
+      const keys = this.#topics.get(entry.topic) ?? new Set<string>()
+      if (!keys.has(entry.key)) seen.firsts.push(entry)
+      this.#topics.set(entry.topic, keys.add(entry.key))
+    }
+    // A node that was down comes back with the same entries. One that was held back has never left.
+    const returned = new Set(joins.filter((entry) => this.#isHeld(entry)))
+    for (const entry of returned) this.#release(entry)
+    for (const entry of joins) {
+      const gone = this.#release(entry)
+      if (gone !== undefined) seen.leaves.push(gone)
+      if (!returned.has(entry)) seen.joins.push(entry)
+    }
+    return seen
+  }
+
+  /** The last entry of each online key that has none on another node. */
+  endingWithNode(): Entry<Json>[] {
+    const tracker = this.#tracker
+    return [...this.#topics].flatMap(([topic, keys]) =>
+      [...keys].flatMap((key) => {
+        const entries = tracker.getByKey(topic, key)
+        if (entries.some(({ node }) => node !== tracker.id)) return []
+        return entries.at(-1) ?? this.heldIn(topic)?.get(key)?.entry ?? []
+      }),
+    )
   }
 
   close(): void {
     for (const { timer } of this.#waves) timer.cancel()
     this.#waves.clear()
     this.#topics.clear()
+    this.#held.clear()
+  }
+
+  #isHeld({ topic, key, node, incarnation, version }: Entry<Json>): boolean {
+    const held = this.heldIn(topic)?.get(key)?.entry
+    return held?.node === node && held.incarnation === incarnation && held.version === version
+  }
+
+  /** Returns the entry that was held for the key until now. */
+  #hold(entry: Entry<Json>): Entry<Json> | undefined {
+    const earlier = this.#release(entry)
+    const leave = { entry }
+    this.#held.set(
+      entry.topic,
+      (this.#held.get(entry.topic) ?? new Map<string, Leave>()).set(entry.key, leave),
+    )
+    this.#waveOfTurn ??= this.#startWave()
+    this.#waveOfTurn.leaves.push(leave)
+    return earlier
+  }
+
+  #release({ topic, key }: Entry<Json>): Entry<Json> | undefined {
+    const held = this.#held.get(topic)
+    const leave = held?.get(key)
+    if (held?.delete(key) === true && held.size === 0) this.#held.delete(topic)
+    return leave?.entry
   }
 
   #startWave(): Wave {
@@ -64,24 +124,22 @@ export class OnlineKeys {
       this.#waveOfTurn = undefined
       wave.timer = setDeadline(clock, () => this.#expire(wave), this.#graceMs)
     }
-    const wave: Wave = { entries: [], timer: clock.setTimer(startGrace, 0) }
+    const wave: Wave = { leaves: [], timer: clock.setTimer(startGrace, 0) }
     this.#waves.add(wave)
     return wave
   }
 
   #expire(wave: Wave): void {
     this.#waves.delete(wave)
-    for (const entry of wave.entries.reverse()) {
-      const { topic, key } = entry
+    for (const leave of wave.leaves.reverse()) {
+      // The keys that are left belong to `endingWithNode`.
+      if (this.#tracker.closed) return
+      const { topic, key } = leave.entry
+      if (this.heldIn(topic)?.get(key) !== leave) continue
+      this.#release(leave.entry)
       const keys = this.#topics.get(topic)
-      if (keys?.get(key) !== wave) continue
-      if (this.#tracker.has(topic, key)) {
-        keys.set(key, undefined)
-        continue
-      }
-      keys.delete(key)
-      if (keys.size === 0) this.#topics.delete(topic)
-      this.#onOffline(entry)
+      if (keys?.delete(key) === true && keys.size === 0) this.#topics.delete(topic)
+      this.#onOffline(leave.entry)
     }
   }
 }

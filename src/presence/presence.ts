@@ -1,32 +1,44 @@
+import type { EventEmitter } from 'node:events'
 import { OTHER_COPY } from '../base/copies.ts'
-import { inThisContext } from '../base/context.ts'
 import type { Entry } from '../core/frame.ts'
-import type { Json, JsonInput, JsonObject } from '../core/json.ts'
+import type { Json, JsonObject } from '../core/json.ts'
 import { RollcallError } from '../errors.ts'
-import { checkString } from '../tracker/arguments.ts'
 import { Emitter, EventQueue } from '../tracker/emitter.ts'
 import { Tracker, type MetaUpdate } from '../tracker/tracker.ts'
-import type { AnyTopics, Diff, MetaOf } from '../tracker/types.ts'
-import { argumentError, checkOptions, hasMethods, isRecord } from '../tracker/validation.ts'
-import { checkedMeta, checkTopic, isUserTopic, monitorOf } from './arguments.ts'
-import { Fetcher } from './fetcher.ts'
-import { group, type Fetched } from './messages.ts'
-import { Metas, type Row } from './metas.ts'
-import { OnlineKeys } from './online-keys.ts'
+import type { AnyTopics, MetaOf } from '../tracker/types.ts'
+import { argumentError, checkOption, checkOptions, hasMethods, isRecord } from '../tracker/validation.ts'
+import { checkedMeta, checkTopic, isUserTopic, keyOf, keysOf, monitorOf } from './arguments.ts'
+import type { Listener } from './feed.ts'
+import { group } from './messages.ts'
+import type { Row } from './metas.ts'
 import { resolvePresenceOptions, type PresenceOptions } from './options.ts'
-import { Subscriptions } from './subscriptions.ts'
-import type { KeyPresence, PresenceEvents, PresenceMessage, PresenceState } from './types.ts'
+import { Presenter } from './presenter.ts'
+import { Responsibility } from './responsibility.ts'
+import { RoomState } from './room-state.ts'
+import type { Subscriber, Subscriptions } from './subscriptions.ts'
+import type {
+  KeyPresence,
+  KeySubscription,
+  PresenceCount,
+  PresenceCountMessage,
+  PresenceEvents,
+  PresenceKey,
+  PresenceMessage,
+  PresenceState,
+} from './types.ts'
 
 export interface SubscribeOptions {
   /** The subscription ends with this: a socket, a monitor, an `AbortSignal`, or whatever else `Monitor.of` follows. */
   readonly until?: object | undefined
+  /** Follows only these keys. Default: the whole topic. */
+  readonly keys?: Iterable<PresenceKey> | undefined
+  /** Holds back the last leave of a key for `graceMs`, so that a reload does not blink. */
+  readonly grace?: boolean | undefined
 }
 
-type MetaIn<Topics, Topic extends string> = MetaOf<
-  Topics,
-  Topic,
-  Readonly<Record<string, JsonInput | undefined>>
->
+type FieldsIn = { readonly [field: string]: ValueIn | undefined } | { toJSON(): unknown }
+type ValueIn = Json | FieldsIn | readonly ValueIn[]
+type MetaIn<Topics, Topic extends string> = MetaOf<Topics, Topic, FieldsIn>
 type MetaOut<Topics, Topic extends string> = MetaOf<Topics, Topic, JsonObject>
 
 /**
@@ -39,31 +51,41 @@ type MetaOut<Topics, Topic extends string> = MetaOf<Topics, Topic, JsonObject>
  */
 export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   readonly #tracker: Tracker
-  readonly #metas = new Metas()
-  readonly #fetcher: Fetcher | undefined
-  readonly #subscriptions: Subscriptions
-  readonly #onlineKeys: OnlineKeys
+  readonly #presenter: Presenter
+  readonly #state: RoomState
+  readonly #responsibilities: Readonly<Record<'online' | 'offline', Responsibility>>
   readonly #events = new EventQueue()
-  readonly #onDiff = (diff: Diff): void => this.#apply(diff)
-  readonly #onClose = (): void => this.close()
-  #isFetchFailing = false
   #closed = false
 
   /** @internal Use `createPresence`. */
   constructor(tracker: Tracker, options: PresenceOptions) {
     super(['online', 'offline', 'problem', 'close'])
-    const { fetch, fetchTimeoutMs, graceMs } = resolvePresenceOptions(options)
+    const resolved = resolvePresenceOptions(options)
     this.#tracker = tracker
     this.#checkOpen()
-    this.#fetcher = fetch && new Fetcher(fetch, fetchTimeoutMs, tracker.clock)
-    this.#subscriptions = new Subscriptions({
-      clock: tracker.clock,
-      rows: (topic) => this.#rowsOf(topic),
-      fetch: fetch && ((topic, rows) => this.#fetchOrReport(topic, rows)),
-    })
-    this.#onlineKeys = new OnlineKeys(tracker, graceMs, (last) => this.#report('offline', [last]))
-    for (const topic of tracker.topics().filter(isUserTopic)) this.#onlineKeys.join(tracker.list(topic))
-    tracker.on('diff', this.#onDiff).on('close', this.#onClose)
+    this.#presenter = new Presenter(
+      resolved,
+      tracker.clock,
+      (topic, error) => this.closed || this.dispatch('problem', { topic, error }),
+    )
+    this.#state = new RoomState(tracker, resolved.graceMs, this.#presenter, (event, entries) =>
+      this.#report(event, entries),
+    )
+    this.#responsibilities = {
+      online: new Responsibility(tracker, 'online'),
+      offline: new Responsibility(tracker, 'offline'),
+    }
+    tracker.on('close', this.#onNodeClosed)
+  }
+
+  /** @internal */
+  override beforeListening(event: string | symbol): void {
+    super.beforeListening(event)
+    if (this.closed || (event !== 'online' && event !== 'offline')) return
+    // Not in the constructor, because `removeAllListeners` removes this one too.
+    const emitter = this as EventEmitter
+    emitter.off('removeListener', this.#onListenerRemoved).on('removeListener', this.#onListenerRemoved)
+    this.#responsibilities[event].claim()
   }
 
   /** True after `close`, and when the node is closing. */
@@ -80,16 +102,28 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   track<Topic extends string>(
     connection: object,
     topic: Topic,
-    key: string,
+    key: PresenceKey,
     meta: MetaIn<Topics, Topic> = {} as MetaIn<Topics, Topic>,
   ): boolean {
     checkTopic(topic)
-    checkedMeta(meta)
+    const fields = checkedMeta(meta)
     const monitor = monitorOf(connection)
     if (monitor.closed) return false
     this.#checkOpen()
-    this.#tracker.track(monitor, topic, key, meta as JsonInput)
+    this.#tracker.track(monitor, topic, keyOf(key), fields)
     return true
+  }
+
+  /** Like `track`, but replaces the meta if the connection has this topic and key already. */
+  set<Topic extends string>(
+    connection: object,
+    topic: Topic,
+    key: PresenceKey,
+    meta: MetaIn<Topics, Topic> = {} as MetaIn<Topics, Topic>,
+  ): boolean {
+    return this.#tracker.monitored.get(monitorOf(connection), topic, keyOf(key)) === undefined
+      ? this.track(connection, topic, key, meta)
+      : this.update(connection, topic, key, () => meta)
   }
 
   /**
@@ -99,53 +133,76 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   update<Topic extends string>(
     connection: object,
     topic: Topic,
-    key: string,
+    key: PresenceKey,
     meta: MetaUpdate<MetaOut<Topics, Topic>, MetaIn<Topics, Topic>>,
   ): boolean {
     checkTopic(topic)
     const monitor = monitorOf(connection)
     if (monitor.closed) return false
     this.#checkOpen()
-    const next = (typeof meta === 'function' ? meta : () => meta) as (old: Json) => JsonInput
-    this.#tracker.update(monitor, topic, key, (old) => checkedMeta(next(old)))
+    const next = (typeof meta === 'function' ? meta : () => meta) as (old: Json) => unknown
+    this.#tracker.update(monitor, topic, keyOf(key), (old) => checkedMeta(next(old)))
     return true
   }
 
   /** Removes metas of a connection: the one under a topic and key, all in a topic, or all. Does nothing if there are none. */
-  untrack(connection: object, topic?: string, key?: string): void {
+  untrack(connection: object, topic?: string, key?: PresenceKey): void {
     if (topic !== undefined) checkTopic(topic)
-    this.#tracker.untrack(monitorOf(connection), topic, key)
+    const monitor = monitorOf(connection)
+    const isAll = topic === undefined && key === undefined
+    const topics = isAll ? this.#tracker.monitored.topicsOf(monitor).filter(isUserTopic) : [topic]
+    for (const each of topics)
+      this.#tracker.untrack(monitor, each, key === undefined ? undefined : keyOf(key))
   }
 
-  /** The metas of a topic from all nodes, grouped by key. It reads the local copy, and does not call `fetch`. */
+  /** The metas of a topic from all nodes, grouped by key. It reads the local copy, without `show` and `fetch`. */
   list<Topic extends string>(topic: Topic): PresenceState<MetaOut<Topics, Topic>> {
     return group(this.#rowsOf(topic)) as PresenceState<MetaOut<Topics, Topic>>
   }
 
   /** One key of `list`. Undefined if the key has no meta. */
-  getByKey<Topic extends string>(topic: Topic, key: string): KeyPresence<MetaOut<Topics, Topic>> | undefined {
-    checkString('key', key)
-    return group(this.#rowsOf(topic, key))[key] as KeyPresence<MetaOut<Topics, Topic>> | undefined
+  getByKey<Topic extends string>(
+    topic: Topic,
+    key: PresenceKey,
+  ): KeyPresence<MetaOut<Topics, Topic>> | undefined {
+    const name = keyOf(key)
+    return group(this.#rowsOf(topic, name))[name] as KeyPresence<MetaOut<Topics, Topic>> | undefined
+  }
+
+  /** The numbers of keys and metas in `list`. Cost: O(1). */
+  count(topic: string): PresenceCount {
+    checkTopic(topic)
+    return this.#state.count(topic)
+  }
+
+  /** The topics that have a meta, without those of the library. */
+  topics(): string[] {
+    return this.#state.topics()
+  }
+
+  /** The topics in which a key has a meta. Cost: proportional to the result. The first call indexes all metas. */
+  topicsOf(key: PresenceKey): string[] {
+    return this.#state.topicsOf(keyOf(key))
   }
 
   /**
-   * Like `list`, with the data of the option `fetch`. With a key, the result has only that key. Rejects with
+   * Like `list`, after the options `show` and `fetch`. With a key, the result has only that key. Rejects with
    * `ROLLCALL_PRESENCE_FETCH` and `ROLLCALL_CLOSED`.
    */
   async fetch<Topic extends string>(
     topic: Topic,
-    key?: string,
+    key?: PresenceKey,
   ): Promise<PresenceState<MetaOut<Topics, Topic>>> {
     this.#checkOpen()
-    const rows = this.#rowsOf(topic, key)
-    const fetched = rows.length === 0 ? undefined : await this.#fetcher?.run(topic, rows)
-    return group(rows, fetched) as PresenceState<MetaOut<Topics, Topic>>
+    return (await this.#presenter.state(topic, this.#rowsOf(topic, key))) as PresenceState<
+      MetaOut<Topics, Topic>
+    >
   }
 
   /** The keys of a topic that are online. Unlike `list`, it has those that left less than `graceMs` ago. */
   online(topic: string): string[] {
     checkTopic(topic)
-    return this.#onlineKeys.of(topic)
+    return this.#state.onlineKeys.of(topic)
   }
 
   /**
@@ -161,21 +218,34 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   subscribe<Topic extends string>(
     topic: Topic,
     listener: (message: PresenceMessage<MetaOut<Topics, Topic>>) => void,
-    options: SubscribeOptions = {},
+    options: SubscribeOptions & { readonly keys: Iterable<PresenceKey> },
+  ): KeySubscription
+  subscribe<Topic extends string>(
+    topic: Topic,
+    listener: (message: PresenceMessage<MetaOut<Topics, Topic>>) => void,
+    options?: SubscribeOptions,
+  ): () => void
+  subscribe(topic: string, listener: Listener<never>, options: SubscribeOptions = {}): () => void {
+    checkOptions(options, ['until', 'keys', 'grace'])
+    const keys = options.keys === undefined ? undefined : keysOf(options.keys)
+    const subscriptions = this.#subscriptionsFor(options)
+    const subscriber = this.#subscriber(topic, listener as Listener<PresenceMessage>, options)
+    if (subscriber === undefined) return Object.assign(() => undefined, { setKeys: () => undefined })
+    return keys === undefined
+      ? subscriptions.addToList(subscriber)
+      : subscriptions.addToKeys(subscriber, keys)
+  }
+
+  /** Like `subscribe`, but the messages are `presence_count`. A busy topic sends only its latest count. */
+  subscribeCount(
+    topic: string,
+    listener: (message: PresenceCountMessage) => void,
+    options: Omit<SubscribeOptions, 'keys'> = {},
   ): () => void {
-    checkTopic(topic)
-    if (typeof (listener as unknown) !== 'function') {
-      throw argumentError('The listener', listener, 'must be a function')
-    }
-    checkOptions(options, ['until'])
-    const until = options.until === undefined ? undefined : monitorOf(options.until)
-    if (until?.closed === true) return () => undefined
-    this.#checkOpen()
-    return this.#subscriptions.add(
-      topic,
-      inThisContext(listener as (message: PresenceMessage) => void),
-      until,
-    )
+    checkOptions(options, ['until', 'grace'])
+    const subscriptions = this.#subscriptionsFor(options)
+    const subscriber = this.#subscriber(topic, listener, options)
+    return subscriber === undefined ? () => undefined : subscriptions.addToCount(subscriber)
   }
 
   /**
@@ -185,10 +255,10 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   close(): void {
     if (this.#closed) return
     this.#closed = true
-    this.#tracker.off('diff', this.#onDiff).off('close', this.#onClose)
-    this.#subscriptions.close()
-    this.#onlineKeys.close()
-    this.#fetcher?.close()
+    this.#tracker.off('close', this.#onNodeClosed)
+    this.#state.close()
+    this.#presenter.close()
+    for (const responsibility of Object.values(this.#responsibilities)) responsibility.release()
     this.#events.push(() => this.dispatch('close'))
   }
 
@@ -196,57 +266,63 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     this.close()
   }
 
-  #apply(diff: Diff): void {
-    // The tracker also calls a listener that was removed during the same event.
-    if (this.#closed) return
-    const [joins, leaves] = [diff.joins.filter(isOfUser), diff.leaves.filter(isOfUser)]
-    const updates = diff.updates.filter(({ entry }) => isOfUser(entry))
-    for (const { previous, entry } of updates) this.#metas.link(entry, previous)
-    this.#subscriptions.publish({ joins, updates, leaves }, (entry) => this.#metas.rowOf(entry))
-    for (const { previous } of updates) this.#metas.forget(previous)
-    for (const entry of leaves) this.#metas.forget(entry)
-    this.#onlineKeys.leave(leaves)
-    this.#report('online', this.#onlineKeys.join(joins))
+  readonly #onNodeClosed = (): void => {
+    if (this.#responsibilities.offline.isLast)
+      this.#report('offline', this.#state.onlineKeys.endingWithNode())
+    this.close()
+  }
+
+  readonly #onListenerRemoved = (event: string | symbol): void => {
+    if (event !== 'online' && event !== 'offline') return
+    if (this.listenerCount(event) === 0) this.#responsibilities[event].release()
+  }
+
+  #subscriptionsFor({ grace = false }: SubscribeOptions): Subscriptions {
+    checkOption(typeof grace === 'boolean', 'grace', grace, 'must be true or false')
+    return grace ? this.#state.graceSubscriptions : this.#state.subscriptions
+  }
+
+  /** Undefined if `until` has ended. */
+  #subscriber<Message>(
+    topic: string,
+    listener: Listener<Message>,
+    options: SubscribeOptions,
+  ): Subscriber<Message> | undefined {
+    checkTopic(topic)
+    if (typeof (listener as unknown) !== 'function') {
+      throw argumentError('The listener', listener, 'must be a function')
+    }
+    const until = options.until === undefined ? undefined : monitorOf(options.until)
+    if (until?.closed === true) return undefined
+    this.#checkOpen()
+    return { topic, listener, until }
   }
 
   /** Events wait in a queue. So all listeners see the same order, also if one of them tracks a key. */
   #report(event: 'online' | 'offline', entries: readonly Entry<Json>[]): void {
     if (entries.length === 0 || this.listenerCount(event) === 0) return
     this.#events.push(() => {
+      const { id, catchingUp } = this.#tracker
+      const { isMine } = this.#responsibilities[event]
+      // The first sync brings users who came long ago, perhaps before it brings the older claims.
+      const isOldNews = event === 'online' && catchingUp.expectsFirstSync
       for (const entry of entries) {
-        if (!this.closed) this.dispatch(event, { topic: entry.topic, ...this.#metas.rowOf(entry) })
+        if (this.#closed) return
+        const responsible = isMine && !(isOldNews && entry.node !== id)
+        this.dispatch(event, { topic: entry.topic, ...this.#state.metas.rowOf(entry), responsible })
       }
     })
   }
 
-  async #fetchOrReport(topic: string, rows: readonly Row[]): Promise<Fetched | undefined> {
-    if (rows.length === 0) return undefined
-    try {
-      const fetched = await this.#fetcher?.run(topic, rows)
-      this.#isFetchFailing = false
-      return fetched
-    } catch (reason) {
-      const error = reason as RollcallError
-      if (this.closed) return undefined
-      const isHeard = this.dispatch('problem', { topic, error })
-      if (!isHeard && !this.#isFetchFailing) process.emitWarning(error)
-      this.#isFetchFailing = true
-      return undefined
-    }
-  }
-
-  #rowsOf(topic: string, key?: string): Row[] {
+  #rowsOf(topic: string, key?: PresenceKey): Row[] {
     checkTopic(topic)
-    const entries = key === undefined ? this.#tracker.list(topic) : this.#tracker.getByKey(topic, key)
-    return entries.map((entry) => this.#metas.rowOf(entry))
+    return this.#state.rows(topic, key === undefined ? undefined : [keyOf(key)])
   }
 
   #checkOpen(): void {
     if (this.closed) throw new RollcallError('ROLLCALL_CLOSED', 'the presence or its node is closed')
   }
 }
-
-const isOfUser = ({ topic }: Entry<Json>): boolean => isUserTopic(topic)
 
 /**
  * Creates a presence on a tracker or a registry. One serves all topics of a process.

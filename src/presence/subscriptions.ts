@@ -1,53 +1,90 @@
+import { inThisContext } from '../base/context.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
-import type { Monitor } from '../tracker/monitors/monitor.ts'
+import { canWrite } from '../tracker/monitors/follow.ts'
+import { monitorState, type Monitor } from '../tracker/monitors/monitor.ts'
+import type { Clock } from '../tracker/ports.ts'
 import type { Diff } from '../tracker/types.ts'
+import { keysOf } from './arguments.ts'
+import { CountFeed } from './count-feed.ts'
+import type { FeedSource, Listener } from './feed.ts'
+import { KeyFeeds } from './key-feeds.ts'
 import type { Change } from './messages.ts'
-import type { Row } from './metas.ts'
-import { TopicFeed, type FeedSource, type Subscriber } from './topic-feed.ts'
+import type { Metas } from './metas.ts'
+import { TopicFeed } from './topic-feed.ts'
 import { Turns } from './turns.ts'
+import type { KeySubscription, PresenceCountMessage, PresenceKey, PresenceMessage } from './types.ts'
 
-/** The feeds of all topics that have subscribers. */
+interface Feed<Message> {
+  readonly isEmpty: boolean
+  remove(listener: Listener<Message>): void
+  close(): void
+}
+
+export interface Subscriber<Message> {
+  readonly topic: string
+  readonly listener: Listener<Message>
+  readonly until: Monitor | undefined
+}
+
+/** The feeds of all topics that have subscribers. Each `add…` returns a function that ends the subscription. */
 export class Subscriptions {
   readonly #source: FeedSource
   readonly #turns: Turns
-  readonly #feeds = new Map<string, TopicFeed>()
+  /** One change can wake thousands of feeds of keys. No room must wait behind them. */
+  readonly #keyTurns: Turns
+  readonly #lists = new Map<string, TopicFeed>()
+  readonly #keys = new Map<string, KeyFeeds>()
+  readonly #counts = new Map<string, CountFeed>()
   /** The function that ends each subscription. */
   readonly #ends = new Set<() => void>()
 
-  constructor(source: FeedSource) {
+  constructor(source: FeedSource, clock: Clock) {
     this.#source = source
-    this.#turns = new Turns(source.clock)
+    this.#turns = new Turns(clock)
+    this.#keyTurns = new Turns(clock)
   }
 
-  /** Returns a function that ends the subscription. */
-  add(topic: string, listener: Subscriber['listener'], until: Monitor | undefined): () => void {
-    const feed = this.#feeds.get(topic) ?? new TopicFeed(topic, this.#source, this.#turns)
-    const subscriber = { listener }
-    const end = (): void => {
-      if (!this.#ends.delete(end)) return
-      forgetEnd?.()
-      feed.remove(subscriber)
-      if (!feed.isEmpty) return
-      feed.close()
-      this.#feeds.delete(topic)
-    }
-    const forgetEnd = until?.onClose(end)
-    this.#ends.add(end)
-    this.#feeds.set(topic, feed)
-    feed.add(subscriber)
+  addToList(subscriber: Subscriber<PresenceMessage>): () => void {
+    const { topic } = subscriber
+    const feed = this.#lists.get(topic) ?? new TopicFeed(topic, this.#source, this.#turns)
+    const { send, end } = this.#open(this.#lists, feed, subscriber)
+    feed.add(send)
+    return end
+  }
+
+  addToKeys(subscriber: Subscriber<PresenceMessage>, keys: readonly string[]): KeySubscription {
+    const { topic } = subscriber
+    const feeds = this.#keys.get(topic) ?? new KeyFeeds(topic, this.#source, this.#keyTurns)
+    const { send, end } = this.#open(this.#keys, feeds, subscriber)
+    feeds.add(send, keys)
+    return Object.assign(end, { setKeys: (next: Iterable<PresenceKey>) => feeds.setKeys(send, keysOf(next)) })
+  }
+
+  addToCount(subscriber: Subscriber<PresenceCountMessage>): () => void {
+    const { topic } = subscriber
+    const feed = this.#counts.get(topic) ?? new CountFeed(topic, this.#source, this.#turns)
+    const { send, end } = this.#open(this.#counts, feed, subscriber)
+    feed.add(send)
     return end
   }
 
   /** Gives each feed its part of a diff of the tracker. */
-  publish(diff: Pick<Diff, 'joins' | 'updates' | 'leaves'>, rowOf: (entry: Entry<Json>) => Row): void {
+  publish(diff: Pick<Diff, 'joins' | 'updates' | 'leaves'>, metas: Metas): void {
+    if (this.#ends.size === 0) return
     const changes = new Map<TopicFeed, Change>()
     const note = (side: keyof Change, entry: Entry<Json>): void => {
-      const feed = this.#feeds.get(entry.topic)
-      if (feed === undefined) return
-      const change = changes.get(feed) ?? { joins: [], leaves: [] }
-      change[side].push(rowOf(entry))
-      changes.set(feed, change)
+      this.#counts.get(entry.topic)?.changed()
+      const feeds = this.#keys.get(entry.topic)?.byKey.get(entry.key) ?? []
+      const list = this.#lists.get(entry.topic)
+      if (list !== undefined) feeds.push(list)
+      if (feeds.length === 0) return
+      const row = metas.rowOf(entry)
+      for (const feed of feeds) {
+        const change = changes.get(feed) ?? { joins: [], leaves: [] }
+        change[side].push(row)
+        changes.set(feed, change)
+      }
     }
     for (const entry of diff.leaves) note('leaves', entry)
     for (const { previous, entry } of diff.updates) {
@@ -55,11 +92,36 @@ export class Subscriptions {
       note('joins', entry)
     }
     for (const entry of diff.joins) note('joins', entry)
-    for (const [feed, change] of changes) feed.push(change)
+    for (const [feed, change] of changes) feed.push(change, feed.keys === undefined ? 1 : changes.size)
   }
 
   close(): void {
     for (const end of this.#ends) end()
     this.#turns.close()
+    this.#keyTurns.close()
+  }
+
+  #open<Message>(
+    feeds: Map<string, Feed<Message>>,
+    feed: Feed<Message>,
+    { topic, listener, until }: Subscriber<Message>,
+  ): { readonly send: Listener<Message>; readonly end: () => void } {
+    const state = until && monitorState(until)
+    const send = inThisContext((message: Message) => {
+      if (state === undefined || canWrite(state)) listener(message)
+      else end()
+    })
+    const end = (): void => {
+      if (!this.#ends.delete(end)) return
+      forgetEnd?.()
+      feed.remove(send)
+      if (!feed.isEmpty) return
+      feed.close()
+      feeds.delete(topic)
+    }
+    const forgetEnd = state?.onClose(end)
+    this.#ends.add(end)
+    feeds.set(topic, feed)
+    return { send, end }
   }
 }

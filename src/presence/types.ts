@@ -1,6 +1,9 @@
 import type { JsonObject } from '../core/json.ts'
 import type { RollcallError } from '../errors.ts'
 
+/** A user. A safe integer or a bigint stands for its digits. */
+export type PresenceKey = string | number | bigint
+
 /** The meta of one connection, with the two fields that Phoenix's client needs. */
 export type PresenceMeta<Meta = JsonObject> = Meta & {
   /** Identifies this version of the meta. It is unique in the cluster, and the same on all nodes. */
@@ -35,11 +38,36 @@ export type PresenceMessage<Meta = JsonObject> = {
   | { readonly event: 'presence_diff'; readonly payload: PresenceDiff<Meta> }
 )
 
+export interface PresenceCount {
+  /** Users. */
+  readonly keys: number
+  /** Their tabs and devices. */
+  readonly metas: number
+}
+
+/** A message of `subscribeCount`. All subscribers get the same object, so do not change it. */
+export interface PresenceCountMessage {
+  readonly topic: string
+  readonly event: 'presence_count'
+  readonly payload: PresenceCount
+  /** `{ topic, event, payload }` as JSON. */
+  readonly json: string
+}
+
+/** A subscription with `keys`. Call it to end it. */
+export interface KeySubscription {
+  (): void
+  /** Replaces the keys. In one diff, new keys join and dropped keys leave. Throws `ROLLCALL_INVALID_ARGUMENT`. */
+  readonly setKeys: (keys: Iterable<PresenceKey>) => void
+}
+
 export interface KeyEvent {
   readonly topic: string
   readonly key: string
   /** The meta that came first, or left last. */
   readonly meta: PresenceMeta
+  /** True on exactly one of the nodes that listen to this event, while they agree on the members. */
+  readonly responsible: boolean
 }
 
 /** Payloads by event name. `online` and `offline` are about the whole cluster, and every node fires them. */
@@ -49,7 +77,7 @@ export interface PresenceEvents {
   /** A key has had no meta in a topic for `graceMs`. */
   offline: [event: KeyEvent]
   /**
-   * The option `fetch` has failed, so subscribers got a batch without its data. Without a listener, the first of a series
+   * `fetch` or `show` has failed, so subscribers got a batch without its data. Without a listener, the first of a series
    * of failures is a warning of the process.
    */
   problem: [event: { readonly topic: string; readonly error: RollcallError }]

@@ -306,6 +306,16 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     return this.#engine.known.replica.has(topic, key)
   }
 
+  /** @internal Number of different keys in `list`. Cost: O(1). */
+  countKeys(topic: string): number {
+    return this.#engine.known.replica.countKeys(topic)
+  }
+
+  /** @internal What each monitor tracks. */
+  get monitored(): Pick<MonitoredEntries, 'get' | 'topicsOf'> {
+    return this.#monitoredEntries
+  }
+
   /** @internal How much of each limit is in use, by its name. */
   get limitShares(): Readonly<Record<string, number>> {
     return this.#engine.limits.shares

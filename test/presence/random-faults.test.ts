@@ -2,7 +2,9 @@ import { expect, test } from 'vitest'
 import { Monitor } from '../../src/index.ts'
 import {
   createPresence,
+  type KeySubscription,
   type Presence,
+  type PresenceCount,
   type PresenceFetch,
   type PresenceMeta,
   type PresenceState,
@@ -26,11 +28,23 @@ interface Tab {
   readonly key: string
 }
 
+/** A page with `keys`, `grace` or both, and a count. */
+interface View {
+  readonly topic: string
+  readonly grace: boolean
+  readonly browser: BrowserState
+  keys: string[] | undefined
+  count?: PresenceCount
+}
+
 /** One process of a server, with its users and their browsers. */
 class Server {
   readonly presence: Presence
   readonly tabs: Tab[] = []
   readonly browsers: { readonly topic: string; readonly browser: BrowserState }[] = []
+  readonly #views: View[] = []
+  /** The events for which this server was responsible. */
+  readonly duties: string[] = []
   /** Built from the events `online` and `offline`. */
   readonly #online = new Set<string>()
   readonly #faults: string[] = []
@@ -44,6 +58,9 @@ class Server {
     for (const topic of TOPICS) {
       for (const key of this.presence.online(topic)) this.#online.add(`${topic} ${key}`)
       this.subscribe(topic)
+    }
+    for (const event of ['online', 'offline'] as const) {
+      this.presence.on(event, ({ key, responsible }) => responsible && this.duties.push(`${event} ${key}`))
     }
     this.presence.on('problem', () => undefined)
     this.presence.on('online', ({ topic, key }) => {
@@ -60,7 +77,46 @@ class Server {
     this.browsers.push({ topic, browser: new BrowserState(this.presence, topic) })
   }
 
+  follow(random: SeededRandom): void {
+    const someKeys = () => KEYS.filter(() => random.chance(0.5))
+    for (const view of this.#views.filter(({ keys }) => keys !== undefined && random.chance(0.5))) {
+      const { setKeys } = view.browser.unsubscribe as KeySubscription
+      setKeys((view.keys = someKeys()))
+    }
+    if (this.#views.length > 5) return
+    const [topic, grace] = [random.pick(TOPICS), random.chance(0.6)]
+    const keys = grace && random.chance(0.5) ? undefined : someKeys()
+    const view: View = {
+      topic,
+      grace,
+      keys,
+      browser: new BrowserState(this.presence, topic, { keys, grace }),
+    }
+    this.presence.subscribeCount(topic, ({ payload }) => (view.count = payload), { grace })
+    this.#views.push(view)
+  }
+
+  #expectViewsToEqualList(): void {
+    const { presence } = this
+    const refsOf = (state: PresenceState, key: string) =>
+      state[key]?.metas.map((meta) => meta.phx_ref).toSorted()
+    for (const { topic, grace, keys = KEYS, browser, count } of this.#views) {
+      const list = presence.list(topic)
+      const all = grace ? presence.online(topic) : Object.keys(list)
+      const refs = all.map((key) => [key, refsOf(list, key) ?? [expect.any(String) as string]] as const)
+      const shown = new Map(Object.keys(browser.state).map((key) => [key, refsOf(browser.state, key)]))
+      expect(shown).toEqual(new Map(refs.filter(([key]) => keys.includes(key))))
+      expect(count).toEqual({ keys: all.length, metas: refs.flatMap(([, each]) => each).length })
+    }
+    for (const key of KEYS) {
+      expect(presence.topicsOf(key).toSorted()).toEqual(
+        TOPICS.filter((topic) => presence.getByKey(topic, key) !== undefined),
+      )
+    }
+  }
+
   expectBrowsersToEqualList(): void {
+    this.#expectViewsToEqualList()
     const lists = new Map(TOPICS.map((topic) => [topic, sorted(this.presence.list(topic))]))
     for (const { topic, browser } of this.browsers) expect(sorted(browser.state)).toEqual(lists.get(topic))
   }
@@ -122,6 +178,7 @@ test.each(seeds)(
       const subscribe = (server: Server): void => {
         if (server.browsers.length > 4) server.browsers.pop()?.browser.unsubscribe()
         server.subscribe(random.pick(TOPICS))
+        server.follow(random)
       }
 
       for (let step = 0; step < STEPS; step++) {
@@ -136,7 +193,9 @@ test.each(seeds)(
         if (random.chance(0.04)) net.isolate([node])
         if (random.chance(0.08)) net.heal()
         await net.run(random.pick([0, 1, 50, 300, 700]))
-        servers.get(nodes[0]!)?.expectBrowsersToEqualList()
+        const first = servers.get(nodes[0]!)!
+        // After a restart, the first state waits for the first sync.
+        if (first.browsers[0]!.browser.messages.length > 0) first.expectBrowsersToEqualList()
       }
 
       net.heal()
@@ -154,6 +213,19 @@ test.each(seeds)(
           ),
         )
         expect(listed.toSorted()).toEqual(tabs.toSorted())
+        server.duties.length = 0
       }
+
+      const victim = random.pick(nodes)
+      using tab = new Monitor()
+      servers.get(victim)!.presence.track(tab, 'room:c', 'last')
+      await net.run(5_000)
+      victim.crash()
+      await net.run(5_000)
+      const duties = [...servers.values()].flatMap((server) => server.duties)
+      expect(duties.filter((duty) => duty.endsWith('last')).toSorted()).toEqual([
+        'offline last',
+        'online last',
+      ])
     }),
 )

@@ -22,6 +22,9 @@ export const withRooms = (
 ): Promise<void> =>
   simulate({ seed: 1 }, async (net) => {
     const [a, b] = (await cluster(2, { net })) as [SimNode, SimNode]
+    await net.until('both have synced', 1_000, () =>
+      [a, b].every(({ tracker }) => !tracker.catchingUp.expectsFirstSync),
+    )
     await work({ net, a, b, here: createPresence(a.tracker, options), there: createPresence(b.registry) })
   })
 

@@ -9,6 +9,14 @@ import {
   type MetaUpdate,
   type Tracker,
 } from '../../src/index.ts'
+import type { JsonInput } from '../../src/core/json.ts'
+import type {
+  KeyPresence,
+  Presence,
+  PresenceFetch,
+  PresenceMessage,
+  PresenceState,
+} from '../../src/presence/index.ts'
 import { CLUSTER } from '../cluster-name.ts'
 
 /** The methods that have type parameters, as commit 1da77e8 declares them. */
@@ -32,4 +40,25 @@ test('a tracker without types of metas fits its released declaration', async () 
   expectTypeOf<MetaUpdate>().toEqualTypeOf<Json | ((meta: Json) => Json)>()
   expectTypeOf<EntryUpdate['entry']>().toEqualTypeOf<Entry<Json>>()
   expectTypeOf<EntryUpdate['previous']>().toEqualTypeOf<Entry<Json>>()
+})
+
+type ReleasedMeta = Readonly<Record<string, JsonInput | undefined>>
+
+/** The methods that take keys, as commit 06e5e51 declares them. */
+interface ReleasedPresence {
+  track: (connection: object, topic: string, key: string, meta?: ReleasedMeta) => boolean
+  update: (connection: object, topic: string, key: string, meta: MetaUpdate<ReleasedMeta>) => boolean
+  untrack: (connection: object, topic?: string, key?: string) => void
+  getByKey: (topic: string, key: string) => KeyPresence | undefined
+  fetch: (topic: string, key?: string) => Promise<PresenceState>
+  subscribe: (
+    topic: string,
+    listener: (message: PresenceMessage) => void,
+    options?: { until?: object },
+  ) => () => void
+}
+
+test('a presence fits its released declaration', () => {
+  expectTypeOf<Presence>().toExtend<ReleasedPresence>()
+  expectTypeOf<() => ReadonlyMap<string, object | null | undefined>>().toExtend<PresenceFetch>()
 })

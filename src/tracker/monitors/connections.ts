@@ -1,3 +1,5 @@
+import { Socket } from 'node:net'
+import { backgroundClock } from '../time/system.ts'
 import { hasMethods, isRecord } from '../validation.ts'
 
 /** How a connection ends. */
@@ -39,6 +41,8 @@ interface WebSocketLike extends EventTarget {
 
 /** From this `readyState` on, a WebSocket carries no more messages. */
 const CLOSING = 2
+const OPEN = 1
+const REFUSAL_POLL_MS = 250
 
 /**
  * Recognises the connections of a web server. They are told by their shape, so that no package is imported. Undefined for
@@ -58,6 +62,12 @@ export function endingOf(source: object): Ending | undefined {
   return isSocketIo(source) ? endingOfSocketIo(source) : undefined
 }
 
+/** True only for a connection that shows that it is in use. Some kinds can connect again after their end. */
+export function isConnected(source: object): boolean {
+  if (source instanceof Socket) return !source.destroyed
+  return isWebSocket(source) ? source.readyState === OPEN : isSocketIo(source) && source.connected
+}
+
 export const isEmitter = (source: unknown): source is EmitterLike => hasMethods(source, ['on', 'off'])
 
 const isResponse = (source: object): source is Response =>
@@ -73,14 +83,30 @@ const isSocketIo = (source: unknown): source is SocketIoSocket =>
 
 /** `close` and `exit` do not count: the other side can send events with these names. */
 function endingOfSocketIo(socket: SocketIoSocket): Ending {
-  const listen = listenTo(socket, 'disconnect')
+  const listen = socket.connected ? listenTo(socket, 'disconnect') : listenToConnecting(socket)
   if (socket.connected || socket.active === true) return { reason: 'disconnect', hasEnded: false, listen }
   // A socket in a middleware is not connected either. The documented interface cannot tell it from one that has ended, but
-  // Socket.IO 4 replaces `join` at the end. A socket that a middleware refuses emits nothing.
+  // Socket.IO 4 replaces `join` at the end.
   const hasEnded =
     socket.conn === undefined || socket.conn.readyState === 'closed' || Object.hasOwn(socket, 'join')
   return { reason: 'disconnect', hasEnded, listen, carrier: socket.conn }
 }
+
+/** A socket that a middleware refuses emits no `disconnect`, and its connection may stay open for another namespace. */
+const listenToConnecting =
+  (socket: SocketIoSocket): Ending['listen'] =>
+  (callback) => {
+    const poll = (): void => {
+      if (endingOfSocketIo(socket).hasEnded) callback()
+      else if (!socket.connected) timer = backgroundClock.setTimer(poll, REFUSAL_POLL_MS)
+    }
+    let timer = backgroundClock.setTimer(poll, REFUSAL_POLL_MS)
+    const stop = listenTo(socket, 'disconnect')(callback)
+    return () => {
+      timer.cancel()
+      stop()
+    }
+  }
 
 const listenTo =
   (source: EmitterLike, event: string): Ending['listen'] =>

@@ -3,7 +3,7 @@ import { errorMonitor } from 'node:events'
 import { Server } from 'node:net'
 import { Worker } from 'node:worker_threads'
 import { isAbortSignal } from '../../base/realms.ts'
-import { hasMethods } from '../validation.ts'
+import { hasMethods, isRecord } from '../validation.ts'
 import { endingOf, isEmitter, type EmitterLike } from './connections.ts'
 import { MonitorState } from './monitor-state.ts'
 
@@ -142,6 +142,22 @@ function stateOfUdp(socket: UdpSocket): 'unbound' | 'bound' | 'closed' {
     const { code } = error as NodeJS.ErrnoException
     return code === 'ERR_SOCKET_DGRAM_NOT_RUNNING' ? 'closed' : 'unbound'
   }
+}
+
+/** Closes a monitor whose connection has ended. The event of that can wait for a slow client without a limit. */
+export function closeIfEnded(state: MonitorState): void {
+  const source = state.source?.deref()
+  const ending = source && endingOf(source)
+  if (ending?.hasEnded === true) state.close(ending.reason)
+}
+
+/** Whether what a monitor follows can still take a message. A half-closed stream cannot, though its monitor is open. */
+export function canWrite(state: MonitorState): boolean {
+  closeIfEnded(state)
+  if (state.closed) return false
+  const source = state.source?.deref()
+  if (source instanceof MonitorState) return canWrite(source)
+  return !isRecord(source) || (source['writableEnded'] !== true && source['destroyed'] !== true)
 }
 
 /** Returns the reason if the source has already ended. Undefined if it is alive or has not begun. */

@@ -20,6 +20,8 @@ export class MonitorState {
     shareClass(this, keyOfVersion('MonitorState'))
   }
 
+  /** What the monitor follows. */
+  source: WeakRef<object> | undefined
   /** Those of `beforeClose`. */
   #early: Set<Dependent> | undefined
   #first: Dependent | undefined

@@ -144,6 +144,7 @@ export class Monitor implements Disposable {
     }
     const unfollow = follow(source, (reason) => this.close(reason))
     this.#state.onCleanup(unfollow)
+    this.#state.source = new WeakRef(source)
   }
 }
 

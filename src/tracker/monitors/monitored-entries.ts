@@ -30,6 +30,12 @@ export class MonitoredEntries implements Dependent {
     return held?.topic === topic && held.key === key ? held.ref : undefined
   }
 
+  topicsOf(monitor: Monitor): string[] {
+    const held = this.#monitors.get(monitorState(monitor))
+    if (held === undefined) return []
+    return held instanceof Map ? [...held.keys()] : [held.topic]
+  }
+
   add(monitor: Monitor, topic: string, key: string, ref: number): void {
     const state = monitorState(monitor)
     const held = this.#monitors.get(state)

@@ -27,11 +27,14 @@ export class CatchingUp {
   readonly #parts: CatchingUpParts
   /** The function that ends each wait. */
   readonly #waits = new Set<() => void>()
+  readonly #startedAt: number
+  #firstSync: Promise<void> | undefined
   #isClosed = false
 
   constructor(options: ResolvedTrackerOptions, parts: CatchingUpParts) {
     this.#options = options
     this.#parts = parts
+    this.#startedAt = options.clock.now()
   }
 
   /** Whether the first sync is still to come. False for a node that has tried all addresses, and found nobody. */
@@ -40,6 +43,20 @@ export class CatchingUp {
     if (this.#parts.syncer.firstSyncAt !== undefined) return false
     if (transport.neighbours().length > 0 || transport.hasUntriedPeers?.() === true) return true
     return (transport.seeds?.() ?? []).some(({ isOwn, lastFailure }) => !isOwn && lastFailure === undefined)
+  }
+
+  /** Like `isJoining`, but only in the first seconds of the node. A seed whose dial has failed may answer the next one. */
+  get expectsFirstSync(): boolean {
+    const { clock, transport } = this.#options
+    if (this.#parts.syncer.firstSyncAt !== undefined || clock.now() >= this.#startedAt + MAX_WAIT_MS)
+      return false
+    return this.isJoining || (transport.seeds?.() ?? []).some(({ isOwn }) => !isOwn)
+  }
+
+  /** Resolves when `expectsFirstSync` ends. Undefined if there is nothing to wait for. */
+  firstSync(): Promise<void> | undefined {
+    if (!this.expectsFirstSync) return undefined
+    return (this.#firstSync ??= this.#until(() => !this.expectsFirstSync))
   }
 
   /** Sends the writes of this node as soon as `isWritten`, and resolves when the other nodes can be expected to have them. */

@@ -1,0 +1,110 @@
+import type { Entry } from '../core/frame.ts'
+import type { Json } from '../core/json.ts'
+import type { Tracker } from '../tracker/tracker.ts'
+import type { Diff } from '../tracker/types.ts'
+import { isUserTopic } from './arguments.ts'
+import type { FeedSource } from './feed.ts'
+import { Metas, type Row } from './metas.ts'
+import { MultiMap } from './multi-map.ts'
+import { OnlineKeys } from './online-keys.ts'
+import type { Presenter } from './presenter.ts'
+import { Subscriptions } from './subscriptions.ts'
+import type { PresenceCount } from './types.ts'
+
+type Report = (event: 'online' | 'offline', entries: readonly Entry<Json>[]) => void
+
+/** Reads the topics of users from the tracker, and passes their diffs to all that is derived from them. */
+export class RoomState {
+  readonly metas = new Metas()
+  readonly onlineKeys: OnlineKeys
+  readonly subscriptions: Subscriptions
+  /** Those with `grace`. They also see the last meta of each key that is not offline yet. */
+  readonly graceSubscriptions: Subscriptions
+  readonly #tracker: Tracker
+  readonly #report: Report
+  /** Made by the first call of `topicsOf`. */
+  #topicsByKey: MultiMap<string> | undefined
+  #isClosed = false
+
+  constructor(tracker: Tracker, graceMs: number, presenter: Presenter, report: Report) {
+    this.#tracker = tracker
+    this.#report = report
+    const sourceOf = (grace: boolean): FeedSource => ({
+      rows: (topic, keys) => this.rows(topic, keys, grace),
+      count: (topic) => this.count(topic, grace),
+      firstSync: () => tracker.catchingUp.firstSync(),
+      show: (topic, rows) => presenter.show(topic, rows),
+      fetch: presenter.fetch,
+    })
+    this.subscriptions = new Subscriptions(sourceOf(false), tracker.clock)
+    this.graceSubscriptions = new Subscriptions(sourceOf(true), tracker.clock)
+    this.onlineKeys = new OnlineKeys(tracker, graceMs, (last) => {
+      this.graceSubscriptions.publish({ joins: [], updates: [], leaves: [last] }, this.metas)
+      report('offline', [last])
+    })
+    for (const topic of this.topics()) this.onlineKeys.apply(tracker.list(topic), [])
+    tracker.on('diff', this.#apply)
+  }
+
+  rows(topic: string, keys?: Iterable<string>, grace = false): Row[] {
+    const held = grace ? this.onlineKeys.heldIn(topic) : undefined
+    const entries =
+      keys === undefined
+        ? this.#tracker.list(topic).concat(Array.from(held?.values() ?? [], ({ entry }) => entry))
+        : [...keys].flatMap((key) => held?.get(key)?.entry ?? this.#tracker.getByKey(topic, key))
+    return entries.map((entry) => this.metas.rowOf(entry))
+  }
+
+  count(topic: string, grace = false): PresenceCount {
+    const held = grace ? (this.onlineKeys.heldIn(topic)?.size ?? 0) : 0
+    return { keys: this.#tracker.countKeys(topic) + held, metas: this.#tracker.count(topic) + held }
+  }
+
+  topics(): string[] {
+    return this.#tracker.topics().filter(isUserTopic)
+  }
+
+  topicsOf(key: string): string[] {
+    if (this.#isClosed) return this.topics().filter((topic) => this.#tracker.has(topic, key))
+    if (this.#topicsByKey === undefined) {
+      this.#topicsByKey = new MultiMap()
+      for (const topic of this.topics()) this.#index(this.#tracker.list(topic))
+    }
+    return this.#topicsByKey.get(key)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#topicsByKey = undefined
+    this.#tracker.off('diff', this.#apply)
+    this.subscriptions.close()
+    this.graceSubscriptions.close()
+    this.onlineKeys.close()
+  }
+
+  readonly #apply = (diff: Diff): void => {
+    // The tracker also calls a listener that was removed during the same event.
+    if (this.#isClosed) return
+    const [joins, leaves] = [diff.joins.filter(isOfUser), diff.leaves.filter(isOfUser)]
+    const updates = diff.updates.filter(({ entry }) => isOfUser(entry))
+    const seen = this.onlineKeys.apply(joins, leaves)
+    for (const { previous, entry } of updates) this.metas.link(entry, previous)
+    this.subscriptions.publish({ joins, updates, leaves }, this.metas)
+    this.graceSubscriptions.publish({ joins: seen.joins, updates, leaves: seen.leaves }, this.metas)
+    for (const { previous } of updates) this.metas.forget(previous)
+    for (const entry of leaves) this.metas.forget(entry)
+    this.#index(joins)
+    this.#index(leaves)
+    this.#report('online', seen.firsts)
+  }
+
+  #index(entries: readonly Entry<Json>[]): void {
+    if (this.#topicsByKey === undefined) return
+    for (const { topic, key } of entries) {
+      if (this.#tracker.has(topic, key)) this.#topicsByKey.add(key, topic)
+      else this.#topicsByKey.delete(key, topic)
+    }
+  }
+}
+
+const isOfUser = ({ topic }: Entry<Json>): boolean => isUserTopic(topic)
