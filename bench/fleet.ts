@@ -1,3 +1,4 @@
+import { count, friends } from './fleet/audience.ts'
 import { crowd } from './fleet/crowd.ts'
 import { loneWrite } from './fleet/lone-write.ts'
 import { writers } from './fleet/writers.ts'
@@ -7,7 +8,13 @@ import { publish } from './record/publish.ts'
  * Measures a fleet of chat servers on loopback. Each part returns one Markdown table. A wrong result fails the benchmark.
  * `npm run bench -- fleet crowd` runs one part.
  */
-const PARTS: Readonly<Record<string, () => Promise<string>>> = { writers, lone: loneWrite, crowd }
+const PARTS: Readonly<Record<string, () => Promise<string>>> = {
+  writers,
+  lone: loneWrite,
+  crowd,
+  friends,
+  count,
+}
 
 const words = process.argv.slice(2)
 const unknown = words.filter((word) => !Object.hasOwn(PARTS, word))
