@@ -3,13 +3,14 @@ import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { createTracker } from 'rollcall'
-import { createPresence } from 'rollcall/presence'
+import { createPresence, guardSocket } from 'rollcall/presence'
 import { WebSocketServer, type WebSocket } from 'ws'
 
 // One server of the chat. main.ts starts three of them.
 
 const ROOM = 'room:lobby'
-const PING_PERIOD_MS = 15_000
+/** Has all users, whatever their room. A page follows only its friends there. */
+const USERS = 'users'
 
 const [name = 'chat', port = '0', ...join] = process.argv.slice(2)
 const tracker = await createTracker({ name, join, flush: 'eager' })
@@ -24,20 +25,30 @@ const server = createServer(({ url }, response) => {
   else response.setHeader('content-type', 'text/html; charset=utf-8').end(page)
 })
 
-const sockets = new WebSocketServer({ server, maxPayload: 100 })
+const sockets = new WebSocketServer({ server, maxPayload: 2_000 })
 sockets.on('connection', (socket, { url = '' }) => {
-  socket.on('error', () => socket.terminate())
-  // A real server takes the user from the session.
-  const user = new URLSearchParams(url.split('?')[1]).get('user') ?? ''
+  const send = guardSocket(socket)
+  // A real server takes the user from the session, and the friends from its database.
+  const query = new URLSearchParams(url.split('?')[1])
+  const user = query.get('user') ?? ''
+  const setStatus = (isAway: boolean): void => {
+    for (const topic of [ROOM, USERS])
+      presence.set(socket, topic, user, { server: name, status: isAway ? 'away' : 'here' })
+  }
   orClose(socket, () => {
-    presence.track(socket, ROOM, user, { server: name, status: 'here' })
-    presence.subscribe(ROOM, ({ json }) => socket.send(json), { until: socket })
+    setStatus(query.get('away') === 'true')
+    const options = { until: socket, grace: true }
+    presence.subscribe(ROOM, send, options)
+    presence.subscribeCount(ROOM, send, options)
+    const { setKeys } = presence.subscribe(USERS, send, { ...options, keys: [] })
+    socket.on('message', (data: Buffer) =>
+      orClose(socket, () => {
+        const { away, friends } = JSON.parse(data.toString()) as { away: boolean; friends: string[] }
+        setStatus(away)
+        setKeys(friends)
+      }),
+    )
   })
-  socket.on('message', (data: Buffer) => {
-    const status = data.toString() === 'away' ? 'away' : 'here'
-    orClose(socket, () => presence.update(socket, ROOM, user, (meta) => ({ ...meta, status })))
-  })
-  closeWhenSilent(socket)
 })
 
 await once(server.listen(Number(port), '127.0.0.1'), 'listening')
@@ -59,15 +70,4 @@ function orClose(socket: WebSocket, work: () => void): void {
     console.log(`${name}: ${String(error)}`)
     socket.close(1008)
   }
-}
-
-/** A phone that loses its network closes no connection. Without pings, its user would stay online. */
-function closeWhenSilent(socket: WebSocket): void {
-  let hasAnswered = true
-  const timer = setInterval(() => {
-    if (hasAnswered) socket.ping()
-    else socket.terminate()
-    hasAnswered = false
-  }, PING_PERIOD_MS)
-  socket.on('pong', () => (hasAnswered = true)).on('close', () => clearInterval(timer))
 }

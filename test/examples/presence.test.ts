@@ -23,7 +23,8 @@ test.skipIf(skipReason !== undefined)('presence: browsers see the users of a kil
     return page
   }
   const expectUsers = async (pages: readonly Page[], users: readonly string[]): Promise<void> => {
-    for (const page of pages) await expect.poll(() => page.locator('li').allTextContents()).toEqual(users)
+    for (const page of pages)
+      await expect.poll(() => page.locator('#lobby li').allTextContents()).toEqual(users)
   }
 
   const ada = await open('paris', 'ada')
@@ -33,6 +34,12 @@ test.skipIf(skipReason !== undefined)('presence: browsers see the users of a kil
     [ada, odd, ...onRome],
     ['<b>grace</b>: here on rome', '__proto__: here on oslo', 'ada: here on paris, here on rome'],
   )
+
+  await expect.poll(() => ada.getByRole('status').textContent()).toBe('3 online')
+  await ada.getByLabel('Follow these names').fill('__proto__, linus')
+  await expect
+    .poll(() => ada.locator('#friends li').allTextContents())
+    .toEqual(['__proto__: here on oslo', 'linus: offline'])
 
   const nameless = new WebSocket((await addressOf('paris'))[1]!)
   expect((await once(nameless, 'close'))[0]).toBe(1008)
@@ -71,7 +78,7 @@ test('presence: users of two Socket.IO servers see each other come and go', asyn
     .on('presence_diff', (diff: PresenceDiff) => (state = Presence.syncDiff(state, diff) as object))
   const grace = connect(secondUrl, 'grace')
   connect(secondUrl, 'constructor')
-  connect(secondUrl, 7)
+  connect(secondUrl, 7.5)
   await second.line(/key must be/)
   await expect.poll(users).toEqual(['ada', 'constructor', 'grace'])
   grace.disconnect()
