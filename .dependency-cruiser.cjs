@@ -109,8 +109,8 @@ module.exports = {
     only('presence', [
       TOOLS,
       '^src/core/(bounded-map|frame|json|queue)\\.ts$',
-      '^src/tracker/(arguments|ports|tracker|types|monitors/monitor)\\.ts$',
-      '^(node:)?crypto$',
+      '^src/tracker/(arguments|ports|tracker|types|monitors/(connections|follow|monitor))\\.ts$',
+      '^(node:)?(crypto|events)$',
     ]),
     only('optional-packages', ['^node_modules/(@grpc/grpc-js|@opentelemetry/api|prom-client|undici)/']),
     only('cli', [

@@ -1,12 +1,10 @@
 import { keyOfVersion, sharedByCopies } from '../base/copies.ts'
-import { copyJson } from '../core/copy-json.ts'
 import type { JsonObject } from '../core/json.ts'
-import { checkString } from '../tracker/arguments.ts'
+import { applyToJson, checkString } from '../tracker/arguments.ts'
 import { isConnected } from '../tracker/monitors/connections.ts'
 import { closeIfEnded } from '../tracker/monitors/follow.ts'
 import { Monitor, monitorState } from '../tracker/monitors/monitor.ts'
 import { argumentError, isRecord } from '../tracker/validation.ts'
-import { WIRE_LIMITS } from '../wire/limits.ts'
 
 const monitors = sharedByCopies(keyOfVersion('connections'), () => new WeakMap<object, Monitor>())
 
@@ -49,17 +47,9 @@ export function keysOf(keys: unknown): string[] {
   return [...new Set(Array.from(keys as Iterable<unknown>, keyOf))]
 }
 
-/** The tracker checks the size. */
-const AS_JSON = {
-  maxBytes: Infinity,
-  maxDepth: WIRE_LIMITS.maxMetaDepth,
-  omitsUndefined: true,
-  callsToJson: true,
-}
-
-/** Returns the meta as JSON has it. Throws as `copyJson`, and `ROLLCALL_INVALID_META` unless it can hold a `phx_ref`. */
+/** Returns the meta as JSON has it. Throws as `applyToJson`, and `ROLLCALL_INVALID_META` unless it can hold a `phx_ref`. */
 export function checkedMeta(meta: unknown): JsonObject {
-  const copy = isRecord(meta) ? copyJson(meta, AS_JSON) : meta
+  const copy = isRecord(meta) ? applyToJson(meta) : meta
   if (isRecord(copy)) return copy as JsonObject
   throw argumentError('The meta', copy, 'must be an object', 'ROLLCALL_INVALID_META')
 }

@@ -4,8 +4,6 @@ import { Monitor } from '../tracker/monitors/monitor.ts'
 import type { Timer } from '../tracker/ports.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 
-/** The key of a claim is the event, and its meta is its rank. */
-const TOPIC = 'rollcall/presence'
 const RETRY_MS = 1_000
 /** The claims of nodes that began to listen together with this one may be on their way for so long. */
 const SPREAD_MS = 1_000
@@ -16,12 +14,13 @@ const SPREAD_MS = 1_000
  */
 export class Responsibility {
   readonly #tracker: Tracker
-  readonly #event: string
+  /** Of the claims. The meta of a claim is its rank. */
+  readonly #topic: string
   #claim: { readonly monitor: Monitor; readonly at: number; ref?: number; retry?: Timer } | undefined
 
   constructor(tracker: Tracker, event: string) {
     this.#tracker = tracker
-    this.#event = event
+    this.#topic = `rollcall/presence/${event}`
   }
 
   get isMine(): boolean {
@@ -52,7 +51,7 @@ export class Responsibility {
     // The clock of this node may be behind.
     const rank = Math.max(tracker.clock.wallNow(), ...this.#claims.map((other) => rankOf(other) + 1))
     try {
-      claim.ref = tracker.track(claim.monitor, TOPIC, this.#event, rank)
+      claim.ref = tracker.track(claim.monitor, this.#topic, 'listener', rank)
       tracker.flush()
     } catch {
       // The node is at a limit, which must not make `on` throw.
@@ -73,7 +72,7 @@ export class Responsibility {
   }
 
   get #claims(): Entry<Json>[] {
-    return this.#tracker.getByKey(TOPIC, this.#event)
+    return this.#tracker.list(this.#topic)
   }
 }
 

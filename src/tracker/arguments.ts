@@ -31,6 +31,15 @@ export function copyMeta(meta: unknown, maxBytes: number): Json {
   return copy
 }
 
+/** Like `copyMeta` without a limit of size, but a value that has `toJSON` is replaced by its result. */
+export const applyToJson = (meta: unknown): Json =>
+  copyAndMeasure(meta, {
+    maxBytes: Infinity,
+    maxDepth: WIRE_LIMITS.maxMetaDepth,
+    omitsUndefined: true,
+    callsToJson: true,
+  }).copy
+
 /**
  * Checks the arguments that identify an entry. Throws `ROLLCALL_INVALID_ARGUMENT`, or `ROLLCALL_LIMIT_EXCEEDED` for a
  * name that is too long.
