@@ -15,8 +15,12 @@ const USERS = 'users'
 const [name = 'chat', port = '0', ...join] = process.argv.slice(2)
 const tracker = await createTracker({ name, join, flush: 'eager' })
 const presence = createPresence(tracker, { graceMs: 3_000 })
-presence.on('online', ({ key }) => console.log(`${name}: ${key} is online`))
-presence.on('offline', ({ key }) => console.log(`${name}: ${key} is offline`))
+presence.on('online', ({ topic, key }) => {
+  if (topic === ROOM) console.log(`${name}: ${key} is online`)
+})
+presence.on('offline', ({ topic, key }) => {
+  if (topic === ROOM) console.log(`${name}: ${key} is offline`)
+})
 
 const page = readFileSync(new URL('./index.html', import.meta.url))
 const client = readFileSync(new URL(import.meta.resolve('phoenix')))
