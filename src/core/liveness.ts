@@ -31,15 +31,17 @@ export interface Backdating {
   readonly isNamed?: boolean
 }
 
+/** A request for a sign of life. A node that gives none is down, whatever it promised. */
+export interface Call {
+  readonly at: number
+  readonly backdating?: Backdating
+}
+
 /** When a called node is down if it gives no sign of life. That is never before `downPeriodMs` of silence. */
-export function callDueAt(
-  calledAt: number,
-  heardAt: number,
-  backdating: Backdating | undefined,
-  { downPeriodMs }: LivenessLimits,
-): number {
-  const { byMs = 0, graceMs = 0 } = backdating ?? {}
-  return Math.max(Math.max(heardAt, calledAt - byMs) + downPeriodMs, calledAt + graceMs)
+export function callDueAt(call: Call | undefined, heardAt: number, { downPeriodMs }: LivenessLimits): number {
+  if (call === undefined) return Infinity
+  const { byMs = 0, graceMs = 0 } = call.backdating ?? {}
+  return Math.max(Math.max(heardAt, call.at - byMs) + downPeriodMs, call.at + graceMs)
 }
 
 /** The newest beat known of an owner. Times are ms on the observer's monotonic clock. */
@@ -63,12 +65,19 @@ export interface SignOfLife extends LastBeat {
  *
  * Only a newer beat counts, so an old one delivered again changes nothing. From the owner itself the newest known beat
  * counts again, because the owner is there to send it. `heardAt` never goes back and never passes `now`.
+ *
+ * @param isJoining - the newest beat counts again from everybody. Otherwise a peer could hide the node until its next one
  */
-export function updateLastBeat(last: LastBeat | undefined, sign: SignOfLife, now: number): LastBeat {
+export function updateLastBeat(
+  last: LastBeat | undefined,
+  sign: SignOfLife,
+  now: number,
+  isJoining = false,
+): LastBeat {
   const { incarnation, beat, promiseMs } = sign
   const heardAt = Math.min(sign.heardAt, now)
   if (last === undefined || incarnation > last.incarnation) return { incarnation, beat, promiseMs, heardAt }
-  const isNewer = sign.direct ? beat >= last.beat : beat > last.beat
+  const isNewer = sign.direct || isJoining ? beat >= last.beat : beat > last.beat
   if (incarnation < last.incarnation || !isNewer) return last
   return { incarnation, beat, promiseMs, heardAt: Math.max(last.heardAt, heardAt) }
 }

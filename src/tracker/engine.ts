@@ -5,9 +5,10 @@ import { RollcallError, type RollcallErrorCode } from '../errors.ts'
 import type { Hint, ReceivedBeat } from '../wire/gossip.ts'
 import { diagnose, type TrackerDiagnostics } from './diagnostics/diagnostics.ts'
 import { TrafficCounter } from './traffic-counter.ts'
-import { connectDetectors, type Detectors } from './failure-detection/detectors.ts'
+import { Hints } from './failure-detection/hints.ts'
+import { kindOf } from './failure-detection/last-hints.ts'
+import { Prober, type ProberPorts } from './failure-detection/prober.ts'
 import { RollCall } from './failure-detection/roll-call.ts'
-import { SuspicionReporter } from './membership/suspicion-reporter.ts'
 import { Broadcaster } from './gossip/broadcaster.ts'
 import { GossipReceiver } from './gossip/receiver.ts'
 import { KnownNodes } from './membership/known-nodes.ts'
@@ -48,14 +49,14 @@ export class Engine {
   readonly #ports: EnginePorts
   readonly #self: OwnNode
   readonly #gossipTraffic = new TrafficCounter()
-  readonly #suspicions: SuspicionReporter
   readonly #members: Members
   readonly #entries: OwnerEntries
   readonly #reconciler: Reconciler
   readonly #receiver: GossipReceiver
   readonly #syncer: Syncer
   readonly #rollCall: RollCall
-  readonly #detectors: Detectors
+  readonly #hints: Hints
+  readonly #prober: Prober
   readonly #broadcaster: Broadcaster
   readonly #ticker: Ticker
   /** Ref of this node's own `$node` entry. */
@@ -80,17 +81,18 @@ export class Engine {
       known.membership,
     )
     const beatRequests = this.#broadcaster.requests
-    this.#suspicions = new SuspicionReporter(options, known, report)
     const behind = (owner: NodeId, via: NodeId) => this.#syncer.behind(owner, via)
-    const dead = (node: NodeId) => this.#detectors.lostNodes.dead(node)
-    const ask = (node: NodeId, pauseMs: number) => this.#detectors.hints.ask(node, pauseMs)
-    const challenge = (node: NodeId) => {
-      this.#detectors.hints.challenge(node)
-      return this.#detectors.prober.pingIndirectly(node)
-    }
-    const memberPorts = { report, behind, dead, ask, challenge, beatRequests }
-    this.#members = new Members(options, known, this.#suspicions, memberPorts)
-    this.#entries = new OwnerEntries(options, known, this.#members, this.#suspicions, { report, behind })
+    this.#rollCall = new RollCall(
+      options,
+      known.membership,
+      (withinMs) => this.#broadcaster.beatSoon(withinMs),
+      () => beatRequests.send(),
+    )
+    this.#hints = new Hints(options, known.membership, this.#rollCall, this.#gossipTraffic)
+    this.#prober = new Prober(options, this.#probeResults())
+    const memberPorts = { report, behind, beatRequests, hints: this.#hints, prober: this.#prober }
+    this.#members = new Members(options, known, memberPorts)
+    this.#entries = new OwnerEntries(options, known, this.#members, { report, behind })
     this.#reconciler = new Reconciler(options, known, this.#members, this.#entries, {
       head: () => this.#broadcaster.head(),
       refute: (incarnation) => this.#refute(incarnation),
@@ -102,24 +104,8 @@ export class Engine {
       peerReports: this.#reconciler.peerReports,
       flush: () => this.flush(),
     })
-    this.#rollCall = new RollCall(
-      options,
-      known.membership,
-      (withinMs) => this.#broadcaster.beatSoon(withinMs),
-      () => beatRequests.send(),
-    )
-    this.#detectors = connectDetectors(
-      options,
-      known.membership,
-      this.#members,
-      this.#suspicions,
-      this.#rollCall,
-      beatRequests,
-      this.#gossipTraffic,
-      report,
-    )
     const handlers = {
-      heard: (author: NodeId) => this.#detectors.prober.heard(author),
+      heard: (author: NodeId) => this.#prober.heard(author),
       beat: this.#receiveBeat.bind(this),
       hint: this.#receiveHint.bind(this),
       beatRequest: () => beatRequests.receive(),
@@ -164,9 +150,9 @@ export class Engine {
     this.catchingUp.close()
     if (goodbye) await this.#waitAtMost(this.#options.leaveTimeoutMs, this.#broadcaster.leave())
     this.#syncer.close()
-    this.#detectors.prober.close()
-    this.#detectors.hints.close()
-    this.#detectors.lostNodes.close()
+    this.#prober.close()
+    this.#hints.close()
+    this.#members.close()
     await this.#options.transport.stop()
   }
 
@@ -215,8 +201,8 @@ export class Engine {
       peerReports: this.#reconciler.peerReports,
       suspicionOf: (node) => this.known.suspicions.of(node),
       suspicions: this.known.suspicions.counts,
-      awareness: this.#detectors.prober.awareness,
-      probesOf: (node) => this.#detectors.prober.countsOf(node),
+      awareness: this.#prober.awareness,
+      probesOf: (node) => this.#prober.countsOf(node),
       syncs: this.#syncer.counts,
       gossip: this.#gossipTraffic,
       gaps: this.#entries.gaps,
@@ -234,7 +220,7 @@ export class Engine {
       gossip: (author, via, message) => !running() || this.#receiver.receive(author, via, message),
       channelOpened: (peer, purpose, channel) => {
         if (!running()) channel.abort(new RollcallError('ROLLCALL_CLOSED', 'the node is not running'))
-        else if (purpose === 'probe') void this.#detectors.prober.answer(peer, channel)
+        else if (purpose === 'probe') void this.#prober.answer(peer, channel)
         else if (purpose === 'view') void this.views.accept(peer, channel)
         else void this.#syncer.accept(peer, channel)
       },
@@ -243,28 +229,47 @@ export class Engine {
       },
       disconnected: (peer, hasTimedOut = false) => {
         this.#syncer.disconnected(peer)
-        this.#detectors.prober.disconnected(peer)
-        this.#detectors.lostNodes.disconnected(peer, hasTimedOut)
+        this.#prober.disconnected(peer)
+        this.#members.tell(peer, { is: 'disconnected', hasTimedOut })
         this.views.disconnected(peer)
       },
       dead: (peer, reason) => {
-        if (running()) this.#detectors.lostNodes.redialled(peer, reason)
+        if (running()) this.#members.redialled(peer, reason)
       },
       unreachable: (peer) => {
-        if (running()) this.#detectors.lostNodes.redialled(peer, 'unknown')
+        if (running()) this.#members.redialled(peer, 'unknown')
       },
       notSubscribed: async (peer) => {
-        if (running() && (await this.#detectors.prober.hasTwin(peer))) this.#reportIdentityConflict()
+        if (running() && (await this.#prober.hasTwin(peer))) this.#reportIdentityConflict()
       },
       problem: (where, error) => this.#report('problem', { where, error }),
     }
   }
 
+  #probeResults(): ProberPorts {
+    return {
+      alive: (peer) => this.#members.tell(peer, { is: 'touched' }),
+      answersOthers: (peer) => this.#members.tell(peer, { is: 'reached' }),
+      lastProbe: (peer, askedAt) => this.#members.tell(peer, { is: 'lastProbe', askedAt }),
+      unanswered: (peer, askedAt) => this.#members.tell(peer, { is: 'unanswered', askedAt }),
+      late: (peer) => {
+        if (!this.#hints.areAsksFrequent) this.#hints.ask(peer)
+      },
+      missed: (peer, withOthers) => {
+        if (this.#rollCall.isOverdue(peer, withOthers)) this.#hints.suspected(peer)
+      },
+      hangUp: (peer) => {
+        this.#members.tell(peer, { is: 'hangingUp' })
+        this.#options.transport.hangUp(peer, 'it answers no probe')
+      },
+      report: this.#report,
+    }
+  }
+
   #connected(peer: NodeId): void {
-    this.#suspicions.touch(peer)
+    this.#members.tell(peer, { is: 'connected' })
     this.#syncer.connected(peer)
-    this.#detectors.prober.connected(peer)
-    this.#detectors.lostNodes.connected(peer)
+    this.#prober.connected(peer)
     this.#rollCall.connected()
     // Nobody heard this node until now. Its neighbour forwards the beat to the others before they connect to this node.
     if (this.#options.transport.neighbours().length === 1) this.#broadcaster.beatSoon(0)
@@ -276,15 +281,15 @@ export class Engine {
   }
 
   #receiveHint(author: NodeId, hint: Hint): void {
-    const { hints, lostNodes } = this.#detectors
     if (hint.node !== this.#options.transport.id) {
       if (author === hint.node && hint.challenge !== undefined) {
-        if (hints.isAnswer(hint)) this.#members.markAlive(author)
-      } else if (hints.receive(hint)) lostNodes.hinted(hint)
+        if (this.#hints.isAnswer(hint)) this.#members.tell(author, { is: 'answered' })
+      } else if (this.#hints.receive(hint))
+        this.#members.tell(hint.node, { is: 'hinted', kind: kindOf(hint) })
     } else if (hint.incarnation === this.#self.writer.incarnation) {
       if (hint.rollCall) this.#rollCall.start()
       this.#broadcaster.beatNow(hint.rollCall)
-      hints.answer(hint)
+      this.#hints.answer(hint)
     }
   }
 
@@ -294,7 +299,6 @@ export class Engine {
     this.#members.judge(now, lateMs)
     this.#entries.suspectRefused()
     this.#syncer.tick()
-    this.#detectors.lostNodes.tick()
     this.#broadcaster.tick()
     this.limits.tick()
   }

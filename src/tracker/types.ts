@@ -1,6 +1,6 @@
 import type { Entry, NodeId } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
-import type { DownReason } from '../core/membership.ts'
+import type { DownReason, SuspicionReason } from '../core/life/member.ts'
 import type { DeprecatedNodeFields, DeprecatedTrackerEvents } from '../deprecated.ts'
 import type { RollcallError, RollcallErrorCode } from '../errors.ts'
 
@@ -32,16 +32,7 @@ export interface NodeInfo extends DeprecatedNodeFields<SuspicionReason> {
   readonly suspicion: Suspicion | undefined
 }
 
-/**
- * Why a node is suspected.
- *
- * - `unanswered`: it is connected, but answers no probes, neither of this node nor of others
- * - `unreachable`: its connection was lost, a dial is neither accepted nor refused, and other nodes do not reach it
- *   either
- * - `flooding`: it exceeds `maxWritesPerSecond`, `maxEntriesPerNode` or `maxReplicaBytes` of this node. Its last state
- *   stays until it is within the limits again
- */
-export type SuspicionReason = 'unanswered' | 'unreachable' | 'flooding'
+export type { SuspicionReason }
 
 /**
  * Why lookups prefer other nodes, if there are any. `flapping`: the node went down more than `flapLimit` times within

@@ -3,24 +3,21 @@ import { judgeDial, type DialFacts, type Finding } from '../../src/core/dial-ver
 
 const NOTHING: DialFacts = {
   isConnected: false,
-  hasRestarted: false,
   isLost: false,
-  outlivedRefusal: false,
-  sharesPlace: false,
+  outlived: [],
 }
 
 test.each<[Finding, Partial<DialFacts>, Finding]>([
   ['alive', { isLost: true }, 'alive'],
   ['unknown', { isLost: true }, 'unknown'],
   ['refused', {}, 'unknown'],
+  ['replaced', {}, 'unknown'],
   ['refused', { isLost: true }, 'refused'],
-  ['refused', { isLost: true, sharesPlace: true }, 'refused'],
-  ['refused', { isLost: true, outlivedRefusal: true }, 'unknown'],
-  ['refused', { isLost: true, hasRestarted: true }, 'unknown'],
+  ['refused', { isLost: true, outlived: ['replaced'] }, 'refused'],
+  ['refused', { isLost: true, outlived: ['refused'] }, 'unknown'],
   ['refused', { isLost: true, isConnected: true }, 'alive'],
-  ['replaced', { outlivedRefusal: true }, 'replaced'],
-  ['replaced', { sharesPlace: true }, 'unknown'],
-  ['replaced', { hasRestarted: true }, 'unknown'],
+  ['replaced', { isLost: true, outlived: ['refused'] }, 'replaced'],
+  ['replaced', { isLost: true, outlived: ['replaced'] }, 'unknown'],
 ])('a dial that finds %s with %o proves %s', (found, facts, verdict) => {
   expect(judgeDial(found, { ...NOTHING, ...facts })).toBe(verdict)
 })

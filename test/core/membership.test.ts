@@ -1,9 +1,11 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { updateLastBeat, judge, type SignOfLife } from '../../src/core/liveness.ts'
-import { Membership, type MembershipLimits } from '../../src/core/membership.ts'
+import { reasonOf } from '../../src/core/life/member.ts'
+import type { MembershipLimits } from '../../src/core/membership.ts'
 import { RetiredTable } from '../../src/core/retired.ts'
 import { effort } from '../effort.ts'
+import { Table } from './life/table.ts'
 
 const LIMITS: MembershipLimits = { downPeriodMs: 30, permdownPeriodMs: 100, maxNodes: 4 }
 const sign = (beat: number, heardAt: number, extra: Partial<SignOfLife> = {}): SignOfLife => ({
@@ -17,8 +19,8 @@ const sign = (beat: number, heardAt: number, extra: Partial<SignOfLife> = {}): S
 const HEAD = { incarnation: 1, version: 3 }
 
 /** A membership in which `b` came up at 0 with beat 1. */
-function withMember(limits: Partial<MembershipLimits> = {}): Membership {
-  const membership = new Membership({ ...LIMITS, ...limits })
+function withMember(limits: Partial<MembershipLimits> = {}): Table {
+  const membership = new Table({ ...LIMITS, ...limits })
   expect(membership.receiveSign('b', sign(1, 0), 0)).toEqual({ kind: 'new' })
   expect(membership.markUp('b', HEAD, 0)).toBe(true)
   return membership
@@ -67,12 +69,12 @@ test('heardAt never goes back and is never in the future', () => {
 
 test('a probe message keeps a node up, but does not bring it back and is not a beat', () => {
   const membership = withMember()
-  membership.touch('b', 25)
+  membership.tell('b', { is: 'touched' }, 25)
   expect(membership.get('b')?.lastBeat).toMatchObject({ beat: 1, heardAt: 25 })
-  expect(membership.judge(55).down).toEqual([])
-  expect(membership.judge(55.1).down).toEqual(['b'])
-  membership.touch('b', 60)
-  membership.touch('nobody', 60)
+  expect(membership.verdicts(55).down).toEqual([])
+  expect(membership.verdicts(55.1).down).toEqual(['b'])
+  membership.tell('b', { is: 'touched' }, 60)
+  membership.tell('nobody', { is: 'touched' }, 60)
   expect(membership.markUp('b', HEAD, 60)).toBe(false)
   expect(membership.get('b')).toMatchObject({ status: 'down', lastBeat: { heardAt: 25 } })
   expect(membership.size).toBe(1)
@@ -80,26 +82,26 @@ test('a probe message keeps a node up, but does not bring it back and is not a b
 
 test('a silent node goes down once and is purged once, each after its period', () => {
   const membership = withMember()
-  expect(membership.judge(30)).toEqual({ down: [], purged: [] })
-  expect(membership.judge(31).down).toEqual(['b'])
-  expect(membership.get('b')).toMatchObject({ status: 'down', reason: 'silent' })
-  expect(membership.judge(32)).toEqual({ down: [], purged: [] })
-  expect(membership.judge(101).purged.map((member) => member.node)).toEqual(['b'])
-  expect(membership.judge(102)).toEqual({ down: [], purged: [] })
+  expect(membership.verdicts(30)).toEqual({ down: [], purged: [] })
+  expect(membership.verdicts(31).down).toEqual(['b'])
+  expect(membership.get('b')).toMatchObject({ status: 'down', life: { reason: 'silent' } })
+  expect(membership.verdicts(32)).toEqual({ down: [], purged: [] })
+  expect(membership.verdicts(101).purged.map((member) => member.node)).toEqual(['b'])
+  expect(membership.verdicts(102)).toEqual({ down: [], purged: [] })
   expect(membership.size).toBe(0)
 })
 
 test('a silence longer than permdownPeriodMs gives a down and a purge in one tick', () => {
-  const verdicts = withMember().judge(500)
+  const verdicts = withMember().verdicts(500)
   expect(verdicts.down).toEqual(['b'])
   expect(verdicts.purged).toHaveLength(1)
 })
 
 /** The verdicts about all members. Unlike `judge`, it remembers nothing, and visits each of them. */
-function verdictsOf(membership: Membership, now: number) {
-  const judged = [...membership.all()].map(({ node, status, calledAt, lastBeat }) => {
+function verdictsOf(membership: Table, now: number) {
+  const judged = [...membership.all()].map(({ node, status, call, lastBeat }) => {
     const verdict = judge(now - lastBeat.heardAt, lastBeat.promiseMs, LIMITS)
-    const isMissing = calledAt > lastBeat.heardAt && now > calledAt + LIMITS.downPeriodMs
+    const isMissing = call !== undefined && call.at > lastBeat.heardAt && now > call.at + LIMITS.downPeriodMs
     return { node, isPurged: verdict === 'purge', isDown: status === 'up' && (verdict !== 'up' || isMissing) }
   })
   return {
@@ -108,18 +110,7 @@ function verdictsOf(membership: Membership, now: number) {
   }
 }
 
-/** Calls `judge` until there is nothing left. */
-function judgeAll(membership: Membership, now: number, limit: number) {
-  const found: { down: string[]; purged: string[] } = { down: [], purged: [] }
-  for (;;) {
-    const { down, purged } = membership.judge(now, limit)
-    if (down.length + purged.length === 0) return found
-    found.down.push(...down)
-    found.purged.push(...purged.map(({ node }) => node))
-  }
-}
-
-const STEPS: Record<string, (membership: Membership, node: string, now: number, beat: number) => void> = {
+const STEPS: Record<string, (membership: Table, node: string, now: number, beat: number) => void> = {
   beat: (membership, node, now, beat) => membership.receiveSign(node, sign(beat, now), now),
   lateBeat: (membership, node, now, beat) => membership.receiveSign(node, sign(beat, now - 25), now),
   longPromise: (membership, node, now, beat) =>
@@ -130,13 +121,14 @@ const STEPS: Record<string, (membership: Membership, node: string, now: number, 
     const incarnation = membership.get(node)?.lastBeat.incarnation ?? 0
     membership.markUp(node, { incarnation, version: 0 }, now)
   },
-  touch: (membership, node, now) => membership.touch(node, now),
-  call: (membership, node, now) => membership.call(now, node),
-  callAll: (membership, _, now) => membership.call(now),
+  touch: (membership, node, now) => membership.tell(node, { is: 'touched' }, now),
+  call: (membership, node, now) => membership.moveDeadlines({ is: 'called' }, now, node),
+  callAll: (membership, _, now) => membership.moveDeadlines({ is: 'called' }, now),
   refuse: (membership, node, now) => membership.markDead(node, 'refused', now),
-  credible: (membership, node) => membership.dropDeathProof(node),
-  stall: (membership, _, now) => membership.compensateStall(5, now),
-  forget: (membership, node) => membership.forget(node),
+  credible: (membership, node) =>
+    membership.tell(node, { is: 'dialled', found: 'unknown', purpose: 'revival' }, 12),
+  stall: (membership, _, now) => membership.moveDeadlines({ is: 'stalled', lateMs: 5 }, now),
+  forget: (membership, node) => membership.tell(node, { is: 'removed', reason: 'silent' }, 0),
 }
 
 test('judge finds the same nodes as a visit of all members, and the counts are right, after any steps', () => {
@@ -151,19 +143,19 @@ test('judge finds the same nodes as a visit of all members, and the counts are r
   let downs = 0
   fc.assert(
     fc.property(steps, fc.constantFrom(1, 2, Infinity), (steps, limit) => {
-      const membership = new Membership(LIMITS)
+      const membership = new Table(LIMITS)
       let now = 0
       for (const [index, { names, node, afterMs }] of steps.entries()) {
         now += afterMs
         for (const name of names) STEPS[name]?.(membership, node, now, index + 1)
         const expected = verdictsOf(membership, now)
-        expect(judgeAll(membership, now, limit)).toEqual(expected)
+        const { down, purged } = membership.verdicts(now, limit)
+        expect({ down, purged: purged.map((member) => member.node) }).toEqual(expected)
         downs += expected.down.length
         const members = [...membership.all()]
-        expect([membership.upCount, membership.silentCount, membership.notCredibleCount]).toEqual([
+        expect([membership.upCount, membership.counts.silent]).toEqual([
           members.filter(({ status }) => status === 'up').length,
-          members.filter(({ status, reason }) => status === 'down' && reason === 'silent').length,
-          members.filter(({ status, isCredible }) => status === 'joining' && !isCredible).length,
+          members.filter((member) => member.status === 'down' && reasonOf(member) === 'silent').length,
         ])
       }
     }),
@@ -174,7 +166,7 @@ test('judge finds the same nodes as a visit of all members, and the counts are r
 
 describe('markUp', () => {
   test('needs the latest known version of the same incarnation', () => {
-    const membership = new Membership(LIMITS)
+    const membership = new Table(LIMITS)
     membership.receiveSign('b', sign(1, 0), 0)
     membership.noteVersion('b', 1, 7)
     expect(membership.markUp('b', undefined, 0)).toBe(false)
@@ -194,7 +186,7 @@ describe('markUp', () => {
   })
 
   test('rejects a node that was last heard too long ago', () => {
-    const membership = new Membership(LIMITS)
+    const membership = new Table(LIMITS)
     membership.receiveSign('b', sign(1, 0), 31)
     expect(membership.markUp('b', HEAD, 31)).toBe(false)
   })
@@ -205,25 +197,25 @@ describe('after proof of death', () => {
     const membership = withMember()
     expect(membership.markDead('b', 'refused', 10)).toBe(true)
     expect(membership.markDead('b', 'refused', 10)).toBe(false)
-    expect(membership.get('b')).toMatchObject({ status: 'down', reason: 'refused' })
+    expect(membership.get('b')).toMatchObject({ status: 'down', life: { reason: 'refused' } })
     membership.receiveSign('b', sign(2, 40), 40)
     expect(membership.markUp('b', HEAD, 40)).toBe(false)
     membership.receiveSign('b', sign(3, 40.1), 40.1)
     expect(membership.markUp('b', HEAD, 40.1)).toBe(true)
-    expect(membership.get('b')).toMatchObject({ status: 'up', reason: undefined })
+    expect(membership.get('b')).toMatchObject({ status: 'up', life: { is: 'up' } })
   })
 
   test('the proof replaces the reason silent, but no other reason', () => {
     for (const reason of ['refused', 'replaced'] as const) {
       const membership = withMember()
-      membership.judge(31)
-      expect(membership.get('b')?.reason).toBe('silent')
+      membership.verdicts(31)
+      expect(reasonOf(membership.get('b')!)).toBe('silent')
       expect(membership.markDead('b', reason, 40)).toBe(false)
-      expect(membership.get('b')).toMatchObject({ status: 'down', reason })
-      expect(membership.countSilent(40)).toEqual({ known: 1, silent: 0, together: 0 })
+      expect(membership.get('b')).toMatchObject({ status: 'down', life: { reason } })
+      expect(membership.countSilent(40)).toEqual({ known: 0, silent: 0 })
       membership.markDead('b', 'refused', 41)
       membership.markDead('b', 'replaced', 41)
-      expect(membership.get('b')?.reason).toBe(reason)
+      expect(reasonOf(membership.get('b')!)).toBe(reason)
     }
   })
 
@@ -231,7 +223,7 @@ describe('after proof of death', () => {
     const membership = withMember()
     membership.markDead('b', 'refused', 10)
     membership.receiveSign('b', sign(2, 12), 12)
-    membership.dropDeathProof('b')
+    membership.tell('b', { is: 'dialled', found: 'unknown', purpose: 'revival' }, 12)
     expect(membership.markUp('b', HEAD, 12)).toBe(true)
     membership.markDead('b', 'refused', 13)
     expect(membership.markUp('b', HEAD, 13)).toBe(false)
@@ -269,7 +261,7 @@ describe('J4: old incarnations do not come back', () => {
         const was = membership.get('b')?.status === 'up'
         if (step === 'leave') membership.markLeft('b', 1)
         else if (step === 'refuse') membership.markDead('b', 'refused', 1)
-        else membership.judge(500)
+        else membership.verdicts(500)
         ups.push(was && membership.get('b')?.status !== 'up')
       }
       expect(ups.filter(Boolean)).toHaveLength(1)
@@ -290,7 +282,7 @@ describe('J4: old incarnations do not come back', () => {
   })
 
   test('the leave of an unknown node is remembered', () => {
-    const membership = new Membership(LIMITS)
+    const membership = new Table(LIMITS)
     expect(membership.markLeft('b', 1)).toBeUndefined()
     expect(membership.receiveSign('b', sign(1, 0), 0)).toEqual({ kind: 'outdated' })
   })
@@ -298,7 +290,7 @@ describe('J4: old incarnations do not come back', () => {
   test('after a purge, an old beat does not bring the node back, a newer one does', () => {
     const membership = withMember()
     membership.receiveSign('b', sign(5, 1), 1)
-    membership.judge(200)
+    membership.verdicts(200)
     expect(membership.receiveSign('b', sign(5, 200), 200)).toEqual({ kind: 'outdated' })
     // This beat is newer, but it was heard very long ago. The peer that reports it should have purged the node, too.
     expect(membership.receiveSign('b', sign(6, 99), 200)).toEqual({ kind: 'outdated' })
@@ -309,7 +301,7 @@ describe('J4: old incarnations do not come back', () => {
   test('J2: a purged node comes back only with all writes that were known', () => {
     const membership = withMember()
     membership.noteVersion('b', 1, 7)
-    membership.judge(200)
+    membership.verdicts(200)
     membership.receiveSign('b', sign(6, 199), 200)
     expect(membership.markUp('b', { incarnation: 1, version: 6 }, 200)).toBe(false)
     expect(membership.markUp('b', { incarnation: 1, version: 7 }, 200)).toBe(true)
@@ -329,7 +321,7 @@ describe('J4: old incarnations do not come back', () => {
 })
 
 test('there are at most maxNodes members; a leave makes room for another', () => {
-  const membership = new Membership(LIMITS)
+  const membership = new Table(LIMITS)
   for (const node of ['b', 'c', 'd', 'e']) membership.receiveSign(node, sign(1, 0), 0)
   expect(membership.receiveSign('f', sign(1, 0), 0)).toEqual({ kind: 'full' })
   membership.markLeft('c', 1)
@@ -339,35 +331,35 @@ test('there are at most maxNodes members; a leave makes room for another', () =>
 describe('the event loop of this node was blocked', () => {
   test('after a long block, every silence starts again', () => {
     const membership = withMember()
-    membership.compensateStall(Infinity, 90)
-    expect(membership.judge(120)).toEqual({ down: [], purged: [] })
-    expect(membership.judge(121).down).toEqual(['b'])
+    membership.moveDeadlines({ is: 'stalled', lateMs: Infinity }, 90)
+    expect(membership.verdicts(120)).toEqual({ down: [], purged: [] })
+    expect(membership.verdicts(121).down).toEqual(['b'])
   })
 
   test('the time of a short block does not count as silence', () => {
     const membership = withMember()
-    membership.compensateStall(10, 40)
-    expect(membership.judge(40)).toEqual({ down: [], purged: [] })
-    expect(membership.judge(41).down).toEqual(['b'])
+    membership.moveDeadlines({ is: 'stalled', lateMs: 10 }, 40)
+    expect(membership.verdicts(40)).toEqual({ down: [], purged: [] })
+    expect(membership.verdicts(41).down).toEqual(['b'])
   })
 
   test('a node that was down stays down until it is heard', () => {
     const membership = withMember()
-    membership.judge(31)
-    membership.compensateStall(Infinity, 60)
-    expect(membership.judge(101).purged).toHaveLength(1)
+    membership.verdicts(31)
+    membership.moveDeadlines({ is: 'stalled', lateMs: Infinity }, 60)
+    expect(membership.verdicts(101).purged).toHaveLength(1)
   })
 })
 
-test('countSilent counts the silent nodes, and those of them that were heard recently', () => {
+test('countSilent counts the nodes that fell silent lately', () => {
   const membership = withMember({ maxNodes: 10, permdownPeriodMs: 1_000 })
   membership.receiveSign('c', sign(1, 0), 0)
   membership.markUp('c', HEAD, 0)
-  membership.judge(31)
-  expect(membership.countSilent(31)).toEqual({ known: 2, silent: 2, together: 2 })
-  expect(membership.countSilent(61)).toEqual({ known: 2, silent: 2, together: 0 })
-  expect(membership.countSilent(31, (node) => node === 'b')).toEqual({ known: 1, silent: 1, together: 1 })
+  membership.verdicts(31)
+  expect(membership.countSilent(31)).toEqual({ known: 2, silent: 2 })
+  expect(membership.countSilent(61)).toEqual({ known: 0, silent: 0 })
+  expect(membership.countSilent(31, (node) => node === 'b')).toEqual({ known: 1, silent: 1 })
   membership.receiveSign('c', sign(2, 62), 62)
   membership.markUp('c', HEAD, 62)
-  expect(membership.countSilent(62).silent).toBe(1)
+  expect(membership.countSilent(31).silent).toBe(1)
 })

@@ -1,7 +1,6 @@
 import type { NodeId, SignedHead, Write } from '../../src/core/frame.ts'
 import type { Json } from '../../src/core/json.ts'
 import { VirtualClock } from '../../src/testing/virtual-clock.ts'
-import { SuspicionReporter } from '../../src/tracker/membership/suspicion-reporter.ts'
 import { KnownNodes } from '../../src/tracker/membership/known-nodes.ts'
 import { resolveTrackerOptions, type TrackerOptions } from '../../src/tracker/options.ts'
 import { Members } from '../../src/tracker/membership/members.ts'
@@ -28,7 +27,6 @@ export class Observer {
   readonly clock = new VirtualClock()
   readonly transport: StubTransport
   readonly known: KnownNodes
-  readonly suspicions: SuspicionReporter
   readonly members: Members
   readonly entries: OwnerEntries
   readonly reconciler: Reconciler
@@ -50,20 +48,31 @@ export class Observer {
     const report: Report = (event, ...payload) => this.events.push([event, ...payload])
     const behind = (owner: NodeId, via: NodeId) => this.behind.push([owner, via])
     const { known } = this
-    this.suspicions = new SuspicionReporter(resolved, known, report)
-    this.members = new Members(resolved, known, this.suspicions, {
+    this.members = new Members(resolved, known, {
       beatRequests: { isOpen: false, send: () => undefined },
       report,
       behind,
-      dead: () => undefined,
-      challenge: () => Promise.resolve(false),
-      ask: (node) => this.asked.push(node),
+      prober: { check: () => undefined, pingIndirectly: () => Promise.resolve(false) },
+      hints: {
+        answerMs: resolved.probeTimeoutMs,
+        areAsksFrequent: false,
+        lastAt: () => -Infinity,
+        send: (node, { kind }) => {
+          if (kind === 'late') this.asked.push(node)
+        },
+      },
     })
-    this.entries = new OwnerEntries(resolved, known, this.members, this.suspicions, { report, behind })
+    this.entries = new OwnerEntries(resolved, known, this.members, { report, behind })
     this.reconciler = new Reconciler(resolved, known, this.members, this.entries, {
       head: () => new RemoteNode(id, 1).head(0).head,
       refute: (incarnation) => this.refuted.push(incarnation),
     })
+  }
+
+  /** The connection to the node breaks, and a dial finds this. */
+  lose(node: NodeId, found: 'refused' | 'replaced'): void {
+    this.members.tell(node, { is: 'disconnected', hasTimedOut: false })
+    this.members.redialled(node, found)
   }
 
   /** Does what a sync does with a complete frame. */

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { DownReason, Member } from '../../core/membership.ts'
+import { reasonOf, type DownReason, type Member } from '../../core/life/member.ts'
 import type { RollcallErrorCode } from '../../errors.ts'
 import type { ProbeCounts } from '../failure-detection/probe-channel.ts'
 import type { DialState, SeedState, Transport } from '../ports.ts'
@@ -31,7 +31,7 @@ export interface NodeDiagnostics {
   /** '' until the node has sent it. */
   readonly name: string
   /** `joining`: the node was heard, but is not up yet. Its entries are not complete here, or it may be dead. */
-  readonly status: Member['status']
+  readonly status: 'joining' | 'up' | 'down'
   /** Why the node is not up. Null if it is up, or never was. */
   readonly reason: DownReason | null
   /** Time since the node was last heard, ms. */
@@ -214,9 +214,11 @@ export function diagnose(sources: DiagnosticSources): TrackerDiagnostics {
 
 function nodeOf(
   { now, nameOf, headOf, isBehind, behindSince, peerReports, suspicionOf, probesOf }: DiagnosticSources,
-  { node, status, reason, lastBeat, latest }: Member,
+  member: Member,
   neighbours: ReadonlySet<NodeId>,
 ): NodeDiagnostics {
+  const { node, status, lastBeat, latest } = member
+  const reason = reasonOf(member)
   const report = peerReports.get(node)
   return {
     id: node,

@@ -1,12 +1,14 @@
 import { BoundedMap } from '../../core/bounded-map.ts'
 import type { NodeId } from '../../core/frame.ts'
-import type { Member, Membership } from '../../core/membership.ts'
+import type { HintOrder } from '../../core/life/evidence.ts'
+import type { Member } from '../../core/life/member.ts'
+import type { Membership } from '../../core/membership.ts'
 import { TokenBucket } from '../../core/token-bucket.ts'
 import { encodeHint, type Hint } from '../../wire/gossip.ts'
 import type { TrafficCounter } from '../traffic-counter.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import { Delays, type Delay } from '../time/delays.ts'
-import { addHint, kindOf, NO_HINTS, type LastHints } from './last-hints.ts'
+import { addHint, NO_HINTS, type LastHints } from './last-hints.ts'
 import type { RollCall } from './roll-call.ts'
 
 /** What a hint says besides its node. */
@@ -20,7 +22,7 @@ const HINT_DELAY: Delay = { perNodeMs: 2, maxMs: 100 }
  */
 const CONFIRMATION_DELAY: Delay = { perNodeMs: 20, maxMs: 5_000 }
 /** A hint is not repeated within this time, ms. */
-export const HINT_INTERVAL_MS = 5_000
+const HINT_INTERVAL_MS = 5_000
 const MAX_ASKS_PER_SECOND = 16
 const MAX_ANSWERS_PER_SECOND = 16
 /** So many hints without a roll call within `downPeriodMs` show a network that loses packets. */
@@ -75,23 +77,30 @@ export class Hints {
     return this.#lastAbout(node).at
   }
 
+  send(node: NodeId, order: HintOrder): void {
+    if (order.kind === 'late') this.ask(node, order.pauseMs)
+    else if (order.kind === 'silent') this.suspected(node, order.since)
+    else if (order.kind === 'lost') this.#dead(node, order.wasHinted)
+    else this.#challenge(node)
+  }
+
   /**
    * A dial proved that the node is dead. An earlier hint does not count, because it may have been a lie.
    *
    * @param wasHinted - whether a hint led to the dial
    */
-  dead(node: NodeId, wasHinted: boolean): void {
+  #dead(node: NodeId, wasHinted: boolean): void {
     const since = this.#now
-    this.#send(node, wasHinted ? CONFIRMATION_DELAY : HINT_DELAY, ({ lossAt }, { isCredible }) =>
-      lossAt > since || isCredible ? undefined : { rollCall: true, challenge: this.#drawChallenge() },
+    this.#sendSoon(node, wasHinted ? CONFIRMATION_DELAY : HINT_DELAY, ({ lossAt }, { life }) =>
+      lossAt > since || life.is !== 'dead' ? undefined : { rollCall: true, challenge: this.#drawChallenge() },
     )
   }
 
   /** A node was heard after the proof of its death. Only its answer to a challenge shows that this was no old message. */
-  challenge(node: NodeId): void {
+  #challenge(node: NodeId): void {
     const since = this.#now - this.#options.probeTimeoutMs
-    this.#send(node, HINT_DELAY, ({ challengeAt }, { isCredible, lostAt }) =>
-      isCredible || (challengeAt > since && challengeAt >= lostAt)
+    this.#sendSoon(node, HINT_DELAY, ({ challengeAt }, { life, doubt: { lostAt = since } }) =>
+      life.is !== 'dead' || (challengeAt > since && challengeAt >= lostAt)
         ? undefined
         : { rollCall: false, challenge: this.#drawChallenge() },
     )
@@ -108,7 +117,7 @@ export class Hints {
     const member = this.#membership.get(hint.node)
     if (hint.challenge === undefined || member?.lastBeat.incarnation !== hint.incarnation) return false
     const { challenge, challengeAt } = this.#lastAbout(hint.node)
-    return challenge === hint.challenge && challengeAt >= member.lostAt
+    return challenge === hint.challenge && challengeAt >= (member.doubt.lostAt ?? challengeAt)
   }
 
   /**
@@ -117,7 +126,7 @@ export class Hints {
    * @param since - no hint is sent if there was one after this time
    */
   suspected(node: NodeId, since = this.#unansweredSince(node)): void {
-    this.#send(node, HINT_DELAY, ({ rollCallAt, silentSince }, { lastBeat: { heardAt } }) => {
+    this.#sendSoon(node, HINT_DELAY, ({ rollCallAt, silentSince }, { lastBeat: { heardAt } }) => {
       // The others count the silence from a time that is too early.
       const isCorrection = this.#rollCall.isLarge && heardAt > silentSince + this.#options.probePeriodMs
       if (rollCallAt > since && !isCorrection) return undefined
@@ -131,7 +140,7 @@ export class Hints {
    */
   ask(node: NodeId, pauseMs = HINT_INTERVAL_MS): void {
     const since = this.#now - pauseMs
-    this.#send(node, HINT_DELAY, ({ at }) => (at > since ? undefined : { rollCall: false }))
+    this.#sendSoon(node, HINT_DELAY, ({ at }) => (at > since ? undefined : { rollCall: false }))
   }
 
   /** Another node sent a hint. Returns true if it is about an incarnation that is up here. */
@@ -141,7 +150,6 @@ export class Hints {
     const isUp = member?.status === 'up' && member.lastBeat.incarnation === hint.incarnation
     if (hint.rollCall && isUp) this.#startRollCall(hint)
     else if (hint.rollCall) this.#rollCall.answer()
-    if (isUp && kindOf(hint) === 'lost') this.#membership.noteLoss(hint.node, this.lastAt(hint.node))
     return isUp
   }
 
@@ -150,7 +158,11 @@ export class Hints {
   }
 
   /** @param write - called after the delay. Returns undefined if the hint is no longer needed */
-  #send(node: NodeId, delay: Delay, write: (last: LastHints, member: Member) => Content | undefined): void {
+  #sendSoon(
+    node: NodeId,
+    delay: Delay,
+    write: (last: LastHints, member: Member) => Content | undefined,
+  ): void {
     const incarnation = this.#membership.get(node)?.lastBeat.incarnation
     if (incarnation === undefined) return
     void this.#delays.wait(this.#delays.draw(delay, this.#membership.upCount)).then(() => {

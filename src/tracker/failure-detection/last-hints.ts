@@ -1,3 +1,4 @@
+import type { HintKind } from '../../core/life/member.ts'
 import type { Hint } from '../../wire/gossip.ts'
 
 /** When hints about an incarnation were last sent or received. */
@@ -24,9 +25,6 @@ export const NO_HINTS: LastHints = {
   challenge: undefined,
   challengeAt: -Infinity,
 }
-
-/** `late`: the node should send a beat. `silent`: it does not answer. `lost`: a dial said that it is dead. */
-export type HintKind = 'late' | 'silent' | 'lost'
 
 export const kindOf = ({ rollCall, silentMs }: Hint): HintKind =>
   rollCall ? (silentMs === undefined ? 'lost' : 'silent') : 'late'

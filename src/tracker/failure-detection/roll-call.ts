@@ -67,7 +67,7 @@ export class RollCall {
     if (!this.isLarge) return
     const { clock, downPeriodMs } = this.#options
     const now = clock.now()
-    if (node !== undefined) this.#membership.call(now, node)
+    if (node !== undefined) this.#membership.moveDeadlines({ is: 'called' }, now, node)
     // Nodes that have answered a call lately do not answer this one at once. They need the whole time.
     const allAnswer = now - this.#answeredAt >= downPeriodMs
     this.answer()
@@ -85,7 +85,7 @@ export class RollCall {
     this.#calledAt = now
     this.#silentSince = allAnswer ? -Infinity : Infinity
     this.#uncovered.clear()
-    this.#membership.call(now)
+    this.#membership.moveDeadlines({ is: 'called' }, now)
   }
 
   #backdate(node: NodeId, { since, askedAt }: Silence, now: number): void {
@@ -95,13 +95,14 @@ export class RollCall {
     // In a network split, the others fell silent at the same time.
     if (since > this.#silentSince && since <= this.#calledAt) {
       this.#silentSince = since
-      this.#membership.backdate(since, least)
+      this.#membership.moveDeadlines({ is: 'backdated', silentSince: since, least }, now)
     }
     // A node that has just sent a beat sends no second one for this hint.
     if (now - (this.#membership.get(node)?.lastBeat.heardAt ?? now) <= probeTimeoutMs) return
     // It has had some time already, if an earlier hint asked it for a beat.
     const graceMs = Math.max(probeTimeoutMs, least.graceMs - Math.min(now - askedAt, probesMs))
-    this.#membership.backdate(since, { ...least, graceMs: Math.min(graceMs, least.graceMs) }, node)
+    const named = { ...least, graceMs: Math.min(graceMs, least.graceMs), isNamed: true }
+    this.#membership.moveDeadlines({ is: 'backdated', silentSince: since, least: named }, now, node)
   }
 
   /**
@@ -136,7 +137,7 @@ export class RollCall {
   tick(now: number, lateMs: number): void {
     const silentMs = now - lateMs - this.#membership.lastHeardAt
     if (this.#hadNeighbour && silentMs > this.#options.downPeriodMs && this.isLarge)
-      this.#membership.callWithoutGrace(now)
+      this.#membership.moveDeadlines({ is: 'cutOff' }, now)
   }
 
   /** Another node calls all. It may call because of a node that is down here already. */

@@ -14,14 +14,14 @@ const MAX_PER_TURN = 8
  */
 export class Admission {
   readonly #clock: Clock
-  readonly #isAlive: (node: NodeId) => Promise<boolean>
+  readonly #isAlive: (node: NodeId, newcomer: NodeId) => Promise<boolean>
   readonly #states = new Map<NodeId, 'waiting' | 'admitted'>()
   /** Calls for the nodes that may come up now. */
   readonly #due: (() => void)[] = []
   #isAdmitting = false
 
   /** @param isAlive - dials a node, and takes it down if it is dead. Must not reject */
-  constructor(clock: Clock, isAlive: (node: NodeId) => Promise<boolean>) {
+  constructor(clock: Clock, isAlive: (node: NodeId, newcomer: NodeId) => Promise<boolean>) {
     this.#clock = clock
     this.#isAlive = isAlive
   }
@@ -45,7 +45,7 @@ export class Admission {
       if (!this.#isAdmitting) this.#admitDue()
     }
     const timer = this.#clock.setTimer(admit, MAX_WAIT_MS)
-    void Promise.all(conflicts.map((other) => this.#isAlive(other))).then(admit)
+    void Promise.all(conflicts.map((other) => this.#isAlive(other, node))).then(admit)
     return false
   }
 

@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
+import { wasFoundDead } from '../../core/life/member.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { Replica } from '../../core/replica.ts'
 import type { Transport } from '../ports.ts'
@@ -38,8 +39,8 @@ export class Conflicts {
     const isPlaceTaken = other !== undefined && this.#isUp(other)
     const nodes = new Set(this.withNameOf(owner).filter((node) => this.#isUp(node)))
     if (isPlaceTaken) nodes.add(other)
-    const wasFoundDead = this.#membership.get(owner)?.deathProofAt !== -Infinity
-    if (isPlaceTaken && !wasFoundDead && !this.isNeighbour(owner)) nodes.add(owner)
+    if (isPlaceTaken && !wasFoundDead(this.#membership.get(owner)) && !this.isNeighbour(owner))
+      nodes.add(owner)
     return [...nodes]
   }
 
@@ -53,8 +54,11 @@ export class Conflicts {
 
   /** True if this node itself listens at the owner's place, and is not connected to the owner. */
   isAtOurPlace(owner: NodeId): boolean {
-    const { addresses } = this.#directory.factsOf(this.#transport.id)
-    return this.#directory.isAt(owner, addresses) && !this.isNeighbour(owner)
+    return this.haveOnePlace(owner, this.#transport.id) && !this.isNeighbour(owner)
+  }
+
+  haveOnePlace(one: NodeId, other: NodeId): boolean {
+    return this.#directory.isAt(one, this.#directory.factsOf(other).addresses)
   }
 
   isNeighbour(node: NodeId): boolean {

@@ -1,6 +1,7 @@
 import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
-import type { Member, Membership } from '../../core/membership.ts'
+import { reasonOf, type Member } from '../../core/life/member.ts'
+import type { Membership } from '../../core/membership.ts'
 import { NO_HEAD } from '../../core/owner-state.ts'
 import type { Replica } from '../../core/replica.ts'
 import { withDeprecatedNodeFields } from '../../deprecated.ts'
@@ -59,11 +60,12 @@ export class Directory {
     return member === undefined ? undefined : this.info(member)
   }
 
-  info({ node, status, reason, lastBeat }: Member): NodeInfo {
+  info(member: Member): NodeInfo {
+    const { node, status, lastBeat } = member
     return this.#describe(node, {
       self: false,
       status: status === 'up' ? 'up' : 'down',
-      reason,
+      reason: reasonOf(member),
       incarnation: lastBeat.incarnation,
       silentMs: this.#clock.now() - lastBeat.heardAt,
     })

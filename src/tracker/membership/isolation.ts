@@ -5,14 +5,13 @@ import type { Report } from '../types.ts'
 /**
  * Reports when this node is probably cut off from the others.
  *
- * It begins when more than half of the nodes that it has met fell silent together. It ends when at most half of them are
- * silent.
+ * It lasts while more than half of the nodes that it has met, and that may still live, are silent.
  */
 export class Isolation {
   readonly #membership: Membership
   readonly #hasMet: (node: NodeId) => boolean
   readonly #report: Report
-  #isActive = false
+  #since: number | undefined
 
   constructor(membership: Membership, hasMet: (node: NodeId) => boolean, report: Report) {
     this.#membership = membership
@@ -21,20 +20,17 @@ export class Isolation {
   }
 
   get isActive(): boolean {
-    return this.#isActive
+    return this.#since !== undefined
   }
 
   judge(now: number): void {
     // Usually no node is silent. Then there is no need to visit all.
-    if (!this.#isActive && this.#membership.silentCount === 0) return
+    if (!this.isActive && this.#membership.counts.silent === 0) return
     // Somebody may have invented the others.
-    const { known, silent, together } = this.#membership.countSilent(now, this.#hasMet)
-    if (!this.#isActive && together > known / 2) {
-      this.#isActive = true
-      this.#report('isolated', { silent, known })
-    } else if (this.#isActive && silent <= known / 2) {
-      this.#isActive = false
-      this.#report('isolation_ended', { silent, known })
-    }
+    const { known, silent } = this.#membership.countSilent(this.#since ?? now, this.#hasMet)
+    const isCutOff = silent > known / 2
+    if (isCutOff === this.isActive) return
+    this.#since = isCutOff ? now : undefined
+    this.#report(isCutOff ? 'isolated' : 'isolation_ended', { silent, known })
   }
 }

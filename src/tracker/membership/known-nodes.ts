@@ -25,8 +25,6 @@ export class KnownNodes {
   readonly acquaintances: Acquaintances
   readonly writeRates: WriteRates
   readonly refusals: Refusals
-  /** Nodes that are down and were heard again. They come up when a sync has shown that their entries are complete. */
-  readonly unconfirmed = new Set<NodeId>()
 
   constructor(options: ResolvedTrackerOptions) {
     const { clock, transport, maxNodes } = options
@@ -38,7 +36,7 @@ export class KnownNodes {
     // As many owners that are gone as owners that are here.
     this.signedHeads = new SignedHeads(transport, 2 * maxNodes, hasMet)
     this.membership = new Membership(options, hasMet)
-    this.suspicions = new Suspicions(options)
+    this.suspicions = new Suspicions(options, this.membership)
     this.directory = new Directory(transport.id, clock, this.replica, this.membership, this.suspicions)
     this.writeRates = new WriteRates(options)
     this.refusals = new Refusals(clock)
@@ -48,7 +46,7 @@ export class KnownNodes {
   isBehind(owner: NodeId): boolean {
     const member = this.membership.get(owner)
     if (member === undefined) return false
-    if (this.unconfirmed.has(owner) || this.verified.isDiverged(owner)) return true
+    if (member.life.is === 'returning' || this.verified.isDiverged(owner)) return true
     const held = this.replica.head(owner) ?? NO_HEAD
     return held.incarnation !== member.lastBeat.incarnation || held.version < member.latest
   }
@@ -58,7 +56,6 @@ export class KnownNodes {
     this.forgetEntries(node)
     this.acquaintances.forget(node)
     this.writeRates.forget(node)
-    this.unconfirmed.delete(node)
   }
 
   /** An incarnation of the node is over, but the node may still be a member. */

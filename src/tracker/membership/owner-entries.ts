@@ -4,7 +4,6 @@ import type { Change } from '../../core/owner-state.ts'
 import type { RollcallErrorCode } from '../../errors.ts'
 import type { ReceivedBeat } from '../../wire/gossip.ts'
 import type { HashedFrame } from '../../wire/writes.ts'
-import type { SuspicionReporter } from './suspicion-reporter.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Report } from '../types.ts'
 import type { KnownNodes } from './known-nodes.ts'
@@ -32,7 +31,6 @@ export class OwnerEntries {
   readonly #options: ResolvedTrackerOptions
   readonly #known: KnownNodes
   readonly #members: Members
-  readonly #suspicions: SuspicionReporter
   readonly #ports: OwnerEntriesPorts
   #gaps = 0
   #disallowed = 0
@@ -41,13 +39,11 @@ export class OwnerEntries {
     options: ResolvedTrackerOptions,
     known: KnownNodes,
     members: Members,
-    suspicions: SuspicionReporter,
     ports: OwnerEntriesPorts,
   ) {
     this.#options = options
     this.#known = known
     this.#members = members
-    this.#suspicions = suspicions
     this.#ports = ports
   }
 
@@ -86,7 +82,7 @@ export class OwnerEntries {
     if (!this.receiveHead(owner, via, head, this.#options.clock.now())) return
     this.#known.membership.noteVersion(owner, head.incarnation, head.version)
     this.receiveFrame(owner, via, beat, head, owner)
-    this.#members.bringUpAfterBeat(owner, via)
+    this.#members.tell(owner, { is: 'delivered', via })
   }
 
   /** Whether the frame has writes that follow those held here. */
@@ -156,7 +152,7 @@ export class OwnerEntries {
       membership.noteVersion(owner, frame.incarnation, frame.to)
       this.#readNodeEntries(owner, via, received.change)
       if (replica.isVisible(owner)) reportDiff(this.#ports.report, owner, received.change)
-      if (this.#known.refusals.forget(owner)) this.#suspicions.clearFlooding(owner)
+      if (this.#known.refusals.forget(owner)) this.#members.tell(owner, { is: 'withinLimits' })
     } else if (this.#known.isBehind(owner)) this.#ports.behind(owner, via)
   }
 
@@ -186,7 +182,7 @@ export class OwnerEntries {
   }
 
   #suspectIfRefused(owner: NodeId): void {
-    if (this.#isRefused(owner)) this.#suspicions.suspect(owner, 'flooding')
+    if (this.#isRefused(owner)) this.#members.tell(owner, { is: 'flooding' })
   }
 
   #isRefused(owner: NodeId): boolean {
@@ -205,10 +201,10 @@ export class OwnerEntries {
   /** Whether the owner may write so fast. If not, its last state stays until it writes less. */
   #mayWrite(owner: NodeId, { incarnation, version }: SignedHead): boolean {
     if (this.#known.writeRates.take(owner, incarnation, version)) {
-      if (!this.#isRefused(owner)) this.#suspicions.clearFlooding(owner)
+      if (!this.#isRefused(owner)) this.#members.tell(owner, { is: 'withinLimits' })
       return true
     }
-    if (this.#suspicions.suspect(owner, 'flooding')) {
+    if (this.#members.tell(owner, { is: 'flooding' })) {
       const { maxWritesPerSecond } = this.#options
       this.#reject(owner, 'ROLLCALL_FRAME_LIMIT', `more than ${maxWritesPerSecond} writes a second`)
     }

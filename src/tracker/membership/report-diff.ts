@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
-import type { DownReason } from '../../core/membership.ts'
+import type { DownReason } from '../../core/life/member.ts'
 import type { Change } from '../../core/owner-state.ts'
 import type { Report } from '../types.ts'
 

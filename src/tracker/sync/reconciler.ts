@@ -64,7 +64,7 @@ export class Reconciler {
 
   /** Brings the owner of a received frame up, if it still has the incarnation of the frame. */
   bringUp(via: NodeId, { owner, head }: OwnedHead): void {
-    if (this.#hasIncarnation(owner, head)) void this.#members.bringUpAfterSync(owner, via)
+    if (this.#hasIncarnation(owner, head)) this.#members.tell(owner, { is: 'offered', via })
   }
 
   #hasIncarnation(owner: NodeId, { incarnation }: Head): boolean {
@@ -189,7 +189,7 @@ export class Reconciler {
       if (held.incarnation !== incarnation || held.version < version) {
         if (this.#known.refusals.pausedUntil(owner, peer) <= this.#now) wants.push({ owner, ...held })
       } else if (this.#known.membership.get(owner)?.status !== 'up')
-        void this.#members.bringUpAfterSync(owner, peer)
+        this.#members.tell(owner, { is: 'offered', via: peer })
     }
     return { wants, later }
   }

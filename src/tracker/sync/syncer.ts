@@ -79,7 +79,8 @@ export class Syncer {
     this.#report = report
     this.#gaps = new Gaps(options, {
       isBehind: (owner) => known.isBehind(owner),
-      isReturning: (owner) => known.membership.size >= FEW_NODES && known.unconfirmed.has(owner),
+      isReturning: (owner) =>
+        known.membership.size >= FEW_NODES && known.membership.get(owner)?.life.is === 'returning',
       pausedUntil: (owner) => known.refusals.pausedUntil(owner),
       randomNeighbour: () => this.#randomNeighbour(),
       sync: (peer) => this.#enqueue(peer, 'gap'),

@@ -69,6 +69,8 @@ export class Libp2pTransport implements Transport {
   readonly #mesh: Mesh
   readonly #savedPeers: SavedPeers | undefined
   readonly #watchdog: Watchdog
+  /** Neighbours on which the watchdog hangs up. That is no sign of their death. */
+  readonly #reconnecting = new Set<NodeId>()
   #events: TransportEvents | undefined
   #starting: Promise<void> | undefined
   #stopping: Promise<void> | undefined
@@ -124,7 +126,7 @@ export class Libp2pTransport implements Transport {
       },
       {
         connected: (peer) => this.#connected(peer),
-        disconnected: (peer) => this.#events?.disconnected(peer),
+        disconnected: (peer) => this.#events?.disconnected(peer, this.#reconnecting.delete(peer)),
         graceExpired: (peer, missing) => void this.#graceExpired(peer, missing),
         otherClusterFound: (peer, clusters) => this.#otherClusterFound(peer, clusters),
         identifyOutdated: (peer) => void this.#connections.identify(peer),
@@ -187,7 +189,10 @@ export class Libp2pTransport implements Transport {
       isFlooding: this.#stack.pubsub.opts?.floodPublish === true,
       neighbours: () => this.neighbours(),
       isHealthy: (peer) => this.#gossip.isHealthy(peer),
-      reconnect: (peer, reason) => this.#connections.hangUp(peer, reason),
+      reconnect: (peer, reason) => {
+        if (this.#connections.openTo(peer).length > 0) this.#reconnecting.add(peer)
+        this.#connections.hangUp(peer, reason)
+      },
       cleanUp: () => {
         if (!this.#isOwnNode) return
         this.#connections.closeDuplicates(this.neighbours())

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import type { Member, Membership } from '../../../src/core/membership.ts'
+import type { Member } from '../../../src/core/life/member.ts'
+import type { Membership } from '../../../src/core/membership.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import { TrafficCounter } from '../../../src/tracker/traffic-counter.ts'
 import { Hints } from '../../../src/tracker/failure-detection/hints.ts'
@@ -17,7 +18,12 @@ function setUp() {
   const stub: Partial<Membership> = { size: NODES.length, upCount: 1, get }
   const membership = stub as Membership
   const options = resolveTrackerOptions({ transport, clock })
-  const rollCall = new RollCall(options, membership, () => undefined)
+  const rollCall = new RollCall(
+    options,
+    membership,
+    () => undefined,
+    () => undefined,
+  )
   return { clock, transport, hints: new Hints(options, membership, rollCall, new TrafficCounter()) }
 }
 

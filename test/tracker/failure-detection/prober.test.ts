@@ -92,3 +92,36 @@ test.each([
     expect(late).toEqual(expected)
   },
 )
+
+test('a node whose helpers are silent too doubts itself, and waits longer before it suspects', async () => {
+  const { clock, channels, calls, prober } = createProber('b', 'c', 'd')
+  await clock.advance(2_000)
+  for (const channel of channels.values()) channel.answers = false
+  await clock.advance(4_500)
+  expect(prober.awareness).toBeGreaterThan(0)
+  expect(calls).toEqual([])
+})
+
+test('one helper that reaches a node counts, also after another one has failed', async () => {
+  const { clock, channels, prober } = createProber('b', 'c')
+  const isReached = prober.pingIndirectly('x')
+  for (const [peer, channel] of channels) {
+    await clock.advance(10)
+    channel.receive({ kind: 'pingResult', number: 1, alive: peer === 'c' })
+  }
+  expect(await isReached).toBe(true)
+})
+
+test('an answer counts only for the open question with its number and kind', async () => {
+  const { clock, channels, prober } = createProber('b', 'c')
+  const c = channels.get('c')!
+  const expired = prober.pingIndirectly('b')
+  await clock.advance(1_100)
+  const open = prober.pingIndirectly('b')
+  for (const number of [1, 99]) c.receive({ kind: 'pingResult', number, alive: true })
+  await clock.advance(1_100)
+  const answered = prober.pingIndirectly('b')
+  c.answer(3)
+  c.receive({ kind: 'pingResult', number: 3, alive: true })
+  expect(await Promise.all([expired, open, answered])).toEqual([false, false, true])
+})

@@ -8,8 +8,9 @@ import { StubTransport } from '../stub-transport.ts'
 test('a node answers a new roll call before it would start one itself, because others may start sooner', async () => {
   const clock = new VirtualClock()
   const told: string[] = []
-  const call = (_now: number, node = 'all'): void => void told.push(`calls ${node}`)
-  const membership: Pick<Membership, 'upCount' | 'call'> = { upCount: 32, call }
+  const moveDeadlines = (_timing: unknown, _now: number, node = 'all'): void =>
+    void told.push(`calls ${node}`)
+  const membership: Pick<Membership, 'upCount' | 'moveDeadlines'> = { upCount: 32, moveDeadlines }
   const options = resolveTrackerOptions({ transport: new StubTransport('a'), clock, downPeriodMs: 30_000 })
   const rollCall = new RollCall(
     options,

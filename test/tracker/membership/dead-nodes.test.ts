@@ -16,11 +16,11 @@ async function withSilentNodes(silent: 'both' | 'b'): Promise<{ a: Observer; b: 
 test('node_dead is reported once when a silent node refuses a dial', async () => {
   const { a } = await withSilentNodes('b')
   expect(a.reported()).toEqual(['node_down b silent'])
-  a.members.markDead('b', 'refused')
-  a.members.markDead('b', 'refused')
+  a.lose('b', 'refused')
+  a.lose('b', 'refused')
   expect(a.reported()).toEqual(['node_dead b refused'])
   expect(a.known.directory.infoOf('b')).toMatchObject({ status: 'down', reason: 'refused' })
-  a.members.markDead('c', 'refused')
+  a.lose('c', 'refused')
   expect(a.reported()).toEqual(['node_down c refused'])
 })
 
@@ -41,7 +41,7 @@ test('isolation ends when at most half of the nodes are silent', async () => {
     expect(a.members.isolated).toBe(true)
     a.members.judge(a.clock.now(), 0)
     expect(a.reported()).toEqual([])
-    if (end === 'dead') a.members.markDead('b', 'refused')
+    if (end === 'dead') for (const node of ['b', 'c']) a.lose(node, 'refused')
     else a.reconciler.compareHeads('b', [b.head(0)])
     a.reported()
     expect(a.members.isolated).toBe(true)
@@ -71,7 +71,7 @@ test('a node that sent one more beat after a silence, and then nothing, is not b
     const { a, b } = await withSilentNodes('b')
     a.entries.receiveBeat('b', 'b', b.beat())
     expect(a.known.isBehind('b')).toBe(true)
-    if (end === 'dead') a.members.markDead('b', 'refused')
+    if (end === 'dead') a.lose('b', 'refused')
     else {
       await a.clock.advance(401)
       a.members.judge(a.clock.now(), 0)
@@ -92,7 +92,7 @@ test('a new node is asked for a beat if another one answers at its address', asy
   const b = new RemoteNode('b')
   b.join('x')
   a.reconciler.compareHeads('c', [b.head(0)])
-  a.members.markDead('b', 'replaced')
+  a.lose('b', 'replaced')
   for (let ms = 0; ms < 1_000; ms += 100) {
     await a.clock.advance(100)
     a.members.judge(a.clock.now(), 0)

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { Membership } from '../../../src/core/membership.ts'
+import { Table } from '../../core/life/table.ts'
 import type { SignOfLife } from '../../../src/core/liveness.ts'
 import { SeededRandom } from '../../../src/testing/random.ts'
 import { createTracker, type Tracker } from '../../../src/tracker/tracker.ts'
@@ -15,8 +15,8 @@ const sign = (beat: number, heardAt: number): SignOfLife => ({
 })
 
 /** A membership in which `b` is up since time 0. */
-function withPeer(): Membership {
-  const membership = new Membership({ downPeriodMs: 5, permdownPeriodMs: 10, maxNodes: 10 })
+function withPeer(): Table {
+  const membership = new Table({ downPeriodMs: 5, permdownPeriodMs: 10, maxNodes: 10 })
   membership.receiveSign('b', sign(1, 0), 0)
   membership.markUp('b', { incarnation: 1, version: 0 }, 0)
   return membership
@@ -68,28 +68,28 @@ describe('a node', () => {
     const was = membership.get('b')
     membership.receiveSign('b', sign(2, 3), 3)
     expect(membership.get('b')).toEqual({ ...was, lastBeat: { ...was?.lastBeat, beat: 2, heardAt: 3 } })
-    expect(membership.judge(9).down).toEqual(['b'])
+    expect(membership.verdicts(9).down).toEqual(['b'])
     expect(membership.get('b')?.status).toBe('down')
     membership.receiveSign('b', sign(3, 9), 9)
     expect(membership.markUp('b', { incarnation: 1, version: 0 }, 9)).toBe(true)
     expect(membership.get('b')).toEqual({
       ...was,
       lastBeat: { ...was?.lastBeat, beat: 3, heardAt: 9 },
-      upAt: 9,
+      life: { is: 'up', upAt: 9 },
     })
   })
 
   test('is down after downPeriodMs, and still known', () => {
     const membership = withPeer()
-    expect(membership.judge(6)).toEqual({ down: ['b'], purged: [] })
+    expect(membership.verdicts(6)).toEqual({ down: ['b'], purged: [] })
     expect(membership.get('b')).toMatchObject({ status: 'down', lastBeat: { heardAt: 0, beat: 1 } })
     expect(membership.size).toBe(1)
   })
 
   test('is purged after permdownPeriodMs', () => {
     const membership = withPeer()
-    membership.judge(6)
-    expect(membership.judge(11)).toMatchObject({ down: [], purged: [{ node: 'b' }] })
+    membership.verdicts(6)
+    expect(membership.verdicts(11)).toMatchObject({ down: [], purged: [{ node: 'b' }] })
     expect(membership.get('b')).toBeUndefined()
     expect(membership.size).toBe(0)
   })
@@ -97,7 +97,7 @@ describe('a node', () => {
   test('is unchanged if it was just heard', () => {
     const membership = withPeer()
     const was = membership.get('b')
-    expect(membership.judge(0)).toEqual({ down: [], purged: [] })
+    expect(membership.verdicts(0)).toEqual({ down: [], purged: [] })
     expect(membership.get('b')).toBe(was)
   })
 })

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { PeerIdLike } from '../../../../src/transports/libp2p/stack/libp2p-node.ts'
 import type { Libp2pTransportOptions } from '../../../../src/transports/libp2p/index.ts'
 import {
@@ -263,8 +263,11 @@ test.each([
   await publishToAll(b, [a])
   const { streamsOutbound, streamsInbound } = pubsubOf(a.node)
   const stream = (direction === 'outbound' ? streamsOutbound : streamsInbound)?.get(b.transport.id)
+  const disconnected = vi.spyOn(a.events, 'disconnected')
   stream!.rawStream.abort(new Error('reset'))
   await until('the nodes reconnect', () => a.events.links.length >= 3)
+  // Its own hang-up is no sign of a death.
+  expect(disconnected).toHaveBeenCalledWith(b.transport.id, true)
   await publishToAll(a, [b])
   await publishToAll(b, [a])
   expect([...a.events.deaths, ...b.events.deaths]).toEqual([])

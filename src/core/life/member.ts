@@ -1,0 +1,114 @@
+import type { Absence } from '../dial-verdict.ts'
+import type { NodeId } from '../frame.ts'
+import type { Call, LastBeat } from '../liveness.ts'
+
+/**
+ * Why a node is down.
+ *
+ * - `silent`: it was not heard for too long
+ * - `refused`: it refused a connection
+ * - `left`: it closed
+ * - `replaced`: another node, or a later incarnation of it, has its addresses or id
+ * - `disallowed`: it is no longer on the list of allowed nodes
+ */
+export type DownReason = 'silent' | 'refused' | 'left' | 'replaced' | 'disallowed'
+
+/**
+ * Why a node is suspected.
+ *
+ * - `unanswered`: it is connected, but answers no probes, neither of this node nor of others
+ * - `unreachable`: its connection was lost, a dial is neither accepted nor refused, and other nodes do not reach it
+ *   either
+ * - `flooding`: it exceeds `maxWritesPerSecond`, `maxEntriesPerNode` or `maxReplicaBytes` of this node. Its last state
+ *   stays until it is within the limits again
+ */
+export type SuspicionReason = 'unanswered' | 'unreachable' | 'flooding'
+
+/** `late`: the node should send a beat. `silent`: it does not answer. `lost`: a dial proved its death. */
+export type HintKind = 'late' | 'silent' | 'lost'
+
+/** The states of an incarnation. Section 6 of PROTOCOL.md has their transitions. */
+export type Life =
+  /** It has not been up yet. `reason`: a proof of its death was wrong. */
+  | { readonly is: 'joining'; readonly reason?: Absence }
+  | { readonly is: 'up'; readonly upAt: number }
+  | { readonly is: 'suspected'; readonly upAt: number; readonly since: number; readonly why: SuspicionReason }
+  /** It may live. `returning`: it was heard again, and a sync must confirm that. */
+  | { readonly is: 'down' | 'returning'; readonly reason: 'silent' | Absence }
+  /** `askAt`: when to ask for a beat, if it has never been up. It may live on another host with the same address. */
+  | {
+      readonly is: 'dead'
+      readonly reason: Absence
+      readonly since: number
+      readonly askAt?: number | undefined
+    }
+  | { readonly is: 'gone'; readonly reason: DownReason }
+
+/** The search for a node that is up, and that this one cannot probe. Each stage is a new object. */
+export interface Search {
+  /** It waits for: the answer to a hint of anybody, the pings of neighbours, the answer to its own hint, a timer, a dial. */
+  readonly is: 'listening' | 'pinging' | 'calling' | 'pausing' | 'dialling'
+  /** A hint, the end of its connection, or a hint while too many others are searched for. */
+  readonly cause: 'late' | 'silent' | 'disconnected' | 'crowd'
+  /** A sign of life since this time ends the search. */
+  readonly since: number
+  /** Number of pauses so far. */
+  readonly round: number
+}
+
+/** An incarnation of a node as seen from here. Times are ms on this node's monotonic clock. */
+export interface Member {
+  readonly node: NodeId
+  readonly lastBeat: LastBeat
+  /** Highest version known. The replica may be behind it. */
+  readonly latest: number
+  readonly life: Life
+  /** What readers see of `life`. It is `joining` until the node has been up. */
+  readonly status: 'joining' | 'up' | 'down'
+  readonly call: Call | undefined
+  readonly doubt: Doubt
+  /** What dials found although the node lived on. Such a finding proves nothing any more. */
+  readonly outlived: readonly Absence[]
+}
+
+/** What suggests the death of a node, and what this one does about it. Empty for most members. */
+export interface Doubt {
+  /** When somebody lost a connection to it, or another node took its place. */
+  readonly lostAt?: number | undefined
+  /** What dials find at its addresses, and since when. */
+  readonly absence?: { readonly found: Absence; readonly since: number } | undefined
+  /** When a dial was last neither accepted nor refused. */
+  readonly timedOutAt?: number
+  /** `closing`: this node hangs up. `closed`: the node was a neighbour. */
+  readonly link?: 'closing' | 'closed' | undefined
+  /** When it was last dialled because of what others say, or will be. By kind, since a node is often late before it dies. */
+  readonly checkedAt?: Readonly<Partial<Record<HintKind | 'claim', number>>>
+  readonly search?: Search | undefined
+}
+
+const NEW = { life: { is: 'joining' }, status: 'joining', call: undefined, doubt: {}, outlived: [] } as const
+
+export const newMember = (node: NodeId, lastBeat: LastBeat, latest = 0): Member => ({
+  node,
+  lastBeat,
+  latest,
+  ...NEW,
+})
+
+export const reasonOf = ({ life }: Member): DownReason | undefined =>
+  'reason' in life ? life.reason : undefined
+
+/** Whether a dial has proved its death, and it has not been up since. */
+export const wasFoundDead = (member: Member | undefined): boolean =>
+  member !== undefined && (reasonOf(member) ?? 'silent') !== 'silent'
+
+export const withDoubt = (member: Member, doubt: Doubt): Member => ({
+  ...member,
+  doubt: { ...member.doubt, ...doubt },
+})
+
+export function become(member: Member, life: Life): Member {
+  if (life.is === 'up' || life.is === 'suspected') return { ...member, life, status: 'up' }
+  if (member.status !== 'up') return { ...member, life }
+  return { ...withDoubt(member, { search: undefined }), life, status: 'down' }
+}

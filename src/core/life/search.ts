@@ -1,0 +1,126 @@
+import { chain, to, type Effect, type HintOrder, type Step, type Surroundings } from './evidence.ts'
+import { become, withDoubt, type HintKind, type Member, type Search, type SuspicionReason } from './member.ts'
+
+/** What others say causes one dial of each kind in this time, ms. Anybody can say it. */
+export const CHECK_INTERVAL_MS = 5_000
+/** The dials after a hint are spread over this time for each node that is up, ms. */
+const SPREAD_MS: Record<HintKind, number> = { lost: 0.1, silent: 0.1, late: 0.5 }
+const MAX_SPREAD_NODES = 400
+/** Nodes that others are asked about at the same time because of hints. */
+const MAX_ASKED = 16
+/** A search dials after 1, 2, 4, … probe periods, and then always after this many. */
+const MAX_PAUSE_PERIODS = 8
+
+export function suspect(member: Member, why: SuspicionReason, now: number): Step {
+  if (member.life.is !== 'up') return to(member)
+  const suspected = become(member, { is: 'suspected', upAt: member.life.upAt, since: now, why })
+  return to(suspected, { do: 'emit', event: 'suspected', reason: why })
+}
+
+/** An answer ends every suspicion but that of flooding. */
+export function trust(member: Member, ofFlooding = false): Step {
+  const { life } = member
+  if (life.is !== 'suspected' || (life.why === 'flooding') !== ofFlooding) return to(member)
+  return to(become(member, { is: 'up', upAt: life.upAt }), { do: 'emit', event: 'recovered' })
+}
+
+/** The network is probably split. Dials, pings and hints of all nodes about all lost ones would cost their square. */
+export const areManyLost = ({ counts, fewNodes }: Surroundings): boolean => counts.searched > fewNodes
+
+export const isMissing = ({ status, node }: Member, around: Surroundings): boolean =>
+  status === 'up' && !around.isNeighbour(node)
+
+export const endSearch = (member: Member): Member => withDoubt(member, { search: undefined })
+
+/** A hint is no verdict. It makes this node probe a neighbour, or dial another node. */
+export function checkHint(member: Member, kind: HintKind, now: number, around: Surroundings): Step {
+  const { checkedAt } = member.doubt
+  const lastAt = checkedAt?.[kind] ?? now - CHECK_INTERVAL_MS
+  if (around.isNeighbour(member.node)) return to(member, { do: 'probe' })
+  // If a late node hangs, its neighbours soon send a hint of another kind.
+  if (lastAt > now || (kind === 'late' && around.hints.areAsksFrequent)) return to(member)
+  // The last hint may have been a lie, and this one may be true. So the dial is late, but not left out.
+  const ms = Math.max(0, lastAt + CHECK_INTERVAL_MS - now)
+  const spreadMs = SPREAD_MS[kind] * Math.min(MAX_SPREAD_NODES, around.counts.up)
+  // A beat that arrives soon may be from before a death. For a late node, even one just before the hint is enough.
+  const unlessHeardAfter = now + (kind === 'late' ? -1 : 1) * around.limits.probeTimeoutMs
+  const wait: Effect = { do: 'wait', ms, spreadMs, next: { is: 'checkDue', kind, unlessHeardAfter } }
+  return to(withDoubt(member, { checkedAt: { ...checkedAt, [kind]: now + ms } }), wait)
+}
+
+/** A dial proved nothing. A search that is running goes on, unless the node has answered it. */
+export function beginSearch(member: Member, cause: Search['cause'], now: number, around: Surroundings): Step {
+  const running = member.doubt.search
+  if (!isMissing(member, around) || (running && member.lastBeat.heardAt < running.since)) return to(member)
+  const search: Search = { is: 'pinging', cause, since: now, round: 0 }
+  if (cause === 'disconnected') return ping(member, search)
+  if (around.counts.asked < MAX_ASKED && !areManyLost(around)) return listen(member, search, now, around)
+  return cause === 'late' ? to(member) : listen(member, { ...search, cause: 'crowd' }, now, around)
+}
+
+/** What the present stage waited for is over, and has not found the node. */
+export function continueSearch(member: Member, search: Search, now: number, around: Surroundings): Step {
+  if (member.doubt.search !== search) return to(member)
+  if (!isMissing(member, around)) return to(endSearch(member))
+  const { heardAt } = member.lastBeat
+  switch (search.is) {
+    case 'listening':
+      return heardAt >= search.since ? trust(endSearch(member)) : askOthers(member, search, around)
+    case 'pinging':
+      return chain(to(member, { do: 'hint', ...hintOf(search, around) }), (hinted) =>
+        wait(hinted, { ...search, is: 'calling' }, around.hints.answerMs),
+      )
+    case 'calling':
+      return endRound(member, search, now, around)
+    case 'pausing': {
+      if (heardAt >= around.hints.lastAt(member.node)) return trust(endSearch(member))
+      const next: Search = { is: 'dialling', cause: 'silent', since: now, round: search.round }
+      // All nodes search for a hinted node. In a large cluster, only its former neighbours may connect to it.
+      const mayConnect = member.doubt.link === 'closed' || around.counts.all < around.fewNodes
+      if (!mayConnect && areManyLost(around)) return endRound(member, next, now, around)
+      return to(withDoubt(member, { search: next }), {
+        do: 'dial',
+        mode: mayConnect ? 'now' : 'port',
+        purpose: next,
+      })
+    }
+    case 'dialling':
+      return (areManyLost(around) ? endRound : listen)(member, { ...search, since: now }, now, around)
+  }
+}
+
+function hintOf({ cause, since }: Search, { limits }: Surroundings): HintOrder {
+  // This node may only have missed the answer of a late one. That is no reason for a roll call.
+  if (cause === 'late') return { kind: 'late', pauseMs: limits.probeTimeoutMs }
+  // Hints from the time when it was connected do not count.
+  return cause === 'disconnected' ? { kind: 'silent', since } : { kind: 'silent' }
+}
+
+function listen(member: Member, search: Search, now: number, around: Surroundings): Step {
+  const since = around.hints.lastAt(member.node)
+  const ms = since + around.hints.answerMs - now
+  return ms > 0 ? wait(member, { ...search, is: 'listening', since }, ms) : askOthers(member, search, around)
+}
+
+const askOthers = (member: Member, search: Search, around: Surroundings): Step =>
+  search.cause === 'crowd' ? pause(member, search, around) : ping(member, { ...search, is: 'pinging' })
+
+function endRound(member: Member, search: Search, now: number, around: Surroundings): Step {
+  const { heardAt } = member.lastBeat
+  // A node does not answer a hint if it sent a beat within `probeTimeoutMs` before.
+  const hasAnswered = heardAt >= around.hints.lastAt(member.node) - around.limits.probeTimeoutMs
+  return chain(hasAnswered ? trust(member) : suspect(member, 'unreachable', now), (judged) =>
+    heardAt >= search.since ? to(endSearch(judged)) : pause(judged, search, around),
+  )
+}
+
+function pause(member: Member, search: Search, { limits }: Surroundings): Step {
+  const ms = limits.probePeriodMs * Math.min(2 ** search.round, MAX_PAUSE_PERIODS)
+  return wait(member, { ...search, is: 'pausing', round: search.round + 1 }, 0.75 * ms, 0.25 * ms)
+}
+
+const ping = (member: Member, search: Search): Step =>
+  to(withDoubt(member, { search }), { do: 'ping', purpose: search })
+
+const wait = (member: Member, search: Search, ms: number, spreadMs = 0): Step =>
+  to(withDoubt(member, { search }), { do: 'wait', ms, spreadMs, next: { is: 'waited', search } })

@@ -1,0 +1,277 @@
+import { judgeDial, type Absence, type Finding } from '../dial-verdict.ts'
+import type { NodeId } from '../frame.ts'
+import { updateLastBeat, type SignOfLife } from '../liveness.ts'
+import {
+  chain,
+  to,
+  type Effect,
+  type Evidence,
+  type Purpose,
+  type Step,
+  type Surroundings,
+} from './evidence.ts'
+import { become, newMember, reasonOf, withDoubt, type DownReason, type Member } from './member.ts'
+import {
+  areManyLost,
+  beginSearch,
+  CHECK_INTERVAL_MS,
+  checkHint,
+  continueSearch,
+  endSearch,
+  isMissing,
+  suspect,
+  trust,
+} from './search.ts'
+import { judgeSilence, moveDeadline } from './silence.ts'
+
+/** The only place in which the life of a member changes. It has no clock, socket or promise. */
+export function step(member: Member, evidence: Evidence, now: number, around: Surroundings): Step {
+  const { life, status, lastBeat, doubt } = member
+  switch (evidence.is) {
+    case 'called':
+    case 'backdated':
+    case 'cutOff':
+    case 'stalled':
+      return to(moveDeadline(member, evidence, now))
+    case 'time':
+      return passTime(member, now, around)
+    case 'beat':
+      return hearBeat(member, evidence.sign, now, around)
+    case 'touched':
+      return touch(member, now, around)
+    case 'reached':
+      return trust(member)
+    case 'answered':
+      return life.is === 'dead' ? to(survive(member), { do: 'admit' }) : to(survive(member))
+    case 'delivered':
+      return confirm(member, evidence.via, now, around)
+    case 'offered':
+      return considerOffer(member, evidence.via, around)
+    case 'admitted':
+      return canComeUp(member, now, around) ? comeUp(member, now) : to(member)
+    case 'connected': {
+      const found = touch(withDoubt(member, { link: undefined, search: undefined }), now, around)
+      // The other lost nodes may be back too.
+      return doubt.search && areManyLost(around)
+        ? to(found.member, ...found.effects, { do: 'requestBeats' })
+        : found
+    }
+    case 'hangingUp':
+      return to(withDoubt(member, { link: 'closing' }))
+    case 'disconnected': {
+      const isLoss = doubt.link !== 'closing' && !evidence.hasTimedOut
+      return to(withDoubt(member, { link: 'closed', lostAt: isLoss ? now : doubt.lostAt }))
+    }
+    case 'placeTaken':
+      return to(withDoubt(member, { lostAt: now }))
+    case 'placeClaimed':
+      if (isRecent(doubt.checkedAt?.claim, now)) return to(member)
+      return to(
+        withDoubt(member, { lostAt: now, checkedAt: { ...doubt.checkedAt, claim: now } }),
+        dial('conflict'),
+      )
+    case 'hinted':
+      if (status !== 'up') return to(member)
+      return checkHint(
+        evidence.kind === 'lost' ? withDoubt(member, { lostAt: now }) : member,
+        evidence.kind,
+        now,
+        around,
+      )
+    case 'checkDue':
+      if (lastBeat.heardAt > evidence.unlessHeardAfter || !isMissing(member, around)) return to(member)
+      // Not queued, because other hints must not hide a death. The transport limits dials of unproven addresses.
+      return to(member, { do: 'dial', mode: 'port', purpose: evidence.kind })
+    case 'dialled':
+      return weighDial(member, evidence.found, evidence.purpose, now, around)
+    case 'pinged': {
+      const { isReached, purpose } = evidence
+      if (purpose === 'revival')
+        return isReached ? confirm(survive(member), member.node, now, around) : to(member)
+      return isReached && purpose === doubt.search
+        ? trust(endSearch(member))
+        : continueSearch(member, purpose, now, around)
+    }
+    case 'waited':
+      return continueSearch(member, evidence.search, now, around)
+    case 'lastProbe':
+    case 'unanswered':
+      if (life.is !== 'up' || Math.max(lastBeat.heardAt, life.upAt) >= evidence.askedAt) return to(member)
+      if (evidence.is === 'lastProbe') return to(member, ask(now - evidence.askedAt))
+      return chain(suspect(member, 'unanswered', now), (next) => to(next, { do: 'hint', kind: 'silent' }))
+    case 'flooding':
+      return suspect(member, 'flooding', now)
+    case 'withinLimits':
+      return trust(member, true)
+    case 'removed':
+      return purge(member, evidence.reason)
+  }
+}
+
+/** True if a node that is not up was heard lately, may live, and the replica has all its known writes. */
+export function canComeUp(member: Member, now: number, { held, limits }: Surroundings): boolean {
+  if (member.status === 'up' || member.life.is === 'dead') return false
+  const head = held(member.node)
+  const isComplete = head?.incarnation === member.lastBeat.incarnation && head.version >= member.latest
+  return isComplete && judgeSilence(member, now, limits) === 'up'
+}
+
+const dial = (purpose: Purpose): Effect => ({ do: 'dial', mode: 'queued', purpose })
+const ask = (pauseMs: number): Effect => ({ do: 'hint', kind: 'late', pauseMs })
+const down = (reason: DownReason): Effect => ({ do: 'emit', event: 'down', reason })
+const isRecent = (at: number | undefined, now: number): boolean =>
+  at !== undefined && now - at < CHECK_INTERVAL_MS
+
+function passTime(member: Member, now: number, { limits }: Surroundings): Step {
+  const { life, status, lastBeat } = member
+  const verdict = judgeSilence(member, now, limits)
+  if (verdict === 'purge') return purge(member, reasonOf(member) ?? 'silent')
+  if (verdict === 'down' && status === 'up')
+    return to(become(member, { is: 'down', reason: 'silent' }), down('silent'))
+  if (life.is === 'returning' && now - lastBeat.heardAt > limits.downPeriodMs)
+    return to(become(member, { ...life, is: 'down' }))
+  if (life.is === 'dead' && now > (life.askAt ?? now))
+    return to(become(member, { ...life, askAt: undefined }), ask(0))
+  return to(member)
+}
+
+function purge(member: Member, reason: DownReason): Step {
+  const hide = member.status === 'up' ? [down(reason)] : []
+  return to(become(member, { is: 'gone', reason }), ...hide, { do: 'emit', event: 'purged', reason })
+}
+
+/** A message over a connection keeps a node up, but does not bring it back. */
+function touch(member: Member, now: number, around: Surroundings): Step {
+  if (member.status !== 'up') return to(member)
+  return trust(endLoss({ ...member, lastBeat: { ...member.lastBeat, heardAt: now } }, around))
+}
+
+function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundings): Step {
+  const { node, life, doubt } = was
+  const lastBeat = updateLastBeat(was.lastBeat, sign, now, life.is === 'joining')
+  if (lastBeat === was.lastBeat) return to(was)
+  if (lastBeat.incarnation > was.lastBeat.incarnation)
+    return to(newMember(node, lastBeat), ...reportDeath(was, 'replaced'), { do: 'emit', event: 'restarted' })
+
+  let member: Member = { ...was, lastBeat }
+  // No message is on its way for so long.
+  const madeAfter = lastBeat.heardAt - around.limits.downPeriodMs
+  if (doubt.absence && madeAfter > doubt.absence.since) member = outlive(member)
+  if (life.is === 'dead' && (sign.direct || madeAfter > life.since)) member = dropProof(member)
+  // Without a connection, the message may have waited here since before the node died.
+  if (sign.direct && (doubt.absence ?? doubt.lostAt) !== undefined && around.isNeighbour(node))
+    member = survive(member)
+  if (member.life.is === 'dead') return to(member, dial('revival'))
+  member = endLoss(member, around)
+  // A forwarded beat may be from before the node stopped answering.
+  const isAnswer = life.is === 'suspected' && sign.heardAt > life.since + around.limits.probeTimeoutMs
+  return sign.direct || isAnswer ? trust(member) : to(member)
+}
+
+/** A sign of life ends a loss, unless it comes so soon that it may be from before it. */
+function endLoss(member: Member, { limits }: Surroundings): Member {
+  const { lostAt } = member.doubt
+  const isOver = lostAt !== undefined && member.lastBeat.heardAt > lostAt + limits.probeTimeoutMs
+  return isOver ? withDoubt(member, { lostAt: undefined }) : member
+}
+
+function outlive(member: Member, found = member.doubt.absence?.found): Member {
+  if (found === undefined || member.outlived.includes(found)) return member
+  return { ...withDoubt(member, { absence: undefined }), outlived: [...member.outlived, found] }
+}
+
+function dropProof(member: Member): Member {
+  const { life, status } = member
+  if (life.is !== 'dead') return member
+  return become(member, { is: status === 'joining' ? 'joining' : 'down', reason: life.reason })
+}
+
+/** The node gave a sign of life that it made after all that suggests its death. */
+const survive = (member: Member): Member => withDoubt(dropProof(outlive(member)), { lostAt: undefined })
+
+function comeUp(was: Member, now: number): Step {
+  let member = reasonOf(was) === 'replaced' ? outlive(was, 'replaced') : was
+  if (was.status === 'down') member = withDoubt(member, { link: undefined })
+  return to(become(member, { is: 'up', upAt: now }), { do: 'emit', event: 'up' })
+}
+
+/** Gossip delivers missed messages some seconds late. So a node that is down needs a sync after its beat. */
+function confirm(member: Member, via: NodeId, now: number, around: Surroundings): Step {
+  const { life } = member
+  if (life.is === 'joining') return to(member, { do: 'admit' })
+  if ((life.is !== 'down' && life.is !== 'returning') || !canComeUp(member, now, around)) return to(member)
+  return to(become(member, { ...life, is: 'returning' }), { do: 'sync', via })
+}
+
+/** Only the node itself can end its silence: by a beat, over a connection, or by accepting a dial. */
+function considerOffer(member: Member, via: NodeId, around: Surroundings): Step {
+  const { node, life, status } = member
+  if (status === 'up') return to(member)
+  if (status === 'joining' || life.is === 'returning' || via === node) return to(member, { do: 'admit' })
+  if (life.is === 'dead') return to(member, ask(around.limits.downPeriodMs))
+  const areMany = around.counts.silent > around.fewNodes || around.beatRequests.isOpen
+  return to(member, areMany && !around.isNeighbour(node) ? { do: 'requestBeats' } : dial('offer'))
+}
+
+function weighDial(was: Member, found: Finding, purpose: Purpose, now: number, around: Surroundings): Step {
+  const { node, life, doubt, outlived } = was
+  const hasTimedOut = doubt.timedOutAt !== undefined && doubt.timedOutAt >= was.lastBeat.heardAt
+  // The silence of a node that is down backs a finding, except a refusal on a path that has always refused.
+  const isBacked = life.is === 'down' && (found === 'replaced' || hasTimedOut)
+  const isLost = doubt.lostAt !== undefined || life.is === 'dead' || isBacked
+  const verdict = judgeDial(found, { isConnected: around.isNeighbour(node), isLost, outlived })
+  const isAbsent = verdict !== 'alive' && (found === 'refused' || found === 'replaced')
+  const isNews = isAbsent && doubt.absence?.found !== found && !outlived.includes(found)
+  let member = isNews ? withDoubt(was, { absence: { found, since: now } }) : was
+  if (found === 'unknown') member = withDoubt(member, { timedOutAt: now })
+  if (verdict === 'refused' || verdict === 'replaced')
+    return chain(die(member, verdict, now, around), (dead) => followDial(dead, verdict, purpose, now, around))
+  if (verdict === 'alive' || (purpose !== 'transport' && purpose !== 'conflict'))
+    return followDial(member, verdict, purpose, now, around)
+  if (doubt.link !== 'closed') return isNews ? beginSearch(member, 'late', now, around) : to(member)
+  // Refusals come fast and often, so only the first one after a connection counts.
+  return beginSearch(isAbsent ? withDoubt(member, { link: undefined }) : member, 'disconnected', now, around)
+}
+
+/** Goes on with what the dial was for. */
+function followDial(
+  member: Member,
+  verdict: Finding,
+  purpose: Purpose,
+  now: number,
+  around: Surroundings,
+): Step {
+  if (purpose === 'transport' || purpose === 'conflict') return to(member)
+  if (purpose === 'revival') {
+    if (verdict === 'alive' || verdict === 'unknown')
+      return confirm(dropProof(member), member.node, now, around)
+    // A node of an earlier release answers no challenge, but it answers the pings of its neighbours.
+    return to(member, { do: 'hint', kind: 'challenge' }, { do: 'ping', purpose })
+  }
+  if (purpose === 'offer') {
+    // The process that answers may be a later one with the same id, so the node itself is asked for its head.
+    if (verdict === 'alive') return confirm(member, member.node, now, around)
+    // Either the peer has missed the death, or the node lives and this one cannot dial it.
+    return member.status === 'down' ? to(member, ask(around.limits.downPeriodMs)) : to(member)
+  }
+  if (verdict === 'alive') return trust(endSearch(member))
+  if (typeof purpose === 'object') return continueSearch(member, purpose, now, around)
+  return beginSearch(member, purpose === 'late' ? 'late' : 'silent', now, around)
+}
+
+function die(member: Member, found: Absence, now: number, { limits }: Surroundings): Step {
+  const { life, status, doubt } = member
+  if (life.is === 'dead') return to(member)
+  const askAt = status === 'joining' ? now + limits.downPeriodMs : undefined
+  const dead = become(member, { is: 'dead', reason: found, since: now, askAt })
+  if (status !== 'up') return to(dead, ...reportDeath(member, found))
+  const wasHinted = (['late', 'silent', 'lost'] as const).some((kind) =>
+    isRecent(doubt.checkedAt?.[kind], now),
+  )
+  return to(dead, down(found), { do: 'hint', kind: 'lost', wasHinted })
+}
+
+function reportDeath(was: Member, reason: Absence): Effect[] {
+  if (was.status === 'up') return [down(reason)]
+  return reasonOf(was) === 'silent' ? [{ do: 'emit', event: 'dead', reason }] : []
+}

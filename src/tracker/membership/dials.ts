@@ -1,0 +1,39 @@
+import type { Finding } from '../../core/dial-verdict.ts'
+import type { DialMode } from '../../core/life/evidence.ts'
+import type { Member } from '../../core/life/member.ts'
+import type { Transport } from '../ports.ts'
+
+/** Queued dials at the same time. Peers can cause any number of them, and each takes some ms of CPU. */
+const MAX_DIALS = 16
+/** Dials that may wait, which is 16 s at most. Anybody can invent nodes that must be dialled. */
+const MAX_WAITING = 256
+
+/** The only place in which the tracker dials a node. It judges nothing. */
+export class Dials {
+  readonly #transport: Transport
+  /** By incarnation, because a dial from before a restart says nothing about the new process. */
+  readonly #queued = new Map<string, Promise<Finding>>()
+  readonly #waiting: (() => void)[] = []
+
+  constructor(transport: Transport) {
+    this.#transport = transport
+  }
+
+  /** Queued dials of one member share a result. Undefined if too many wait. Never rejects. */
+  dial({ node, lastBeat }: Member, mode: DialMode): Promise<Finding> | undefined {
+    const dial = (): Promise<Finding> => this.#transport.checkAlive(node, mode === 'port')
+    if (mode !== 'queued') return dial()
+    const key = `${node}/${lastBeat.incarnation}`
+    if (!this.#queued.has(key) && this.#waiting.length < MAX_WAITING)
+      this.#queued.set(key, this.#inTurn(key, dial))
+    return this.#queued.get(key)
+  }
+
+  async #inTurn(key: string, dial: () => Promise<Finding>): Promise<Finding> {
+    if (this.#queued.size >= MAX_DIALS) await new Promise<void>((resolve) => this.#waiting.push(resolve))
+    const found = await dial()
+    this.#queued.delete(key)
+    this.#waiting.shift()?.()
+    return found
+  }
+}

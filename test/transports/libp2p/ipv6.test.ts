@@ -1,0 +1,17 @@
+import { networkInterfaces } from 'node:os'
+import { expect, onTestFinished, test } from 'vitest'
+import { createTracker } from '../../../src/create.ts'
+import { CLUSTER } from '../../cluster-name.ts'
+
+const hasIPv6 = Object.values(networkInterfaces()).some((all) =>
+  all?.some(({ address }) => address === '::1'),
+)
+
+test.skipIf(!hasIPv6)('two nodes with IPv6 only form a cluster', async () => {
+  const options = { cluster: CLUSTER, listen: '[::1]:0' }
+  const a = await createTracker(options)
+  onTestFinished(() => a.close())
+  const b = await createTracker({ ...options, join: a.nodes()[0]!.addresses, joinTimeoutMs: 20_000 })
+  onTestFinished(() => b.close())
+  expect(b.nodes()[1]).toMatchObject({ id: a.id, status: 'up', addresses: [expect.stringContaining('::1')] })
+})
