@@ -3,7 +3,6 @@ import type { AddressInfo } from 'node:net'
 import { WebSocketServer } from 'ws'
 import { createTracker, Monitor } from '../../src/index.ts'
 import { createPresence, guardSocket } from '../../src/presence/index.ts'
-import { heapUsed } from '../../test/heap-used.ts'
 import { serve } from '../../test/processes/child-protocol.ts'
 
 // A server whose pages follow their friends, or the count of a room.
@@ -11,12 +10,17 @@ import { serve } from '../../test/processes/child-protocol.ts'
 const presence = createPresence(await createTracker({ flush: 'eager' }))
 let filled: Promise<{ cpuMs: number; sends: number }>
 
+function heapUsed(): number {
+  globalThis.gc?.()
+  return process.memoryUsage().heapUsed
+}
+
 const commands = {
   /** Each page is online, and follows random users. Returns the heap of one subscription, bytes. */
   async follow(pages: number, friends: number, users: number): Promise<number> {
     const tabs = Array.from({ length: pages }, () => new Monitor())
     for (const [user, tab] of tabs.entries()) presence.track(tab, 'users', `user${user}`)
-    const before = await heapUsed()
+    const before = heapUsed()
     await new Promise<void>((resolve) => {
       let states = 0
       const receive = (): void => {
@@ -28,7 +32,7 @@ const commands = {
         presence.subscribe('users', receive, { keys, until })
       }
     })
-    return ((await heapUsed()) - before) / tabs.length
+    return (heapUsed() - before) / tabs.length
   },
 
   /** Opens a room for so many sockets. Returns its port. */

@@ -6,19 +6,18 @@ import { measure } from '../peers/measure.ts'
 import type { AudienceCommands } from './audience-server.ts'
 import { Visitor } from './visitors.ts'
 
-const open = async (): Promise<Fleet<AudienceCommands>> =>
-  new Fleet(await bundled(new URL('./audience-server.ts', import.meta.url)))
+/** On a slow machine, more dials would overflow the backlog of the server. */
+const MAX_WAITING = 3_000
 
-/** The memory of pages that follow their friends. It depends on how many pages share a friend. */
+const open = async (): Promise<Fleet<AudienceCommands>> =>
+  new Fleet(await bundled(new URL('./audience-server.ts', import.meta.url)), ['--expose-gc'])
+
+/** The memory of pages that follow their friends. */
 export async function friends(): Promise<string> {
-  const rows: string[][] = []
-  for (const users of [100_000, 1_000_000]) {
-    const name = `of ${users.toLocaleString('en')} users`
-    const bytes = await measure({ name: `friends ${name}`, open }, (fleet) =>
-      fleet.spawn().ask('follow', 10_000, 500, users),
-    )
-    rows.push([name, `${(bytes / 1_000).toFixed(1)} kB`])
-  }
+  const bytes = await measure({ name: 'friends lists', open }, (fleet) =>
+    fleet.spawn().ask('follow', 10_000, 500, 100_000),
+  )
+  const rows = [['of 100,000 users', `${(bytes / 1_000).toFixed(1)} kB`]]
   return markdownTable(['10,000 pages follow 500 keys each', 'heap for each page (aim: 50 kB)'], rows)
 }
 
@@ -44,7 +43,8 @@ async function fill(fleet: Fleet<AudienceCommands>, size: number): ReturnType<Au
   const start = performance.now()
   const visitors: Visitor[] = []
   while (visitors.length < size) {
-    if (visitors.length > performance.now() - start) await setTimeout(1)
+    const isBacklogFull = visitors.length >= MAX_WAITING && visitors.at(-MAX_WAITING)?.waitMs === undefined
+    if (isBacklogFull || visitors.length > performance.now() - start) await setTimeout(1)
     else visitors.push(new Visitor(port, `user${visitors.length}`))
   }
   const costs = await server.ask('filled')
