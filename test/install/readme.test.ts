@@ -31,7 +31,7 @@ test.each([
   expect(await shell(folder, 'npx --no -- rollcall --help')).toContain('rollcall')
 
   const port = String(await freePort())
-  for (const name of ['billing.mjs', 'orders.mjs']) {
+  for (const name of ['billing.mjs', 'watch.mjs', 'orders.mjs']) {
     const code = blocks.find((each) => each.startsWith(`// ${name}`))!
     await writeFiles(folder, { [name]: code.replaceAll('7400', port) })
   }
@@ -42,8 +42,25 @@ test.each([
   })
   onTestFinished(() => void billing.kill('SIGKILL'))
   expect(await shell(folder, 'node orders.mjs')).toBe('paid')
+
+  const ownConsoles = { XDG_RUNTIME_DIR: folder }
+  const watch = spawn('node', ['watch.mjs'], {
+    cwd: folder,
+    env: { ...USER_ENV, ...ownConsoles },
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
+  onTestFinished(() => void watch.kill('SIGKILL'))
+  let seen = ''
+  watch.stdout.on('data', (chunk: Buffer) => (seen += chunk.toString()))
+  const patience = { timeout: 60_000 }
+  await expect.poll(() => seen, patience).toBe('up Billing 2.1.0\n')
+  await expect
+    .poll(() => shell(folder, "echo 'services()' | npx --no rollcall console", ownConsoles), patience)
+    .toMatch(/^Billing +2\.1\.0 .* ready /m)
+
   billing.kill('SIGTERM')
   expect(await once(billing, 'exit')).toEqual([null, 'SIGTERM'])
+  await expect.poll(() => seen, patience).toContain('down Billing')
 
   // A paragraph that mentions the repository names files that are only there.
   const paragraphs = readme.text.split(/\n\n+/).filter((text) => !/\brepository\b/.test(text))
