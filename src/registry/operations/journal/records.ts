@@ -64,7 +64,8 @@ function describeChange(change: ServiceChange, step: ServicesStep): Details {
 const reasonOf = ({ reason }: ServiceMeta): Pick<Details, 'reason'> =>
   reason === undefined ? {} : { reason }
 
-const because = ({ reason }: ServiceMeta): string => (reason === undefined ? '' : `: ${reason}`)
+const because = (meta: ServiceMeta): string =>
+  meta.reason === undefined || meta.reason === stateOf(meta) ? '' : `: ${meta.reason}`
 
 const FIELDS = [
   'version',

@@ -179,3 +179,15 @@ test('each log line ends with the revision and the incarnation of its record', a
     records.map(({ revision, incarnation }) => `[revision ${revision}, incarnation ${incarnation}]`),
   )
 })
+
+test('a text leaves out a reason that only repeats the state', async () => {
+  using net = new SimulatedNetwork({ seed: 1 })
+  const [a] = (await cluster(2, { net })) as Two
+  const billing = a.registry.register({ ...BILLING, reason: 'ready' })
+  await net.settle(billing.drain({ graceMs: 2_000 }))
+  expect(a.registry.history('Billing').map(({ reason, text }) => [reason, text])).toEqual([
+    ['ready', 'Billing 2.1.0 on a appeared as ready'],
+    ['draining', 'Billing 2.1.0 on a went from ready to draining'],
+    ['drained', 'Billing 2.1.0 on a is gone: drained'],
+  ])
+})
