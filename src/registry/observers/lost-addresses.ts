@@ -76,7 +76,8 @@ export class LostAddresses {
     const { id, incarnation, addresses } = node
     const last = this.#others.get(id)
     // After a restart, the node may only have other options.
-    const earlier = last?.incarnation === incarnation ? [...last.lost, ...hostsIn(last.addresses)] : []
+    const earlier =
+      last !== undefined && last.incarnation === incarnation ? [...last.lost, ...hostsIn(last.addresses)] : []
     this.#others.set(id, {
       incarnation,
       addresses,
