@@ -1,14 +1,12 @@
 import { parse, type ValueNode } from '@humanwhocodes/momoa'
 import { printValue } from '../tracker/validation.ts'
+import { withNumbers } from './numbers.ts'
 import { fileSource, readText, sourceError, splitLines, type Source, type Warn } from './text-file.ts'
 
 /** A string, or something outside of strings that JSON does not have: `Infinity`, or a space of another kind. */
 const NOT_JSON = /"(?:[^"\\\n]|\\.)*"|\bInfinity\b|[^\S\r\n\t ]|[\u200B\u2060]/g
 
 const WHOLE_STRING = /"(?:[ !#-[\]-\uFFFF]|\\.)*"/g
-
-/** The options that are numbers. Templates and strict JSON write them as texts: "8080", "Infinity". */
-const NUMERIC = /^port$|^max[A-Z]|[a-z](?:Ms|PerSecond|Errors)$/
 
 /** Common faults, by the text of their line. */
 const CAUSES: readonly (readonly [RegExp, string])[] = [
@@ -21,7 +19,7 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
 ]
 
 /**
- * Reads JSON, in which a number can also be `Infinity`. Warns of a name that an object has twice.
+ * Reads options or routes as JSON, in which a number can also be `Infinity`. Warns of a name that an object has twice.
  *
  * Throws `ROLLCALL_CONFIG_FILE`. Not with the error of `JSON.parse`, which has no line, and quotes the text.
  */
@@ -36,11 +34,7 @@ export function readJsonFile(path: string, warn: Warn): unknown {
   if (open >= 0)
     throw sourceError(source, 'must contain valid JSON: a text has a tab, or lacks its last quote', open + 1)
   warnOfRepeats(parseTree(text, source), source, warn)
-  return JSON.parse(text, (name, value: unknown) =>
-    typeof value === 'string' && NUMERIC.test(name) && /^(?:Infinity|\d+)$/.test(value)
-      ? Number(value)
-      : value,
-  )
+  return withNumbers(JSON.parse(text))
 }
 
 function parseTree(text: string, source: Source): ValueNode {

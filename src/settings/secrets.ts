@@ -1,3 +1,5 @@
+import { earlierValueOf, readLines, type Line } from './key-lines.ts'
+import { isEncodedKey, resemblesList, splitKeys } from './key-list.ts'
 import {
   decodeUnicode,
   fileSource,
@@ -8,7 +10,7 @@ import {
   type Source,
   type Warn,
 } from './text-file.ts'
-import { trim, unquote, valueLines, type Line } from './values.ts'
+import { trim, unquote } from './values.ts'
 
 /** Options of `createRegistry`. */
 export interface SecretOptions {
@@ -17,7 +19,7 @@ export interface SecretOptions {
 }
 
 const MIN_BYTES = 16
-const QUOTE_ADVICE = 'Put a secret that begins with # in quotes'
+const QUOTE_ADVICE = 'If a secret looks like a comment or a setting, put it in quotes'
 
 const isLongEnough = (secret: string): boolean => Buffer.byteLength(secret) >= MIN_BYTES
 
@@ -39,7 +41,7 @@ export function readSecretFile(path: string, warn: Warn, warnOfOlder?: Warn): Se
   const text = decodeUnicode(bytes)
   // Random bytes, or a code page: no guess of the encoding may change the secret.
   const lines = text === undefined ? asUtf8 : splitLines(text)
-  const { secrets, doubtful } = findSecrets(lines, source, warn)
+  const secrets = findSecrets(lines, source, warn)
   const damaged = secrets.find(({ value }) => value.includes('\uFFFD'))
   if (damaged !== undefined) {
     warn(
@@ -49,29 +51,52 @@ export function readSecretFile(path: string, warn: Warn, warnOfOlder?: Warn): Se
 
   // With a shorter line, an older agent does not start.
   const older = asUtf8.every(isLongEnough) ? asUtf8 : []
-  // If lines end with CR alone, an older agent takes the whole file as one secret.
+  // An older agent does not end a line at CR, so its lines can have other numbers.
   const untidy =
-    older.length === 1 ? older : [...secrets, ...doubtful].flatMap(({ number }) => older[number - 1] ?? [])
+    older.length === 1 ? older : older.filter((line) => secrets.some((secret) => hasLine(line, secret)))
   if (older[0] !== undefined && !untidy.includes(older[0])) {
     warnOfOlder?.(
       `${source.place(1)} is no secret, but older agents dial with it. This node refuses that: while they run, it must join one of them. To end this warning, begin the file with the secret`,
     )
   }
-  return optionsOf(valuesOf(secrets), [...untidy, ...valuesOf(doubtful)])
+  return optionsOf(valuesOf(secrets), [...untidy, ...earlierValuesOf(secrets)])
 }
 
-/** Reads one secret, or several with line breaks or commas between them. Throws `ROLLCALL_INVALID_OPTION`. */
+/** Whether a text that was read as UTF-8 contains the line, also if the file is UTF-16. */
+function hasLine(asUtf8: string, { whole }: Line): boolean {
+  const bare = (text: string): string => text.replaceAll('\0', '').replace(/^[\uFEFF\uFFFD]+/, '')
+  const utf16 = Buffer.from(whole, 'utf16le')
+  const forms = [whole, utf16.toString(), utf16.swap16().toString()].map(bare)
+  return [asUtf8, ...asUtf8.split('\r')].some((part) => bare(part) !== '' && forms.includes(bare(part)))
+}
+
+/** Reads one secret, or a list. Throws `ROLLCALL_INVALID_OPTION`. */
 export function readSecretVariable(name: string, text: string, warn: Warn): SecretOptions {
   const source = variableSource(name)
   if (/^\$(?:\(\w+\)|\{\w+\})$/.test(unquote(text)))
     throw sourceError(source, 'has the name of another variable in place of its value')
   // A comma can be a part of a password. So it separates only keys in hex or Base64.
   const parts = unquote(text).split(',').map(trim)
-  if (parts.length > 1 && parts.every((part) => /^[\w+/=-]{16,}$/.test(part))) return { secret: parts }
-  const { secrets, doubtful } = findSecrets(splitLines(text), source, warn)
+  if (parts.length > 1 && parts.every((part) => isEncodedKey(part) && !/=[^=]/.test(part)))
+    return { secret: parts }
+  // Formatted JSON has its brackets on lines of their own.
+  const lines = splitLines(text).map((line) => line.replace(/^\s*[[\]]\s*$/, ''))
+  const place = (line?: number): string =>
+    line === undefined || lines.length === 1 ? source.place() : `${source.place()}, line ${line},`
+  const secrets = findSecrets(lines, { ...source, place }, warn)
+  const keys = secrets.flatMap(({ value, number }) => {
+    const list = splitKeys(value)
+    if (list === undefined && resemblesList(value))
+      warn(
+        `${place(number)} looks like a list, but counts as one secret. Write ["first", "second"] for two, or ["secret"] for one`,
+      )
+    return list ?? value
+  })
   // A program that passes the variable to the option `secret` uses it as it stands.
-  return optionsOf(valuesOf(secrets), [text, ...valuesOf(doubtful)])
+  return optionsOf(keys, [text, ...earlierValuesOf(secrets)])
 }
+
+const earlierValuesOf = (lines: readonly Line[]): string[] => lines.map(earlierValueOf).filter(isLongEnough)
 
 const valuesOf = (lines: readonly Line[]): string[] => lines.map(({ value }) => value)
 
@@ -84,42 +109,45 @@ function optionsOf(secrets: readonly string[], fallbacks: readonly string[]): Se
   }
 }
 
-interface Found {
-  readonly secrets: readonly Line[]
-  /** They may be secrets or comments, and nobody can guess them. */
-  readonly doubtful: readonly Line[]
-}
-
-/** A line such as `#abc` can be a comment or a secret, so the other lines decide. */
-function findSecrets(all: readonly string[], source: Source, warn: Warn): Found {
-  const lines = valueLines(all)
-  const plain = lines.filter(({ text }) => !text.startsWith('#'))
-  const hashed = lines.filter(({ text, whole }) => text.startsWith('#') && isLongEnough(whole))
-  const random = hashed.filter(({ value }) => looksRandom(value) && isLongEnough(value))
-  // The last one, because a comment stands above what it explains.
-  const chosen = [plain, random, hashed.slice(-1)].find((each) => each.length > 0)
-  if (chosen === undefined) {
+function findSecrets(all: readonly string[], source: Source, warn: Warn): Line[] {
+  const lines = readLines(all, /^ROLLCALL_SECRET$/)
+  const keys = lines.filter(({ kind }) => kind === 'key')
+  const others = lines.filter(({ kind, whole }) => kind !== 'key' && isLongEnough(whole))
+  const chosen = keys.length > 0 ? keys : inPlaceOfKeys(others.filter(({ kind }) => kind === 'ambiguous'))
+  const [first] = chosen
+  if (first === undefined) {
+    const setting = lines.find(({ kind }) => kind === 'setting')
+    if (setting !== undefined)
+      throw sourceError(source, `sets another variable, and has no secret. ${QUOTE_ADVICE}`, setting.number)
     const isEmpty = trim(all.join('')) === ''
     throw sourceError(source, isEmpty ? 'must not be empty' : `has only comments. ${QUOTE_ADVICE}`)
   }
-  for (const line of hashed) {
-    const isSecret = chosen.includes(line) || random.includes(line)
+  for (const line of others) {
+    const isSecret = chosen.includes(line)
     // These need no warning: a sentence that counts as a comment, and the only word of its file.
-    if (/\s/.test(line.value) ? !isSecret : lines.length === 1) continue
+    if (/^#.*\s/.test(line.value) ? !isSecret : lines.length === 1) continue
     const verdict = isSecret
-      ? 'a secret. If it is a comment, put a space after the #'
-      : `a comment. ${QUOTE_ADVICE}`
-    warn(`${source.place(line.number)} begins with #, and counts as ${verdict}`)
+      ? 'a secret. If it is none, begin it with # and a space'
+      : `a comment or a setting. Older nodes may accept it as a secret, so remove it. ${QUOTE_ADVICE}`
+    warn(`${source.place(line.number)} counts as ${verdict}`)
   }
-  return {
-    secrets: chosen.map((line) => checkLength(line, source, warn)),
-    doubtful: random.filter((line) => !chosen.includes(line)),
-  }
+  if (chosen === keys || chosen.length === 1 || chosen.every(isSignAndKey))
+    return chosen.map((line) => checkLength(line, source, warn))
+  // Each of them may be a comment, so none may open the cluster alone.
+  warn(
+    `${source.place()} has several lines that may be the secret, so they count only together. ${QUOTE_ADVICE}`,
+  )
+  const text = valuesOf(chosen).join('')
+  return [{ ...first, whole: text, text, value: text }]
 }
 
-/** Letters and digits change places more often in a random text than in words such as `k8s-production`. */
-const looksRandom = (text: string): boolean =>
-  !/\s/.test(text) && (text.match(/[a-z](?=\d)|\d(?=[a-z])/gi)?.length ?? 0) >= 3
+const isSignAndKey = ({ value }: Line): boolean => /^(?:#|\/\/)[a-z\d+/]{32,}=*$/i.test(value)
+
+/** For a file without a plain key: hex or Base64 comes before another word, and a word before a sentence. */
+const inPlaceOfKeys = (lines: Line[]): Line[] =>
+  [lines.filter(isSignAndKey), lines.filter(({ value }) => !/\s/.test(value))].find(
+    (each) => each.length > 0,
+  ) ?? lines
 
 /** Keeps the whole line if only that is long enough. */
 function checkLength(line: Line, source: Source, warn: Warn): Line {

@@ -1,5 +1,6 @@
 import { fileSource, readText, sourceError, splitLines, variableSource, type Source } from './text-file.ts'
-import { trim, valueLines } from './values.ts'
+import { readLines } from './key-lines.ts'
+import { trim } from './values.ts'
 
 /** What a token may look like. */
 export interface TokenSyntax {
@@ -22,7 +23,18 @@ export const readTokenVariable = (name: string, text: string, syntax: TokenSynta
 const asArgument = (source: Source): Source => ({ ...source, code: 'ROLLCALL_INVALID_ARGUMENT' })
 
 function findToken(text: string, source: Source, { pattern, rule }: TokenSyntax): string {
-  const [first, second] = valueLines(splitLines(text)).filter((line) => !line.text.startsWith('#'))
+  const lines = readLines(splitLines(text), /^ROLLCALL_(?:READ_|ADMIN_)?TOKEN$/)
+  const keys = lines.filter(({ kind }) => kind === 'key')
+  // Base64 can begin with // or --, but no token begins with #.
+  const [first, second] =
+    keys.length > 0 ? keys : lines.filter((line) => line.kind === 'ambiguous' && !line.text.startsWith('#'))
+  const setting = lines.find(({ kind }) => kind === 'setting')
+  if (first === undefined && setting !== undefined)
+    throw sourceError(
+      source,
+      'sets another variable, and has no token. Write the token alone',
+      setting.number,
+    )
   if (first === undefined && trim(text) !== '') throw sourceError(source, 'has only comments, and no token')
   if (first === undefined || first.value === '') throw sourceError(source, 'must not be empty')
   if (second !== undefined) throw sourceError(source, 'has a second token: it must have one', second.number)

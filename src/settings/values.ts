@@ -12,34 +12,11 @@ export function unquote(text: string): string {
   return QUOTED.exec(trimmed)?.slice(1).join('') ?? trimmed
 }
 
-/** The items of `a,b`, `a b` or `["a", "b"]`. For values that contain neither commas nor spaces, such as addresses. */
+/** The items of `a,b`, `a b`, `[a b]` or `["a", "b"]`. For values that contain neither commas nor spaces, such as addresses. */
 export const splitList = (text: string): string[] =>
   unquote(text)
-    .replace(/^\[\s*((?:["'].*)?)\]$/s, '$1')
+    // The brackets of an IPv6 address stay.
+    .replace(/^\[(?!(?:[\da-f]*:){2})(.*)\]$/is, '$1')
     .split(/[\s,;]+/)
     .map(unquote)
     .filter((item) => item !== '')
-
-/** A line of a secret file or a token file. */
-export interface Line {
-  /** From 1. */
-  readonly number: number
-  readonly whole: string
-  /** Without outer spaces. */
-  readonly text: string
-  /** Without quotes, a comment after it, and `ROLLCALL_SECRET=` before it. */
-  readonly value: string
-}
-
-/** `#` and then a space or nothing, or words after the sign of another language. A key in Base64 can begin with `//`. */
-const isComment = (line: string): boolean =>
-  /^(?:#+(?:\s|$)|(?:\/[/*]|;|--).*\s|rem\s)/i.test(line) || /^[-/;=*]+$/.test(line)
-
-/** The lines that are neither blank nor comments. */
-export const valueLines = (lines: readonly string[]): Line[] =>
-  lines
-    .map((line, index) => ({ number: index + 1, whole: line, text: trim(line), value: valueOf(trim(line)) }))
-    .filter((line) => line.text !== '' && !isComment(line.text))
-
-const valueOf = (line: string): string =>
-  unquote(line.replace(/^(?:export\s+)?ROLLCALL_[A-Z_]+\s*=\s*/, '').replace(/^(\S+)\s+#.*/, '$1'))

@@ -11,10 +11,18 @@ const COMMENT = '# rollcall cluster secret'
 
 const commandOf = (project: string): string[] => [join(project, 'node_modules/rollcall/dist/cli/main.js')]
 
-async function startAgent(command: readonly string[], content: string | Buffer, seed?: Ready) {
-  const flags = ['--json', '--http-port', '0', '--cluster', CLUSTER, '--secret-file', fileWith(content)]
+/** @param secret - the content of a file, or the value of the variable */
+async function startAgent(
+  command: readonly string[],
+  secret: string | Buffer | { variable: string },
+  seed?: Ready,
+) {
+  const isFile = typeof secret === 'string' || Buffer.isBuffer(secret)
+  const flags = ['--json', '--http-port', '0', '--cluster', CLUSTER]
+  if (isFile) flags.push('--secret-file', fileWith(secret))
+  const env = isFile ? [] : [`--env-file=${fileWith(`ROLLCALL_SECRET=${secret.variable}\n`)}`]
   const joining = seed?.addresses.flatMap((address) => ['--join', address]) ?? []
-  const run = start(process.execPath, [...command, 'agent', ...flags, ...joining])
+  const run = start(process.execPath, [...env, ...command, 'agent', ...flags, ...joining])
   await expect.poll(run.out).toContain('\n')
   return { ...(JSON.parse(run.out()) as Ready), log: run.errors, kill: () => run.child.kill('SIGKILL') }
 }
@@ -64,3 +72,22 @@ testWithRelease(
   // Only this release takes a comment for a secret.
   ['1da77e8'],
 )
+
+for (const [form, secret] of [
+  ['a list in the variable', { variable: `["${KEY}", "${KEY.toUpperCase()}"]` }],
+  ['a comment above the key', `//rollcall-cluster-secret\n${KEY}\nROLLCALL_JOIN=seeds.example:7400\n`],
+] as const) {
+  testWithRelease(
+    `a cluster with ${form} upgrades node by node`,
+    async (project) => {
+      const old = await startAgent(commandOf(project), secret)
+      const first = await startAgent(COMMAND, secret, old)
+      await sees(old, first)
+      old.kill()
+      const second = await startAgent(COMMAND, secret, first)
+      await sees(first, second)
+      await sees(second, await startAgent(commandOf(project), KEY, second))
+    },
+    ['06e5e51'],
+  )
+}

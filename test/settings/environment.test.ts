@@ -98,3 +98,11 @@ test('the documentation lists every variable', () => {
   const listed = tableUnder(readPage('docs/settings.md'), 'Environment variables').map(([name = '']) => name)
   expect(listed.sort()).toEqual([...Object.values(VARIABLES), ...SECRET_VARIABLES].sort())
 })
+
+test.each([
+  ['[db:7400 b:7400]', ['db:7400', 'b:7400']],
+  ['[[::1]:7400]', ['[::1]:7400']],
+  ['[::1]', ['[::1]']],
+])('the list %s of a Go template gives its addresses', (ROLLCALL_JOIN, join) => {
+  expect(optionsFromEnv({ ROLLCALL_JOIN })).toEqual({ join })
+})

@@ -67,3 +67,16 @@ test.each([
   expect(String(error)).toContain(cause)
   expect(inspect(error)).not.toContain('hunter')
 })
+
+test('only options become numbers, and the data of the user stays as written', () => {
+  const data = { maxApi: '3', port: '80', retry: { delayMs: 'Infinity' } }
+  const route = (value: unknown) => ({ timeoutMs: value, retry: { limit: value }, metadata: data })
+  const config = (value: unknown) => ({
+    flapLimit: value,
+    http: { port: value },
+    proxy: { routes: [route(value)] },
+    docker: { leaseMs: value, env: data },
+  })
+  expect(read(JSON.stringify([route('3')]))).toEqual([[route(3)]])
+  expect(read(JSON.stringify(config('3')))).toEqual([config(3)])
+})

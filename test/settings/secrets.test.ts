@@ -59,10 +59,14 @@ describe('a secret file gives the clean secret', () => {
     expect(read(content)).toEqual({ secret: KEY, warnings: [] })
   })
 
-  test.each(['correct horse # battery staple', `${KEY}"`, `${KEY}#1`, `//${KEY}`, `${KEY},${NEXT}`])(
-    '%j stays whole',
-    (secret) => expect(read(`${secret}\n`)).toEqual({ secret, warnings: [] }),
-  )
+  test.each([
+    'correct horse # battery staple',
+    `${KEY}"`,
+    `${KEY}#1`,
+    `aB=${KEY}`,
+    `//${KEY}`,
+    `${KEY},${NEXT}`,
+  ])('%j stays whole', (secret) => expect(read(`${secret}\n`)).toEqual({ secret, warnings: [] }))
 })
 
 test.each([
@@ -72,7 +76,10 @@ test.each([
   ['#1 of all pass phrases', { secret: '#1 of all pass phrases' }, ['1, .* a secret']],
   [`"${COMMENT}"`, { secret: COMMENT, fallbackSecret: [`"${COMMENT}"`] }, []],
   [`#k8s-production-secret\n${KEY}`, { secret: KEY }, ['1, .* a comment']],
-  [`#${NEXT}\n${KEY}`, { secret: KEY, fallbackSecret: [`#${NEXT}`] }, ['1, .* a secret']],
+  [`#${NEXT}\n${KEY}`, { secret: KEY }, ['1, .* a comment']],
+  [`#${KEY}\n#k8s-eu1-production`, { secret: `#${KEY}` }, ['1, .* a secret', '2, .* a comment']],
+  [`${KEY}\n//rollcall-cluster-secret`, { secret: KEY }, ['2, .* a comment']],
+  [`${KEY}\nROLLCALL_JOIN=seeds.example:7400`, { secret: KEY }, ['2, .* a setting']],
   [`#${KEY}\n#${NEXT}`, { secret: [`#${KEY}`, `#${NEXT}`] }, ['1, .* a secret', '2, .* a secret']],
 ])('a secret can begin with #: %j', (content, options, warnings) => {
   expect(read(content)).toEqual({
@@ -113,6 +120,7 @@ test.each([
   ['\uFEFF \r\n', 'must not be empty'],
   [`${COMMENT}\n`, 'has only comments'],
   [`${KEY}\n\nhunter2\n`, 'line 3, has a secret that is too short: it must have at least 16 bytes, not 7'],
+  ['ROLLCALL_JOIN=hunter2.example:7400', 'line 1, sets another variable'],
   ['ROLLCALL_SECRET=\n', 'line 1, has a secret that is too short'],
 ])('%j is refused with the file and the cause', (content, fault) => {
   const path = fileWith(content)
@@ -132,4 +140,51 @@ test.each([
   ['Kx9$mP2!vL8@qR5&,x7', { secret: 'Kx9$mP2!vL8@qR5&,x7' }],
 ])('the variable %j gives %j', (text, options) => {
   expect(readSecretVariable('ROLLCALL_SECRET', text, expect.unreachable)).toEqual(options)
+})
+
+test('of two lines that may both be comments, neither is a secret alone', () => {
+  expect(read('#Kx9$mP2!vL8@qR5&x7\n#k8s-eu1-production')).toEqual({
+    secret: '#Kx9$mP2!vL8@qR5&x7#k8s-eu1-production',
+    warnings: expect.arrayContaining([expect.stringContaining('only together')]) as unknown,
+  })
+})
+
+test.each([
+  'A B',
+  'A;B',
+  'A|B',
+  'A,B,',
+  '"A","B"',
+  '"A B"',
+  '["A", "B"]',
+  "['A', 'B']",
+  '[A B]',
+  '[A,B]',
+  '{A, B}',
+  '(A B)',
+  '- A\n- B',
+  'A\\nB',
+  '[\\"A\\",\\"B\\"]',
+  '[\n  "A",\n  "B"\n]',
+  'ROLLCALL_SECRET=A,B',
+])('the list %j gives its keys', (form) => {
+  for (const encoding of ['hex', 'base64', 'base64url'] as const) {
+    const keys = [KEY, NEXT].map((key) => Buffer.from(key, 'hex').toString(encoding))
+    const text = form.replaceAll(/\bA\b|B\b/g, (letter) => keys['AB'.indexOf(letter)] ?? '')
+    const { secret, fallbackSecret } = readSecretVariable('ROLLCALL_SECRET', text, expect.unreachable)
+    expect(secret).toEqual(keys)
+    expect(fallbackSecret).toContain(text)
+  }
+})
+
+test.each([
+  `${KEY},short`,
+  `${KEY}:${NEXT}`,
+  `${KEY} name-of-the-cluster`,
+  `${KEY} ;${NEXT}`,
+  `${KEY}!,${NEXT}!`,
+])('the variable %j stays one secret, with a warning', (secret) => {
+  const warnings: string[] = []
+  expect(readSecretVariable('ROLLCALL_SECRET', secret, (text) => warnings.push(text))).toEqual({ secret })
+  expect(warnings).toEqual([expect.stringContaining('looks like a list')])
 })

@@ -23,6 +23,7 @@ test.each([
   ['""\n', '', 'must not be empty'],
   ['# hunter2', '', 'has only comments, and no token'],
   ['\nhunter2 hunter3', ', line 2,', 'has a token with white space'],
+  ['ROLLCALL_NAME=hunter2', ', line 1,', 'sets another variable'],
   ['hunter2!', ', line 1,', 'has a malformed token: it must consist of A-Z'],
   ['hunter2\n\nhunter3', ', line 3,', 'has a second token'],
 ])('%j is refused with its source and the cause', (text, line, fault) => {

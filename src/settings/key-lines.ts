@@ -1,0 +1,60 @@
+import { trim, unquote } from './values.ts'
+
+/** A line of a secret file or a token file. */
+export interface Line {
+  /** From 1. */
+  readonly number: number
+  readonly whole: string
+  /** Without outer spaces. */
+  readonly text: string
+  /** Without quotes, a comment after it, and the name of its variable before it. */
+  readonly value: string
+  /**
+   * A `setting` sets another variable, and is never a key. An `ambiguous` line begins like a comment or a setting, as a
+   * password can: `#abc`, `//abc`, `aB=c`. It never counts beside a `key`.
+   */
+  readonly kind: 'key' | 'ambiguous' | 'setting'
+}
+
+export const COMMENT_SIGN = /^\uFFFD*(?:#|\/[/*]|;|--|<!--|::)/
+
+/** As shells, env files, Dockerfiles and YAML write it. */
+const ASSIGNMENT =
+  /^(?:(?:export|set|env|readonly|declare -x|-)\s+|\$env:)?([a-z_][\w.-]*)\s*(?:=|:\s|:$)\s*/i
+
+/** `#` and then a space or nothing, or words after the sign of another language. */
+const isComment = (text: string): boolean =>
+  /^(?:#+(?:\s|$)|(?:\/[/*]|;|--).*\s|rem(?:\s|$))/i.test(text) || /^[-/;=*]+$/.test(text)
+
+/** Base64 with its padding. `LOG_LEVEL=` is an empty variable. */
+function beginsWithBase64(text: string): boolean {
+  const [word] = /^[\w-]+=+(?=$|[\s,;|\\])/.exec(text) ?? []
+  if (word === undefined || /^(?=.*[_-])(?:[^a-z]+|[^A-Z]+)$/.test(word)) return false
+  return word.length >= 16 || (word === text && word.length % 4 === 0)
+}
+
+const valueOf = (text: string): string => unquote(text.replace(/^(\S+)\s+#.*/, '$1'))
+
+/** What the release 06e5e51 reads in a line. */
+export const earlierValueOf = ({ text }: Line): string =>
+  valueOf(text.replace(/^(?:export\s+)?ROLLCALL_[A-Z_]+\s*=\s*/, ''))
+
+/**
+ * The lines that are neither blank nor surely comments.
+ *
+ * @param ownName - matches the variables whose value is a key
+ */
+export const readLines = (lines: readonly string[], ownName: RegExp): Line[] =>
+  lines.flatMap((whole, index) => {
+    const text = trim(whole)
+    return text === '' || isComment(text) ? [] : { number: index + 1, whole, text, ...read(text, ownName) }
+  })
+
+function read(text: string, ownName: RegExp): Pick<Line, 'kind' | 'value'> {
+  const value = valueOf(text)
+  if (COMMENT_SIGN.test(text)) return { kind: 'ambiguous', value }
+  const [start = '', name] = ASSIGNMENT.exec(text) ?? []
+  if (name === undefined || beginsWithBase64(text)) return { kind: 'key', value }
+  if (ownName.test(name)) return { kind: 'key', value: valueOf(text.slice(start.length)) }
+  return { kind: /^[A-Z][A-Z\d_]{3,}$/.test(name) ? 'setting' : 'ambiguous', value }
+}

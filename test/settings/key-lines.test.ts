@@ -1,0 +1,41 @@
+import { writeFileSync } from 'node:fs'
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { TOKEN_SYNTAX } from '../../src/http/options.ts'
+import { readSecretFile, readSecretVariable } from '../../src/settings/secrets.ts'
+import { readTokenFile } from '../../src/settings/tokens.ts'
+import { fileWith, SAVED_FORMS } from './files.ts'
+
+const keys = fc
+  .tuple(fc.uint8Array({ minLength: 16, maxLength: 33 }), fc.constantFrom('hex', 'base64'))
+  .map(([bytes, encoding]) => Buffer.from(bytes).toString(encoding))
+
+const SIGNS = ['#', '# ', '##', '//', '/*', ';', '--', 'REM ', '#ROLLCALL_SECRET=']
+const SETTINGS = ['ROLLCALL_JOIN=', 'ROLLCALL_SECRET_FILE=', 'export DB_URL=', 'http_proxy = ', 'LOG_LEVEL: ']
+const otherLines = fc
+  .array(
+    fc.tuple(
+      fc.constantFrom(...SIGNS, ...SETTINGS),
+      fc.oneof(keys, fc.string(), fc.constant('k8s-eu1-production')),
+      fc.constantFrom('\n', '\r\n', '\r'),
+    ),
+    { maxLength: 3 },
+  )
+  .map((lines) => lines.flat().join(''))
+
+test('nothing but a key line is accepted, and no warning repeats a line', () => {
+  const path = fileWith('')
+  const forms = fc.constantFrom(...SAVED_FORMS)
+  const property = fc.property(otherLines, keys, otherLines, forms, (above, key, below, [, save]) => {
+    const text = `${above}${key.startsWith('//') ? `"${key}"` : key}\n${below}`
+    writeFileSync(path, save(text))
+    const warn = (message: string) => expect(message.replace(path, '')).not.toMatch(/\S{16}/)
+    for (const options of [readSecretFile(path, warn, warn), readSecretVariable('NAME', text, warn)]) {
+      expect(options.secret).toBe(key)
+      for (const fallback of options.fallbackSecret ?? [])
+        expect(fallback.replaceAll('\0', '')).toContain(key)
+    }
+    expect(readTokenFile(path, TOKEN_SYNTAX)).toBe(key)
+  })
+  fc.assert(property, { seed: 1, numRuns: 500 })
+})
