@@ -1,16 +1,23 @@
-import { connectivityState, experimental, status, type ChannelOptions, type Metadata } from '@grpc/grpc-js'
+import { connectivityState, experimental, status, type ChannelOptions } from '@grpc/grpc-js'
 import { clearTimeout, setTimeout } from '../base/timers.ts'
 import type { ServicePick } from '../registry/api/lookups.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
+import { endpointOf } from '../registry/definition/address.ts'
+import { Connection } from './connection.ts'
 import type { GrpcTarget } from './target.ts'
+import { WaitingPicks } from './waiting-picks.ts'
 
 /** What the resolver tells the policy. An endpoint of grpc-js has no attributes for zones or weights, so the policy asks the registry. */
 export interface InstanceSource {
   readonly registry: Registry
   readonly target: GrpcTarget
-  /** By the id of the instance. */
-  readonly addresses: ReadonlyMap<string, experimental.SubchannelAddress>
+  readonly instances: readonly Instance[]
+}
+
+export function addressOf({ address }: Instance): experimental.SubchannelAddress | undefined {
+  const endpoint = endpointOf(address)
+  return endpoint && { host: endpoint.host, port: endpoint.port }
 }
 
 export const POLICY = 'rollcall'
@@ -43,14 +50,15 @@ class PolicyConfig implements experimental.TypedLoadBalancingConfig {
 export const registerPolicy = (): void =>
   experimental.registerLoadBalancerType(POLICY, LookupBalancer, PolicyConfig)
 
-/** Keeps a connection to each instance, and lets a lookup choose between those that are connected. */
+/** Keeps a connection to each instance, and lets a lookup choose. A call goes elsewhere only if the connection fails. */
 class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
   readonly #helper: experimental.ChannelControlHelper
   /** By the id of the instance. */
-  readonly #leaves = new Map<string, experimental.LeafLoadBalancer>()
+  readonly #connections = new Map<string, Connection>()
+  readonly #waiting = new WaitingPicks()
   #source: InstanceSource | undefined
+  #options: ChannelOptions = {}
   #lastError: string | null = null
-  #isUpdating = false
 
   constructor(helper: experimental.ChannelControlHelper) {
     this.#helper = helper
@@ -59,45 +67,62 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
   updateAddressList(_: unknown, __: unknown, options: ChannelOptions): boolean {
     const source = options[sourceOption()] as InstanceSource | undefined
     if (source === undefined) return false
+    const before = new Set(this.#source?.instances)
+    const instances = new Map(source.instances.map((instance) => [instance.id, instance]))
     this.#source = source
-    this.#isUpdating = true
-    for (const [id, leaf] of this.#leaves) {
-      const address = source.addresses.get(id)
-      if (address !== undefined && experimental.endpointHasAddress(leaf.getEndpoint(), address)) continue
-      // Its running calls go on.
-      leaf.destroy()
-      this.#leaves.delete(id)
+    this.#options = options
+    for (const [id, connection] of this.#connections) {
+      const instance = instances.get(id)
+      const address = instance && addressOf(instance)
+      const isThere =
+        address !== undefined && experimental.endpointHasAddress(connection.leaf.getEndpoint(), address)
+      // One snapshot can hide that an instance was not ready in between.
+      const mayBeBack = connection.hasFailed && instance !== undefined && !before.has(instance)
+      if (isThere && !mayBeBack) continue
+      connection.close()
+      this.#connections.delete(id)
     }
-    for (const [id, address] of source.addresses)
-      if (!this.#leaves.has(id)) this.#connect(id, address, options)
-    this.#isUpdating = false
+    for (const instance of source.instances) this.#connectionTo(instance)
     this.#update()
     return true
   }
 
   pick(args: experimental.PickArgs): experimental.PickResult {
+    const source = this.#source
     // No further snapshot would wake a call that waits.
-    if (this.#source?.registry.closed === true)
+    if (source === undefined || source.registry.closed)
       return new experimental.UnavailablePicker({ details: 'The registry is closed' }).pick(args)
+    const { keyHeader } = source.target
+    const key = keyHeader === undefined ? undefined : args.metadata.get(keyHeader).join()
     const tried: Instance[] = []
-    for (;;) {
-      const pick = this.#acquire(args.metadata, tried)
-      const instance = pick?.service
-      if (pick === undefined || instance === undefined || tried.some(({ id }) => id === instance.id)) {
-        pick?.release()
-        // The next snapshot of the watch makes the channel pick again.
-        return new experimental.QueuePicker(this).pick(args)
+    for (
+      let pick = this.#heldPick(key) ?? acquire(source, key, tried);
+      ;
+      pick = acquire(source, key, tried)
+    ) {
+      const instance = pick.service
+      if (instance === undefined || tried.some(({ id }) => id === instance.id)) {
+        pick.release()
+        break
       }
-      const leaf = this.#leaves.get(instance.id)
-      if (leaf?.getConnectivityState() === connectivityState.READY)
-        return counted(leaf.getPicker().pick(args), pick)
+      // A lookup can know an instance before the next snapshot has it.
+      const connection = this.#connectionTo(instance)
+      if (connection?.isReady === true) return counted(connection.leaf.getPicker().pick(args), pick)
+      if (connection?.isWorthWaitingFor === true) {
+        this.#waiting.hold(key, pick)
+        break
+      }
       pick.release()
       tried.push(instance)
     }
+    const details = this.#failure()
+    return (
+      details === null ? new experimental.QueuePicker(this) : new experimental.UnavailablePicker({ details })
+    ).pick(args)
   }
 
   exitIdle(): void {
-    for (const leaf of this.#leaves.values())
+    for (const { leaf } of this.#connections.values())
       if (leaf.getConnectivityState() === connectivityState.IDLE) leaf.exitIdle()
   }
 
@@ -105,65 +130,66 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
   resetBackoff(): void {}
 
   destroy(): void {
-    for (const leaf of this.#leaves.values()) leaf.destroy()
-    this.#leaves.clear()
+    for (const connection of this.#connections.values()) connection.close()
+    this.#connections.clear()
+    this.#waiting.offer()
+    this.#source = undefined
   }
 
   getTypeName(): string {
     return POLICY
   }
 
-  #connect(id: string, address: experimental.SubchannelAddress, options: ChannelOptions): void {
-    const helper = experimental.createChildChannelControlHelper(this.#helper, {
-      updateState: (_, __, error) => {
-        this.#lastError = error ?? this.#lastError
-        this.#update()
-      },
-    })
-    // A process that restarts at the same address must not wait for the back-off of the old one.
-    const leaf = new experimental.LeafLoadBalancer(
-      { addresses: [address] },
-      helper,
-      { ...options, 'rollcall.instance': id },
-      '',
-    )
-    this.#leaves.set(id, leaf)
-    leaf.startConnecting()
+  /** The earlier choice of a waiting call, unless its instance has gone. */
+  #heldPick(key: string | undefined): ServicePick | undefined {
+    const pick = this.#waiting.take(key)
+    if (pick?.service !== undefined && this.#connections.has(pick.service.id)) return pick
+    pick?.release()
+    return undefined
   }
 
-  #acquire(metadata: Metadata, tried: readonly Instance[]): ServicePick | undefined {
-    if (this.#source === undefined) return undefined
-    const { service, requirement, lookup, keyHeader } = this.#source.target
-    // Calls without a key are spread at random.
-    const key = keyHeader === undefined ? undefined : metadata.get(keyHeader).join() || String(Math.random())
-    return this.#source.registry.acquire(
-      service,
-      requirement,
-      key === undefined ? lookup : { ...lookup, key },
-      tried,
-    )
+  /** Opens it if there is none. Undefined if the instance has no address. */
+  #connectionTo(instance: Instance): Connection | undefined {
+    const known = this.#connections.get(instance.id)
+    if (known !== undefined) return known
+    const address = addressOf(instance)
+    if (address === undefined) return undefined
+    const connection = new Connection(instance.id, address, this.#helper, this.#options, (error) => {
+      this.#lastError = error ?? this.#lastError
+      this.#update()
+    })
+    this.#connections.set(instance.id, connection)
+    return connection
+  }
+
+  /** Why no call can succeed. Null while a connection is open or opens. */
+  #failure(): string | null {
+    for (const { hasFailed } of this.#connections.values()) if (!hasFailed) return null
+    const name = JSON.stringify(this.#source?.target.service)
+    return this.#connections.size === 0
+      ? `No instance of ${name} matches the target and has an address`
+      : `No instance of ${name} is reachable: ${this.#lastError ?? ''}`
   }
 
   #update(): void {
-    if (this.#isUpdating) return
-    const states = new Set([...this.#leaves.values()].map((leaf) => leaf.getConnectivityState()))
-    if (states.has(connectivityState.READY)) this.#helper.updateState(connectivityState.READY, this, null)
-    else if (states.has(connectivityState.CONNECTING) || states.has(connectivityState.IDLE))
-      this.#helper.updateState(connectivityState.CONNECTING, new experimental.QueuePicker(this), null)
-    else {
-      const name = JSON.stringify(this.#source?.target.service)
-      const details =
-        states.size === 0
-          ? `No instance of ${name} matches the target and has an address`
-          : `No instance of ${name} is reachable: ${this.#lastError ?? ''}`
-      this.#helper.updateState(
-        connectivityState.TRANSIENT_FAILURE,
-        new experimental.UnavailablePicker({ details }),
-        details,
-      )
-    }
+    const { READY, CONNECTING, TRANSIENT_FAILURE } = connectivityState
+    const failure = this.#failure()
+    const isReady = [...this.#connections.values()].some((connection) => connection.isReady)
+    const state = isReady ? READY : failure === null ? CONNECTING : TRANSIENT_FAILURE
+    this.#waiting.offer(() => this.#helper.updateState(state, this, failure))
     this.exitIdle()
   }
+}
+
+function acquire(
+  { registry, target }: InstanceSource,
+  key: string | undefined,
+  tried: readonly Instance[],
+): ServicePick {
+  const { service, requirement, lookup } = target
+  // Calls without a key are spread at random.
+  const options = key === undefined ? lookup : { ...lookup, key: key || String(Math.random()) }
+  return registry.acquire(service, requirement, options, tried)
 }
 
 /** Counts the call as in flight until it ends, and reports its outcome. */

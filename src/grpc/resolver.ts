@@ -2,11 +2,10 @@ import { experimental, Metadata, status, type ChannelOptions, type ServiceConfig
 import { clearImmediate, setImmediate } from '../base/timers.ts'
 import { RollcallError } from '../errors.ts'
 import { checkGiven, checkOptions, checkRegistry } from '../registry/api/check.ts'
-import { endpointOf } from '../registry/definition/address.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
 import { checkApi } from './api-check.ts'
-import { POLICY, registerPolicy, sourceOption, type InstanceSource } from './load-balancer.ts'
+import { addressOf, POLICY, registerPolicy, sourceOption, type InstanceSource } from './load-balancer.ts'
 import { encodedNameOf, readTarget, type GrpcTarget } from './target.ts'
 
 export interface ResolverOptions {
@@ -114,13 +113,10 @@ class WatchResolver implements experimental.Resolver {
   }
 
   #report(target: GrpcTarget, instances: readonly Instance[]): void {
-    const addresses = new Map<string, experimental.SubchannelAddress>()
-    for (const { id, address } of instances) {
-      const endpoint = endpointOf(address)
-      if (endpoint !== undefined) addresses.set(id, { host: endpoint.host, port: endpoint.port })
-    }
-    const endpoints = [...addresses.values()].map((address) => ({ addresses: [address] }))
-    const source: InstanceSource = { registry: this.#registry, target, addresses }
+    const endpoints = instances
+      .flatMap((instance) => addressOf(instance) ?? [])
+      .map((address) => ({ addresses: [address] }))
+    const source: InstanceSource = { registry: this.#registry, target, instances }
     const config = serviceConfigOf(this.#channel)
     this.#listener(
       experimental.statusOrFromValue(endpoints),

@@ -1,4 +1,10 @@
-import { Server, ServerCredentials, type handleUnaryCall, type ServiceDefinition } from '@grpc/grpc-js'
+import {
+  Server,
+  ServerCredentials,
+  type handleUnaryCall,
+  type ServerOptions,
+  type ServiceDefinition,
+} from '@grpc/grpc-js'
 
 const serialize = (text: string): Buffer => Buffer.from(text)
 const deserialize = (bytes: Buffer): string => bytes.toString()
@@ -16,14 +22,16 @@ export const ECHO = {
   },
 } as const satisfies ServiceDefinition
 
-/** Starts a gRPC server on a free port. */
+/** Starts a gRPC server, by default on a free port. */
 export async function listen(
   who: handleUnaryCall<string, string>,
+  address = '127.0.0.1:0',
+  options: ServerOptions = {},
 ): Promise<{ server: Server; address: string }> {
-  const server = new Server()
+  const server = new Server(options)
   server.addService(ECHO, { who })
   const port = await new Promise<number>((resolve, reject) =>
-    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) =>
+    server.bindAsync(address, ServerCredentials.createInsecure(), (error, bound) =>
       error === null ? resolve(bound) : reject(error),
     ),
   )

@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+import { createServer, type AddressInfo } from 'node:net'
 import {
   Client,
   credentials,
@@ -14,6 +16,7 @@ import { createRegistry, type Registry, type ServiceSpec } from '../../../src/in
 import { bundled } from '../../bundled.ts'
 import { CLUSTER } from '../../cluster-name.ts'
 import { addServer as addHttpServer, localRegistry, says } from '../../fetch/servers.ts'
+import { freePort } from '../../free-port.ts'
 import { Fleet } from '../../processes/fleet.ts'
 import { ECHO, listen } from '../echo.ts'
 import type { GrpcCommands } from '../server-process.ts'
@@ -235,4 +238,77 @@ test('calls follow levers', async () => {
   registry.levers.release(id)
   registry.levers.pull({ kind: 'shift', percent: 25, ...target })
   await expect.poll(() => answers(4)).toEqual(['new', 'old', 'old', 'old'])
+})
+
+test('the first calls of a client keep the version, the zone, the weights and the keys', async () => {
+  const registry = await localRegistry()
+  // Channels share connections, so each case has its own servers.
+  const firstCalls = async (name: string, query: string, spec: Partial<ServiceSpec> = {}) => {
+    await addServer(registry, 'a', { name })
+    await addServer(registry, 'b', { name, ...spec })
+    const { call } = clientOf(registry, `rollcall:///${name}?${query}`)
+    return () =>
+      Promise.all(
+        Array.from({ length: 40 }, (_, user) => call(Metadata.fromHttp2Headers({ user: `${user}` }))),
+      )
+  }
+  for (const [name, query, spec, count] of [
+    ['Version', '', { version: '2.1.0' }, 40],
+    ['Zone', 'zone=north', { zone: 'north' }, 40],
+    ['Weight', 'balance=weighted', { weight: 3 }, 30],
+  ] as const) {
+    const calls = await firstCalls(name, query, spec)
+    expect(
+      (await calls()).filter((answer) => answer === 'b'),
+      name,
+    ).toHaveLength(count)
+  }
+  const hashed = await firstCalls('Hash', 'balance=hash&keyHeader=user')
+  expect(await hashed()).toEqual(await hashed())
+})
+
+test('calls stay with a server that renews its connections', async () => {
+  const registry = await localRegistry()
+  await addServer(registry, 'old')
+  const peers = new Set<string>()
+  const { server, address } = await listen(
+    (call, respond) => {
+      peers.add(call.getPeer())
+      respond(null, 'new')
+    },
+    undefined,
+    { 'grpc.max_connection_age_ms': 100 },
+  )
+  onTestFinished(() => server.forceShutdown())
+  registry.register({ name: 'Echo', version: '2.1.0', address })
+  const { call } = clientOf(registry, 'rollcall:///Echo')
+  while (peers.size < 4) expect(await call()).not.toBe('old')
+})
+
+test('a call does not wait for ever for a connection that never opens', async () => {
+  const registry = await localRegistry()
+  const silent = createServer((socket) => void socket.unref()).listen(0, '127.0.0.1')
+  await once(silent, 'listening')
+  onTestFinished(() => void silent.close())
+  registry.register({
+    name: 'Echo',
+    version: '2.1.0',
+    address: `127.0.0.1:${(silent.address() as AddressInfo).port}`,
+  })
+  await addServer(registry, 'old')
+  expect(await clientOf(registry, 'rollcall:///Echo').answers(2)).toEqual(['old', 'old'])
+})
+
+test('an instance that is ready again gets the next call, in spite of the back-off', async () => {
+  const registry = await localRegistry()
+  const address = `127.0.0.1:${await freePort()}`
+  const handle = registry.register({ name: 'Echo', version: '2.0.0', address })
+  const { call } = clientOf(registry, 'rollcall:///Echo', { 'grpc.initial_reconnect_backoff_ms': 100_000 })
+  expect(String(await call())).toContain('is reachable')
+  handle.update({ state: 'draining' })
+  await expect.poll(async () => String(await call())).toContain('matches the target')
+  const { server } = await listen((_, respond) => respond(null, 'back'), address)
+  onTestFinished(() => server.forceShutdown())
+  handle.update({ state: 'ready' })
+  expect(await call()).toBe('back')
 })
