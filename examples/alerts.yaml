@@ -4,6 +4,8 @@
 # scrapes several, give each a label `cluster`, and add it to every `by (…)` and every aggregation.
 #
 # The rules read the label `service` of the metrics. If your targets have that label too, set `honor_labels: true`.
+#
+# Scrape the nodes as the job `rollcall`, from a list that does not come from rollcall: see docs/other-tools.md.
 groups:
   - name: rollcall
     rules:
@@ -18,6 +20,15 @@ groups:
         annotations:
           summary: '{{ $labels.service }} has had no ready instance for {{ $value | humanizeDuration }}.'
           runbook: docs/runbooks/zero-endpoints.md
+
+      - alert: RollcallNodeDown
+        expr: up{job="rollcall"} == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} does not answer Prometheus.'
+          runbook: docs/runbooks/zone-unreachable.md
 
       - alert: RollcallNodeIsolated
         expr: rollcall_degraded{reason="isolated"} == 1

@@ -1,10 +1,14 @@
-import { writeFile } from 'node:fs/promises'
-import { join, resolve } from 'node:path'
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { Registry as PromRegistry } from 'prom-client'
 import { expect, onTestFinished, test } from 'vitest'
 import { serveHttp } from '../../../src/http/index.ts'
 import { collectMetrics } from '../../../src/metrics/index.ts'
 import { observer } from '../../cluster/scripted.ts'
+import type { Ready } from '../../cli/sidecar.ts'
+import { CLUSTER } from '../../cluster-name.ts'
+import { COMMAND, start } from '../../console/processes.ts'
+import { fileWith } from '../../settings/files.ts'
 import { makeFolder } from '../../console/fixtures.ts'
 import { readPage, snippetsOf } from '../../docs/pages.ts'
 import { addServer } from '../../fetch/servers.ts'
@@ -13,17 +17,25 @@ import { isProgramMissing } from '../../programs.ts'
 import { startProgram } from './other-program.ts'
 
 /** Starts a Prometheus with the documented recipe and alerts. Returns a function that reads its API. */
-async function startPrometheus(api: string): Promise<(path: string) => Promise<unknown>> {
+async function startPrometheus(
+  api: string,
+  nodes: readonly string[],
+): Promise<(path: string) => Promise<unknown>> {
   const recipe = snippetsOf(readPage('docs/other-tools.md')).find(({ code }) =>
     code.startsWith('scrape_configs:'),
   )
   const configuration = [
     'global: { scrape_interval: 1s, evaluation_interval: 500ms }',
-    `rule_files: [${JSON.stringify(resolve('examples/alerts.yaml'))}]`,
-    recipe?.code.replace('http://127.0.0.1:7780', api),
+    'rule_files: [alerts.yaml]',
+    recipe?.code
+      .replace('http://127.0.0.1:7780', api)
+      .replace(/targets: \[.*?\]/, `targets: ${JSON.stringify(nodes)}`),
   ]
   const [folder, address] = [await makeFolder(), `127.0.0.1:${await freePort()}`]
   await writeFile(join(folder, 'prometheus.yml'), configuration.join('\n'))
+  // The test with promtool covers the waiting times.
+  const rules = await readFile('examples/alerts.yaml', 'utf8')
+  await writeFile(join(folder, 'alerts.yaml'), rules.replaceAll(/^ +for: .*$/gm, ''))
   const flags = [
     '--config.file=prometheus.yml',
     '--storage.tsdb.path=data',
@@ -50,7 +62,9 @@ test('a real Prometheus with the documented recipe scrapes an instance, and the 
   )
   registry.register({ name: 'Mail', version: '1.0.0' }).unregister()
   await clock.advance(61_000)
-  const read = await startPrometheus((await serveHttp(registry, { port: 0 })).url)
+  const read = await startPrometheus((await serveHttp(registry, { port: 0 })).url, [
+    handle.instance.address ?? '',
+  ])
 
   await expect.poll(() => read('labels'), { timeout: 120_000 }).toContain('state')
   expect(String(await read('labels'))).not.toContain('exported_')
@@ -59,7 +73,7 @@ test('a real Prometheus with the documented recipe scrapes an instance, and the 
     .toMatchObject({
       alerts: [{ state: 'firing', labels: { alertname: 'RollcallNoReadyInstance', service: 'Mail' } }],
     })
-  expect(await read('targets')).toMatchObject({
+  expect(await read('targets?scrapePool=services')).toMatchObject({
     activeTargets: [
       {
         labels: {
@@ -72,4 +86,27 @@ test('a real Prometheus with the documented recipe scrapes an instance, and the 
       },
     ],
   })
+})
+
+test('with the recipe, alerts fire for a node with a wrong secret, and for one that is killed', async ({
+  skip,
+}) => {
+  skip(isProgramMissing('prometheus', 'the test with Prometheus is skipped'))
+  const startAgent = async (secret: string, ...more: string[]) => {
+    const flags = ['--json', '--http-port', '0', '--cluster', CLUSTER, '--secret-file', fileWith(secret)]
+    const { out, child } = start(process.execPath, [...COMMAND, 'agent', ...flags, ...more])
+    await expect.poll(out).toContain('\n')
+    return { ...(JSON.parse(out()) as Ready), child }
+  }
+  const seed = await startAgent('a'.repeat(32))
+  const stranger = await startAgent('b'.repeat(32), '--join', seed.addresses.join())
+  const instance = new URL(stranger.url).host
+  const read = await startPrometheus(seed.url, [instance])
+  const fires = (alertname: string) =>
+    expect
+      .poll(() => read(`query?query=ALERTS{alertname="${alertname}"}`), { timeout: 120_000 })
+      .toMatchObject({ result: [{ metric: { alertstate: 'firing', instance } }] })
+  await fires('RollcallNodeAlone')
+  stranger.child.kill('SIGKILL')
+  await fires('RollcallNodeDown')
 })

@@ -34,6 +34,10 @@ const SYMPTOMS: Readonly<Record<string, readonly Course[]>> = {
     ['service_unavailable_seconds{instance="a",service="other"}', FLAT, RISING],
     ['instances{instance="a",service="other",state="ready"}', ONE, ONE],
   ],
+  RollcallNodeDown: [
+    ['up{instance="a",job="rollcall"}', ONE, FLAT],
+    ['up{instance="a",job="other"}', FLAT, FLAT],
+  ],
   RollcallNodeIsolated: [
     ['degraded{instance="a",reason="isolated"}', FLAT, ONE],
     ['degraded{instance="a",reason="frozen"}', ONE, FLAT],
@@ -80,7 +84,7 @@ function scenarioOf(faultyAlert: string | undefined): object {
     interval: '1m',
     input_series: Object.entries(SYMPTOMS).flatMap(([alert, courses]) =>
       courses.map(([series, healthy, faulty]) => ({
-        series: `rollcall_${series}`,
+        series: series.startsWith('up{') ? series : `rollcall_${series}`,
         values: alert === faultyAlert ? faulty : healthy,
       })),
     ),
