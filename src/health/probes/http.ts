@@ -2,6 +2,7 @@ import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { request as httpsRequest, type RequestOptions } from 'node:https'
 import { isIP } from 'node:net'
 import { isBytes } from '../../base/realms.ts'
+import { clearTimeout, setTimeout } from '../../base/timers.ts'
 import { RollcallError, toError } from '../../errors.ts'
 import { argumentError, checkKeys, checkOptions, isRecord } from '../../tracker/validation.ts'
 import type { Check } from '../types.ts'
@@ -27,6 +28,9 @@ export interface HttpProbeOptions {
 const DEFAULT_HEADER = 'x-rollcall-instance'
 /** Some servers refuse a request without them. */
 const REQUEST_HEADERS = { accept: '*/*', 'user-agent': 'node' }
+/** A body may be endless. These bounds leave room for a report or a front page. */
+const MAX_BODY_BYTES = 1_048_576
+const MAX_BODY_MS = 1_000
 
 /**
  * Creates a check that sends an HTTP request and passes when the response has an expected status. Each run opens
@@ -71,16 +75,29 @@ function send(target: URL, options: RequestOptions, signal: AbortSignal): Promis
       signal,
       agent: false,
     })
-    const answered = (response: IncomingMessage): void => {
-      resolve(response)
-      // The body may be endless. After an upgrade, the socket does not belong to the request.
-      response.socket.destroy()
-    }
     request
-      .on('response', answered)
-      .on('upgrade', answered)
+      .on('response', (response) => {
+        resolve(response)
+        discardBody(response)
+      })
+      .on('upgrade', (response, socket) => {
+        resolve(response)
+        socket.destroy()
+      })
       .on('error', (error) => reject(signal.aborted ? toError(signal.reason) : error))
       .end()
+  })
+}
+
+/** Servers log an error if a client leaves in the middle of a response. Neither the result nor the process waits for this. */
+function discardBody(response: IncomingMessage): void {
+  const socket = response.socket.unref()
+  const timer = setTimeout(() => socket.destroy(), MAX_BODY_MS).unref()
+  socket.once('close', () => clearTimeout(timer))
+  let bytes = 0
+  response.on('data', (chunk: Buffer) => {
+    bytes += chunk.length
+    if (bytes > MAX_BODY_BYTES) socket.destroy()
   })
 }
 

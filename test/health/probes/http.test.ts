@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
-import { createServer, type RequestListener, type Server } from 'node:http'
+import { createServer, type RequestListener, type Server, type ServerResponse } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { TLSSocket } from 'node:tls'
@@ -219,7 +219,27 @@ test('a stall of this process does not count against the server', async () => {
   expect(await result).toEqual({ result: 'passed', error: undefined })
 })
 
-test('an endless body is not read, and its connection closes', async () => {
+test.each([
+  ['a short body is read to its end', true],
+  ['a body that stalls is cut', false],
+])('%s, and the result does not wait for it', async (_, ends) => {
+  const responses: ServerResponse[] = []
+  const { url } = await serve((request, response) => {
+    responses.push(response)
+    if (request.method === 'HEAD') response.end()
+    else response.write('begun')
+  })
+  await httpProbe(url)(NEVER)
+  const closed = once(responses[0]!, 'close')
+  // After another round trip, the server would know of a cut.
+  await httpProbe(url, { method: 'HEAD' })(NEVER)
+  expect(responses[0]!.destroyed).toBe(false)
+  if (ends) responses[0]!.end('done')
+  await closed
+  expect(responses[0]!.writableFinished).toBe(ends)
+})
+
+test('an endless body is cut, and its connection closes', async () => {
   let closed = false
   const { url } = await serve((_, response) => {
     response.writeHead(200)
