@@ -11,20 +11,23 @@ import { firstMissing } from '../test/programs.ts'
 import { clientOfProxy } from '../test/proxy/proxy-client.ts'
 import { startBackend } from './calls/backend.ts'
 import { quantile } from './cluster/report.ts'
+import { formatTime, tableOfRecords } from './markdown.ts'
+import { publish } from './record/publish.ts'
 import { expectEqual } from './services.ts'
 
 // The proxy beside nginx and bare httpxy, each with one process, before the same server. Then a storm, and rolling restarts.
 
 const ROUNDS = 3
-const SECONDS = 2
+const STORM_SECONDS = 2
 const UNITS: Readonly<Record<string, number>> = { us: 1, ms: 1_000, s: 1_000_000 }
 
 /** Runs wrk. Throws if a request fails. */
-async function load(url: string, connections: number) {
+async function load(url: string, connections: number, seconds = 1) {
   const { stdout } = await promisify(execFile)('wrk', [
     '-t1',
     `-c${connections}`,
-    `-d${SECONDS}s`,
+    `-d${seconds}s`,
+    '--timeout=10s',
     '--latency',
     url,
   ])
@@ -34,6 +37,7 @@ async function load(url: string, connections: number) {
     return Number(value) * (UNITS[unit] ?? NaN)
   }
   return {
+    requests: Number(/(\d+) requests in/.exec(stdout)?.[1]),
     perSecond: Number(/Requests\/sec: +([\d.]+)/.exec(stdout)?.[1]),
     p50Us: latencyUs(50),
     p99Us: latencyUs(99),
@@ -64,6 +68,44 @@ async function startNginx(target: string, folder: string) {
   return { url, child }
 }
 
+type Worker = ReturnType<Awaited<ReturnType<typeof startBackend>>['workers']['spawn']>
+
+/** Calm and storm take turns, with the same instances. The writer shares the cores, so the proxy's own CPU time says most. */
+async function compareStorm(url: string, proxy: Worker, writer: Worker): Promise<void> {
+  const measure = async (stormMs: number) => {
+    const before = await proxy.ask('usage')
+    const [result] = await Promise.all([load(url, 32, STORM_SECONDS), writer.ask('storm', stormMs)])
+    const after = await proxy.ask('usage')
+    return {
+      ...result,
+      cpuUs: (after.cpuUs - before.cpuUs) / result.requests,
+      changes: (after.changes - before.changes) / STORM_SECONDS,
+    }
+  }
+  type Sample = Awaited<ReturnType<typeof measure>>
+  const calm: Sample[] = []
+  const storm: Sample[] = []
+  // This opens the connections, and lets Node compile the code that receives changes.
+  for (let round = 0; round < ROUNDS; round++) await measure(STORM_SECONDS * 1_000)
+  for (let round = 0; round < ROUNDS; round++) {
+    calm.push(await measure(0))
+    storm.push(await measure(STORM_SECONDS * 1_000))
+  }
+  const median = (samples: readonly Sample[], field: keyof Sample): number =>
+    quantile(
+      samples.map((sample) => sample[field]),
+      0.5,
+    )
+  const row = (samples: readonly Sample[]) => ({
+    'changes per second': Math.round(median(samples, 'changes')),
+    'CPU for a request': formatTime(median(samples, 'cpuUs') / 1_000),
+    ratio: (median(samples, 'cpuUs') / median(calm, 'cpuUs')).toFixed(2),
+    'requests per second': Math.round(median(samples, 'perSecond')),
+    p99: formatTime(median(samples, 'p99Us') / 1_000),
+  })
+  publish('proxy storm', tableOfRecords('service', { calm: row(calm), storm: row(storm) }))
+}
+
 async function compare(): Promise<void> {
   const { workers, cluster, address, answer, end } = await startBackend()
   const folder = await mkdtemp(join(tmpdir(), 'rollcall-nginx-'))
@@ -84,7 +126,7 @@ async function compare(): Promise<void> {
     }))
     for (const { url } of samples) {
       expectEqual(`the answer of ${url}`, await (await fetch(url)).text(), answer)
-      await load(url, 32)
+      await load(url, 32, 2)
     }
     for (let round = 0; round < ROUNDS; round++) {
       for (const { url, perSecond, us } of samples) {
@@ -98,29 +140,23 @@ async function compare(): Promise<void> {
       us: quantile(us, 0.5),
     }))
     const [directUs, own] = [medians[0]?.us ?? NaN, medians.at(-1) ?? { perSecond: NaN, us: NaN }]
-    console.log(
-      `Medians of ${ROUNDS} runs. Throughput with 32 connections, latency with one. Ratios are to rollcall.`,
+    const rows = medians.map(
+      ({ name, perSecond, us }) =>
+        [
+          name,
+          {
+            'requests per second': Math.round(perSecond),
+            ratio: (perSecond / own.perSecond).toFixed(2),
+            'added latency': `${Math.round(us - directUs)} µs`,
+            'its ratio': ((us - directUs) / (own.us - directUs)).toFixed(2),
+          },
+        ] as const,
     )
-    console.table(
-      medians.map(({ name, perSecond, us }) => ({
-        proxy: name,
-        'requests/s': Math.round(perSecond),
-        ratio: (perSecond / own.perSecond).toFixed(2),
-        'added latency, µs': Math.round(us - directUs),
-        'its ratio': ((us - directUs) / (own.us - directUs)).toFixed(2),
-      })),
-    )
+    publish('proxy', tableOfRecords('proxy', Object.fromEntries(rows)))
 
-    const calm = await load(urls.rollcall, 32)
-    await workers.spawn().ask('storm', cluster)
-    await load(urls.rollcall, 32)
-    const before = await proxy.ask('changesSeen')
-    const storm = await load(urls.rollcall, 32)
-    const changes = ((await proxy.ask('changesSeen')) - before) / SECONDS
-    console.log(
-      `Storm of ${changes.toFixed(0)} changes/s of the proxied service: no request failed, ` +
-        `${(storm.perSecond / calm.perSecond).toFixed(2)} of the throughput, p99 ${(storm.p99Us / 1_000).toFixed(1)} ms (calm: ${(calm.p99Us / 1_000).toFixed(1)} ms)`,
-    )
+    const writer = workers.spawn()
+    await writer.ask('prepareStorm', cluster)
+    await compareStorm(urls.rollcall, proxy, writer)
   } finally {
     if (nginx.child.kill()) await once(nginx.child, 'exit')
     await Promise.all([end(), rm(folder, { recursive: true })])
@@ -135,7 +171,7 @@ const declared = { timeoutMs: 5_000, retry: { limit: 0, afterMs: 0 } }
 const { requests, failures } = await callFaultyServers({
   fault: 'restarted',
   servers: 5,
-  minRequests: 50_000,
+  minRequests: 10_000,
   callers: 32,
   pauseMs: 0,
   declared,

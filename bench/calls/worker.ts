@@ -38,6 +38,7 @@ const STORM_INSTANCES = 100
 
 let clients: Record<ClientKind, () => Promise<unknown>> | undefined
 let changesSeen = 0
+let changeNext: (() => void) | undefined
 
 async function join(cluster: Cluster, create = createRegistry) {
   const registry = await create({ ...cluster, flush: 'eager' })
@@ -140,7 +141,10 @@ const commands = {
     return (await serveProxy(registry, { port: 0, routes: [{ service: 'web' }] })).url
   },
 
-  changesSeen: () => changesSeen,
+  usage() {
+    const { user, system } = process.cpuUsage()
+    return { cpuUs: user + system, changes: changesSeen }
+  },
 
   async httpxyProxy(target: string): Promise<string> {
     const proxy = createProxyServer({ target, xfwd: true })
@@ -151,19 +155,23 @@ const commands = {
     return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   },
 
-  /** Registers further instances of `web` at its address, and changes them 1,000 times a second from then on. */
-  async storm(cluster: Cluster): Promise<void> {
+  /** Registers further instances of `web` at its address. */
+  async prepareStorm(cluster: Cluster): Promise<void> {
     const { registry, address } = await join(cluster)
     const handles = Array.from({ length: STORM_INSTANCES }, () =>
       registry.register({ name: 'web', version: '1.0.0', address }),
     )
-    void (async () => {
-      for (let change = 0, startedAt = performance.now(); ;) {
-        for (; change < performance.now() - startedAt; change++)
-          handles[change % STORM_INSTANCES]?.update({ metadata: { change } })
-        await setTimeout(1)
-      }
-    })()
+    let change = 0
+    changeNext = () => handles[change % STORM_INSTANCES]?.update({ metadata: { change: change++ } })
+    await Promise.all(handles.map((handle) => handle.announced()))
+  },
+
+  /** Changes those instances 1,000 times a second. */
+  async storm(ms: number): Promise<void> {
+    for (let changes = 0, startedAt = performance.now(); changes < ms;) {
+      for (; changes < Math.min(ms, performance.now() - startedAt); changes++) changeNext?.()
+      await setTimeout(1)
+    }
   },
 }
 
