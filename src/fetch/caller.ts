@@ -6,6 +6,7 @@ import type { ServiceRef } from '../registry/api/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'
 import { Call, type CallContext } from './call.ts'
 import { Exchange, isStream, type HttpRequest } from './exchange.ts'
+import { nonEmptyPath } from './links.ts'
 import type { CallPlan, ResolvedCallerOptions } from './options.ts'
 import { Pools } from './pools.ts'
 import { RetryBudget } from './retry-budget.ts'
@@ -42,7 +43,8 @@ export class Caller {
 
   /** Starts a call. Never throws: the handler gets every error. */
   send(service: ServiceRef, plan: CallPlan, request: HttpRequest, handler: Dispatcher.DispatchHandler): void {
-    const { method, path, headers, body } = request
+    const { method, headers, body } = request
+    const path = nonEmptyPath(request.path)
     const isIdempotent = plan.idempotent ?? request.idempotent ?? isIdempotentMethod(method)
     const isOnce = isReadOnce(body)
     const replayedBytes = isOnce && isIdempotent ? lengthOfShortFetchBody(request) : undefined

@@ -69,9 +69,12 @@ const rootMark = (pathname: string): string =>
     .digest('base64url')
     .slice(0, 22)
 
-/** The path that an instance gets for the path of a call. */
+/** HTTP has no empty path. */
+export const nonEmptyPath = (path: string): string => (/^(?:$|\?)/.test(path) ? `/${path}` : path)
+
+/** The path that an instance gets for the path of a call. An empty one means the path of the address itself. */
 export function pathAtInstance(path: string, prefix: string): string {
-  if (!path.startsWith(ROOT)) return prefix + path
+  if (!path.startsWith(ROOT)) return nonEmptyPath(prefix + path)
   const rest = path.slice(path.indexOf('/', 1))
   return path === rootMark(rest.split('?', 1)[0] ?? '') + rest ? rest : prefix + path
 }

@@ -11,7 +11,15 @@ import type { CallPlan } from '../fetch/options.ts'
 import { hasBody } from '../http/requests/body.ts'
 import { HttpError, problem, problemFromError } from '../http/responses/problem.ts'
 import { COMMON_HEADERS, type HttpResponse } from '../http/responses/response.ts'
-import { clientAddress, messageHead, requestHeaders, responseHeaders, withoutMapping } from './headers.ts'
+import {
+  clientAddress,
+  isStillEncoded,
+  messageHead,
+  offersWebSocket,
+  requestHeaders,
+  responseHeaders,
+  withoutMapping,
+} from './headers.ts'
 import { closeAfterUpload } from './lingering.ts'
 import type { ResolvedProxyOptions } from './options.ts'
 import { rewriteLinks } from './redirects.ts'
@@ -94,13 +102,12 @@ export class Forwarding implements Dispatcher.DispatchHandler {
       prefix,
     })
     if (route.preserveHost && authority !== '') headers.push('host', authority)
-    const rest = path.slice(prefix.length)
     caller.send(
       route.service,
       this.#planOf(route, address),
       {
         method: request.method ?? 'GET',
-        path: rest.startsWith('/') ? rest : `/${rest}`,
+        path: path.slice(prefix.length),
         headers,
         body: hasBody(request) ? this.#body() : null,
         upgrade: isWebSocket ? 'websocket' : null,
@@ -142,7 +149,16 @@ export class Forwarding implements Dispatcher.DispatchHandler {
 
   onResponseStart(controller: Controller, status: number, headers: IncomingHttpHeaders): void {
     if (status < 200) return
+    if (isStillEncoded(headers)) {
+      controller.abort(
+        new HttpError('ROLLCALL_CALL_FAILED', 502, 'The Transfer-Encoding of a response must be chunked'),
+      )
+      return
+    }
     const passed = responseHeaders(headers)
+    // RFC 9110, section 15.5.22. Without `close`, Node would keep a connection that the client wants closed.
+    if (status === 426 && offersWebSocket(headers))
+      Object.assign(passed, { upgrade: 'websocket', connection: 'upgrade, close' })
     // RFC 9110, section 8.6.
     if (status === 204) delete passed['content-length']
     if (this.route?.rewriteLocation === true)
@@ -200,8 +216,9 @@ export class Forwarding implements Dispatcher.DispatchHandler {
   #fail(error: Error): void {
     const response = this.#response
     if (response.headersSent || this.request.socket.destroyed) {
-      // The client must not take a part of a response for the whole.
-      this.request.socket.destroy()
+      // The client must not take a part of a response for the whole. It still gets that part.
+      if (response.socket?.writable === true) response.socket.destroySoon()
+      else this.request.socket.destroy()
       this.#end(response.headersSent ? response.statusCode : undefined, error)
       return
     }
@@ -220,7 +237,7 @@ export class Forwarding implements Dispatcher.DispatchHandler {
     const isEarly = hasBody(this.request) && !this.request.readableEnded
     if (isEarly) closeAfterUpload(this.request)
     const isLast = isEarly || this.#context.isClosing()
-    this.#response.writeHead(status, isLast ? { ...headers, connection: 'close' } : headers)
+    this.#response.writeHead(status, isLast ? { connection: 'close', ...headers } : headers)
   }
 
   #end(status: number | undefined, error?: Error): void {

@@ -116,6 +116,13 @@ export function responseHeaders(headers: IncomingHttpHeaders): Record<string, st
   return passed
 }
 
+/** Whether the body has a transfer coding that undici does not remove. Without that header, the client could not know of it. */
+export const isStillEncoded = ({ 'transfer-encoding': codings }: IncomingHttpHeaders): boolean =>
+  codings !== undefined && !/^(?:identity|chunked(?:\s*,\s*chunked)*)?\s*$/i.test([codings].flat().join())
+
+export const offersWebSocket = ({ upgrade }: IncomingHttpHeaders): boolean =>
+  /(?:^|,)\s*websocket\s*(?:,|$)/i.test([upgrade].flat().join())
+
 /** The start line and the headers of a message, as they are sent. `pairs`: names and values in turn. */
 export function messageHead(startLine: string, pairs: readonly string[]): Buffer {
   const lines = pairs.map((text, at) => (at % 2 === 0 ? `${text}: ` : `${text}\r\n`))

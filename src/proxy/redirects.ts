@@ -31,9 +31,13 @@ export function rewriteLinks(
 /** The result names no host, because only the client knows the scheme and the port with which it came. */
 function linkForClient(text: string, destination: Destination, route: Route, authority: string): string {
   const link = readLink(text, destination)
-  if (link?.rest === undefined) return text
-  const { url, hasHost, isOwn, rest } = link
+  if (link === undefined) return text
+  const { url, hasHost, isOwn } = link
   const stripped = route.stripPath ? route.path : ''
+  // Only the path of a route that is stripped leads to the path of the address itself.
+  const isBase = stripped !== '' && url.pathname === destination.prefix
+  const rest = isBase ? url.search + url.hash : link.rest
+  if (rest === undefined) return text
   const front = `${url.protocol}//${authority}`
   const isFront = route.preserveHost && URL.canParse(front) && new URL(front).origin === url.origin
   if (hasHost && !isFront) return isOwn ? relativeUrl(stripped + rest) : text

@@ -28,6 +28,9 @@ describe('Location', () => {
     [STRIPS, '', '/shop/new', '/shop/new'],
     [STRIPS, '', '/\u00c3\u00a9', '/shop/%C3%A9'],
     [STRIPS, '/api', 'http://SELF/api/new', '/shop/new'],
+    [STRIPS, '/api', 'http://SELF/api?a#b', '/shop?a#b'],
+    [STRIPS, '/api', '/api', '/shop'],
+    [STRIPS, '/api', '/api/', '/shop/'],
     [STRIPS, '/api', '/login', '/login'],
     [STRIPS, '', 'http://other.test/new', 'http://other.test/new'],
     [STRIPS, '', 'http://127.0.0.1:1/new', 'http://127.0.0.1:1/new'],
@@ -53,6 +56,22 @@ describe('Location', () => {
     expect(headerOf(response, 'content-location')).toBe('/shop/items/7')
     expect(headerOf(response, 'refresh')).toBe('5; URL=/shop/next')
   })
+})
+
+test.each([
+  ['/north', '/app/run', '/app/run'],
+  ['/north?x', '/app/run', '/app/run?x'],
+  ['/north/?x', '/app/run', '/app/run/?x'],
+  ['/north', '', '/'],
+  ['/north?x', '', '/?x'],
+])('with /north stripped, %s and the base path "%s" give %s', async (path, basePath, url) => {
+  const { send, servers } = await proxyTo([echoes], {
+    routes: [{ service: 'Web', path: '/north', stripPath: true }],
+  })
+  const { handle, requests } = servers[0]!
+  handle.update({ address: `http://${handle.instance.address}${basePath}` })
+  await send(`GET ${path}`)
+  expect(requests[0]?.url).toBe(url)
 })
 
 test('Via has the version of the request, after the earlier hops', async () => {
