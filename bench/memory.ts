@@ -56,7 +56,6 @@ function replicate(nameOf: NameOf) {
     verified.receive(owner, frame, head)
     join(index, owner, replica.show(owner))
   }
-  while (replica.indexPending(Infinity));
   return { replica, verified, index }
 }
 

@@ -2,7 +2,6 @@ import { performance } from 'node:perf_hooks'
 import { setImmediate } from 'node:timers/promises'
 import type { Entry } from '../../src/core/frame.ts'
 import { writesSizeOf } from '../../src/core/heap-size.ts'
-import { IncomingSnapshot } from '../../src/core/incoming-snapshot.ts'
 import type { Json } from '../../src/core/json.ts'
 import { Replica } from '../../src/core/replica.ts'
 import { SERVICE_TOPIC } from '../../src/registry/definition/instance.ts'
@@ -14,9 +13,6 @@ import { encodeChunks } from '../../src/wire/split.ts'
 import { decodeSyncMessage } from '../../src/wire/sync-message.ts'
 import { emptyIndex, join, expectEqual, signed, snapshot } from '../services.ts'
 
-/** Entries that a sync indexes per turn of the event loop. */
-const INDEXED_PER_TURN = 4_000
-
 interface Cost {
   readonly totalMs: number
   readonly longestMs: number
@@ -24,7 +20,7 @@ interface Cost {
 }
 
 /**
- * Measures all work of a new node that receives snapshots: decode, hash, prepare, apply, show and index. As in a real sync,
+ * Measures all work of a new node that receives snapshots: decode, hash, apply, show and index. As in a real sync,
  * each message has its own turn of the event loop, and each complete frame has two.
  */
 export async function snapshotCost(owners: number, entries: number): Promise<Cost> {
@@ -46,7 +42,6 @@ export async function snapshotCost(owners: number, entries: number): Promise<Cos
     longestMs = Math.max(longestMs, ms)
     await setImmediate()
   }
-  let incoming: IncomingSnapshot<Json> | undefined
   let heapBytes = 0
   for (const bytes of sent) {
     let assembled: AssembledFrame | undefined
@@ -55,27 +50,17 @@ export async function snapshotCost(owners: number, entries: number): Promise<Cos
       if (message.kind !== 'chunk') throw new Error('not a chunk')
       heapBytes += writesSizeOf(message.writes)
       assembled = assembler.add(message, bytes.length)
-      incoming ??= new IncomingSnapshot(message.owner, message.incarnation)
-      incoming.add(message.writes)
     })
-    if (assembled === undefined || incoming === undefined) continue
+    if (assembled === undefined) continue
     const { owner, frame, head } = assembled
-    const { entries: prepared } = incoming
-    incoming = undefined
     await turn(() => {
-      verified.receive(owner, { ...frame, entries: prepared, heapBytes }, head)
+      verified.receive(owner, { ...frame, heapBytes }, head)
       heapBytes = 0
     })
     await turn(() => {
       const joins: Entry<Json>[] = replica.show(owner)
       join(index, owner, joins)
     })
-    const indexing = { hasMore: true }
-    while (indexing.hasMore) {
-      await turn(() => {
-        indexing.hasMore = replica.indexPending(INDEXED_PER_TURN)
-      })
-    }
   }
   expectEqual('entries', replica.list(SERVICE_TOPIC).length, owners * entries)
   expectEqual('services', [...index.records()].length, owners * entries)

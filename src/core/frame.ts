@@ -47,8 +47,6 @@ export interface Frame<V> {
   readonly from: number
   readonly to: number
   readonly writes: readonly Write<V>[]
-  /** The entries of a snapshot, if `IncomingSnapshot` has already built them. The replica keeps this map. */
-  readonly entries?: Map<number, Entry<V>>
 }
 
 /**

@@ -1,4 +1,3 @@
-import { IncomingSnapshot } from './incoming-snapshot.ts'
 import type { Entry, Frame, Head, NodeId, Put, Write } from './frame.ts'
 import { join } from './join.ts'
 import { WriteLog } from './write-log.ts'
@@ -141,11 +140,11 @@ export class OwnerState<V> {
     return { joins, leaves, updates, reasons }
   }
 
-  #entriesOf({ incarnation, writes, entries }: Frame<V>): Map<number, Entry<V>> {
-    if (entries !== undefined) return entries
-    const snapshot = new IncomingSnapshot<V>(this.node, incarnation)
-    snapshot.add(writes)
-    return snapshot.entries
+  #entriesOf({ incarnation, writes }: Frame<V>): Map<number, Entry<V>> {
+    const entries = new Map<number, Entry<V>>()
+    for (const write of writes)
+      if (write.kind === 'put') entries.set(write.ref, this.#toEntry(incarnation, write))
+    return entries
   }
 
   #replace(head: Head, after: Map<number, Entry<V>>, isRepair: boolean): Change<V> {

@@ -87,11 +87,6 @@ export class Replica<V> {
     return this.#index.topics()
   }
 
-  /** Indexes up to `limit` entries of earlier large changes. Returns true while there are more. */
-  indexPending(limit: number): boolean {
-    return this.#index.indexPending(limit)
-  }
-
   /** Applies a frame of `node`, see `OwnerState.receive`. A new owner is hidden until `show`. */
   receive(node: NodeId, frame: Frame<V>, isRepair = false): Received<V> {
     const owner = this.#owners.get(node) ?? {
@@ -101,7 +96,7 @@ export class Replica<V> {
     const received = owner.state.receive(frame, isRepair)
     if (received.kind !== 'applied') return received
     this.#owners.set(node, owner)
-    if (owner.isVisible) this.#reindex(received.change, frame.from === 0)
+    if (owner.isVisible) this.#reindex(received.change)
     return received
   }
 
@@ -111,7 +106,7 @@ export class Replica<V> {
     if (owner === undefined || owner.isVisible) return []
     owner.isVisible = true
     const entries = [...owner.state.entries.values()]
-    this.#index.addAll(entries)
+    for (const entry of entries) this.#index.add(entry)
     return entries
   }
 
@@ -132,11 +127,9 @@ export class Replica<V> {
     return entries
   }
 
-  #reindex({ joins, leaves, updates }: Change<V>, isSnapshot: boolean): void {
+  #reindex({ joins, leaves, updates }: Change<V>): void {
     for (const entry of leaves) this.#index.remove(entry)
     for (const { entry, previous } of updates) this.#index.replace(previous, entry)
-    // Nobody calls `indexPending` after a beat, so the entries of many deltas would pile up.
-    if (isSnapshot) this.#index.addAll(joins)
-    else for (const entry of joins) this.#index.add(entry)
+    for (const entry of joins) this.#index.add(entry)
   }
 }

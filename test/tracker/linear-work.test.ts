@@ -56,13 +56,6 @@ test('an entry leaves without a walk over the others of its key', () => {
   expect([visited, index.list(ROOM)]).toEqual([1, [entries[0]]])
 })
 
-test('a step of indexing covers many small topics', () => {
-  const index = new EntryIndex()
-  index.addAll(numbers(3_000).map((ref) => ({ topic: `user:${ref % 1_000}`, key: 'tab', ref })))
-  expect(numbers(3).map(() => index.indexPending(1_000))).toEqual([true, true, false])
-  expect(new Set(index.topics().map((topic) => index.list(topic).length))).toEqual(new Set([3]))
-})
-
 test('a tab that closes does not list the other tabs of its user', () =>
   withRooms({}, async ({ net, a, here }) => {
     const events = recordKeyEvents(here)

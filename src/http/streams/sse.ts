@@ -18,11 +18,7 @@ const EVENT_ID = /^(.+):(0|[1-9]\d{0,15})$/su
 
 /** Encodes one server-sent event. The data is always one line, because JSON escapes line breaks. */
 export const encodeEvent = (event: string, id: EventId, data: object): Buffer =>
-  Buffer.from(`${eventHead(event, id)}${JSON.stringify(data)}\n\n`)
-
-/** The text of an event before its data. */
-export const eventHead = (event: string, id: EventId): string =>
-  `event: ${event}\nid: ${formatEventId(id)}\ndata: `
+  Buffer.from(`event: ${event}\nid: ${formatEventId(id)}\ndata: ${JSON.stringify(data)}\n\n`)
 
 /** `epoch:number`. Always one line: an epoch consists of node ids and numbers, which have no control characters. */
 export const formatEventId = ({ epoch, number }: EventId): string => `${epoch}:${number}`

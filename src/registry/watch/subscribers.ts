@@ -2,12 +2,6 @@ import { queueMicrotask } from '../../base/timers.ts'
 import type { Clock, Timer } from '../../tracker/ports.ts'
 import type { ServiceView } from '../lookup/service-view.ts'
 
-/**
- * Subscribers beyond this number are woken in later turns of the event loop. Waking one takes up to 25 µs while its code is
- * cold, and up to 100 µs while the garbage collector marks a large heap.
- */
-export const WAKES_PER_TURN = 100
-
 /** Counts what subscribers receive. */
 export class WatchCounts {
   snapshots = 0
@@ -37,9 +31,6 @@ export class Subscribers {
   readonly #busy = new Set<Subscriber>()
   /** Late subscribers, with the time since when there has been a new snapshot. Oldest first. */
   readonly #late = new Map<Subscriber, number>()
-  /** Waiting subscribers that a change has not woken yet. */
-  readonly #due = new Set<Subscriber>()
-  #nextTurn: Timer | undefined
   #wakeScheduled = false
   /** Set while subscribers wait and the snapshot contains stale instances. */
   #timer: Timer | undefined
@@ -88,7 +79,6 @@ export class Subscribers {
 
   leave(subscriber: Subscriber): void {
     this.#waiting.delete(subscriber)
-    this.#due.delete(subscriber)
     this.#busy.delete(subscriber)
     this.#late.delete(subscriber)
     if (this.#waiting.size === 0) this.#timer?.cancel()
@@ -104,8 +94,7 @@ export class Subscribers {
     this.#wakeScheduled = true
     queueMicrotask(() => {
       this.#wakeScheduled = false
-      for (const subscriber of this.#waiting) this.#due.add(subscriber)
-      if (this.#nextTurn === undefined) this.#wake()
+      this.#wake()
     })
   }
 
@@ -121,14 +110,12 @@ export class Subscribers {
   }
 
   #wake(): void {
-    let left = WAKES_PER_TURN
-    for (const subscriber of this.#due) {
-      if (left-- === 0) break
-      this.#due.delete(subscriber)
+    for (const subscriber of [...this.#waiting]) {
+      // An earlier subscriber may have ended this one.
+      if (!this.has(subscriber)) continue
       if (subscriber.wake() || !this.#waiting.delete(subscriber)) continue
       this.#busy.add(subscriber)
     }
-    this.#nextTurn = this.#due.size === 0 ? undefined : this.#clock.setTimer(() => this.#wake(), 0)
     this.#setTimer()
   }
 

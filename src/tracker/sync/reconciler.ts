@@ -9,11 +9,7 @@ import type { Members } from '../membership/members.ts'
 import type { OwnerEntries } from '../membership/owner-entries.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import { PeerReports } from './peer-reports.ts'
-
-/** Entries that are indexed in one turn of the event loop. Takes about 1 ms. */
-const ENTRIES_PER_TURN = 4_000
-/** Signatures that are checked in one turn of the event loop. Takes about 1 ms. */
-const SIGNATURES_PER_TURN = 16
+import { OWNERS_PER_TURN } from './sync-session.ts'
 
 export interface OwnNodePorts {
   /** The signed head of this node's present state. */
@@ -86,11 +82,6 @@ export class Reconciler {
     this.#entries.refuse(owner, via, bytes, why)
   }
 
-  /** Indexes some entries of large frames. Returns true while there are more: call it again in a later turn. */
-  indexPending(): boolean {
-    return this.#known.replica.indexPending(ENTRIES_PER_TURN)
-  }
-
   /**
    * Heads to offer to a peer: of this node, and of every owner that is up and complete here. With the head of another
    * owner, the peer would show an old state of it.
@@ -114,7 +105,7 @@ export class Reconciler {
       for (let next = heads.next(); next.done !== true; next = heads.next()) {
         if (this.#known.signedHeads.isChecked(next.value.head)) continue
         this.#isProven(next.value)
-        if (++checked === SIGNATURES_PER_TURN) return true
+        if (++checked === OWNERS_PER_TURN) return true
       }
     }
     return false

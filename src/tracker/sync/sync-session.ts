@@ -1,7 +1,5 @@
-import { IncomingSnapshot } from '../../core/incoming-snapshot.ts'
 import type { NodeId } from '../../core/frame.ts'
 import { writesSizeOf } from '../../core/heap-size.ts'
-import type { Json } from '../../core/json.ts'
 import { RollcallError, toError } from '../../errors.ts'
 import { ChunkAssembler, type AssembledFrame } from '../../wire/chunk-assembler.ts'
 import type { WireLimits } from '../../wire/limits.ts'
@@ -27,11 +25,11 @@ const MAX_CHUNK_BYTES = 160 * 1024
 
 /** Messages up to this size share a turn of the event loop, bytes. */
 const SMALL_BYTES = 4 * 1024
-/** Small messages that are read or sent in one turn. Each may bring up a node, which takes up to 0.3 ms. */
-const SMALL_PER_TURN = 16
-
-/** Heads that are compared in one turn of the event loop. A new one takes 0.1 ms, for its key and its signature. */
-const HEADS_PER_TURN = 16
+/**
+ * Heads or small messages that a sync handles in one turn of the event loop. Each may need a signature check. Those of 1,000
+ * nodes take 200 ms of CPU (measured), and a peer may offer ten times as many.
+ */
+export const OWNERS_PER_TURN = 16
 
 /** In place of a message that is not sent. */
 const NOTHING = new Uint8Array()
@@ -66,8 +64,6 @@ export interface SyncSource {
   makeRoom(owner: NodeId, bytes: number): boolean
   /** A frame has more writes or bytes than a frame may have. It is dropped, and the sync goes on. */
   refuse(owner: NodeId, bytes: number, why: string): void
-  /** Indexes some entries of large frames. Returns true while there are more. */
-  indexPending(): boolean
   /** A message kind of a later protocol version was skipped. */
   unknownMessage(error: RollcallError): void
   /** Resolves in a later turn of the event loop that no other sync uses. */
@@ -90,8 +86,6 @@ export class SyncSession {
   readonly #wanted = new Set<NodeId>()
   readonly #heads = new IncomingList<OfferedHead>()
   readonly #wants = new IncomingList<Want>()
-  /** The snapshot that is arriving. */
-  #snapshot: IncomingSnapshot<Json> | undefined
   #offered: ReadonlySet<NodeId> = new Set()
   /** Estimated memory of the frame that is arriving, bytes. */
   #arriving = 0
@@ -174,7 +168,7 @@ export class SyncSession {
   /** Lets the process do something else after a large message, or after some small ones. */
   async #endTurn({ length }: Uint8Array): Promise<void> {
     this.#smallInTurn++
-    if (length <= SMALL_BYTES && this.#smallInTurn <= SMALL_PER_TURN) return
+    if (length <= SMALL_BYTES && this.#smallInTurn <= OWNERS_PER_TURN) return
     this.#smallInTurn = 0
     await this.#source.nextTurn()
   }
@@ -185,9 +179,9 @@ export class SyncSession {
     this.#source.headsArrived(heads)
     const wants: Want[] = []
     const later: OwnedHead[] = []
-    for (let start = 0; start < heads.length; start += HEADS_PER_TURN) {
+    for (let start = 0; start < heads.length; start += OWNERS_PER_TURN) {
       if (start > 0) await this.#source.nextTurn()
-      const compared = this.#source.compareHeads(heads.slice(start, start + HEADS_PER_TURN))
+      const compared = this.#source.compareHeads(heads.slice(start, start + OWNERS_PER_TURN))
       wants.push(...compared.wants)
       later.push(...compared.later)
     }
@@ -249,9 +243,9 @@ export class SyncSession {
   async #receiveLater(later: readonly OwnedHead[]): Promise<void> {
     this.#laterCount += later.length
     if (this.#laterCount > this.#maxItems) throw tooMany(this.#maxItems)
-    for (let start = 0; start < later.length; start += HEADS_PER_TURN) {
+    for (let start = 0; start < later.length; start += OWNERS_PER_TURN) {
       if (start > 0) await this.#source.nextTurn()
-      this.#source.receiveLater(later.slice(start, start + HEADS_PER_TURN))
+      this.#source.receiveLater(later.slice(start, start + OWNERS_PER_TURN))
     }
   }
 
@@ -260,22 +254,18 @@ export class SyncSession {
     if (!this.#wanted.has(chunk.owner)) throw outOfOrder(`a frame of ${chunk.owner}, which was not wanted`)
     if (!this.#reserveMemory(chunk, bytes)) return
     const assembled = this.#assembler.add(chunk, bytes)
-    if (chunk.from === 0) this.#prepareSnapshot(chunk)
     if (assembled === undefined) return
     const { frame } = assembled
     this.#wanted.delete(chunk.owner)
-    const prepared = { heapBytes: this.#arriving, ...(this.#snapshot && { entries: this.#snapshot.entries }) }
-    this.#snapshot = undefined
+    const heapBytes = this.#arriving
     const isLarge = frame.writes.length > chunk.writes.length
     // A large frame gets one turn for each step: to decode its last chunk, to apply it, and to show its entries.
     if (isLarge) await this.#source.nextTurn()
     this.#releaseMemory()
-    this.#source.receiveFrame({ ...assembled, frame: { ...frame, ...prepared } })
+    this.#source.receiveFrame({ ...assembled, frame: { ...frame, heapBytes } })
     if (isLarge) await this.#source.nextTurn()
     this.#source.bringUp(assembled)
-    if (!isLarge) return
-    do await this.#source.nextTurn()
-    while (this.#source.indexPending())
+    if (isLarge) await this.#source.nextTurn()
   }
 
   /** Returns false if the frame is dropped. */
@@ -291,7 +281,6 @@ export class SyncSession {
         return true
       }
       this.#assembler.drop()
-      this.#snapshot = undefined
       this.#releaseMemory()
     }
     // The other parts of this frame follow.
@@ -302,12 +291,6 @@ export class SyncSession {
   #releaseMemory(): void {
     this.#source.budget.add(-this.#arriving)
     this.#arriving = 0
-  }
-
-  /** Prepares the entries of a snapshot that is not complete yet, so that less is left to do at the end. */
-  #prepareSnapshot({ owner, incarnation, writes }: ChunkMessage): void {
-    this.#snapshot ??= new IncomingSnapshot(owner, incarnation)
-    this.#snapshot.add(writes)
   }
 
   #checkComplete(): void {

@@ -299,7 +299,6 @@ export class Syncer {
         fetch.isWasteful = true
         reconciler.refuse(peer, owner, bytes, why)
       },
-      indexPending: () => reconciler.indexPending(),
       unknownMessage: ({ code, message }) => {
         fetch.isWasteful = true
         this.#report('rejected', { from: peer, code, message })

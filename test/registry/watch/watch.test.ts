@@ -3,7 +3,6 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { RegistryOptions } from '../../../src/registry/options.ts'
 import { createRegistry } from '../../../src/registry/create-registry.ts'
 import type { Registry } from '../../../src/registry/registry.ts'
-import { WAKES_PER_TURN } from '../../../src/registry/watch/subscribers.ts'
 import type { ServiceWatch, Snapshot, WatchOptions } from '../../../src/registry/api/watches.ts'
 import { cluster, simulate } from '../../../src/testing/index.ts'
 import { MemoryNetwork } from '../../../src/transports/memory/network.ts'
@@ -558,20 +557,14 @@ function controller(): { signal: AbortSignal; abort: (reason?: unknown) => void 
   return { signal: made.signal, abort: (reason) => made.abort(reason) }
 }
 
-test('a change wakes very many readers in steps, and further changes starve none of them', async () => {
+test('a change wakes very many readers at once', async () => {
   const registry = await alone()
   const handle = registry.register({ name: 's', version: '1.0.0' })
-  const weights = Array.from({ length: 2 * WAKES_PER_TURN + 1 }, () => 0)
+  const weights = Array.from({ length: 201 }, () => 0)
   for (const at of weights.keys())
     registry.watch('s').subscribe(({ instances }) => (weights[at] = instances[0]?.weight ?? 0))
   await settle()
   handle.update({ weight: 2 })
   await Promise.resolve()
-  expect(weights.filter((weight) => weight === 2)).toHaveLength(WAKES_PER_TURN)
-  for (let weight = 3; weight < 8; weight++) {
-    handle.update({ weight })
-    await new Promise(setImmediate)
-  }
-  expect(weights).not.toContain(1)
-  await waitFor(() => expect(new Set(weights)).toEqual(new Set([7])))
+  expect(new Set(weights)).toEqual(new Set([2]))
 })

@@ -30,7 +30,6 @@ const IDLE: SyncSource = {
   receiveFrame: () => undefined,
   bringUp: () => undefined,
   makeRoom: () => false,
-  indexPending: () => false,
   unknownMessage: () => undefined,
   nextTurn: () => Promise.resolve(),
 }

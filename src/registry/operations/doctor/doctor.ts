@@ -52,15 +52,17 @@ export class Doctor {
 
   constructor({ tracker, clock, index, line, unavailable, levers }: DoctorParts) {
     const counts = new ServiceCounts({ index, unavailable, clock, deadlines: tracker.views.deadlines })
-    tracker.views.useServices(async () => ({
-      ...(await counts.view()),
-      frozen: line.frozen,
-      levers: levers
-        .list()
-        .filter(({ scope }) => scope === 'node')
-        .map(viewOfLever),
-      administrators: [...levers.administrators],
-    }))
+    tracker.views.useServices(() =>
+      Promise.resolve({
+        ...counts.view(),
+        frozen: line.frozen,
+        levers: levers
+          .list()
+          .filter(({ scope }) => scope === 'node')
+          .map(viewOfLever),
+        administrators: [...levers.administrators],
+      }),
+    )
     this.#tracker = tracker
     this.#clock = clock
     this.#index = index
@@ -123,14 +125,10 @@ export class Doctor {
 
   async #survey(timeoutMs: number): Promise<Observation> {
     const tracker = this.#tracker
-    const [survey, own] = tracker.closed
-      ? []
-      : await Promise.all([
-          tracker.views.survey(timeoutMs),
-          ownFacts(tracker, this.#index, this.#lost.byNode()),
-        ])
-    if (survey === undefined || own === undefined || tracker.closed)
-      throw new RollcallError('ROLLCALL_CLOSED')
+    if (tracker.closed) throw new RollcallError('ROLLCALL_CLOSED')
+    const own = ownFacts(tracker, this.#index, this.#lost.byNode())
+    const survey = await tracker.views.survey(timeoutMs)
+    if (this.#tracker.closed) throw new RollcallError('ROLLCALL_CLOSED')
     return { ...survey, own }
   }
 }

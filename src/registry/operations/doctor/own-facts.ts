@@ -6,7 +6,6 @@ import type { NodeInfo } from '../../../tracker/types.ts'
 import type { ServiceEntry } from '../../definition/instance.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
 import { hostOf, hostsIn, isLocalAddress, onOtherHosts } from '../../definition/local-addresses.ts'
-import { INSTANCES_PER_TURN } from './service-counts.ts'
 
 /** What the asking node knows, and no view tells. So these findings also cover nodes of older versions. */
 export interface OwnFacts {
@@ -25,28 +24,23 @@ export interface OwnFacts {
 }
 
 /** Cost: proportional to all instances. */
-export async function ownFacts(
+export function ownFacts(
   tracker: Tracker,
   index: ServiceIndex,
   lost: ReadonlyMap<NodeId, readonly string[]>,
-): Promise<OwnFacts> {
+): OwnFacts {
   const { alone, seeds, dials } = tracker.diagnostics()
   const nodesElsewhere = onOtherHosts(tracker.nodes(), tracker.addresses)
   const localInstances: ServiceEntry[] = []
   const strandedInstances: ServiceEntry[] = []
   const unfinishedSync = alone ? describeFirstSync(tracker) : undefined
   const lostHosts = hostsIn(tracker.addresses).filter((host) => lost.get(tracker.id)?.includes(host) === true)
-  let seen = 0
   for (const { entries } of nodesElsewhere.length + lost.size === 0 ? [] : index.records()) {
     for (const entry of entries) {
       const { address = '' } = entry.meta
       if (lost.get(entry.node)?.includes(hostOf(address)) === true) strandedInstances.push(entry)
       if (nodesElsewhere.length > 0 && isLocalAddress(address)) localInstances.push(entry)
     }
-    seen += entries.length
-    if (seen < INSTANCES_PER_TURN) continue
-    seen = 0
-    await tracker.views.deadlines.wait(0)
   }
   return {
     fruitlessSeeds: alone ? seeds : [],

@@ -9,8 +9,6 @@ type Counted = Pick<ServicesView, 'services' | 'omitted'>
 
 /** A view is encoded, checked and compared in one turn of the event loop. More rows would block it for too long. */
 const MAX_SERVICES = 2_000
-/** Instances that are counted in one turn of the event loop. */
-export const INSTANCES_PER_TURN = 4_000
 /** A result is used again for this many times as long as it took. So requests cannot keep the node busy. */
 const KEEP_FACTOR = 10
 /** Below the shortest pause between the two surveys of an examination. */
@@ -26,41 +24,36 @@ export interface ServiceCountsPorts {
 /** Counts the instances of each service, for the view of this node. Cost: proportional to all instances. */
 export class ServiceCounts {
   readonly #ports: ServiceCountsPorts
-  /** The count that runs, or one that may be used again. */
-  #result: Promise<Counted> | undefined
+  /** A count that may be used again. */
+  #result: Counted | undefined
 
   constructor(ports: ServiceCountsPorts) {
     this.#ports = ports
   }
 
   /** Those without a ready instance first, then by name. So all nodes leave out the same services. */
-  view(): Promise<Counted> {
+  view(): Counted {
     if (this.#result !== undefined) return this.#result
     const { clock, deadlines } = this.#ports
     const startedAt = clock.now()
     this.#result = this.#count()
-    void this.#result
-      .then(() => deadlines.wait(Math.min(MAX_KEEP_MS, KEEP_FACTOR * (clock.now() - startedAt))))
+    void deadlines
+      .wait(Math.min(MAX_KEEP_MS, KEEP_FACTOR * (clock.now() - startedAt)))
       .then(() => (this.#result = undefined))
     return this.#result
   }
 
-  async #count(): Promise<Counted> {
-    const { index, deadlines } = this.#ports
+  #count(): Counted {
+    const { index } = this.#ports
     const unavailable = new Map(
       this.#ports.unavailable.list().map(({ name, forMs }) => [name, Math.round(forMs)]),
     )
     const first = new FirstRows()
     for (const [name, forMs] of unavailable)
       if (index.get(name) === undefined) first.add(rowOf(name, undefined, forMs))
-    let counted = 0
     for (const record of index.records()) {
       const name = record.entries[0]?.key
       if (name !== undefined) first.add(rowOf(name, record, unavailable.get(name)))
-      counted += record.size
-      if (counted < INSTANCES_PER_TURN) continue
-      counted = 0
-      await deadlines.wait(0)
     }
     const rows = first.sorted()
     return { services: rows, omitted: first.added - rows.length }
