@@ -27,6 +27,11 @@ export function kindOf(host: string): AddressKind {
   return KINDS.find(({ list }) => list.check(host, isIPv6(host) ? 'ipv6' : 'ipv4'))?.kind ?? 'normal'
 }
 
+export const isLoopback = (host: string): boolean => kindOf(host) === 'loopback'
+
+/** Whether a connection to the host stays on the machine that opens it. */
+export const isLocalHost = (host: string): boolean => ['loopback', 'unspecified'].includes(kindOf(host))
+
 /** The IP addresses of each interface. Empty if the system does not tell, for example without a free file descriptor. */
 function addressesByInterface(): string[][] {
   try {

@@ -1,4 +1,5 @@
 import { isIPv6 } from 'node:net'
+import { isLoopback } from '../../this-host.ts'
 import { printValue } from '../../tracker/validation.ts'
 import { HttpError } from '../responses/problem.ts'
 
@@ -7,8 +8,11 @@ import { HttpError } from '../responses/problem.ts'
  * server under names that it cannot know.
  */
 export function defaultHosts(host: string): readonly string[] | undefined {
-  return isLoopback(host)
-    ? [...new Set(['localhost', '127.0.0.1', '[::1]', isIPv6(host) ? `[${host}]` : host])]
+  const written = (isIPv6(host) ? `[${host}]` : host).toLowerCase()
+  // The system also listens on spellings such as 127.0.0.01. Browsers send the normal one.
+  const normal = URL.canParse(`http://${written}`) ? new URL(`http://${written}`).hostname : written
+  return [host, normal].some(isLoopback)
+    ? [...new Set(['localhost', '127.0.0.1', '[::1]', written, normal])]
     : undefined
 }
 
@@ -29,7 +33,3 @@ export function checkHost(host: string | undefined, hosts: readonly string[] | u
 
 const isBelow = (name: string, pattern: string): boolean =>
   pattern.startsWith('*.') && name.endsWith(pattern.slice(1))
-
-/** Whether only this machine can reach the address. */
-const isLoopback = (host: string): boolean =>
-  host === 'localhost' || host === '::1' || /^127\.\d+\.\d+\.\d+$/.test(host)

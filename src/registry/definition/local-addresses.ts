@@ -1,10 +1,8 @@
-import { interfaceAddresses, kindOf } from '../../this-host.ts'
+import { interfaceAddresses, isLocalHost } from '../../this-host.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
 
 /** Rules out nearly all other addresses, because to parse one takes some µs. */
 const MAY_BE_LOCAL = /(?:^|[/@])(?:127\.|0[.:/]|\[[0:])|localhost/i
-
-const isLocalHost = (host: string): boolean => ['loopback', 'unspecified'].includes(kindOf(host))
 
 /** Whether the valid address of an instance leads each caller to its own machine: loopback, `0.0.0.0` or `[::]`. */
 export function isLocalAddress(address: string | undefined): address is string {

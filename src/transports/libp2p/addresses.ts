@@ -2,7 +2,7 @@ import { isIP, isIPv4, isIPv6 } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
 import { isError } from '../../base/realms.ts'
 import { RollcallError } from '../../errors.ts'
-import { placesInInterfaces, wildcardHost } from '../../this-host.ts'
+import { isLoopback, placesInInterfaces, wildcardHost } from '../../this-host.ts'
 import { lookUpName } from './name-lookups.ts'
 
 /** Host and port of a TCP connection. */
@@ -179,15 +179,8 @@ export async function resolveHost(host: string): Promise<readonly string[]> {
   return isIP(host) === 0 ? lookUpName(host) : [host]
 }
 
-export function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || host.startsWith('127.') || host.startsWith('::ffff:127.')
-}
-
 /** Whether the host stands for all interfaces of this machine. */
 const isUnspecified = (host: string): boolean => host === '0.0.0.0' || host === '::'
-
-/** Whether a dial to the host stays on this machine. */
-export const isLocal = (host: string): boolean => isLoopback(host) || isUnspecified(host)
 
 /**
  * The listening addresses that other nodes can use. Loopback addresses and link-local addresses work only on this

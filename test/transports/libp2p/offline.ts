@@ -2,7 +2,7 @@ import dns from 'node:dns/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import net, { type TcpNetConnectOpts } from 'node:net'
 import { afterAll, beforeAll, vi } from 'vitest'
-import { isLocal } from '../../../src/transports/libp2p/addresses.ts'
+import { isLocalHost } from '../../../src/this-host.ts'
 
 /** Nothing listens there. */
 const CLOSED = { host: '127.0.0.1', port: 1 }
@@ -14,12 +14,12 @@ export function stayOffline(): void {
     const { lookup } = dns
     const { connect } = net
     const lookUpLocally = (host: string, options: object): Promise<unknown> =>
-      isLocal(host)
+      isLocalHost(host)
         ? lookup(host, options)
         : Promise.reject(Object.assign(new Error(`getaddrinfo ENOTFOUND ${host}`), { code: 'ENOTFOUND' }))
     const connectLocally = (to: TcpNetConnectOpts | number, host?: string): net.Socket => {
       const options = typeof to === 'number' ? { port: to, host } : to
-      return connect(isLocal(options.host ?? 'localhost') ? options : { ...options, ...CLOSED })
+      return connect(isLocalHost(options.host ?? 'localhost') ? options : { ...options, ...CLOSED })
     }
     spies.push(
       vi.spyOn(dns, 'lookup').mockImplementation(lookUpLocally as never),

@@ -1,12 +1,13 @@
+import { isLocalHost } from '../../../this-host.ts'
 import type { ExaminedNode } from '../../../tracker/views/types.ts'
+import { hostsIn } from '../../definition/local-addresses.ts'
 import { lasting, type Check, type Look } from './look.ts'
 import type { Finding } from './types.ts'
 import { idsOf, listOf, nameOf, namesOf } from '../../observers/words.ts'
 
-/** Addresses that mean another machine on every host. */
-const LOCAL_ADDRESS = /^\/(?:ip4\/(?:127\.|0\.0\.0\.0\/)|ip6\/::1?\/|dns[46]?\/localhost\/)/
-
-const isLocal = ({ addresses }: ExaminedNode): boolean => addresses.every((each) => LOCAL_ADDRESS.test(each))
+/** Whether all its addresses mean another machine on every host. */
+const isLocal = ({ addresses }: ExaminedNode): boolean =>
+  addresses.every((each) => hostsIn([each]).some(isLocalHost))
 
 /** The nodes whose dials to a node fail in both looks, and whether any dial is accepted. */
 function dialsTo({ id }: ExaminedNode, earlier: Look, later: Look) {

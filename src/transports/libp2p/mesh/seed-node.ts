@@ -1,7 +1,8 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import type { NodeId } from '../../../core/frame.ts'
 import { interfaceAddresses } from '../../../this-host.ts'
-import { endpointOf, isLocal, multiaddrOf, resolveHost, type Endpoint } from '../addresses.ts'
+import { isLocalHost } from '../../../this-host.ts'
+import { endpointOf, multiaddrOf, resolveHost, type Endpoint } from '../addresses.ts'
 import type { DialResult } from '../dialling/dial-result.ts'
 import { advertisedBy, listenedAtBy } from '../dialling/node-addresses.ts'
 import type { ResolvedMesh } from '../options.ts'
@@ -71,8 +72,8 @@ export function seedNode(
     seedResolved: (endpoints) => {
       const own = advertisedBy(node, options)
       const [first] = own
-      if (first === undefined || endpoints.every(({ host }) => isLocal(host))) return
-      if (own.every((address) => isLocal(endpointOf(address)?.host ?? ''))) reports.loopbackOnly(first)
+      if (first === undefined || endpoints.every(({ host }) => isLocalHost(host))) return
+      if (own.every((address) => isLocalHost(endpointOf(address)?.host ?? ''))) reports.loopbackOnly(first)
     },
     reports,
   }
