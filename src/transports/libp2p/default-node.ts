@@ -1,7 +1,7 @@
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { identify } from '@libp2p/identify'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
-import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
+import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2p, type Libp2pOptions } from 'libp2p'
 import {
   advertisable,
@@ -11,20 +11,20 @@ import {
   resolveListenAddress,
   withoutPeerId,
 } from './addresses.ts'
-import { advertisedBy } from './dialling/node-addresses.ts'
+import { advertisedBy, type Announcer } from './dialling/node-addresses.ts'
 import { loadIdentity } from './storage/identity-file.ts'
-import { checkedYamux } from './stack/frame-check.ts'
+import { checkedYamux } from './internals/frame-check.ts'
 import { gossipService } from './stack/gossip-service.ts'
-import { IdentityQuestions } from './stack/identity-questions.ts'
+import { IdentityQuestions } from './internals/identity-questions.ts'
 import { InboundGate } from './stack/inbound-gate.ts'
-import type { Libp2pNode, NodeLike } from './stack/libp2p-node.ts'
-import { withListeners } from './stack/listeners.ts'
+import type { Libp2pNode } from './stack/libp2p-node.ts'
+import { withListeners } from './internals/listeners.ts'
 import type { ResolvedMesh, ResolvedNode } from './options.ts'
 import type { OwnNodeService } from './mesh/seed-node.ts'
 import { MAX_PATIENCE } from './mesh/seeds.ts'
 import { provideChannelUnref } from './stack/polyfill.ts'
 import { secretProtector } from './stack/pre-shared-key.ts'
-import { SecretFallback } from './dialling/secret-fallback.ts'
+import { SecretFallback } from './internals/secret-fallback.ts'
 import type { RefusalListener } from './problem-reports.ts'
 
 /** Time for a peer to send its first bytes. A flooded peer may let the connection wait for a second. */
@@ -55,7 +55,6 @@ export async function createDefaultNode(
     addresses: { ...settings.addresses, announceFilter },
   })
   fallback.addTo(node)
-  if (mesh.advertise.length === 0) announcePublicAddresses(node)
   return node
 }
 
@@ -66,15 +65,9 @@ function fitIdentify(addresses: Multiaddr[]): Multiaddr[] {
   return addresses.filter((address) => kept.includes(withoutPeerId(address.toString())))
 }
 
-/**
- * libp2p announces a public address only after AutoNAT has confirmed it. This node has no AutoNAT, so it announces all
- * addresses at which it listens.
- */
-function announcePublicAddresses(node: NodeLike): void {
-  node.getMultiaddrs = () =>
-    (node.components?.transportManager?.getAddrs?.() ?? []).map((address) =>
-      multiaddr(`${address.toString()}/p2p/${node.peerId.toString()}`),
-    )
+/** What the service of this package takes from libp2p. */
+interface Components {
+  readonly transportManager: { getAddrs(): readonly { toString(): string }[] }
 }
 
 /** The settings of the default libp2p node. Throws `ROLLCALL_IDENTITY_FILE` and `ROLLCALL_INVALID_ADDRESS`. */
@@ -161,7 +154,12 @@ export async function defaultNodeSettings(
     services: {
       identify: identify({ timeout: mesh.memberGraceMs, maxMessageSize: MAX_IDENTIFY_BYTES }),
       pubsub: gossipService(mesh.cluster, refusalListener),
-      rollcall: (): OwnNodeService => ({ gate, questions }),
+      rollcall: (components: Components): OwnNodeService & Announcer => ({
+        gate,
+        questions,
+        // libp2p announces a public address only after AutoNAT has confirmed it, and this node has no AutoNAT.
+        ...(mesh.advertise.length === 0 && { announced: () => components.transportManager.getAddrs() }),
+      }),
     },
   }
 }

@@ -28,8 +28,8 @@ import { MESH_DEFAULTS, type ResolvedMesh } from './options.ts'
 import { ProblemReports, type RefusalListener } from './problem-reports.ts'
 import type { Access } from './stack/access.ts'
 import { fingerprintsOf } from './stack/fingerprints.ts'
-import { adaptToSize, missingLimits } from './stack/gossip-settings.ts'
-import { spareHeartbeat } from './stack/heartbeat.ts'
+import { adaptToSize, isFlooding, missingLimits } from './internals/gossip-settings.ts'
+import { spareHeartbeat } from './internals/heartbeat.ts'
 import { Keys } from './stack/keys.ts'
 import { listenToNode } from './stack/node-events.ts'
 import { startFailure, startNode, stopNode, waitAtMost } from './stack/node-lifecycle.ts'
@@ -186,7 +186,7 @@ export class Libp2pTransport implements Transport {
     const beatIfOverdue = this.#isOwnNode ? spareHeartbeat(this.#stack.pubsub) : undefined
     return new Watchdog({
       periodMs: this.#options.watchdogPeriodMs,
-      isFlooding: this.#stack.pubsub.opts?.floodPublish === true,
+      isFlooding: isFlooding(this.#stack.pubsub),
       neighbours: () => this.neighbours(),
       isHealthy: (peer) => this.#gossip.isHealthy(peer),
       reconnect: (peer, reason) => {

@@ -1,6 +1,13 @@
+import { listenAddressesOf } from '../internals/components.ts'
 import type { ResolvedMesh } from '../options.ts'
 import type { NodeLike } from '../stack/libp2p-node.ts'
 import { advertisable, endpointOf, withoutPeerId } from '../addresses.ts'
+
+/** A part of the service that the default node has. */
+export interface Announcer {
+  /** The addresses to announce, if they are not those that libp2p chooses. */
+  readonly announced?: () => readonly { toString(): string }[]
+}
 
 type Read = (node: NodeLike) => readonly string[]
 
@@ -22,10 +29,13 @@ function orLast(read: (node: NodeLike) => readonly { toString(): string }[]): Re
 }
 
 /** The multiaddrs that a node announces, without its id. By default, it announces where it listens. Never throws. */
-export const announcedBy: Read = orLast((node) => node.getMultiaddrs())
+export const announcedBy: Read = orLast((node) => {
+  const { rollcall } = node.services as { readonly rollcall?: Announcer }
+  return rollcall?.announced?.() ?? node.getMultiaddrs()
+})
 
 /** The multiaddrs at which a node listens, also if it announces others. Never throws. */
-export const listenedAtBy: Read = orLast((node) => node.components?.transportManager?.getAddrs?.() ?? [])
+export const listenedAtBy: Read = orLast(listenAddressesOf)
 
 /** The multiaddrs at which other nodes can dial a node. Never throws. */
 export function advertisedBy(node: NodeLike, { advertise }: ResolvedMesh): readonly string[] {

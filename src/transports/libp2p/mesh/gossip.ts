@@ -1,6 +1,8 @@
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import type { NodeId } from '../../../core/frame.ts'
-import type { GossipMessage, PeerIdLike, PubsubLike, StreamLike } from '../stack/libp2p-node.ts'
+import { hasUnsentData, isInboundOpen, isOutboundOpen } from '../internals/gossip-streams.ts'
+import { cancelHeartbeat } from '../internals/heartbeat.ts'
+import type { GossipMessage, PeerIdLike, PubsubLike } from '../stack/libp2p-node.ts'
 
 export interface GossipEvents {
   /** Returns false for a message that must not be forwarded. */
@@ -17,10 +19,6 @@ export interface GossipEvents {
 interface SubscriptionChange {
   readonly peerId: PeerIdLike
   readonly subscriptions: readonly { readonly topic: string }[]
-}
-
-function isOpen(stream: StreamLike | undefined, side: 'readStatus' | 'writeStatus'): boolean {
-  return stream?.status === 'open' && stream[side] !== 'closed' && stream[side] !== 'closing'
 }
 
 /**
@@ -69,8 +67,7 @@ export class Gossip {
     if (this.#subscribed) this.#pubsub.topicValidators.delete(this.#topic)
     this.#pubsub.removeEventListener('subscription-change', this.#onSubscription)
     if (unsubscribe && this.#subscribed) this.#pubsub.unsubscribe(this.#topic)
-    // Gossipsub does not clear this timer when it stops. It would keep the process alive for up to a second.
-    if (!unsubscribe) clearTimeout(this.#pubsub.status?.heartbeatTimeout)
+    if (!unsubscribe) cancelHeartbeat(this.#pubsub)
   }
 
   async publish(data: Uint8Array): Promise<void> {
@@ -92,16 +89,7 @@ export class Gossip {
   async flush(): Promise<void> {
     // From gossipsub's queue to the stream takes only microtasks.
     await setImmediate()
-    while (this.#isPending() && !this.#isStopped) await setTimeout(1)
-  }
-
-  #isPending(): boolean {
-    const streams = [...(this.#pubsub.streamsOutbound?.values() ?? [])]
-    return streams.some(({ rawStream, pushable }) => {
-      const { writeBufferLength = 0, sendingData } = rawStream
-      const isWaiting = (pushable?.readableLength ?? 0) + writeBufferLength > 0 || Boolean(sendingData)
-      return isWaiting && isOpen(rawStream, 'writeStatus')
-    })
+    while (hasUnsentData(this.#pubsub) && !this.#isStopped) await setTimeout(1)
   }
 
   isSubscribed(peer: NodeId): boolean {
@@ -110,16 +98,12 @@ export class Gossip {
 
   /** Whether gossip reaches the peer: the outbound stream is open. */
   canReach(peer: NodeId): boolean {
-    const { peers, streamsOutbound } = this.#pubsub
-    if (peers === undefined || streamsOutbound === undefined) return true
-    return peers.has(peer) && isOpen(streamsOutbound.get(peer)?.rawStream, 'writeStatus')
+    return isOutboundOpen(this.#pubsub, peer)
   }
 
   /** Whether gossip flows both ways. Once false, it stays false: libp2p does not open a lost gossip stream again. */
   isHealthy(peer: NodeId): boolean {
-    const { streamsInbound } = this.#pubsub
-    const isHeard = streamsInbound === undefined || isOpen(streamsInbound.get(peer)?.rawStream, 'readStatus')
-    return isHeard && this.canReach(peer) && this.isSubscribed(peer)
+    return isInboundOpen(this.#pubsub, peer) && this.canReach(peer) && this.isSubscribed(peer)
   }
 
   /**

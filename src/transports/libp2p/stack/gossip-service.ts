@@ -1,9 +1,10 @@
 import { gossipsub, type GossipsubOpts } from '@chainsafe/libp2p-gossipsub'
 import { topicOf } from '../protocols.ts'
 import type { RefusalListener } from '../problem-reports.ts'
-import { limitControl } from './control-limit.ts'
-import { SMALL_CLUSTER } from './gossip-settings.ts'
-import { openStreamsInParallel } from './outbound-streams.ts'
+import { limitControl } from '../internals/control-limit.ts'
+import { SMALL_CLUSTER } from '../internals/gossip-settings.ts'
+import { checkStreamMaps } from '../internals/gossip-streams.ts'
+import { openStreamsInParallel } from '../internals/outbound-streams.ts'
 
 type GossipService = ReturnType<typeof gossipsub>
 
@@ -41,6 +42,8 @@ export function gossipService(cluster: string, refusalListener: RefusalListener)
       `${Buffer.from(from ?? []).toString('latin1')}${Buffer.from(seqno ?? []).toString('latin1')}`,
     // The tracker decides which nodes are healthy. Scores would mute nodes that share a host or lack CPU time.
     scoreParams: { IPColocationFactorWeight: 0, behaviourPenaltyWeight: 0, decayInterval: 60_000 },
+    // No peer exchange: the peer store of libp2p 2 accepts a record that another peer has signed (js-libp2p#3570).
+    scoreThresholds: { acceptPXThreshold: Infinity },
     // The mesh reconnects by itself. Tags would make libp2p's reconnect queue dial as well.
     tagMeshPeers: false,
     // The most memory that one frozen peer can cost. Without a limit it was 150 MB in 8 s (measured).
@@ -54,6 +57,7 @@ export function gossipService(cluster: string, refusalListener: RefusalListener)
   })
   return (components) => {
     const service = create(components)
+    checkStreamMaps(service)
     openStreamsInParallel(service)
     limitControl(service, (peer) => {
       const reason = 'dropped gossip of a peer that sends far more control data than a healthy node'

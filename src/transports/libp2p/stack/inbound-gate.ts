@@ -1,24 +1,17 @@
-import type { Server, Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import { tcp } from '@libp2p/tcp'
 import { performance, setImmediate, setTimeout } from '../../../base/timers.ts'
 import { networkOf, RateLimiter } from '../../../rate-limiter.ts'
 import { systemClock } from '../../../tracker/time/system.ts'
 import { endpointOf } from '../addresses.ts'
-import { KEEP_ALIVE_MS } from './frame-check.ts'
-
-type Transports = ReturnType<typeof tcp>
+import { KEEP_ALIVE_MS } from '../internals/frame-check.ts'
+import { changeListeners, interceptSockets, type Guest, type Transports } from '../internals/tcp-server.ts'
 
 export interface InboundLimits {
   /** Connections of one address that have not proved their identity yet. */
   readonly maxPendingConnections: number
   /** Connections of one address that may begin to prove their identity, per second. */
   readonly maxHandshakesPerSecond: number
-}
-
-/** A connection that libp2p does not know yet. */
-interface Guest {
-  readonly socket: Socket
-  readonly admit: () => void
 }
 
 /** The connections of one IPv4 address, or of one IPv6 network, that are not authenticated. */
@@ -89,21 +82,13 @@ export class InboundGate {
       inboundSocketInactivityTimeout: idleMs,
       outboundSocketInactivityTimeout: idleMs,
     })
-    return (components) => {
-      const transport = create(components)
-      const createListener = transport.createListener.bind(transport)
-      transport.createListener = (options) => {
-        const listener = createListener(options)
-        this.#guard((listener as unknown as { readonly server: Server }).server)
-        const close = listener.close.bind(listener)
-        listener.close = () => {
-          this.#closeWaiting()
-          return close()
-        }
-        return listener
-      }
-      return transport
-    }
+    return changeListeners(create, (listener) =>
+      interceptSockets(
+        listener,
+        (guest) => this.#arrived(guest),
+        () => this.#closeWaiting(),
+      ),
+    )
   }
 
   /** A peer has proved its identity. */
@@ -113,18 +98,6 @@ export class InboundGate {
     const state = this.#hosts.get(network)
     state?.pending.delete(keyOf(host, port))
     if (state !== undefined) this.#forgetIfIdle(network, state)
-  }
-
-  #guard(server: Server): void {
-    const listeners = server.listeners('connection') as ((socket: Socket) => void)[]
-    server.removeAllListeners('connection')
-    server.on('connection', (socket) => {
-      const admit = (): void => {
-        if (server.listening) for (const listener of listeners) listener(socket)
-        else socket.destroy()
-      }
-      this.#arrived({ socket, admit })
-    })
   }
 
   #arrived(guest: Guest): void {

@@ -1,6 +1,7 @@
 import { isError } from '../../../base/realms.ts'
 import { clearTimeout, setTimeout } from '../../../base/timers.ts'
 import { wildcardHost } from '../../../this-host.ts'
+import { cancelAddressUpdate } from '../internals/components.ts'
 import type { NodeLike } from './libp2p-node.ts'
 
 /** How long connections may take to close in order. After that they are aborted. */
@@ -66,6 +67,5 @@ export async function stopNode(node: NodeLike): Promise<void> {
   await waitAtMost(CLOSE_MS, Promise.all(connections.map((connection) => connection.close())))
   for (const connection of connections) connection.abort(new Error('the node is stopping'))
   await waitAtMost(STOP_MS, Promise.resolve(node.stop()))
-  // Closing the listener makes libp2p schedule an address update, which would keep the process alive for a second.
-  node.components?.addressManager?._updatePeerStoreAddresses?.stop?.()
+  cancelAddressUpdate(node)
 }

@@ -1,4 +1,5 @@
 import { RollcallError } from '../../../errors.ts'
+import { privateKeyOf } from '../internals/components.ts'
 import type { PrivateKeyLike } from './keys.ts'
 import type { IdentifyLike, Libp2pNode, NodeLike, PubsubLike, MajorVersion } from './libp2p-node.ts'
 
@@ -78,7 +79,7 @@ export function checkStack(node: Libp2pNode, service: string): CheckedStack {
   }
   const identify = Object.values(services).find((candidate) => has(candidate, 'identify'))
   if (identify === undefined) throw mismatch(`the node has no identify service; ${MATCHING_PACKAGES[major]}`)
-  const privateKey = (node as NodeLike).components?.privateKey
+  const privateKey = privateKeyOf(node as NodeLike)
   if (privateKey?.type !== 'Ed25519') throw mismatch('the node needs an Ed25519 key, the default of libp2p')
   return {
     node: node as NodeLike,

@@ -1,8 +1,8 @@
 import { multiaddr } from '@multiformats/multiaddr'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { resolveMeshOptions, resolveNodeOptions } from '../../../../src/transports/libp2p/options.ts'
 import { defaultNodeSettings } from '../../../../src/transports/libp2p/default-node.ts'
-import { createV2 } from '../harness.ts'
+import { createV2, pubsubOf } from '../harness.ts'
 
 test('a node announces a public address at which it listens', async () => {
   const { transport, node } = await createV2()
@@ -21,4 +21,25 @@ test('a peer that `allow` no longer lists is refused at the end of its handshake
   expect(isRefused()).toBe(false)
   options.access.change({ allow: new Set() })
   expect(isRefused()).toBe(true)
+})
+
+interface PeerExchange {
+  readonly score: { score(): number }
+  pxConnect(): Promise<void>
+  handlePrune(peer: string, prunes: object[]): Promise<void>
+}
+
+test('the peer records that a neighbour offers are ignored, whatever its score', async () => {
+  const { node, transport } = await createV2()
+  onTestFinished(() => node.stop())
+  await node.start()
+  const pubsub = pubsubOf(node) as ReturnType<typeof pubsubOf> & PeerExchange
+  pubsub.subscribe('topic')
+  vi.spyOn(pubsub.score, 'score').mockReturnValue(1e9)
+  const exchange = vi.spyOn(pubsub, 'pxConnect')
+  const pruned = vi.fn()
+  pubsub.addEventListener('gossipsub:prune', pruned)
+  await pubsub.handlePrune(transport.id, [{ topicID: 'topic', peers: [{}] }])
+  expect(pruned).toHaveBeenCalledOnce()
+  expect(exchange).not.toHaveBeenCalled()
 })

@@ -1,7 +1,8 @@
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire'
 import { RateLimiter } from '../../../rate-limiter.ts'
 import { systemClock } from '../../../tracker/time/system.ts'
-import type { PeerIdLike } from './libp2p-node.ts'
+import type { PeerIdLike } from '../stack/libp2p-node.ts'
+import { warnOfMissingHook } from './missing-hook.ts'
 
 /**
  * Control data that a peer may send per second: which messages it has, wants or does not want. A message id takes 46
@@ -19,7 +20,7 @@ interface RpcBytes {
 
 /** The method with which gossipsub 14 reads the RPCs of a peer. It exists in the class, but not in its type. */
 interface RpcReader {
-  pipePeerReadStream(peer: PeerIdLike, rpcs: AsyncIterable<RpcBytes>): Promise<void>
+  pipePeerReadStream?(peer: PeerIdLike, rpcs: AsyncIterable<RpcBytes>): Promise<void>
 }
 
 /**
@@ -28,7 +29,11 @@ interface RpcReader {
  */
 export function limitControl(service: unknown, onDropped: (peer: string) => void): void {
   const reader = service as RpcReader
-  const read = reader.pipePeerReadStream.bind(reader)
+  const read = reader.pipePeerReadStream?.bind(reader)
+  if (read === undefined) {
+    warnOfMissingHook('pipePeerReadStream in gossipsub', 'a member can fill the memory with control data')
+    return
+  }
   const limiter = new RateLimiter(CONTROL_BYTES_PER_SECOND, systemClock)
   reader.pipePeerReadStream = (peer, rpcs) => {
     const id = peer.toString()

@@ -26,7 +26,7 @@ const MAX_REQUESTS_PER_SECOND = 500
 
 /**
  * The stream muxer yamux, which closes the connection of a peer that floods it. Yamux itself stores up to 4 GB for one
- * frame, and any number of answers for a peer that does not read them. No release fixes this.
+ * frame, and any number of answers for a peer that does not read them. No version ends this, up to @libp2p/yamux 8.0.3.
  */
 export const checkedYamux = (): Muxers => {
   // The tracker probes its neighbours itself.

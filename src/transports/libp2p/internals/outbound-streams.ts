@@ -1,17 +1,22 @@
-import type { PeerIdLike } from './libp2p-node.ts'
+import type { PeerIdLike } from '../stack/libp2p-node.ts'
+import { warnOfMissingHook } from './missing-hook.ts'
 
 /** The method with which gossipsub 14 opens its stream to a peer. It exists in the class, but not in its type. */
 interface StreamOpener {
-  createOutboundStream(peer: PeerIdLike, connection: unknown): Promise<void>
+  createOutboundStream?(peer: PeerIdLike, connection: unknown): Promise<void>
 }
 
 /**
  * Opens the streams to different peers at the same time. Gossipsub 14 opens one after the other, and waits up to 10 s for
- * each. So a single peer that does not answer would delay all others.
+ * each. So a single peer that does not answer would delay all others. No version ends this, up to gossipsub 17.1.1.
  */
 export function openStreamsInParallel(service: unknown): void {
   const opener = service as StreamOpener
-  const open = opener.createOutboundStream.bind(opener)
+  const open = opener.createOutboundStream?.bind(opener)
+  if (open === undefined) {
+    warnOfMissingHook('createOutboundStream in gossipsub', 'a silent peer can delay gossip to all others')
+    return
+  }
   /** The last attempt for each peer. Two at the same time would open two streams. */
   const last = new Map<string, Promise<void>>()
   opener.createOutboundStream = (peer, connection) => {

@@ -1,12 +1,13 @@
 import type { NodeId } from '../../../core/frame.ts'
-import { noiseOfRuntime } from './cipher.ts'
+import { noiseOfRuntime } from '../stack/cipher.ts'
 
 type Encrypters = ReturnType<typeof noiseOfRuntime>
 
 /**
  * Lets a dial end as soon as it is known who answers. The second message of a Noise handshake has the key of that node.
  * Noise compares it with the key of the option `remotePeer`, and gives up if they differ. So the question costs few bytes,
- * and the other node never sees a connection come and go.
+ * and the other node never sees a connection come and go. The public connection gater is asked only after the handshake.
+ * No version ends this, up to libp2p 3.3.11.
  */
 export class IdentityQuestions {
   /** By the multiaddr that is dialled. */

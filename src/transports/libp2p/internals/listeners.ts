@@ -1,35 +1,27 @@
-import { isIPv6, type AddressInfo, type Server } from 'node:net'
-import type { tcp } from '@libp2p/tcp'
+import { isIPv6, type AddressInfo } from 'node:net'
 import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
 import { toError } from '../../../errors.ts'
 import { multiaddrOf, portsOf, type PortRange } from '../addresses.ts'
-
-type Transports = ReturnType<typeof tcp>
-type Listener = ReturnType<ReturnType<Transports>['createListener']>
+import { changeListeners, serverOf, type Listener, type Transports } from './tcp-server.ts'
 
 /** Receives the only address of a listener that cannot find out its others. */
 type OnLoopbackOnly = (where: string, reason: string) => void
 
-const serverOf = (listener: Listener): Server => (listener as unknown as { readonly server: Server }).server
-
 /**
  * Lets the listeners of libp2p's TCP transport take the first free port of a range, and never throw for their addresses.
+ * No version ends this, up to @libp2p/tcp 11.0.28.
  *
  * @param ranges - libp2p must be told to listen at the first port of each
  */
-export const withListeners =
-  (create: Transports, ranges: readonly PortRange[], onLoopbackOnly: OnLoopbackOnly): Transports =>
-  (components) => {
-    const transport = create(components)
-    const createListener = transport.createListener.bind(transport)
-    transport.createListener = (options) => {
-      const listener = createListener(options)
-      takeFirstFreePort(listener, ranges)
-      keepAddresses(listener, onLoopbackOnly)
-      return listener
-    }
-    return transport
-  }
+export const withListeners = (
+  create: Transports,
+  ranges: readonly PortRange[],
+  onLoopbackOnly: OnLoopbackOnly,
+): Transports =>
+  changeListeners(create, (listener) => {
+    takeFirstFreePort(listener, ranges)
+    keepAddresses(listener, onLoopbackOnly)
+  })
 
 /** Only `listen` itself can tell whether a port is free: after a check, another worker could take it. */
 function takeFirstFreePort(listener: Listener, ranges: readonly PortRange[]): void {
@@ -39,7 +31,7 @@ function takeFirstFreePort(listener: Listener, ranges: readonly PortRange[]): vo
     if (range === undefined || range.lastPort === range.port) return listen(first)
     const { host, port, lastPort } = range
     // Each failed attempt leaves a callback behind. Node warns above ten.
-    serverOf(listener).setMaxListeners(0)
+    serverOf(listener)?.setMaxListeners(0)
     // Twice, because Linux may refuse both of two processes that ask for one port at the same moment.
     for (const each of [...portsOf(range), ...portsOf(range)]) {
       try {
@@ -67,7 +59,9 @@ function keepAddresses(listener: Listener, onLoopbackOnly: OnLoopbackOnly): void
       return addresses
     } catch (error) {
       if (last !== undefined) return last
-      const { address, port } = serverOf(listener).address() as AddressInfo
+      const server = serverOf(listener)
+      if (server === undefined) throw error
+      const { address, port } = server.address() as AddressInfo
       const loopback = multiaddrOf({ host: isIPv6(address) ? '::1' : '127.0.0.1', port })
       last = [multiaddr(loopback)]
       onLoopbackOnly(

@@ -1,5 +1,5 @@
 import { BoundedMap } from '../../../core/bounded-map.ts'
-import { dialFailure } from './dial-result.ts'
+import { dialFailure } from '../dialling/dial-result.ts'
 import type { Access } from '../stack/access.ts'
 import type { ConnectionLike, NodeLike } from '../stack/libp2p-node.ts'
 
@@ -8,7 +8,8 @@ const MAX_ADDRESSES = 1_000
 
 /**
  * Dials again with each fallback secret when a peer refuses the first secret. One connection cannot try several, because
- * the peer says nothing until it has understood the dialler.
+ * the peer says nothing until it has understood the dialler. It replaces `dial`, because a dial has no option for a secret.
+ * No version ends this, up to libp2p 3.3.11.
  */
 export class SecretFallback {
   readonly #access: Access

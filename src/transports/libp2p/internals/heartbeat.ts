@@ -1,5 +1,6 @@
+// Gossipsub has no option for its timer. No version ends that, up to 17.1.1.
 import { performance } from '../../../base/timers.ts'
-import type { PubsubLike } from './libp2p-node.ts'
+import type { PubsubLike } from '../stack/libp2p-node.ts'
 
 /** Gossipsub beats once per second, and may skip one beat. */
 const OVERDUE_MS = 3_000
@@ -14,4 +15,9 @@ export function spareHeartbeat(pubsub: PubsubLike): () => void {
   return () => {
     if (performance.now() - beatAt > OVERDUE_MS) pubsub.heartbeat?.().catch(() => undefined)
   }
+}
+
+/** Gossipsub does not clear this timer when it stops. It would keep the process alive for up to a second. */
+export function cancelHeartbeat({ status }: PubsubLike): void {
+  clearTimeout(status?.heartbeatTimeout)
 }

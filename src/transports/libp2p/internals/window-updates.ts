@@ -18,7 +18,7 @@ const ESTABLISHED = 3
 
 /**
  * Lets yamux tell the peer that it may send more only when half of the window is used. Yamux itself does so after every
- * message, which doubles the packets of a node that sends small messages.
+ * message, which doubles the packets of a node that sends small messages. No version ends this, up to @libp2p/yamux 8.0.3.
  */
 export function delayWindowUpdates(factory: Factory): void {
   const create = factory.createStreamMuxer.bind(factory)

@@ -1,5 +1,6 @@
+// The type of gossipsub has no way to read or change its options after the start. No version ends that, up to 17.1.1.
 import { RollcallError } from '../../../errors.ts'
-import type { PubsubLike } from './libp2p-node.ts'
+import type { PubsubLike } from '../stack/libp2p-node.ts'
 
 /**
  * How many neighbours forward gossip to a node. In a small cluster, a publisher reaches everybody itself. Then one
@@ -12,6 +13,9 @@ const LARGE_CLUSTER = { D: 3, Dlo: 2, Dhi: 4, Dout: 1 } as const
 export function adaptToSize({ opts }: PubsubLike, isLarge: boolean): void {
   if (opts !== undefined) Object.assign(opts, isLarge ? LARGE_CLUSTER : SMALL_CLUSTER)
 }
+
+/** Whether a publisher sends to all its neighbours. */
+export const isFlooding = ({ opts }: PubsubLike): boolean => opts?.floodPublish === true
 
 /**
  * Checks that gossipsub accepts the topic of the cluster. Otherwise it drops all gossip without an error.

@@ -1,0 +1,16 @@
+// libp2p gives its components only to services, and none can be added to a node that the caller built. So these functions read
+// the field `components`. No version ends that, up to libp2p 3.3.11.
+import type { PrivateKeyLike } from '../stack/keys.ts'
+import type { NodeLike } from '../stack/libp2p-node.ts'
+
+/** The key of the node's id, which signs its heads. */
+export const privateKeyOf = (node: NodeLike): PrivateKeyLike | undefined => node.components?.privateKey
+
+/** Where the node listens. `getMultiaddrs` has only what it announces. */
+export const listenAddressesOf = (node: NodeLike): readonly { toString(): string }[] =>
+  node.components?.transportManager?.getAddrs?.() ?? []
+
+/** Closing the listener makes libp2p schedule an address update, which would keep the process alive for a second. */
+export function cancelAddressUpdate(node: NodeLike): void {
+  node.components?.addressManager?._updatePeerStoreAddresses?.stop?.()
+}

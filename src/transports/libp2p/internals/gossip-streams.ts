@@ -1,0 +1,34 @@
+// Gossipsub does not tell whether its streams are open or empty, so these functions read its maps. Gossipsub 16.0.2 no longer
+// uses a closed stream. But no version has a public way to ask, up to 17.1.1.
+import type { NodeId } from '../../../core/frame.ts'
+import type { PubsubLike, StreamLike } from '../stack/libp2p-node.ts'
+import { warnOfMissingHook } from './missing-hook.ts'
+
+function isOpen(stream: StreamLike | undefined, side: 'readStatus' | 'writeStatus'): boolean {
+  return stream?.status === 'open' && stream[side] !== 'closed' && stream[side] !== 'closing'
+}
+
+/** Warns if a map is missing. Then every stream counts as open and empty. */
+export function checkStreamMaps(service: unknown): void {
+  for (const name of ['peers', 'streamsInbound', 'streamsOutbound'] as const)
+    if ((service as PubsubLike)[name] === undefined)
+      warnOfMissingHook(`${name} in gossipsub`, 'a lost gossip stream is not repaired')
+}
+
+/** Whether an open stream holds data that has not left for its socket. */
+export function hasUnsentData({ streamsOutbound }: PubsubLike): boolean {
+  return [...(streamsOutbound?.values() ?? [])].some(({ rawStream, pushable }) => {
+    const { writeBufferLength = 0, sendingData } = rawStream
+    const isWaiting = (pushable?.readableLength ?? 0) + writeBufferLength > 0 || Boolean(sendingData)
+    return isWaiting && isOpen(rawStream, 'writeStatus')
+  })
+}
+
+export function isOutboundOpen({ peers, streamsOutbound }: PubsubLike, peer: NodeId): boolean {
+  if (peers === undefined || streamsOutbound === undefined) return true
+  return peers.has(peer) && isOpen(streamsOutbound.get(peer)?.rawStream, 'writeStatus')
+}
+
+export function isInboundOpen({ streamsInbound }: PubsubLike, peer: NodeId): boolean {
+  return streamsInbound === undefined || isOpen(streamsInbound.get(peer)?.rawStream, 'readStatus')
+}
