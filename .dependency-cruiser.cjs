@@ -159,6 +159,7 @@ module.exports = {
       '^(node:)?(events|fs|https?|os|path|stream/consumers|timers/promises|util)$',
     ]),
     only('http', [
+      '^src/this-host\\.ts$',
       // Only for `page/client`, which has its own rule.
       '^(node_modules/(preact|eventsource-parser)/|src/tracker/diagnostics/diagnostics\\.ts$)',
       '^src/registry/balance/shares\\.ts$',
