@@ -11,7 +11,7 @@ import {
   type Libp2pTransportOptions,
 } from './options.ts'
 import type { RefusalListener } from './problem-reports.ts'
-import { checkAllowedTopics } from './internals/gossip-settings.ts'
+import { checkAllowedTopics } from './stack/internals/gossip-settings.ts'
 import type { Libp2pNode } from './stack/libp2p-node.ts'
 import { providePromiseWithResolvers } from './stack/polyfill.ts'
 import { checkStack } from './stack/stack-check.ts'

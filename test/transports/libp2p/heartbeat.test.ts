@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { spareHeartbeat } from '../../../src/transports/libp2p/internals/heartbeat.ts'
+import { spareHeartbeat } from '../../../src/transports/libp2p/stack/internals/heartbeat.ts'
 
 test('a spare heartbeat runs only when those of gossipsub have stopped', () => {
   vi.useFakeTimers()

@@ -1,4 +1,4 @@
-import { listenAddressesOf } from '../internals/components.ts'
+import { listenAddressesOf } from '../stack/internals/components.ts'
 import type { ResolvedMesh } from '../options.ts'
 import type { NodeLike } from '../stack/libp2p-node.ts'
 import { advertisable, endpointOf, withoutPeerId } from '../addresses.ts'

@@ -1,7 +1,7 @@
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import type { NodeId } from '../../../core/frame.ts'
-import { hasUnsentData, isInboundOpen, isOutboundOpen } from '../internals/gossip-streams.ts'
-import { cancelHeartbeat } from '../internals/heartbeat.ts'
+import { hasUnsentData, isInboundOpen, isOutboundOpen } from '../stack/internals/gossip-streams.ts'
+import { cancelHeartbeat } from '../stack/internals/heartbeat.ts'
 import type { GossipMessage, PeerIdLike, PubsubLike } from '../stack/libp2p-node.ts'
 
 export interface GossipEvents {

@@ -7,7 +7,7 @@ import type { DialResult } from '../dialling/dial-result.ts'
 import { advertisedBy, listenedAtBy } from '../dialling/node-addresses.ts'
 import type { ResolvedMesh } from '../options.ts'
 import type { ProblemReports } from '../problem-reports.ts'
-import type { IdentityQuestions } from '../internals/identity-questions.ts'
+import type { IdentityQuestions } from '../stack/internals/identity-questions.ts'
 import type { InboundGate } from '../stack/inbound-gate.ts'
 import type { NodeLike } from '../stack/libp2p-node.ts'
 

@@ -1,10 +1,10 @@
 import { gossipsub, type GossipsubOpts } from '@chainsafe/libp2p-gossipsub'
 import { topicOf } from '../protocols.ts'
 import type { RefusalListener } from '../problem-reports.ts'
-import { limitControl } from '../internals/control-limit.ts'
-import { SMALL_CLUSTER } from '../internals/gossip-settings.ts'
-import { checkStreamMaps } from '../internals/gossip-streams.ts'
-import { openStreamsInParallel } from '../internals/outbound-streams.ts'
+import { limitControl } from './internals/control-limit.ts'
+import { SMALL_CLUSTER } from './internals/gossip-settings.ts'
+import { checkStreamMaps } from './internals/gossip-streams.ts'
+import { openStreamsInParallel } from './internals/outbound-streams.ts'
 
 type GossipService = ReturnType<typeof gossipsub>
 

@@ -4,8 +4,8 @@ import { performance, setImmediate, setTimeout } from '../../../base/timers.ts'
 import { networkOf, RateLimiter } from '../../../rate-limiter.ts'
 import { systemClock } from '../../../tracker/time/system.ts'
 import { endpointOf } from '../addresses.ts'
-import { KEEP_ALIVE_MS } from '../internals/frame-check.ts'
-import { changeListeners, interceptSockets, type Guest, type Transports } from '../internals/tcp-server.ts'
+import { KEEP_ALIVE_MS } from './internals/frame-check.ts'
+import { changeListeners, interceptSockets, type Guest, type Transports } from './internals/tcp-server.ts'
 
 export interface InboundLimits {
   /** Connections of one address that have not proved their identity yet. */

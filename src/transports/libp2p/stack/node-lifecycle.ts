@@ -1,7 +1,7 @@
 import { isError } from '../../../base/realms.ts'
 import { clearTimeout, setTimeout } from '../../../base/timers.ts'
 import { wildcardHost } from '../../../this-host.ts'
-import { cancelAddressUpdate } from '../internals/components.ts'
+import { cancelAddressUpdate } from './internals/components.ts'
 import type { NodeLike } from './libp2p-node.ts'
 
 /** How long connections may take to close in order. After that they are aborted. */

@@ -1,5 +1,5 @@
 import { RollcallError } from '../../../errors.ts'
-import { privateKeyOf } from '../internals/components.ts'
+import { privateKeyOf } from './internals/components.ts'
 import type { PrivateKeyLike } from './keys.ts'
 import type { IdentifyLike, Libp2pNode, NodeLike, PubsubLike, MajorVersion } from './libp2p-node.ts'
 

@@ -1,6 +1,6 @@
 // Gossipsub has no option for its timer. No version ends that, up to 17.1.1.
-import { performance } from '../../../base/timers.ts'
-import type { PubsubLike } from '../stack/libp2p-node.ts'
+import { performance } from '../../../../base/timers.ts'
+import type { PubsubLike } from '../libp2p-node.ts'
 
 /** Gossipsub beats once per second, and may skip one beat. */
 const OVERDUE_MS = 3_000

@@ -1,9 +1,9 @@
 import { createServer } from 'node:net'
 import { GossipSub } from '@chainsafe/libp2p-gossipsub'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { checkStreamMaps } from '../../../../src/transports/libp2p/internals/gossip-streams.ts'
-import { interceptSockets } from '../../../../src/transports/libp2p/internals/tcp-server.ts'
-import { createV2 } from '../harness.ts'
+import { checkStreamMaps } from '../../../../../src/transports/libp2p/stack/internals/gossip-streams.ts'
+import { interceptSockets } from '../../../../../src/transports/libp2p/stack/internals/tcp-server.ts'
+import { createV2 } from '../../harness.ts'
 
 async function startNode() {
   const { node } = await createV2()

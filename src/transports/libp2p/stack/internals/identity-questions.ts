@@ -1,5 +1,5 @@
-import type { NodeId } from '../../../core/frame.ts'
-import { noiseOfRuntime } from '../stack/cipher.ts'
+import type { NodeId } from '../../../../core/frame.ts'
+import { noiseOfRuntime } from '../cipher.ts'
 
 type Encrypters = ReturnType<typeof noiseOfRuntime>
 

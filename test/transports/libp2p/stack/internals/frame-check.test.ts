@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { checkedYamux } from '../../../../src/transports/libp2p/internals/frame-check.ts'
+import { checkedYamux } from '../../../../../src/transports/libp2p/stack/internals/frame-check.ts'
 
 const log = Object.assign(() => undefined, { error: () => undefined, trace: () => undefined, enabled: false })
 

@@ -1,7 +1,7 @@
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire'
-import { RateLimiter } from '../../../rate-limiter.ts'
-import { systemClock } from '../../../tracker/time/system.ts'
-import type { PeerIdLike } from '../stack/libp2p-node.ts'
+import { RateLimiter } from '../../../../rate-limiter.ts'
+import { systemClock } from '../../../../tracker/time/system.ts'
+import type { PeerIdLike } from '../libp2p-node.ts'
 import { warnOfMissingHook } from './missing-hook.ts'
 
 /**

@@ -1,4 +1,4 @@
-import type { PeerIdLike } from '../stack/libp2p-node.ts'
+import type { PeerIdLike } from '../libp2p-node.ts'
 import { warnOfMissingHook } from './missing-hook.ts'
 
 /** The method with which gossipsub 14 opens its stream to a peer. It exists in the class, but not in its type. */

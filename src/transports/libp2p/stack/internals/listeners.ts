@@ -1,7 +1,7 @@
 import { isIPv6, type AddressInfo } from 'node:net'
 import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
-import { toError } from '../../../errors.ts'
-import { multiaddrOf, portsOf, type PortRange } from '../addresses.ts'
+import { toError } from '../../../../errors.ts'
+import { multiaddrOf, portsOf, type PortRange } from '../../addresses.ts'
 import { changeListeners, serverOf, type Listener, type Transports } from './tcp-server.ts'
 
 /** Receives the only address of a listener that cannot find out its others. */

@@ -1,7 +1,7 @@
 // libp2p gives its components only to services, and none can be added to a node that the caller built. So these functions read
 // the field `components`. No version ends that, up to libp2p 3.3.11.
-import type { PrivateKeyLike } from '../stack/keys.ts'
-import type { NodeLike } from '../stack/libp2p-node.ts'
+import type { PrivateKeyLike } from '../keys.ts'
+import type { NodeLike } from '../libp2p-node.ts'
 
 /** The key of the node's id, which signs its heads. */
 export const privateKeyOf = (node: NodeLike): PrivateKeyLike | undefined => node.components?.privateKey

@@ -1,7 +1,7 @@
 // Gossipsub does not tell whether its streams are open or empty, so these functions read its maps. Gossipsub 16.0.2 no longer
 // uses a closed stream. But no version has a public way to ask, up to 17.1.1.
-import type { NodeId } from '../../../core/frame.ts'
-import type { PubsubLike, StreamLike } from '../stack/libp2p-node.ts'
+import type { NodeId } from '../../../../core/frame.ts'
+import type { PubsubLike, StreamLike } from '../libp2p-node.ts'
 import { warnOfMissingHook } from './missing-hook.ts'
 
 function isOpen(stream: StreamLike | undefined, side: 'readStatus' | 'writeStatus'): boolean {

@@ -1,6 +1,6 @@
 // The type of gossipsub has no way to read or change its options after the start. No version ends that, up to 17.1.1.
-import { RollcallError } from '../../../errors.ts'
-import type { PubsubLike } from '../stack/libp2p-node.ts'
+import { RollcallError } from '../../../../errors.ts'
+import type { PubsubLike } from '../libp2p-node.ts'
 
 /**
  * How many neighbours forward gossip to a node. In a small cluster, a publisher reaches everybody itself. Then one

@@ -1,5 +1,5 @@
 import { BoundedMap } from '../../../core/bounded-map.ts'
-import { dialFailure } from '../dialling/dial-result.ts'
+import { dialFailure } from './dial-result.ts'
 import type { Access } from '../stack/access.ts'
 import type { ConnectionLike, NodeLike } from '../stack/libp2p-node.ts'
 
