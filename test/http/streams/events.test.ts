@@ -45,7 +45,7 @@ describe('events', () => {
     registry.freeze()
     registry.unfreeze()
     fire(registry, 'service_stale', { name: 's' })
-    const node = { id: 'b', name: 'b\n' }
+    const node = { id: 'b', name: 'b\n', addresses: [] }
     const fired: [string, object][] = [
       ['node_up', { node }],
       ['node_down', { node, reason: 'refused' }],
