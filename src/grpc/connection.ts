@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto'
 import { connectivityState, experimental, type ChannelOptions } from '@grpc/grpc-js'
 import { clearTimeout, setTimeout } from '../base/timers.ts'
 
@@ -44,7 +43,7 @@ export class Connection {
     this.leaf = open(id)
     if (this.hasFailed) {
       this.leaf.destroy()
-      this.leaf = open(randomUUID())
+      this.leaf = open(String(Math.random()))
     }
     isConstructed = true
     this.#timeOpening()

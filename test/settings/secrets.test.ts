@@ -84,7 +84,7 @@ test.each([
 ])('a secret can begin with #: %j', (content, options, warnings) => {
   expect(read(content)).toEqual({
     ...options,
-    warnings: warnings.map((pattern): unknown => expect.stringMatching(`line ${pattern}`)),
+    warnings: warnings.map((pattern) => expect.stringMatching(`line ${pattern}`) as unknown),
   })
 })
 
