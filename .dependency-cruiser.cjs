@@ -1,8 +1,5 @@
 /** Who may import whom. Type imports count. Run by test/package/layers.test.ts. */
 
-/** Small tools of the tracker that every layer above may use. */
-const TOOLS = '^src/tracker/(emitter|uncaught|validation|time/(system|deadline))\\.ts$'
-
 /** What the parts outside the registry may know of it: its public types, and its checks. */
 const REGISTRY_API =
   '^src/registry/(api/.*|registry|operations/(doctor|journal)/types|definition/(address|validation))\\.ts$'
@@ -17,7 +14,7 @@ const only = (from, allowed) => ({
   name: `${from}-imports-only`,
   severity: 'error',
   from: { path: `^src/${from}/`, pathNot: BUILD_STEP },
-  to: { pathNot: [`^src/${from}/`, '^src/base/', '^src/(deprecated|errors|signals)\\.ts$', ...allowed] },
+  to: { pathNot: [`^src/${from}/`, '^src/base/', ...allowed] },
 })
 
 /** The folders of the registry, the lowest first. The operations are above the core, which never imports them. */
@@ -48,17 +45,12 @@ const downwards = (folder, at) => ({
 module.exports = {
   forbidden: [
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
+    only('base', ['^(node:)?(async_hooks|events|net|os|perf_hooks|timers|util|worker_threads)(/\\w+)?$']),
     only('core', []),
     only('wire', ['^src/core/', '^node_modules/@bufbuild/protobuf/', '^(node:)?crypto$']),
-    only('tracker', [
-      '^src/core/',
-      '^src/wire/',
-      '^src/version\\.ts$',
-      '^(node:)?(events|net|child_process|v8|worker_threads)$',
-    ]),
-    only('health', [TOOLS, '^src/tracker/ports\\.ts$', '^(node:)?(events|https?|net|tls)$']),
+    only('tracker', ['^src/core/', '^src/wire/', '^(node:)?(events|net|child_process|v8|worker_threads)$']),
+    only('health', ['^(node:)?(events|https?|net|tls)$']),
     only('registry', [
-      '^src/this-host\\.ts$',
       '^src/core/',
       '^src/tracker/',
       '^src/health/',
@@ -68,8 +60,7 @@ module.exports = {
     ...REGISTRY_FOLDERS.map(downwards),
     only('transports', [
       '^src/core/',
-      '^src/(rate-limiter|this-host)\\.ts$',
-      '^src/tracker/(ports|validation|time/(system|deadline))\\.ts$',
+      '^src/tracker/ports\\.ts$',
       '^node_modules/',
       '^(node:)?(fs|net|dns|os|path|crypto|events|timers|worker_threads)(/promises)?$',
     ]),
@@ -77,8 +68,6 @@ module.exports = {
       '^src/metrics/(definitions|naming|reading)\\.ts$',
       '^src/tracker/tracker\\.ts$',
       REGISTRY_API,
-      '^src/version\\.ts$',
-      TOOLS,
       '^node_modules/@opentelemetry/api/',
     ]),
     only('metrics', [
@@ -86,7 +75,6 @@ module.exports = {
       '^src/registry/(balance/hash|definition/instance)\\.ts$',
       '^src/proxy/proxy\\.ts$',
       '^src/health/types\\.ts$',
-      TOOLS,
       '^src/tracker/(tracker|types|diagnostics/diagnostics|sync/sync-counts)\\.ts$',
       '^node_modules/prom-client/',
       '^(node:)?events$',
@@ -94,21 +82,18 @@ module.exports = {
     only('console', [
       REGISTRY_API,
       '^src/registry/(diagnostics|forwarded-events)\\.ts$',
-      TOOLS,
       '^src/tracker/(tracker|types)\\.ts$',
       '^src/metrics/collect\\.ts$',
       '^node_modules/prom-client/',
       '^(node:)?(events|fs/promises|fs|net|os|path|readline|repl|stream|string_decoder|util|worker_threads)$',
     ]),
     only('settings', [
-      TOOLS,
       '^src/(create-options|profiles)\\.ts$',
       '^node_modules/@humanwhocodes/momoa/',
       '^(node:)?(buffer|fs)$',
     ]),
     only('presence', [
-      TOOLS,
-      '^src/core/(bounded-map|frame|json|queue)\\.ts$',
+      '^src/core/(frame|json)\\.ts$',
       '^src/tracker/(arguments|ports|tracker|types|monitors/(connections|follow|monitor))\\.ts$',
       '^(node:)?(crypto|events)$',
     ]),
@@ -120,15 +105,13 @@ module.exports = {
       '^src/console/',
       '^src/http/(options|server)\\.ts$',
       '^src/(proxy/(proxy|options|route-table)|docker/registrar|metrics/proxy)\\.ts$',
-      '^src/(create|create-options|version)\\.ts$',
+      '^src/(create|create-options)\\.ts$',
       '^(node:)?timers/promises$',
-      TOOLS,
       '^node_modules/(commander|eventsource-parser)/',
       '^(node:)?(events|https?|fs/promises)$',
     ]),
     only('fetch', [
       REGISTRY_API,
-      TOOLS,
       '^src/tracker/ports\\.ts$',
       '^src/registry/(definition/definition|lookup/query|versions/generation-cache)\\.ts$',
       '^node_modules/undici/',
@@ -136,7 +119,6 @@ module.exports = {
     ]),
     only('proxy', [
       REGISTRY_API,
-      TOOLS,
       '^src/registry/lookup/query\\.ts$',
       '^src/fetch/',
       '^src/http/(requests/body|responses/(problem|response))\\.ts$',
@@ -151,25 +133,18 @@ module.exports = {
     ]),
     only('docker', [
       REGISTRY_API,
-      TOOLS,
       '^src/registry/(definition/definition|registration/handle)\\.ts$',
       '^src/health/(types|probes/(http|tcp))\\.ts$',
-      '^src/tracker/(ports|time/.*)\\.ts$',
       '^src/tracker/monitors/monitor\\.ts$',
       '^(node:)?(events|fs|https?|os|path|stream/consumers|timers/promises|util)$',
     ]),
     only('http', [
-      '^src/this-host\\.ts$',
       // Only for `page/client`, which has its own rule.
       '^(node_modules/(preact|eventsource-parser)/|src/tracker/diagnostics/diagnostics\\.ts$)',
       '^src/registry/balance/shares\\.ts$',
       REGISTRY_API,
       '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain|handle))\\.ts$',
-      TOOLS,
-      '^src/core/bounded-map\\.ts$',
-      '^src/rate-limiter\\.ts$',
       '^src/tracker/(ports|types|monitors/monitor)\\.ts$',
-      '^src/version\\.ts$',
       '^(node:)?(crypto|http|net|timers/promises)$',
     ]),
     // It runs in a browser: of the rest it knows types alone.

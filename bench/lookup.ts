@@ -8,7 +8,7 @@ import { Requirements } from '../src/registry/versions/requirement.ts'
 import { newLookupCounts } from '../src/registry/lookup/lookup-counts.ts'
 import { SelectorPool } from '../src/registry/lookup/selector-pool.ts'
 import type { ServiceIndex } from '../src/registry/state/service-index.ts'
-import { systemClock, systemRandom } from '../src/tracker/time/system.ts'
+import { systemClock, systemRandom } from '../src/base/time/system.ts'
 import { collectGarbage, emptyIndex, join } from './services.ts'
 
 // Measures time and memory of successful lookups, for 1,000 services with 1, 10 and 100 instances.

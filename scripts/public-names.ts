@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { buildProgram } from '../src/cli/program.ts'
-import { ERROR_CODES } from '../src/errors.ts'
+import { ERROR_CODES } from '../src/base/errors.ts'
 import { OPENAPI } from '../src/http/openapi/openapi.ts'
 import { METRICS, PROXY_METRICS } from '../src/metrics/definitions.ts'
 

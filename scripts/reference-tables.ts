@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { format, type FormatConfig } from 'oxfmt'
 import { EXIT_MEANINGS } from '../src/cli/exit.ts'
-import { ERROR_CODES } from '../src/errors.ts'
+import { ERROR_CODES } from '../src/base/errors.ts'
 import { OPENAPI } from '../src/http/openapi/openapi.ts'
 import type { Operation } from '../src/http/openapi/types.ts'
 import { METRICS } from '../src/metrics/definitions.ts'

@@ -1,11 +1,11 @@
-import { RENAMED_NETWORK_OPTIONS, withPresentNames } from './deprecated.ts'
-import { RollcallError } from './errors.ts'
+import { RENAMED_NETWORK_OPTIONS, withPresentNames } from './base/deprecated.ts'
+import { RollcallError } from './base/errors.ts'
 import { profileOptions, type Profile } from './profiles.ts'
 import { REGISTRY_DEFAULTS, type RegistryOptions } from './registry/options.ts'
 import type { Logger } from './tracker/log/logger.ts'
 import { HAS_FIXED_PACE, TRACKER_DEFAULTS, type TrackerOptions } from './tracker/options.ts'
 import type { Transport } from './tracker/ports.ts'
-import { checkOption, printValue, MAX_TIMER_MS } from './tracker/validation.ts'
+import { checkOption, printValue, MAX_TIMER_MS } from './base/validation.ts'
 import {
   checkSecretGiven,
   MESH_DEFAULTS,

@@ -5,15 +5,15 @@ import {
   type CreateRegistryOptions,
   type CreateTrackerOptions,
 } from './create-options.ts'
-import { RollcallError } from './errors.ts'
+import { RollcallError } from './base/errors.ts'
 import { warnOfPileUp } from './pile-up.ts'
 import { createRegistry as startRegistry } from './registry/create-registry.ts'
 import type { Registry } from './registry/registry.ts'
 import { checkLogger } from './tracker/log/logger.ts'
 import { describeFirstSync } from './tracker/log/alone-warning.ts'
 import { logTracker } from './tracker/log/tracker-log.ts'
-import { setDeadline } from './tracker/time/deadline.ts'
-import { systemClock } from './tracker/time/system.ts'
+import { setDeadline } from './base/time/deadline.ts'
+import { systemClock } from './base/time/system.ts'
 import { createTracker as startTracker, type Tracker } from './tracker/tracker.ts'
 import type { AnyTopics, TrackerEvents } from './tracker/types.ts'
 import { libp2pTransport } from './transports/libp2p/create.ts'

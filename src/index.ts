@@ -11,8 +11,8 @@ export type {
 } from './create-options.ts'
 export type { Entry, NodeId } from './core/frame.ts'
 export type { Json, JsonInput, JsonObject } from './core/json.ts'
-export { ERROR_CODES, RollcallError } from './errors.ts'
-export type { RollcallErrorCode } from './errors.ts'
+export { ERROR_CODES, RollcallError } from './base/errors.ts'
+export type { RollcallErrorCode } from './base/errors.ts'
 export { eventLoopProbe } from './health/probes/event-loop.ts'
 export type { EventLoopProbeOptions } from './health/probes/event-loop.ts'
 export { httpProbe } from './health/probes/http.ts'
@@ -140,17 +140,15 @@ export { Lease, Monitor } from './tracker/monitors/monitor.ts'
 export type { LeaseOptions, MonitorOptions } from './tracker/monitors/monitor.ts'
 export { TRACKER_DEFAULTS } from './tracker/options.ts'
 export type { TrackerOptions } from './tracker/options.ts'
+export type { Clock, Random, Timer } from './base/time/clock.ts'
 export type {
   AccessFingerprints,
   AccessOptions,
   Channel,
   ChannelPurpose,
-  Clock,
   DialState,
-  Random,
   Secret,
   SeedState,
-  Timer,
   Transport,
   TransportEvents,
 } from './tracker/ports.ts'

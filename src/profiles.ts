@@ -1,4 +1,4 @@
-import { checkOption, printValue } from './tracker/validation.ts'
+import { checkOption, printValue } from './base/validation.ts'
 import { TRACKER_DEFAULTS, type TrackerOptions } from './tracker/options.ts'
 import { MESH_DEFAULTS, type MeshOptions } from './transports/libp2p/options.ts'
 

@@ -1,4 +1,4 @@
-import { LIBRARY_VERSION } from '../version.ts'
+import { LIBRARY_VERSION } from './version.ts'
 
 // A bundler can load this package twice. Each copy then has classes and variables of its own.
 

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { readMoment } from '../console/moment.ts'
 import type { CommandName } from '../console/server/remote-commands.ts'
 import type { LookupOptions } from '../registry/api/lookups.ts'
-import { systemClock } from '../tracker/time/system.ts'
+import { systemClock } from '../base/time/system.ts'
 import { eachValue } from './flags.ts'
 import type { ConsoleQuery } from './query-console.ts'
 

@@ -1,7 +1,7 @@
 import type { LiveEvent } from '../console/server/live-events.ts'
 import { printable } from '../console/output/table.ts'
 import { printTime } from '../console/output/views.ts'
-import { isRecord } from '../tracker/validation.ts'
+import { isRecord } from '../base/validation.ts'
 
 type Data = Readonly<Record<string, unknown>>
 

@@ -1,5 +1,5 @@
-import { RollcallError } from '../errors.ts'
-import type { RollcallErrorCode } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
+import type { RollcallErrorCode } from '../base/errors.ts'
 
 /** The exit codes of the command. */
 export const EXIT = {

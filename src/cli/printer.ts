@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { printable } from '../console/output/table.ts'
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 import { UsageError } from './exit.ts'
 
 export interface PrinterStreams {

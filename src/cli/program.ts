@@ -1,5 +1,5 @@
 import { Argument, Command, CommanderError } from 'commander'
-import { LIBRARY_VERSION } from '../version.ts'
+import { LIBRARY_VERSION } from '../base/version.ts'
 import { addAgents } from './agent/agent-command.ts'
 import type { AgentFlags } from './agent/agent-config.ts'
 import type { ConsoleQuery } from './query-console.ts'

@@ -1,6 +1,6 @@
 import { printIdle, printLevers } from '../console/output/lever-views.ts'
 import { printable } from '../console/output/table.ts'
-import { toError } from '../errors.ts'
+import { toError } from '../base/errors.ts'
 import { filterOf, isIdle } from '../registry/api/describe-lever.ts'
 import type { Lever } from '../registry/api/levers.ts'
 import { EXIT, exitOf, UsageError, type Exit } from './exit.ts'

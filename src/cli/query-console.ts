@@ -26,7 +26,7 @@ import type { Exit } from './exit.ts'
 import type { Printer } from './printer.ts'
 import { pullLevers, releaseLevers } from './pull-levers.ts'
 import { splitTargets, valuesOf, type CallNode } from './targets.ts'
-import { firstSignal } from '../signals.ts'
+import { firstSignal } from '../base/signals.ts'
 
 /** A command for a console. */
 export interface ConsoleQuery {

@@ -1,5 +1,5 @@
 import { StringDecoder } from 'node:string_decoder'
-import { isRecord } from '../tracker/validation.ts'
+import { isRecord } from '../base/validation.ts'
 
 /**
  * The protocol between a console and a client. Each message is one line of JSON in UTF-8 with a `kind`.

@@ -1,7 +1,7 @@
 import type { Stats } from 'node:fs'
 import { lstat } from 'node:fs/promises'
-import { RollcallError } from '../errors.ts'
-import { argumentError } from '../tracker/validation.ts'
+import { RollcallError } from '../base/errors.ts'
+import { argumentError } from '../base/validation.ts'
 
 /** The status of a file or link. Undefined if there is none. Errors name `path`. */
 export async function statOf(file: string, path = file): Promise<Stats | undefined> {

@@ -3,7 +3,7 @@ import { connect } from 'node:net'
 import type { Server, Socket } from 'node:net'
 import { basename, dirname, join } from 'node:path'
 import { isMainThread, threadId } from 'node:worker_threads'
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 import { absent, codeOf, inUse, pathError, statOf, untrusted } from './path-errors.ts'
 import {
   createDefaultFolder,

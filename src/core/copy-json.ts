@@ -1,4 +1,4 @@
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 import type { Json } from './json.ts'
 import { isWellFormed } from './name.ts'
 

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import type { RequestOptions } from 'node:https'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 import { argumentError } from '../registry/api/check.ts'
 import type { RegistrarOptions } from './options.ts'
 

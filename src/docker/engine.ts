@@ -3,9 +3,9 @@ import * as http from 'node:http'
 import * as https from 'node:https'
 import { json } from 'node:stream/consumers'
 import { isRecord } from '../registry/api/check.ts'
-import type { Timer } from '../tracker/ports.ts'
-import { setDeadline } from '../tracker/time/deadline.ts'
-import { backgroundClock } from '../tracker/time/system.ts'
+import type { Timer } from '../base/time/clock.ts'
+import { setDeadline } from '../base/time/deadline.ts'
+import { backgroundClock } from '../base/time/system.ts'
 import type { EngineAddress } from './engine-address.ts'
 
 /** The fields of an inspection that the registrar reads. Docker and Podman leave out different ones, or send null. */

@@ -1,4 +1,4 @@
-import { printValue } from '../tracker/validation.ts'
+import { printValue } from '../base/validation.ts'
 
 export const LABEL_PREFIX = 'rollcall.'
 export const METADATA_PREFIX = 'metadata.'

@@ -1,4 +1,4 @@
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 import { argumentError } from '../registry/api/check.ts'
 import { defineService } from '../registry/definition/definition.ts'
 import type { ServiceDefinition } from '../registry/api/types.ts'

@@ -5,9 +5,9 @@ import type { HealthOptions } from '../health/types.ts'
 import { endpointOf, httpOriginOf } from '../registry/definition/address.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import type { Registry } from '../registry/registry.ts'
-import type { Timer } from '../tracker/ports.ts'
-import { setDeadline } from '../tracker/time/deadline.ts'
-import { backgroundClock } from '../tracker/time/system.ts'
+import type { Timer } from '../base/time/clock.ts'
+import { setDeadline } from '../base/time/deadline.ts'
+import { backgroundClock } from '../base/time/system.ts'
 import type { ContainerService } from './labels.ts'
 
 /** Shorter than the default, because the first probe often comes before the program listens. */

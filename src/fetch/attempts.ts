@@ -1,5 +1,5 @@
 import { keyOfAllVersions, shareClass } from '../base/copies.ts'
-import { RollcallError, type RollcallErrorCode } from '../errors.ts'
+import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
 import type { Instance } from '../registry/api/types.ts'
 
 /**

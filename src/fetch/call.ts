@@ -1,6 +1,6 @@
 import { channel } from 'node:diagnostics_channel'
 import { performance } from '../base/timers.ts'
-import type { RollcallErrorCode } from '../errors.ts'
+import type { RollcallErrorCode } from '../base/errors.ts'
 import { NOTHING } from '../registry/definition/definition.ts'
 import { nameOf } from '../registry/lookup/query.ts'
 import type { CallOutcome, LookupError, ServicePick } from '../registry/api/lookups.ts'

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream'
 import { Agent, type Dispatcher } from 'undici'
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { ServiceRef } from '../registry/api/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'

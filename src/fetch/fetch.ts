@@ -1,6 +1,6 @@
 import { performance } from '../base/timers.ts'
 import { isError } from '../base/realms.ts'
-import { RollcallError, toError } from '../errors.ts'
+import { RollcallError, toError } from '../base/errors.ts'
 import { argumentError } from '../registry/api/check.ts'
 import { isDefinition, refuseLookalike } from '../registry/definition/definition.ts'
 import type { Registry } from '../registry/registry.ts'

@@ -1,4 +1,4 @@
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'

@@ -6,7 +6,7 @@ import type { LookupOptions } from '../registry/api/lookups.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { RetryOptions } from '../registry/api/types.ts'
 import { checkGiven, checkOptions, checkRegistry, flagFault, isRecord } from '../registry/api/check.ts'
-import { MAX_TIMER_MS } from '../tracker/validation.ts'
+import { MAX_TIMER_MS } from '../base/validation.ts'
 
 /** Options of one call, or defaults for all. The options of a lookup choose the instance. */
 export interface RequestOptions<Service = string> extends LookupOptions<Service> {

@@ -1,5 +1,5 @@
 import { Pool } from 'undici'
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 import { endpointOf, httpOriginOf } from '../registry/definition/address.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'

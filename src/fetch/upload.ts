@@ -1,4 +1,4 @@
-import { toError } from '../errors.ts'
+import { toError } from '../base/errors.ts'
 
 /** The call that sends an upload. */
 export interface UploadOwner {

@@ -1,4 +1,4 @@
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 
 /** What the resolver and the policy use of `experimental`, and its type. */
 const PARTS = {

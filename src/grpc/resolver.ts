@@ -1,6 +1,6 @@
 import { experimental, Metadata, status, type ChannelOptions, type ServiceConfig } from '@grpc/grpc-js'
 import { clearImmediate, setImmediate } from '../base/timers.ts'
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 import { checkGiven, checkOptions, checkRegistry } from '../registry/api/check.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'

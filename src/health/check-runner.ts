@@ -1,5 +1,5 @@
-import type { Clock, Timer } from '../tracker/ports.ts'
-import { setDeadline } from '../tracker/time/deadline.ts'
+import type { Clock, Timer } from '../base/time/clock.ts'
+import { setDeadline } from '../base/time/deadline.ts'
 import type { Check, ProbeRun } from './types.ts'
 
 /** Result of one run. */

@@ -1,5 +1,5 @@
-import { RENAMED_HEALTH_OPTIONS, withPresentNames } from '../deprecated.ts'
-import { argumentError, checkKeys, isRecord, printValue, MAX_TIMER_MS } from '../tracker/validation.ts'
+import { RENAMED_HEALTH_OPTIONS, withPresentNames } from '../base/deprecated.ts'
+import { argumentError, checkKeys, isRecord, printValue, MAX_TIMER_MS } from '../base/validation.ts'
 import type { Check, HealthOptions, ProbeOptions } from './types.ts'
 
 /** The options of a probe with all defaults filled in. */

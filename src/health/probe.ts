@@ -1,5 +1,5 @@
-import type { Clock, Random, Timer } from '../tracker/ports.ts'
-import { throwUncaught } from '../tracker/uncaught.ts'
+import type { Clock, Random, Timer } from '../base/time/clock.ts'
+import { throwUncaught } from '../base/uncaught.ts'
 import { CheckRunner } from './check-runner.ts'
 import type { CheckResult } from './check-runner.ts'
 import type { ResolvedProbe } from './options.ts'

@@ -1,4 +1,4 @@
-import type { DeprecatedHealthOptions } from '../deprecated.ts'
+import type { DeprecatedHealthOptions } from '../base/deprecated.ts'
 
 /**
  * Checks once whether something is healthy.

@@ -1,7 +1,7 @@
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
-import { setDeadline } from '../tracker/time/deadline.ts'
-import { backgroundClock } from '../tracker/time/system.ts'
+import { setDeadline } from '../base/time/deadline.ts'
+import { backgroundClock } from '../base/time/system.ts'
 import { AddressLimit } from './requests/address-limit.ts'
 
 export interface ConnectionLimits {

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import { checkRegistry } from '../registry/api/check.ts'
 import { HttpApi } from './http-api.ts'

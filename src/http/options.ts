@@ -1,6 +1,6 @@
-import type { Clock } from '../tracker/ports.ts'
-import { argumentError, checkOptions, isRecord, printValue, MAX_TIMER_MS } from '../tracker/validation.ts'
-import { backgroundClock } from '../tracker/time/system.ts'
+import type { Clock } from '../base/time/clock.ts'
+import { argumentError, checkOptions, isRecord, printValue, MAX_TIMER_MS } from '../base/validation.ts'
+import { backgroundClock } from '../base/time/system.ts'
 
 /** Metrics as text. A `Registry` of prom-client fits. */
 export interface MetricsSource {

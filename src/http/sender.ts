@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Clock } from '../tracker/ports.ts'
-import { setDeadline } from '../tracker/time/deadline.ts'
+import type { Clock } from '../base/time/clock.ts'
+import { setDeadline } from '../base/time/deadline.ts'
 import { AddressLimit } from './requests/address-limit.ts'
 import { hasBody } from './requests/body.ts'
 import { problem } from './responses/problem.ts'

@@ -1,7 +1,7 @@
 import { incarnationOf } from '../registry/definition/instance.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
-import { systemClock } from '../tracker/time/system.ts'
+import { systemClock } from '../base/time/system.ts'
 import type { NodeInfo } from '../tracker/types.ts'
 
 /** The last event that a time series has counted. Its numbers lead to the record in the journal. */

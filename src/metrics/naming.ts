@@ -1,4 +1,4 @@
-import { argumentError } from '../tracker/validation.ts'
+import { argumentError } from '../base/validation.ts'
 
 /** Options for the names and labels of the metrics. */
 export interface NamingOptions {

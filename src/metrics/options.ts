@@ -1,6 +1,6 @@
 import { register as globalRegister } from 'prom-client'
 import type { Registry, RegistryContentType } from 'prom-client'
-import { argumentError, checkOptions } from '../tracker/validation.ts'
+import { argumentError, checkOptions } from '../base/validation.ts'
 import { resolveNaming, type Naming, type NamingOptions } from './naming.ts'
 
 /** In the format of Prometheus, or in OpenMetrics, which has exemplars. */

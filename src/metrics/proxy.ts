@@ -1,7 +1,7 @@
 import { Counter, Histogram } from 'prom-client'
 import { argumentError, checkOptions } from '../registry/api/check.ts'
 import type { ProxiedRequest, ServiceProxy } from '../proxy/proxy.ts'
-import { hasMethods } from '../tracker/validation.ts'
+import { hasMethods } from '../base/validation.ts'
 import { checkNamesAreFree, type MetricsCollection } from './collect.ts'
 import { PROXY_METRICS } from './definitions.ts'
 import { resolveMetricsOptions, type MetricsOptions } from './options.ts'

@@ -5,8 +5,8 @@ import { resolveNaming, type NamingOptions } from '../metrics/naming.ts'
 import { startReading } from '../metrics/reading.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Tracker } from '../tracker/tracker.ts'
-import { argumentError, checkOptions, hasMethods } from '../tracker/validation.ts'
-import { LIBRARY_VERSION } from '../version.ts'
+import { argumentError, checkOptions, hasMethods } from '../base/validation.ts'
+import { LIBRARY_VERSION } from '../base/version.ts'
 
 /** Options of `observeMetrics`. */
 export interface ObserveOptions extends NamingOptions {

@@ -1,4 +1,4 @@
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 
 /** The result of `require`. */
 export type Attempt = { readonly module: unknown } | { readonly error: unknown }

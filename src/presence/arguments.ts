@@ -4,7 +4,7 @@ import { applyToJson, checkString } from '../tracker/arguments.ts'
 import { isConnected } from '../tracker/monitors/connections.ts'
 import { closeIfEnded } from '../tracker/monitors/follow.ts'
 import { Monitor, monitorState } from '../tracker/monitors/monitor.ts'
-import { argumentError, isRecord } from '../tracker/validation.ts'
+import { argumentError, isRecord } from '../base/validation.ts'
 
 const monitors = sharedByCopies(keyOfVersion('connections'), () => new WeakMap<object, Monitor>())
 

@@ -1,4 +1,4 @@
-import { throwUncaught } from '../tracker/uncaught.ts'
+import { throwUncaught } from '../base/uncaught.ts'
 import type { Fetched } from './messages.ts'
 import type { Row } from './metas.ts'
 import type { PresenceCount } from './types.ts'

@@ -1,6 +1,6 @@
-import { setDeadline } from '../tracker/time/deadline.ts'
-import { backgroundClock } from '../tracker/time/system.ts'
-import { argumentError, checkOption, checkOptions, hasMethods } from '../tracker/validation.ts'
+import { setDeadline } from '../base/time/deadline.ts'
+import { backgroundClock } from '../base/time/system.ts'
+import { argumentError, checkOption, checkOptions, hasMethods } from '../base/validation.ts'
 import { monitorOf } from './arguments.ts'
 import { checkDuration } from './options.ts'
 

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
-import { BoundedMap } from '../core/bounded-map.ts'
+import { BoundedMap } from '../base/bounded-map.ts'
 import type { Entry, NodeId } from '../core/frame.ts'
 import type { Json, JsonObject } from '../core/json.ts'
-import { isRecord } from '../tracker/validation.ts'
+import { isRecord } from '../base/validation.ts'
 import type { PresenceMeta } from './types.ts'
 
 /** One meta of one key. */

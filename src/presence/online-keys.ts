@@ -1,7 +1,7 @@
 import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
-import type { Timer } from '../tracker/ports.ts'
-import { setDeadline } from '../tracker/time/deadline.ts'
+import type { Timer } from '../base/time/clock.ts'
+import { setDeadline } from '../base/time/deadline.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 
 type Entries = readonly Entry<Json>[]

@@ -1,4 +1,4 @@
-import { checkOption, checkOptions, MAX_TIMER_MS } from '../tracker/validation.ts'
+import { checkOption, checkOptions, MAX_TIMER_MS } from '../base/validation.ts'
 import type { PresenceKey, PresenceMeta, PresenceState } from './types.ts'
 
 type FieldsByKey =

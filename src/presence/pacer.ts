@@ -1,5 +1,5 @@
-import type { Timer } from '../tracker/ports.ts'
-import { throwUncaught } from '../tracker/uncaught.ts'
+import type { Timer } from '../base/time/clock.ts'
+import { throwUncaught } from '../base/uncaught.ts'
 import type { Turns } from './turns.ts'
 
 /** The pause that one send causes. It is about ten times what the send takes. */

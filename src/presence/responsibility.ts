@@ -1,7 +1,7 @@
 import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import { Monitor } from '../tracker/monitors/monitor.ts'
-import type { Timer } from '../tracker/ports.ts'
+import type { Timer } from '../base/time/clock.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 
 const RETRY_MS = 1_000

@@ -1,5 +1,5 @@
-import { Queue } from '../core/queue.ts'
-import type { Clock, Timer } from '../tracker/ports.ts'
+import { Queue } from '../base/queue.ts'
+import type { Clock, Timer } from '../base/time/clock.ts'
 
 /** The work of one line in a turn of the event loop. Each batch to 10,000 sockets would block it for 180 ms (measured). */
 const SENDS_PER_TURN = 250

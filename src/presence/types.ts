@@ -1,5 +1,5 @@
 import type { JsonObject } from '../core/json.ts'
-import type { RollcallError } from '../errors.ts'
+import type { RollcallError } from '../base/errors.ts'
 
 /** A user. A safe integer or a bigint stands for its digits. */
 export type PresenceKey = string | number | bigint

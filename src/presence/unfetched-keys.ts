@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../tracker/ports.ts'
+import type { Clock, Timer } from '../base/time/clock.ts'
 import type { Row } from './metas.ts'
 
 const FIRST_PAUSE_MS = 1_000

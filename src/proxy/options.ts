@@ -1,7 +1,7 @@
 import { BlockList, isIP } from 'node:net'
 import { CALLER_FIELDS, resolveCallerOptions, type CallerOptions } from '../fetch/options.ts'
 import { checkGiven, checkOptions } from '../registry/api/check.ts'
-import { MAX_TIMER_MS } from '../tracker/validation.ts'
+import { MAX_TIMER_MS } from '../base/validation.ts'
 import type { ProxyRoute } from './route-table.ts'
 
 export interface ProxyOptions extends CallerOptions {

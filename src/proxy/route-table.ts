@@ -1,4 +1,4 @@
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 import { NAME_OF_ADDRESS } from '../fetch/connections.ts'
 import { planOf, REQUEST_FIELDS, type CallPlan, type RequestOptions } from '../fetch/options.ts'
 import { argumentError, checkGiven, checkOptions, flagFault } from '../registry/api/check.ts'

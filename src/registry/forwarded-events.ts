@@ -1,4 +1,4 @@
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { TRACKER_EVENTS } from '../tracker/types.ts'
 import type { Registry } from './registry.ts'

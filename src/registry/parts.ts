@@ -1,5 +1,5 @@
-import type { RollcallError } from '../errors.ts'
-import type { Clock } from '../tracker/ports.ts'
+import type { RollcallError } from '../base/errors.ts'
+import type { Clock } from '../base/time/clock.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { CallTracker } from './balance/call-tracker.ts'
 import { Lookups } from './lookup/lookups.ts'

@@ -1,6 +1,6 @@
 import { keyOfVersion, shareClass } from '../base/copies.ts'
-import { RollcallError } from '../errors.ts'
-import { Emitter } from '../tracker/emitter.ts'
+import { RollcallError } from '../base/errors.ts'
+import { Emitter } from '../base/emitter.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { NodeInfo } from '../tracker/types.ts'
 import { callOptionsOf } from './definition/definition.ts'

@@ -1,6 +1,6 @@
 import { inThisContext } from '../base/context.ts'
-import { EventQueue } from '../tracker/emitter.ts'
-import { throwUncaught } from '../tracker/uncaught.ts'
+import { EventQueue } from '../base/emitter.ts'
+import { throwUncaught } from '../base/uncaught.ts'
 import { argumentError } from './api/check.ts'
 import type { RegistryEvents } from './api/events.ts'
 import type { Instance } from './api/types.ts'

@@ -1,5 +1,5 @@
 import { PROFILES, type Profile } from '../profiles.ts'
-import { printValue } from '../tracker/validation.ts'
+import { printValue } from '../base/validation.ts'
 import { readSecretFile, readSecretVariable, type SecretOptions } from './secrets.ts'
 import { sourceError, variableSource, warnProcess, type Warn } from './text-file.ts'
 import { splitList, unquote } from './values.ts'

@@ -1,5 +1,5 @@
 import { parse, type ValueNode } from '@humanwhocodes/momoa'
-import { printValue } from '../tracker/validation.ts'
+import { printValue } from '../base/validation.ts'
 import { withNumbers } from './numbers.ts'
 import { fileSource, readText, sourceError, splitLines, type Source, type Warn } from './text-file.ts'
 

@@ -1,4 +1,4 @@
-import { isRecord } from '../tracker/validation.ts'
+import { isRecord } from '../base/validation.ts'
 
 /** The options that contain further options. Any other object, such as `metadata` or `env`, is the user's data. */
 const SECTIONS = new Set(['http', 'proxy', 'docker', 'routes', 'service', 'retry', 'pool', 'connect'])

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { readFileSync } from 'node:fs'
-import { RollcallError, type RollcallErrorCode } from '../errors.ts'
+import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
 
 /** Receives what is doubtful in a setting, but does not stop the start. */
 export type Warn = (message: string) => void

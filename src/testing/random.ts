@@ -1,4 +1,4 @@
-import type { Random } from '../tracker/ports.ts'
+import type { Random } from '../base/time/clock.ts'
 
 const rotateLeft = (x: number, by: number): number => (x << by) | (x >>> (32 - by))
 

@@ -1,4 +1,4 @@
-import type { Timer } from '../tracker/ports.ts'
+import type { Timer } from '../base/time/clock.ts'
 
 /** The simulated process that a timer belongs to. */
 export interface TimerOwner {

@@ -1,11 +1,11 @@
 import { copyAndMeasure } from '../core/copy-json.ts'
 import type { Json } from '../core/json.ts'
 import { isLonger, nameFault, utf8Length } from '../core/name.ts'
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 import { WIRE_LIMITS } from '../wire/limits.ts'
 import { NODE_TOPIC } from './membership/node-entry.ts'
 import { Monitor, refuseOtherVersion } from './monitors/monitor.ts'
-import { printValue } from './validation.ts'
+import { printValue } from '../base/validation.ts'
 
 /**
  * Copies and deep-freezes a meta, so that later changes by the caller have no effect. Leaves out properties that are

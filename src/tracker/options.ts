@@ -2,10 +2,11 @@ import { getHeapStatistics } from 'node:v8'
 import { labelFault, nameFault } from '../core/name.ts'
 import { DEFAULT_LOG_LIMIT } from '../core/write-log.ts'
 import { WIRE_LIMITS, type WireLimits } from '../wire/limits.ts'
-import type { Clock, Random, Transport } from './ports.ts'
-import { systemClock, systemRandom } from './time/system.ts'
+import type { Clock, Random } from '../base/time/clock.ts'
+import type { Transport } from './ports.ts'
+import { systemClock, systemRandom } from '../base/time/system.ts'
 import { mostEntries } from './trust/entry-kinds.ts'
-import { checkOption, CLOCK_METHODS, hasMethods, isRecord, MAX_TIMER_MS } from './validation.ts'
+import { checkOption, CLOCK_METHODS, hasMethods, isRecord, MAX_TIMER_MS } from '../base/validation.ts'
 
 /** Options of a tracker. Only `transport` is required. */
 export interface TrackerOptions {

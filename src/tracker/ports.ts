@@ -1,28 +1,7 @@
 import type { NodeId } from '../core/frame.ts'
-import type { RollcallError } from '../errors.ts'
+import type { RollcallError } from '../base/errors.ts'
 
-// What the tracker needs from outside: time, random numbers and a network.
-
-/** A call that is planned, and can be cancelled. */
-export interface Timer {
-  cancel(): void
-}
-
-/** A source of time. Tests use a virtual one. */
-export interface Clock {
-  /** Monotonic time, ms. Used for every duration. */
-  now(): number
-  /** Wall clock, ms since the epoch. Used only to number incarnations and for timestamps such as `registeredAt`. */
-  wallNow(): number
-  /** Calls `callback` once after `ms`. */
-  setTimer(callback: () => void, ms: number): Timer
-}
-
-/** A source of random numbers. */
-export interface Random {
-  /** A number from 0 up to, but not including, 1. */
-  next(): number
-}
+// What the tracker needs from a network.
 
 /** A two-way stream of messages with one authenticated peer. A slow reader slows down its sender. */
 export interface Channel {

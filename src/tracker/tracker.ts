@@ -3,11 +3,11 @@ import { keyOfVersion, shareClass } from '../base/copies.ts'
 import { MAX_REASON_BYTES, type Entry, type NodeId } from '../core/frame.ts'
 import type { Json, JsonInput } from '../core/json.ts'
 import { nameFault } from '../core/name.ts'
-import { addEarlierNames } from '../deprecated.ts'
-import { RollcallError, type RollcallErrorCode } from '../errors.ts'
+import { addEarlierNames } from '../base/deprecated.ts'
+import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
 import { checkEntryKey, checkMonitor, checkName, checkString, copyMeta, describeKey } from './arguments.ts'
 import type { TrackerDiagnostics } from './diagnostics/diagnostics.ts'
-import { Emitter, EventQueue } from './emitter.ts'
+import { Emitter, EventQueue } from '../base/emitter.ts'
 import { Engine } from './engine.ts'
 import { MonitoredEntries } from './monitors/monitored-entries.ts'
 import type { Monitor } from './monitors/monitor.ts'
@@ -17,7 +17,8 @@ import {
   type ResolvedTrackerOptions,
   type TrackerOptions,
 } from './options.ts'
-import type { AccessOptions, Clock } from './ports.ts'
+import type { Clock } from '../base/time/clock.ts'
+import type { AccessOptions } from './ports.ts'
 import type { CatchingUp } from './sync/catching-up.ts'
 import {
   TRACKER_EVENTS,
@@ -28,7 +29,7 @@ import {
   type Suspicion,
   type TrackerEvents,
 } from './types.ts'
-import { checkOptions } from './validation.ts'
+import { checkOptions } from '../base/validation.ts'
 import type { Views } from './views/views.ts'
 import { TopicReaders } from './watch/topic-readers.ts'
 import type { TopicWatch, TopicWatchOptions } from './watch/types.ts'

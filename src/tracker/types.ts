@@ -1,8 +1,8 @@
 import type { Entry, NodeId } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import type { DownReason, SuspicionReason } from '../core/life/member.ts'
-import type { DeprecatedNodeFields, DeprecatedTrackerEvents } from '../deprecated.ts'
-import type { RollcallError, RollcallErrorCode } from '../errors.ts'
+import type { DeprecatedNodeFields, DeprecatedTrackerEvents } from '../base/deprecated.ts'
+import type { RollcallError, RollcallErrorCode } from '../base/errors.ts'
 
 export type { DownReason }
 

@@ -1,6 +1,6 @@
 import { BinaryReader } from '@bufbuild/protobuf/wire'
 import { isLonger, nameFault } from '../core/name.ts'
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 
 /** `ROLLCALL_FRAME_INVALID`: the bytes break a rule of the protocol. */
 export const invalid = (message: string, cause?: unknown): RollcallError =>

@@ -1,7 +1,7 @@
 import { copyJson } from '../core/copy-json.ts'
 import type { Json } from '../core/json.ts'
 import { isLonger } from '../core/name.ts'
-import { RollcallError } from '../errors.ts'
+import { RollcallError } from '../base/errors.ts'
 import { aboveLimit, invalid } from './check.ts'
 import type { WireLimits } from './limits.ts'
 import { shareValue } from './shared-values.ts'

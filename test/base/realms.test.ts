@@ -1,6 +1,6 @@
 import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
-import { toError } from '../../src/errors.ts'
+import { toError } from '../../src/base/errors.ts'
 import { metadataFault } from '../../src/registry/definition/schema.ts'
 import { resolveAccess } from '../../src/transports/libp2p/options.ts'
 

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { EXIT, EXIT_MEANINGS } from '../../src/cli/exit.ts'
 import { buildProgram } from '../../src/cli/program.ts'
-import { LIBRARY_VERSION } from '../../src/version.ts'
+import { LIBRARY_VERSION } from '../../src/base/version.ts'
 import { runCommand } from './run-command.ts'
 
 const COMMANDS = [

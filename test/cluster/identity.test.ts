@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { RollcallError } from '../../src/errors.ts'
+import { RollcallError } from '../../src/base/errors.ts'
 import { encodeBeat } from '../../src/wire/gossip.ts'
 import { Leaves } from '../../src/tracker/trust/leaves.ts'
 import { headText } from '../../src/wire/signed-head.ts'

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../src/core/frame.ts'
-import { RollcallError } from '../../src/errors.ts'
+import { RollcallError } from '../../src/base/errors.ts'
 import { simAddress, type SeededRandom, type SimulatedNetwork } from '../../src/testing/index.ts'
 import type { Channel } from '../../src/tracker/ports.ts'
 import type { MemoryTransport } from '../../src/transports/memory/transport.ts'

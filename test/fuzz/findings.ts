@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
-import { RollcallError } from '../../src/errors.ts'
+import { RollcallError } from '../../src/base/errors.ts'
 
 export const CORPUS = new URL('corpus/', import.meta.url)
 

@@ -1,7 +1,7 @@
 import { Health, type HealthPorts } from '../../src/health/health.ts'
 import type { Check, HealthOptions } from '../../src/health/types.ts'
 import { VirtualClock } from '../../src/testing/virtual-clock.ts'
-import type { Clock, Random, Timer } from '../../src/tracker/ports.ts'
+import type { Clock, Random, Timer } from '../../src/base/time/clock.ts'
 
 /** A virtual clock that counts its pending timers. */
 export class CountingClock implements Clock {

@@ -4,7 +4,7 @@ import type { ClientRequest, IncomingMessage, Server } from 'node:http'
 import { Duplex } from 'node:stream'
 import { createParser } from 'eventsource-parser'
 import type { EventSourceMessage } from 'eventsource-parser'
-import { RollcallError } from '../../src/errors.ts'
+import { RollcallError } from '../../src/base/errors.ts'
 import type { Streams } from '../../src/http/streams/streams.ts'
 
 /** A server for `/v1/watch/:name` and `/v1/events`. An error is returned as its code. */

@@ -1,11 +1,14 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { ERROR_CODES } from '../../src/errors.ts'
+import { ERROR_CODES } from '../../src/base/errors.ts'
 
 test('ERROR_CODES has exactly the codes that the source uses', async () => {
   const files = (await readdir('src', { recursive: true })).filter(
-    (file) => file.endsWith('.ts') && file !== 'errors.ts' && file !== join('settings', 'environment.ts'),
+    (file) =>
+      file.endsWith('.ts') &&
+      file !== join('base', 'errors.ts') &&
+      file !== join('settings', 'environment.ts'),
   )
   const text = (await Promise.all(files.map((file) => readFile(join('src', file), 'utf8')))).join('\n')
   const used = new Set([...text.matchAll(/'(ROLLCALL_[A-Z_]+)'/g)].map(([, code]) => code))

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { RollcallError } from '../../src/errors.ts'
+import { RollcallError } from '../../src/base/errors.ts'
 import { saveCompiledCode } from '../compile-cache.ts'
 
 /** The functions of a child that its parent can call. Arguments and results are plain data. */

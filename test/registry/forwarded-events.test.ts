@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events'
 import { expect, test } from 'vitest'
-import { RollcallError } from '../../src/errors.ts'
+import { RollcallError } from '../../src/base/errors.ts'
 import {
   FORWARDED_EVENTS,
   onForwardedEvents,

@@ -1,6 +1,6 @@
 import { onTestFinished, describe, expect, test } from 'vitest'
 import { createRegistry, createTracker } from '../../src/create.ts'
-import { RollcallError } from '../../src/errors.ts'
+import { RollcallError } from '../../src/base/errors.ts'
 import { AcquiredPick } from '../../src/registry/balance/pick.ts'
 import { CachedResolver } from '../../src/registry/lookup/cached-resolver.ts'
 import { Selector } from '../../src/registry/lookup/selector.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Json } from '../../src/core/json.ts'
-import { RollcallError } from '../../src/errors.ts'
+import { RollcallError } from '../../src/base/errors.ts'
 import { Monitor, monitorState } from '../../src/tracker/monitors/monitor.ts'
 import type { Tracker } from '../../src/tracker/tracker.ts'
 import { encodeBeat } from '../../src/wire/gossip.ts'

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
-import { RollcallError } from '../../src/errors.ts'
+import { RollcallError } from '../../src/base/errors.ts'
 import { checkName, copyMeta } from '../../src/tracker/arguments.ts'
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'
 import { codeOf } from '../wire/codes.ts'

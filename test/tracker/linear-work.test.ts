@@ -1,9 +1,9 @@
 import { getEventListeners } from 'node:events'
 import { expect, test, vi } from 'vitest'
 import { EntryIndex } from '../../src/core/entry-index.ts'
-import { Queue } from '../../src/core/queue.ts'
+import { Queue } from '../../src/base/queue.ts'
 import { Monitor } from '../../src/index.ts'
-import { EventQueue } from '../../src/tracker/emitter.ts'
+import { EventQueue } from '../../src/base/emitter.ts'
 import { recordKeyEvents, ROOM, withRooms } from '../presence/rooms.ts'
 
 /** Sums the sizes of the collections on which `work` calls a method whose cost can grow with that size. */

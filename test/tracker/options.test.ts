@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { CreateTrackerOptions } from '../../src/create-options.ts'
 import { createTracker as createDefaultTracker } from '../../src/create.ts'
-import { RollcallError } from '../../src/errors.ts'
+import { RollcallError } from '../../src/base/errors.ts'
 import {
   heartbeatPeriods,
   periodicSyncMs,

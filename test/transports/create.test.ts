@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { createRegistry, createTracker } from '../../src/create.ts'
-import type { RollcallError } from '../../src/errors.ts'
+import type { RollcallError } from '../../src/base/errors.ts'
 import type { Tracker } from '../../src/tracker/tracker.ts'
 import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
 

@@ -1,4 +1,4 @@
-import { RollcallError } from '../../src/errors.ts'
+import { RollcallError } from '../../src/base/errors.ts'
 
 /** The code of the `RollcallError` that a call throws, or 'nothing'. Rethrows every other error. */
 export function codeOf(call: () => unknown): string {

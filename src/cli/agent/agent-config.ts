@@ -1,6 +1,6 @@
 import type { ConsoleOptions } from '../../console/server/console.ts'
 import type { CreateRegistryOptions } from '../../create-options.ts'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import { TOKEN_SYNTAX, type HttpServerOptions } from '../../http/options.ts'
 import {
   emptySecretVariable,
@@ -12,7 +12,7 @@ import { readSecretFile } from '../../settings/secrets.ts'
 import { fileSource, readBytes, sourceError, warnProcess, type Warn } from '../../settings/text-file.ts'
 import { readTokenFile, readTokenVariable } from '../../settings/tokens.ts'
 import { splitList } from '../../settings/values.ts'
-import { isRecord, printValue } from '../../tracker/validation.ts'
+import { isRecord, printValue } from '../../base/validation.ts'
 import { isLogLevel, LOG_LEVELS } from './agent-log.ts'
 import type { LogLevel } from './agent-log.ts'
 

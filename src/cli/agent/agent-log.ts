@@ -1,7 +1,7 @@
 import { printable } from '../../console/output/table.ts'
 import { splitPosition, withPosition, type LogPosition } from '../../registry/observers/log-position.ts'
 import type { Logger } from '../../registry/api/types.ts'
-import { systemClock } from '../../tracker/time/system.ts'
+import { systemClock } from '../../base/time/system.ts'
 
 /** From the least to the most important. */
 export const LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const satisfies readonly (keyof Logger)[]

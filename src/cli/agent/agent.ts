@@ -1,7 +1,7 @@
 import { openConsole } from '../../console/server/console.ts'
 import { promRegistriesOf } from '../../console/server/metrics-text.ts'
 import { createRegistry } from '../../create.ts'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import type { MetricsSource } from '../../http/options.ts'
 import type { Registry } from '../../registry/registry.ts'
 import { readAgentConfig } from './agent-config.ts'
@@ -10,7 +10,7 @@ import { AgentLog } from './agent-log.ts'
 import { startRole } from './roles.ts'
 import { logJoin } from './join-log.ts'
 import type { Printer } from '../printer.ts'
-import { firstSignal } from '../../signals.ts'
+import { firstSignal } from '../../base/signals.ts'
 
 /**
  * Runs a standalone node with an HTTP API until SIGTERM or SIGINT. Then it drains its services and leaves the

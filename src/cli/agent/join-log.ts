@@ -1,6 +1,6 @@
 import type { Registry } from '../../registry/registry.ts'
 import type { Logger } from '../../registry/api/types.ts'
-import { backgroundClock } from '../../tracker/time/system.ts'
+import { backgroundClock } from '../../base/time/system.ts'
 
 /** Time between two looks at the registry. The join is complete when nothing has changed in between. */
 const CHECK_MS = 1_000

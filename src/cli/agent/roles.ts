@@ -1,6 +1,6 @@
 import { promRegistriesOf } from '../../console/server/metrics-text.ts'
 import { codeOf } from '../../console/socket-file.ts'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import type { ProxiedRequest, ServiceProxy } from '../../proxy/proxy.ts'
 import type { ProxyRoute } from '../../proxy/route-table.ts'
 import type { Registry } from '../../registry/registry.ts'

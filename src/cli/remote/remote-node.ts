@@ -1,10 +1,10 @@
 import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import type { Warn } from '../../settings/text-file.ts'
 import { readTokenFile, readTokenVariable } from '../../settings/tokens.ts'
 import { unquote } from '../../settings/values.ts'
-import { argumentError } from '../../tracker/validation.ts'
+import { argumentError } from '../../base/validation.ts'
 import { UsageError } from '../exit.ts'
 import { noRouteError } from './routes.ts'
 

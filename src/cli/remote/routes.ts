@@ -1,7 +1,7 @@
 import type { CommandName } from '../../console/server/remote-commands.ts'
-import { RollcallError } from '../../errors.ts'
-import { systemClock } from '../../tracker/time/system.ts'
-import { isRecord } from '../../tracker/validation.ts'
+import { RollcallError } from '../../base/errors.ts'
+import { systemClock } from '../../base/time/system.ts'
+import { isRecord } from '../../base/validation.ts'
 
 /** The arguments of a command, as a console gets them. */
 export type Args = Readonly<Record<string, unknown>>

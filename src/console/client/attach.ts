@@ -1,6 +1,6 @@
 import { StringDecoder } from 'node:string_decoder'
 import type { Readable, Writable } from 'node:stream'
-import { checkOptions } from '../../tracker/validation.ts'
+import { checkOptions } from '../../base/validation.ts'
 import { connectTo } from '../socket-file.ts'
 import { CONSOLE_SCHEMA, encodeMessage, MessageReader } from '../message.ts'
 import type { ClientMessage, ConsoleMessage, TerminalInfo, TerminalSize } from '../message.ts'

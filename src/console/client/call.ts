@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
-import { RollcallError } from '../../errors.ts'
-import type { RollcallErrorCode } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
+import type { RollcallErrorCode } from '../../base/errors.ts'
 import type { CommandName } from '../server/remote-commands.ts'
 import { connectTo } from '../socket-file.ts'
 import { CONSOLE_SCHEMA, encodeMessage, MessageReader, OTHER_PROTOCOL } from '../message.ts'

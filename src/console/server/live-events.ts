@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import { FORWARDED_EVENTS, onForwardedEvents } from '../../registry/forwarded-events.ts'
-import { systemClock } from '../../tracker/time/system.ts'
+import { systemClock } from '../../base/time/system.ts'
 import { nounOf, trackerOf, type Subject } from '../subject.ts'
 
 /** An event of the registry or its tracker, as plain JSON. */

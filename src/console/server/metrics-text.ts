@@ -1,5 +1,5 @@
 import type { Registry as PromRegistry } from 'prom-client'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import type { Subject } from '../subject.ts'
 
 /** prom-client renames its counters for OpenMetrics, so each format needs a registry of its own. */

@@ -13,7 +13,7 @@ import type {
   PastLookup,
   WhyOptions,
 } from '../../registry/operations/journal/types.ts'
-import { systemClock } from '../../tracker/time/system.ts'
+import { systemClock } from '../../base/time/system.ts'
 import { readMoment } from '../moment.ts'
 import { entriesIn, isRegistry, topicsOf, trackerOf, type Subject } from '../subject.ts'
 import { viewEntries, viewTopics } from '../output/entries.ts'

@@ -1,6 +1,6 @@
-import { argumentError, checkOptions } from '../../tracker/validation.ts'
-import type { Clock, Timer } from '../../tracker/ports.ts'
-import { backgroundClock } from '../../tracker/time/system.ts'
+import { argumentError, checkOptions } from '../../base/validation.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
+import { backgroundClock } from '../../base/time/system.ts'
 import type { Check } from '../types.ts'
 
 export interface EventLoopProbeOptions {

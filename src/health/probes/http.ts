@@ -3,8 +3,8 @@ import { request as httpsRequest, type RequestOptions } from 'node:https'
 import { isIP } from 'node:net'
 import { isBytes } from '../../base/realms.ts'
 import { clearTimeout, setTimeout } from '../../base/timers.ts'
-import { RollcallError, toError } from '../../errors.ts'
-import { argumentError, checkKeys, checkOptions, isRecord } from '../../tracker/validation.ts'
+import { RollcallError, toError } from '../../base/errors.ts'
+import { argumentError, checkKeys, checkOptions, isRecord } from '../../base/validation.ts'
 import type { Check } from '../types.ts'
 
 export interface HttpProbeOptions {

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import { argumentError, checkKeys } from '../../tracker/validation.ts'
+import { argumentError, checkKeys } from '../../base/validation.ts'
 import type { Check } from '../types.ts'
 
 export interface TcpTarget {

@@ -1,4 +1,4 @@
-import { BoundedMap } from '../../core/bounded-map.ts'
+import { BoundedMap } from '../../base/bounded-map.ts'
 
 /** A Traefik always sends the same query. */
 const MAX_QUERIES = 16

@@ -1,6 +1,6 @@
 import { endpointOf, httpOriginOf, type Endpoint } from '../../registry/definition/address.ts'
 import type { Instance } from '../../registry/api/types.ts'
-import { argumentError } from '../../tracker/validation.ts'
+import { argumentError } from '../../base/validation.ts'
 import { groupBy, serversOf } from './servers.ts'
 
 const HOST_NAME = /^[a-z\d-]+(?:\.[a-z\d-]+)*$/i

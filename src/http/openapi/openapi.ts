@@ -1,5 +1,5 @@
 import { EXPLAIN_REASONS } from '../requests/explain-reasons.ts'
-import { LIBRARY_VERSION } from '../../version.ts'
+import { LIBRARY_VERSION } from '../../base/version.ts'
 import { EXAMINE } from './cluster.ts'
 import { LEVER_PATHS } from './lever-paths.ts'
 import { journalPaths } from './journal-paths.ts'

@@ -1,4 +1,4 @@
-import { networkOf } from '../../rate-limiter.ts'
+import { networkOf } from '../../base/rate-limiter.ts'
 
 /** Limits how much each remote address has open at the same time, so that one client leaves something for others. */
 export class AddressLimit {

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http'
-import { printValue } from '../../tracker/validation.ts'
+import { printValue } from '../../base/validation.ts'
 import { HttpError } from '../responses/problem.ts'
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true })

@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net'
-import { isLoopback } from '../../this-host.ts'
-import { printValue } from '../../tracker/validation.ts'
+import { isLoopback } from '../../base/this-host.ts'
+import { printValue } from '../../base/validation.ts'
 import { HttpError } from '../responses/problem.ts'
 
 /**

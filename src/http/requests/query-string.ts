@@ -1,5 +1,5 @@
-import { argumentError, printValue } from '../../tracker/validation.ts'
-import { RollcallError } from '../../errors.ts'
+import { argumentError, printValue } from '../../base/validation.ts'
+import { RollcallError } from '../../base/errors.ts'
 
 /** Query parameters by name. */
 export type QueryString = ReadonlyMap<string, string>

@@ -1,6 +1,6 @@
 import { STATUS_CODES } from 'node:http'
-import { RollcallError } from '../../errors.ts'
-import type { RollcallErrorCode } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
+import type { RollcallErrorCode } from '../../base/errors.ts'
 import type { HttpResponse } from './response.ts'
 
 type Headers = Readonly<Record<string, string>>

@@ -1,5 +1,5 @@
 import { isError } from '../../base/realms.ts'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import type { MetricsSource } from '../options.ts'
 import { HttpError } from '../responses/problem.ts'
 import type { Route, Routes } from './route.ts'

@@ -1,7 +1,7 @@
 import { FILTER_FIELDS, LOOKUP_FIELDS } from '../../registry/lookup/query.ts'
 import type { FilterOptions, LookupError, LookupOptions } from '../../registry/api/lookups.ts'
 import type { Registry } from '../../registry/registry.ts'
-import { argumentError } from '../../tracker/validation.ts'
+import { argumentError } from '../../base/validation.ts'
 import { json } from '../responses/response.ts'
 import type { HttpResponse } from '../responses/response.ts'
 import { problem } from '../responses/problem.ts'

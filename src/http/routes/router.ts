@@ -1,4 +1,4 @@
-import { argumentError } from '../../tracker/validation.ts'
+import { argumentError } from '../../base/validation.ts'
 
 /** The result of a successful `find`. */
 export interface Match<Target> {

@@ -1,6 +1,6 @@
 import { FILTER_FIELDS } from '../../registry/lookup/query.ts'
 import type { FilterOptions, StaleOptions } from '../../registry/api/lookups.ts'
-import { argumentError } from '../../tracker/validation.ts'
+import { argumentError } from '../../base/validation.ts'
 import { readOptions } from '../requests/query-string.ts'
 import type { Routes } from './route.ts'
 import type { Streams } from '../streams/streams.ts'

@@ -1,5 +1,5 @@
 import type { Registry } from '../../registry/registry.ts'
-import type { Clock, Timer } from '../../tracker/ports.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { EventStream } from './event-stream.ts'
 import type { NodeStatus } from './status.ts'
 

@@ -1,7 +1,7 @@
 import { isAbortSignal } from '../../base/realms.ts'
-import { argumentError, hasMethods } from '../../tracker/validation.ts'
+import { argumentError, hasMethods } from '../../base/validation.ts'
 
-export { argumentError, checkKeys, checkOption, checkOptions, isRecord } from '../../tracker/validation.ts'
+export { argumentError, checkKeys, checkOption, checkOptions, isRecord } from '../../base/validation.ts'
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT` unless the option is undefined or an `AbortSignal`. */
 export function checkSignal(signal: unknown): void {

@@ -1,4 +1,4 @@
-import type { DeprecatedPickFields } from '../../deprecated.ts'
+import type { DeprecatedPickFields } from '../../base/deprecated.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { FunctionOf, Instance, InstanceState, MetadataOf } from './types.ts'
 

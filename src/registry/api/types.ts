@@ -1,4 +1,4 @@
-import type { DeprecatedInstanceFields } from '../../deprecated.ts'
+import type { DeprecatedInstanceFields } from '../../base/deprecated.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { JsonObject } from '../../core/json.ts'
 import type { NodeInfo } from '../../tracker/types.ts'

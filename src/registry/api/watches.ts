@@ -1,4 +1,4 @@
-import type { DeprecatedWatchFields } from '../../deprecated.ts'
+import type { DeprecatedWatchFields } from '../../base/deprecated.ts'
 import type { Instance } from './types.ts'
 import type { FilterOptions, StaleOptions } from './lookups.ts'
 

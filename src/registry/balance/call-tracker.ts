@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../tracker/ports.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Instance } from '../api/types.ts'
 import type { CallOutcome } from '../api/lookups.ts'
 import { afterError, NO_STREAK } from './outlier.ts'

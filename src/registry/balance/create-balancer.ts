@@ -1,4 +1,4 @@
-import type { Random } from '../../tracker/ports.ts'
+import type { Random } from '../../base/time/clock.ts'
 import type { Balance, LookupHit } from '../api/lookups.ts'
 import type { Balancer } from './balancer.ts'
 import type { CallTracker } from './call-tracker.ts'

@@ -1,4 +1,4 @@
-import { addEarlierNames } from '../../deprecated.ts'
+import { addEarlierNames } from '../../base/deprecated.ts'
 import { argumentError } from '../api/check.ts'
 import { incarnationOf } from '../definition/instance.ts'
 import type { Instance } from '../api/types.ts'

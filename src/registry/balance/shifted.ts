@@ -1,4 +1,4 @@
-import type { Random } from '../../tracker/ports.ts'
+import type { Random } from '../../base/time/clock.ts'
 import type { Part } from './shares.ts'
 import type { Balance, LookupHit } from '../api/lookups.ts'
 import type { Balancer, Edited } from './balancer.ts'

@@ -1,7 +1,7 @@
 import { keyOfVersion, OTHER_COPY, sharedByCopies } from '../../base/copies.ts'
 import { copyJson } from '../../core/copy-json.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
-import { RollcallError, type RollcallErrorCode } from '../../errors.ts'
+import { RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
 import { argumentError, checkKeys, isRecord } from '../api/check.ts'
 import { metadataFault, schemaFault } from './schema.ts'
 import { FIELD_FAULTS, functionNameFault, serviceNameFault, stateFault } from './validation.ts'

@@ -1,4 +1,4 @@
-import { interfaceAddresses, isLocalHost } from '../../this-host.ts'
+import { interfaceAddresses, isLocalHost } from '../../base/this-host.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
 
 /** Rules out nearly all other addresses, because to parse one takes some µs. */

@@ -1,4 +1,4 @@
-import type { Clock } from '../../tracker/ports.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import { argumentError } from '../api/check.ts'
 import { numberFault } from '../definition/validation.ts'
 import type { ServiceView } from './service-view.ts'

@@ -1,7 +1,7 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
-import type { RollcallError } from '../../errors.ts'
-import type { Clock, Random } from '../../tracker/ports.ts'
+import type { RollcallError } from '../../base/errors.ts'
+import type { Clock, Random } from '../../base/time/clock.ts'
 import { checkOptions } from '../api/check.ts'
 import type { Instance, ServiceRef } from '../api/types.ts'
 import type {

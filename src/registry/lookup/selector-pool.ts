@@ -1,4 +1,4 @@
-import type { Random } from '../../tracker/ports.ts'
+import type { Random } from '../../base/time/clock.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
 import { isRecord } from '../api/check.ts'
 import { GenerationCache } from '../versions/generation-cache.ts'

@@ -1,4 +1,4 @@
-import type { Random } from '../../tracker/ports.ts'
+import type { Random } from '../../base/time/clock.ts'
 import { AcquiredPick } from '../balance/pick.ts'
 import type { Balancer, Edited } from '../balance/balancer.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'

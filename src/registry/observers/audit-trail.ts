@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { Clock, Timer } from '../../tracker/ports.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { NodeInfo, TrackerEvents } from '../../tracker/types.ts'
 import { isRecord } from '../api/check.ts'

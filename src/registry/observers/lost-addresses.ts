@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import { interfaceAddresses, kindOf } from '../../this-host.ts'
+import { interfaceAddresses, kindOf } from '../../base/this-host.ts'
 import type { Warning } from '../../tracker/log/repeated-warnings.ts'
 import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
 import type { Tracker } from '../../tracker/tracker.ts'

@@ -1,7 +1,7 @@
-import type { Clock } from '../../tracker/ports.ts'
-import { setDeadline } from '../../tracker/time/deadline.ts'
-import { sleep } from '../../tracker/time/sleep.ts'
-import { MAX_TIMER_MS } from '../../tracker/validation.ts'
+import type { Clock } from '../../base/time/clock.ts'
+import { setDeadline } from '../../base/time/deadline.ts'
+import { sleep } from '../../base/time/sleep.ts'
+import { MAX_TIMER_MS } from '../../base/validation.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
 import { numberFault } from '../definition/validation.ts'
 

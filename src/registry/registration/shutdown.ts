@@ -1,4 +1,4 @@
-import { getsSignals, onFirstSignal } from '../../signals.ts'
+import { getsSignals, onFirstSignal } from '../../base/signals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
 import type { Dependents } from './dependents.ts'

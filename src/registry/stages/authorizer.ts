@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import { throwUncaught } from '../../tracker/uncaught.ts'
+import { throwUncaught } from '../../base/uncaught.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
 import { argumentError, isRecord } from '../api/check.ts'
 import { toInstance, type ServiceEntry } from '../definition/instance.ts'

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { Clock } from '../../tracker/ports.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { Diff } from '../../tracker/types.ts'
 import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'

@@ -1,7 +1,7 @@
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { Diff, NodeInfo } from '../../tracker/types.ts'
-import { throwUncaught } from '../../tracker/uncaught.ts'
+import { throwUncaught } from '../../base/uncaught.ts'
 import type { Line } from './line.ts'
 
 const VERDICTS = ['node_up', 'node_suspected', 'node_flapping', 'node_recovered'] as const

@@ -1,4 +1,4 @@
-import { BoundedMap } from '../../core/bounded-map.ts'
+import { BoundedMap } from '../../base/bounded-map.ts'
 
 /** Names without instances whose last revision is kept. They take at most 300 KB. */
 const MAX_KEPT = 1_024

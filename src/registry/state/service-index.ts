@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { Clock } from '../../tracker/ports.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Suspicion } from '../../tracker/types.ts'
 import type { DegradedReason } from '../api/events.ts'
 import type { LookupHit } from '../api/lookups.ts'

@@ -1,5 +1,5 @@
 import { queueMicrotask } from '../../base/timers.ts'
-import { throwUncaught } from '../../tracker/uncaught.ts'
+import { throwUncaught } from '../../base/uncaught.ts'
 import { Subscription } from './subscription.ts'
 import type { SubscriptionParts } from './subscription.ts'
 import type { Snapshot } from '../api/watches.ts'

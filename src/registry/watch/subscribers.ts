@@ -1,5 +1,5 @@
 import { queueMicrotask } from '../../base/timers.ts'
-import type { Clock, Timer } from '../../tracker/ports.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { ServiceView } from '../lookup/service-view.ts'
 
 /** Counts what subscribers receive. */

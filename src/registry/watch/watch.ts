@@ -1,5 +1,5 @@
 import { inThisContext } from '../../base/context.ts'
-import { addEarlierNames } from '../../deprecated.ts'
+import { addEarlierNames } from '../../base/deprecated.ts'
 import { argumentError, checkOptions, checkSignal, isRecord } from '../api/check.ts'
 import { FILTER_FIELDS, readQuery, STALE_FIELDS } from '../lookup/query.ts'
 import type { Query } from '../lookup/query.ts'

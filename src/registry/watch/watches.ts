@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { Clock } from '../../tracker/ports.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import { Subscribers, WatchCounts } from './subscribers.ts'
 import type { Query, QueryContext } from '../lookup/query.ts'
 import type { ServiceIndex } from '../state/service-index.ts'

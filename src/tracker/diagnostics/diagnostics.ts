@@ -1,11 +1,11 @@
 import type { NodeId } from '../../core/frame.ts'
 import { reasonOf, type DownReason, type Member } from '../../core/life/member.ts'
-import type { RollcallErrorCode } from '../../errors.ts'
+import type { RollcallErrorCode } from '../../base/errors.ts'
 import type { ProbeCounts } from '../failure-detection/probe-channel.ts'
 import type { DialState, SeedState, Transport } from '../ports.ts'
 import type { PeerReports } from '../sync/peer-reports.ts'
 import { SYNC_CAUSES, type SyncCause, type SyncCounts } from '../sync/sync-counts.ts'
-import type { Lateness } from '../time/ticker.ts'
+import type { Lateness } from '../../base/time/ticker.ts'
 import type { Suspicion } from '../types.ts'
 import type { TrafficCounter } from '../traffic-counter.ts'
 

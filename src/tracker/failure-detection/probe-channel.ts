@@ -1,9 +1,10 @@
-import { BoundedMap } from '../../core/bounded-map.ts'
+import { BoundedMap } from '../../base/bounded-map.ts'
 import type { NodeId } from '../../core/frame.ts'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import { decodeProbeMessage, encodeProbeMessage, type ProbeMessage } from '../../wire/probe-message.ts'
-import type { Channel, Clock, Timer } from '../ports.ts'
-import { NORMAL_DELAY_MS } from '../time/ticker.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
+import type { Channel } from '../ports.ts'
+import { NORMAL_DELAY_MS } from '../../base/time/ticker.ts'
 
 export interface ProbeChannelPorts {
   /** Rejects when the channel cannot be opened, or when the signal aborts. */

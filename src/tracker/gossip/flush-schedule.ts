@@ -3,7 +3,7 @@ import { entrySizeOf } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
 import type { Change } from '../../core/owner-state.ts'
 import { HAS_FIXED_PACE, type PaceMark, type ResolvedTrackerOptions } from '../options.ts'
-import type { Timer } from '../ports.ts'
+import type { Timer } from '../../base/time/clock.ts'
 import { kindOf, type EntryKind } from '../trust/entry-kinds.ts'
 import { Pace } from './pace.ts'
 

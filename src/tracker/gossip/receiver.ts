@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import { decodeGossip, type Hint, type ReceivedBeat } from '../../wire/gossip.ts'
 import type { TrafficCounter } from '../traffic-counter.ts'
 import { wireLimits, type ResolvedTrackerOptions } from '../options.ts'

@@ -1,6 +1,6 @@
 import { isError } from '../../base/realms.ts'
-import { throwUncaught } from '../uncaught.ts'
-import { checkOption } from '../validation.ts'
+import { throwUncaught } from '../../base/uncaught.ts'
+import { checkOption } from '../../base/validation.ts'
 
 /** Receives log lines. `console` and pino loggers fit. */
 export interface Logger {

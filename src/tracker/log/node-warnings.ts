@@ -1,4 +1,4 @@
-import type { RollcallErrorCode } from '../../errors.ts'
+import type { RollcallErrorCode } from '../../base/errors.ts'
 import type { Tracker } from '../tracker.ts'
 import { WARNING_SHARE } from '../trust/own-limits.ts'
 import type { TrackerEvents } from '../types.ts'

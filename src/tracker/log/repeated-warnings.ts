@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../ports.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 
 /** Times between two lines about one cause, ms. The last one repeats. */
 const DISTANCES_MS = [60_000, 600_000, 3_600_000] as const

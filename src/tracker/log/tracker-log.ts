@@ -1,5 +1,5 @@
 import { errorMonitor, type EventEmitter } from 'node:events'
-import { TokenBucket } from '../../core/token-bucket.ts'
+import { TokenBucket } from '../../base/token-bucket.ts'
 import type { Tracker } from '../tracker.ts'
 import type { NodeInfo } from '../types.ts'
 import { writeLine, type Logger } from './logger.ts'

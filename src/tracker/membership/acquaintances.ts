@@ -1,4 +1,4 @@
-import { BoundedMap } from '../../core/bounded-map.ts'
+import { BoundedMap } from '../../base/bounded-map.ts'
 import type { NodeId } from '../../core/frame.ts'
 
 /**

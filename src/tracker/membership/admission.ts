@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { Clock } from '../ports.ts'
+import type { Clock } from '../../base/time/clock.ts'
 
 /**
  * Longest time a new node waits for the dials, ms. A living process answers much sooner; a hung one may never answer.

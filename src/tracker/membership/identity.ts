@@ -1,4 +1,4 @@
-import type { Clock, Random } from '../ports.ts'
+import type { Clock, Random } from '../../base/time/clock.ts'
 
 /** After more reactions than this within `WINDOW_MS`, another process must be using this id. */
 const MAX_REACTIONS = 2

@@ -1,6 +1,6 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
-import { isRecord } from '../validation.ts'
+import { isRecord } from '../../base/validation.ts'
 
 /** Reserved topic of the entry by which a node describes itself. The key is its name. */
 export const NODE_TOPIC = '$node'

@@ -1,7 +1,7 @@
 import type { Json } from '../../core/json.ts'
 import type { Replica } from '../../core/replica.ts'
 import { Writer, type Draft } from '../../core/writer.ts'
-import { LIBRARY_VERSION } from '../../version.ts'
+import { LIBRARY_VERSION } from '../../base/version.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import { Identity } from './identity.ts'
 import { factsToMeta, NODE_TOPIC } from './node-entry.ts'

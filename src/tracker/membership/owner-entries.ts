@@ -1,7 +1,7 @@
 import type { Entry, NodeId, SignedHead } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import type { Change } from '../../core/owner-state.ts'
-import type { RollcallErrorCode } from '../../errors.ts'
+import type { RollcallErrorCode } from '../../base/errors.ts'
 import type { ReceivedBeat } from '../../wire/gossip.ts'
 import type { HashedFrame } from '../../wire/writes.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'

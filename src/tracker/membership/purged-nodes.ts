@@ -1,4 +1,4 @@
-import { BoundedMap } from '../../core/bounded-map.ts'
+import { BoundedMap } from '../../base/bounded-map.ts'
 import type { Absence } from '../../core/dial-verdict.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Transport } from '../ports.ts'

@@ -1,6 +1,6 @@
 import { Socket } from 'node:net'
-import { backgroundClock } from '../time/system.ts'
-import { hasMethods, isRecord } from '../validation.ts'
+import { backgroundClock } from '../../base/time/system.ts'
+import { hasMethods, isRecord } from '../../base/validation.ts'
 
 /** How a connection ends. */
 export interface Ending {

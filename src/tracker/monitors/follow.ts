@@ -3,7 +3,7 @@ import { errorMonitor } from 'node:events'
 import { Server } from 'node:net'
 import { Worker } from 'node:worker_threads'
 import { isAbortSignal } from '../../base/realms.ts'
-import { hasMethods, isRecord } from '../validation.ts'
+import { hasMethods, isRecord } from '../../base/validation.ts'
 import { endingOf, isEmitter, type EmitterLike } from './connections.ts'
 import { MonitorState } from './monitor-state.ts'
 

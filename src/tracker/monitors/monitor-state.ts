@@ -1,6 +1,6 @@
 import { queueMicrotask } from '../../base/timers.ts'
 import { keyOfVersion, shareClass } from '../../base/copies.ts'
-import { throwUncaught } from '../uncaught.ts'
+import { throwUncaught } from '../../base/uncaught.ts'
 
 export type CloseListener = (reason: unknown) => void
 

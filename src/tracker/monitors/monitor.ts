@@ -1,13 +1,13 @@
 import { isAbortSignal } from '../../base/realms.ts'
 import { keyOfVersion, OTHER_COPY, shareClass } from '../../base/copies.ts'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import { endOf, follow, isFollowable } from './follow.ts'
 import { MonitorState } from './monitor-state.ts'
 import type { CloseListener } from './monitor-state.ts'
-import type { Clock, Timer } from '../ports.ts'
-import { setDeadline } from '../time/deadline.ts'
-import { backgroundClock } from '../time/system.ts'
-import { argumentError, CLOCK_METHODS, checkOption, checkOptions, hasMethods } from '../validation.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
+import { setDeadline } from '../../base/time/deadline.ts'
+import { backgroundClock } from '../../base/time/system.ts'
+import { argumentError, CLOCK_METHODS, checkOption, checkOptions, hasMethods } from '../../base/validation.ts'
 
 export interface MonitorOptions {
   /**

@@ -2,7 +2,7 @@ import { compareHeads, type Head, type NodeId } from '../../core/frame.ts'
 import { NO_HEAD } from '../../core/owner-state.ts'
 import type { KnownNodes } from '../membership/known-nodes.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
-import { setDeadline } from '../time/deadline.ts'
+import { setDeadline } from '../../base/time/deadline.ts'
 import type { PeerReports } from './peer-reports.ts'
 import type { Syncer } from './syncer.ts'
 

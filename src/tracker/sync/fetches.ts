@@ -1,4 +1,4 @@
-import { BoundedMap } from '../../core/bounded-map.ts'
+import { BoundedMap } from '../../base/bounded-map.ts'
 import type { Head, NodeId } from '../../core/frame.ts'
 import { NO_HEAD } from '../../core/owner-state.ts'
 import type { OfferedHead, Want } from '../../wire/sync-message.ts'
@@ -48,7 +48,8 @@ export class Fetch {
       if (this.isWasteful || own - before.own < LAP_BYTES) continue
       const theirs = rival.channel.receivedBytes
       if (![...rival.owners.keys()].some((owner) => this.owners.has(owner))) this.#rivals.delete(rival)
-      else if (theirs >= own || theirs - before.theirs >= MIN_SPEED_UP * (own - before.own)) this.addRival(rival)
+      else if (theirs >= own || theirs - before.theirs >= MIN_SPEED_UP * (own - before.own))
+        this.addRival(rival)
       else {
         rival.isNeedless = true
         rival.channel.abort(new Error('another peer sends the same entries'))

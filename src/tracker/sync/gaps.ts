@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
-import type { Timer } from '../ports.ts'
+import type { Timer } from '../../base/time/clock.ts'
 
 /** Longest delay before the first sync for a gap, ms. It is random, because many nodes see the same gap at once. */
 const MAX_FIRST_DELAY_MS = 50

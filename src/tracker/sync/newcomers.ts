@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { Clock, Timer } from '../ports.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 
 /** More than the usual number of neighbours, which is about eight. */
 const MANY = 12

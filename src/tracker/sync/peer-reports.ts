@@ -1,4 +1,4 @@
-import { BoundedMap } from '../../core/bounded-map.ts'
+import { BoundedMap } from '../../base/bounded-map.ts'
 import type { Head, NodeId } from '../../core/frame.ts'
 
 /** The writes of this node that a peer had when a sync with it began. */

@@ -1,6 +1,6 @@
 import { isError } from '../../base/realms.ts'
 import type { NodeId } from '../../core/frame.ts'
-import { RollcallError, type RollcallErrorCode } from '../../errors.ts'
+import { RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
 import { TrafficCounter } from '../traffic-counter.ts'
 
 /**

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import { writesSizeOf } from '../../core/heap-size.ts'
-import { RollcallError, toError } from '../../errors.ts'
+import { RollcallError, toError } from '../../base/errors.ts'
 import { ChunkAssembler, type AssembledFrame } from '../../wire/chunk-assembler.ts'
 import type { WireLimits } from '../../wire/limits.ts'
 import { RecentMetas } from '../../wire/recent-metas.ts'

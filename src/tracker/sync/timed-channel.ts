@@ -1,6 +1,7 @@
-import { RollcallError, toError } from '../../errors.ts'
-import type { Channel, Clock, Timer } from '../ports.ts'
-import { setDeadline } from '../time/deadline.ts'
+import { RollcallError, toError } from '../../base/errors.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
+import type { Channel } from '../ports.ts'
+import { setDeadline } from '../../base/time/deadline.ts'
 import type { TrafficCounter } from '../traffic-counter.ts'
 
 /**

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { Clock } from '../ports.ts'
+import type { Clock } from '../../base/time/clock.ts'
 
 /** The first pause, ms. It is short, because the memory may have been taken only by frames that were arriving. */
 const FIRST_PAUSE_MS = 2_000

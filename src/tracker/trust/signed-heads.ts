@@ -2,7 +2,7 @@ import { dropOldest } from '../../core/drop-oldest.ts'
 import type { NodeId, SignedHead } from '../../core/frame.ts'
 import { compareHeads } from '../../core/frame.ts'
 import { headText, type OwnedHead } from '../../wire/signed-head.ts'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import type { Transport } from '../ports.ts'
 
 /**

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import { TokenBucket } from '../../core/token-bucket.ts'
+import { TokenBucket } from '../../base/token-bucket.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { EntryKind } from './entry-kinds.ts'
 

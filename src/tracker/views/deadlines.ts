@@ -1,6 +1,6 @@
-import { RollcallError } from '../../errors.ts'
-import type { Clock } from '../ports.ts'
-import { setDeadline } from '../time/deadline.ts'
+import { RollcallError } from '../../base/errors.ts'
+import type { Clock } from '../../base/time/clock.ts'
+import { setDeadline } from '../../base/time/deadline.ts'
 
 /** One error for all, because to create one takes long. */
 const OVER = new RollcallError('ROLLCALL_SYNC_FAILED', 'the time for the view is over')

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import { LIBRARY_VERSION } from '../../version.ts'
+import { LIBRARY_VERSION } from '../../base/version.ts'
 import { sha256 } from '../../wire/hash.ts'
 import { MAX_LISTED } from '../../wire/view.ts'
 import type { NodeDiagnostics, TrackerDiagnostics } from '../diagnostics/diagnostics.ts'

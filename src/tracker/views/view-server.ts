@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import { TokenBucket } from '../../core/token-bucket.ts'
+import { TokenBucket } from '../../base/token-bucket.ts'
 import { invalid } from '../../wire/check.ts'
 import {
   decodeViewMessage,
@@ -12,7 +12,7 @@ import { encodeView } from '../../wire/view.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Channel } from '../ports.ts'
 import type { Report } from '../types.ts'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import type { Deadlines } from './deadlines.ts'
 import type { View } from './types.ts'
 import { reportFault, requestView, useChannel, type ViewAnswer } from './view-stream.ts'

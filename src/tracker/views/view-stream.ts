@@ -1,6 +1,6 @@
 import { isError } from '../../base/realms.ts'
 import type { NodeId } from '../../core/frame.ts'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import { aboveLimit, invalid } from '../../wire/check.ts'
 import {
   decodeViewMessage,

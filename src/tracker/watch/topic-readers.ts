@@ -1,7 +1,7 @@
 import { queueMicrotask } from '../../base/timers.ts'
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
-import type { EventQueue } from '../emitter.ts'
+import type { EventQueue } from '../../base/emitter.ts'
 import type { Diff, EntryUpdate } from '../types.ts'
 import type { TopicChange } from './types.ts'
 

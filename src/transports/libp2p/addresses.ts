@@ -1,8 +1,8 @@
 import { isIP, isIPv4, isIPv6 } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
 import { isError } from '../../base/realms.ts'
-import { RollcallError } from '../../errors.ts'
-import { isLoopback, placesInInterfaces, wildcardHost } from '../../this-host.ts'
+import { RollcallError } from '../../base/errors.ts'
+import { isLoopback, placesInInterfaces, wildcardHost } from '../../base/this-host.ts'
 import { lookUpName } from './name-lookups.ts'
 
 /** Host and port of a TCP connection. */

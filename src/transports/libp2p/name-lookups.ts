@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises'
 import { keyOfVersion, sharedByCopies } from '../../base/copies.ts'
-import { BoundedMap } from '../../core/bounded-map.ts'
+import { BoundedMap } from '../../base/bounded-map.ts'
 
 /** Names whose failure is remembered. Other nodes can tell any number of names. */
 const MAX_FAILED_NAMES = 1_000

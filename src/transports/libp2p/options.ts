@@ -5,10 +5,10 @@ import {
   withPresentNames,
   type DeprecatedMeshOptions,
   type DeprecatedNodeOptions,
-} from '../../deprecated.ts'
-import { RollcallError } from '../../errors.ts'
+} from '../../base/deprecated.ts'
+import { RollcallError } from '../../base/errors.ts'
 import type { AccessOptions, Secret } from '../../tracker/ports.ts'
-import { argumentError, MAX_TIMER_MS } from '../../tracker/validation.ts'
+import { argumentError, MAX_TIMER_MS } from '../../base/validation.ts'
 import {
   parseAddress,
   parseAdvertisedAddress,

@@ -1,7 +1,7 @@
-import { BoundedMap } from '../../core/bounded-map.ts'
+import { BoundedMap } from '../../base/bounded-map.ts'
 import type { NodeId } from '../../core/frame.ts'
-import { RollcallError, type RollcallErrorCode } from '../../errors.ts'
-import { wildcardHost } from '../../this-host.ts'
+import { RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
+import { wildcardHost } from '../../base/this-host.ts'
 import type { DialFailure } from './dialling/dial-result.ts'
 
 /**

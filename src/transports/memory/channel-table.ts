@@ -1,4 +1,4 @@
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import type { Channel, ChannelPurpose } from '../../tracker/ports.ts'
 import { MemoryChannel } from './channel.ts'
 import type { MessageInfo } from './reliable-stream.ts'

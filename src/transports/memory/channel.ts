@@ -1,4 +1,4 @@
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
 import type { Channel } from '../../tracker/ports.ts'
 
 /** Sends signals to the other end of a channel. */

@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { Channel, ChannelPurpose, Timer } from '../../tracker/ports.ts'
+import type { Timer } from '../../base/time/clock.ts'
+import type { Channel, ChannelPurpose } from '../../tracker/ports.ts'
 import { ChannelTable } from './channel-table.ts'
 import type { ChannelSignal } from './channel-table.ts'
 import { ReliableStream } from './reliable-stream.ts'

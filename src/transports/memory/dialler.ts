@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { Timer } from '../../tracker/ports.ts'
+import type { Timer } from '../../base/time/clock.ts'
 import type { DialOutcome, FailedDial, Listener, MemoryNetwork } from './network.ts'
 import type { Target } from './redialler.ts'
 

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
-import { RollcallError } from '../../errors.ts'
-import type { Timer } from '../../tracker/ports.ts'
+import { RollcallError } from '../../base/errors.ts'
+import type { Timer } from '../../base/time/clock.ts'
 import { ConnectionEnd } from './connection.ts'
 import type { Process } from './connection.ts'
 import { deliveryDelays, resolveSettings } from './settings.ts'

@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { Clock, DialState, Random, Timer } from '../../tracker/ports.ts'
+import type { Clock, Random, Timer } from '../../base/time/clock.ts'
+import type { DialState } from '../../tracker/ports.ts'
 import type { DialOutcome, FailedDial } from './network.ts'
 
 /** What to connect to: a node with a known id, or a seed, where any node may answer. */

@@ -1,5 +1,5 @@
-import { Queue } from '../../core/queue.ts'
-import type { Clock, Timer } from '../../tracker/ports.ts'
+import { Queue } from '../../base/queue.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import { deliveryDelays } from './settings.ts'
 import type { NetworkSettings } from './settings.ts'
 

@@ -1,5 +1,5 @@
 import { clearImmediate, clearTimeout, performance, setImmediate, setTimeout } from '../../base/timers.ts'
-import type { Clock, Random, Timer } from '../../tracker/ports.ts'
+import type { Clock, Random, Timer } from '../../base/time/clock.ts'
 
 /** A message on a link, in one direction. */
 export interface LinkMessage {

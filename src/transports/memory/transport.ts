@@ -1,14 +1,12 @@
 import type { NodeId } from '../../core/frame.ts'
-import { RollcallError } from '../../errors.ts'
+import { RollcallError } from '../../base/errors.ts'
+import type { Clock, Random, Timer } from '../../base/time/clock.ts'
 import type {
   Channel,
   ChannelPurpose,
-  Clock,
   DialState,
   Liveness,
-  Random,
   SeedState,
-  Timer,
   Transport,
   TransportEvents,
 } from '../../tracker/ports.ts'

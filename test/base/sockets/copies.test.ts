@@ -2,7 +2,7 @@ import { cp, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
-import { LIBRARY_VERSION } from '../../../src/version.ts'
+import { LIBRARY_VERSION } from '../../../src/base/version.ts'
 import { madeOnce, projectWithPackage } from '../../bundled.ts'
 import { resultOf } from './program.ts'
 

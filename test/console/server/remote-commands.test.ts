@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { runCommand, failureOf } from '../../../src/console/server/remote-commands.ts'
-import { RollcallError } from '../../../src/errors.ts'
+import { RollcallError } from '../../../src/base/errors.ts'
 import type { Registry } from '../../../src/registry/registry.ts'
 import type { Instance } from '../../../src/registry/api/types.ts'
 import { startRegistry } from '../fixtures.ts'

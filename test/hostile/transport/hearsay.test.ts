@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
-import { kindOf } from '../../../src/this-host.ts'
+import { kindOf } from '../../../src/base/this-host.ts'
 import { libp2pTransport, type Libp2pTransportOptions } from '../../../src/transports/libp2p/index.ts'
 import { freePort } from '../../free-port.ts'
 import { delay, Recorder } from '../../transports/libp2p/harness.ts'

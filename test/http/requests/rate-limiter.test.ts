@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { networkOf, RateLimiter } from '../../../src/rate-limiter.ts'
+import { networkOf, RateLimiter } from '../../../src/base/rate-limiter.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import { codeIn, withHandler } from '../handler-fixture.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Waiters } from '../../../src/registry/lookup/waiters.ts'
-import { RollcallError } from '../../../src/errors.ts'
-import type { Clock } from '../../../src/tracker/ports.ts'
+import { RollcallError } from '../../../src/base/errors.ts'
+import type { Clock } from '../../../src/base/time/clock.ts'
 import { entry, TestRegistry } from '../test-registry.ts'
 import type { Step } from '../../../src/registry/state/steps.ts'
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { checkDrain, untilDrained, type DrainOptions } from '../../../src/registry/registration/drain.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
-import type { Timer } from '../../../src/tracker/ports.ts'
+import type { Timer } from '../../../src/base/time/clock.ts'
 import { codeOf } from '../../wire/codes.ts'
 
 /** Counts the timers that are pending. */

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import type { Snapshot, WatchOptions } from '../../../src/registry/api/watches.ts'
 import type { VirtualClock } from '../../../src/testing/virtual-clock.ts'
-import type { Timer } from '../../../src/tracker/ports.ts'
+import type { Timer } from '../../../src/base/time/clock.ts'
 import { entry } from '../test-registry.ts'
 import { settle, WatchedRegistry } from './watched-registry.ts'
 

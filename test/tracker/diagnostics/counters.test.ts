@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { RollcallError } from '../../../src/errors.ts'
+import { RollcallError } from '../../../src/base/errors.ts'
 import { PeerReports } from '../../../src/tracker/sync/peer-reports.ts'
-import { Lateness } from '../../../src/tracker/time/ticker.ts'
+import { Lateness } from '../../../src/base/time/ticker.ts'
 import { SyncCounts } from '../../../src/tracker/sync/sync-counts.ts'
 
 test('SyncCounts counts all failures, and keeps the last eight with short messages', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { Lease, Monitor } from '../../../src/tracker/monitors/monitor.ts'
-import type { Clock } from '../../../src/tracker/ports.ts'
-import { backgroundClock, systemClock, systemRandom } from '../../../src/tracker/time/system.ts'
+import type { Clock } from '../../../src/base/time/clock.ts'
+import { backgroundClock, systemClock, systemRandom } from '../../../src/base/time/system.ts'
 import { codeOf } from '../../wire/codes.ts'
 
 interface Pending {

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect } from 'vitest'
 import type { NodeId } from '../../../src/core/frame.ts'
-import type { RollcallError } from '../../../src/errors.ts'
+import type { RollcallError } from '../../../src/base/errors.ts'
 import type { Channel, ChannelPurpose, Transport, TransportEvents } from '../../../src/tracker/ports.ts'
 import { startStopwatch } from '../../stopwatch.ts'
 

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../src/core/frame.ts'
-import type { RollcallError } from '../../../src/errors.ts'
+import type { RollcallError } from '../../../src/base/errors.ts'
 import type { Channel, ChannelPurpose, Transport, TransportEvents } from '../../../src/tracker/ports.ts'
 import { createDefaultNode } from '../../../src/transports/libp2p/default-node.ts'
 import * as libp2p3 from '../../libp2p3/index.ts'

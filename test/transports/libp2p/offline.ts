@@ -2,7 +2,7 @@ import dns from 'node:dns/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import net, { type TcpNetConnectOpts } from 'node:net'
 import { afterAll, beforeAll, vi } from 'vitest'
-import { isLocalHost } from '../../../src/this-host.ts'
+import { isLocalHost } from '../../../src/base/this-host.ts'
 
 /** Nothing listens there. */
 const CLOSED = { host: '127.0.0.1', port: 1 }

@@ -1,5 +1,5 @@
-import { RollcallError } from '../../../errors.ts'
-import type { Clock } from '../../../tracker/ports.ts'
+import { RollcallError } from '../../../base/errors.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
 import type { Survey } from '../../../tracker/views/types.ts'
 import { checkGiven, checkOptions, checkSignal } from '../../api/check.ts'

@@ -1,4 +1,4 @@
-import { isLocalHost } from '../../../this-host.ts'
+import { isLocalHost } from '../../../base/this-host.ts'
 import type { ExaminedNode } from '../../../tracker/views/types.ts'
 import { hostsIn } from '../../definition/local-addresses.ts'
 import { lasting, type Check, type Look } from './look.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../tracker/ports.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { Deadlines } from '../../../tracker/views/deadlines.ts'
 import type { ServicesView, ViewedService } from '../../../tracker/views/types.ts'
 import type { ServiceRecord } from '../../state/service-record.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../tracker/ports.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
 import type { NodeInfo } from '../../../tracker/types.ts'
 import { incarnationOf, ownerOf } from '../../definition/instance.ts'

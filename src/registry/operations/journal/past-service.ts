@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../core/frame.ts'
-import type { Clock } from '../../../tracker/ports.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { Outliers } from '../../balance/call-tracker.ts'
 import { instanceId, type ServiceEntry } from '../../definition/instance.ts'
 import { groupByNode, type ServiceChange } from '../../state/service-changes.ts'

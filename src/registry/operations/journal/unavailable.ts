@@ -1,5 +1,5 @@
-import { BoundedMap } from '../../../core/bounded-map.ts'
-import type { Clock } from '../../../tracker/ports.ts'
+import { BoundedMap } from '../../../base/bounded-map.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import { isReady } from '../../definition/instance.ts'
 import type { ServiceChange } from '../../state/service-changes.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'

@@ -1,7 +1,7 @@
 import type { Entry, NodeId } from '../../../core/frame.ts'
 import type { Json } from '../../../core/json.ts'
 import { Monitor } from '../../../tracker/monitors/monitor.ts'
-import type { Clock, Timer } from '../../../tracker/ports.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
 import { ANSWER_TOPIC, CHALLENGE_MS, CHALLENGE_TOPIC, LEVER_TOPIC, NONCE } from './order-entry.ts'
 

@@ -1,8 +1,8 @@
 import type { Entry, NodeId } from '../../../core/frame.ts'
 import type { Json } from '../../../core/json.ts'
 import { Monitor } from '../../../tracker/monitors/monitor.ts'
-import type { Clock, Random, Timer } from '../../../tracker/ports.ts'
-import { setDeadline } from '../../../tracker/time/deadline.ts'
+import type { Clock, Random, Timer } from '../../../base/time/clock.ts'
+import { setDeadline } from '../../../base/time/deadline.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
 import { ANSWER_TOPIC, CHALLENGE_MS, CHALLENGE_TOPIC, newNonce } from './order-entry.ts'
 

@@ -1,6 +1,6 @@
-import { BoundedMap } from '../../../core/bounded-map.ts'
+import { BoundedMap } from '../../../base/bounded-map.ts'
 import type { NodeId } from '../../../core/frame.ts'
-import type { Clock, Timer } from '../../../tracker/ports.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { CheckedSpec } from './spec.ts'
 import type { Lever, LeverAuthor, LeverEndReason } from '../../api/levers.ts'
 

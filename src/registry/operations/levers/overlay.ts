@@ -4,7 +4,7 @@ import type { Order } from './order-book.ts'
 import { RemovalLimit } from './removal-limit.ts'
 import { actsOn, addedEntry, toRule, withMarks, type Rule } from './rules.ts'
 import type { LeverMark } from '../../api/levers.ts'
-import type { Clock, Timer } from '../../../tracker/ports.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Overrides } from '../../stages/line.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
 

@@ -1,6 +1,6 @@
-import { BoundedMap } from '../../../core/bounded-map.ts'
+import { BoundedMap } from '../../../base/bounded-map.ts'
 import { Monitor } from '../../../tracker/monitors/monitor.ts'
-import type { Clock, Timer } from '../../../tracker/ports.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
 import type { Order } from './order-book.ts'
 import { LEVER_TOPIC, orderMeta, REFRESH_MS, RELEASE_META } from './order-entry.ts'

@@ -1,8 +1,8 @@
 import { isError } from '../../../base/realms.ts'
 import type { NodeId } from '../../../core/frame.ts'
-import { RollcallError } from '../../../errors.ts'
+import { RollcallError } from '../../../base/errors.ts'
 import type { Channel, ChannelPurpose } from '../../../tracker/ports.ts'
-import { systemClock } from '../../../tracker/time/system.ts'
+import { systemClock } from '../../../base/time/system.ts'
 import type { ConnectionLike, NodeLike } from '../stack/libp2p-node.ts'
 import type { CheckedStack } from '../stack/stack-check.ts'
 import { PacedStream } from './paced-stream.ts'
@@ -57,7 +57,11 @@ export class Channels {
   async open(connection: ConnectionLike, purpose: ChannelPurpose, signal: AbortSignal): Promise<Channel> {
     const protocol = this.protocolOf(purpose)
     try {
-      return this.#add(connection, purpose, await this.#adapter.open(connection, protocol, MAX_CHANNELS, signal))
+      return this.#add(
+        connection,
+        purpose,
+        await this.#adapter.open(connection, protocol, MAX_CHANNELS, signal),
+      )
     } catch (error) {
       if (!isError(error) || error.name !== 'UnsupportedProtocolError') throw error
       throw new RollcallError('ROLLCALL_PROTOCOL_MISMATCH', `the peer lacks ${protocol}`, { cause: error })
@@ -78,7 +82,10 @@ export class Channels {
   }
 
   #add(connection: ConnectionLike, purpose: ChannelPurpose, stream: ByteStream): FramedChannel {
-    const paced = purpose === 'probe' ? stream : new PacedStream(stream, (signal) => this.flush(connection, signal), systemClock)
+    const paced =
+      purpose === 'probe'
+        ? stream
+        : new PacedStream(stream, (signal) => this.flush(connection, signal), systemClock)
     const channel = new FramedChannel(paced, this.#limits)
     this.#open.add(channel)
     void channel.done.then(() => this.#open.delete(channel))

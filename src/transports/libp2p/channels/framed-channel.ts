@@ -1,8 +1,8 @@
 import { clearTimeout, setTimeout } from '../../../base/timers.ts'
-import { RollcallError } from '../../../errors.ts'
+import { RollcallError } from '../../../base/errors.ts'
 import type { Channel } from '../../../tracker/ports.ts'
-import { setDeadline } from '../../../tracker/time/deadline.ts'
-import { systemClock } from '../../../tracker/time/system.ts'
+import { setDeadline } from '../../../base/time/deadline.ts'
+import { systemClock } from '../../../base/time/system.ts'
 
 /** In place of a length: the sender has finished. Without it, a dropped connection would look like a clean end. */
 const END_MARK = 0xffff_ffff

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../tracker/ports.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { ByteStream } from './framed-channel.ts'
 
 /** A stream that sends no more than this needs no receipt. Most syncs are that small. */

@@ -134,8 +134,7 @@ export class StreamAdapter {
       this.#major === 2
         ? ({ stream, connection }: { stream: StreamLike; connection: ConnectionLike }) =>
             onStream(connection, this.#byteStreamOf(stream))
-        : (stream: StreamLike, connection: ConnectionLike) =>
-            onStream(connection, this.#byteStreamOf(stream))
+        : (stream: StreamLike, connection: ConnectionLike) => onStream(connection, this.#byteStreamOf(stream))
     await node.handle(protocol, handler, { maxInboundStreams: limit, maxOutboundStreams: limit })
   }
 

@@ -1,4 +1,4 @@
-import { kindOf } from '../../../this-host.ts'
+import { kindOf } from '../../../base/this-host.ts'
 import { endpointOf } from '../addresses.ts'
 
 /**

@@ -1,8 +1,8 @@
 import type { Absence } from '../../../core/dial-verdict.ts'
 import type { NodeId } from '../../../core/frame.ts'
-import { RateLimiter } from '../../../rate-limiter.ts'
-import { systemClock } from '../../../tracker/time/system.ts'
-import { isLoopback } from '../../../this-host.ts'
+import { RateLimiter } from '../../../base/rate-limiter.ts'
+import { systemClock } from '../../../base/time/system.ts'
+import { isLoopback } from '../../../base/this-host.ts'
 import { endpointOf, MAX_ADDRESSES, multiaddrOf, withoutPeerId, type Endpoint } from '../addresses.ts'
 import type { ConnectionLike } from '../stack/libp2p-node.ts'
 

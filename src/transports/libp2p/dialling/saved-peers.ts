@@ -1,5 +1,5 @@
 import { clearTimeout, performance, setTimeout } from '../../../base/timers.ts'
-import { BoundedMap } from '../../../core/bounded-map.ts'
+import { BoundedMap } from '../../../base/bounded-map.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { DialState } from '../../../tracker/ports.ts'
 import type { ResolvedMesh } from '../options.ts'

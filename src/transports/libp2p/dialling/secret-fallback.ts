@@ -1,4 +1,4 @@
-import { BoundedMap } from '../../../core/bounded-map.ts'
+import { BoundedMap } from '../../../base/bounded-map.ts'
 import { dialFailure } from './dial-result.ts'
 import type { Access } from '../stack/access.ts'
 import type { ConnectionLike, NodeLike } from '../stack/libp2p-node.ts'

@@ -1,5 +1,5 @@
 import { clearTimeout, setTimeout } from '../../../base/timers.ts'
-import { toError } from '../../../errors.ts'
+import { toError } from '../../../base/errors.ts'
 import { parseJoinAddress, type JoinAddress } from '../addresses.ts'
 import type { JoinFunction } from '../options.ts'
 

@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net'
 import type { NodeId } from '../../../core/frame.ts'
-import { toError } from '../../../errors.ts'
+import { toError } from '../../../base/errors.ts'
 import { multiaddrOf, portsOf, type JoinAddress } from '../addresses.ts'
 import type { SeedNode, Whereabouts } from './seed-node.ts'
 

@@ -1,5 +1,5 @@
 import { clearTimeout, setTimeout } from '../../../base/timers.ts'
-import { MAX_TIMER_MS } from '../../../tracker/validation.ts'
+import { MAX_TIMER_MS } from '../../../base/validation.ts'
 import type { ResolvedMesh } from '../options.ts'
 
 /**

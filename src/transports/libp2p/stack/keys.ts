@@ -1,6 +1,6 @@
 import { createPrivateKey, createPublicKey, sign, verify, type KeyObject } from 'node:crypto'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { BoundedMap } from '../../../core/bounded-map.ts'
+import { BoundedMap } from '../../../base/bounded-map.ts'
 import type { NodeId } from '../../../core/frame.ts'
 
 /** A private key of libp2p. */

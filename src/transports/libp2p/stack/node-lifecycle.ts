@@ -1,6 +1,6 @@
 import { isError } from '../../../base/realms.ts'
 import { clearTimeout, setTimeout } from '../../../base/timers.ts'
-import { wildcardHost } from '../../../this-host.ts'
+import { wildcardHost } from '../../../base/this-host.ts'
 import { cancelAddressUpdate } from './internals/components.ts'
 import type { NodeLike } from './libp2p-node.ts'
 

@@ -1,6 +1,6 @@
 import { preSharedKey } from '@libp2p/pnet'
-import { setDeadline } from '../../../tracker/time/deadline.ts'
-import { systemClock } from '../../../tracker/time/system.ts'
+import { setDeadline } from '../../../base/time/deadline.ts'
+import { systemClock } from '../../../base/time/system.ts'
 import { NONCE_BYTES, once, protectWithAny, type Protector, type RawConnection } from './key-trial.ts'
 import { SECRET_FAILURES } from './secret-failures.ts'
 import { swarmKey } from './swarm-key.ts'

@@ -1,4 +1,4 @@
-import { RollcallError } from '../../../errors.ts'
+import { RollcallError } from '../../../base/errors.ts'
 import { privateKeyOf } from './internals/components.ts'
 import type { PrivateKeyLike } from './keys.ts'
 import type { IdentifyLike, Libp2pNode, NodeLike, PubsubLike, MajorVersion } from './libp2p-node.ts'

@@ -4,7 +4,7 @@ import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@
 import { fromString } from 'uint8arrays/from-string'
 import { toString } from 'uint8arrays/to-string'
 import { isError } from '../../../base/realms.ts'
-import { RollcallError } from '../../../errors.ts'
+import { RollcallError } from '../../../base/errors.ts'
 import { linkedPath } from './linked-path.ts'
 
 type PrivateKey = ReturnType<typeof privateKeyFromProtobuf>

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { RollcallError } from '../../../../src/errors.ts'
+import type { RollcallError } from '../../../../src/base/errors.ts'
 import {
   advertisable,
   endpointOf,

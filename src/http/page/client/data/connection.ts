@@ -1,5 +1,5 @@
 import { createParser } from 'eventsource-parser'
-import type { Clock, Random } from '../../../../tracker/ports.ts'
+import type { Clock, Random } from '../../../../base/time/clock.ts'
 import { isUnauthorized, messageOf } from './read-error.ts'
 
 /** A stream without data for this long is broken. The server sends its status every 1.5 s. */

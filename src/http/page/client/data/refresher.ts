@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../../../tracker/ports.ts'
+import type { Clock, Timer } from '../../../../base/time/clock.ts'
 
 export interface RefresherOptions {
   readonly read: () => Promise<void>

@@ -1,5 +1,5 @@
 import type { Instance } from '../../../../registry/api/types.ts'
-import type { Clock, Random } from '../../../../tracker/ports.ts'
+import type { Clock, Random } from '../../../../base/time/clock.ts'
 import type { NodeInfo } from '../../../../tracker/types.ts'
 import type { NodeStatus } from '../../../streams/status.ts'
 import type { Api } from './api.ts'

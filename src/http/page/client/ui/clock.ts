@@ -1,4 +1,4 @@
-import type { Clock } from '../../../../tracker/ports.ts'
+import type { Clock } from '../../../../base/time/clock.ts'
 
 /** The clock of the browser. */
 export const clock: Clock = {

@@ -1,6 +1,6 @@
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire'
-import { RateLimiter } from '../../../../rate-limiter.ts'
-import { systemClock } from '../../../../tracker/time/system.ts'
+import { RateLimiter } from '../../../../base/rate-limiter.ts'
+import { systemClock } from '../../../../base/time/system.ts'
 import type { PeerIdLike } from '../libp2p-node.ts'
 import { warnOfMissingHook } from './missing-hook.ts'
 

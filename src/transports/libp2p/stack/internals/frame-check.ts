@@ -1,6 +1,6 @@
 import { yamux } from '@chainsafe/libp2p-yamux'
-import { RateLimiter } from '../../../../rate-limiter.ts'
-import { systemClock } from '../../../../tracker/time/system.ts'
+import { RateLimiter } from '../../../../base/rate-limiter.ts'
+import { systemClock } from '../../../../base/time/system.ts'
 import { delayWindowUpdates } from './window-updates.ts'
 
 type Muxers = ReturnType<typeof yamux>

@@ -1,5 +1,5 @@
 // The type of gossipsub has no way to read or change its options after the start. No version ends that, up to 17.1.1.
-import { RollcallError } from '../../../../errors.ts'
+import { RollcallError } from '../../../../base/errors.ts'
 import type { PubsubLike } from '../libp2p-node.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { isIPv6, type AddressInfo } from 'node:net'
 import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
-import { toError } from '../../../../errors.ts'
+import { toError } from '../../../../base/errors.ts'
 import { multiaddrOf, portsOf, type PortRange } from '../../addresses.ts'
 import { changeListeners, serverOf, type Listener, type Transports } from './tcp-server.ts'
 

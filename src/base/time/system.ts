@@ -1,5 +1,5 @@
-import { clearImmediate, clearTimeout, performance, setImmediate, setTimeout } from '../../base/timers.ts'
-import type { Clock, Random, Timer } from '../ports.ts'
+import { clearImmediate, clearTimeout, performance, setImmediate, setTimeout } from '../timers.ts'
+import type { Clock, Random, Timer } from './clock.ts'
 import { MAX_TIMER_MS } from '../validation.ts'
 import { withStalls } from './deadline.ts'
 

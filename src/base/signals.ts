@@ -1,8 +1,8 @@
 import { constants } from 'node:os'
 import { isMainThread } from 'node:worker_threads'
-import { setDeadline } from './tracker/time/deadline.ts'
-import { backgroundClock } from './tracker/time/system.ts'
-import { keyOfAllVersions, sharedByCopies } from './base/copies.ts'
+import { setDeadline } from './time/deadline.ts'
+import { backgroundClock } from './time/system.ts'
+import { keyOfAllVersions, sharedByCopies } from './copies.ts'
 
 /** Whether this thread gets signals. Node passes them only to the main thread. */
 export const getsSignals = isMainThread

@@ -1,5 +1,5 @@
-import { toError } from '../../errors.ts'
-import type { Clock } from '../ports.ts'
+import { toError } from '../errors.ts'
+import type { Clock } from './clock.ts'
 
 /**
  * Resolves after `ms`. With 0 it resolves in a later turn of the event loop. Rejects with the signal's reason when

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../ports.ts'
+import type { Clock, Timer } from './clock.ts'
 
 /** A timer may be this late under normal load, ms. */
 export const NORMAL_DELAY_MS = 50

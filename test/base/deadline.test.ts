@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { VirtualClock, type NodeClock } from '../../../src/testing/virtual-clock.ts'
-import type { Timer } from '../../../src/tracker/ports.ts'
-import { setDeadline } from '../../../src/tracker/time/deadline.ts'
+import { VirtualClock, type NodeClock } from '../../src/testing/virtual-clock.ts'
+import type { Timer } from '../../src/base/time/clock.ts'
+import { setDeadline } from '../../src/base/time/deadline.ts'
 
 interface Started {
   readonly time: VirtualClock

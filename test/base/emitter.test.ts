@@ -1,8 +1,8 @@
 import { on, once } from 'node:events'
 import { describe, expect, test } from 'vitest'
-import { Emitter } from '../../src/tracker/emitter.ts'
+import { Emitter } from '../../src/base/emitter.ts'
 import { codeOf } from '../wire/codes.ts'
-import { nextUncaught } from './uncaught.ts'
+import { nextUncaught } from '../tracker/uncaught.ts'
 
 interface Events {
   diff: [count: number, name: string]

@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events'
-import { Queue } from '../core/queue.ts'
-import { RollcallError } from '../errors.ts'
+import { Queue } from './queue.ts'
+import { RollcallError } from './errors.ts'
 import { throwUncaught } from './uncaught.ts'
 import { printValue } from './validation.ts'
 

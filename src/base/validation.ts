@@ -1,4 +1,4 @@
-import { RollcallError, type RollcallErrorCode } from '../errors.ts'
+import { RollcallError, type RollcallErrorCode } from './errors.ts'
 
 /** Longest delay of `setTimeout`: 24.8 days. With a longer one it fires at once. */
 export const MAX_TIMER_MS = 2_147_483_647

@@ -1,5 +1,5 @@
-import { isError } from './base/realms.ts'
-import { keyOfAllVersions, shareClass } from './base/copies.ts'
+import { isError } from './realms.ts'
+import { keyOfAllVersions, shareClass } from './copies.ts'
 
 /** Every error code and its meaning. Codes are stable between major versions; messages are not. */
 export const ERROR_CODES = {

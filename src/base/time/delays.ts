@@ -1,4 +1,4 @@
-import type { Clock, Random, Timer } from '../ports.ts'
+import type { Clock, Random, Timer } from './clock.ts'
 
 /** A random delay, so that not all nodes act at once. It is at most `perNodeMs` for each node, and `maxMs`. */
 export interface Delay {

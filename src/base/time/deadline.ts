@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../ports.ts'
+import type { Clock, Timer } from './clock.ts'
 import { NORMAL_DELAY_MS } from './ticker.ts'
 
 /** Only a late timer shows a stall. So a deadline waits in steps, and a stall uses up at most one of them. */

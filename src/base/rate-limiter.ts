@@ -1,7 +1,7 @@
 import { isIPv6 } from 'node:net'
-import { BoundedMap } from './core/bounded-map.ts'
-import { TokenBucket } from './core/token-bucket.ts'
-import type { Clock } from './tracker/ports.ts'
+import { BoundedMap } from './bounded-map.ts'
+import { TokenBucket } from './token-bucket.ts'
+import type { Clock } from './time/clock.ts'
 
 /** Addresses remembered. The least recently used one is forgotten first. */
 const MAX_ADDRESSES = 10_000

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { BoundedMap } from '../../src/core/bounded-map.ts'
+import { BoundedMap } from '../../src/base/bounded-map.ts'
 
 test('forgets the entry that was set longest ago', () => {
   const map = new BoundedMap<string, number>(2).set('a', 1).set('b', 2).set('a', 3).set('c', 4)
