@@ -114,6 +114,7 @@ export class RegistryParts {
     this.watches.close()
     await this.#tracker.close()
     this.levers.stop()
+    this.doctor.close()
     this.#unfollow()
     this.calls.clear()
     this.journal.stop()

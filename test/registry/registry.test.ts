@@ -296,7 +296,7 @@ describe('services of other nodes', () => {
         meta: { version: '1.0.0' },
       },
     ]
-    emit('node_up', { node: { id: node, name: '' } })
+    emit('node_up', { node: { id: node, name: '', addresses: [] } })
     emit('diff', { node, joins, leaves: [], updates: [], reason: undefined })
     expect(a.services(undefined, { node: 'late' })).toMatchObject([{ node, nodeName: 'late' }])
     emit('diff', { node, joins: [], leaves: joins, updates: [], reason: 'silent' })

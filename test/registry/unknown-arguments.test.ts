@@ -143,9 +143,12 @@ const HANDLE = {
   end: NONE,
   reviewIgnoredProbes: NONE,
   moveTo: NONE,
+  announced: NONE,
 } satisfies Record<string, Calls>
 
 const TRACKER = {
+  has: NONE,
+  countKeys: NONE,
   track: [({ tracker }) => tracker.track({} as never, 'topic', 'other', 1)],
   update: [({ tracker }) => tracker.update({} as never, 'topic', 'key', 1)],
   untrack: [({ tracker }) => tracker.untrack({} as never)],

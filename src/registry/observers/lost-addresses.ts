@@ -3,7 +3,7 @@ import { interfaceAddresses, kindOf } from '../../base/this-host.ts'
 import type { Warning } from '../../tracker/log/repeated-warnings.ts'
 import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
-import type { NodeInfo } from '../../tracker/types.ts'
+import type { Diff, NodeInfo } from '../../tracker/types.ts'
 import { readEntry, SERVICE_TOPIC } from '../definition/instance.ts'
 import { hostOf, hostsIn } from '../definition/local-addresses.ts'
 
@@ -39,16 +39,18 @@ export class LostAddresses {
     this.#tracker = tracker
   }
 
-  /** Follows what the nodes advertise, until the tracker closes. */
-  followNodes(): void {
+  /** Follows what the nodes advertise. Returns the end. */
+  followNodes(): () => void {
     const tracker = this.#tracker
-    for (const node of tracker.nodes()) this.#note(node)
-    tracker.on('node_up', ({ node }) => this.#note(node))
-    tracker.on('node_purged', ({ node }) => this.#others.delete(node.id))
-    tracker.on('diff', ({ node, updates }) => {
+    const onUp = ({ node }: { node: NodeInfo }): void => this.#note(node)
+    const onPurged = ({ node }: { node: NodeInfo }): void => void this.#others.delete(node.id)
+    const onDiff = ({ node, updates }: Diff): void => {
       if (!tracker.closed && updates.some(({ entry }) => entry.topic === NODE_TOPIC))
         this.#note(tracker.nodeInfo(node))
-    })
+    }
+    for (const node of tracker.nodes()) this.#note(node)
+    tracker.on('node_up', onUp).on('node_purged', onPurged).on('diff', onDiff)
+    return () => void tracker.off('node_up', onUp).off('node_purged', onPurged).off('diff', onDiff)
   }
 
   /** Those of this machine. */

@@ -42,6 +42,7 @@ export interface DoctorParts {
  * a finding.
  */
 export class Doctor {
+  readonly close: () => void
   readonly #tracker: Tracker
   readonly #clock: Clock
   readonly #index: ServiceIndex
@@ -67,7 +68,7 @@ export class Doctor {
     this.#clock = clock
     this.#index = index
     this.#lost = new LostAddresses(tracker)
-    this.#lost.followNodes()
+    this.close = this.#lost.followNodes()
   }
 
   /** See `Registry.examine`. */
