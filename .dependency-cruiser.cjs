@@ -90,7 +90,7 @@ module.exports = {
     only('settings', [
       '^src/(create-options|profiles)\\.ts$',
       '^node_modules/@humanwhocodes/momoa/',
-      '^(node:)?(buffer|fs)$',
+      '^(node:)?(buffer|crypto|fs)$',
     ]),
     only('presence', [
       '^src/core/(frame|json)\\.ts$',

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { trim, unquote } from './values.ts'
 
 /** A line of a secret file or a token file. */
@@ -34,6 +35,9 @@ function beginsWithBase64(text: string): boolean {
 }
 
 const valueOf = (text: string): string => unquote(text.replace(/^(\S+)\s+#.*/, '$1'))
+
+/** Takes the place of a missing key. So the node starts, and lets nobody in. */
+export const unknownKey = (): string => randomBytes(32).toString('hex')
 
 /** What the release 06e5e51 reads in a line. */
 export const earlierValueOf = ({ text }: Line): string =>

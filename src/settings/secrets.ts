@@ -1,4 +1,4 @@
-import { earlierValueOf, readLines, type Line } from './key-lines.ts'
+import { earlierValueOf, readLines, unknownKey, type Line } from './key-lines.ts'
 import { isEncodedKey, resemblesList, splitKeys } from './key-list.ts'
 import {
   decodeUnicode,
@@ -42,6 +42,7 @@ export function readSecretFile(path: string, warn: Warn, warnOfOlder?: Warn): Se
   // Random bytes, or a code page: no guess of the encoding may change the secret.
   const lines = text === undefined ? asUtf8 : splitLines(text)
   const secrets = findSecrets(lines, source, warn)
+  if (secrets.length === 0) return { secret: unknownKey() }
   const damaged = secrets.find(({ value }) => value.includes('\uFFFD'))
   if (damaged !== undefined) {
     warn(
@@ -84,6 +85,7 @@ export function readSecretVariable(name: string, text: string, warn: Warn): Secr
   const place = (line?: number): string =>
     line === undefined || lines.length === 1 ? source.place() : `${source.place()}, line ${line},`
   const secrets = findSecrets(lines, { ...source, place }, warn)
+  if (secrets.length === 0) return { secret: unknownKey() }
   const keys = secrets.flatMap(({ value, number }) => {
     const list = splitKeys(value)
     if (list === undefined && resemblesList(value))
@@ -109,6 +111,7 @@ function optionsOf(secrets: readonly string[], fallbacks: readonly string[]): Se
   }
 }
 
+/** Empty, after a warning, if there are only other settings. */
 function findSecrets(all: readonly string[], source: Source, warn: Warn): Line[] {
   const lines = readLines(all, /^ROLLCALL_SECRET$/)
   const keys = lines.filter(({ kind }) => kind === 'key')
@@ -117,8 +120,12 @@ function findSecrets(all: readonly string[], source: Source, warn: Warn): Line[]
   const [first] = chosen
   if (first === undefined) {
     const setting = lines.find(({ kind }) => kind === 'setting')
-    if (setting !== undefined)
-      throw sourceError(source, `sets another variable, and has no secret. ${QUOTE_ADVICE}`, setting.number)
+    if (setting !== undefined) {
+      warn(
+        `${source.place(setting.number)} sets another variable, and is no secret. So this node joins no other. ${QUOTE_ADVICE}`,
+      )
+      return []
+    }
     const isEmpty = trim(all.join('')) === ''
     throw sourceError(source, isEmpty ? 'must not be empty' : `has only comments. ${QUOTE_ADVICE}`)
   }

@@ -120,7 +120,6 @@ test.each([
   ['\uFEFF \r\n', 'must not be empty'],
   [`${COMMENT}\n`, 'has only comments'],
   [`${KEY}\n\nhunter2\n`, 'line 3, has a secret that is too short: it must have at least 16 bytes, not 7'],
-  ['ROLLCALL_JOIN=hunter2.example:7400', 'line 1, sets another variable'],
   ['ROLLCALL_SECRET=\n', 'line 1, has a secret that is too short'],
 ])('%j is refused with the file and the cause', (content, fault) => {
   const path = fileWith(content)
@@ -187,4 +186,12 @@ test.each([
   const warnings: string[] = []
   expect(readSecretVariable('ROLLCALL_SECRET', secret, (text) => warnings.push(text))).toEqual({ secret })
   expect(warnings).toEqual([expect.stringContaining('looks like a list')])
+})
+
+test('with only another setting, a node gets a secret that nobody knows, and a warning', () => {
+  const line = 'ROLLCALL_JOIN=seeds.example:7400'
+  const secret: unknown = expect.stringMatching(/^[\da-f]{64}$/)
+  expect(read(line)).toEqual({ secret, warnings: [expect.stringContaining('line 1, sets another variable')] })
+  expect(readSecretVariable('ROLLCALL_SECRET', line, () => undefined)).toEqual({ secret })
+  expect(read(line).secret).not.toBe(read(line).secret)
 })

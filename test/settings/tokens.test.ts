@@ -32,3 +32,10 @@ test.each([
   expect(() => readTokenFile(path, TOKEN_SYNTAX)).not.toThrow('hunter')
   expect(() => readTokenVariable('ROLLCALL_TOKEN', text, TOKEN_SYNTAX)).toThrow(`ROLLCALL_TOKEN ${fault}`)
 })
+
+test('with only another setting, a server gets a token that nobody knows, and a warning', () => {
+  const warnings: string[] = []
+  const token = readTokenFile(fileWith('ROLLCALL_NAME=hunter2'), TOKEN_SYNTAX, (text) => warnings.push(text))
+  expect(token).toMatch(/^[\da-f]{64}$/)
+  expect(warnings).toEqual([expect.stringContaining('line 1, sets another variable')])
+})

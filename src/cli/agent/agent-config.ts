@@ -85,7 +85,7 @@ export async function readAgentConfig(
   return {
     registry: registryOptionsOf(flags, env, registryInFile, warn),
     http: hasHttp
-      ? { ...httpInFile, ...withoutUndefined({ ...flags.http, ...tokensOf(flags, env) }) }
+      ? { ...httpInFile, ...withoutUndefined({ ...flags.http, ...tokensOf(flags, env, warn) }) }
       : undefined,
     role: role && {
       ...role,
@@ -153,11 +153,11 @@ const isListText = (option: string, value: unknown): value is string =>
   typeof value === 'string' &&
   value !== ''
 
-function tokensOf(flags: AgentFlags, env: NodeJS.ProcessEnv): Options {
+function tokensOf(flags: AgentFlags, env: NodeJS.ProcessEnv, warn: Warn): Options {
   const read = (path: string | undefined, name: string): string | undefined => {
-    if (path !== undefined) return readTokenFile(path, TOKEN_SYNTAX)
+    if (path !== undefined) return readTokenFile(path, TOKEN_SYNTAX, warn)
     const text = env[name]
-    return text === undefined ? undefined : readTokenVariable(name, text, TOKEN_SYNTAX)
+    return text === undefined ? undefined : readTokenVariable(name, text, TOKEN_SYNTAX, warn)
   }
   return {
     token: read(flags.tokenFile, 'ROLLCALL_TOKEN'),
