@@ -59,7 +59,14 @@ export default defineConfig(({ mode }) => {
           test: {
             name: 'unit',
             include: ['test/**/*.test.ts'],
-            exclude: ['**/node_modules/**', 'test/install/**', ...HEAP, ...SOCKETS, ...HOSTS, ...BROWSER],
+            exclude: [
+              '**/node_modules/**',
+              'test/{install,embedding}/**',
+              ...HEAP,
+              ...SOCKETS,
+              ...HOSTS,
+              ...BROWSER,
+            ],
             setupFiles: ['test/no-sockets.ts', 'test/fixed-seed.ts'],
             // These tests share nothing, so a worker loads the source once for all its files.
             isolate: false,
