@@ -1,6 +1,7 @@
 import { AsyncResource } from 'node:async_hooks'
 
-// Timers and sockets inherit the stores of `AsyncLocalStorage`, such as the user and the span of a request.
+// Timers and sockets inherit the stores of `AsyncLocalStorage`, such as the user and the span of a request. Before
+// Node 24, so does each promise.
 
 /** The stores of one moment. */
 export type Context = Pick<AsyncResource, 'runInAsyncScope'>

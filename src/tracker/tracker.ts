@@ -80,7 +80,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
 
   /** @internal Use `createTracker`. */
   static async create<Topics>(options: TrackerOptions): Promise<Tracker<Topics>> {
-    const tracker = new Tracker<Topics>(resolveTrackerOptions(options))
+    const tracker = outsideRequests(() => new Tracker<Topics>(resolveTrackerOptions(options)))
     await outsideRequests(() => tracker.#engine.start())
     return tracker
   }

@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { outsideRequests } from '../../base/context.ts'
 import type { Server } from 'node:net'
 import { queueMicrotask } from '../../base/timers.ts'
 import { RollcallError } from '../../base/errors.ts'
@@ -139,7 +140,10 @@ export class Registrations {
         monitor.close()
       })
       if (!this.#servers.has(server))
-        this.#servers.set(server, new ServerCloser(server, () => this.#servers.delete(server)))
+        this.#servers.set(
+          server,
+          outsideRequests(() => new ServerCloser(server, () => this.#servers.delete(server))),
+        )
       return registration
     } catch (error) {
       monitor.close()
