@@ -45,7 +45,7 @@ const downwards = (folder, at) => ({
 module.exports = {
   forbidden: [
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
-    only('base', ['^(node:)?(async_hooks|events|net|os|perf_hooks|timers|util|util/types|worker_threads)$']),
+    only('base', ['^(node:)?(async_hooks|events|net|os|perf_hooks|timers|worker_threads)$']),
     only('core', []),
     only('wire', ['^src/core/', '^node_modules/@bufbuild/protobuf/', '^(node:)?crypto$']),
     only('tracker', ['^src/core/', '^src/wire/', '^(node:)?(events|net|child_process|v8|worker_threads)$']),

@@ -7,6 +7,8 @@ import ts from 'typescript'
 import { describe, expect, test, vi } from 'vitest'
 import { printFaults, Samples } from '../../bench/faults/samples.ts'
 import { printResults } from '../../bench/peers/report.ts'
+import { chartOf } from '../../bench/record/chart.ts'
+import { headlinesOf, headlineTable } from '../../bench/record/headlines.ts'
 import { PAGES_WITH_TABLES, updateTable } from '../../scripts/reference-tables.ts'
 import { LABELS } from '../../src/docker/labels.ts'
 import { REGISTRAR_DEFAULTS } from '../../src/docker/options.ts'
@@ -314,11 +316,20 @@ describe('measurements', () => {
     expect(tableUnder(page, 'Compared with others').map(([name]) => name)).toEqual(rows.map(([name]) => name))
   })
 
-  test('each figure of the README is on this page', () => {
-    const figuresIn = (text = ''): string[] => text.match(/\d[\d.,]* (?:[nµm]?s|bytes)\b/g) ?? []
-    const headlines = tableUnder(readPage('README.md'), 'Figures').flatMap(([, cell]) => figuresIn(cell))
-    expect(headlines.length).toBeGreaterThan(0)
-    expect(figuresIn(page.text)).toEqual(expect.arrayContaining(headlines))
+  test('the README and its chart show the recorded figures', async () => {
+    const headlines = headlinesOf(page.text)
+    for (const { what, times } of headlines) expect(times[0], what).toBeDefined()
+    expect(tableUnder(readPage('README.md'), 'Figures')).toEqual(
+      rowsPrintedBy(() => console.log(headlineTable(headlines))),
+    )
+    expect(await readFile('docs/comparison.svg', 'utf8')).toBe(chartOf(headlines))
+  })
+
+  test('each table stands where its benchmark records it, and names the version', () => {
+    const place = /<!-- recorded: [^]*?<!-- end -->/g
+    for (const [text] of page.text.matchAll(place))
+      expect(text).toMatch(/`npm run bench -- .+`: \**\d+\.\d+\.\d+/)
+    expect(page.text.replaceAll(place, '')).not.toMatch(/^\|/m)
   })
 })
 
