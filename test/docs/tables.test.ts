@@ -320,7 +320,7 @@ describe('measurements', () => {
     const headlines = headlinesOf(page.text)
     for (const { what, times } of headlines) expect(times[0], what).toBeDefined()
     expect(tableUnder(readPage('README.md'), 'Figures')).toEqual(
-      rowsPrintedBy(() => console.log(headlineTable(headlines))),
+      tableUnder({ path: 'bench', text: `# Made\n\n${headlineTable(headlines)}` }, 'Made'),
     )
     expect(await readFile('docs/comparison.svg', 'utf8')).toBe(chartOf(headlines))
   })
