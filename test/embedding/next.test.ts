@@ -28,6 +28,8 @@ const newApp = () =>
   startMachine({
     ...recipeFiles('instrumentation.js', 'app/page.js'),
     ...edited(0),
+    // `npm init` of npm 11 gives the outer folder the type `commonjs`, with which Next.js refuses these files.
+    'package.json': '{ "private": true }',
     'app/layout.js': 'export default ({ children }) => <html><body>{children}</body></html>',
     'app/versions/page.js': VERSIONS,
     'billing-2.mjs': BILLING,
