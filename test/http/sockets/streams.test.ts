@@ -209,8 +209,11 @@ test.runIf(process.platform === 'linux')(
     for (let n = 0; n < 1_000; n++) registry.register({ ...S, metadata: { text: 'x'.repeat(15_000) } })
     await requestWithoutReading(port, '/v1/watch/s')
     await waitFor(async () => expect((await sendQueues(port))[0]).toBeGreaterThan(100_000))
-    for (let n = 0; n < 2; n++) clock.heartbeat()
-    expect(streams.size).toBe(0)
+    // A heartbeat counts as missed only once the buffers of the socket are full.
+    await waitFor(() => {
+      for (let n = 0; n < 2; n++) clock.heartbeat()
+      expect(streams.size).toBe(0)
+    })
     await waitFor(async () => expect(await sendQueues(port)).toEqual([]))
   },
 )
