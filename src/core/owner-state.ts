@@ -97,10 +97,11 @@ export class OwnerState<V> {
     if (from === 0 || from < this.#log.horizon || !isShort) {
       return { incarnation, from: 0, to, writes: Array.from(this.#entries.values(), toPut).sort(byVersion) }
     }
-    return { incarnation, from, to, writes: this.#writesSince(from) }
+    return { incarnation, from, to, writes: this.writesSince(from) }
   }
 
-  #writesSince(from: number): Write<V>[] {
+  /** The last write to each ref after a version, as far as the log reaches back. */
+  writesSince(from: number): Write<V>[] {
     const writes: Write<V>[] = []
     this.#log.forEachSince(from, (logged) => {
       if (logged.kind === 'remove') {
@@ -179,7 +180,7 @@ export class OwnerState<V> {
   }
 }
 
-const toPut = <V>({ version, ref, topic, key, meta }: Entry<V>): Put<V> => ({
+export const toPut = <V>({ version, ref, topic, key, meta }: Entry<V>): Put<V> => ({
   kind: 'put',
   version,
   ref,

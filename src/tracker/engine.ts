@@ -114,6 +114,7 @@ export class Engine {
     this.views = new Views(options, {
       diagnose: () => this.diagnose(),
       isIsolated: () => this.isolated,
+      leftOutOf: (node) => known.verified.leftOutOf(node)?.count,
       nodes: () => known.directory.all(),
       report,
     })

@@ -92,6 +92,11 @@ export class ChunkAssembler {
     this.#leaves.push(chunk.leaves)
   }
 
+  /** Replaces the writes collected so far, and returns the new ones. They must have the same refs and versions. */
+  replaceWrites(replace: (writes: readonly Write<Json>[]) => Write<Json>[]): readonly Write<Json>[] {
+    return (this.#writes = replace(this.#writes))
+  }
+
   /** Drops the chunks collected so far. */
   drop(): void {
     this.#first = undefined

@@ -35,6 +35,12 @@ export const orNull =
   (value, what) =>
     value === null || value === undefined ? null : shape(value, what)
 
+/** A field that may be missing. */
+export const optional =
+  <T>(shape: Shape<T>): Shape<T | undefined> =>
+  (value, what) =>
+    value === undefined ? undefined : shape(value, what)
+
 /** An array of at most `maxLength` items. */
 export const listOf =
   <T>(shape: Shape<T>, maxLength = Infinity): Shape<readonly T[]> =>
@@ -50,7 +56,10 @@ export function objectOf<T>(fields: { readonly [Name in keyof T]-?: Shape<T[Name
   return (value, what) => {
     if (typeof value !== 'object' || value === null) throw invalid(`${what} must be an object`)
     const copy: Record<string, unknown> = {}
-    for (const [name, shape] of shapes) copy[name] = shape((value as Record<string, unknown>)[name], name)
+    for (const [name, shape] of shapes) {
+      const field = shape((value as Record<string, unknown>)[name], name)
+      if (field !== undefined) copy[name] = field
+    }
     return Object.freeze(copy) as T
   }
 }

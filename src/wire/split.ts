@@ -1,6 +1,7 @@
 import type { Frame, NodeId, SignedHead } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import type { RecentMetas } from './recent-metas.ts'
+import { MAX_REFERRAL_BYTES } from './referral.ts'
 import type { OwnedHead } from './signed-head.ts'
 import { encodeChunk, encodeSyncMessage } from './sync-message.ts'
 import type { OfferedHead, Want } from './sync-message.ts'
@@ -53,7 +54,7 @@ export function* encodeHeads(heads: Iterable<OfferedHead>, maxBytes: number): It
   let part: OfferedHead[] = []
   let bytes = MAX_OVERHEAD
   for (const head of heads) {
-    const added = itemBytes(head.owner)
+    const added = itemBytes(head.owner) + (head.referral === undefined ? 0 : MAX_REFERRAL_BYTES)
     if (part.length > 0 && bytes + added > maxBytes) {
       yield encodeSyncMessage({ kind: 'heads', heads: part, more: true })
       part = []

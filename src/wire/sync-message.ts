@@ -6,6 +6,7 @@ import { SyncMessage as WireSyncMessage } from './generated/rollcall.ts'
 import type { Chunk as WireChunk, Heads as WireHeads, Wants as WireWants } from './generated/rollcall.ts'
 import type { WireLimits } from './limits.ts'
 import type { RecentMetas } from './recent-metas.ts'
+import { decodeReferral, encodeReferral } from './referral.ts'
 import { decodeHead, encodeHead, type OwnedHead } from './signed-head.ts'
 import { decodeWrites, prepareWrite, WriteBatch, type HashedWrites } from './writes.ts'
 
@@ -13,6 +14,8 @@ import { decodeWrites, prepareWrite, WriteBatch, type HashedWrites } from './wri
 export interface OfferedHead extends OwnedHead {
   /** Time since the sender last heard the owner, on the sender's clock. Rounded up on the wire. */
   readonly silentMs: number
+  /** Addresses of the owner, if the sender has only a partial copy. It then sends no frame of that owner. */
+  readonly referral?: readonly string[] | undefined
 }
 
 /** Asks for the owner's writes after this head. 0 and 0: the sender holds nothing. */
@@ -70,10 +73,11 @@ export type OutgoingSyncMessage = HeadsMessage | WantsMessage | Chunk | DoneMess
 export function encodeSyncMessage(message: OutgoingSyncMessage): Uint8Array {
   switch (message.kind) {
     case 'heads': {
-      const heads = message.heads.map(({ owner, head, silentMs }) => ({
+      const heads = message.heads.map(({ owner, head, silentMs, referral }) => ({
         owner,
         head: encodeHead(head),
         silentMs: Math.ceil(silentMs),
+        referral: referral && encodeReferral(referral),
       }))
       return encodeKind({ $case: 'heads', value: { heads, more: message.more } })
     }
@@ -127,10 +131,11 @@ export function decodeSyncMessage(bytes: Uint8Array, limits: WireLimits, recent?
 }
 
 function decodeHeads({ heads, more }: WireHeads, limits: WireLimits): HeadsMessage {
-  const decoded = heads.map(({ owner, head, silentMs }) => {
+  const decoded = heads.map(({ owner, head, silentMs, referral }) => {
     checkWireName('owner', owner, limits.maxOwnerBytes)
     checkCount('silent_ms', silentMs, 0)
-    return { owner, head: decodeHead(head, limits), silentMs }
+    const offered = { owner, head: decodeHead(head, limits), silentMs }
+    return referral === undefined ? offered : { ...offered, referral: decodeReferral(referral) }
   })
   return { kind: 'heads', heads: decoded, more }
 }

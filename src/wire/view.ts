@@ -1,7 +1,7 @@
 import type { Head, NodeId } from '../core/frame.ts'
 import { utf8Length } from '../core/name.ts'
 import { invalid } from './check.ts'
-import { amount, flag, listOf, objectOf, orNull, text } from './shape.ts'
+import { amount, flag, listOf, objectOf, optional, orNull, text } from './shape.ts'
 
 /** The options that should be the same on all nodes of a cluster. */
 export interface ViewedOptions {
@@ -39,6 +39,8 @@ export interface ViewedNode {
   readonly behindMs: number
   /** Whether the addresses of the node take a connection: `accepted`, `failed` or `pending`. Null if not checked. */
   readonly dial: string | null
+  /** Number of its entries for which the viewer had no room. Missing if the viewer has all of them as they are. */
+  readonly leftOut?: number
 }
 
 /** A service as the lookups of one node see it. */
@@ -124,6 +126,7 @@ const node = objectOf<ViewedNode>({
   head: orNull(head),
   behindMs: amount,
   dial: orNull(text),
+  leftOut: optional(amount),
 })
 
 const service = objectOf<ViewedService>({

@@ -131,9 +131,9 @@ export class RemoteNode {
     return this.#writes.length
   }
 
-  join(key: string, meta: Json = null): number {
+  join(key: string, meta: Json = null, topic = 'lobby'): number {
     const version = this.version + 1
-    this.#writes.push({ kind: 'put', version, ref: version, topic: 'lobby', key, meta })
+    this.#writes.push({ kind: 'put', version, ref: version, topic, key, meta })
     return version
   }
 

@@ -26,7 +26,12 @@ const want = fc.oneof(
 const message: fc.Arbitrary<OutgoingSyncMessage> = fc.oneof(
   record({
     kind: fc.constant('heads' as const),
-    heads: fc.array(record({ owner: name, head, silentMs: count(0) })),
+    heads: fc.array(
+      fc.oneof(
+        record({ owner: name, head, silentMs: count(0) }),
+        record({ owner: name, head, silentMs: count(0), referral: fc.array(name, { maxLength: 3 }) }),
+      ),
+    ),
     more: fc.boolean(),
   }),
   record({

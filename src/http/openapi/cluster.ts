@@ -18,17 +18,21 @@ const options = object({
   administrators: orNull({ ...text, description: 'A hash of the list.' }),
 })
 
-const viewedNode = object({
-  id: text,
-  name: text,
-  status: text,
-  reason: orNull(text),
-  suspicion: orNull(text),
-  silentMs: ms,
-  head: orNull(head),
-  behindMs: ms,
-  dial: orNull({ ...text, description: 'accepted, failed or pending.' }),
-})
+const viewedNode = object(
+  {
+    id: text,
+    name: text,
+    status: text,
+    reason: orNull(text),
+    suspicion: orNull(text),
+    silentMs: ms,
+    head: orNull(head),
+    behindMs: ms,
+    dial: orNull({ ...text, description: 'accepted, failed or pending.' }),
+    leftOut: { ...count, description: 'Entries for which the viewer had no room.' },
+  },
+  ['leftOut'],
+)
 
 const viewedService = object({
   name: text,

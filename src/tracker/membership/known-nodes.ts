@@ -25,6 +25,8 @@ export class KnownNodes {
   readonly acquaintances: Acquaintances
   readonly writeRates: WriteRates
   readonly refusals: Refusals
+  /** Paces the snapshots that are fetched for partial copies. */
+  readonly refetches: Refusals
 
   constructor(options: ResolvedTrackerOptions) {
     const { clock, transport, maxNodes } = options
@@ -40,6 +42,7 @@ export class KnownNodes {
     this.directory = new Directory(transport.id, clock, this.replica, this.membership, this.suspicions)
     this.writeRates = new WriteRates(options)
     this.refusals = new Refusals(clock)
+    this.refetches = new Refusals(clock)
   }
 
   /** True while writes of the owner are missing here, or may be missing. */
@@ -62,6 +65,7 @@ export class KnownNodes {
   forgetEntries(node: NodeId): void {
     this.verified.forget(node)
     this.refusals.forget(node)
+    this.refetches.forget(node)
     this.directory.delete(node)
   }
 }

@@ -17,6 +17,7 @@ import { Isolation } from './isolation.ts'
 import type { KnownNodes } from './known-nodes.ts'
 import { showChange } from './node-changes.ts'
 import { PurgedNodes } from './purged-nodes.ts'
+import { reportDiff } from './report-diff.ts'
 
 /** A member can invent 10,000 nodes that go down together. That takes 100 ms of CPU before any listener (measured). */
 const MAX_VERDICTS_PER_TURN = 128
@@ -134,10 +135,10 @@ export class Members {
   }
 
   /**
-   * Forgets the largest node that this one has never met, if its entries take more than `bytes`. So invented nodes cannot
-   * keep the memory from others. Returns false if there is none.
+   * Frees the memory of the largest node that this one has never met, if it takes more than `bytes`. So invented nodes cannot
+   * keep the memory from others. It may be real, so its services stay if that frees enough. Returns false if there is none.
    */
-  dropLargerStranger(bytes: number): boolean {
+  shrinkLargerStranger(bytes: number): boolean {
     const { membership, verified, acquaintances } = this.#known
     let largest: Member | undefined
     let most = bytes
@@ -147,8 +148,17 @@ export class Members {
       largest = member
       most = size
     }
-    if (largest !== undefined) this.tell(largest.node, DROPPED)
-    return largest !== undefined
+    if (largest === undefined) return false
+    const shed = verified.shed(largest.node)
+    if (shed?.kind !== 'applied') this.tell(largest.node, DROPPED)
+    else if (largest.status === 'up') reportDiff(this.#ports.report, largest.node, shed.change)
+    return true
+  }
+
+  /** Tries to make the node a neighbour. A failure is no evidence, because its addresses may be hearsay. */
+  connect(node: NodeId): void {
+    const member = this.#known.membership.get(node)
+    if (member !== undefined) void this.#dials.dial(member, 'queued')
   }
 
   close(): void {

@@ -17,6 +17,8 @@ import { reportDiff } from './report-diff.ts'
 const SYNC_BYTES_PER_MS = 8_000
 const MAX_SYNC_WAIT_MS = 2_000
 
+const LEFT_OUT = 'Some are missing here until there is room. Its services, levers and removals still arrive'
+
 export interface OwnerEntriesPorts {
   readonly report: Report
   /** Writes of `owner` are missing here, and `via` has them. */
@@ -131,16 +133,19 @@ export class OwnerEntries {
    * @param author - who wrote the frame: the owner in a beat, which nobody can change on its way
    */
   receiveFrame(owner: NodeId, via: NodeId, frame: HashedFrame, head: SignedHead, author = via): void {
-    const { replica, verified, membership } = this.#known
+    const { replica, verified, membership, budget } = this.#known
     if (!this.#mayWrite(owner, head)) return
-    let received = verified.receive(owner, frame, head)
-    if (received.kind === 'full' && this.#dropLargerStranger(owner, received.bytes))
-      received = verified.receive(owner, frame, head)
+    const wasPartial = verified.partial.has(owner)
+    let received = verified.receive(owner, frame, head, author === owner)
+    if (received.kind === 'full') {
+      this.makeRoom(owner, received.bytes)
+      received = verified.receive(owner, frame, head, author === owner, true)
+    }
     if (received.kind === 'full' || received.kind === 'crowded') {
       membership.noteVersion(owner, frame.incarnation, frame.to)
       const why =
         received.kind === 'full'
-          ? this.#tooLarge
+          ? budget.tooLarge
           : `${received.count} entries, the limit is ${this.#options.maxEntriesPerNode} (maxEntriesPerNode)`
       this.refuse(owner, owner, received.bytes, why)
     }
@@ -153,14 +158,14 @@ export class OwnerEntries {
       this.#readNodeEntries(owner, via, received.change)
       if (replica.isVisible(owner)) reportDiff(this.#ports.report, owner, received.change)
       if (this.#known.refusals.forget(owner)) this.#members.tell(owner, { is: 'withinLimits' })
+      if (!wasPartial && verified.partial.has(owner))
+        this.#reject(owner, 'ROLLCALL_FRAME_LIMIT', `${budget.tooLarge}. ${LEFT_OUT}`)
     } else if (this.#known.isBehind(owner)) this.#ports.behind(owner, via)
   }
 
-  /** Makes room for a frame that is arriving from `via`. Refuses it, and returns false, if it takes too much memory. */
-  makeRoom(owner: NodeId, via: NodeId, bytes: number): boolean {
-    if (this.#dropLargerStranger(owner, bytes)) return true
-    this.refuse(owner, via, bytes, this.#tooLarge)
-    return false
+  /** Tries to make room for entries of the owner that take so many bytes. */
+  makeRoom(owner: NodeId, bytes: number): boolean {
+    return this.#known.acquaintances.hasMet(owner) && this.#members.shrinkLargerStranger(bytes)
   }
 
   /**
@@ -187,15 +192,6 @@ export class OwnerEntries {
 
   #isRefused(owner: NodeId): boolean {
     return this.#known.refusals.isConfirmed(owner) && this.#known.isBehind(owner)
-  }
-
-  #dropLargerStranger(owner: NodeId, bytes: number): boolean {
-    return this.#known.acquaintances.hasMet(owner) && this.#members.dropLargerStranger(bytes)
-  }
-
-  get #tooLarge(): string {
-    const { limit, ownerLimit, origin } = this.#known.budget
-    return `its entries do not fit into ${ownerLimit} bytes for one node and ${limit} for all, the limits of ${origin}`
   }
 
   /** Whether the owner may write so fast. If not, its last state stays until it writes less. */

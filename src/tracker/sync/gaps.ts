@@ -13,11 +13,15 @@ const INTERVAL_MS = 250
 const RETURN_MS = 5_000
 /** Longest time between two syncs for the same gap, ms. */
 const MAX_RETRY_MS = 30_000
+/** After a referral, other neighbours are asked first. Otherwise one small node would make all connect to all. */
+const TRIES_BEFORE_DIAL = 2
 
 interface Gap {
   readonly since: number
   /** The peer that last showed that it has the missing writes. */
   via: NodeId
+  /** A peer has only a partial copy. All others may have no more. */
+  isReferred: boolean
   tries: number
   triedAt: number
   dueAt: number
@@ -30,6 +34,9 @@ export interface GapPorts {
   readonly isReturning: (owner: NodeId) => boolean
   /** The owner exceeds a limit, and is not fetched before this time. */
   readonly pausedUntil: (owner: NodeId) => number
+  /** Whether this node has only a partial copy, which takes deltas from the owner alone. */
+  readonly isPartial: (owner: NodeId) => boolean
+  readonly connect: (owner: NodeId) => void
   readonly randomNeighbour: () => NodeId | undefined
   readonly sync: (peer: NodeId) => void
 }
@@ -62,6 +69,7 @@ export class Gaps {
     const gap = this.#gaps.get(owner) ?? {
       since: this.#now,
       via,
+      isReferred: false,
       tries: 0,
       triedAt: -Infinity,
       dueAt: Infinity,
@@ -72,6 +80,14 @@ export class Gaps {
     const soon = Math.max(delayed, this.#syncedAt + INTERVAL_MS)
     gap.dueAt = Math.min(gap.dueAt, Math.max(soon, gap.triedAt + this.#options.broadcastPeriodMs))
     this.#schedule(gap.dueAt)
+  }
+
+  /** `via` cannot send the writes of `owner`. If some are missing, the owner itself is asked. */
+  refer(owner: NodeId, via: NodeId): void {
+    if (!this.#ports.isBehind(owner)) return
+    if (!this.#gaps.has(owner)) this.add(owner, via)
+    const gap = this.#gaps.get(owner)
+    if (gap !== undefined) gap.isReferred = true
   }
 
   /** When the gap was found. Undefined if no writes are missing. */
@@ -141,6 +157,10 @@ export class Gaps {
       const useVia = gap.tries % 2 === 0 && neighbours.includes(gap.via)
       let peer = useVia ? gap.via : this.#ports.randomNeighbour()
       if (gap.tries === 0) peer = first ??= peer
+      if (gap.isReferred || this.#ports.isPartial(owner)) {
+        if (neighbours.includes(owner)) this.#ports.sync(owner)
+        else if (gap.tries >= TRIES_BEFORE_DIAL || this.#ports.isPartial(owner)) this.#ports.connect(owner)
+      }
       gap.dueAt = this.#now + Math.min(MAX_RETRY_MS, this.#options.broadcastPeriodMs * 2 ** gap.tries)
       gap.triedAt = this.#syncedAt = this.#now
       gap.tries++

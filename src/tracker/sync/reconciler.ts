@@ -72,9 +72,13 @@ export class Reconciler {
     return this.#known.signedHeads.get(peer)?.left === true
   }
 
-  /** Makes room for a frame of so many bytes. Returns false if it must be dropped. */
-  makeRoom(via: NodeId, owner: NodeId, bytes: number): boolean {
-    return this.#entries.makeRoom(owner, via, bytes)
+  /** Tries to make room for a frame of so many bytes. */
+  makeRoom(owner: NodeId, bytes: number): boolean {
+    return this.#entries.makeRoom(owner, bytes)
+  }
+
+  connect(owner: NodeId): void {
+    this.#members.connect(owner)
   }
 
   /** A frame that `via` sends was dropped before its end. */
@@ -87,9 +91,15 @@ export class Reconciler {
    * owner, the peer would show an old state of it.
    */
   heads(): OfferedHead[] {
-    const heads = [{ owner: this.#selfId, head: this.#self.head(), silentMs: 0 }]
-    for (const { owner, head, heardAt } of this.#complete())
-      if (this.#isProven({ owner, head })) heads.push({ owner, head, silentMs: this.#now - heardAt })
+    const { verified, directory } = this.#known
+    const heads: OfferedHead[] = [{ owner: this.#selfId, head: this.#self.head(), silentMs: 0 }]
+    for (const { owner, head, heardAt } of this.#complete()) {
+      if (!this.#isProven({ owner, head })) continue
+      const offered = { owner, head, silentMs: this.#now - heardAt }
+      heads.push(
+        verified.partial.has(owner) ? { ...offered, referral: directory.factsOf(owner).addresses } : offered,
+      )
+    }
     return heads
   }
 
@@ -156,7 +166,7 @@ export class Reconciler {
     const wants: Want[] = []
     const later: OwnedHead[] = []
     this.#check(heads)
-    for (const { owner, head, silentMs } of heads) {
+    for (const { owner, head, silentMs, referral } of heads) {
       if (owner === this.#selfId) {
         this.#refute(head)
         continue
@@ -175,14 +185,49 @@ export class Reconciler {
       const newest = this.#known.signedHeads.get(owner)
       if (newest !== undefined) this.#known.verified.compare(owner, newest)
       const held = this.#known.verified.isDiverged(owner) ? NO_HEAD : this.#headOf(owner)
+      const lacksWrites = held.incarnation !== incarnation || held.version < version
+      if (referral === undefined) {
+        const from = this.#wantedFrom(peer, owner, lacksWrites ? held : undefined)
+        if (from !== undefined) wants.push({ owner, ...from })
+      } else if (lacksWrites) this.#learnReferral(peer, { owner, head }, referral)
       // If writes are missing, the owner comes up after its frame has arrived. Otherwise readers would see removed
       // entries again.
-      if (held.incarnation !== incarnation || held.version < version) {
-        if (this.#known.refusals.pausedUntil(owner, peer) <= this.#now) wants.push({ owner, ...held })
-      } else if (this.#known.membership.get(owner)?.status !== 'up')
+      if (!lacksWrites && this.#known.membership.get(owner)?.status !== 'up')
         this.#members.tell(owner, { is: 'offered', via: peer })
     }
     return { wants, later }
+  }
+
+  /**
+   * The head after which the peer should send the writes of the owner. Undefined if it should send none.
+   *
+   * @param held - undefined unless the peer has later writes
+   */
+  #wantedFrom(peer: NodeId, owner: NodeId, held: Head | undefined): Head | undefined {
+    const { verified, refusals, refetches } = this.#known
+    const leftOut = verified.leftOutOf(owner)
+    if ((held ?? leftOut) === undefined || refusals.pausedUntil(owner, peer) > this.#now) return undefined
+    if (leftOut === undefined) return held
+    // Of another peer than the owner, a partial copy can check only a snapshot.
+    const needsRelay = held !== undefined && this.#known.isBehind(owner) && !this.#isNeighbour(owner)
+    if ((needsRelay || verified.canComplete(owner)) && refetches.pausedUntil(owner, peer) <= this.#now) {
+      refetches.add(owner, verified.sizeOf(owner) + leftOut.bytes, peer)
+      return NO_HEAD
+    }
+    return peer === owner ? held : undefined
+  }
+
+  /** The peer knows of later writes, but cannot send them. Its addresses never replace those that the owner signed. */
+  #learnReferral(peer: NodeId, { owner, head }: OwnedHead, addresses: readonly string[]): void {
+    const { signedHeads, membership, verified } = this.#known
+    signedHeads.add({ owner, head })
+    membership.noteVersion(owner, head.incarnation, head.version)
+    if (verified.headOf(owner) === undefined && !this.#isNeighbour(owner))
+      this.#options.transport.learn(owner, addresses, peer)
+  }
+
+  #isNeighbour(node: NodeId): boolean {
+    return this.#options.transport.neighbours().includes(node)
   }
 
   /** A peer proves that an offered incarnation is over. Throws `ROLLCALL_FRAME_INVALID` for a head that is not signed. */
@@ -194,8 +239,9 @@ export class Reconciler {
     }
   }
 
-  /** The frame that a peer wants. Undefined if the owner is not up here. */
+  /** The frame that a peer wants. Undefined if the owner is not up here, or its copy is partial. */
   frameFor({ owner, incarnation, version }: Want): SignedFrame | undefined {
+    if (this.#known.verified.partial.has(owner)) return undefined
     const isOwn = owner === this.#selfId
     if (!isOwn && this.#known.membership.get(owner)?.status !== 'up') return undefined
     const head = isOwn ? this.#self.head() : this.#known.verified.headOf(owner)

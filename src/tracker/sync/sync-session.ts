@@ -1,7 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
-import { writesSizeOf } from '../../core/heap-size.ts'
 import { RollcallError, toError } from '../../base/errors.ts'
-import { ChunkAssembler, type AssembledFrame } from '../../wire/chunk-assembler.ts'
+import type { AssembledFrame } from '../../wire/chunk-assembler.ts'
 import type { WireLimits } from '../../wire/limits.ts'
 import { RecentMetas } from '../../wire/recent-metas.ts'
 import type { OwnedHead } from '../../wire/signed-head.ts'
@@ -9,7 +8,7 @@ import { encodeChunks, encodeHeads, encodeWants, type SignedFrame } from '../../
 import { decodeSyncMessage, encodeSyncMessage } from '../../wire/sync-message.ts'
 import type { ChunkMessage, OfferedHead, SyncMessage, Want } from '../../wire/sync-message.ts'
 import type { Channel } from '../ports.ts'
-import type { MemoryBudget } from '../trust/memory-budget.ts'
+import { ArrivingFrame, type FrameRoom } from './arriving-frame.ts'
 
 /**
  * Size at which lists and frames are split, bytes. Smaller if `maxSyncChunkBytes` is. Decoding one message takes a few ms.
@@ -35,7 +34,7 @@ export const OWNERS_PER_TURN = 16
 const NOTHING = new Uint8Array()
 
 /** What a sync session needs from its node. */
-export interface SyncSource {
+export interface SyncSource extends FrameRoom {
   /** Checks some signatures for `heads`. Returns true while there are more. */
   checkPending(): boolean
   /** Heads that this node offers. */
@@ -54,16 +53,10 @@ export interface SyncSource {
   receiveLater(later: readonly OwnedHead[]): void
   /** The frame that the peer wants. Undefined if this node has none. */
   frameFor(want: Want): SignedFrame | undefined
-  /** The memory for entries that are arriving. */
-  readonly budget: MemoryBudget
   /** A complete frame has arrived. Throws `ROLLCALL_FRAME_INVALID`. */
   receiveFrame(frame: AssembledFrame): void
   /** Brings the owner of a received frame up. That makes all its entries visible at once. */
   bringUp(owned: OwnedHead): void
-  /** Makes room for a frame that takes so many bytes up to now. If it returns false, the frame is dropped, and the sync goes on. */
-  makeRoom(owner: NodeId, bytes: number): boolean
-  /** A frame has more writes or bytes than a frame may have. It is dropped, and the sync goes on. */
-  refuse(owner: NodeId, bytes: number, why: string): void
   /** A message kind of a later protocol version was skipped. */
   unknownMessage(error: RollcallError): void
   /** Resolves in a later turn of the event loop that no other sync uses. */
@@ -80,23 +73,19 @@ export class SyncSession {
   readonly #limits: WireLimits
   readonly #maxItems: number
   readonly #chunkBytes: number
-  readonly #assembler: ChunkAssembler
+  readonly #arriving: ArrivingFrame
   readonly #sentMetas = new RecentMetas()
   readonly #receivedMetas = new RecentMetas()
   readonly #wanted = new Set<NodeId>()
   readonly #heads = new IncomingList<OfferedHead>()
   readonly #wants = new IncomingList<Want>()
   #offered: ReadonlySet<NodeId> = new Set()
-  /** Estimated memory of the frame that is arriving, bytes. */
-  #arriving = 0
   /** Small messages that were read or sent in this turn. */
   #smallInTurn = 0
   /** Bytes of all chunks that were sent. */
   #sentChunkBytes = 0
   /** Proofs that the peer has sent. */
   #laterCount = 0
-  /** Owner of the frame that is being dropped. */
-  #dropped: NodeId | undefined
 
   /** @param maxItems - largest number of heads, and of wants, that are accepted from the peer */
   constructor(channel: Channel, source: SyncSource, limits: WireLimits, maxItems: number) {
@@ -105,7 +94,7 @@ export class SyncSession {
     this.#limits = limits
     this.#maxItems = maxItems
     this.#chunkBytes = Math.min(CHUNK_BYTES, limits.maxChunkBytes)
-    this.#assembler = new ChunkAssembler(limits)
+    this.#arriving = new ArrivingFrame(source, limits)
   }
 
   /**
@@ -123,7 +112,7 @@ export class SyncSession {
       throw reason
     } finally {
       // After an error, the other half may still handle a message and take memory for it.
-      void Promise.allSettled(halves).then(() => this.#releaseMemory())
+      void Promise.allSettled(halves).then(() => this.#arriving.release())
     }
   }
 
@@ -252,50 +241,23 @@ export class SyncSession {
   async #receiveChunk(chunk: ChunkMessage, bytes: number): Promise<void> {
     if (!this.#wants.isComplete) throw outOfOrder('a frame before wants')
     if (!this.#wanted.has(chunk.owner)) throw outOfOrder(`a frame of ${chunk.owner}, which was not wanted`)
-    if (!this.#reserveMemory(chunk, bytes)) return
-    const assembled = this.#assembler.add(chunk, bytes)
+    const assembled = this.#arriving.add(chunk, bytes)
     if (assembled === undefined) return
     const { frame } = assembled
     this.#wanted.delete(chunk.owner)
-    const heapBytes = this.#arriving
     const isLarge = frame.writes.length > chunk.writes.length
     // A large frame gets one turn for each step: to decode its last chunk, to apply it, and to show its entries.
     if (isLarge) await this.#source.nextTurn()
-    this.#releaseMemory()
-    this.#source.receiveFrame({ ...assembled, frame: { ...frame, heapBytes } })
+    this.#arriving.release()
+    this.#source.receiveFrame(assembled)
     if (isLarge) await this.#source.nextTurn()
     this.#source.bringUp(assembled)
     if (isLarge) await this.#source.nextTurn()
   }
 
-  /** Returns false if the frame is dropped. */
-  #reserveMemory({ owner, writes, head }: ChunkMessage, messageBytes: number): boolean {
-    const bytes = writesSizeOf(writes)
-    const { budget } = this.#source
-    if (owner !== this.#dropped) {
-      const excess = this.#assembler.excessOf(writes.length, messageBytes)
-      if (excess !== undefined) this.#source.refuse(owner, this.#arriving + bytes, excess)
-      else if (budget.allows(this.#arriving, bytes) || this.#source.makeRoom(owner, this.#arriving + bytes)) {
-        budget.add(bytes)
-        this.#arriving += bytes
-        return true
-      }
-      this.#assembler.drop()
-      this.#releaseMemory()
-    }
-    // The other parts of this frame follow.
-    this.#dropped = head === undefined ? owner : undefined
-    return false
-  }
-
-  #releaseMemory(): void {
-    this.#source.budget.add(-this.#arriving)
-    this.#arriving = 0
-  }
-
   #checkComplete(): void {
     if (!this.#wants.isComplete) throw outOfOrder('done before wants')
-    if (this.#assembler.isPending) throw outOfOrder('done within a frame')
+    if (this.#arriving.isPending) throw outOfOrder('done within a frame')
   }
 }
 

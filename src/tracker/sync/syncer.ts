@@ -7,7 +7,6 @@ import { FEW_NODES, periodicSyncMs, wireLimits, type ResolvedTrackerOptions } fr
 import type { Timer } from '../../base/time/clock.ts'
 import type { Channel } from '../ports.ts'
 import { sleep } from '../../base/time/sleep.ts'
-import type { MemoryBudget } from '../trust/memory-budget.ts'
 import type { Report } from '../types.ts'
 import { Fetch, Fetches } from './fetches.ts'
 import { Gaps } from './gaps.ts'
@@ -47,7 +46,7 @@ export class Syncer {
   readonly #options: ResolvedTrackerOptions
   readonly #reconciler: Reconciler
   readonly #membership: Membership
-  readonly #budget: MemoryBudget
+  readonly #known: KnownNodes
   readonly #report: Report
   readonly #gaps: Gaps
   readonly #fetches: Fetches
@@ -75,7 +74,7 @@ export class Syncer {
   constructor(options: ResolvedTrackerOptions, known: KnownNodes, reconciler: Reconciler, report: Report) {
     this.#options = options
     this.#reconciler = reconciler
-    this.#budget = known.budget
+    this.#known = known
     this.#membership = known.membership
     this.#report = report
     this.#gaps = new Gaps(options, {
@@ -83,6 +82,8 @@ export class Syncer {
       isReturning: (owner) =>
         known.membership.size >= FEW_NODES && known.membership.get(owner)?.life.is === 'returning',
       pausedUntil: (owner) => known.refusals.pausedUntil(owner),
+      isPartial: (owner) => known.verified.partial.has(owner),
+      connect: (owner) => reconciler.connect(owner),
       randomNeighbour: () => this.#randomNeighbour(),
       sync: (peer) => this.#enqueue(peer, 'gap'),
     })
@@ -133,6 +134,7 @@ export class Syncer {
   /** Starts the periodic sync when it is due. */
   tick(): void {
     this.#gaps.tick()
+    this.#completeCopies()
     const longestMs = periodicSyncMs(this.#options, this.#membership.upCount)
     // The cluster may have shrunk since the last sync.
     this.#nextSyncAt = Math.min(this.#nextSyncAt, this.#now + longestMs)
@@ -142,6 +144,15 @@ export class Syncer {
     this.#nextSyncAt = this.#now + this.#pauseMs * (1 - SYNC_JITTER * this.#options.random.next())
     const peer = this.#randomNeighbour()
     if (peer !== undefined) this.#enqueue(peer, 'periodic')
+  }
+
+  /** Asks neighbours for their entries that were left out, and would fit now. Periodic syncs bring those of other owners. */
+  #completeCopies(): void {
+    const { verified, refetches } = this.#known
+    if (verified.partial.size === 0) return
+    for (const peer of this.#options.transport.neighbours())
+      if (verified.canComplete(peer) && refetches.pausedUntil(peer, peer) <= this.#now)
+        this.#enqueue(peer, 'gap')
   }
 
   /**
@@ -278,13 +289,14 @@ export class Syncer {
         const known = this.#membership.size + (this.#membership.get(peer) === undefined ? 1 : 0)
         const { wants, later } = reconciler.compareHeads(peer, heads)
         if (this.#membership.size > known) this.#syncSoon(this.#now - startedAt)
+        for (const { owner, referral } of heads) if (referral !== undefined) this.#gaps.refer(owner, peer)
         const claimed = this.#fetches.claim(fetch, wants, heads)
         if (claimed.length > 0) this.#hedge(fetch, this.#fetches.patienceMs(fetch))
         return { wants: claimed, later }
       },
       receiveLater: (later) => reconciler.receiveLater(later),
       frameFor: (want) => reconciler.frameFor(want),
-      budget: this.#budget,
+      budget: this.#known.budget,
       receiveFrame: (frame) => {
         this.#fetches.delete(frame.owner)
         this.counts.byCause[cause].frames++
@@ -292,7 +304,7 @@ export class Syncer {
       },
       bringUp: (owned) => reconciler.bringUp(peer, owned),
       makeRoom: (owner, bytes) => {
-        const hasRoom = reconciler.makeRoom(peer, owner, bytes)
+        const hasRoom = reconciler.makeRoom(owner, bytes)
         fetch.isWasteful ||= !hasRoom
         return hasRoom
       },

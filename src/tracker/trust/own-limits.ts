@@ -48,7 +48,7 @@ export class OwnLimits {
       entries: mostOfOneKind(counts) / this.#options.maxEntriesPerNode,
       writes: writeRates.ownShare,
       own_bytes: bytes / Math.max(1, budget.ownerLimit),
-      replica_bytes: (bytes + budget.held) / budget.limit,
+      replica_bytes: (bytes + budget.demand) / budget.limit,
       nodes: membership.size / this.#options.maxNodes,
     }
   }

@@ -3,6 +3,7 @@ import { entrySizeOf, writesSizeOf } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
 import type { HashedFrame } from '../../wire/writes.ts'
 import { kindOf, noEntries, type EntryCounts } from './entry-kinds.ts'
+import { fullSizeOf } from './left-out.ts'
 
 /** Estimated memory of entries. */
 export interface Size {
@@ -23,14 +24,17 @@ export const noUsage = (): Usage => ({ bytes: 0, applicationBytes: 0, counts: no
 /** Adds an entry to the usage, or takes it away. */
 export function countEntry(usage: Usage, entry: Content, sign: 1 | -1): void {
   const kind = kindOf(entry.topic)
-  const bytes = sign * entrySizeOf(entry)
+  const bytes = sign * fullSizeOf(entry)
   usage.counts[kind] += sign
   usage.bytes += bytes
   if (kind === 'application') usage.applicationBytes += bytes
 }
 
 /** The usage of a snapshot. A sync has its size already, so the many entries of the application are not measured again. */
-export function usageOf({ writes, heapBytes = writesSizeOf(writes) }: HashedFrame): Usage {
+export function usageOf({
+  writes,
+  heapBytes = writesSizeOf(writes),
+}: Pick<HashedFrame, 'writes' | 'heapBytes'>): Usage {
   const usage = { bytes: heapBytes, applicationBytes: heapBytes, counts: noEntries() }
   for (const write of writes) {
     if (write.kind === 'remove') continue

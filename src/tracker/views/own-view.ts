@@ -10,6 +10,7 @@ import type { ServicesView, View, ViewedNode, ViewedOptions } from './types.ts'
 export interface ViewSources {
   readonly diagnostics: TrackerDiagnostics
   readonly isolated: boolean
+  readonly leftOutOf: (node: NodeId) => number | undefined
   readonly dials: ReadonlyMap<NodeId, string>
   readonly services: ServicesView
 }
@@ -19,7 +20,9 @@ export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): 
   const { name, zone = null, transport } = options
   const { self, nodes, lateTicks } = sources.diagnostics
   const { frozen, services, levers, omitted, administrators } = sources.services
-  const rows = nodes.map((node) => rowOf(node, sources.dials.get(node.id) ?? null))
+  const rows = nodes.map((node) =>
+    rowOf(node, sources.dials.get(node.id) ?? null, sources.leftOutOf(node.id)),
+  )
   return {
     name,
     zone,
@@ -38,7 +41,7 @@ export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): 
   }
 }
 
-const rowOf = (node: NodeDiagnostics, dial: string | null): ViewedNode => ({
+const rowOf = (node: NodeDiagnostics, dial: string | null, leftOut: number | undefined): ViewedNode => ({
   id: node.id,
   name: node.name,
   status: node.status,
@@ -48,11 +51,13 @@ const rowOf = (node: NodeDiagnostics, dial: string | null): ViewedNode => ({
   head: node.head,
   behindMs: Math.round(node.behindMs),
   dial,
+  ...(leftOut === undefined ? {} : { leftOut }),
 })
 
 /** A view that is too long loses its last rows. So rows with a problem come first, and dead nodes last. */
-function rankOf({ status, reason, suspicion, behindMs, dial }: ViewedNode): number {
+function rankOf({ status, reason, suspicion, behindMs, dial, leftOut }: ViewedNode): number {
   if (reason === 'refused' || reason === 'replaced') return 3
+  if (leftOut !== undefined) return 0
   if (status !== 'up' || suspicion !== null || behindMs > 0 || dial === 'failed' || dial === 'pending')
     return 0
   return dial === null ? 2 : 1

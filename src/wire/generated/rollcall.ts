@@ -113,6 +113,14 @@ export interface OfferedHead {
     | undefined;
   /** Time since the sender last heard the owner, on the sender's clock. */
   readonly silentMs: number;
+  /** Present if the sender had no room for all entries of the owner. It then sends no frame of that owner. */
+  readonly referral: Referral | undefined;
+}
+
+/** Where the owner itself can be asked. It is not signed. */
+export interface Referral {
+  /** One address on each line, at most 1,024 bytes in all. */
+  readonly addresses: string;
 }
 
 /** The owners whose newer writes the sender wants, and its proofs that offered incarnations are over. */
@@ -964,7 +972,7 @@ export const Heads: MessageFns<Heads> = {
 };
 
 function createBaseOfferedHead(): OfferedHead {
-  return { owner: "", head: undefined, silentMs: 0 };
+  return { owner: "", head: undefined, silentMs: 0, referral: undefined };
 }
 
 export const OfferedHead: MessageFns<OfferedHead> = {
@@ -977,6 +985,9 @@ export const OfferedHead: MessageFns<OfferedHead> = {
     }
     if (message.silentMs !== 0) {
       writer.uint32(24).uint64(message.silentMs);
+    }
+    if (message.referral !== undefined) {
+      Referral.encode(message.referral, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -1016,6 +1027,60 @@ export const OfferedHead: MessageFns<OfferedHead> = {
             }
 
             message.silentMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.referral = Referral.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReferral(): Referral {
+  return { addresses: "" };
+}
+
+export const Referral: MessageFns<Referral> = {
+  encode(message: Referral, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.addresses !== "") {
+      writer.uint32(10).string(message.addresses);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Referral {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReferral() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.addresses = reader.string();
             continue;
           }
         }

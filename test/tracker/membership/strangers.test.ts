@@ -76,14 +76,14 @@ test('J4: after any number of invented nodes, an old head does not revive a node
 
 describe('when invented nodes have filled the memory', () => {
   /** Node a, after a liar has filled its memory with the entries of invented nodes. */
-  function full(): { a: Observer; b: RemoteNode } {
+  function full(topic?: string): { a: Observer; b: RemoteNode } {
     const { a, neighbours } = withNeighbours({ maxReplicaBytes: 100_000 })
     for (const [index, length] of [
       ...Array<number>(20).fill(10_000),
       ...Array<number>(200).fill(100),
     ].entries()) {
       const node = new RemoteNode(`invented-${index}`)
-      node.join('lie', 'x'.repeat(length))
+      node.join('lie', 'x'.repeat(length), topic)
       a.reconciler.compareHeads('liar', [node.head(0)])
       a.receiveFrame('liar', node.sent(0))
     }
@@ -96,6 +96,13 @@ describe('when invented nodes have filled the memory', () => {
     b.join('real', 'x'.repeat(1_000))
     a.entries.receiveBeat('b', 'b', b.beat(0))
     expect(a.list()).toContain('real')
+    expect(a.reported()).toEqual(['-lie', '+real'])
+  })
+
+  test('an invented node whose memory is not that of the application is forgotten', () => {
+    const { a, b } = full('$service')
+    b.join('real', 'x'.repeat(1_000), '$service')
+    a.entries.receiveBeat('b', 'b', b.beat(0))
     expect(a.reported()).toEqual([
       '-lie',
       expect.stringMatching(/^node_down invented/),
@@ -108,7 +115,7 @@ describe('when invented nodes have filled the memory', () => {
     const { a, b } = full()
     b.join('greedy', 'x'.repeat(15_000))
     a.entries.receiveBeat('b', 'b', b.beat(0))
-    expect(a.reported()).toEqual(['rejected b ROLLCALL_FRAME_LIMIT', 'node_suspected b flooding'])
+    expect(a.reported()).toEqual(['rejected b ROLLCALL_FRAME_LIMIT'])
   })
 })
 

@@ -1,29 +1,12 @@
-import { expect, onTestFinished, test, vi } from 'vitest'
-import { Monitor } from '../../../src/index.ts'
+import { expect, test, vi } from 'vitest'
+import type { Monitor } from '../../../src/index.ts'
 import { cluster, simulate, SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
 import { MemoryBudget } from '../../../src/tracker/trust/memory-budget.ts'
+import { EXCEEDED, fill, OPTIONS } from './filling.ts'
 
 const MIB = 1024 * 1024
-const OPTIONS = { administrators: ['a-1'], maxReplicaBytes: 400_000 }
-const EXCEEDED: unknown = expect.objectContaining({ code: 'ROLLCALL_LIMIT_EXCEEDED' })
 const run = (work: (net: SimulatedNetwork) => Promise<void>) =>
   simulate({ seed: 1, record: ['rejected', 'node_suspected'] }, work)
-
-/** Tracks entries of an estimated 500 bytes, until there are `most` or the node refuses. */
-function fill({ tracker }: SimNode, most = 1_000) {
-  const tabs: Monitor[] = []
-  onTestFinished(() => tabs.forEach((tab) => tab.close()))
-  try {
-    while (tabs.length < most) {
-      const tab = new Monitor()
-      tracker.track(tab, 'room', 'user', 'x'.repeat(230))
-      tabs.push(tab)
-    }
-  } catch (error) {
-    expect(error).toEqual(EXCEEDED)
-  }
-  return tabs
-}
 
 function recordProblems({ tracker }: SimNode) {
   const problems: string[] = []
@@ -114,7 +97,8 @@ test('owners that do not stop leave room for the services, levers and removals o
       for (const node of others) fill(node, count)
     }
     await net.run(2_000)
-    expect(admin.tracker.count('room')).toBe(1_000)
+    // Five quarters of the limit, less the entries of the nodes themselves.
+    expect(admin.tracker.count('room')).toBe(994)
     await expectMember(net, admin, chat, tabs)
   }))
 

@@ -11,8 +11,10 @@ function lacks(look: Look, viewer: ExaminedNode, owner: ExaminedNode, head: Head
   return row.status !== 'down' && (row.head === null || compareHeads(row.head, head) < 0)
 }
 
-const refuses = (look: Look, viewer: ExaminedNode, owner: NodeId): boolean =>
-  look.rowOf(viewer.id, owner)?.suspicion === 'flooding'
+function refuses(look: Look, viewer: ExaminedNode, owner: NodeId): boolean {
+  const row = look.rowOf(viewer.id, owner)
+  return row?.suspicion === 'flooding' || row?.leftOut !== undefined
+}
 
 /** Compares with what the owner itself said earlier. So a busy owner is no finding, and no third node can cause one. */
 const headsDiffer: Check = (earlier, later) => {
