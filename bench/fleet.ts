@@ -1,5 +1,6 @@
 import { count, friends } from './fleet/audience.ts'
 import { crowd } from './fleet/crowd.ts'
+import { growth } from './fleet/growth.ts'
 import { loneWrite } from './fleet/lone-write.ts'
 import { writers } from './fleet/writers.ts'
 import { publish } from './record/publish.ts'
@@ -14,6 +15,7 @@ const PARTS: Readonly<Record<string, () => Promise<string>>> = {
   crowd,
   friends,
   count,
+  growth,
 }
 
 const words = process.argv.slice(2)

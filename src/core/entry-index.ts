@@ -1,22 +1,23 @@
+import { ChurnMap } from '../base/churn-map.ts'
 import type { Entry } from './frame.ts'
 
 /** The entries of one key. Most keys have a single entry, and a `Set` for each would cost 200 bytes. */
 type Slot<V> = Entry<V> | Set<Entry<V>>
 
 interface IndexedTopic<V> {
-  readonly keys: Map<string, Slot<V>>
+  readonly keys: ChurnMap<string, Slot<V>>
   /** Number of entries in `keys`. */
   size: number
 }
 
-/** Visible entries by topic and key. `add`, `remove` and `replace` cost O(1). Empty topics and keys use no memory. */
+/** Visible entries by topic and key. `add`, `remove` and `replace` cost O(1). */
 export class EntryIndex<V> {
-  readonly #topics = new Map<string, IndexedTopic<V>>()
+  readonly #topics = new ChurnMap<string, IndexedTopic<V>>()
 
   #indexOf(topic: string): IndexedTopic<V> {
     const known = this.#topics.get(topic)
     if (known !== undefined) return known
-    const indexed: IndexedTopic<V> = { keys: new Map(), size: 0 }
+    const indexed: IndexedTopic<V> = { keys: new ChurnMap(), size: 0 }
     this.#topics.set(topic, indexed)
     return indexed
   }
@@ -93,6 +94,6 @@ export class EntryIndex<V> {
 
   /** Topics with at least one visible entry. */
   topics(): string[] {
-    return [...this.#topics.keys()]
+    return this.#topics.keys()
   }
 }

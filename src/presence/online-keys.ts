@@ -1,3 +1,4 @@
+import { ChurnMap } from '../base/churn-map.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import type { Timer } from '../base/time/clock.ts'
@@ -30,9 +31,9 @@ export class OnlineKeys {
   readonly #tracker: Tracker
   readonly #graceMs: number
   readonly #onOffline: (last: Entry<Json>) => void
-  readonly #topics = new Map<string, Set<string>>()
+  readonly #topics = new ChurnMap<string, ChurnMap<string, true>>()
   /** By topic and key, for the online keys without an entry. */
-  readonly #held = new Map<string, Map<string, Leave>>()
+  readonly #held = new ChurnMap<string, ChurnMap<string, Leave>>()
   readonly #waves = new Set<Wave>()
   #waveOfTurn: Wave | undefined
 
@@ -43,10 +44,10 @@ export class OnlineKeys {
   }
 
   of(topic: string): string[] {
-    return [...(this.#topics.get(topic)?.keys() ?? [])]
+    return this.#topics.get(topic)?.keys() ?? []
   }
 
-  heldIn(topic: string): ReadonlyMap<string, Leave> | undefined {
+  heldIn(topic: string): Pick<ChurnMap<string, Leave>, 'get' | 'size' | 'values'> | undefined {
     return this.#held.get(topic)
   }
 
@@ -59,9 +60,9 @@ export class OnlineKeys {
       if (gone !== undefined) seen.leaves.push(gone)
     }
     for (const entry of joins) {
-      const keys = this.#topics.get(entry.topic) ?? new Set<string>()
+      const keys = this.#topics.get(entry.topic) ?? new ChurnMap<string, true>()
       if (!keys.has(entry.key)) seen.firsts.push(entry)
-      this.#topics.set(entry.topic, keys.add(entry.key))
+      this.#topics.set(entry.topic, keys.set(entry.key, true))
     }
     // A node that was down comes back with the same entries. One that was held back has never left.
     const returned = new Set(joins.filter((entry) => this.#isHeld(entry)))
@@ -77,8 +78,8 @@ export class OnlineKeys {
   /** The last entry of each online key that has none on another node. */
   endingWithNode(): Entry<Json>[] {
     const tracker = this.#tracker
-    return [...this.#topics].flatMap(([topic, keys]) =>
-      [...keys].flatMap((key) => {
+    return this.#topics.keys().flatMap((topic) =>
+      this.of(topic).flatMap((key) => {
         const entries = tracker.getByKey(topic, key)
         if (entries.some(({ node }) => node !== tracker.id)) return []
         return entries.at(-1) ?? this.heldIn(topic)?.get(key)?.entry ?? []
@@ -104,7 +105,7 @@ export class OnlineKeys {
     const leave = { entry }
     this.#held.set(
       entry.topic,
-      (this.#held.get(entry.topic) ?? new Map<string, Leave>()).set(entry.key, leave),
+      (this.#held.get(entry.topic) ?? new ChurnMap<string, Leave>()).set(entry.key, leave),
     )
     this.#waveOfTurn ??= this.#startWave()
     this.#waveOfTurn.leaves.push(leave)

@@ -1,3 +1,4 @@
+import { ChurnMap } from '../base/churn-map.ts'
 import { isError } from '../base/realms.ts'
 import type { JsonObject } from '../core/json.ts'
 import { RollcallError } from '../base/errors.ts'
@@ -28,7 +29,7 @@ export class Presenter {
   readonly #show: PresenceShow | undefined
   readonly #fetcher: Fetcher | undefined
   readonly #onProblem: OnProblem
-  readonly #lastCalls = new Map<string, Call>()
+  readonly #lastCalls = new ChurnMap<string, Call>()
   /** The codes of failures that need no further warning. */
   readonly #failing = new Set<string>()
   #isClosed = false

@@ -1,3 +1,4 @@
+import { ChurnMap } from '../base/churn-map.ts'
 import { inThisContext } from '../base/context.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
@@ -33,9 +34,9 @@ export class Subscriptions {
   readonly #turns: Turns
   /** One change can wake thousands of feeds of keys. No room must wait behind them. */
   readonly #keyTurns: Turns
-  readonly #lists = new Map<string, TopicFeed>()
-  readonly #keys = new Map<string, KeyFeeds>()
-  readonly #counts = new Map<string, CountFeed>()
+  readonly #lists = new ChurnMap<string, TopicFeed>()
+  readonly #keys = new ChurnMap<string, KeyFeeds>()
+  readonly #counts = new ChurnMap<string, CountFeed>()
   /** The function that ends each subscription. */
   readonly #ends = new Set<() => void>()
 
@@ -102,7 +103,7 @@ export class Subscriptions {
   }
 
   #open<Message>(
-    feeds: Map<string, Feed<Message>>,
+    feeds: ChurnMap<string, Feed<Message>>,
     feed: Feed<Message>,
     { topic, listener, until }: Subscriber<Message>,
   ): { readonly send: Listener<Message>; readonly end: () => void } {

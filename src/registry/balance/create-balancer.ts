@@ -1,6 +1,6 @@
 import type { Random } from '../../base/time/clock.ts'
-import type { Balance, LookupHit } from '../api/lookups.ts'
-import type { Balancer } from './balancer.ts'
+import type { Balance } from '../api/lookups.ts'
+import type { Balancer, Hits } from './balancer.ts'
 import type { CallTracker } from './call-tracker.ts'
 import { LeastPending } from './least-pending.ts'
 import { Rendezvous } from './rendezvous.ts'
@@ -18,7 +18,7 @@ class RoundRobin implements Balancer {
     this.#next = Math.floor(random.next() * 1_000_000)
   }
 
-  pick(hits: readonly LookupHit[]): number {
+  pick(hits: Hits): number {
     const count = hits.length
     // `%` only past the end: a division costs more than the rest of this method.
     const at = this.#next < count ? this.#next : this.#next % count
@@ -35,7 +35,7 @@ class RandomChoice implements Balancer {
     this.#random = random
   }
 
-  pick(hits: readonly LookupHit[]): number {
+  pick(hits: Hits): number {
     return Math.floor(this.#random.next() * hits.length)
   }
 }

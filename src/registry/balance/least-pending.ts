@@ -1,6 +1,5 @@
 import type { Random } from '../../base/time/clock.ts'
-import type { LookupHit } from '../api/lookups.ts'
-import type { Balancer } from './balancer.ts'
+import type { Balancer, Hits } from './balancer.ts'
 import type { CallTracker } from './call-tracker.ts'
 
 /**
@@ -18,7 +17,7 @@ export class LeastPending implements Balancer {
     this.#calls = calls
   }
 
-  pick(hits: readonly LookupHit[]): number {
+  pick(hits: Hits): number {
     const count = hits.length
     if (count === 1) return 0
     const one = Math.floor(this.#random.next() * count)
@@ -27,7 +26,7 @@ export class LeastPending implements Balancer {
     return this.#pendingAt(hits, other) < this.#pendingAt(hits, one) ? other : one
   }
 
-  #pendingAt(hits: readonly LookupHit[], at: number): number {
-    return this.#calls.pendingOf(hits[at]?.service.id ?? '')
+  #pendingAt(hits: Hits, at: number): number {
+    return this.#calls.pendingOf(hits.at(at)?.service.id ?? '')
   }
 }

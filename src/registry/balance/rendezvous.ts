@@ -1,5 +1,6 @@
+import { splice } from '../../base/block-list.ts'
 import type { LookupHit } from '../api/lookups.ts'
-import { splice, type Balancer } from './balancer.ts'
+import type { Balancer, Hits } from './balancer.ts'
 import { hashText, mix } from './hash.ts'
 import { weightOf } from './weights.ts'
 
@@ -21,14 +22,14 @@ const RANGE = 2 ** 32
  * "Weighted distributed hash tables", SPAA 2005). Cost: one pass over the instances, about 5 ns each.
  */
 export class Rendezvous implements Balancer {
-  #hits: readonly LookupHit[] = []
+  #hits: Hits = []
   /** Two hashes per id. */
   #first: number[] = []
   #second: number[] = []
   /** 1 / weight. -ln h / weight is smallest where -weight / ln h is largest. */
   #costs: number[] = []
 
-  pick(hits: readonly LookupHit[], key: string): number {
+  pick(hits: Hits, key: string): number {
     if (hits !== this.#hits) this.#take(hits)
     const first = this.#first
     const second = this.#second
@@ -43,7 +44,7 @@ export class Rendezvous implements Balancer {
       // -ln h is at least 1 - h, which saves most of the logarithms.
       if ((1 - draw) * cost > least) continue
       const paid = -Math.log(draw) * cost
-      if (paid < least || (paid === least && isBefore(hits[at], hits[best]))) {
+      if (paid < least || (paid === least && isBefore(hits.at(at), hits.at(best)))) {
         least = paid
         best = at
       }
@@ -51,14 +52,14 @@ export class Rendezvous implements Balancer {
     return best
   }
 
-  edited(hits: readonly LookupHit[], at: number, removes: boolean, added: LookupHit | undefined): void {
+  edited(hits: Hits, at: number, removes: boolean, added: LookupHit | undefined): void {
     if (hits !== this.#hits) return
     splice(this.#first, at, removes, added && firstOf(added))
     splice(this.#second, at, removes, added && secondOf(added))
     splice(this.#costs, at, removes, added && costOf(added))
   }
 
-  #take(hits: readonly LookupHit[]): void {
+  #take(hits: Hits): void {
     this.#hits = hits
     this.#first = hits.map(firstOf)
     this.#second = hits.map(secondOf)

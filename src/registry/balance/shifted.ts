@@ -1,7 +1,6 @@
 import type { Random } from '../../base/time/clock.ts'
-import type { Part } from './shares.ts'
 import type { Balance, LookupHit } from '../api/lookups.ts'
-import type { Balancer, Edited } from './balancer.ts'
+import type { Balancer, Edited, Hits, SharedHits } from './balancer.ts'
 import type { CallTracker } from './call-tracker.ts'
 import { createBalancer } from './create-balancer.ts'
 import { hashText } from './hash.ts'
@@ -13,7 +12,7 @@ const STEP = (Math.sqrt(5) - 1) / 2
 const SEED = 0x5f3759df
 
 interface Section {
-  readonly hits: readonly LookupHit[]
+  readonly hits: Hits
   readonly balancer: Balancer
   /** Its share, plus those of the sections before it. */
   readonly upTo: number
@@ -37,7 +36,7 @@ export class Shifted {
   }
 
   /** From now on, `pick` chooses from these parts. */
-  over(parts: readonly Part<LookupHit>[]): this {
+  over(parts: readonly SharedHits[]): this {
     let upTo = 0
     this.#sections = parts.map(({ items: hits, share }, at) => {
       const balancer = this.#sections[at]?.balancer ?? this.#create()
@@ -57,7 +56,7 @@ export class Shifted {
     if (point >= 1) point -= 1
     this.#point[0] = point
     for (const section of this.#sections)
-      if (point < section.upTo) return section.hits[section.balancer.pick(section.hits, key)]
+      if (point < section.upTo) return section.hits.at(section.balancer.pick(section.hits, key))
     return undefined
   }
 }

@@ -1,4 +1,4 @@
-import { splice } from './balancer.ts'
+import { splice } from '../../base/block-list.ts'
 import { sum } from './weights.ts'
 
 /** Longest cycle that is cached. Equal or small whole weights have a shorter one. */

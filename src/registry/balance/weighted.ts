@@ -1,6 +1,6 @@
 import type { Random } from '../../base/time/clock.ts'
 import type { LookupHit } from '../api/lookups.ts'
-import type { Balancer } from './balancer.ts'
+import type { Balancer, Hits } from './balancer.ts'
 import { SmoothTurns } from './smooth-turns.ts'
 import { Scale, sum, weightOf } from './weights.ts'
 
@@ -11,7 +11,7 @@ import { Scale, sum, weightOf } from './weights.ts'
  */
 export class Weighted implements Balancer {
   readonly #random: Random
-  #hits: readonly LookupHit[] = []
+  #hits: Hits = []
   #turns = new SmoothTurns([], [])
   /** Undefined: it no longer fits the weights. */
   #scale: Scale | undefined
@@ -20,21 +20,21 @@ export class Weighted implements Balancer {
     this.#random = random
   }
 
-  pick(hits: readonly LookupHit[]): number {
+  pick(hits: Hits): number {
     if (hits !== this.#hits || this.#scale === undefined) this.#take(hits)
     return this.#turns.next()
   }
 
-  edited(hits: readonly LookupHit[], at: number, removes: boolean, added: LookupHit | undefined): void {
+  edited(hits: Hits, at: number, removes: boolean, added: LookupHit | undefined): void {
     if (hits !== this.#hits) return
     const weight = added && weightOf(added)
     this.#turns.edit(at, removes, weight === undefined ? undefined : (this.#scale?.unitsOf(weight) ?? 0))
     if (this.#scale?.fits(weight, this.#turns.total) === false) this.#scale = undefined
   }
 
-  #take(hits: readonly LookupHit[]): void {
+  #take(hits: Hits): void {
     const known = this.#turns.standings()
-    const before = new Map(this.#hits.map(({ service }, at) => [service.id, known[at]]))
+    const before = new Map(known.map((standing, at) => [this.#hits.at(at)?.service.id, standing]))
     const standings = hits.map(({ service }) => before.get(service.id))
     const kept = standings.filter((standing) => standing !== undefined)
     const middle = kept.length === 0 ? 0 : sum(kept) / kept.length

@@ -1,8 +1,7 @@
-import type { LookupError, LookupHit, LookupMiss } from '../api/lookups.ts'
+import type { LookupError, LookupMiss } from '../api/lookups.ts'
 import type { Instance } from '../api/types.ts'
-import type { Edited } from '../balance/balancer.ts'
+import type { Edited, SharedHits } from '../balance/balancer.ts'
 import type { Outliers } from '../balance/call-tracker.ts'
-import type { Part } from '../balance/shares.ts'
 import { instanceId } from '../definition/instance.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { Slot } from '../state/service-record.ts'
@@ -56,7 +55,7 @@ export class Answer {
   }
 
   /** See `Choice.parts`. */
-  get parts(): readonly Part<LookupHit>[] {
+  get parts(): readonly SharedHits[] {
     return (this.#stale ?? this.#matching)?.parts ?? []
   }
 
@@ -92,7 +91,7 @@ export class Answer {
   }
 
   /** The parts as if these instances did not exist. Never stale ones. Cost: one pass over the service. */
-  partsWithout(ids: ReadonlySet<string>): readonly Part<LookupHit>[] {
+  partsWithout(ids: ReadonlySet<string>): readonly SharedHits[] {
     const others = this.#slots.filter(({ entry }) => !ids.has(instanceId(entry)))
     return new Choice(this.#rules, others).parts
   }

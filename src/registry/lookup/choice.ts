@@ -1,5 +1,6 @@
+import { BlockList } from '../../base/block-list.ts'
 import type { LookupHit } from '../api/lookups.ts'
-import { splice, type Edited } from '../balance/balancer.ts'
+import type { Edited, SharedHits } from '../balance/balancer.ts'
 import type { Part } from '../balance/shares.ts'
 import { placeOf, type Slot, type SlotEdit } from '../state/service-record.ts'
 import { sizeOf, type Group, type Traits } from './groups.ts'
@@ -15,8 +16,8 @@ export interface Rules {
 
 /** Chosen instances that have one share of the lookups, in the order of their record. */
 interface List {
-  readonly slots: Slot[]
-  readonly items: LookupHit[]
+  readonly slots: BlockList<Slot>
+  readonly items: BlockList<LookupHit>
   share: number
 }
 
@@ -41,7 +42,7 @@ export class Choice {
     this.#rules = rules
     const groups = slots.map((slot) => this.#count(slot, 1))
     this.#lists = rules.narrow(this.groups).map(({ items, share }) => {
-      const list: List = { slots: [], items: [], share }
+      const list: List = { slots: new BlockList(), items: new BlockList(), share }
       for (const group of items as ListedGroup[]) group.list = list
       return list
     })
@@ -53,7 +54,7 @@ export class Choice {
   }
 
   /** Empty if nothing matches. More than one only under a lever `shift`. `edit` modifies their lists. */
-  get parts(): readonly Part<LookupHit>[] {
+  get parts(): readonly SharedHits[] {
     return this.#lists
   }
 
@@ -95,10 +96,10 @@ export class Choice {
   /** Returns false if `before` is not in the list. */
   #splice(list: List, before: Slot | undefined, after: Slot | undefined, edited?: Edited): boolean {
     const at = placeOf(list.slots, (before ?? after) as Slot)
-    if (before !== undefined && list.slots[at] !== before) return false
+    if (before !== undefined && list.slots.at(at) !== before) return false
     const hit = after && this.#rules.hitOf(after)
-    splice(list.slots, at, before !== undefined, after)
-    splice(list.items, at, before !== undefined, hit)
+    list.slots.splice(at, before !== undefined, after)
+    list.items.splice(at, before !== undefined, hit)
     edited?.(list.items, at, before !== undefined, hit)
     return true
   }

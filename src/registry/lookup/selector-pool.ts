@@ -1,3 +1,4 @@
+import { ChurnMap } from '../../base/churn-map.ts'
 import type { Random } from '../../base/time/clock.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
 import { isRecord } from '../api/check.ts'
@@ -34,7 +35,7 @@ export class SelectorPool {
   readonly #calls: CallTracker
   readonly #counts: LookupCounts
   readonly #context: QueryContext
-  readonly #byName = new Map<string, Prepared>()
+  readonly #byName = new ChurnMap<string, Prepared>()
 
   constructor(
     index: ServiceIndex,

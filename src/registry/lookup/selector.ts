@@ -1,6 +1,7 @@
+import { BlockList } from '../../base/block-list.ts'
 import type { Random } from '../../base/time/clock.ts'
 import { AcquiredPick } from '../balance/pick.ts'
-import type { Balancer, Edited } from '../balance/balancer.ts'
+import type { Balancer, Edited, Hits } from '../balance/balancer.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
 import { createBalancer } from '../balance/create-balancer.ts'
 import { Shifted } from '../balance/shifted.ts'
@@ -30,7 +31,7 @@ export class Selector implements ServiceSelector {
   #matching: Answer | undefined
   /** The edition of the index that the fields below belong to. They are copied here, because `next` must be fast. */
   #edition = -1
-  #hits: readonly LookupHit[] = NO_HITS
+  #hits: Hits = NO_HITS
   #miss: LookupMiss
   #isStale = false
 
@@ -57,7 +58,7 @@ export class Selector implements ServiceSelector {
     if (this.#isStale) this.#counts.stale++
     else this.#counts.found++
     if (this.#shifted !== undefined) return this.#shifted.pick(key ?? '') ?? this.#miss
-    return hits[this.#balancer.pick(hits, key ?? '')] ?? this.#miss
+    return hits.at(this.#balancer.pick(hits, key ?? '')) ?? this.#miss
   }
 
   acquire(key: string | undefined = this.query.key, tried?: readonly Pick<Instance, 'id'>[]): ServicePick {
@@ -80,7 +81,7 @@ export class Selector implements ServiceSelector {
         .over(parts)
         .pick(key ?? '')
     this.#retryBalancer ??= createBalancer(this.query.balance, this.#random, this.#calls)
-    return hits[this.#retryBalancer.pick(hits, key ?? '')]
+    return hits.at(this.#retryBalancer.pick(hits, key ?? ''))
   }
 
   /** All matching instances of all versions, the highest version first. The same list until the service changes. */
@@ -119,4 +120,4 @@ export class Selector implements ServiceSelector {
 
 const isListOfRecords = (value: unknown): boolean => Array.isArray(value) && value.every(isRecord)
 
-const NO_HITS: readonly LookupHit[] = []
+const NO_HITS: Hits = new BlockList()

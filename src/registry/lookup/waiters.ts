@@ -1,3 +1,4 @@
+import { ChurnMap } from '../../base/churn-map.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { follow } from '../../tracker/monitors/follow.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -20,7 +21,7 @@ interface Waiter {
 /** Pending `waitFor` calls by service name. A change wakes only those of its service. */
 export class Waiters {
   readonly #clock: Clock
-  readonly #byName = new Map<string, Set<Waiter>>()
+  readonly #byName = new ChurnMap<string, Set<Waiter>>()
 
   constructor(clock: Clock) {
     this.#clock = clock

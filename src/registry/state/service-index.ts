@@ -1,3 +1,4 @@
+import { ChurnMap } from '../../base/churn-map.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Suspicion } from '../../tracker/types.ts'
@@ -22,8 +23,7 @@ import type { Cause, Step } from './steps.ts'
 export class ServiceIndex {
   readonly nodes: NodeStates
   readonly staleInstances: StaleInstances
-  /** In a `Map`, `__proto__` is an ordinary name. */
-  readonly #records = new Map<string, ServiceRecord>()
+  readonly #records = new ChurnMap<string, ServiceRecord>()
   readonly #revisions = new Revisions()
   readonly #hidden = new WeakMap<ServiceEntry, Instance>()
   #edition = 0
@@ -112,8 +112,7 @@ export class ServiceIndex {
   }
 
   /**
-   * Applies the changes of one cause, as one revision. Cost: proportional to the changes, plus one pass over each service
-   * that loses or changes an instance.
+   * Applies the changes of one cause, as one revision. Cost: proportional to the changes.
    */
   apply(byNode: ReadonlyMap<NodeId, readonly ServiceChange[]>, { by, reason, reasons }: Cause): Step[] {
     if (byNode.size === 0) return []

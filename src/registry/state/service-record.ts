@@ -1,7 +1,9 @@
+import type { List } from '../../base/block-list.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { LookupHit } from '../api/lookups.ts'
 import { isReady, type ServiceEntry } from '../definition/instance.ts'
 import { compareVersions } from '../versions/version.ts'
+import { EntryPlaces } from './entry-places.ts'
 
 /** Changes of one service by one node. */
 export interface RecordEdit {
@@ -10,7 +12,6 @@ export interface RecordEdit {
    * node never exist at the same time.
    */
   replaced: Map<number, ServiceEntry | undefined> | undefined
-  /** The record may reorder this array. */
   readonly added: ServiceEntry[]
 }
 
@@ -33,15 +34,24 @@ export interface SlotEdit {
 /** What a record keeps from its first lookup on. */
 interface Readers {
   /** At the index of their entry. */
-  slots: Slot[]
+  slots: (Slot | undefined)[]
   nextRank: number
   /** All edits after the edition `since`, oldest first. */
   readonly edits: SlotEdit[]
   since: number
 }
 
+/** What edits have left to do before the list can be read. */
+interface Disorder {
+  holes: number
+  isUnsorted: boolean
+  /** The last entry that was put at the end. */
+  last: ServiceEntry | undefined
+  readonly places: EntryPlaces
+}
+
 /**
- * Smaller arrays are copied to their exact size. A growing array reserves 17 more places, which would triple the
+ * Smaller lists are put in order at once, and copied to their exact size. A growing array reserves 17 more places, which would triple the
  * memory of a small service.
  */
 const TRIM_BELOW = 64
@@ -53,10 +63,13 @@ const ENTRIES_PER_EDIT = 4
 /**
  * The instances of one service: highest version first; within a version, the longest known first. Versions that
  * differ only in build metadata are equal.
+ *
+ * An edit moves no entry: it leaves a hole, or adds at the end. The next reader of the whole list puts it in order.
  */
 export class ServiceRecord {
   /** A single entry gets its list when somebody reads it. Most names are never read, and a list takes 56 bytes. */
-  #stored: ServiceEntry | ServiceEntry[] | undefined
+  #stored: ServiceEntry | (ServiceEntry | undefined)[] | undefined
+  #disorder: Disorder | undefined
   #readers: Readers | undefined
   #edition = 0
   #changedAt = 0
@@ -78,28 +91,31 @@ export class ServiceRecord {
   }
 
   get size(): number {
-    return this.#stored === undefined ? 0 : Array.isArray(this.#stored) ? this.#stored.length : 1
+    if (!Array.isArray(this.#stored)) return this.#stored === undefined ? 0 : 1
+    return this.#stored.length - (this.#disorder?.holes ?? 0)
   }
 
-  get #entries(): ServiceEntry[] {
+  get #entries(): (ServiceEntry | undefined)[] {
     const stored = this.#stored
     return Array.isArray(stored) ? stored : (this.#stored = stored === undefined ? [] : [stored])
   }
 
   /** Read it at once: the next change modifies the array. */
   get entries(): readonly ServiceEntry[] {
-    return this.#entries
+    this.#tidy()
+    return this.#entries as ServiceEntry[]
   }
 
   /** One for each of `entries`. Read it at once, too. */
   get slots(): readonly Slot[] {
+    const { entries } = this
     this.#readers ??= {
-      slots: this.#entries.map((entry, rank) => ({ entry, rank, hit: undefined })),
+      slots: entries.map((entry, rank) => ({ entry, rank, hit: undefined })),
       nextRank: this.size,
       edits: [],
       since: this.#edition,
     }
-    return this.#readers.slots
+    return this.#readers.slots as Slot[]
   }
 
   /** The answer that lookups have made for the entry at this index, if any. */
@@ -120,67 +136,63 @@ export class ServiceRecord {
     if (this.#readers !== undefined) this.#readers.since = edition
   }
 
-  /** Cost: at most one pass over the list. */
+  /** Cost: proportional to the edit, on average. */
   edit(node: NodeId, { replaced, added }: RecordEdit, revision: number, edition: number): void {
     this.#edition = edition
     this.#changedAt = revision
     for (const entry of added) if (isReady(entry)) this.#ready++
-    const newEntries = replaced === undefined ? added : added.concat(this.#replace(node, replaced))
-    const [only] = newEntries
-    if (only === undefined) return
-    if (this.#stored === undefined && newEntries.length === 1) {
-      this.#stored = only
+    if (this.#stored === undefined && added.length === 1) {
+      this.#stored = added[0]
       return
     }
-    if (newEntries.length === 1) this.#insert(only)
-    else this.#merge(newEntries)
-    if (this.#entries.length < TRIM_BELOW) this.#stored = this.#entries.slice()
+    const entries = this.#entries
+    const disorder = (this.#disorder ??= {
+      holes: 0,
+      isUnsorted: false,
+      last: entries.at(-1),
+      places: new EntryPlaces(entries),
+    })
+    const moved = replaced === undefined ? [] : this.#replace(node, replaced, disorder)
+    for (const entry of added.concat(moved).sort(byVersion)) {
+      disorder.isUnsorted ||= byVersion(disorder.last ?? entry, entry) > 0
+      disorder.last = entry
+      entries.push(entry)
+      this.#readers?.slots.push(this.#editSlot(undefined, entry))
+    }
+    if (this.size < Math.max(TRIM_BELOW, disorder.holes)) this.#tidy()
   }
 
   /** Returns the entries with a new version: they have to move. */
-  #replace(node: NodeId, replaced: Map<number, ServiceEntry | undefined>): ServiceEntry[] {
+  #replace(
+    node: NodeId,
+    replaced: Map<number, ServiceEntry | undefined>,
+    disorder: Disorder,
+  ): ServiceEntry[] {
     const entries = this.#entries
     const slots = this.#readers?.slots
     const moved: ServiceEntry[] = []
-    let read = firstWithin(entries, [...replaced.keys()])
-    let kept = read
-    for (let left = replaced.size; left > 0; read++) {
-      let entry = entries[read]
-      if (entry === undefined) break
-      let slot = slots?.[read]
-      if (entry.node === node && replaced.has(entry.ref)) {
-        left--
-        const next = replaced.get(entry.ref)
-        this.#ready += Number(next !== undefined && isReady(next)) - Number(isReady(entry))
-        const stays = next !== undefined && byVersion(next, entry) === 0
-        if (next !== undefined && !stays) moved.push(next)
-        slot = this.#editSlot(slot, stays ? next : undefined)
-        if (!stays) continue
-        entry = next
-      }
-      if (slots !== undefined && slot !== undefined) slots[kept] = slot
-      entries[kept++] = entry
+    const places = [...replaced.keys()].map((ref) => disorder.places.find(node, ref))
+    for (const at of places.sort((a, b) => a - b)) {
+      const entry = entries[at]
+      if (entry === undefined) continue
+      const next = replaced.get(entry.ref)
+      this.#ready += Number(next !== undefined && isReady(next)) - Number(isReady(entry))
+      const stays = next !== undefined && byVersion(next, entry) === 0
+      if (next !== undefined && !stays) moved.push(next)
+      entries[at] = stays ? next : undefined
+      if (slots !== undefined) slots[at] = this.#editSlot(slots[at], entries[at])
+      if (!stays) disorder.holes++
     }
-    // Everything after the last change moves up as one block.
-    entries.splice(kept, read - kept)
-    slots?.splice(kept, read - kept)
     return moved
   }
 
-  #insert(entry: ServiceEntry): void {
-    const at = this.#endOf(entry)
-    this.#entries.splice(at, 0, entry)
-    const slot = this.#editSlot(undefined, entry)
-    if (slot !== undefined) this.#readers?.slots.splice(at, 0, slot)
-  }
-
-  #merge(added: ServiceEntry[]): void {
-    const places = added.sort(byVersion).map((entry) => this.#endOf(entry))
-    if (this.#readers !== undefined) {
-      const slots = added.flatMap((entry) => this.#editSlot(undefined, entry) ?? [])
-      this.#readers.slots = merged(this.#readers.slots, slots, places)
-    }
-    this.#stored = merged(this.#entries, added, places)
+  #tidy(): void {
+    const disorder = this.#disorder
+    if (disorder === undefined) return
+    this.#disorder = undefined
+    this.#stored = tidied(this.#entries, disorder, byVersion)
+    if (this.#readers !== undefined)
+      this.#readers.slots = tidied(this.#readers.slots, disorder, (a, b) => byVersion(a.entry, b.entry))
   }
 
   /** Notes an edit, and returns the new slot. Does nothing before the first lookup. */
@@ -193,11 +205,6 @@ export class ServiceRecord {
       readers.since = Math.max(readers.since, readers.edits.shift()?.edition ?? 0)
     return after
   }
-
-  /** Index after the last entry of an equal or higher version. */
-  #endOf(added: ServiceEntry): number {
-    return firstIndex(this.#entries, (entry) => byVersion(entry, added) > 0)
-  }
 }
 
 /** Order: highest version first. */
@@ -205,37 +212,28 @@ const byVersion = (a: ServiceEntry, b: ServiceEntry): number =>
   compareVersions(b.meta.version, a.meta.version)
 
 /** Where a slot is, or belongs, in a list that has the order of its record. */
-export const placeOf = (slots: readonly Slot[], { entry, rank }: Slot): number =>
+export const placeOf = (slots: List<Slot>, { entry, rank }: Slot): number =>
   firstIndex(slots, (other) => (byVersion(other.entry, entry) || other.rank - rank) >= 0)
 
-/** Index of the first entry that may have one of these refs. To compare numbers is much faster than to ask a map. */
-function firstWithin(entries: readonly ServiceEntry[], refs: readonly number[]): number {
-  const lowest = refs.reduce((a, b) => Math.min(a, b))
-  const highest = refs.reduce((a, b) => Math.max(a, b))
-  return Math.max(
-    0,
-    entries.findIndex(({ ref }) => ref >= lowest && ref <= highest),
-  )
-}
-
 /** Binary search. `isBehind` must be true for all items after the first one for which it is. */
-function firstIndex<Item>(items: readonly Item[], isBehind: (item: Item) => boolean): number {
+function firstIndex<Item>(items: List<Item>, isBehind: (item: Item) => boolean): number {
   let low = 0
   let high = items.length
   while (low < high) {
     const middle = (low + high) >>> 1
-    if (isBehind(items[middle] as Item)) high = middle
+    if (isBehind(items.at(middle) as Item)) high = middle
     else low = middle + 1
   }
   return low
 }
 
-/** A new list, with each added item before the index in `places`. These must not fall. */
-function merged<Item>(items: readonly Item[], added: readonly Item[], places: readonly number[]): Item[] {
-  const all: Item[] = []
-  for (let at = 0, next = 0; at <= items.length; at++) {
-    while (places[next] === at) all.push(added[next++] as Item)
-    if (at < items.length) all.push(items[at] as Item)
-  }
-  return all
+/** The sort is stable, so the longest known entry of a version stays its first. */
+function tidied<Item>(
+  items: (Item | undefined)[],
+  { holes, isUnsorted }: Disorder,
+  order: (a: Item, b: Item) => number,
+): Item[] {
+  const dense = holes === 0 ? (items as Item[]) : items.filter((item) => item !== undefined)
+  if (isUnsorted) dense.sort(order)
+  return dense.length < TRIM_BELOW ? dense.slice() : dense
 }

@@ -1,3 +1,4 @@
+import { ChurnMap } from '../../base/churn-map.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { Subscribers, WatchCounts } from './subscribers.ts'
@@ -20,7 +21,7 @@ export interface WatchSources {
 export class Watches implements Observer {
   readonly sources: WatchSources
   readonly counts = new WatchCounts()
-  readonly #byName = new Map<string, Map<string, Subscribers>>()
+  readonly #byName = new ChurnMap<string, Map<string, Subscribers>>()
   #closed = false
 
   constructor(sources: WatchSources) {
@@ -81,7 +82,7 @@ export class Watches implements Observer {
   /** Delivers the last snapshot to all subscribers, and ends them. */
   close(): void {
     this.#closed = true
-    for (const groups of [...this.#byName.values()]) {
+    for (const groups of this.#byName.values()) {
       for (const subscribers of [...groups.values()]) subscribers.close()
     }
   }

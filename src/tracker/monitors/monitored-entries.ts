@@ -1,3 +1,4 @@
+import { ChurnMap } from '../../base/churn-map.ts'
 import { monitorState, type Monitor } from './monitor.ts'
 import type { Dependent, MonitorState } from './monitor-state.ts'
 
@@ -8,7 +9,7 @@ interface OnlyEntry {
 }
 
 /** Refs by topic and key. */
-type Refs = Map<string, Map<string, number>>
+type Refs = ChurnMap<string, ChurnMap<string, number>>
 
 /**
  * Which entries of this node belong to which monitor. It references only the state of a monitor, so that a forgotten
@@ -16,7 +17,7 @@ type Refs = Map<string, Map<string, number>>
  */
 export class MonitoredEntries implements Dependent {
   /** Most monitors have one entry. Two maps for it would take 400 bytes. */
-  readonly #monitors = new Map<MonitorState, OnlyEntry | Refs>()
+  readonly #monitors = new ChurnMap<MonitorState, OnlyEntry | Refs>()
   readonly #onMonitorClosed: (refs: readonly number[], reason: unknown) => void
 
   /** @param onMonitorClosed - receives the entries of a monitor that closed, and the reason */
@@ -26,14 +27,14 @@ export class MonitoredEntries implements Dependent {
 
   get(monitor: Monitor, topic: string, key: string): number | undefined {
     const held = this.#monitors.get(monitorState(monitor))
-    if (held instanceof Map) return held.get(topic)?.get(key)
+    if (held instanceof ChurnMap) return held.get(topic)?.get(key)
     return held?.topic === topic && held.key === key ? held.ref : undefined
   }
 
   topicsOf(monitor: Monitor): string[] {
     const held = this.#monitors.get(monitorState(monitor))
     if (held === undefined) return []
-    return held instanceof Map ? [...held.keys()] : [held.topic]
+    return held instanceof ChurnMap ? held.keys() : [held.topic]
   }
 
   add(monitor: Monitor, topic: string, key: string, ref: number): void {
@@ -44,9 +45,8 @@ export class MonitoredEntries implements Dependent {
       state.tie(this)
       return
     }
-    const refs: Refs = held instanceof Map ? held : new Map([[held.topic, new Map([[held.key, held.ref]])]])
-    refs.set(topic, (refs.get(topic) ?? new Map<string, number>()).set(key, ref))
-    this.#monitors.set(state, refs)
+    const refs: Refs = held instanceof ChurnMap ? held : withRef(new ChurnMap(), held)
+    this.#monitors.set(state, withRef(refs, { topic, key, ref }))
   }
 
   /**
@@ -70,7 +70,7 @@ export class MonitoredEntries implements Dependent {
   #take(state: MonitorState, topic?: string, key?: string): number[] {
     const held = this.#monitors.get(state)
     if (held === undefined) return []
-    if (held instanceof Map) {
+    if (held instanceof ChurnMap) {
       const taken = takeFrom(held, topic, key)
       if (held.size === 0) this.#forget(state)
       return taken
@@ -86,10 +86,13 @@ export class MonitoredEntries implements Dependent {
   }
 }
 
+const withRef = (refs: Refs, { topic, key, ref }: OnlyEntry): Refs =>
+  refs.set(topic, (refs.get(topic) ?? new ChurnMap<string, number>()).set(key, ref))
+
 function takeFrom(refs: Refs, topic: string | undefined, key: string | undefined): number[] {
   const taken: number[] = []
   for (const eachTopic of topic === undefined ? refs.keys() : [topic]) {
-    const keys = refs.get(eachTopic) ?? new Map<string, number>()
+    const keys = refs.get(eachTopic) ?? new ChurnMap<string, number>()
     for (const eachKey of key === undefined ? keys.keys() : [key]) {
       const ref = keys.get(eachKey)
       if (ref === undefined) continue

@@ -1,3 +1,4 @@
+import { ChurnMap } from '../../base/churn-map.ts'
 import { queueMicrotask } from '../../base/timers.ts'
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
@@ -20,7 +21,7 @@ interface GrowingChange extends TopicChange {
 
 /** The readers of each topic. Splits a diff by topic, so that it wakes only the readers of its topics. */
 export class TopicReaders {
-  readonly #readers = new Map<string, Set<Reader>>()
+  readonly #readers = new ChurnMap<string, Set<Reader>>()
   readonly #list: (topic: string) => Entry<Json>[]
   readonly #events: EventQueue
   #isClosed = false
