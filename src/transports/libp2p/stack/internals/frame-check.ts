@@ -1,6 +1,7 @@
 import { yamux } from '@chainsafe/libp2p-yamux'
 import { RateLimiter } from '../../../../base/rate-limiter.ts'
 import { systemClock } from '../../../../base/time/system.ts'
+import { warnOfMissingHook } from './missing-hook.ts'
 import { delayWindowUpdates } from './window-updates.ts'
 
 type Muxers = ReturnType<typeof yamux>
@@ -28,20 +29,25 @@ const MAX_REQUESTS_PER_SECOND = 500
  * The stream muxer yamux, which closes the connection of a peer that floods it. Yamux itself stores up to 4 GB for one
  * frame, and any number of answers for a peer that does not read them. No version ends this, up to @libp2p/yamux 8.0.3.
  */
-export const checkedYamux = (): Muxers => {
-  // The tracker probes its neighbours itself.
-  const create = yamux({ keepAliveInterval: KEEP_ALIVE_MS })
-  return (components) => {
+export const checkedYamux =
+  (create: Muxers = yamux({ keepAliveInterval: KEEP_ALIVE_MS })): Muxers =>
+  (components) => {
     const factory = create(components)
-    delayWindowUpdates(factory)
-    const createStreamMuxer = factory.createStreamMuxer.bind(factory)
-    factory.createStreamMuxer = (init) => {
-      const muxer = createStreamMuxer(init)
-      const sink = muxer.sink.bind(muxer)
-      muxer.sink = (source) => sink(checkFrames(source))
-      return muxer
-    }
+    const trial = factory.createStreamMuxer({ direction: 'outbound' })
+    delayWindowUpdates(factory, trial)
+    if (typeof trial.sink === 'function') checkEachMuxer(factory)
+    else warnOfMissingHook('sink in yamux', 'a member can fill the memory with frames and pings')
+    trial.abort(new Error('the trial is over'))
     return factory
+  }
+
+function checkEachMuxer(factory: ReturnType<Muxers>): void {
+  const createStreamMuxer = factory.createStreamMuxer.bind(factory)
+  factory.createStreamMuxer = (init) => {
+    const muxer = createStreamMuxer(init)
+    const sink = muxer.sink.bind(muxer)
+    muxer.sink = (source) => sink(checkFrames(source))
+    return muxer
   }
 }
 

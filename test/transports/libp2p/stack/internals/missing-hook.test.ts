@@ -1,6 +1,8 @@
 import { createServer } from 'node:net'
 import { GossipSub } from '@chainsafe/libp2p-gossipsub'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { checkedYamux } from '../../../../../src/transports/libp2p/stack/internals/frame-check.ts'
+import { checkHeartbeat } from '../../../../../src/transports/libp2p/stack/internals/heartbeat.ts'
 import { checkStreamMaps } from '../../../../../src/transports/libp2p/stack/internals/gossip-streams.ts'
 import { interceptSockets } from '../../../../../src/transports/libp2p/stack/internals/tcp-server.ts'
 import { createV2 } from '../../harness.ts'
@@ -38,6 +40,31 @@ test.each(['pipePeerReadStream', 'createOutboundStream'])(
     const warnings = recordWarnings()
     expect((await startNode()).status).toBe('started')
     expect(warnings).toEqual([warningOf(hook)])
+  },
+)
+
+test('a missing heartbeat is named', () => {
+  const warnings = recordWarnings()
+  checkHeartbeat({})
+  expect(warnings).toEqual([warningOf('heartbeat in gossipsub')])
+})
+
+test.each(['sink', 'recvWindow', 'sendWindowUpdate'])(
+  'a yamux without %s is named at the start, and still opens streams',
+  (hook) => {
+    const stream = {
+      state: 0,
+      recvWindow: 1,
+      recvWindowCapacity: 1,
+      sendWindowUpdate: vi.fn(),
+      [hook]: undefined,
+    }
+    const muxer = { sink: vi.fn(), abort: vi.fn(), newStream: () => stream, [hook]: undefined }
+    const warnings = recordWarnings()
+    const factory = checkedYamux(() => ({ createStreamMuxer: () => muxer }) as never)({} as never)
+    expect(warnings).toEqual([warningOf(`${hook} in yamux`)])
+    expect(muxer.abort).toHaveBeenCalledOnce()
+    expect(factory.createStreamMuxer().newStream()).toBe(stream)
   },
 )
 
