@@ -80,10 +80,10 @@ async function buildCommonJs() {
   await writeFile('dist/cjs/package.json', '{ "type": "commonjs", "sideEffects": false }\n')
 }
 
-/** It also checks the types of the source. */
+/** Without the check of `npm run lint:types`, which would double the time of this step in every install. */
 async function buildTypes() {
   const tsc = locate('typescript/bin/tsc')
-  execFileSync(process.execPath, [tsc, '--project', 'tsconfig.build.json'], { stdio: 'inherit' })
+  execFileSync(process.execPath, [tsc, '--project', 'tsconfig.build.json', '--noCheck'], { stdio: 'inherit' })
   for (const name of entries) {
     const types = posix.relative(dirname(name), `cjs/${name}.js`)
     await writeFile(`dist/${name}.d.ts`, `export * from './${types}'\n`.replace('./../', '../'))
