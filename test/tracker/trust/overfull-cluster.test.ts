@@ -87,17 +87,19 @@ test('the sides of a split that have each filled the replica become one cluster 
 
 test('a node that exceeded its share alone is a member, and the doctor names it until its entries fit', () =>
   run({}, async (net) => {
-    const [owner] = await cluster(1, { net, ...OPTIONS })
+    // Periodic syncs would bring the entries too, only later.
+    const options = { ...OPTIONS, syncPeriodMs: 3_600_000 }
+    const [owner] = await cluster(1, { net, ...options })
     const tabs = fill(owner, 400)
     owner.registry.register(CHAT)
-    const peer = await SimNode.start({ net, name: 'late', join: owner.tracker.addresses, options: OPTIONS })
+    const peer = await SimNode.start({ net, name: 'late', join: owner.tracker.addresses, options })
     await allFind(net, [peer], 1, 2_000)
     const findings = async () => (await net.settle(owner.registry.examine())).findings
     expect(await findings()).toMatchObject([{ code: 'node-refused', nodes: [owner.id, peer.id] }])
     expect(fill(peer)).toHaveLength(199)
     await net.run(5_000)
     const before = net.traffic.sync.bytes
-    await net.run(60_000)
+    await net.run(250_000)
     expect(net.traffic.sync.bytes - before).toBeLessThan(10_000)
     expect(peer.events().map(({ name }) => name)).toEqual(['rejected'])
     while (tabs.length > 150) {

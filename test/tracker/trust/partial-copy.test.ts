@@ -11,6 +11,7 @@ import { usageOf } from '../../../src/tracker/trust/usage.ts'
 import { VerifiedReplica } from '../../../src/tracker/trust/verified-replica.ts'
 import { hashWrites } from '../../../src/wire/writes.ts'
 import { headOf } from '../../wire/arbitraries.ts'
+import { Observer, RemoteNode } from '../observer.ts'
 
 const EMPTY = { bytes: 0, applicationBytes: 0 }
 /** Other owners, which leave 2,000 bytes to the application. */
@@ -104,4 +105,26 @@ test('J7: no other node can change a partial copy', () => {
   expect(receive(forged(), false)).toBe('mismatch')
   expect(receive(forged(sent()), false)).toBe('gap')
   expect(held()).toEqual(before)
+})
+
+test('J7: a partial copy takes a delta from a beat or from the owner, but not from a sync with another node', () => {
+  const [a, b] = [new Observer('a', { maxReplicaBytes: 100_000 }), new RemoteNode('b')]
+  b.join('huge', 'x'.repeat(30_000))
+  a.entries.receiveBeat('b', 'b', b.beat(0))
+  b.join('one')
+  a.receiveFrame('relay', b.sent(1))
+  expect(a.list()).toEqual([])
+  a.receiveFrame('b', b.sent(1))
+  b.join('two')
+  a.entries.receiveBeat('b', 'relay', b.beat(2))
+  expect(a.list()).toEqual(['one', 'two'])
+  expect(a.reconciler.frameFor({ owner: 'b', ...NO_HEAD })).toBeUndefined()
+})
+
+test('entries that are left out get free room before new ones, but take none from services', () => {
+  const budget = new MemoryBudget(1_000)
+  for (let owner = 0; owner < 8; owner++)
+    budget.replace(EMPTY, { ...EMPTY, leftOut: { count: 1, bytes: 250 } })
+  expect(budget.excessOf(EMPTY, 'application', 1)).toBe('replica_bytes')
+  expect(budget.excessOf(EMPTY, 'service', 250)).toBeUndefined()
 })
