@@ -14,7 +14,7 @@ export function loadPackage(name: string, major: number, attempt: () => Attempt)
   const { error: cause } = result
   const { message = String(cause) } = cause as Partial<Error>
   const [reason = ''] = message.split('\n')
-  const advice = `run npm install ${name}@${major}`
+  const advice = `where rollcall is installed (with -g if it is global), run npm install ${name}@${major}`
   // Node, Jest and bundlers have different codes, but all quote the name.
   if (reason.split(/['"]/).some((quoted) => quoted === name || quoted === `${name}/index.js`)) {
     throw new RollcallError(

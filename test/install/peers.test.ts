@@ -20,7 +20,7 @@ test.each([
   ['grpc', '@grpc/grpc-js@1'],
   ['opentelemetry', '@opentelemetry/api@1'],
 ])('rollcall/%s says that it needs %s', async (path, peer) => {
-  const message = new RegExp(`^ROLLCALL_PACKAGE_ABSENT .*npm install ${peer}$`)
+  const message = new RegExp(`^ROLLCALL_PACKAGE_ABSENT .*with -g if it is global.*npm install ${peer}$`)
   expect(await failureOf(`import('rollcall/${path}')`)).toMatch(message)
   expect(await failureOf(`require('rollcall/${path}')`, '--no-experimental-require-module')).toMatch(message)
 })
