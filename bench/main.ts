@@ -27,6 +27,7 @@ const BENCHES = [
   'presence',
   'fleet',
   'start',
+  'manual',
 ]
 
 /**

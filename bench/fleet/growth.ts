@@ -10,8 +10,9 @@ interface Server {
   readonly presence: Presence
 }
 
-const SIZES = [4_000, 40_000] as const
-const RUNS = 5
+/** With less work, the compiler takes so much of the CPU that it hides the growth. */
+const SIZES = [15_000, 150_000] as const
+const RUNS = 3
 const times = <Item>(length: number, make: (at: number) => Item): Item[] =>
   Array.from({ length }, (_, at) => make(at))
 const ignore = (): void => undefined
@@ -100,5 +101,5 @@ export async function growth(): Promise<string> {
     const [small = NaN, large = NaN] = runs.map((all) => all.sort((a, b) => a - b)[RUNS >> 1])
     rows.push([name, formatTime(small), formatTime(large), (large / small).toFixed(1)])
   }
-  return markdownTable(['CPU, median of 5', ...SIZES.map((size) => size.toLocaleString('en')), 'ratio'], rows)
+  return markdownTable(['CPU, median of 3', ...SIZES.map((size) => size.toLocaleString('en')), 'ratio'], rows)
 }

@@ -325,10 +325,10 @@ describe('measurements', () => {
     expect(await readFile('docs/comparison.svg', 'utf8')).toBe(chartOf(headlines))
   })
 
-  test('each table stands where its benchmark records it, and names the version', () => {
+  test('each table stands where its benchmark records it, and names the version, Node and the hardware', () => {
     const place = /<!-- recorded: [^]*?<!-- end -->/g
     for (const [text] of page.text.matchAll(place))
-      expect(text).toMatch(/`npm run bench -- .+`: \**\d+\.\d+\.\d+/)
+      expect(text).toMatch(/`npm run bench -- .+`: \d+\.\d+\.\d+, Node [\d.]+, \d+ cores of /)
     expect(page.text.replaceAll(place, '')).not.toMatch(/^\|/m)
   })
 })
