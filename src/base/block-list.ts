@@ -34,9 +34,7 @@ export class BlockList<Item> implements List<Item> {
   }
 
   map<Result>(convert: (item: Item) => Result): Result[] {
-    const results: Result[] = []
-    for (const { items } of this.#blocks) for (const item of items) results.push(convert(item))
-    return results
+    return this.#first.concat(...this.#blocks.slice(1).map(({ items }) => items)).map(convert)
   }
 
   push(item: Item): void {

@@ -1,4 +1,5 @@
-import { splice } from '../../base/block-list.ts'
+import { BlockList } from '../../base/block-list.ts'
+import { gainOf, isAhead, WeightClass, type Seat } from './weight-class.ts'
 import { sum } from './weights.ts'
 
 /** Longest cycle that is cached. Equal or small whole weights have a shorter one. */
@@ -6,6 +7,12 @@ const MAX_CYCLE = 4_096
 
 /** To find the length of the cycle costs as much as several turns. Weights that change all the time are not worth it. */
 const TURNS_BEFORE_CYCLE = 16
+
+/** The gains follow the sum of the weights once that has changed by this share, because that costs a pass over all. */
+const MAX_DRIFT = 1 / 64
+
+/** Room between two ranks, for instances that are added between them. */
+const RANK_GAP = 2 ** 20
 
 /** A sequence of turns that may repeat. */
 interface Cycle {
@@ -22,11 +29,12 @@ interface Cycle {
  * balancing", 2012). In each turn, every instance gains its weight; the one with the highest gain is chosen, and pays
  * the sum of all weights. Weights of 5, 1 and 1 give a a b a c a a.
  *
- * A turn costs one pass over the weights, until one cycle is complete. From then on the cycle is repeated.
+ * A turn costs one pass over the different weights, until one cycle is complete. From then on the cycle is repeated.
  */
 export class SmoothTurns {
-  readonly #weights: number[]
-  readonly #gains: number[]
+  readonly #seats = new BlockList<Seat>()
+  /** None is empty. */
+  readonly #classes: WeightClass[]
   #total: number
   /** The sum of the weights to which the gains are scaled. */
   #scaledTo: number
@@ -36,10 +44,15 @@ export class SmoothTurns {
   /** The turn within the cycle. Before there is one: turns since the last edit. */
   #turn = 0
 
-  /** Takes ownership of both lists. They hold whole numbers, and have the same length. */
-  constructor(weights: number[], gains: number[]) {
-    this.#weights = weights
-    this.#gains = gains
+  /** Both lists hold whole numbers, and have the same length. */
+  constructor(weights: readonly number[], gains: readonly number[]) {
+    const classes = new Map<number, WeightClass>()
+    for (const [at, weight] of weights.entries()) {
+      const ofWeight = classes.get(weight) ?? new WeightClass(weight)
+      classes.set(weight, ofWeight)
+      this.#seats.push(ofWeight.add(gains[at] ?? 0, at * RANK_GAP))
+    }
+    this.#classes = [...classes.values()]
     this.#scaledTo = this.#total = sum(weights)
     this.#sumOfGains = sum(gains)
   }
@@ -67,76 +80,100 @@ export class SmoothTurns {
   /** Removes a weight, adds one, or replaces one. A new instance starts in the middle. */
   edit(at: number, removes: boolean, weight: number | undefined): void {
     this.#leaveCycle()
-    const gains = this.#gains
-    const before = removes ? (gains[at] ?? 0) : undefined
+    const before = removes ? this.#seats.at(at) : undefined
+    const gain = before ? gainOf(before) : Math.round(this.#sumOfGains / this.#seats.length || 0)
     const after =
-      weight === undefined ? undefined : (before ?? Math.round(this.#sumOfGains / gains.length || 0))
-    this.#total += (weight ?? 0) - (removes ? (this.#weights[at] ?? 0) : 0)
-    this.#sumOfGains += (after ?? 0) - (before ?? 0)
-    splice(this.#weights, at, removes, weight)
-    splice(gains, at, removes, after)
+      weight === undefined ? undefined : this.#classOf(weight).add(gain, before?.rank ?? this.#rankAt(at))
+    before?.of.remove(before)
+    if (before && before.of.leader === undefined) this.#classes.splice(this.#classes.indexOf(before.of), 1)
+    this.#total += (weight ?? 0) - (before?.of.weight ?? 0)
+    this.#sumOfGains += (after ? gain : 0) - (before ? gain : 0)
+    this.#seats.splice(at, removes, after)
   }
 
   /** Present gains, as shares of the sum of all weights. */
   standings(): number[] {
     this.#leaveCycle()
-    return this.#gains.map((gain) => gain / this.#scaledTo)
+    return this.#seats.map((seat) => gainOf(seat) / this.#scaledTo)
+  }
+
+  #classOf(weight: number): WeightClass {
+    let found = this.#classes.find((each) => each.weight === weight)
+    if (found === undefined) this.#classes.push((found = new WeightClass(weight)))
+    return found
+  }
+
+  /** A rank for a new seat at this index. It is close to the one before, because the next new one mostly follows it. */
+  #rankAt(at: number): number {
+    const seats = this.#seats
+    const above = seats.at(at)?.rank
+    const below = at > 0 ? seats.at(at - 1)?.rank : undefined
+    if (below === undefined) return (above ?? 0) - RANK_GAP
+    if (above === undefined) return below + RANK_GAP
+    const rank = below + Math.min(1, (above - below) / 2)
+    if (below < rank && rank < above) return rank
+    for (let index = 0; index < seats.length; index++) (seats.at(index) as Seat).rank = index * RANK_GAP
+    return this.#rankAt(at)
   }
 
   #nextBeforeCycle(): number {
-    if (this.#total !== this.#scaledTo) this.#rescale()
+    if (Math.abs(this.#total - this.#scaledTo) > MAX_DRIFT * this.#total) this.#rescale()
     const place = this.#choose()
     if (++this.#turn < TURNS_BEFORE_CYCLE) return place
-    const length = this.#total / this.#weights.reduce(greatestDivisor)
+    const length = this.#total / this.#classes.map(({ weight }) => weight).reduce(greatestDivisor)
     const places = new Uint32Array(length <= MAX_CYCLE ? length : 0)
-    this.#cycle = { places, start: this.#gains.slice(), repeats: false }
+    this.#cycle = { places, start: places.length === 0 ? [] : this.#seats.map(gainOf), repeats: false }
     this.#turn = 0
     return place
   }
 
   #choose(): number {
-    const weights = this.#weights
-    const gains = this.#gains
-    let best = 0
-    let most = -Infinity
-    for (let at = 0; at < gains.length; at++) {
-      const gain = (gains[at] ?? 0) + (weights[at] ?? 0)
-      gains[at] = gain
-      if (gain > most) {
-        most = gain
-        best = at
-      }
+    let best: Seat | undefined
+    for (const each of this.#classes) {
+      each.gain()
+      if (best === undefined || isAhead(each.leader as Seat, best)) best = each.leader
     }
-    gains[best] = most - this.#total
-    return best
+    if (best === undefined) return 0
+    best.own -= this.#total
+    best.of.sink(best)
+    return this.#indexOf(best)
+  }
+
+  #indexOf({ rank }: Seat): number {
+    let low = 0
+    let high = this.#seats.length - 1
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((this.#seats.at(middle) as Seat).rank < rank) low = middle + 1
+      else high = middle
+    }
+    return low
   }
 
   /** Each instance keeps its standing under the new sum of the weights. */
   #rescale(): void {
-    const gains = this.#gains
-    const middle = this.#sumOfGains / gains.length
+    const middle = this.#sumOfGains / this.#seats.length
     const factor = this.#total / this.#scaledTo
-    let sumOfGains = 0
-    for (let at = 0; at < gains.length; at++)
-      sumOfGains += gains[at] = Math.floor(((gains[at] ?? 0) - middle) * factor + 0.5)
-    this.#sumOfGains = sumOfGains
+    const scale = (gain: number): number => {
+      const scaled = Math.floor((gain - middle) * factor + 0.5)
+      this.#sumOfGains += scaled
+      return scaled
+    }
+    this.#sumOfGains = 0
+    for (const each of this.#classes) each.changeGains(scale)
     this.#scaledTo = this.#total
   }
 
   /** The first cycles may still compensate for the initial gains. */
   #close(cycle: Cycle): void {
-    cycle.repeats = this.#gains.every((gain, at) => gain === cycle.start[at])
-    cycle.start = this.#gains.slice()
+    const gains = this.#seats.map(gainOf)
+    cycle.repeats = gains.every((gain, at) => gain === cycle.start[at])
+    cycle.start = gains
   }
 
   /** Brings the gains up to the present turn. */
   #leaveCycle(): void {
-    const gains = this.#gains
-    if (this.#cycle?.repeats === true) {
-      for (const [at, weight] of this.#weights.entries()) gains[at] = (gains[at] ?? 0) + this.#turn * weight
-      for (const place of this.#cycle.places.subarray(0, this.#turn))
-        gains[place] = (gains[place] ?? 0) - this.#total
-    }
+    if (this.#cycle?.repeats === true) for (let turn = 0; turn < this.#turn; turn++) this.#choose()
     this.#cycle = undefined
     this.#turn = 0
   }
