@@ -53,3 +53,13 @@ test('thousands of instances that were added at one place each get a turn, at th
   expect(all.map(() => smooth.next())).toEqual(all)
   expect(gain).toHaveBeenCalledTimes(3_000)
 })
+
+test('after many removals, the instances of one weight follow each other by their gains', () => {
+  const ofWeight = new WeightClass(1)
+  const seats = Array.from({ length: 500 }, (_, rank) => ofWeight.add((rank * rank * 37) % 1_009, rank))
+  for (const seat of seats) if (seat.rank % 2 === 0) ofWeight.remove(seat)
+  for (const seat of seats.filter(({ rank }) => rank % 2 === 1).sort((a, b) => b.own - a.own)) {
+    expect(ofWeight.leader?.rank).toBe(seat.rank)
+    ofWeight.remove(seat)
+  }
+})
