@@ -19,6 +19,8 @@ export class Writer<V> {
   #version = 0
   /** Version up to which `takeFrame` has returned the writes. */
   #taken = 0
+  /** Version after the last step that had a removal with a reason. */
+  #lastReason = 0
 
   constructor(replica: Replica<V>, node: NodeId, incarnation: number) {
     this.#replica = replica
@@ -57,6 +59,8 @@ export class Writer<V> {
     })
     const change = this.#join({ incarnation: this.#incarnation, from, to: from + writes.length, writes })
     this.#version = from + writes.length
+    if (drafts.some((draft) => draft.kind === 'remove' && draft.reason !== undefined))
+      this.#lastReason = this.#version
     return { change, refs: writes.map((write) => write.ref) }
   }
 
@@ -67,8 +71,12 @@ export class Writer<V> {
    */
   takeFrame(maxEntries = 0): Frame<V> {
     const state = this.#state()
-    const frame = state.frameSince({ incarnation: this.#incarnation, version: this.#taken })
-    this.#taken = this.#version
+    const [incarnation, from, to] = [this.#incarnation, this.#taken, this.#version]
+    this.#taken = to
+    // After many removals a snapshot is shorter, but it has no reasons.
+    if (from > 0 && from >= state.horizon && from < this.#lastReason)
+      return { incarnation, from, to, writes: state.writesSince(from) }
+    const frame = state.frameSince({ incarnation, version: from })
     const isSmall = state.entries.size <= maxEntries && frame.writes.every(({ kind }) => kind === 'put')
     return isSmall ? state.frameSince({ incarnation: 0, version: 0 }) : frame
   }

@@ -142,6 +142,21 @@ test('takeFrame returns a snapshot if there are few entries and no new removals'
   expect(writer.takeFrame(2)).toMatchObject({ from: 3, to: 5 })
 })
 
+test.each([
+  ['a delta, if they have a reason', 300, 'drained', 300],
+  ['a snapshot, if they have none', 300, undefined, 0],
+  ['a snapshot, if the log has dropped some of them', 9_000, 'drained', 0],
+])('takeFrame returns the removal of all entries as %s', (_, count, reason, from) => {
+  const writer = new Writer(new Replica<number>(), 'a', 1)
+  const { refs } = writer.write(
+    Array.from({ length: count }, () => ({ kind: 'put', ref: undefined, topic: 't', key: 'k', meta: 1 })),
+  )
+  writer.takeFrame()
+  writer.write(refs.map((ref) => ({ kind: 'remove', ref, reason })))
+  const frame = writer.takeFrame()
+  expect([frame.from, frame.to, frame.writes.length]).toEqual([from, 2 * count, from])
+})
+
 function write(
   { replica, writer }: Source,
   owner: string,
