@@ -8,6 +8,7 @@ import type { Registry } from '../registry/registry.ts'
 import type { Timer } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
 import { backgroundClock } from '../base/time/system.ts'
+import { queueMicrotask } from '../base/timers.ts'
 import type { ContainerService } from './labels.ts'
 
 /** Shorter than the default, because the first probe often comes before the program listens. */
@@ -52,7 +53,7 @@ export class Offer {
         const { address, state, reason, metadata } = definition
         handle.update({ address, state, reason, metadata })
         this.#registered = { handle, service: this.service }
-        this.#registry.tracker.flush()
+        this.#flush()
       }
     }
   }
@@ -68,7 +69,7 @@ export class Offer {
     if (this.#registered === undefined) return
     this.#registered.handle.unregister()
     this.#registered = undefined
-    this.#registry.tracker.flush()
+    this.#flush()
   }
 
   #register(): void {
@@ -79,7 +80,12 @@ export class Offer {
       health: healthOf(service),
     })
     this.#registered = { handle, service }
-    this.#registry.tracker.flush()
+    this.#flush()
+  }
+
+  /** In a microtask, so that the containers of a whole host make one message. */
+  #flush(): void {
+    queueMicrotask(() => this.#registry.tracker.flush())
   }
 
   /** The other nodes that offer this service of this container. The id of a container is unique in the world. */

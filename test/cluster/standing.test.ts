@@ -137,6 +137,28 @@ describe('maintenance', () => {
 })
 
 describe('a drain', () => {
+  test.each([{ graceMs: 2_000 }, { until: () => undefined }])(
+    'of 200 registrations at once takes one beat to begin, and one to end: %o',
+    async (options) => {
+      await two(async (net, owner, observer) => {
+        const handles = Array.from({ length: 200 }, (_, at) => owner.registry.register(service(`s${at}`)))
+        await net.run(TOLD_MS)
+        // Heartbeats repeat the version.
+        const versions = new Set<number>()
+        const { tracker } = owner
+        const publish = owner.transport.publish.bind(owner.transport)
+        owner.transport.publish = (message) => {
+          versions.add(tracker.diagnostics().self.version)
+          return publish(message)
+        }
+        await net.settle(Promise.all(handles.map((handle) => handle.drain(options))))
+        await net.run(DELIVERY_MS)
+        expect(downs(observer)).toEqual(handles.map(() => 'drained'))
+        expect(versions.size).toBe(2)
+      })
+    },
+  )
+
   test('is announced at once, waits for calls in flight, and then removes the instance', async () => {
     await two(async (net, owner, observer) => {
       const handle = owner.registry.register(service('s'))
@@ -327,6 +349,16 @@ describe('a shutdown', () => {
       expect(observer.registry.services()).toEqual([])
       expect(new Set(downs(observer))).toEqual(new Set(['drained']))
       expect(observer.events('service_down').map((event) => instanceOf(event).name)).toHaveLength(50)
+    })
+  })
+
+  test('of more services than a sync sends as a delta gives each the reason drained', async () => {
+    await two(async (net, owner, observer) => {
+      for (let index = 0; index < 300; index++) owner.registry.register(service(`s${index}`))
+      await net.run(TOLD_MS)
+      await net.settle(owner.registry.shutdown())
+      await net.run(DELIVERY_MS)
+      expect(downs(observer)).toEqual(Array.from({ length: 300 }, () => 'drained'))
     })
   })
 

@@ -25,6 +25,8 @@ export interface RegistrationHost {
   readonly incarnation: () => number
   /** Sends pending writes now. */
   readonly flush: () => void
+  /** Sends them when this turn of the event loop ends. */
+  readonly flushAfterTurn: () => void
   /** Whether a lever ignores this probe of this service. */
   readonly isIgnored: (service: string, probe: string) => boolean
   readonly probed: (instance: Instance, run: ProbeRun) => void
@@ -242,7 +244,8 @@ export class RegistrationHandle implements AsyncDisposable {
     } finally {
       stop()
       this.#unregister('drained')
-      host.flush()
+      // Each drain ends in a timer of its own, and microtasks run between any two timers.
+      host.flushAfterTurn()
     }
   }
 

@@ -6,7 +6,7 @@ import { RollcallError } from '../../base/errors.ts'
 import type { HealthOptions, ProbeRun } from '../../health/types.ts'
 import { isServer } from '../../tracker/monitors/follow.ts'
 import { Monitor, secondHandle } from '../../tracker/monitors/monitor.ts'
-import type { Clock, Random } from '../../base/time/clock.ts'
+import type { Clock, Random, Timer } from '../../base/time/clock.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { checkMonitor } from '../../tracker/arguments.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
@@ -65,14 +65,16 @@ export class Registrations {
   readonly #addresses: ServerAddresses
   readonly #ended = new AbortController()
   #ignored: readonly IgnoreProbeSpec[] = []
+  #flushTimer: Timer | undefined
 
   constructor(parts: RegistrationsParts) {
     this.#parts = parts
     this.#addresses = new ServerAddresses(parts.tracker)
     this.#host = {
       ...parts,
-      // At the end of this turn, so that changes of many registrations make one message.
+      // In a microtask, so that changes of many registrations make one message.
       flush: () => queueMicrotask(() => parts.tracker.flush()),
+      flushAfterTurn: () => this.#flushAfterTurn(),
       isIgnored: (name, probe) =>
         this.#ignored.some((spec) => spec.service === name && (spec.probe ?? probe) === probe),
       ended: (registration) => {
@@ -195,8 +197,17 @@ export class Registrations {
     await drained
   }
 
+  #flushAfterTurn(): void {
+    if (this.#ended.signal.aborted) return
+    this.#flushTimer ??= this.#parts.clock.setTimer(() => {
+      this.#flushTimer = undefined
+      this.#parts.tracker.flush()
+    }, 0)
+  }
+
   end(): void {
     this.#ended.abort()
+    this.#flushTimer?.cancel()
     for (const registration of this.#registrations) registration.end()
     for (const server of this.#servers.values()) server.detach()
     this.#servers.clear()

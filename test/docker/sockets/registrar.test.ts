@@ -71,6 +71,21 @@ test('follows the events with no further list, and only reads', async () => {
   ])
 })
 
+test('the containers of a full host come and go in a few messages', async () => {
+  const engine = new FakeEngine()
+  for (let at = 0; at < 100; at++) engine.set(containerWith(WEB, { Id: `c${at}` }))
+  const registry = await openRegistry()
+  const observer = await openRegistry(registry.addresses)
+  await expect.poll(() => observer.nodes().filter(({ status }) => status === 'up')).toHaveLength(2)
+  let beats = 0
+  observer.tracker.on('diff', () => beats++)
+  const { registrar } = follow(registry, { engine: await engine.listen() })
+  await expect.poll(() => observer.services()).toHaveLength(100)
+  registrar.close()
+  await expect.poll(() => observer.services()).toEqual([])
+  expect(beats).toBeLessThanOrEqual(5)
+})
+
 test('a result of a health check counts that the engine stores only after its event', async () => {
   const { engine, states } = await setUp({ listPeriodMs: LONG_MS })
   const withHealth = (Status: string) =>
