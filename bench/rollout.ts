@@ -1,21 +1,27 @@
 import { rollout } from '../test/registry/lookup/rollout.ts'
+import { markdownTable } from './markdown.ts'
+import { publish } from './record/publish.ts'
 
 // Simulates the upgrade of 11 instances, and prints how 1,100 calls are spread at each step.
 
 const SETTINGS = {
   default: {},
-  "versions: 'all'": { versions: 'all' },
-  'minShare: 0.5': { minShare: 0.5 },
+  "`versions: 'all'`": { versions: 'all' },
+  '`minShare: 0.5`': { minShare: 0.5 },
 } as const
+/** The numbers of new instances that are shown: the first steps, those around the half, and the last with an old instance. */
+const STEPS = [1, 2, 5, 6, 10]
 
 const mean = (calls: readonly number[]): string =>
-  calls.length === 0 ? '-' : (calls.reduce((a, b) => a + b) / calls.length).toFixed(0)
+  Math.round(calls.reduce((a, b) => a + b) / calls.length).toLocaleString('en')
 
 const results = await rollout(Object.values(SETTINGS))
-const table: Record<string, Record<string, string>> = {}
-for (const [index, setting] of Object.keys(SETTINGS).entries()) {
-  for (const { upgraded, calls } of results[index] ?? [])
-    (table[`${upgraded} of 11 new`] ??= {})[setting] = `${mean(calls.new)} / ${mean(calls.old)}`
-}
-console.log('Calls to each new / each old instance')
-console.table(table)
+const rows = STEPS.map((step) => [
+  String(step),
+  ...results.flatMap((steps) =>
+    steps.flatMap(({ upgraded, calls }) =>
+      upgraded === step ? `${mean(calls.new)} / ${mean(calls.old)}` : [],
+    ),
+  ),
+])
+publish('rollout', markdownTable(['new instances', ...Object.keys(SETTINGS)], rows))
