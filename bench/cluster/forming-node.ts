@@ -1,0 +1,34 @@
+import type * as Rollcall from '../../src/index.ts'
+import { monotonicNow, serve } from '../../test/processes/child-protocol.ts'
+
+// A node of any built version, with one service. Times are monotonic ms.
+
+let filledAt: number | undefined
+let downs = 0
+
+const commands = {
+  /**
+   * Returns when the node was up.
+   *
+   * @param entry - URL of the main file of a built package
+   */
+  async open(entry: string, options: Rollcall.CreateRegistryOptions, nodes: number): Promise<number> {
+    const { createRegistry } = (await import(entry)) as typeof Rollcall
+    const registry = await createRegistry(options)
+    const upAt = monotonicNow()
+    let ups = 0
+    registry.on('service_down', () => downs++)
+    registry.subscribe(({ type }) => {
+      if (type === 'service_up' && ++ups - downs === nodes) filledAt ??= monotonicNow()
+    })
+    registry.register({ name: `service-${process.pid}`, version: '1.0.0' })
+    return upAt
+  },
+
+  /** Returns when it first had the services of all nodes, and how many it has lost. */
+  result: () => ({ filledAt, downs }),
+}
+
+export type FormingCommands = typeof commands
+
+serve(commands)
