@@ -298,6 +298,7 @@ export class Engine {
     this.#writeNodeEntry()
     this.#rollCall.tick(now, lateMs)
     this.#members.judge(now, lateMs)
+    this.#members.purgeEarly(() => this.limits.isReplicaTight)
     this.#entries.suspectRefused()
     this.#syncer.tick()
     this.#broadcaster.tick()

@@ -40,7 +40,7 @@ export type Evidence =
   /** Probes since `askedAt` have no answer. `lastProbe`: one is still open. */
   | { readonly is: 'lastProbe' | 'unanswered'; readonly askedAt: number }
   | { readonly is: 'flooding' | 'withinLimits' }
-  | { readonly is: 'removed'; readonly reason: 'left' | 'disallowed' | 'silent' }
+  | { readonly is: 'removed'; readonly reason: DownReason }
 
 /** A hint to send. It is left out if another node sent one after `since`, or within `pauseMs`. */
 export type HintOrder =

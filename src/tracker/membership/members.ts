@@ -1,7 +1,7 @@
 import type { Finding } from '../../core/dial-verdict.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Change, DialMode, Effect, Evidence, Purpose, Surroundings } from '../../core/life/evidence.ts'
-import { wasFoundDead, type Member } from '../../core/life/member.ts'
+import { reasonOf, wasFoundDead, type Member } from '../../core/life/member.ts'
 import { canComeUp } from '../../core/life/step.ts'
 import type { SignOfLife } from '../../core/liveness.ts'
 import type { Hints } from '../failure-detection/hints.ts'
@@ -80,10 +80,10 @@ export class Members {
   }
 
   /** Takes one step in the life of a node. Returns true if its state changed. */
-  tell(node: NodeId, evidence: Evidence): boolean {
+  tell(node: NodeId, evidence: Evidence, isOutnumbered = false): boolean {
     const step = this.#known.membership.apply(node, evidence, this.#options.clock.now(), this.#around)
     if (step === undefined) return false
-    for (const effect of step.effects) this.#run(step.was, effect)
+    for (const effect of step.effects) this.#run(step.was, effect, isOutnumbered)
     return step.member.life.is !== step.was.life.is
   }
 
@@ -155,6 +155,26 @@ export class Members {
     return true
   }
 
+  /**
+   * Purges nodes that are down before their time, for as long as `needsRoom`. Otherwise the users of a server that keeps
+   * crashing would keep out those who are online. An isolated node purges none, because the others probably live.
+   */
+  purgeEarly(needsRoom: () => boolean): void {
+    if (this.isolated || !needsRoom()) return
+    const { membership, verified } = this.#known
+    const isDead = ({ life }: Member): number => Number(life.is === 'dead')
+    const candidates = [...membership.all()]
+      .filter(
+        ({ life, node }) => (life.is === 'down' || life.is === 'dead') && verified.isMostlyApplication(node),
+      )
+      .sort((a, b) => isDead(b) - isDead(a) || verified.sizeOf(b.node) - verified.sizeOf(a.node))
+    const isOutnumbered = membership.size + this.#purged.size > 2 * membership.upCount
+    for (const member of candidates.slice(0, MAX_VERDICTS_PER_TURN)) {
+      if (needsRoom())
+        this.tell(member.node, { is: 'removed', reason: reasonOf(member) ?? 'silent' }, isOutnumbered)
+    }
+  }
+
   /** Tries to make the node a neighbour. A failure is no evidence, because its addresses may be hearsay. */
   connect(node: NodeId): void {
     const member = this.#known.membership.get(node)
@@ -188,7 +208,7 @@ export class Members {
   }
 
   /** @param isOutnumbered - this node has lost at least half of the cluster */
-  #run(was: Member, effect: Effect, isOutnumbered = false): void {
+  #run(was: Member, effect: Effect, isOutnumbered: boolean): void {
     const { node } = was
     const { hints, prober, beatRequests, behind } = this.#ports
     if (effect.do === 'emit') this.#emit(was, effect, isOutnumbered)

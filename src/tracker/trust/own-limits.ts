@@ -17,6 +17,8 @@ export type Limit = (typeof LIMITS)[number]
 export const WARNING_SHARE = 0.8
 /** A limit is reported again only after its share was below this. */
 const CALM_SHARE = 0.7
+/** Above this share of the replica, nodes that are down give way. The rest is for the writes until the next tick. */
+const TIGHT_SHARE = 0.9
 
 interface Known {
   readonly budget: MemoryBudget
@@ -51,6 +53,11 @@ export class OwnLimits {
       replica_bytes: (bytes + budget.demand) / budget.limit,
       nodes: membership.size / this.#options.maxNodes,
     }
+  }
+
+  /** Whether the entries of all nodes will soon leave no room for writes. */
+  get isReplicaTight(): boolean {
+    return this.shares.replica_bytes > TIGHT_SHARE
   }
 
   /**

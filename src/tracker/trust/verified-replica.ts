@@ -75,6 +75,12 @@ export class VerifiedReplica {
     return this.#owners.get(owner)?.bytes ?? 0
   }
 
+  /** Whether entries of the application take at least half of that. */
+  isMostlyApplication(node: NodeId): boolean {
+    const owner = this.#owners.get(node)
+    return owner !== undefined && 2 * owner.applicationBytes >= owner.bytes
+  }
+
   /** True while the owner's signature contradicts the entries held here. */
   isDiverged(owner: NodeId): boolean {
     return this.#owners.get(owner)?.isDiverged ?? false
@@ -137,8 +143,7 @@ export class VerifiedReplica {
   shed(node: NodeId): Received<Json> | undefined {
     const owner = this.#owners.get(node)
     const frame = this.#replica.state(node)?.frameSince(NO_HEAD)
-    if (owner === undefined || frame === undefined || 2 * owner.applicationBytes < owner.bytes)
-      return undefined
+    if (owner === undefined || frame === undefined || !this.isMostlyApplication(node)) return undefined
     const { kept: writes, leftOut } = leaveOut(owner.leftOut ?? NONE_LEFT_OUT, undefined, frame.writes, true)
     return this.#apply(
       node,
