@@ -164,9 +164,9 @@ export class Members {
     const { membership, verified } = this.#known
     const isDead = ({ life }: Member): number => Number(life.is === 'dead')
     const candidates = [...membership.all()]
-      .filter(
-        ({ life, node }) => (life.is === 'down' || life.is === 'dead') && verified.isMostlyApplication(node),
-      )
+      .filter(({ life }) => life.is === 'down' || life.is === 'dead')
+      // Entries that are left out keep room for themselves.
+      .filter(({ node }) => verified.isMostlyApplication(node) || verified.partial.has(node))
       .sort((a, b) => isDead(b) - isDead(a) || verified.sizeOf(b.node) - verified.sizeOf(a.node))
     const isOutnumbered = membership.size + this.#purged.size > 2 * membership.upCount
     for (const member of candidates.slice(0, MAX_VERDICTS_PER_TURN)) {

@@ -66,6 +66,21 @@ test('only as many are purged as must be, the dead before the silent, and none t
     ])
   }))
 
+test('users of a killed server that were left out here keep no room either', () =>
+  run(async (net) => {
+    const each = (at: number) => (at === 0 ? {} : { maxReplicaBytes: 2 ** 29 })
+    const [node, ...others] = await cluster(10, { net, ...OPTIONS, each })
+    // The first five fill the replica, so nothing of the others is held.
+    for (const other of others) {
+      fill(other, 195)
+      await net.run(3_000)
+    }
+    expect(node.tracker.count('room')).toBe(5 * 195)
+    for (const other of others.slice(2)) other.crash()
+    await net.run(5_000)
+    expect(fill(node, 80)).toHaveLength(80)
+  }))
+
 test('a server that was purged early returns with all its users', () =>
   run(async (net) => {
     const [away, ...others] = await cluster(5, { net, ...OPTIONS })
