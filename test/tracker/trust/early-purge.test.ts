@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { cluster, simulate, SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
 import { fill, OPTIONS } from './filling.ts'
 
@@ -97,6 +97,26 @@ test('a server that was purged early returns with all its users', () =>
       others.every(({ tracker }) => tracker.count('room') === 190),
     )
   }))
+
+// A firewall that rejects makes a split look like many deaths.
+test.each([
+  ['still dialled if half of the cluster is lost', 4, false],
+  ['no longer dialled if few nodes are lost', 1, true],
+])('a dead server that was purged early is %s', (_, deaths, isForgotten) =>
+  run(async (net) => {
+    const nodes = await cluster(8, { net, ...OPTIONS })
+    const [large, observer] = [nodes[0], nodes[7]]
+    fill(large, 190)
+    await net.run(5_000)
+    const forget = vi.spyOn(observer.transport, 'forget')
+    for (const node of nodes.slice(0, deaths)) node.crash()
+    await net.run(5_000)
+    for (const node of nodes.slice(4)) fill(node, 140)
+    await net.run(DOWN_MS)
+    expect(purgedBy(observer)).toEqual([large.name])
+    expect(forget.mock.calls.some(([node]) => node === large.id)).toBe(isForgotten)
+  }),
+)
 
 test('a node that is cut off itself purges nobody early', () =>
   run(async (net) => {
