@@ -1,2 +1,2 @@
 /** Version of this library, as its package says. */
-export const LIBRARY_VERSION = '0.2.0'
+export const LIBRARY_VERSION = '0.3.0'
