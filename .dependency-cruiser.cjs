@@ -94,7 +94,7 @@ module.exports = {
     ]),
     only('presence', [
       '^src/core/(frame|json)\\.ts$',
-      '^src/tracker/(arguments|ports|tracker|types|monitors/(connections|follow|monitor))\\.ts$',
+      '^src/tracker/(arguments|ports|tracker|types|trust/entry-kinds|monitors/(connections|follow|monitor))\\.ts$',
       '^(node:)?(crypto|events)$',
     ]),
     only('optional-packages', ['^node_modules/(@grpc/grpc-js|@opentelemetry/api|prom-client|undici)/']),

@@ -1,10 +1,8 @@
 import { markdownTable } from './markdown.ts'
 import { publish } from './record/publish.ts'
-import type { Json } from '../src/core/json.ts'
-import { Replica } from '../src/core/replica.ts'
 import { SERVICE_TOPIC } from '../src/registry/definition/instance.ts'
 import { CHUNK_BYTES } from '../src/tracker/sync/sync-session.ts'
-import { VerifiedReplica } from '../src/tracker/trust/verified-replica.ts'
+import { Observer } from '../test/tracker/observer.ts'
 import { ChunkAssembler } from '../src/wire/chunk-assembler.ts'
 import { WIRE_LIMITS } from '../src/wire/limits.ts'
 import { RecentMetas } from '../src/wire/recent-metas.ts'
@@ -49,14 +47,13 @@ function heapOf<T>(build: () => T): { readonly bytes: number; readonly built: T 
 }
 
 function replicate(nameOf: NameOf) {
-  const replica = new Replica<Json>()
   const index = emptyIndex()
-  const verified = new VerifiedReplica(replica)
+  const { replica, holdings } = new Observer('observer', { maxReplicaBytes: 2 ** 32 }).known
   for (const { owner, frame, head } of decodeAll(nameOf)) {
-    verified.receive(owner, frame, head)
+    holdings.receive(owner, frame, head, 'relay')
     join(index, owner, replica.show(owner))
   }
-  return { replica, verified, index }
+  return { replica, holdings, index }
 }
 
 function measure(what: string, names: number, nameOf: NameOf): string[] {

@@ -6,7 +6,7 @@ import { SERVICE_TOPIC } from '../src/registry/definition/instance.ts'
 import type { Transport } from '../src/tracker/ports.ts'
 import { OwnHead } from '../src/tracker/trust/own-head.ts'
 import { SignedHeads } from '../src/tracker/trust/signed-heads.ts'
-import { VerifiedReplica } from '../src/tracker/trust/verified-replica.ts'
+import { Observer } from '../test/tracker/observer.ts'
 import { libp2pTransport } from '../src/transports/libp2p/index.ts'
 import { decodeGossip, encodeBeat } from '../src/wire/gossip.ts'
 import { WIRE_LIMITS } from '../src/wire/limits.ts'
@@ -114,8 +114,7 @@ function measureBeats(transport: Transport): void {
 
 /** Measures all work for a delta: decode, hash, check the signature, compare the digest, and apply. */
 async function measureDeltas(): Promise<void> {
-  const replica = new Replica<Json>()
-  const verified = new VerifiedReplica(replica)
+  const { replica, holdings } = new Observer('observer', { maxReplicaBytes: 2 ** 32 }).known
   const fill = (id: NodeId, entries: number): void => {
     replica.receive(id, snapshot(id, entries))
     replica.show(id)
@@ -125,7 +124,7 @@ async function measureDeltas(): Promise<void> {
     const owner = new Owner(await libp2pTransport(), entries)
     const { id } = owner.transport
     const frame = owner.takeFrame()
-    verified.receive(id, { ...frame, ...hashWrites(frame.writes) }, owner.head)
+    holdings.receive(id, { ...frame, ...hashWrites(frame.writes) }, owner.head, 'relay')
     replica.show(id)
     const heads = new SignedHeads(owner.transport, 10, () => true)
     const beats = Array.from({ length: ROUNDS * CALLS }, () => owner.beat())
@@ -135,7 +134,7 @@ async function measureDeltas(): Promise<void> {
       const beat = decodeGossip(beats[next++] ?? new Uint8Array(), WIRE_LIMITS)
       if (beat.kind !== 'beat') throw new Error('not a beat')
       heads.add({ owner: id, head: beat.head })
-      expectEqual('result', verified.receive(id, beat, beat.head).kind, 'applied')
+      expectEqual('result', holdings.receive(id, beat, beat.head, 'owner').kind, 'applied')
     })
     expectEqual('head', replica.head(id)?.version, entries + beats.length)
     const what = `receive a delta with 1 write, of an owner with ${entries.toLocaleString('en')} entries`

@@ -1,12 +1,11 @@
 import { performance } from 'node:perf_hooks'
 import { setImmediate } from 'node:timers/promises'
 import type { Entry } from '../../src/core/frame.ts'
-import { writesSizeOf } from '../../src/core/heap-size.ts'
+import { usageOf } from '../../src/tracker/trust/usage.ts'
 import type { Json } from '../../src/core/json.ts'
-import { Replica } from '../../src/core/replica.ts'
 import { SERVICE_TOPIC } from '../../src/registry/definition/instance.ts'
 import { CHUNK_BYTES } from '../../src/tracker/sync/sync-session.ts'
-import { VerifiedReplica } from '../../src/tracker/trust/verified-replica.ts'
+import { Observer } from '../../test/tracker/observer.ts'
 import { ChunkAssembler, type AssembledFrame } from '../../src/wire/chunk-assembler.ts'
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'
 import { encodeChunks } from '../../src/wire/split.ts'
@@ -28,8 +27,7 @@ export async function snapshotCost(owners: number, entries: number): Promise<Cos
     const owner = `owner-${index}`
     return [...encodeChunks(signed(owner, snapshot(owner, entries)), CHUNK_BYTES)]
   }).flat()
-  const replica = new Replica<Json>()
-  const verified = new VerifiedReplica(replica)
+  const { replica, holdings } = new Observer('observer', { maxReplicaBytes: 2 ** 32 }).known
   const index = emptyIndex()
   const assembler = new ChunkAssembler(WIRE_LIMITS)
   let totalMs = 0
@@ -42,20 +40,18 @@ export async function snapshotCost(owners: number, entries: number): Promise<Cos
     longestMs = Math.max(longestMs, ms)
     await setImmediate()
   }
-  let heapBytes = 0
   for (const bytes of sent) {
     let assembled: AssembledFrame | undefined
     await turn(() => {
       const message = decodeSyncMessage(bytes, WIRE_LIMITS)
       if (message.kind !== 'chunk') throw new Error('not a chunk')
-      heapBytes += writesSizeOf(message.writes)
+      usageOf(message.writes)
       assembled = assembler.add(message, bytes.length)
     })
     if (assembled === undefined) continue
     const { owner, frame, head } = assembled
     await turn(() => {
-      verified.receive(owner, { ...frame, heapBytes }, head)
-      heapBytes = 0
+      holdings.receive(owner, frame, head, 'relay')
     })
     await turn(() => {
       const joins: Entry<Json>[] = replica.show(owner)

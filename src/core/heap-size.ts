@@ -2,7 +2,7 @@ import type { Frame, Write } from './frame.ts'
 import type { Json, JsonObject } from './json.ts'
 
 // Measured on Node 20: an entry without its meta, an empty object or array, and any other value.
-const ENTRY_BYTES = 250
+export const ENTRY_BYTES = 250
 const OBJECT_BYTES = 64
 const VALUE_BYTES = 16
 /** Topics and the names of fields are mostly short, and shared by many entries. Only their length above this counts. */

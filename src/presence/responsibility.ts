@@ -3,6 +3,7 @@ import type { Json } from '../core/json.ts'
 import { Monitor } from '../tracker/monitors/monitor.ts'
 import type { Timer } from '../base/time/clock.ts'
 import type { Tracker } from '../tracker/tracker.ts'
+import { CLAIM_TOPICS } from '../tracker/trust/entry-kinds.ts'
 
 const RETRY_MS = 1_000
 /** The claims of nodes that began to listen together with this one may be on their way for so long. */
@@ -18,9 +19,9 @@ export class Responsibility {
   readonly #topic: string
   #claim: { readonly monitor: Monitor; readonly at: number; ref?: number; retry?: Timer } | undefined
 
-  constructor(tracker: Tracker, event: string) {
+  constructor(tracker: Tracker, event: keyof typeof CLAIM_TOPICS) {
     this.#tracker = tracker
-    this.#topic = `rollcall/presence/${event}`
+    this.#topic = CLAIM_TOPICS[event]
   }
 
   get isMine(): boolean {
@@ -54,7 +55,7 @@ export class Responsibility {
       claim.ref = tracker.track(claim.monitor, this.#topic, 'listener', rank)
       tracker.flush()
     } catch {
-      // The node is at a limit, which must not make `on` throw.
+      // The node writes too fast, which must not make `on` throw.
       claim.retry = tracker.clock.setTimer(() => {
         this.release()
         this.claim()

@@ -66,9 +66,9 @@ export class Engine {
   constructor(options: ResolvedTrackerOptions, ports: EnginePorts) {
     this.#options = options
     this.#ports = ports
-    this.known = new KnownNodes(options)
     const { clock, transport } = options
     const report: Report = (event, ...payload) => this.#report(event, ...payload)
+    this.known = new KnownNodes(options, report)
     const { known } = this
     this.limits = new OwnLimits(options, known, report)
     this.#self = new OwnNode(options, known.replica)
@@ -114,7 +114,6 @@ export class Engine {
     this.views = new Views(options, {
       diagnose: () => this.diagnose(),
       isIsolated: () => this.isolated,
-      leftOutOf: (node) => known.verified.leftOutOf(node)?.count,
       nodes: () => known.directory.all(),
       report,
     })
@@ -198,6 +197,7 @@ export class Engine {
       nameOf: (node) => this.known.directory.factsOf(node).name,
       headOf: (node) => this.known.replica.head(node),
       isBehind: (node) => this.known.isBehind(node),
+      leftOutOf: (node) => this.known.holdings.leftOutOf(node),
       behindSince: (node) => this.#syncer.behindSince(node),
       peerReports: this.#reconciler.peerReports,
       suspicionOf: (node) => this.known.suspicions.of(node),
@@ -298,7 +298,7 @@ export class Engine {
     this.#writeNodeEntry()
     this.#rollCall.tick(now, lateMs)
     this.#members.judge(now, lateMs)
-    this.#members.purgeEarly(() => this.limits.isReplicaTight)
+    this.known.holdings.tick()
     this.#entries.suspectRefused()
     this.#syncer.tick()
     this.#broadcaster.tick()

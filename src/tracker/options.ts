@@ -79,8 +79,8 @@ export interface TrackerOptions {
   /** Longest time that `close` waits until the neighbours have received the goodbye, ms. */
   readonly leaveTimeoutMs?: number
   /**
-   * Largest number of entries of one node. Its services and its levers each have the same limit, counted separately. A peer
-   * that exceeds it is suspected, and its last state stays.
+   * Largest number of entries of one node. Its services have the same limit, counted separately. Entries of the library
+   * do not count. A peer that exceeds it is suspected, and its last state stays.
    */
   readonly maxEntriesPerNode?: number
   /**
@@ -96,7 +96,7 @@ export interface TrackerOptions {
    */
   readonly maxMetaBytes?: number
   /**
-   * Estimated memory of the entries of all nodes, bytes. One owner may take a quarter of it. Above that, its writes throw
+   * Estimated memory of the entries of all other nodes, bytes. One owner may take a quarter. Above that, its writes throw
    * `ROLLCALL_LIMIT_EXCEEDED`. Services and levers have room beyond it. With a heap below 2 GB, the default is lower.
    */
   readonly maxReplicaBytes?: number

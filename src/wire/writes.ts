@@ -84,8 +84,6 @@ export function hashWrites(writes: readonly Write<Json>[]): HashedWrites {
 /** A frame of a peer with the hashes of its writes. */
 export interface HashedFrame extends Frame<Json>, HashedWrites {
   readonly writes: readonly Write<Json>[]
-  /** Estimated memory of its entries, if it was computed while the parts arrived. */
-  readonly heapBytes?: number
 }
 
 /**

@@ -42,10 +42,10 @@ export class Observer {
     this.transport = new StubTransport(id)
     const { clock, transport } = this
     const resolved = resolveTrackerOptions({ ...PERIODS, clock, transport, ...options })
-    this.known = new KnownNodes(resolved)
+    const report: Report = (event, ...payload) => this.events.push([event, ...payload])
+    this.known = new KnownNodes(resolved, report)
     this.known.replica.receive(id, { incarnation: 1, from: 0, to: 0, writes: [] })
     this.known.replica.show(id)
-    const report: Report = (event, ...payload) => this.events.push([event, ...payload])
     const behind = (owner: NodeId, via: NodeId) => this.behind.push([owner, via])
     const { known } = this
     this.members = new Members(resolved, known, {

@@ -44,6 +44,8 @@ export interface NodeDiagnostics {
   readonly behind: boolean
   /** How long writes of the node have been missing here, ms. 0 if none are. */
   readonly behindMs: number
+  /** Number of its entries for which this node has no room. Absent if this node holds all. */
+  readonly leftOut?: number
   /** Whether the node is directly connected. */
   readonly neighbour: boolean
   /**
@@ -162,6 +164,7 @@ export interface DiagnosticSources {
   readonly nameOf: (node: NodeId) => string
   readonly headOf: (node: NodeId) => HeadDiagnostics | undefined
   readonly isBehind: (node: NodeId) => boolean
+  readonly leftOutOf: (node: NodeId) => number | undefined
   /** Since when writes of a node have been missing here. */
   readonly behindSince: (node: NodeId) => number | undefined
   readonly peerReports: PeerReports
@@ -213,12 +216,23 @@ export function diagnose(sources: DiagnosticSources): TrackerDiagnostics {
 }
 
 function nodeOf(
-  { now, nameOf, headOf, isBehind, behindSince, peerReports, suspicionOf, probesOf }: DiagnosticSources,
+  {
+    now,
+    nameOf,
+    headOf,
+    isBehind,
+    leftOutOf,
+    behindSince,
+    peerReports,
+    suspicionOf,
+    probesOf,
+  }: DiagnosticSources,
   member: Member,
   neighbours: ReadonlySet<NodeId>,
 ): NodeDiagnostics {
   const { node, status, lastBeat, latest } = member
   const reason = reasonOf(member)
+  const leftOut = leftOutOf(node)
   const report = peerReports.get(node)
   return {
     id: node,
@@ -230,6 +244,7 @@ function nodeOf(
     latest: { incarnation: lastBeat.incarnation, version: latest },
     behind: isBehind(node),
     behindMs: toTenths(now - (behindSince(node) ?? now)),
+    ...(leftOut === undefined ? {} : { leftOut }),
     neighbour: neighbours.has(node),
     peerReport:
       report === undefined ? null : { head: headDiagnostics(report.head), agoMs: toTenths(now - report.at) },

@@ -10,14 +10,17 @@ import { Refusals } from '../trust/refusals.ts'
 import { SignedHeads } from '../trust/signed-heads.ts'
 import { VerifiedReplica } from '../trust/verified-replica.ts'
 import { WriteRates } from '../trust/write-rates.ts'
+import type { Report } from '../types.ts'
 import { Acquaintances } from './acquaintances.ts'
 import { Directory } from './directory.ts'
+import { Holdings } from './holdings.ts'
 
-/** All that this node remembers of itself and of others. It only keeps the data. Other classes decide what changes. */
+/** All that this node remembers of itself and of others. */
 export class KnownNodes {
   readonly replica: Replica<Json>
   readonly budget: MemoryBudget
   readonly verified: VerifiedReplica
+  readonly holdings: Holdings
   readonly signedHeads: SignedHeads
   readonly membership: Membership
   readonly suspicions: Suspicions
@@ -28,11 +31,11 @@ export class KnownNodes {
   /** Paces the snapshots that are fetched for partial copies. */
   readonly refetches: Refusals
 
-  constructor(options: ResolvedTrackerOptions) {
+  constructor(options: ResolvedTrackerOptions, report: Report) {
     const { clock, transport, maxNodes } = options
     this.replica = new Replica<Json>(options.maxLogWrites)
     this.budget = new MemoryBudget(options.maxReplicaBytes, options.heapBytes)
-    this.verified = new VerifiedReplica(this.replica, this.budget, options.maxEntriesPerNode)
+    this.verified = new VerifiedReplica(this.replica)
     this.acquaintances = new Acquaintances(maxNodes)
     const { hasMet } = this.acquaintances
     // As many owners that are gone as owners that are here.
@@ -40,6 +43,7 @@ export class KnownNodes {
     this.membership = new Membership(options, hasMet)
     this.suspicions = new Suspicions(options, this.membership)
     this.directory = new Directory(transport.id, clock, this.replica, this.membership, this.suspicions)
+    this.holdings = new Holdings(options, this, report)
     this.writeRates = new WriteRates(options)
     this.refusals = new Refusals(clock)
     this.refetches = new Refusals(clock)
@@ -63,7 +67,7 @@ export class KnownNodes {
 
   /** An incarnation of the node is over, but the node may still be a member. */
   forgetEntries(node: NodeId): void {
-    this.verified.forget(node)
+    this.holdings.forget(node)
     this.refusals.forget(node)
     this.refetches.forget(node)
     this.directory.delete(node)

@@ -1,7 +1,7 @@
 import type { Finding } from '../../core/dial-verdict.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Change, DialMode, Effect, Evidence, Purpose, Surroundings } from '../../core/life/evidence.ts'
-import { reasonOf, wasFoundDead, type Member } from '../../core/life/member.ts'
+import { wasFoundDead, type Member } from '../../core/life/member.ts'
 import { canComeUp } from '../../core/life/step.ts'
 import type { SignOfLife } from '../../core/liveness.ts'
 import type { Hints } from '../failure-detection/hints.ts'
@@ -17,7 +17,6 @@ import { Isolation } from './isolation.ts'
 import type { KnownNodes } from './known-nodes.ts'
 import { showChange } from './node-changes.ts'
 import { PurgedNodes } from './purged-nodes.ts'
-import { reportDiff } from './report-diff.ts'
 
 /** A member can invent 10,000 nodes that go down together. That takes 100 ms of CPU before any listener (measured). */
 const MAX_VERDICTS_PER_TURN = 128
@@ -132,47 +131,6 @@ export class Members {
   dropStranger(): boolean {
     const stranger = this.#known.acquaintances.lastStranger()
     return stranger !== undefined && this.tell(stranger, DROPPED)
-  }
-
-  /**
-   * Frees the memory of the largest node that this one has never met, if it takes more than `bytes`. So invented nodes cannot
-   * keep the memory from others. It may be real, so its services stay if that frees enough. Returns false if there is none.
-   */
-  shrinkLargerStranger(bytes: number): boolean {
-    const { membership, verified, acquaintances } = this.#known
-    let largest: Member | undefined
-    let most = bytes
-    for (const member of membership.all()) {
-      const size = verified.sizeOf(member.node)
-      if (size <= most || acquaintances.hasMet(member.node)) continue
-      largest = member
-      most = size
-    }
-    if (largest === undefined) return false
-    const shed = verified.shed(largest.node)
-    if (shed?.kind !== 'applied') this.tell(largest.node, DROPPED)
-    else if (largest.status === 'up') reportDiff(this.#ports.report, largest.node, shed.change)
-    return true
-  }
-
-  /**
-   * Purges nodes that are down before their time, for as long as `needsRoom`. Otherwise the users of a server that keeps
-   * crashing would keep out those who are online. An isolated node purges none, because the others probably live.
-   */
-  purgeEarly(needsRoom: () => boolean): void {
-    if (this.isolated || !needsRoom()) return
-    const { membership, verified } = this.#known
-    const isDead = ({ life }: Member): number => Number(life.is === 'dead')
-    const candidates = [...membership.all()]
-      .filter(({ life }) => life.is === 'down' || life.is === 'dead')
-      // Entries that are left out keep room for themselves.
-      .filter(({ node }) => verified.isMostlyApplication(node) || verified.partial.has(node))
-      .sort((a, b) => isDead(b) - isDead(a) || verified.sizeOf(b.node) - verified.sizeOf(a.node))
-    const isOutnumbered = membership.size + this.#purged.size > 2 * membership.upCount
-    for (const member of candidates.slice(0, MAX_VERDICTS_PER_TURN)) {
-      if (needsRoom())
-        this.tell(member.node, { is: 'removed', reason: reasonOf(member) ?? 'silent' }, isOutnumbered)
-    }
   }
 
   /** Tries to make the node a neighbour. A failure is no evidence, because its addresses may be hearsay. */

@@ -17,8 +17,6 @@ import { reportDiff } from './report-diff.ts'
 const SYNC_BYTES_PER_MS = 8_000
 const MAX_SYNC_WAIT_MS = 2_000
 
-const LEFT_OUT = 'Some are missing here until there is room. Its services, levers and removals still arrive'
-
 export interface OwnerEntriesPorts {
   readonly report: Report
   /** Writes of `owner` are missing here, and `via` has them. */
@@ -133,22 +131,12 @@ export class OwnerEntries {
    * @param author - who wrote the frame: the owner in a beat, which nobody can change on its way
    */
   receiveFrame(owner: NodeId, via: NodeId, frame: HashedFrame, head: SignedHead, author = via): void {
-    const { replica, verified, membership, budget } = this.#known
+    const { replica, holdings, membership } = this.#known
     if (!this.#mayWrite(owner, head)) return
-    const wasPartial = verified.partial.has(owner)
-    let received = verified.receive(owner, frame, head, author === owner)
-    if (received.kind === 'full') {
-      this.makeRoom(owner, received.bytes)
-      received = verified.receive(owner, frame, head, author === owner, true)
-    }
-    if (received.kind === 'full' || received.kind === 'crowded') {
+    const received = holdings.receive(owner, frame, head, author === owner ? 'owner' : 'relay')
+    if (received.kind === 'refused' || received.kind === 'postponed')
       membership.noteVersion(owner, frame.incarnation, frame.to)
-      const why =
-        received.kind === 'full'
-          ? budget.tooLarge
-          : `${received.count} entries, the limit is ${this.#options.maxEntriesPerNode} (maxEntriesPerNode)`
-      this.refuse(owner, owner, received.bytes, why)
-    }
+    if (received.kind === 'refused') this.refuse(owner, owner, received.bytes, received.why)
     // A wrong delta proves nothing against a neighbour: the owner may have signed two histories.
     if (received.kind === 'mismatch' && (author === owner || frame.from === 0))
       this.#reject(author, 'ROLLCALL_FRAME_INVALID', `${owner} did not sign these entries`)
@@ -158,14 +146,7 @@ export class OwnerEntries {
       this.#readNodeEntries(owner, via, received.change)
       if (replica.isVisible(owner)) reportDiff(this.#ports.report, owner, received.change)
       if (this.#known.refusals.forget(owner)) this.#members.tell(owner, { is: 'withinLimits' })
-      if (!wasPartial && verified.partial.has(owner))
-        this.#reject(owner, 'ROLLCALL_FRAME_LIMIT', `${budget.tooLarge}. ${LEFT_OUT}`)
     } else if (this.#known.isBehind(owner)) this.#ports.behind(owner, via)
-  }
-
-  /** Tries to make room for entries of the owner that take so many bytes. */
-  makeRoom(owner: NodeId, bytes: number): boolean {
-    return this.#known.acquaintances.hasMet(owner) && this.#members.shrinkLargerStranger(bytes)
   }
 
   /**

@@ -1,16 +1,16 @@
 import type { NodeId } from '../../core/frame.ts'
-import { writesSizeOf } from '../../core/heap-size.ts'
 import { ChunkAssembler, type AssembledFrame } from '../../wire/chunk-assembler.ts'
 import type { WireLimits } from '../../wire/limits.ts'
 import type { ChunkMessage } from '../../wire/sync-message.ts'
-import { stubbedSizeOf, withStubs } from '../trust/left-out.ts'
-import type { MemoryBudget } from '../trust/memory-budget.ts'
+import type { Arriving, MemoryBudget } from '../trust/memory-budget.ts'
+import { STUB_BYTES, withStubs } from '../trust/stubs.ts'
+import { usageOf } from '../trust/usage.ts'
 
 /** Where arriving frames get their memory. */
 export interface FrameRoom {
   readonly budget: MemoryBudget
-  /** Tries to make room for a frame that takes so many bytes up to now. */
-  makeRoom(owner: NodeId, bytes: number): boolean
+  /** The frame goes on without its entries of the application. */
+  overflow(): void
   /** A frame exceeds a limit. It is dropped, and the sync goes on. */
   refuse(owner: NodeId, bytes: number, why: string): void
 }
@@ -19,9 +19,9 @@ export interface FrameRoom {
 export class ArrivingFrame {
   readonly #room: FrameRoom
   readonly #assembler: ChunkAssembler
-  /** Estimated memory of all its entries, and what is taken from the budget, bytes. */
+  /** Estimated memory of all its entries, bytes. */
   #fullBytes = 0
-  #reserved = 0
+  readonly #reserved: Arriving = { application: 0, rest: 0 }
   #hasStubs = false
   /** Owner of the frame that is being dropped. */
   #dropped: NodeId | undefined
@@ -41,10 +41,7 @@ export class ArrivingFrame {
     if (owner !== this.#dropped) {
       const excess = this.#assembler.excessOf(chunk.writes.length, messageBytes)
       const fitting = excess === undefined ? this.#fit(chunk) : undefined
-      if (fitting !== undefined) {
-        const assembled = this.#assembler.add(fitting, messageBytes)
-        return assembled && { ...assembled, frame: { ...assembled.frame, heapBytes: this.#fullBytes } }
-      }
+      if (fitting !== undefined) return this.#assembler.add(fitting, messageBytes)
       this.#room.refuse(owner, this.#fullBytes, excess ?? this.#room.budget.tooLarge)
       this.#assembler.drop()
       this.release()
@@ -55,33 +52,26 @@ export class ArrivingFrame {
   }
 
   release(): void {
-    this.#reserve(-this.#reserved)
+    this.#room.budget.release(this.#reserved, 'application')
+    this.#room.budget.release(this.#reserved, 'rest')
     this.#fullBytes = 0
     this.#hasStubs = false
   }
 
   /** Undefined if not even its stubs fit. */
   #fit(chunk: ChunkMessage): ChunkMessage | undefined {
-    const bytes = writesSizeOf(chunk.writes)
-    this.#fullBytes += bytes
-    if (!this.#hasStubs) {
-      if (this.#tryToReserve(chunk.owner, bytes)) return chunk
+    const { budget } = this.#room
+    const { size, counts } = usageOf(chunk.writes)
+    let rest = size.service + size.library
+    this.#fullBytes += size.application + rest
+    if (!this.#hasStubs && !budget.reserve(this.#reserved, 'application', size.application)) {
       this.#hasStubs = true
-      this.#reserve(stubbedSizeOf(this.#assembler.replaceWrites(withStubs)) - this.#reserved)
+      this.#room.overflow()
+      budget.release(this.#reserved, 'application')
+      rest += STUB_BYTES * this.#assembler.replaceWrites(withStubs).length
     }
-    const writes = withStubs(chunk.writes)
-    return this.#tryToReserve(chunk.owner, stubbedSizeOf(writes)) ? { ...chunk, writes } : undefined
-  }
-
-  #tryToReserve(owner: NodeId, bytes: number): boolean {
-    const hasRoom =
-      this.#room.budget.allows(this.#reserved, bytes) || this.#room.makeRoom(owner, this.#reserved + bytes)
-    if (hasRoom) this.#reserve(bytes)
-    return hasRoom
-  }
-
-  #reserve(bytes: number): void {
-    this.#room.budget.add(bytes)
-    this.#reserved += bytes
+    if (this.#hasStubs) rest += STUB_BYTES * counts.application
+    if (!budget.reserve(this.#reserved, 'rest', rest)) return undefined
+    return this.#hasStubs ? { ...chunk, writes: withStubs(chunk.writes) } : chunk
   }
 }

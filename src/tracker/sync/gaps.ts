@@ -34,8 +34,8 @@ export interface GapPorts {
   readonly isReturning: (owner: NodeId) => boolean
   /** The owner exceeds a limit, and is not fetched before this time. */
   readonly pausedUntil: (owner: NodeId) => number
-  /** Whether this node has only a partial copy, which takes deltas from the owner alone. */
-  readonly isPartial: (owner: NodeId) => boolean
+  /** Whether a partial copy lacks a delta, which it takes from the owner alone. */
+  readonly needsOwner: (owner: NodeId) => boolean
   readonly connect: (owner: NodeId) => void
   readonly randomNeighbour: () => NodeId | undefined
   readonly sync: (peer: NodeId) => void
@@ -82,7 +82,7 @@ export class Gaps {
     this.#schedule(gap.dueAt)
   }
 
-  /** `via` cannot send the writes of `owner`. If some are missing, the owner itself is asked. */
+  /** Neighbours may not have the writes of `owner`. If some are missing, the owner itself is asked. */
   refer(owner: NodeId, via: NodeId): void {
     if (!this.#ports.isBehind(owner)) return
     if (!this.#gaps.has(owner)) this.add(owner, via)
@@ -157,9 +157,9 @@ export class Gaps {
       const useVia = gap.tries % 2 === 0 && neighbours.includes(gap.via)
       let peer = useVia ? gap.via : this.#ports.randomNeighbour()
       if (gap.tries === 0) peer = first ??= peer
-      if (gap.isReferred || this.#ports.isPartial(owner)) {
+      if (gap.isReferred || this.#ports.needsOwner(owner)) {
         if (neighbours.includes(owner)) this.#ports.sync(owner)
-        else if (gap.tries >= TRIES_BEFORE_DIAL || this.#ports.isPartial(owner)) this.#ports.connect(owner)
+        else if (gap.tries >= TRIES_BEFORE_DIAL || this.#ports.needsOwner(owner)) this.#ports.connect(owner)
       }
       gap.dueAt = this.#now + Math.min(MAX_RETRY_MS, this.#options.broadcastPeriodMs * 2 ** gap.tries)
       gap.triedAt = this.#syncedAt = this.#now

@@ -72,11 +72,6 @@ export class Reconciler {
     return this.#known.signedHeads.get(peer)?.left === true
   }
 
-  /** Tries to make room for a frame of so many bytes. */
-  makeRoom(owner: NodeId, bytes: number): boolean {
-    return this.#entries.makeRoom(owner, bytes)
-  }
-
   connect(owner: NodeId): void {
     this.#members.connect(owner)
   }
@@ -91,13 +86,13 @@ export class Reconciler {
    * owner, the peer would show an old state of it.
    */
   heads(): OfferedHead[] {
-    const { verified, directory } = this.#known
+    const { holdings, directory } = this.#known
     const heads: OfferedHead[] = [{ owner: this.#selfId, head: this.#self.head(), silentMs: 0 }]
     for (const { owner, head, heardAt } of this.#complete()) {
       if (!this.#isProven({ owner, head })) continue
       const offered = { owner, head, silentMs: this.#now - heardAt }
       heads.push(
-        verified.partial.has(owner) ? { ...offered, referral: directory.factsOf(owner).addresses } : offered,
+        holdings.isPartial(owner) ? { ...offered, referral: directory.factsOf(owner).addresses } : offered,
       )
     }
     return heads
@@ -204,14 +199,13 @@ export class Reconciler {
    * @param held - undefined unless the peer has later writes
    */
   #wantedFrom(peer: NodeId, owner: NodeId, held: Head | undefined): Head | undefined {
-    const { verified, refusals, refetches } = this.#known
-    const leftOut = verified.leftOutOf(owner)
-    if ((held ?? leftOut) === undefined || refusals.pausedUntil(owner, peer) > this.#now) return undefined
-    if (leftOut === undefined) return held
+    const { holdings, refusals, refetches } = this.#known
+    if (refusals.pausedUntil(owner, peer) > this.#now) return undefined
+    if (!holdings.isPartial(owner)) return held
     // Of another peer than the owner, a partial copy can check only a snapshot.
     const needsRelay = held !== undefined && this.#known.isBehind(owner) && !this.#isNeighbour(owner)
-    if ((needsRelay || verified.canComplete(owner)) && refetches.pausedUntil(owner, peer) <= this.#now) {
-      refetches.add(owner, verified.sizeOf(owner) + leftOut.bytes, peer)
+    if ((needsRelay || holdings.wanted.has(owner)) && refetches.pausedUntil(owner, peer) <= this.#now) {
+      refetches.add(owner, holdings.sizeOf(owner), peer)
       return NO_HEAD
     }
     return peer === owner ? held : undefined
@@ -241,7 +235,7 @@ export class Reconciler {
 
   /** The frame that a peer wants. Undefined if the owner is not up here, or its copy is partial. */
   frameFor({ owner, incarnation, version }: Want): SignedFrame | undefined {
-    if (this.#known.verified.partial.has(owner)) return undefined
+    if (this.#known.holdings.isPartial(owner)) return undefined
     const isOwn = owner === this.#selfId
     if (!isOwn && this.#known.membership.get(owner)?.status !== 'up') return undefined
     const head = isOwn ? this.#self.head() : this.#known.verified.headOf(owner)

@@ -78,11 +78,11 @@ export class Syncer {
     this.#membership = known.membership
     this.#report = report
     this.#gaps = new Gaps(options, {
-      isBehind: (owner) => known.isBehind(owner),
+      isBehind: (owner) => known.isBehind(owner) || known.holdings.wanted.has(owner),
       isReturning: (owner) =>
         known.membership.size >= FEW_NODES && known.membership.get(owner)?.life.is === 'returning',
       pausedUntil: (owner) => known.refusals.pausedUntil(owner),
-      isPartial: (owner) => known.verified.partial.has(owner),
+      needsOwner: (owner) => known.holdings.isPartial(owner) && known.isBehind(owner),
       connect: (owner) => reconciler.connect(owner),
       randomNeighbour: () => this.#randomNeighbour(),
       sync: (peer) => this.#enqueue(peer, 'gap'),
@@ -134,7 +134,7 @@ export class Syncer {
   /** Starts the periodic sync when it is due. */
   tick(): void {
     this.#gaps.tick()
-    this.#completeCopies()
+    for (const owner of this.#known.holdings.wanted.keys()) this.#gaps.refer(owner, owner)
     const longestMs = periodicSyncMs(this.#options, this.#membership.upCount)
     // The cluster may have shrunk since the last sync.
     this.#nextSyncAt = Math.min(this.#nextSyncAt, this.#now + longestMs)
@@ -144,15 +144,6 @@ export class Syncer {
     this.#nextSyncAt = this.#now + this.#pauseMs * (1 - SYNC_JITTER * this.#options.random.next())
     const peer = this.#randomNeighbour()
     if (peer !== undefined) this.#enqueue(peer, 'periodic')
-  }
-
-  /** Asks neighbours for their entries that were left out, and would fit now. Periodic syncs bring those of other owners. */
-  #completeCopies(): void {
-    const { verified, refetches } = this.#known
-    if (verified.partial.size === 0) return
-    for (const peer of this.#options.transport.neighbours())
-      if (verified.canComplete(peer) && refetches.pausedUntil(peer, peer) <= this.#now)
-        this.#enqueue(peer, 'gap')
   }
 
   /**
@@ -303,10 +294,8 @@ export class Syncer {
         reconciler.receiveFrame(peer, frame)
       },
       bringUp: (owned) => reconciler.bringUp(peer, owned),
-      makeRoom: (owner, bytes) => {
-        const hasRoom = reconciler.makeRoom(owner, bytes)
-        fetch.isWasteful ||= !hasRoom
-        return hasRoom
+      overflow: () => {
+        fetch.isWasteful = true
       },
       refuse: (owner, bytes, why) => {
         fetch.isWasteful = true

@@ -1,30 +1,28 @@
 /**
- * `maxEntriesPerNode` and `maxWritesPerSecond` apply to each kind of entry by itself. So a node that is full of presences
- * can still register a service, and a node that is full of services still follows levers.
+ * The limits apply to each kind of entry by itself. So a node that is full of presences can still register a service, and
+ * a node that is full of services still follows levers.
  */
-const ENTRY_KINDS = ['application', 'service', 'library'] as const
+export type EntryKind = 'application' | 'service' | 'library'
 
-export type EntryKind = (typeof ENTRY_KINDS)[number]
-
-/** Number of entries of each kind. */
-export type EntryCounts = Record<EntryKind, number>
-
-export const noEntries = (): EntryCounts => ({ application: 0, service: 0, library: 0 })
+/** The topics in which listeners of presence claim an event. */
+export const CLAIM_TOPICS = { online: 'rollcall/presence/online', offline: 'rollcall/presence/offline' }
 
 const LIBRARY_TOPICS: readonly string[] = ['$node', '$lever', '$lever-challenge', '$lever-answer']
+/** Far more than the library writes: 64 levers, a challenge for each administrator, and two claims for each presence. */
+const LEAST_LIBRARY_ENTRIES = 1_000
 
 export function kindOf(topic: string): EntryKind {
+  if (topic === CLAIM_TOPICS.online || topic === CLAIM_TOPICS.offline) return 'library'
   if (!topic.startsWith('$')) return 'application'
   if (topic === '$service') return 'service'
   return LIBRARY_TOPICS.includes(topic) ? 'library' : 'application'
 }
 
-/** The most entries that an owner can have in all. Its `$node` entry does not count towards the limit. */
-export const mostEntries = (maxEntriesPerNode: number): number => ENTRY_KINDS.length * maxEntriesPerNode + 1
+/** The most entries of a kind that an owner can have. The one more is its `$node` entry. */
+export const mostOfKind = (kind: EntryKind, maxEntriesPerNode: number): number =>
+  kind === 'library' ? Math.max(LEAST_LIBRARY_ENTRIES, maxEntriesPerNode) + 1 : maxEntriesPerNode
 
-/** The entries of a kind that count towards the limit. */
-export const limitedCount = (counts: EntryCounts, kind: EntryKind): number =>
-  counts[kind] - Number(kind === 'library')
+export const ENTRY_KINDS: readonly EntryKind[] = ['application', 'service', 'library']
 
-export const mostOfOneKind = (counts: EntryCounts): number =>
-  Math.max(...ENTRY_KINDS.map((kind) => limitedCount(counts, kind)))
+export const mostEntries = (maxEntriesPerNode: number): number =>
+  ENTRY_KINDS.reduce((sum, kind) => sum + mostOfKind(kind, maxEntriesPerNode), 0)

@@ -2,10 +2,11 @@ import { entrySizeOf } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { Change } from '../../core/owner-state.ts'
+import { excessOf, fullestReplica, limitedBytes, type Peers } from '../../core/room.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Report } from '../types.ts'
-import { kindOf, limitedCount, mostOfOneKind } from './entry-kinds.ts'
+import { kindOf, mostOfKind } from './entry-kinds.ts'
 import type { MemoryBudget } from './memory-budget.ts'
 import { countEntry, noUsage, type Content } from './usage.ts'
 import type { WriteRates } from './write-rates.ts'
@@ -17,11 +18,10 @@ export type Limit = (typeof LIMITS)[number]
 export const WARNING_SHARE = 0.8
 /** A limit is reported again only after its share was below this. */
 const CALM_SHARE = 0.7
-/** Above this share of the replica, nodes that are down give way. The rest is for the writes until the next tick. */
-const TIGHT_SHARE = 0.9
 
 interface Known {
   readonly budget: MemoryBudget
+  readonly holdings: { readonly peers: Peers }
   readonly membership: Membership
   readonly writeRates: WriteRates
 }
@@ -44,20 +44,16 @@ export class OwnLimits {
 
   /** How much of each limit is in use. 1 is all of it. */
   get shares(): Record<Limit, number> {
-    const { budget, membership, writeRates } = this.#known
-    const { bytes, counts } = this.#usage
+    const { budget, holdings, membership, writeRates } = this.#known
+    const { size, counts } = this.#usage
+    const bytes = limitedBytes(size)
     return {
-      entries: mostOfOneKind(counts) / this.#options.maxEntriesPerNode,
+      entries: Math.max(counts.application, counts.service) / this.#options.maxEntriesPerNode,
       writes: writeRates.ownShare,
-      own_bytes: bytes / Math.max(1, budget.ownerLimit),
-      replica_bytes: (bytes + budget.demand) / budget.limit,
+      own_bytes: bytes / Math.max(1, budget.share),
+      replica_bytes: fullestReplica(bytes, holdings.peers, budget) / budget.all,
       nodes: membership.size / this.#options.maxNodes,
     }
-  }
-
-  /** Whether the entries of all nodes will soon leave no room for writes. */
-  get isReplicaTight(): boolean {
-    return this.shares.replica_bytes > TIGHT_SHARE
   }
 
   /**
@@ -66,15 +62,18 @@ export class OwnLimits {
    * @param isUrgent - the rate does not apply. For a service or a lever, the memory does not either
    */
   admit(entry: Content, previous?: Content, isUrgent = false): void {
-    const { budget, membership, writeRates } = this.#known
+    const { budget, holdings, membership, writeRates } = this.#known
     const kind = kindOf(entry.topic)
     if (isUrgent && kind !== 'application') return
-    if (previous === undefined && limitedCount(this.#usage.counts, kind) >= this.#options.maxEntriesPerNode)
+    if (
+      previous === undefined &&
+      this.#usage.counts[kind] >= mostOfKind(kind, this.#options.maxEntriesPerNode)
+    )
       this.#refuse('entries')
     // The limits of memory protect peers. Those that are down count, because they may return.
     if (membership.size > 0) {
       const more = entrySizeOf(entry) - (previous === undefined ? 0 : entrySizeOf(previous))
-      const excess = more > 0 ? budget.excessOf(this.#usage, kind, more) : undefined
+      const excess = more > 0 ? excessOf(this.#usage.size, kind, more, holdings.peers, budget) : undefined
       if (excess !== undefined) this.#refuse(excess)
     }
     if (!isUrgent && !writeRates.takeOwn(kind)) this.#refuse('writes')
@@ -128,9 +127,9 @@ export class OwnLimits {
       case 'writes':
         return `this node may make ${maxWritesPerSecond} writes a second, the limit of maxWritesPerSecond`
       case 'own_bytes':
-        return `the entries of this node may take ${budget.ownerLimit} bytes in a cluster, its share of ${budget.origin}`
+        return `the entries of this node may take ${budget.share} bytes in a cluster, its share of ${budget.origin}`
       case 'replica_bytes':
-        return `the entries of all nodes may take ${budget.limit} bytes, the limit of ${budget.origin}`
+        return `the entries of all nodes may take ${budget.all} bytes on each peer, the limit of ${budget.origin}`
       case 'nodes':
         return `this node may know ${maxNodes} nodes, the limit of maxNodes`
     }

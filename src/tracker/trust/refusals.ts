@@ -9,6 +9,8 @@ const LONGEST_PAUSE_MS = 30_000
 /** A large owner is fetched no faster than this on average, in estimated bytes of memory for each ms. */
 const BYTES_PER_MS = 1_000
 
+export const longestPauseMs = (bytes: number): number => Math.max(LONGEST_PAUSE_MS, bytes / BYTES_PER_MS)
+
 interface Refusal {
   /** Refused frames in a row. */
   count: number
@@ -45,9 +47,8 @@ export class Refusals {
       peers: new Map<NodeId, number>(),
     }
     this.#refusals.set(owner, refusal)
-    const longestMs = Math.max(LONGEST_PAUSE_MS, bytes / BYTES_PER_MS)
     const now = this.#clock.now()
-    const until = now + Math.min(longestMs, FIRST_PAUSE_MS * GROWTH ** refusal.count++)
+    const until = now + Math.min(longestPauseMs(bytes), FIRST_PAUSE_MS * GROWTH ** refusal.count++)
     for (const [peer, time] of refusal.peers) if (time <= now) refusal.peers.delete(peer)
     if (unprovenBy === undefined) Object.assign(refusal, { isProven: true, pausedUntil: until })
     else refusal.peers.set(unprovenBy, until)

@@ -1,61 +1,59 @@
 import type { Entry, Write } from '../../core/frame.ts'
-import { entrySizeOf, writesSizeOf } from '../../core/heap-size.ts'
+import { ENTRY_BYTES } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
-import type { HashedFrame } from '../../wire/writes.ts'
-import { kindOf, noEntries, type EntryCounts } from './entry-kinds.ts'
-import { fullSizeOf } from './left-out.ts'
+import type { OwnerState } from '../../core/owner-state.ts'
+import { noSize, type Size } from '../../core/room.ts'
+import { kindOf, type EntryKind } from './entry-kinds.ts'
+import { fullSizeOf } from './stubs.ts'
 
-/** Estimated memory of entries. */
-export interface Size {
-  bytes: number
-  /** The part of `bytes` that belongs to entries of the application. */
-  applicationBytes: number
-}
-
-/** What the entries of an owner take. */
-export interface Usage extends Size {
-  readonly counts: EntryCounts
+/** What the entries of an owner take, also those that are left out here. */
+export interface Usage {
+  readonly size: Size
+  readonly counts: Record<EntryKind, number>
+  /** No entry of the application has more bytes. */
+  largest: number
 }
 
 export type Content = Pick<Entry<Json>, 'topic' | 'key' | 'meta'>
 
-export const noUsage = (): Usage => ({ bytes: 0, applicationBytes: 0, counts: noEntries() })
+export const noUsage = (): Usage => ({ size: noSize(), counts: noSize(), largest: 0 })
 
 /** Adds an entry to the usage, or takes it away. */
 export function countEntry(usage: Usage, entry: Content, sign: 1 | -1): void {
   const kind = kindOf(entry.topic)
-  const bytes = sign * fullSizeOf(entry)
+  const bytes = fullSizeOf(entry)
   usage.counts[kind] += sign
-  usage.bytes += bytes
-  if (kind === 'application') usage.applicationBytes += bytes
+  usage.size[kind] += sign * bytes
+  if (kind === 'application' && bytes > usage.largest) usage.largest = bytes
 }
 
-/** The usage of a snapshot. A sync has its size already, so the many entries of the application are not measured again. */
-export function usageOf({
-  writes,
-  heapBytes = writesSizeOf(writes),
-}: Pick<HashedFrame, 'writes' | 'heapBytes'>): Usage {
-  const usage = { bytes: heapBytes, applicationBytes: heapBytes, counts: noEntries() }
-  for (const write of writes) {
-    if (write.kind === 'remove') continue
-    const kind = kindOf(write.topic)
-    usage.counts[kind]++
-    if (kind !== 'application') usage.applicationBytes -= entrySizeOf(write)
-  }
+/** The usage of the puts among the writes. */
+export function usageOf(writes: readonly Write<Json>[]): Usage {
+  const usage = noUsage()
+  for (const write of writes) if (write.kind === 'put') countEntry(usage, write, 1)
   return usage
 }
 
-/** The usage after the writes of a delta would be applied to the entries. */
+/**
+ * The usage after a delta. The size of an entry that was left out is unknown, so it ends as the largest one. Then the result
+ * is never too high, and cannot keep out entries that would fit (M3).
+ *
+ * @param leftOutUpTo - a ref up to this one is left out, unless it is held
+ */
 export function usageAfter(
-  { bytes, applicationBytes, counts }: Usage,
-  entries: ReadonlyMap<number, Entry<Json>> | undefined,
+  before: Usage,
+  { entries }: OwnerState<Json>,
   writes: readonly Write<Json>[],
+  leftOutUpTo: number,
 ): Usage {
-  const usage = { bytes, applicationBytes, counts: { ...counts } }
+  const [size, counts] = [{ ...before.size }, { ...before.counts }]
+  const usage = { size, counts, largest: before.largest }
   for (const write of writes) {
     // A ref is the version of the first write of its entry. So this write is new, and no entry can have its ref.
-    const previous = write.ref === write.version ? undefined : entries?.get(write.ref)
+    const previous = write.ref === write.version ? undefined : entries.get(write.ref)
     if (previous !== undefined) countEntry(usage, previous, -1)
+    else if (write.ref <= leftOutUpTo && counts.application > 0)
+      size.application = Math.max(size.application - before.largest, --counts.application * ENTRY_BYTES)
     if (write.kind === 'put') countEntry(usage, write, 1)
   }
   return usage

@@ -10,7 +10,6 @@ import type { ServicesView, View, ViewedNode, ViewedOptions } from './types.ts'
 export interface ViewSources {
   readonly diagnostics: TrackerDiagnostics
   readonly isolated: boolean
-  readonly leftOutOf: (node: NodeId) => number | undefined
   readonly dials: ReadonlyMap<NodeId, string>
   readonly services: ServicesView
 }
@@ -20,9 +19,7 @@ export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): 
   const { name, zone = null, transport } = options
   const { self, nodes, lateTicks } = sources.diagnostics
   const { frozen, services, levers, omitted, administrators } = sources.services
-  const rows = nodes.map((node) =>
-    rowOf(node, sources.dials.get(node.id) ?? null, sources.leftOutOf(node.id)),
-  )
+  const rows = nodes.map((node) => rowOf(node, sources.dials.get(node.id) ?? null))
   return {
     name,
     zone,
@@ -41,7 +38,7 @@ export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): 
   }
 }
 
-const rowOf = (node: NodeDiagnostics, dial: string | null, leftOut: number | undefined): ViewedNode => ({
+const rowOf = (node: NodeDiagnostics, dial: string | null): ViewedNode => ({
   id: node.id,
   name: node.name,
   status: node.status,
@@ -51,7 +48,7 @@ const rowOf = (node: NodeDiagnostics, dial: string | null, leftOut: number | und
   head: node.head,
   behindMs: Math.round(node.behindMs),
   dial,
-  ...(leftOut === undefined ? {} : { leftOut }),
+  ...(node.leftOut === undefined ? {} : { leftOut: node.leftOut }),
 })
 
 /** A view that is too long loses its last rows. So rows with a problem come first, and dead nodes last. */

@@ -28,7 +28,6 @@ const WHY: Readonly<Record<NoAnswerReason, string>> = {
 export interface ViewsPorts {
   readonly diagnose: () => TrackerDiagnostics
   readonly isIsolated: () => boolean
-  readonly leftOutOf: (node: NodeId) => number | undefined
   /** This node first, then all known nodes. */
   readonly nodes: () => readonly NodeInfo[]
   readonly report: Report
@@ -119,11 +118,10 @@ export class Views {
 
   async #ownView(): Promise<View> {
     const [dials, services] = await Promise.all([this.#addressChecks.results(), this.#services()])
-    const { diagnose, isIsolated, leftOutOf } = this.#ports
+    const { diagnose, isIsolated } = this.#ports
     return ownView(this.#options, {
       diagnostics: diagnose(),
       isolated: isIsolated(),
-      leftOutOf,
       dials,
       services,
     })

@@ -96,24 +96,21 @@ describe('when invented nodes have filled the memory', () => {
     b.join('real', 'x'.repeat(1_000))
     a.entries.receiveBeat('b', 'b', b.beat(0))
     expect(a.list()).toContain('real')
-    expect(a.reported()).toEqual(['-lie', '+real'])
+    expect(a.reported()).toEqual(['-lie', expect.stringMatching(/^rejected invented/), '+real'])
   })
 
-  test('an invented node whose memory is not that of the application is forgotten', () => {
+  test('their services leave room for the services and users of such an owner', () => {
     const { a, b } = full('$service')
     b.join('real', 'x'.repeat(1_000), '$service')
     a.entries.receiveBeat('b', 'b', b.beat(0))
-    expect(a.reported()).toEqual([
-      '-lie',
-      expect.stringMatching(/^node_down invented/),
-      expect.stringMatching(/^node_purged/),
-      '+real',
-    ])
+    b.join('user', 'x'.repeat(20_000))
+    a.entries.receiveBeat('b', 'b', b.beat(1))
+    expect(a.reported()).toEqual(['+real', '+user'])
   })
 
-  test('an owner that needs more memory than every invented node cannot write', () => {
+  test('an owner that needs more than its share pushes nobody out', () => {
     const { a, b } = full()
-    b.join('greedy', 'x'.repeat(15_000))
+    b.join('greedy', 'x'.repeat(25_000))
     a.entries.receiveBeat('b', 'b', b.beat(0))
     expect(a.reported()).toEqual(['rejected b ROLLCALL_FRAME_LIMIT'])
   })

@@ -29,7 +29,7 @@ const IDLE: SyncSource = {
   refuse: () => undefined,
   receiveFrame: () => undefined,
   bringUp: () => undefined,
-  makeRoom: () => false,
+  overflow: () => undefined,
   unknownMessage: () => undefined,
   nextTurn: () => Promise.resolve(),
 }
@@ -119,7 +119,7 @@ test('a sync that breaks while a frame arrives gives back all memory', async () 
   const frame = { owner: owner.id, frame: owner.frame(0), head: owner.head(0).head }
   const [firstPart = new Uint8Array()] = encodeChunks(frame, 8_000)
   const budget = new MemoryBudget(1_000_000)
-  const add = vi.spyOn(budget, 'add')
+  const reserve = vi.spyOn(budget, 'reserve')
   let goOn = (): void => undefined
   const source: SyncSource = {
     ...IDLE,
@@ -139,7 +139,7 @@ test('a sync that breaks while a frame arrives gives back all memory', async () 
   await expect(sync(source, said, send)).rejects.toThrow('reset')
   goOn()
   await setImmediate()
-  expect(add.mock.calls.some(([bytes]) => bytes > 0)).toBe(true)
+  expect(reserve.mock.calls.some(([, , bytes]) => bytes > 0)).toBe(true)
   expect(budget.used).toBe(0)
 })
 

@@ -46,7 +46,7 @@ test('an owner refuses what its peers would refuse, and stays a member', () =>
   run(async (net) => {
     const [admin, chat] = await cluster(2, { net, ...OPTIONS })
     const tabs = fill(chat)
-    expect(tabs).toHaveLength(199)
+    expect(tabs).toHaveLength(200)
     const update = (meta: string, options = {}) => chat.tracker.update(tabs[0], 'room', 'user', meta, options)
     expect(() => update('x'.repeat(1_000))).toThrow(/100000 bytes.*maxReplicaBytes/)
     expect(() => update('x'.repeat(1_000), { urgent: true })).toThrow(EXCEEDED)
@@ -79,7 +79,7 @@ test('owners that fill the replica together stop, stay members, and fit into a n
       for (const node of others) fill(node, 36)
       await net.run(2_000)
     }
-    expect(admin.tracker.count('room')).toBe(199 + 4 * 5 * 36)
+    expect(admin.tracker.count('room')).toBe(200 + 4 * 5 * 36)
     expect(() => admin.tracker.track(tabs[0], 'room', 'late', 1)).toThrow(/all nodes may take 400000 bytes/)
     const late = await SimNode.start({ net, name: 'late', join: admin.tracker.addresses, options: OPTIONS })
     await net.until('it has all', 10_000, () => late.tracker.count('room') === admin.tracker.count('room'))
@@ -91,14 +91,14 @@ test('owners that do not stop leave room for the services, levers and removals o
   run(async (net) => {
     const each = (at: number) => (at < 2 ? {} : { maxReplicaBytes: 512 * MIB })
     const [admin, chat, ...others] = await cluster(8, { net, ...OPTIONS, each })
-    const tabs = fill(chat)
+    const tabs = fill(chat, 100)
     for (const count of [130, 2, 1, 1, 1, 40]) {
       await net.run(2_000)
       for (const node of others) fill(node, count)
     }
     await net.run(2_000)
-    // Five quarters of the limit, less the entries of the nodes themselves.
-    expect(admin.tracker.count('room')).toBe(994)
+    // One more owner would exceed five quarters of the limit.
+    expect(admin.tracker.count('room')).toBe(100 + 5 * 175)
     await expectMember(net, admin, chat, tabs)
   }))
 
@@ -167,10 +167,9 @@ test.each([
 
 test('a full replica has room for the snapshot of its largest owner', () => {
   const budget = new MemoryBudget(1_000)
-  budget.replace({ bytes: 0, applicationBytes: 0 }, { bytes: 1_400, applicationBytes: 1_250 })
-  expect([budget.allows(0, 312), budget.allows(0, 313)]).toEqual([true, false])
-  budget.add(312)
-  expect(budget.allows(0, 100)).toBe(false)
+  Object.assign(budget.held, { application: 1_250, service: 150 })
+  const reserve = (bytes: number) => budget.reserve({ application: 0, rest: 0 }, 'application', bytes)
+  expect([251, 250, 101].map(reserve)).toEqual([false, true, false])
 })
 
 test.each([
@@ -179,5 +178,5 @@ test.each([
   [1_216, 256, 128],
   [4_144, 512, 128],
 ])('a heap limit of %i MiB gives %i MiB to all entries, and %i MiB to one owner', (heap, all, one) => {
-  expect(new MemoryBudget(512 * MIB, heap * MIB)).toMatchObject({ limit: all * MIB, ownerLimit: one * MIB })
+  expect(new MemoryBudget(512 * MIB, heap * MIB)).toMatchObject({ all: all * MIB, share: one * MIB })
 })

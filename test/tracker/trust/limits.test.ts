@@ -1,5 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
+import { createPresence } from '../../../src/presence/index.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
 import { Refusals } from '../../../src/tracker/trust/refusals.ts'
@@ -52,7 +53,6 @@ describe('a node that is full', () => {
 describe.each([
   ['a few entries too many', { maxEntriesPerNode: 1_000 }, 1_050, 'maxEntriesPerNode'],
   ['more entries than a frame may have', { maxEntriesPerNode: 1_000, maxLogWrites: 100 }, 12_000, 'writes'],
-  ['entries that take too much memory', { maxReplicaBytes: 1_000_000 }, 12_000, 'maxReplicaBytes'],
 ])('an owner with %s', (_, limits, count, named) => {
   test('is suspected, told of and fetched rarely, until its entries fit again', () =>
     simulate({ seed: 1, record: ['node_suspected', 'node_recovered'] }, async (net) => {
@@ -81,6 +81,34 @@ describe.each([
       expect(peer.events().map(({ name }) => name)).toEqual(['node_suspected', 'node_recovered'])
     }))
 })
+
+test('M1: an owner whose entries take too much memory is not suspected, and its services go on', () =>
+  simulate({ seed: 1, record: ['node_suspected', 'rejected'] }, async (net) => {
+    const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+    const [peer, chat] = await pair(net, { maxReplicaBytes: 1_000_000, logger }, {})
+    fill(chat, 12_000)
+    chat.registry.register({ name: 'Chat', version: '1.0.0' })
+    await net.until('the service arrives', 3_000, () => peer.registry.lookup('Chat').ok)
+    expect(logger.warn).toHaveBeenCalledWith(expect.stringMatching('chat .*maxReplicaBytes'))
+    expect(peer.tracker.diagnostics().nodes).toMatchObject([{ leftOut: 12_000 }])
+    expect(peer.events().map(({ name }) => name)).toEqual(['rejected'])
+  }))
+
+test('M2: entries of the library have room under the lowest limits, and take none', () =>
+  simulate({ seed: 1, record: ['rejected', 'lever_rejected'] }, async (net) => {
+    const limits = { administrators: ['peer-1'], maxEntriesPerNode: 1, maxReplicaBytes: 4 * 340 }
+    const nodes = await pair(net, limits, limits)
+    for (const node of nodes) {
+      createPresence(node.tracker).on('online', vi.fn()).on('offline', vi.fn())
+      fill(node, 1)
+    }
+    for (const service of ['A', 'B', 'C'])
+      nodes[0].registry.levers.pull({ kind: 'out-of-service', service, reason: 'a test', forMs: 60_000 })
+    await net.run(20_000)
+    const topics = ['room', 'rollcall/presence/online', 'rollcall/presence/offline', '$lever']
+    for (const { tracker } of nodes) expect(topics.map((topic) => tracker.count(topic))).toEqual([2, 2, 2, 3])
+    expect(nodes.flatMap((node) => node.events())).toEqual([])
+  }))
 
 test('an owner at the limit of memory can replace its entries', () =>
   simulate({ seed: 1, record: ['rejected'] }, async (net) => {

@@ -96,7 +96,7 @@ test('a node that exceeded its share alone is a member, and the doctor names it 
     await allFind(net, [peer], 1, 2_000)
     const findings = async () => (await net.settle(owner.registry.examine())).findings
     expect(await findings()).toMatchObject([{ code: 'node-refused', nodes: [owner.id, peer.id] }])
-    expect(fill(peer)).toHaveLength(199)
+    expect(fill(peer)).toHaveLength(200)
     await net.run(5_000)
     const before = net.traffic.sync.bytes
     await net.run(250_000)

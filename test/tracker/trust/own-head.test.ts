@@ -71,7 +71,8 @@ test('every receiver gets the digest that the owner signed, after any writes and
         } else if (action === 'sign') {
           const head = ownHead.sign({ ...FACTS, beat })
           const frame = replica.state('a')!.frameSince(copy.head('a') ?? { incarnation: 0, version: 0 })
-          const received = receiver.receive('a', { ...frame, ...hashWrites(frame.writes) }, head)
+          const received = receiver.check('a', { ...frame, ...hashWrites(frame.writes) }, head, 'relay')
+          if (received.kind === 'verified') receiver.apply('a', received)
           expect(received.kind).not.toBe('mismatch')
           expect(copy.head('a')).toEqual(replica.head('a'))
           expect(receiver.headOf('a')?.digest).toBe(head.digest)

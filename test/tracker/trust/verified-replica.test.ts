@@ -4,12 +4,11 @@ import { writesSizeOf } from '../../../src/core/heap-size.ts'
 import type { Json } from '../../../src/core/json.ts'
 import { Replica } from '../../../src/core/replica.ts'
 import { Leaves } from '../../../src/tracker/trust/leaves.ts'
-import { MemoryBudget } from '../../../src/tracker/trust/memory-budget.ts'
 import { VerifiedReplica } from '../../../src/tracker/trust/verified-replica.ts'
 import type { AssembledFrame } from '../../../src/wire/chunk-assembler.ts'
 import { hashWrites } from '../../../src/wire/writes.ts'
 import { headOf, put } from '../../wire/arbitraries.ts'
-import { RemoteNode } from '../observer.ts'
+import { Observer, RemoteNode } from '../observer.ts'
 
 function create() {
   const replica = new Replica<Json>()
@@ -17,7 +16,10 @@ function create() {
   return {
     replica,
     verified,
-    receive: ({ owner, frame, head }: AssembledFrame) => verified.receive(owner, frame, head),
+    receive: ({ owner, frame, head }: AssembledFrame) => {
+      const checked = verified.check(owner, frame, head, 'relay')
+      return checked.kind === 'verified' ? verified.apply(owner, checked) : checked
+    },
     /** Everything that the replica has of node a. */
     held: () => ({
       head: replica.head('a'),
@@ -181,13 +183,12 @@ test('an older head changes nothing, and a later beat of the same state is kept'
 })
 
 test('after each frame, an owner takes the memory of its live entries', () => {
-  const budget = new MemoryBudget(1_000_000)
-  const verified = new VerifiedReplica(new Replica<Json>(), budget)
+  const { holdings, budget } = new Observer('b').known
   const receive = (from: number, writes: readonly Write<Json>[], live = writes): void => {
     const frame = { incarnation: 1, from, to: writes.at(-1)?.version ?? 0, ...hashWrites(writes) }
     const { digest } = Leaves.of(hashWrites(live))
-    expect(verified.receive('a', frame, headOf(frame, { digest })).kind).toBe('applied')
-    expect([verified.sizeOf('a'), budget.used]).toEqual([writesSizeOf(live), writesSizeOf(live)])
+    expect(holdings.receive('a', frame, headOf(frame, { digest }), 'relay').kind).toBe('applied')
+    expect([holdings.sizeOf('a'), budget.used]).toEqual([writesSizeOf(live), writesSizeOf(live)])
   }
   receive(0, [put(1), put(2), put(3), put(4)])
   const moved = put(5, { ref: 2, key: 'other' })

@@ -61,11 +61,13 @@ const refused: Check = (earlier, later) =>
       .map(({ viewer }) => viewer)
     if (viewers.length === 0) return []
     const own = later.viewOf(owner.id)
+    // Readers miss nothing of a node that is down.
+    const isDown = viewers.every(({ id }) => later.rowOf(id, owner.id)?.status === 'down')
     return [
       {
         code: 'node-refused',
-        severity: 'critical',
-        summary: `${nameOf(owner)} exceeds a limit of ${namesOf(viewers)}, so its entries are out of date there`,
+        severity: isDown ? 'info' : 'critical',
+        summary: `${nameOf(owner)} exceeds a limit of ${namesOf(viewers)}, so its entries are missing or out of date there`,
         evidence: [...(own === undefined ? [] : [own]), ...viewers].map(describeLimits),
         cause: 'It has too many entries, they take too much memory, or it writes too fast.',
         advice:

@@ -16,11 +16,11 @@ const scenario = (run: (nodes: Four) => Promise<void>, options: Omit<ClusterOpti
 
 const only = async (node: SimNode, code: FindingCode) => expectOnly(await examine(node), code)
 
-test('heads-differ: a node has no memory for the writes of an owner', () =>
+test('heads-differ: a node refuses the writes of an owner', () =>
   scenario(
     async ([a, b, c]) => {
       const monitor = new Monitor()
-      for (let at = 0; at < 10; at++) b.tracker.track(monitor, 'large', `key-${at}`, 'x'.repeat(10_000))
+      for (let at = 0; at < 10; at++) b.tracker.track(monitor, '$service', `key-${at}`, 'x'.repeat(10_000))
       const finding = await only(a, 'heads-differ')
       expect(finding).toMatchObject({ severity: 'critical', nodes: [b.id, c.id] })
       expect(finding.evidence).toEqual(['b is at version 12', expect.stringMatching(/^c has version 2/)])

@@ -82,7 +82,7 @@ test('a node that cannot publish says so, and gets the lever when it can', async
   await withCluster(
     async ({ net, admin, caller }) => {
       using monitor = new Monitor()
-      for (const key of 'abcde') caller.tracker.track(monitor, ANSWER_TOPIC, key, null)
+      for (let key = 0; key < 1_000; key++) caller.tracker.track(monitor, ANSWER_TOPIC, String(key), null)
       const id = pull(admin, OUT)
       await net.run(TOLD_MS)
       expect(caller.events('lever_rejected').map(({ payload: [event] }) => event)).toEqual([

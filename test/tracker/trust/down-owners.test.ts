@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { cluster, simulate, SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
 import { fill, OPTIONS } from './filling.ts'
 
@@ -9,7 +9,11 @@ const DOWN_MS = 35_000
 const run = (work: (net: SimulatedNetwork) => Promise<void>) =>
   simulate({ seed: 1, record: ['rejected', 'node_purged'] }, work)
 
-const purgedBy = (node: SimNode) => node.events('node_purged').map(({ payload: [event] }) => event.node.name)
+const droppedBy = ({ tracker }: SimNode) =>
+  tracker
+    .diagnostics()
+    .nodes.flatMap(({ name, leftOut }) => (leftOut === undefined ? [] : name))
+    .sort()
 
 test.each([
   ['killed', (node: SimNode) => node.crash()],
@@ -33,7 +37,7 @@ test.each([
   }),
 )
 
-test('only as many are purged as must be, the dead before the silent, and none that has mostly services', () =>
+test('only as many lose their users as must, the dead before the silent, and none is purged', () =>
   run(async (net) => {
     const names = ['a', 'b', 'c', 'd', 'silent', 'small', 'large', 'services']
     const [a, b, c, d, silent, small, large, services] = await cluster(8, { net, names, ...OPTIONS })
@@ -48,21 +52,21 @@ test('only as many are purged as must be, the dead before the silent, and none t
     const steps: string[][] = []
     for (const [node, users] of [
       [a, 190],
-      [b, 130],
-      [c, 120],
-      [c, 60],
-      [d, 190],
+      [b, 200],
+      [c, 200],
+      [d, 100],
+      [d, 100],
     ] as const) {
       expect(fill(node, users)).toHaveLength(users)
       await net.run(5_000)
-      steps.push(purgedBy(a))
+      steps.push(droppedBy(a))
     }
-    expect(steps).toEqual([
-      [],
-      ['large'],
-      ['large', 'small'],
-      ['large', 'small', 'silent'],
-      ['large', 'small', 'silent'],
+    expect(steps).toEqual([[], [], ['large'], ['large'], ['large', 'silent']])
+    expect(a.events()).toEqual([])
+    const { findings } = await net.settle(a.registry.examine())
+    expect(findings.filter(({ code }) => code === 'node-refused').map(({ severity }) => severity)).toEqual([
+      'info',
+      'info',
     ])
   }))
 
@@ -81,51 +85,19 @@ test('users of a killed server that were left out here keep no room either', () 
     expect(fill(node, 80)).toHaveLength(80)
   }))
 
-test('a server that was purged early returns with all its users', () =>
+test('a server whose users were dropped returns with all of them', () =>
   run(async (net) => {
-    const [away, ...others] = await cluster(5, { net, ...OPTIONS })
+    const [away, ...others] = await cluster(6, { net, ...OPTIONS })
     fill(away, 190)
     await net.run(5_000)
     net.isolate(away)
     await net.run(DOWN_MS)
-    const tabs = others.flatMap((node) => fill(node, 140))
+    const tabs = others.flatMap((node) => fill(node, 160))
     await net.run(5_000)
-    expect(others.map(purgedBy)).toEqual(others.map(() => [away.name]))
+    expect(others.map(droppedBy)).toEqual(others.map(() => [away.name]))
     for (const tab of tabs) tab.close()
     net.heal()
     await net.until('all are back', 60_000, () =>
       others.every(({ tracker }) => tracker.count('room') === 190),
     )
-  }))
-
-// A firewall that rejects makes a split look like many deaths.
-test.each([
-  ['still dialled if half of the cluster is lost', 4, false],
-  ['no longer dialled if few nodes are lost', 1, true],
-])('a dead server that was purged early is %s', (_, deaths, isForgotten) =>
-  run(async (net) => {
-    const nodes = await cluster(8, { net, ...OPTIONS })
-    const [large, observer] = [nodes[0], nodes[7]]
-    fill(large, 190)
-    await net.run(5_000)
-    const forget = vi.spyOn(observer.transport, 'forget')
-    for (const node of nodes.slice(0, deaths)) node.crash()
-    await net.run(5_000)
-    for (const node of nodes.slice(4)) fill(node, 140)
-    await net.run(DOWN_MS)
-    expect(purgedBy(observer)).toEqual([large.name])
-    expect(forget.mock.calls.some(([node]) => node === large.id)).toBe(isForgotten)
-  }),
-)
-
-test('a node that is cut off itself purges nobody early', () =>
-  run(async (net) => {
-    const [alone, ...others] = await cluster(5, { net, ...OPTIONS })
-    for (const node of others) fill(node, 150)
-    await net.run(5_000)
-    net.isolate(alone)
-    await net.run(DOWN_MS)
-    fill(alone, 150)
-    await net.run(5_000)
-    expect([alone.registry.degraded, purgedBy(alone)]).toEqual([true, []])
   }))

@@ -1,0 +1,126 @@
+/** Estimated memory of entries, by their kind, bytes. */
+export interface Size {
+  application: number
+  service: number
+  library: number
+}
+
+/** Bytes for the entries of all other owners, and for those of one. */
+export interface Room {
+  readonly all: number
+  readonly share: number
+}
+
+/** `services`: everything but the entries of the application. */
+export type Holding = 'whole' | 'services'
+
+export interface Demand {
+  readonly size: Readonly<Size>
+  readonly status: 'living' | 'silent' | 'dead'
+  /** This node has never met the owner, so it may be invented. */
+  readonly isStranger: boolean
+  /** Where its entries of the application are. */
+  readonly entries: 'held' | 'arrived' | 'missing'
+}
+
+/** How far entries of the application may fill the room. Owners hear of each other late, so together they overshoot. */
+const OVERSHOOT = 1.25
+/** Missing entries leave this much free, so that the next write does not drop them again. */
+const MARGIN = 0.05
+/** How far services may fill it. An owner stops before its peers refuse, and strangers leave a rest for the others. */
+const SERVICES = { written: 1.325, ofStrangers: 1.35, held: 1.4 }
+/** The same for the share of one owner. */
+const SERVICES_OF_ONE = { written: 1.125, held: 1.25 }
+/** Enough for the `$node` entries of 10,000 nodes, however low the limit is. */
+const LEAST_LIBRARY_BYTES = 8 * 1024 * 1024
+
+export const noSize = (): Size => ({ application: 0, service: 0, library: 0 })
+
+/** The bytes that count towards the limits of the user. */
+export const limitedBytes = ({ application, service }: Size): number => application + service
+
+/**
+ * Decides what a node holds of each owner (PROTOCOL.md, M1–M3). Services always stay. Entries of the application get the
+ * rest of the room, owner by owner.
+ *
+ * @param taken - by owners that are not in the list
+ */
+export function holdingsOf<Owner extends Demand>(
+  owners: readonly Owner[],
+  { all, share }: Room,
+  taken: Readonly<Size> = noSize(),
+): Map<Owner, Holding> {
+  let [services, ofStrangers] = [taken.service, 0]
+  for (const { size, isStranger } of owners) {
+    if (isStranger) ofStrangers += size.service
+    else services += size.service
+  }
+  // Invented services must not push out entries that are within the limit.
+  services += Math.min(ofStrangers, (SERVICES.held - 1) * all)
+  const forLiving = Math.min(OVERSHOOT * all, SERVICES.held * all - services)
+  const holdings = new Map<Owner, Holding>()
+  let used = taken.application
+  for (const owner of owners.toSorted(byPrecedence)) {
+    const bytes = owner.size.application
+    const margin = owner.entries === 'missing' ? MARGIN * all : 0
+    const room = owner.status === 'living' ? forLiving - margin : all - services
+    const fits = bytes === 0 || (bytes <= share && used + bytes <= room)
+    if (fits) used += bytes
+    holdings.set(owner, fits ? 'whole' : 'services')
+  }
+  return holdings
+}
+
+const STATUS_ORDER = { living: 0, silent: 1, dead: 2 }
+
+const byPrecedence = (a: Demand, b: Demand): number =>
+  STATUS_ORDER[a.status] - STATUS_ORDER[b.status] ||
+  Number(a.entries === 'missing') - Number(b.entries === 'missing') ||
+  Number(a.isStranger) - Number(b.isStranger) ||
+  Number(a.entries === 'arrived') - Number(b.entries === 'arrived') ||
+  a.size.application - b.size.application
+
+/** Whether the entries that always stay grow further than any owner with the same limits would write. */
+export function isFlood({ size, isStranger }: Demand, before: Size, room: Room, others: Size): boolean {
+  const exceeds = (kind: keyof Size, { all, share }: Room): boolean =>
+    size[kind] > before[kind] &&
+    (size[kind] > SERVICES_OF_ONE.held * share ||
+      others[kind] + size[kind] > (isStranger ? SERVICES.ofStrangers : SERVICES.held) * all)
+  return exceeds('service', room) || exceeds('library', roomOfLibrary(room))
+}
+
+function roomOfLibrary(room: Room): Room {
+  const all = Math.max(LEAST_LIBRARY_BYTES, room.all / 4)
+  return { all, share: all / 4 }
+}
+
+/** What the other owners have. Entries of the application count only while their owner lives. */
+export interface Peers {
+  readonly size: Size
+  /** The `limitedBytes` of the smallest living one. */
+  readonly smallest: number
+}
+
+/** What the fullest node holds of others. That is the node with the fewest entries of its own. */
+export const fullestReplica = (own: number, { size, smallest }: Peers, { all }: Room): number =>
+  own + limitedBytes(size) - Math.min(own, smallest, (OVERSHOOT - 1) * all)
+
+/** The limit that an owner would exceed with `more` bytes of a kind (M4). Undefined if they fit. */
+export function excessOf(
+  own: Size,
+  kind: keyof Size,
+  more: number,
+  peers: Peers,
+  room: Room,
+): 'own_bytes' | 'replica_bytes' | undefined {
+  const { all, share } = room
+  if (kind === 'library') return own.library + more > roomOfLibrary(room).share ? 'own_bytes' : undefined
+  if (kind === 'service') {
+    const bytes = own.service + more
+    if (bytes + Math.min(own.application, share) > SERVICES_OF_ONE.written * share) return 'own_bytes'
+    return bytes + peers.size.service > SERVICES.written * all ? 'replica_bytes' : undefined
+  }
+  const bytes = limitedBytes(own) + more
+  if (bytes > share) return 'own_bytes'
+  return fullestReplica(bytes, peers, room) > all ? 'replica_bytes' : undefined
+}
