@@ -9,6 +9,7 @@ import {
 import { RollcallError } from '../../base/errors.ts'
 import type { AccessOptions, Secret } from '../../tracker/ports.ts'
 import { argumentError, MAX_TIMER_MS } from '../../base/validation.ts'
+import { DIAL_DEFAULTS } from '../shared/settings.ts'
 import {
   parseAddress,
   parseAdvertisedAddress,
@@ -137,15 +138,9 @@ export const MESH_DEFAULTS = {
   cluster: 'rollcall',
   join: [],
   advertise: [],
-  /** A handshake takes 20–50 ms on loopback and in a data centre. Five seconds allow for two lost SYNs. */
-  dialTimeoutMs: 5_000,
-  maxBackoffMs: 30_000,
+  ...DIAL_DEFAULTS,
   memberGraceMs: 10_000,
   watchdogPeriodMs: 2_000,
-  /** A connection costs a young process up to 200 ms of CPU. So 24 processes that start together need few of them. */
-  fullMeshNodes: 8,
-  /** Others connect to a node as often, so it has eight neighbours on average. */
-  largeDegree: 4,
   maxGossipBytes: 256 * 1024 + 4_096,
   maxMessageBytes: 2 * 1024 * 1024,
   channelStallMs: 30_000,

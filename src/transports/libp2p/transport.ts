@@ -167,6 +167,7 @@ export class Libp2pTransport implements Transport {
       stateFile,
       {
         id: this.id,
+        scheduler: this.#mesh.scheduler,
         dial: (addresses, timeoutMs) => this.#connections.dial(addresses, timeoutMs),
         isConnected: (peer) => this.#neighbours.isConnected(peer),
         isOwnEndpoint: (endpoint) => this.#connections.own.has(endpoint),
@@ -277,13 +278,13 @@ export class Libp2pTransport implements Transport {
   learn(peer: NodeId, addresses: readonly string[], source?: NodeId, waitMs?: number): void {
     if (peer === this.id || this.#isStopping()) return
     this.#book.learn(peer, addresses, source)
-    this.#mesh.learn(peer, waitMs)
-    this.#savedPeers?.learned()
+    this.#mesh.scheduler.learn(peer, waitMs)
+    this.#savedPeers?.changed()
   }
 
   forget(peer: NodeId): void {
     this.#savedPeers?.forgotten(peer)
-    this.#mesh.forget(peer)
+    this.#mesh.scheduler.forget(peer)
     this.#watchdog.forget(peer)
     this.#forgotten.forget(peer)
     this.#reports.clear(peer)
@@ -313,7 +314,7 @@ export class Libp2pTransport implements Transport {
   }
 
   dials(): readonly DialState[] {
-    return [...this.#mesh.dials(), ...(this.#savedPeers?.dials() ?? [])]
+    return this.#mesh.dials()
   }
 
   seeds(): readonly SeedState[] {
@@ -429,7 +430,7 @@ export class Libp2pTransport implements Transport {
   /** A peer became a neighbour. */
   #connected(peer: NodeId): void {
     this.#mesh.connected(peer, this.neighbours().length === 1)
-    this.#savedPeers?.connected()
+    this.#savedPeers?.changed()
     this.#events?.connected(peer)
   }
 

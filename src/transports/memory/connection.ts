@@ -16,6 +16,13 @@ export interface Gossip {
   readonly receivers: Set<Process>
 }
 
+/** The control messages of gossipsub. */
+export type GossipControl =
+  | { readonly kind: 'graft' }
+  | { readonly kind: 'prune' }
+  | { readonly kind: 'have'; readonly gossips: readonly Gossip[] }
+  | { readonly kind: 'want'; readonly gossips: readonly Gossip[] }
+
 /** A running transport, as its connections see it. */
 export interface Process extends LinkEnd {
   readonly id: NodeId
@@ -25,6 +32,7 @@ export interface Process extends LinkEnd {
   closed(end: ConnectionEnd, hasTimedOut: boolean): void
   /** @param isRepeat - whether the link delivered a repeat of the message */
   gossipReceived(end: ConnectionEnd, gossip: Gossip, isRepeat: boolean): void
+  controlReceived?(end: ConnectionEnd, control: GossipControl): void
   /** The other end opened a channel. */
   channelOpened(end: ConnectionEnd, purpose: ChannelPurpose, channel: Channel): void
 }
@@ -33,7 +41,11 @@ export interface Process extends LinkEnd {
 const MAX_HOLD_MS = 200
 
 type Signal = 'accept' | 'alive' | 'ping' | 'pong' | 'reset'
-type Piece = { readonly kind: Signal } | ChannelSignal
+type Piece =
+  | { readonly kind: Signal }
+  | ChannelSignal
+  | { readonly kind: 'gossip'; readonly gossip: Gossip }
+  | { readonly kind: 'control'; readonly control: GossipControl }
 
 /** Keep-alive messages per `partitionNoticeMs`. A few late ones then do not break the connection. */
 const KEEP_ALIVES = 3
@@ -98,8 +110,20 @@ export class ConnectionEnd {
     return this.#state !== 'closed' && this.#other?.state !== 'closed'
   }
 
+  get isOutbound(): boolean {
+    return this.#dialled !== undefined
+  }
+
+  control(control: GossipControl): void {
+    this.#send({ kind: 'control', control })
+  }
+
   gossip(gossip: Gossip): void {
-    const { clock } = this.#settings
+    const { clock, realistic } = this.#settings
+    if (realistic) {
+      this.#send({ kind: 'gossip', gossip }, { kind: 'gossip', payload: gossip.payload })
+      return
+    }
     const copies = deliveryDelays(this.#settings, {
       from: this.local.address,
       to: this.remote.address,
@@ -168,6 +192,12 @@ export class ConnectionEnd {
       case 'reset':
         this.#break('the peer closed the connection')
         return
+      case 'gossip':
+        this.receiveGossip(piece.gossip, false)
+        return
+      case 'control':
+        this.local.controlReceived?.(this, piece.control)
+        return
       case 'alive':
         return
       case 'ping':
@@ -194,7 +224,7 @@ export class ConnectionEnd {
   #open(): void {
     this.#state = 'open'
     this.#heardAt = this.local.clock.now()
-    if (this.#settings.policy !== undefined) this.#scheduleKeepAlive()
+    if (this.#settings.policy !== undefined && !this.#settings.realistic) this.#scheduleKeepAlive()
   }
 
   #scheduleKeepAlive(): void {

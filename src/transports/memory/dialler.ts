@@ -1,7 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { Timer } from '../../base/time/clock.ts'
 import type { DialOutcome, FailedDial, Listener, MemoryNetwork } from './network.ts'
-import type { Target } from './redialler.ts'
 
 interface PendingDial {
   readonly address: string
@@ -13,7 +11,7 @@ interface PendingDial {
 export class Dialler {
   readonly #network: MemoryNetwork
   readonly #from: Listener
-  readonly #pending = new Set<PendingDial>()
+  readonly #pending = new Map<PendingDial, () => void>()
 
   constructor(network: MemoryNetwork, from: Listener) {
     this.#network = network
@@ -25,54 +23,37 @@ export class Dialler {
    * count.
    */
   isDialling(address: string, id: NodeId): boolean {
-    return [...this.#pending].some(
+    return [...this.#pending.keys()].some(
       (dial) => dial.address === address && (dial.expected === undefined || dial.expected === id),
     )
   }
 
   /**
    * Dials all addresses of a target at the same time. `connected` or `met` if one of them succeeds, `unknown` if
-   * one of them has no answer. Never calls `done` synchronously.
+   * one of them has no answer.
    */
-  dial({ addresses, peer }: Target, done: (outcome: DialOutcome) => void): Timer {
+  dial(addresses: readonly string[], expected: NodeId | undefined): Promise<DialOutcome> {
     let left = addresses.length
     let worst: FailedDial = 'refused'
-    let isOver = false
-    const dials = addresses.map((address) =>
-      this.#dialOne(address, peer, (outcome) => {
-        left -= 1
-        const isSuccess = outcome === 'connected' || outcome === 'met'
-        if (!isSuccess && worst !== 'unknown' && outcome !== 'refused') worst = outcome
-        if (isOver || (!isSuccess && left > 0)) return
-        isOver = true
-        done(isSuccess ? outcome : worst)
-      }),
-    )
-    return {
-      cancel() {
-        isOver = true
-        for (const dial of dials) dial.cancel()
-      },
-    }
+    return new Promise((resolve) => {
+      for (const address of addresses) {
+        const pending = { address, expected }
+        const done = (outcome: DialOutcome): void => {
+          this.#pending.delete(pending)
+          if (outcome === 'connected' || outcome === 'met') resolve(outcome)
+          else if (worst !== 'unknown' && outcome !== 'refused') worst = outcome
+          if (--left === 0) resolve(worst)
+        }
+        const dial = this.#network.dial({ ...pending, from: this.#from, done })
+        this.#pending.set(pending, () => {
+          dial.cancel()
+          done('unknown')
+        })
+      }
+    })
   }
 
-  #dialOne(address: string, expected: NodeId | undefined, done: (outcome: DialOutcome) => void): Timer {
-    const pending = { address, expected }
-    this.#pending.add(pending)
-    const dial = this.#network.dial({
-      from: this.#from,
-      address,
-      expected,
-      done: (outcome) => {
-        this.#pending.delete(pending)
-        done(outcome)
-      },
-    })
-    return {
-      cancel: () => {
-        this.#pending.delete(pending)
-        dial.cancel()
-      },
-    }
+  stop(): void {
+    for (const cancel of this.#pending.values()) cancel()
   }
 }

@@ -1,3 +1,4 @@
+import { backoff } from '../../base/backoff.ts'
 import { Queue } from '../../base/queue.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import { deliveryDelays } from './settings.ts'
@@ -7,7 +8,7 @@ import type { NetworkSettings } from './settings.ts'
 const RETRANSMIT_MS = 200
 
 /** Longest wait between two attempts. TCP waits up to two minutes, but simulations should use a healed link soon. */
-const RETRANSMIT_MAX_MS = 1_000
+const RETRANSMIT_MAX_MS = { real: 120_000, quick: 1_000 }
 
 /** One end of a link. */
 export interface LinkEnd {
@@ -20,7 +21,7 @@ export interface LinkEnd {
 
 /** A message of the node, as the link policy sees it. Other pieces only maintain the connection. */
 export interface MessageInfo {
-  readonly kind: 'sync' | 'probe' | 'view'
+  readonly kind: 'gossip' | 'sync' | 'probe' | 'view'
   readonly payload: Uint8Array
 }
 
@@ -42,7 +43,7 @@ export class ReliableStream<P> {
   /** Every arrival delivers the first of these, so that equal arrival times cannot change the order. */
   readonly #inFlight = new Queue<P>()
   #retry: Timer | undefined
-  #retryMs = RETRANSMIT_MS
+  #retries = 0
   #notBefore = 0
   #giveUpAt = Infinity
 
@@ -82,7 +83,7 @@ export class ReliableStream<P> {
   resendLast(piece: P): void {
     this.#retry?.cancel()
     this.#retry = undefined
-    this.#retryMs = RETRANSMIT_MS
+    this.#retries = 0
     this.sendLast(piece)
   }
 
@@ -101,7 +102,7 @@ export class ReliableStream<P> {
         this.#retryLater()
         return
       }
-      this.#retryMs = RETRANSMIT_MS
+      this.#retries = 0
       this.#queue.shift()
       this.#inFlight.push(next.piece)
       this.delayUntil(clock.now() + delay)
@@ -116,11 +117,14 @@ export class ReliableStream<P> {
       this.#queue.clear()
       return
     }
-    this.#retry = clock.setTimer(() => {
-      this.#retry = undefined
-      this.#pump()
-    }, this.#retryMs)
-    this.#retryMs = Math.min(2 * this.#retryMs, RETRANSMIT_MAX_MS)
+    const mostMs = RETRANSMIT_MAX_MS[this.#settings.realistic ? 'real' : 'quick']
+    this.#retry = clock.setTimer(
+      () => {
+        this.#retry = undefined
+        this.#pump()
+      },
+      backoff(RETRANSMIT_MS, mostMs, this.#retries++),
+    )
   }
 
   #arrive(): void {

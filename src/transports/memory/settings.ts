@@ -1,5 +1,6 @@
-import { clearImmediate, clearTimeout, performance, setImmediate, setTimeout } from '../../base/timers.ts'
-import type { Clock, Random, Timer } from '../../base/time/clock.ts'
+import type { Clock, Random } from '../../base/time/clock.ts'
+import { systemClock, systemRandom } from '../../base/time/system.ts'
+import { DIAL_DEFAULTS, FIRST_BACKOFF_MS } from '../shared/settings.ts'
 
 /** A message on a link, in one direction. */
 export interface LinkMessage {
@@ -30,7 +31,12 @@ export interface MemoryNetworkOptions {
   readonly policy?: LinkPolicy
   /** Whether a firewall refuses the dials from one address to another. Default: it refuses none. */
   readonly rejects?: (from: string, to: string) => boolean
-  /** A connection breaks after this much silence, ms. Used only with a `policy`. */
+  /**
+   * Behaves like the real network: nodes forward gossip to few neighbours, and spread out their dials. Gossip arrives in
+   * order, or the connection breaks. `degree` counts above 8 nodes, and all dials have the real defaults. Default: false.
+   */
+  readonly realistic?: boolean
+  /** A connection breaks after this much silence, ms. Used only with a `policy`, and not if `realistic`. */
   readonly partitionNoticeMs?: number
   /** How long a dial waits for an answer, ms. */
   readonly dialTimeoutMs?: number
@@ -65,25 +71,18 @@ export interface NetworkSettings extends Required<Omit<MemoryNetworkOptions, 'po
   readonly policy: LinkPolicy | undefined
 }
 
-/** The system clock. A delay of 0 takes one turn of the event loop, where `setTimeout` would take 1 ms. */
-const systemClock: Clock = {
-  now: () => performance.now(),
-  wallNow: () => Date.now(),
-  setTimer(callback: () => void, ms: number): Timer {
-    if (ms > 0) {
-      const timeout = setTimeout(callback, ms)
-      return { cancel: () => clearTimeout(timeout) }
-    }
-    const immediate = setImmediate(callback)
-    return { cancel: () => clearImmediate(immediate) }
-  },
+const REAL_DEFAULTS = {
+  dialTimeoutMs: DIAL_DEFAULTS.dialTimeoutMs,
+  redialMs: FIRST_BACKOFF_MS,
+  redialMaxMs: DIAL_DEFAULTS.maxBackoffMs,
+  degree: DIAL_DEFAULTS.largeDegree,
 }
-
-const systemRandom: Random = { next: () => Math.random() }
 
 export function resolveSettings(options: MemoryNetworkOptions): NetworkSettings {
   return {
     ...MEMORY_NETWORK_DEFAULTS,
+    ...(options.realistic === true && REAL_DEFAULTS),
+    realistic: false,
     clock: systemClock,
     random: systemRandom,
     policy: undefined,

@@ -10,12 +10,14 @@ import type {
   Transport,
   TransportEvents,
 } from '../../tracker/ports.ts'
+import { DialScheduler } from '../shared/dial-scheduler.ts'
+import { DIAL_DEFAULTS } from '../shared/settings.ts'
+import { newTarget, type Attempt, type Target } from '../shared/target.ts'
 import { copyOf } from './channel.ts'
 import type { ConnectionEnd, Process, Gossip } from './connection.ts'
 import { Dialler } from './dialler.ts'
-import type { DialOutcome, FailedDial, Listener, MemoryNetwork } from './network.ts'
-import { Redialler } from './redialler.ts'
-import type { Target } from './redialler.ts'
+import { Forwarders } from './forwarders.ts'
+import type { DialOutcome, Listener, MemoryNetwork } from './network.ts'
 
 const SCHEME = '/memory/'
 
@@ -65,7 +67,7 @@ const unreachable = (peer: NodeId): RollcallError =>
  * A transport inside one process, for tests and for applications in a single process.
  *
  * Each node keeps connected to the nodes it has learned of, up to `degree`. It dials others in place of those that do not
- * answer. Gossip floods: a node forwards every message that it sees for the first time to all neighbours.
+ * answer. Unless the network is `realistic`, a node forwards each new gossip message to all neighbours.
  */
 export class MemoryTransport implements Transport {
   readonly id: NodeId
@@ -73,13 +75,18 @@ export class MemoryTransport implements Transport {
   readonly #network: MemoryNetwork
   readonly #clock: Clock
   readonly #random: Random
-  readonly #join: readonly string[]
+  readonly #seeds: readonly Target[]
+  /** Ids and addresses of the nodes that were connected. */
+  readonly #met = new Set<string>()
   readonly #allow: ReadonlySet<NodeId> | undefined
   readonly #listener: Listener
   readonly #dialler: Dialler
-  readonly #redialler: Redialler
+  readonly #scheduler: DialScheduler
+  #forwarders: Forwarders | undefined
   /** Where to dial each node that was learned. */
-  readonly #known = new Map<NodeId, Target>()
+  readonly #known = new Map<NodeId, readonly string[]>()
+  /** Running dials of nodes whose results are reported. */
+  readonly #redials = new Map<NodeId, Promise<DialOutcome>>()
   /** Open connections by peer. A peer has several while an old connection has not been found broken yet. */
   readonly #peers = new Map<NodeId, ConnectionEnd[]>()
   #events: TransportEvents | undefined
@@ -89,20 +96,29 @@ export class MemoryTransport implements Transport {
     this.#network = network
     this.id = options.id ?? network.nextId()
     this.address = checkAddress(options.address ?? SCHEME + this.id)
-    this.#join = (options.join ?? []).map(checkAddress)
+    const dial = (target: Target): Promise<Attempt> => this.#attempt(target)
+    this.#seeds = [...new Set(options.join)].map((address) => newTarget('seed', checkAddress(address), dial))
     this.#allow = options.allow
     this.#clock = options.clock ?? settings.clock
     this.#random = options.random ?? settings.random
     this.#listener = this.#listen()
     this.#dialler = new Dialler(network, this.#listener)
-    this.#redialler = new Redialler({
+    this.#scheduler = new DialScheduler({
+      id: this.id,
       clock: this.#clock,
       random: this.#random,
-      redialMs: settings.redialMs,
-      redialMaxMs: settings.redialMaxMs,
-      isConnected: (target) => this.#isConnected(target),
-      dial: (target, done) => this.#dialler.dial(target, done),
-      failed: (target, outcome, isFirst) => this.#dialFailed(target, outcome, isFirst),
+      firstBackoffMs: settings.redialMs,
+      maxBackoffMs: settings.redialMaxMs,
+      fullMeshNodes: settings.realistic ? DIAL_DEFAULTS.fullMeshNodes : settings.degree + 1,
+      largeDegree: settings.degree,
+      isFree: !settings.realistic,
+      isConnected: (peer) => this.#peers.has(peer),
+      wasConnected: (peer) => this.#met.has(peer),
+      hasNeighbours: () => this.#peers.size > 0,
+      dialPeer: dial,
+      resized: (isLarge) => {
+        if (this.#forwarders !== undefined) this.#forwarders.isLarge = isLarge
+      },
     })
   }
 
@@ -112,14 +128,15 @@ export class MemoryTransport implements Transport {
     this.#network.listen(this.#listener)
     this.#listener.state = 'running'
     this.#events = events
-    for (const address of this.#join) {
-      if (address !== this.address) this.#redialler.add(address, { peer: undefined, addresses: [address] })
-    }
+    if (this.#network.settings.realistic)
+      this.#forwarders = new Forwarders(this.#clock, this.#random, () => this.#ends())
+    for (const seed of this.#seeds) if (seed.where !== this.address) this.#scheduler.add(seed)
     return Promise.resolve()
   }
 
   publish(message: Uint8Array): Promise<void> {
-    this.#flood({ author: this.id, payload: copyOf(message), receivers: new Set() }, undefined)
+    const receivers = new Set([this.#listener])
+    this.#send({ author: this.id, payload: copyOf(message), receivers }, this.#ends(), this.id)
     return Promise.resolve()
   }
 
@@ -146,14 +163,15 @@ export class MemoryTransport implements Transport {
     const isUsable = (address: string): boolean => address.startsWith(SCHEME) && address !== this.address
     // The list itself if possible, because a copy for each known node would take memory.
     const usable = addresses.every(isUsable) ? addresses : addresses.filter(isUsable)
-    if (usable.length === 0 || this.#known.get(peer)?.addresses.join() === usable.join()) return
-    this.#keepConnected(peer, { peer, addresses: usable })
+    if (usable.length === 0 || this.#known.get(peer)?.join() === usable.join()) return
+    this.#known.set(peer, usable)
+    this.#scheduler.learn(peer)
   }
 
   forget(peer: NodeId): void {
     this.#known.delete(peer)
-    this.#redialler.remove(peer)
-    for (const [other, target] of this.#known) this.#keepConnected(other, target)
+    this.#met.delete(peer)
+    this.#scheduler.forget(peer)
   }
 
   allows(node: NodeId): boolean {
@@ -179,34 +197,27 @@ export class MemoryTransport implements Transport {
       const answer = await this.#ping(end)
       if (answer !== 'broken') return answer
     }
-    const target = this.#known.get(peer)
-    if (this.#listener.state !== 'running' || target === undefined) return 'unknown'
     // Nobody has the empty id. So every answer comes from another node, and no connection opens.
-    const expected = isCheap ? { ...target, peer: '' } : target
-    const outcome = await new Promise<DialOutcome>((resolve) => this.#dialler.dial(expected, resolve))
+    const outcome = (await this.#dial(peer, isCheap ? '' : peer)) ?? 'unknown'
     if (isCheap) return outcome === 'refused' ? 'refused' : 'unknown'
     return outcome === 'connected' || outcome === 'met' ? 'alive' : outcome
   }
 
   dials(): readonly DialState[] {
-    return this.#redialler.dials()
+    return this.#scheduler.dials(({ kind, where }) => kind === 'seed' && !this.#met.has(where))
   }
 
   seeds(): readonly SeedState[] {
-    const dials = this.dials()
-    return this.#join.map((where) => ({
+    return this.#seeds.map(({ where, failures, lastFailure }) => ({
       where,
       isOwn: where === this.address,
-      lastFailure: dials.find((dial) => dial.where === where)?.lastFailure,
+      lastFailure: failures > 0 ? lastFailure : undefined,
     }))
   }
 
   async checkAddresses(peer: NodeId): Promise<boolean | undefined> {
-    const target = this.#known.get(peer)
-    if (this.#listener.state !== 'running' || target === undefined) return undefined
     // Nobody has the empty id, so no connection opens.
-    const outcome = await new Promise((resolve) => this.#dialler.dial({ ...target, peer: '' }, resolve))
-    return outcome === 'replaced'
+    return this.#dial(peer, '')?.then((outcome) => outcome === 'replaced')
   }
 
   hangUp(peer: NodeId): void {
@@ -226,7 +237,9 @@ export class MemoryTransport implements Transport {
     this.#listener.state = 'stopped'
     this.#events = undefined
     this.#network.unlisten(this.#listener)
-    this.#redialler.stop()
+    this.#scheduler.stop()
+    this.#dialler.stop()
+    this.#forwarders?.stop()
     for (const end of [...this.#peers.values()].flat()) end.close()
     this.#peers.clear()
   }
@@ -246,6 +259,7 @@ export class MemoryTransport implements Transport {
       opened: (end) => this.#opened(end),
       closed: (end, hasTimedOut) => this.#closed(end, hasTimedOut),
       gossipReceived: (end, gossip, isRepeat) => this.#heard(end, gossip, isRepeat),
+      controlReceived: (end, control) => this.#forwarders?.receive(end, control),
       channelOpened: (end, purpose, channel) => this.#events?.channelOpened(end.remote.id, purpose, channel),
     }
   }
@@ -260,31 +274,13 @@ export class MemoryTransport implements Transport {
     return (this.#peers.get(peer) ?? []).filter((end) => end.remote.address === address)
   }
 
-  /** Dials the peer until it is connected, unless this node dials enough peers already. */
-  #keepConnected(peer: NodeId, target: Target): void {
-    const before = this.#redialler.target(peer)
-    this.#known.set(peer, target)
-    if (before === target) return
-    if (before !== undefined || this.#redialler.peerCounts.reachable < this.#network.settings.degree) {
-      this.#redialler.add(peer, target)
-    }
+  #targetsOf({ remote }: ConnectionEnd): Target[] {
+    const seeds = this.#seeds.filter(({ where }) => where === remote.address)
+    return seeds.concat(this.#scheduler.peer(remote.id) ?? [])
   }
 
-  /**
-   * Dials another known node in place of one that does not answer. Without this, a network split could cut a node off from
-   * its own side. Some of the lost nodes stay targets, so that both sides find each other again.
-   */
-  #replace(lost: NodeId): void {
-    const { degree } = this.#network.settings
-    const { reachable, unreachable } = this.#redialler.peerCounts
-    if (reachable >= degree || reachable + unreachable === this.#known.size) return
-    const others = [...this.#known].filter(
-      ([peer]) => this.#redialler.target(peer) === undefined && !this.#peers.has(peer),
-    )
-    const other = others[Math.floor(this.#random.next() * others.length)]
-    if (other === undefined) return
-    if (unreachable > degree) this.#redialler.remove(lost)
-    this.#redialler.add(...other)
+  #ends(): ConnectionEnd[] {
+    return Array.from(this.#peers.values(), (ends) => ends.at(-1)).filter((end) => end !== undefined)
   }
 
   /** The newest connection to a peer, because an older one may be broken. */
@@ -300,12 +296,16 @@ export class MemoryTransport implements Transport {
       return
     }
     this.#peers.set(peer, [end])
-    if (!this.#known.has(peer)) this.#keepConnected(peer, { peer, addresses: [end.remote.address] })
+    if (!this.#known.has(peer)) this.learn(peer, [end.remote.address])
+    const targets = this.#targetsOf(end)
+    for (const { where } of targets) this.#met.add(where)
+    this.#scheduler.connected(targets, this.#peers.size === 1)
     this.#events?.connected(peer)
   }
 
   #closed(end: ConnectionEnd, hasTimedOut: boolean): void {
     const peer = end.remote.id
+    this.#forwarders?.mesh.delete(end)
     const rest = (this.#peers.get(peer) ?? []).filter((other) => other !== end)
     if (rest.length > 0) {
       this.#peers.set(peer, rest)
@@ -313,8 +313,8 @@ export class MemoryTransport implements Transport {
     }
     this.#peers.delete(peer)
     this.#events?.disconnected(peer, hasTimedOut)
-    this.#redialler.redialDisconnected()
-    if (this.#redialler.target(peer) === undefined) this.#checkOnce(peer)
+    this.#scheduler.disconnected(this.#targetsOf(end), true)
+    void this.#redial(peer)
   }
 
   #heard(end: ConnectionEnd, gossip: Gossip, isRepeat: boolean): void {
@@ -323,51 +323,50 @@ export class MemoryTransport implements Transport {
     gossip.receivers.add(this.#listener)
     const mustForward = this.#events?.gossip(gossip.author, end.remote.id, gossip.payload) ?? false
     // The other neighbours already have a message that the link repeated.
-    if (mustForward && isNew) this.#flood(gossip, end.remote.id)
+    if (mustForward && isNew) this.#send(gossip, this.#forwarders?.mesh ?? this.#ends(), end.remote.id)
   }
 
-  #flood(gossip: Gossip, via: NodeId | undefined): void {
-    for (const [peer, ends] of this.#peers) {
-      if (peer !== via && peer !== gossip.author) ends.at(-1)?.gossip(gossip)
-    }
+  #send(gossip: Gossip, ends: Iterable<ConnectionEnd>, via: NodeId): void {
+    this.#forwarders?.remember(gossip)
+    for (const end of ends) if (end.remote.id !== via && end.remote.id !== gossip.author) end.gossip(gossip)
   }
 
-  #isConnected(target: Target): boolean {
-    if (target.peer !== undefined) return this.#peers.has(target.peer)
-    return [...this.#peers.values()].flat().some((end) => target.addresses.includes(end.remote.address))
+  /** Undefined if the peer cannot be dialled. */
+  #dial(peer: NodeId, expected: NodeId): Promise<DialOutcome> | undefined {
+    const addresses = this.#listener.state === 'running' ? this.#known.get(peer) : undefined
+    return addresses && this.#dialler.dial(addresses, expected)
   }
 
-  /** Dials a lost peer once to find out whether it is dead. The redialler does this for its own targets. */
-  #checkOnce(peer: NodeId): void {
-    const target = this.#known.get(peer)
-    if (target === undefined) return
-    this.#dialler.dial(target, (outcome) => {
-      if (outcome !== 'connected' && outcome !== 'met') this.#dialFailed(target, outcome, true)
-    })
+  /** Reports what is at the addresses of a peer. The tracker judges it. */
+  async #redial(peer: NodeId): Promise<DialOutcome> {
+    const running = this.#redials.get(peer)
+    const dial = running ?? this.#dial(peer, peer)
+    if (dial === undefined || running !== undefined) return dial ?? 'unknown'
+    this.#redials.set(peer, dial)
+    const outcome = await dial
+    this.#redials.delete(peer)
+    if (this.#peers.has(peer) || !this.#known.has(peer)) return 'connected'
+    if (outcome === 'unknown') this.#events?.unreachable(peer)
+    else if (outcome === 'refused' || outcome === 'replaced') this.#events?.dead(peer, outcome)
+    return outcome
   }
 
-  #dialFailed(target: Target, outcome: FailedDial, isFirst: boolean): void {
-    if (target.peer !== undefined && outcome !== 'unknown') {
-      this.#events?.dead(target.peer, outcome)
-      this.#replace(target.peer)
-      return
-    }
-    if (target.peer !== undefined) {
-      this.#events?.unreachable(target.peer)
-      this.#replace(target.peer)
-    }
+  async #attempt(target: Target): Promise<Attempt> {
+    const { kind, where } = target
+    const isConnected = (): boolean =>
+      kind === 'peer' ? this.#peers.has(where) : this.#ends().some(({ remote }) => remote.address === where)
+    if (isConnected()) return 'settled'
+    const outcome = await (kind === 'peer' ? this.#redial(where) : this.#dialler.dial([where], undefined))
+    if (isConnected()) return 'settled'
+    if (outcome === 'met' || outcome === 'connected') return 'later'
+    target.lastFailure = outcome
     // If the node at a seed address is known, only the node is reported.
-    const isKnownNode =
-      target.peer === undefined && target.addresses.some((at) => this.#redialler.hasPeerAt(at))
-    if (!isFirst || isKnownNode) return
-    const where = target.peer ?? target.addresses.join()
-    this.#events?.problem(
-      where,
-      new RollcallError(
-        'ROLLCALL_PEER_UNREACHABLE',
-        `cannot connect to ${where}: ${outcome === 'unknown' ? 'no answer' : 'the dial was refused'}`,
-      ),
-    )
+    const isNews = kind === 'peer' ? outcome === 'unknown' : ![...this.#known.values()].flat().includes(where)
+    if (target.failures === 0 && isNews) {
+      const message = `cannot connect to ${where}: ${outcome === 'unknown' ? 'no answer' : 'the dial was refused'}`
+      this.#events?.problem(where, new RollcallError('ROLLCALL_PEER_UNREACHABLE', message))
+    }
+    return 'failed'
   }
 
   async #ping(end: ConnectionEnd): Promise<'alive' | 'unknown' | 'broken'> {

@@ -1,30 +1,21 @@
-import { clearTimeout, performance, setTimeout } from '../../../base/timers.ts'
+import { performance } from '../../../base/timers.ts'
 import { BoundedMap } from '../../../base/bounded-map.ts'
 import type { NodeId } from '../../../core/frame.ts'
-import type { DialState } from '../../../tracker/ports.ts'
+import type { DialScheduler } from '../../shared/dial-scheduler.ts'
+import { newTarget, type Attempt, type Target } from '../../shared/target.ts'
 import type { ResolvedMesh } from '../options.ts'
 import { STATE_LIMITS, type KnownPeer } from '../storage/state-file.ts'
 import { StateSaver } from '../storage/state-saver.ts'
 import { endpointOf, multiaddrOf, type Endpoint } from '../addresses.ts'
-import { backoffMs } from './backoff.ts'
 import type { DialFailure, DialResult } from './dial-result.ts'
 import type { PeerBook } from './peer-book.ts'
 
-/**
- * Saved peers dialled at the same time. The mesh allows fewer, but dead peers cost no handshake. If all 256 peers of a
- * full file are silent except the last, that one is reached after 16 time-outs.
- */
-const MAX_PARALLEL_DIALS = 16
-/** The node with the higher id waits this long for the other node to dial first. This matters when both restart at once. */
-const YIELD_MS = 300
-const JITTER_MS = 250
-/** Wait after too many dials of unproven addresses. */
-const LATER_MS = 500
 /** A peer is removed when it has been gone this long while this node had neighbours. Longer than any restart takes. */
 const GIVE_UP_MS = 600_000
 
 export interface SavedPeersPorts {
   readonly id: NodeId
+  readonly scheduler: Pick<DialScheduler, 'add' | 'remove' | 'disconnected'>
   /** Tries the addresses in order until one answers. Never rejects. */
   dial(addresses: readonly string[], timeoutMs: number): Promise<DialResult>
   isConnected(peer: NodeId): boolean
@@ -37,18 +28,14 @@ export interface SavedPeersPorts {
   fileWritten(): void
 }
 
-interface SavedPeer {
+interface SavedPeer extends Target {
   readonly addresses: readonly string[]
   /** False after another node answered at these addresses: the next dial accepts any node id. */
   expectsId: boolean
   /** When the peer was found to be gone. */
   goneAt: number | undefined
-  /** Failed dials in a row. */
-  failures: number
-  /** When the next dial is due. Infinity: the peer is not dialled. */
-  nextAt: number
-  isBusy: boolean
-  lastFailure?: string
+  /** Such a peer is only saved, and not dialled. */
+  readonly hasLeft: boolean
 }
 
 /**
@@ -67,14 +54,12 @@ export class SavedPeers {
   readonly #seeds: ReadonlySet<string>
   /** Addresses that the file had at the start. Undefined until it is read. */
   #loaded: ReadonlySet<string> | undefined
-  readonly #peers = new BoundedMap<NodeId, SavedPeer>(2 * STATE_LIMITS.peers)
+  readonly #peers = new BoundedMap<NodeId, SavedPeer>(2 * STATE_LIMITS.peers, (_, peer) =>
+    this.#ports.scheduler.remove(peer),
+  )
   /** Since when this node has a neighbour. Infinity: it has none. */
   #connectedSince = Infinity
-  #timer: NodeJS.Timeout | undefined
   #isRunning = false
-  #dialCount = 0
-  /** No peer is dialled before this time. The peers keep their order, so each has its turn. */
-  #pausedUntil = 0
 
   constructor(stateFile: string, ports: SavedPeersPorts, book: PeerBook, options: ResolvedMesh) {
     this.#ports = ports
@@ -93,50 +78,30 @@ export class SavedPeers {
     this.#isRunning = true
     const peers = await this.#saver.load()
     this.#loaded = new Set(peers.flatMap(({ addresses }) => addresses))
-    const now = performance.now()
-    for (const { id, addresses } of peers) {
-      if (id !== this.#ports.id) this.#add(id, addresses, now + (this.#ports.id < id ? 0 : YIELD_MS))
-    }
-    if (this.#hasNeighbours()) this.connected()
-    this.#schedule()
+    for (const { id, addresses } of peers) if (id !== this.#ports.id) this.#add(id, addresses, false)
+    if (this.#hasNeighbours()) this.changed()
   }
 
-  /** Stops dialling and saves the last changes. Call it before connections close. Never rejects. */
+  /** Saves the last changes. Call it before connections close. Never rejects. */
   async stop(): Promise<void> {
     if (!this.#isRunning) return
     this.#isRunning = false
-    clearTimeout(this.#timer)
     await this.#saver.stop()
   }
 
-  /** The cluster lists a peer, or lists it with other addresses. */
-  learned(): void {
+  /** The neighbours have changed, or the peers that the cluster lists. */
+  changed(): void {
     this.#saver.changed()
+    this.#connectedSince = this.#hasNeighbours()
+      ? Math.min(this.#connectedSince, performance.now())
+      : Infinity
   }
 
-  /** A peer became a neighbour. Gossip will list the other nodes, so the remaining saved peers can wait. */
-  connected(): void {
-    this.#saver.changed()
-    if (this.#connectedSince !== Infinity) return
-    const now = performance.now()
-    this.#connectedSince = now
-    for (const peer of this.#peers.values()) peer.nextAt = Math.max(peer.nextAt, this.#idleDialAt(now))
-    this.#schedule()
-  }
-
-  /** The last connection to a peer closed. A node without neighbours dials all saved peers again. */
+  /** A saved peer that closes its connection has failed like one that refuses it. */
   disconnected(id: NodeId): void {
-    this.#saver.changed()
-    const known = this.#peers.get(id)
-    if (known !== undefined && known.nextAt !== Infinity) this.#failed(known)
-    if (this.#connectedSince !== Infinity && !this.#hasNeighbours()) {
-      this.#connectedSince = Infinity
-      for (const peer of this.#peers.values()) {
-        peer.failures = 0
-        if (peer.nextAt !== Infinity) peer.nextAt = performance.now() + JITTER_MS * (1 + Math.random())
-      }
-    }
-    this.#schedule()
+    this.changed()
+    const peer = this.#peers.get(id)
+    if (peer?.hasLeft === false) this.#ports.scheduler.disconnected([peer], false)
   }
 
   /** The cluster no longer lists a peer. Call it before the peer is removed from the book. */
@@ -144,7 +109,7 @@ export class SavedPeers {
     this.#saver.changed()
     const addresses = this.#book.addresses(id)
     if (!this.#book.isLearned(id) || addresses.length === 0) return
-    this.#add(id, addresses, Infinity).goneAt = performance.now()
+    this.#add(id, addresses, true)
   }
 
   /** Whether a multiaddr comes from the file. */
@@ -159,17 +124,19 @@ export class SavedPeers {
     return this.#loaded === undefined || [...this.#peers.values()].some(isUntried)
   }
 
-  /** Saved peers whose last dials failed. */
-  dials(): readonly DialState[] {
-    return [...this.#peers].flatMap(([where, { failures, nextAt, lastFailure }]) =>
-      failures === 0 ? [] : [{ where, failures, nextInMs: nextAt - performance.now(), lastFailure }],
-    )
+  #add(id: NodeId, addresses: readonly string[], hasLeft: boolean): void {
+    const target = newTarget('saved', id, () => this.#attempt(id, peer))
+    const goneAt = hasLeft ? performance.now() : undefined
+    const peer: SavedPeer = { ...target, addresses, expectsId: true, goneAt, hasLeft }
+    this.#delete(id)
+    this.#peers.set(id, peer)
+    if (!hasLeft) this.#ports.scheduler.add(peer)
   }
 
-  #add(id: NodeId, addresses: readonly string[], nextAt: number): SavedPeer {
-    const peer = { addresses, expectsId: true, goneAt: undefined, failures: 0, nextAt, isBusy: false }
-    this.#peers.set(id, peer)
-    return peer
+  #delete(id: NodeId): void {
+    const peer = this.#peers.get(id)
+    if (peer !== undefined) this.#ports.scheduler.remove(peer)
+    this.#peers.delete(id)
   }
 
   /**
@@ -179,8 +146,8 @@ export class SavedPeers {
   #peersToSave(): readonly KnownPeer[] {
     this.#prune()
     const saved = [...this.#peers]
-    const left = saved.filter(([, { nextAt }]) => nextAt === Infinity).reverse()
-    const read = saved.filter(([, { nextAt }]) => nextAt !== Infinity)
+    const left = saved.filter(([, { hasLeft }]) => hasLeft).reverse()
+    const read = saved.filter(([, { hasLeft }]) => !hasLeft)
     const neighbours = [...this.#ports.neighbours()].sort()
     const addressesOf = new Map<NodeId, readonly string[]>()
     for (const id of [...neighbours, ...this.#book.learnedPeers().sort()]) {
@@ -207,63 +174,19 @@ export class SavedPeers {
     for (const [id, { addresses, goneAt = Infinity }] of this.#peers) {
       const isGivenUp = neighbours.length > 0 && now - Math.max(goneAt, this.#connectedSince) >= GIVE_UP_MS
       const isReplaced = addresses.every((at) => (owners.get(at) ?? id) !== id)
-      if (isGivenUp || isReplaced || this.#book.isLearned(id)) this.#peers.delete(id)
+      if (isGivenUp || isReplaced || this.#book.isLearned(id)) this.#delete(id)
     }
   }
 
-  /** When to dial while this node has neighbours: after the longest back-off, spread at random. */
-  #idleDialAt(now: number): number {
-    return now + this.#options.maxBackoffMs * (0.5 + Math.random() / 2)
-  }
-
-  /** Sets the timer to the next dial that is due. */
-  #schedule(): void {
-    clearTimeout(this.#timer)
-    if (!this.#isRunning || this.#dialCount >= MAX_PARALLEL_DIALS) return
-    let next = Infinity
-    for (const { isBusy, nextAt } of this.#peers.values()) if (!isBusy) next = Math.min(next, nextAt)
-    if (next === Infinity) return
-    this.#timer = setTimeout(
-      () => this.#dialDue(),
-      Math.max(0, Math.max(next, this.#pausedUntil) - performance.now()),
-    )
-    this.#timer.unref()
-  }
-
-  #dialDue(): void {
+  async #attempt(id: NodeId, peer: SavedPeer): Promise<Attempt> {
     this.#prune()
-    const now = performance.now()
-    const due = [...this.#peers].filter(([, { isBusy, nextAt }]) => !isBusy && nextAt <= now)
-    // Longest wait first. Otherwise failing peers would be dialled again before others are dialled at all.
-    due.sort(([, a], [, b]) => a.nextAt - b.nextAt)
-    for (const [id, peer] of due.slice(0, MAX_PARALLEL_DIALS - this.#dialCount)) void this.#attempt(id, peer)
-    this.#schedule()
-  }
-
-  async #attempt(id: NodeId, peer: SavedPeer): Promise<void> {
-    this.#dialCount++
-    peer.isBusy = true
+    if (!this.#peers.has(id)) return 'again'
     const outcome = await this.#dial(id, peer)
-    peer.isBusy = false
-    this.#dialCount--
-    if (!this.#isRunning) return
-    if (outcome === 'failed') this.#failed(peer)
-    else if (outcome === 'later') this.#pausedUntil = performance.now() + LATER_MS
-    else {
-      peer.failures = 0
-      peer.goneAt = undefined
-      peer.nextAt = this.#idleDialAt(performance.now())
-    }
-    this.#schedule()
-  }
-
-  #failed(peer: SavedPeer): void {
-    const now = performance.now()
-    const { maxBackoffMs } = this.#options
-    peer.failures++
-    peer.goneAt ??= now
-    const waitMs = backoffMs(peer.failures, maxBackoffMs, Math.random())
-    peer.nextAt = this.#hasNeighbours() ? this.#idleDialAt(now) : now + waitMs
+    if (outcome === 'failed') peer.goneAt ??= performance.now()
+    if (outcome !== 'connected') return outcome
+    peer.failures = 0
+    peer.goneAt = undefined
+    return 'again'
   }
 
   /**

@@ -1,8 +1,10 @@
 import { setMaxListeners } from 'node:events'
 import { isIP } from 'node:net'
+import { backoff } from '../../../base/backoff.ts'
 import { performance } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { SeedState } from '../../../tracker/ports.ts'
+import { newTarget, type Attempt, type Target } from '../../shared/target.ts'
 import { multiaddrOf } from '../addresses.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
 import type { JoinEntry, ResolvedMesh } from '../options.ts'
@@ -10,7 +12,7 @@ import { callJoinFunction, type Found } from './join-function.ts'
 import { SeedDialler, type Answer } from './seed-dialler.ts'
 import { findPlaces, hostByHost, inBatches, type Place } from './seed-places.ts'
 import { SeedVisits, type Visit } from './seed-visits.ts'
-import { reportFailure, type Attempt, type MeshNode, type Target } from './target.ts'
+import { reportFailure, type MeshNode } from './mesh-node.ts'
 
 /** An entry of the `join` option. */
 export interface Seed extends Target {
@@ -86,15 +88,11 @@ export class Seeds {
     const nodeCount = (): number => book.learnedPeers().length + 1
     this.#visits = new SeedVisits(options, nodeCount, () => this.#visit())
     setMaxListeners(0, this.#stopped.signal)
-    this.all = options.join.map((address) => ({
-      address,
-      places: [],
-      peers: new Map(),
-      attempts: 0,
-      failures: 0,
-      nextAt: 0,
-      isBusy: false,
-    }))
+    this.all = options.join.map((address) => {
+      const target = newTarget('seed', address.text, () => this.#dial(seed))
+      const seed: Seed = { ...target, address, places: [], peers: new Map(), attempts: 0 }
+      return seed
+    })
   }
 
   start(): void {
@@ -146,7 +144,7 @@ export class Seeds {
   }
 
   /** Finds out where a seed leads now, and dials some of the nodes there. Never rejects. */
-  async dial(seed: Seed): Promise<Attempt> {
+  async #dial(seed: Seed): Promise<Attempt> {
     const { address: entry } = seed
     const { addresses, fault } = await this.#addressesIn(seed)
     const whereabouts = this.#node.whereabouts()
@@ -183,7 +181,7 @@ export class Seeds {
   }
 
   #patientMs(failures: number): number {
-    return Math.min(MAX_PATIENCE, 2 ** failures) * this.#options.dialTimeoutMs
+    return backoff(1, MAX_PATIENCE, failures) * this.#options.dialTimeoutMs
   }
 
   #moveTo(seed: Seed, places: readonly Place[]): void {

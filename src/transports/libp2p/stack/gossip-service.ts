@@ -1,8 +1,8 @@
 import { gossipsub, type GossipsubOpts } from '@chainsafe/libp2p-gossipsub'
+import { FORWARDERS, GOSSIP } from '../../shared/settings.ts'
 import { topicOf } from '../protocols.ts'
 import type { RefusalListener } from '../problem-reports.ts'
 import { limitControl } from './internals/control-limit.ts'
-import { SMALL_CLUSTER } from './internals/gossip-settings.ts'
 import { checkStreamMaps } from './internals/gossip-streams.ts'
 import { checkHeartbeat } from './internals/heartbeat.ts'
 import { openStreamsInParallel } from './internals/outbound-streams.ts'
@@ -26,8 +26,9 @@ const DECODE_LIMITS: NonNullable<GossipsubOpts['decodeRpcLimits']> = {
 /** The gossipsub service of the default node, for one cluster. */
 export function gossipService(cluster: string, refusalListener: RefusalListener): GossipService {
   const create = gossipsub({
-    ...SMALL_CLUSTER,
-    ...{ Dscore: 1, Dlazy: 3 },
+    ...FORWARDERS.small,
+    ...GOSSIP,
+    Dscore: 1,
     // A publisher sends to all its neighbours, of which it has few.
     floodPublish: true,
     // Tells neighbours of each message once, and not three times. The next beat also shows who missed one.

@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { NodeId } from '../../../../src/core/frame.ts'
 import type { DialResult } from '../../../../src/transports/libp2p/dialling/dial-result.ts'
 import { mayDial } from '../../../../src/transports/libp2p/dialling/address-kind.ts'
@@ -14,6 +14,9 @@ import {
   encodeState,
   type KnownPeer,
 } from '../../../../src/transports/libp2p/storage/state-file.ts'
+import { systemClock, systemRandom } from '../../../../src/base/time/system.ts'
+import { DialScheduler } from '../../../../src/transports/shared/dial-scheduler.ts'
+import { DIAL_DEFAULTS, FIRST_BACKOFF_MS } from '../../../../src/transports/shared/settings.ts'
 import { fakePeers } from '../storage/state-peers.ts'
 
 let folder = ''
@@ -21,7 +24,9 @@ let file = ''
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'rollcall-saved-peers-'))
   file = join(folder, 'state')
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
+  vi.useFakeTimers({
+    toFake: ['setTimeout', 'clearTimeout', 'setImmediate', 'clearImmediate', 'performance'],
+  })
 })
 afterEach(async () => {
   vi.useRealTimers()
@@ -40,15 +45,30 @@ class FakeNode {
   failedWrites = 0
   neighbours: NodeId[] = []
   answer: (address: string) => DialResult | Promise<DialResult> = () => REFUSED
+  readonly scheduler: DialScheduler
   readonly savedPeers: SavedPeers
   readonly #reports = new ProblemReports((where, { code }) => this.problems.push(`${where} ${code}`))
 
   constructor(join: readonly string[] = [], id = '12D3KooWself', book = new PeerBook()) {
     this.book = book
+    this.scheduler = new DialScheduler({
+      ...DIAL_DEFAULTS,
+      id,
+      clock: systemClock,
+      random: systemRandom,
+      firstBackoffMs: FIRST_BACKOFF_MS,
+      isConnected: (peer) => this.neighbours.includes(peer),
+      wasConnected: () => false,
+      hasNeighbours: () => this.neighbours.length > 0,
+      dialPeer: () => Promise.resolve('settled'),
+      resized: () => undefined,
+    })
+    onTestFinished(() => this.scheduler.stop())
     this.savedPeers = new SavedPeers(
       file,
       {
         id,
+        scheduler: this.scheduler,
         dial: async (addresses) => {
           this.dials.push(...addresses)
           return await this.answer(addresses[0] ?? '')
@@ -71,12 +91,13 @@ class FakeNode {
   connect({ id, addresses }: KnownPeer): void {
     this.book.learn(id, addresses)
     this.neighbours = [...this.neighbours, id]
-    this.savedPeers.connected()
-    this.savedPeers.learned()
+    this.scheduler.connected([], this.neighbours.length === 1)
+    this.savedPeers.changed()
   }
 
   disconnect({ id }: KnownPeer): void {
     this.neighbours = this.neighbours.filter((each) => each !== id)
+    this.scheduler.disconnected([], true)
     this.savedPeers.disconnected(id)
   }
 
@@ -329,9 +350,9 @@ describe('writing the state file', () => {
     await untilSaved('eleven', (kept) => kept.length === 11)
     // Without a change, a deleted file is not written again.
     await rm(file)
-    node.savedPeers.learned()
+    node.savedPeers.changed()
     await advance(11_000)
-    node.savedPeers.connected()
+    node.savedPeers.changed()
     await advance(11_000)
     await expect(node.stopAndRead()).rejects.toThrow('ENOENT')
   })

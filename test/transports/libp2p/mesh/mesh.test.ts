@@ -1,10 +1,10 @@
 import { isIP } from 'node:net'
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { backoffMs } from '../../../../src/transports/libp2p/dialling/backoff.ts'
+import { backoff, jittered } from '../../../../src/base/backoff.ts'
 import type { DialResult } from '../../../../src/transports/libp2p/dialling/dial-result.ts'
 import { PeerBook } from '../../../../src/transports/libp2p/dialling/peer-book.ts'
 import { Mesh } from '../../../../src/transports/libp2p/mesh/mesh.ts'
-import type { MeshNode } from '../../../../src/transports/libp2p/mesh/target.ts'
+import type { MeshNode } from '../../../../src/transports/libp2p/mesh/mesh-node.ts'
 import { resolveMeshOptions, type MeshOptions } from '../../../../src/transports/libp2p/options.ts'
 import { delay, until } from '../harness.ts'
 import { startStopwatch } from '../../../stopwatch.ts'
@@ -80,7 +80,7 @@ function mesh(
   made.start()
   const learn = (peer: string, waitMs?: number): void => {
     book.learn(peer, [`/ip4/127.0.0.1/tcp/${String(1_000 + Number(peer.slice(1)))}`])
-    made.learn(peer, waitMs)
+    made.scheduler.learn(peer, waitMs)
   }
   const join = (): void => void (isMember = true)
   const leave = (): void => void (isMember = false)
@@ -184,7 +184,7 @@ describe('mesh', () => {
       const { made, book, join, connected } = mesh(OPTIONS, () => 'n2', 1, [host!])
       join()
       book.learn('n1', [`/ip4/${host}/tcp/7400`])
-      made.learn('n1')
+      made.scheduler.learn('n1')
       await until('the new node is found', () => connected.has('n2'))
     })
   })
@@ -284,7 +284,7 @@ describe('mesh', () => {
     learn('n7')
     await delay(10)
     expect(sizes).toEqual(['large'])
-    made.forget('n3')
+    made.scheduler.forget('n3')
     await delay(10)
     expect(sizes).toEqual(['large', 'small'])
   })
@@ -345,7 +345,7 @@ describe('mesh', () => {
     const { learn, made, dials } = mesh({ maxBackoffMs: 100 }, () => undefined)
     learn('n1')
     await until('the peer is dialled', () => dials.length >= 2)
-    made.forget('n1')
+    made.scheduler.forget('n1')
     const before = dials.length
     const from = performance.now()
     await until('400 ms have passed', () => performance.now() - from > 400)
@@ -354,7 +354,8 @@ describe('mesh', () => {
 })
 
 test('the back-off doubles from 500 ms to its maximum, and half of it is random', () => {
-  const waits = (chance: number): number[] => [1, 2, 3, 7, 8, 1_000].map((n) => backoffMs(n, 30_000, chance))
+  const waits = (chance: number): number[] =>
+    [1, 2, 3, 7, 8, 1_000].map((n) => jittered(backoff(500, 30_000, n - 1), chance))
   expect(waits(0)).toEqual([250, 500, 1_000, 15_000, 15_000, 15_000])
   expect(waits(1)).toEqual([500, 1_000, 2_000, 30_000, 30_000, 30_000])
 })

@@ -4,7 +4,7 @@ import { endpointOf } from '../../../../src/transports/libp2p/addresses.ts'
 import type { DialResult } from '../../../../src/transports/libp2p/dialling/dial-result.ts'
 import { PeerBook } from '../../../../src/transports/libp2p/dialling/peer-book.ts'
 import { Mesh } from '../../../../src/transports/libp2p/mesh/mesh.ts'
-import type { MeshNode } from '../../../../src/transports/libp2p/mesh/target.ts'
+import type { MeshNode } from '../../../../src/transports/libp2p/mesh/mesh-node.ts'
 import { resolveMeshOptions, type MeshOptions } from '../../../../src/transports/libp2p/options.ts'
 import { ProblemReports } from '../../../../src/transports/libp2p/problem-reports.ts'
 

@@ -1,17 +1,11 @@
 // The type of gossipsub has no way to read or change its options after the start. No version ends that, up to 17.1.1.
 import { RollcallError } from '../../../../base/errors.ts'
+import { FORWARDERS } from '../../../shared/settings.ts'
 import type { PubsubLike } from '../libp2p-node.ts'
-
-/**
- * How many neighbours forward gossip to a node. In a small cluster, a publisher reaches everybody itself. Then one
- * forwarded copy is enough, in case a connection is broken. Each further copy costs as much CPU as the message itself.
- */
-export const SMALL_CLUSTER = { D: 1, Dlo: 1, Dhi: 2, Dout: 0 } as const
-const LARGE_CLUSTER = { D: 3, Dlo: 2, Dhi: 4, Dout: 1 } as const
 
 /** Adapts gossipsub to the size of the cluster. It reads these options at each heartbeat, once per second. */
 export function adaptToSize({ opts }: PubsubLike, isLarge: boolean): void {
-  if (opts !== undefined) Object.assign(opts, isLarge ? LARGE_CLUSTER : SMALL_CLUSTER)
+  if (opts !== undefined) Object.assign(opts, FORWARDERS[isLarge ? 'large' : 'small'])
 }
 
 /** Whether a publisher sends to all its neighbours. */

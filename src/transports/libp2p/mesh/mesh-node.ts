@@ -1,4 +1,5 @@
 import type { NodeId } from '../../../core/frame.ts'
+import type { Target } from '../../shared/target.ts'
 import type { DialFailure, DialResult } from '../dialling/dial-result.ts'
 import type { SeedNode } from './seed-node.ts'
 
@@ -17,26 +18,6 @@ export interface MeshNode extends SeedNode {
   peerUnreachable(peer: NodeId): void
   /** Problems reported for `where` are over: a neighbour is there. */
   clearProblems(where: string): void
-}
-
-/**
- * What an attempt to connect led to.
- * `settled`: nothing to do until a connection is lost. `again`: look again after the longest back-off.
- * `later`: this node has dialled too many unproven addresses, so it did not try.
- * `own`: the address belongs to this node. That is no failure, but a name may lead to another node later.
- */
-export type Attempt = 'settled' | 'failed' | 'again' | 'later' | 'own'
-
-/** Something that the mesh dials: a seed or a peer. */
-export interface Target {
-  /** Failed attempts in a row. */
-  failures: number
-  /** When the next dial is due, on the clock of `performance.now()`. Infinity: no dial is due. */
-  nextAt: number
-  isBusy: boolean
-  /** Whether the last attempt led to this node itself. */
-  isOwn?: boolean
-  lastFailure?: string
 }
 
 /** Reports a failed dial and stores it as the last failure of the target. */

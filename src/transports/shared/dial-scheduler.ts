@@ -1,0 +1,278 @@
+import { backoff, jittered } from '../../base/backoff.ts'
+import type { Clock, Random, Timer } from '../../base/time/clock.ts'
+import type { NodeId } from '../../core/frame.ts'
+import type { DialState } from '../../tracker/ports.ts'
+import { choosePeers } from './peer-choice.ts'
+import { newTarget, type Target } from './target.ts'
+
+/** The node with the higher id lets the other one dial first, so that rarely both dial. */
+const YIELD_MS = { seed: 0, peer: 2_000, saved: 300 }
+/** Random delay, because many nodes dial for the same reason at the same time. */
+const JITTER_MS = 250
+/**
+ * In a large cluster, a node with a neighbour takes `JITTER_MS` for each node, up to this. It has all entries, so there is
+ * no hurry. A new connection costs a young process up to 200 ms of CPU, which others need for their first connection.
+ */
+const MAX_LEISURE_MS = 15_000
+/** The same for each ms that dials took lately, if that is longer. They take seconds while all CPUs are busy. */
+const BUSY_LEISURE = { small: { perMs: 4, maxMs: 5_000 }, large: { perMs: 12, maxMs: 60_000 } }
+/** A peer that fails this many dials in a row loses its place to another one. */
+const MAX_FAILURES = 3
+/**
+ * Failed dials after which the wait for a peer that was never connected keeps doubling, above the longest back-off. The
+ * peer may be invented. It is given up after twice as many, which is about two hours with the default back-off.
+ */
+const MAX_UNPROVEN_FAILURES = 8
+/**
+ * Dials at the same time. A handshake costs about 20 ms of CPU on each side, so more would time out when a whole cluster
+ * starts on few cores. Those that may be dead cost none, and have their own lane, so that the living do not wait for them.
+ */
+const LANES = { seed: Infinity, peer: 4, doubtful: 16 }
+
+const laneOf = ({ kind, failures }: Target): keyof typeof LANES =>
+  kind === 'saved' || (kind === 'peer' && failures > 0) ? 'doubtful' : kind
+
+export interface DialRules {
+  readonly id: NodeId
+  readonly clock: Clock
+  readonly random: Random
+  readonly firstBackoffMs: number
+  readonly maxBackoffMs: number
+  readonly fullMeshNodes: number
+  readonly largeDegree: number
+  /** Dials cost nothing. So they are neither spread out nor limited. */
+  readonly isFree?: boolean
+  readonly isConnected: (peer: NodeId) => boolean
+  readonly wasConnected: (peer: NodeId) => boolean
+  readonly hasNeighbours: () => boolean
+  readonly dialPeer: Target['dial']
+  /** The cluster has become large or small. */
+  readonly resized: (isLarge: boolean) => void
+}
+
+/** Decides whom a transport dials, and when. Each target has its own back-off. */
+export class DialScheduler {
+  readonly #rules: DialRules
+  readonly #peers = new Map<NodeId, Target>()
+  /** Seeds, saved peers, and lost peers. After a network split, only the lost ones may lead to the other side. */
+  readonly #standing = new Set<Target>()
+  #chosen = new Set<Target>()
+  readonly #running = { seed: 0, peer: 0, doubtful: 0 }
+  #choosing: Timer | undefined
+  #timer: Timer | undefined
+  #isStopped = false
+  #isLarge = false
+  /** How long successful dials took lately. */
+  #dialMs = 0
+
+  constructor(rules: DialRules) {
+    this.#rules = rules
+  }
+
+  get #now(): number {
+    return this.#rules.clock.now()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+    this.#choosing?.cancel()
+  }
+
+  /** Dials a seed or a saved peer until it is removed. */
+  add(target: Target): void {
+    this.#standing.add(target)
+    target.nextAt = this.#now + (this.#canWait(target) ? this.#backoffMs(Infinity) : this.#yieldMs(target))
+    this.#schedule()
+  }
+
+  remove(target: Target): void {
+    this.#standing.delete(target)
+    this.#chosen.delete(target)
+  }
+
+  peer(id: NodeId): Target | undefined {
+    return this.#peers.get(id)
+  }
+
+  /**
+   * A node exists. Also called when its addresses change: its back-off starts again.
+   *
+   * @param waitMs - time before the first dial, if this node has a neighbour
+   */
+  learn(id: NodeId, waitMs = 0): void {
+    const peer = this.#peers.get(id) ?? newTarget('peer', id, this.#rules.dialPeer)
+    this.#peers.set(id, peer)
+    peer.notBefore = this.#now + waitMs
+    // Otherwise a node could make this one dial invented peers for ever, by changing their addresses.
+    if (this.#rules.wasConnected(id)) peer.failures = 0
+    this.#dialSoon(peer)
+    this.#chooseSoon()
+  }
+
+  forget(id: NodeId): void {
+    const peer = this.#peers.get(id)
+    if (peer !== undefined) this.remove(peer)
+    this.#peers.delete(id)
+    this.#chooseSoon()
+  }
+
+  /**
+   * These targets led to a new neighbour.
+   *
+   * @param isFirst - it is the only one. This node was cut off, so earlier failures say nothing about the other targets
+   */
+  connected(targets: readonly Target[], isFirst: boolean): void {
+    for (const target of targets) {
+      if (this.#isFailing(target)) this.#chooseSoon()
+      target.failures = 0
+      // Otherwise nobody would dial it after the next split.
+      if (target.kind === 'peer' && this.#standing.delete(target)) this.#chosen.add(target)
+    }
+    for (const target of isFirst ? this.#targets() : []) {
+      if (this.#canWait(target)) target.nextAt = this.#now + this.#backoffMs(Infinity)
+      else if (target.failures > 0) this.#hurry(target)
+    }
+    this.#schedule()
+  }
+
+  /** The last connection closed to the node to which these targets led. */
+  disconnected(targets: readonly Target[], wasNeighbour: boolean): void {
+    // A chosen peer is dialled as a peer, by the node with the lower id. The seed is only the fallback.
+    const seedMs = JITTER_MS + (targets.some((target) => this.#chosen.has(target)) ? YIELD_MS.peer : 0)
+    for (const target of targets) {
+      if (!wasNeighbour) this.#failed(target)
+      else if (target.kind === 'peer') this.#dialSoon(target)
+      else target.nextAt = this.#after(seedMs, JITTER_MS)
+    }
+    for (const target of wasNeighbour && !this.#rules.hasNeighbours() ? this.#targets() : [])
+      if (target.kind === 'saved' || (target.kind === 'peer' && target.failures === 0)) this.#hurry(target)
+    this.#schedule()
+  }
+
+  /** Targets whose last dials failed, and those that `hasNotAnswered`. */
+  dials(hasNotAnswered: (target: Target) => boolean): readonly DialState[] {
+    return [...new Set([...this.#standing, ...this.#peers.values()])]
+      .filter((target) => target.isOwn !== true && (target.failures > 0 || hasNotAnswered(target)))
+      .map(({ where, failures, nextAt, lastFailure }) => ({
+        where,
+        failures,
+        nextInMs: nextAt - this.#now,
+        lastFailure,
+      }))
+  }
+
+  #targets(): Target[] {
+    return [...this.#standing, ...this.#chosen]
+  }
+
+  /** Gossip lists the other nodes, so the saved ones are only a fallback. */
+  #canWait({ kind }: Target): boolean {
+    return kind === 'saved' && this.#rules.hasNeighbours()
+  }
+
+  #yieldMs({ kind, where }: Target): number {
+    return this.#rules.id < where ? 0 : YIELD_MS[kind]
+  }
+
+  #backoffMs(round: number): number {
+    const { firstBackoffMs, maxBackoffMs, random } = this.#rules
+    return jittered(backoff(firstBackoffMs, maxBackoffMs, round), random.next())
+  }
+
+  /** The time of a dial that spares the CPU of others. */
+  #after(ms: number, spreadMs: number): number {
+    return this.#now + (this.#rules.isFree === true ? 0 : ms + spreadMs * this.#rules.random.next())
+  }
+
+  #hurry(target: Target): void {
+    if (target.nextAt === Infinity && !target.isBusy) return
+    target.failures = 0
+    target.nextAt = Math.min(target.nextAt, this.#after(0, JITTER_MS))
+  }
+
+  #dialSoon(peer: Target): void {
+    if (peer.failures > 0 || this.#rules.isConnected(peer.where)) return
+    const { perMs, maxMs } = BUSY_LEISURE[this.#isLarge ? 'large' : 'small']
+    const forSizeMs = Math.min(MAX_LEISURE_MS, JITTER_MS * (this.#isLarge ? this.#peers.size : 1))
+    const leisureMs = Math.max(forSizeMs, Math.min(maxMs, perMs * this.#dialMs))
+    peer.nextAt = this.#rules.hasNeighbours()
+      ? this.#after(this.#yieldMs(peer) + Math.max(0, (peer.notBefore ?? 0) - this.#now), leisureMs)
+      : this.#after(this.#yieldMs(peer), JITTER_MS)
+  }
+
+  readonly #isFailing = ({ failures }: Target): boolean =>
+    failures >= (this.#rules.isFree === true ? 1 : MAX_FAILURES)
+
+  #failed(target: Target): void {
+    const isPeer = this.#peers.get(target.where) === target
+    const isUnproven = isPeer && !this.#rules.wasConnected(target.where)
+    const waitMs = this.#backoffMs(this.#canWait(target) ? Infinity : target.failures)
+    target.failures += 1
+    const extra = isUnproven && this.#rules.isFree !== true ? target.failures - MAX_UNPROVEN_FAILURES : 0
+    target.nextAt =
+      extra > MAX_UNPROVEN_FAILURES ? Infinity : this.#now + backoff(waitMs, Infinity, Math.max(0, extra))
+    if (!isPeer || !this.#isFailing(target)) return
+    if (!isUnproven) this.#standing.add(target)
+    if (this.#chosen.has(target)) this.#chooseSoon()
+  }
+
+  /** A sync brings or ends many peers at once, and each choice visits all of them. */
+  #chooseSoon(): void {
+    if (!this.#isStopped) this.#choosing ??= this.#rules.clock.setTimer(() => this.#choose(), 0)
+  }
+
+  #choose(): void {
+    this.#choosing = undefined
+    const { fullMeshNodes, resized, isConnected } = this.#rules
+    if (this.#isLarge !== this.#peers.size >= fullMeshNodes) resized((this.#isLarge = !this.#isLarge))
+    const before = this.#chosen
+    // A peer that waits for its first dial was chosen when fewer were known. Everybody would choose the oldest ones.
+    const kept = [...before].filter(
+      ({ where, isBusy, failures }) => isConnected(where) || isBusy || failures > 0,
+    )
+    this.#chosen = choosePeers([...this.#peers.values()], kept, this.#isFailing, this.#rules)
+    for (const peer of this.#chosen) if (!before.has(peer)) this.#dialSoon(peer)
+    this.#schedule()
+  }
+
+  #canDial(target: Target): boolean {
+    const lane = laneOf(target)
+    return !target.isBusy && (this.#rules.isFree === true || this.#running[lane] < LANES[lane])
+  }
+
+  #schedule(): void {
+    this.#timer?.cancel()
+    let next = Infinity
+    for (const target of this.#targets()) if (this.#canDial(target)) next = Math.min(next, target.nextAt)
+    if (next < Infinity && !this.#isStopped)
+      this.#timer = this.#rules.clock.setTimer(() => this.#dialDue(next), Math.max(0, next - this.#now))
+  }
+
+  #dialDue(dueAt: number): void {
+    const now = Math.max(dueAt, this.#now)
+    const due = this.#targets().filter(({ nextAt }) => nextAt <= now)
+    due.sort((a, b) => a.failures - b.failures || a.nextAt - b.nextAt)
+    for (const target of due) if (this.#canDial(target)) void this.#attempt(target)
+    this.#schedule()
+  }
+
+  async #attempt(target: Target): Promise<void> {
+    const [lane, startedAt] = [laneOf(target), this.#now]
+    this.#running[lane]++
+    target.isBusy = true
+    target.nextAt = Infinity
+    const outcome = await target.dial(target)
+    target.isBusy = false
+    this.#running[lane]--
+    target.isOwn = outcome === 'own'
+    if (outcome === 'settled') this.#dialMs = Math.max(this.#now - startedAt, this.#dialMs / 2)
+    else if (outcome === 'later') target.nextAt = this.#now + this.#backoffMs(0)
+    else if (outcome === 'again') target.nextAt = this.#now + this.#backoffMs(Infinity)
+    else this.#failed(target)
+    // Saved peers share one budget. They wait together, so that each has its turn.
+    for (const other of outcome === 'later' && target.kind === 'saved' ? this.#standing : [])
+      if (other.kind === 'saved') other.nextAt = Math.max(other.nextAt, target.nextAt)
+    this.#schedule()
+  }
+}
