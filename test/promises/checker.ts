@@ -1,0 +1,131 @@
+import type { Report } from './program.ts'
+import type { Life, Truth } from './truth.ts'
+
+export class BrokenPromise extends Error {
+  readonly promise: string
+
+  constructor(promise: string, at: number, text: string) {
+    super(`${promise} at ${Math.round(at)} ms: ${text}`)
+    this.promise = promise
+  }
+}
+
+/** When an observer last saw a process come up, and go down after that. */
+interface Belief {
+  upAt: number
+  downAt?: number
+  isPurged?: boolean
+}
+
+/** Compares what programs see with the truth. The promises P1 to P5 are those of PROTOCOL.md. */
+export class Checker {
+  readonly #truth: Truth
+  readonly #slackMs: number
+  readonly #beliefs = new Map<Life, Map<Life, Belief>>()
+  readonly #services = new Map<Life, readonly string[]>()
+
+  /** @param slackMs - how much the times of the stage may be off */
+  constructor(truth: Truth, slackMs: number) {
+    this.#truth = truth
+    this.#slackMs = slackMs
+  }
+
+  /** The bound of P5. */
+  get settlingMs(): number {
+    const truth = this.#truth
+    return (
+      2 * (truth.story.maxBackoffMs + truth.longest('dialTimeoutMs') + truth.longest('downPeriodMs')) +
+      truth.longest('syncPeriodMs')
+    )
+  }
+
+  receive(observer: Life, report: Report, at: number): void {
+    if (at >= observer.diedAt) return
+    if (report.is === 'disagreement') throw new BrokenPromise('P4', at, `${observer.name} ${report.text}`)
+    if ('names' in report) {
+      if (report.is === 'services') this.#services.set(observer, report.names)
+      else observer.neighbours.push({ at, names: report.names })
+      for (const [other, belief] of this.#beliefs.get(observer) ?? [])
+        this.#deadGoes(observer, other, belief, at)
+      return
+    }
+    const beliefs = this.#beliefs.get(observer) ?? new Map<Life, Belief>()
+    this.#beliefs.set(observer, beliefs)
+    const other = this.#truth.lives.get(report.about)!
+    const belief = beliefs.get(other)!
+    if (report.is === 'up') {
+      if (beliefs.has(other)) this.#deadStaysDown(observer, other, belief, at)
+      beliefs.set(other, { upAt: at })
+    } else if (report.is === 'down') {
+      this.#deadGoes(observer, other, belief, at)
+      this.#livingStays(observer, other, report.reason!, at)
+      belief.downAt = at
+    } else belief.isPurged = true
+  }
+
+  /** P5: the first list that differs from the truth. */
+  difference(): string | undefined {
+    const { living } = this.#truth
+    const real = living.map(({ service }) => service)
+    for (const observer of living) {
+      const listed = this.#services.get(observer) ?? []
+      const [lacks, extra] = [
+        real.filter((s) => !listed.includes(s)),
+        listed.filter((s) => !real.includes(s)),
+      ]
+      if (lacks.length + extra.length > 0)
+        return `${observer.name} lacks [${lacks.join()}], and has [${extra.join()}]`
+    }
+    return undefined
+  }
+
+  /** P1, which for a newcomer is the second half of P3. */
+  #deadGoes(observer: Life, dead: Life, { upAt, downAt, isPurged }: Belief, at: number): void {
+    if (isPurged === true || dead.diedAt > at) return
+    const longer = (period: 'downPeriodMs' | 'permdownPeriodMs' | 'broadcastPeriodMs') =>
+      Math.max(observer.periods[period], dead.periods[period])
+    const boundMs =
+      longer(downAt === undefined ? 'downPeriodMs' : 'permdownPeriodMs') + longer('broadcastPeriodMs')
+    const hasRun = (ms: number, since: number) =>
+      observer.lastRun(ms + this.#slackMs, at).from > Math.max(since, upAt)
+    if (!hasRun(boundMs, dead.diedAt)) return
+    const extraMs =
+      downAt === undefined && !this.#hasWitness(observer, dead) ? this.#truth.longest('downPeriodMs') : 0
+    if (!hasRun(boundMs + extraMs, this.#truth.lastMessageAt(dead, observer))) return
+    const text = `${observer.name} still ${downAt === undefined ? 'shows' : 'knows'} ${dead.name}, which died at ${Math.round(dead.diedAt)} ms`
+    throw new BrokenPromise(upAt > dead.diedAt ? 'P3' : 'P1', at, text)
+  }
+
+  /** In a large cluster, a neighbour of the dead must be able to tell the observer. */
+  #hasWitness(observer: Life, dead: Life): boolean {
+    if (this.#truth.story.size <= 8) return true
+    const { downPeriodMs } = dead.periods
+    const delays = this.#truth.delaysFrom(observer, { from: dead.diedAt, to: dead.diedAt + downPeriodMs })
+    return [...delays].some(([life, ms]) => ms < downPeriodMs / 8 && life.wasConnected(dead, dead.diedAt))
+  }
+
+  /** P2. */
+  #livingStays(observer: Life, other: Life, reason: string, at: number): void {
+    if (other.diedAt <= at) return
+    if (reason !== 'silent' || this.#reached(observer, other, at))
+      throw new BrokenPromise('P2', at, `${observer.name} took the living ${other.name} down as ${reason}`)
+  }
+
+  #reached(observer: Life, other: Life, at: number): boolean {
+    const { downPeriodMs, permdownPeriodMs } = observer.periods
+    const allowanceMs = Math.min(permdownPeriodMs, Math.max(downPeriodMs, 2 * other.periods.heartbeatMs))
+    const delays = this.#truth.delaysFrom(observer, observer.lastRun(allowanceMs, at))
+    return (delays.get(other) ?? Infinity) < allowanceMs / 8
+  }
+
+  /** P3: an observer that had heard all of its life never shows it again. */
+  #deadStaysDown(observer: Life, dead: Life, { downAt = at }: Belief, at: number): void {
+    if (dead.diedAt > downAt || !this.#reached(observer, dead, dead.diedAt)) return
+    if (this.#truth.lastMessageAt(dead, observer) < Math.max(downAt, dead.diedAt + 1_001))
+      throw new BrokenPromise(
+        'P3',
+        at,
+        `${dead.name} died at ${Math.round(dead.diedAt)} ms, and is back at ${observer.name}`,
+      )
+  }
+}

@@ -1,0 +1,160 @@
+import { BrokenPromise, Checker } from './checker.ts'
+import { seedsOf } from './layout.ts'
+import type { Report } from './program.ts'
+import { periodsOf, type Action, type Options, type Story } from './story.ts'
+import { Life, Truth, type LinkFault } from './truth.ts'
+
+export interface Process {
+  offer(service: string): void
+  look(): void
+  pause(ms: number): void
+  kill(): Promise<void> | void
+  close(): Promise<void>
+}
+
+/** Where a story is played: in the simulation, or on real hosts. */
+export interface Stage {
+  readonly slackMs: number
+  now(): number
+  run(ms: number): Promise<void>
+  /** Processes with the same `identity` have the same node id. */
+  start(life: Life, identity: string, report: (report: Report, at: number) => void): Promise<Process>
+  setLinks(faults: readonly LinkFault[]): Promise<void> | void
+  end(): Promise<void> | void
+}
+
+/** Plays a story, and returns the first promise that it breaks. */
+export async function play(story: Story, stage: Stage): Promise<BrokenPromise | undefined> {
+  try {
+    await new World(story, stage).play()
+    return undefined
+  } catch (error) {
+    if (error instanceof BrokenPromise) return error
+    throw new Error(`seed ${story.seed}`, { cause: error })
+  } finally {
+    await stage.end()
+  }
+}
+
+/** Does to the stage what the story says, and writes it into the truth. */
+class World {
+  readonly #story: Story
+  readonly #stage: Stage
+  readonly #truth: Truth
+  readonly #checker: Checker
+  readonly #hosts: { life: Life; process: Process; identity: string; outage?: LinkFault }[] = []
+  readonly #agenda: { at: number; act: () => unknown }[] = []
+  readonly #reports: Parameters<Checker['receive']>[] = []
+  readonly #activeFaults = new Set<LinkFault>()
+  #writes = 0
+
+  constructor(story: Story, stage: Stage) {
+    this.#story = story
+    this.#stage = stage
+    this.#truth = new Truth(story)
+    this.#checker = new Checker(this.#truth, stage.slackMs)
+  }
+
+  async play(): Promise<void> {
+    const story = this.#story
+    for (const [host, options] of story.options.entries()) await this.#start(host, options, false)
+    await this.#settle()
+    for (const step of story.steps) this.#after(step.atMs, () => this.#act(step))
+    while (this.#agenda.length > 0) await this.#step()
+    // Without their seeds, the others may have no way to each other.
+    for (const seed of new Set(story.options.flatMap((_, host) => seedsOf(story, host))))
+      if (this.#hosts[seed]!.life.diedAt < Infinity) await this.#start(seed, story.options[seed]!, false)
+    await this.#settle()
+    this.#after(1.5 * this.#truth.longest('downPeriodMs'), () => undefined)
+    while (this.#agenda.length > 0) await this.#step()
+  }
+
+  async #settle(): Promise<void> {
+    const dueAt = this.#stage.now() + this.#checker.settlingMs
+    for (;;) {
+      await this.#step()
+      const difference = this.#checker.difference()
+      if (difference === undefined) return
+      if (this.#stage.now() > dueAt) throw new BrokenPromise('P5', this.#stage.now(), difference)
+    }
+  }
+
+  async #step(): Promise<void> {
+    const stepMs = Math.min(...this.#story.options.map((options) => periodsOf(options).downPeriodMs)) / 4
+    const untilNextMs = (this.#agenda[0]?.at ?? Infinity) - this.#stage.now()
+    await this.#stage.run(Math.max(0, Math.min(stepMs, untilNextMs)))
+    for (const { life, process } of this.#hosts) if (this.#runs(life)) process.look()
+    for (const report of this.#reports.splice(0)) this.#checker.receive(...report)
+    if (untilNextMs <= stepMs) await this.#agenda.shift()!.act()
+  }
+
+  #after(ms: number, act: () => unknown): void {
+    this.#agenda.push({ at: this.#stage.now() + ms, act })
+    this.#agenda.sort((a, b) => a.at - b.at)
+  }
+
+  #runs({ diedAt, pauses }: Life): boolean {
+    return diedAt === Infinity && (pauses.at(-1)?.to ?? -1) < this.#stage.now()
+  }
+
+  async #act(action: Action): Promise<void> {
+    const now = this.#stage.now()
+    if ('side' in action) {
+      const fault = { ...action, kind: action.do, from: now, to: now + action.ms }
+      this.#after(action.ms, () => this.#endFault(fault))
+      return this.#beginFault(fault)
+    }
+    const host = this.#hosts[action.host]!
+    const { life, process } = host
+    const end = async (how: 'kill' | 'close') => {
+      if (life.diedAt < Infinity) return
+      life.diedAt = this.#stage.now()
+      await process[how]()
+    }
+    if ('options' in action) {
+      await end(action.do === 'replace' && this.#runs(life) ? 'close' : 'kill')
+      await this.#start(action.host, action.options, action.keepsId)
+    } else if ('ms' in action) {
+      if (!this.#runs(life)) return
+      const ms = action.do === 'pause' ? action.ms : action.ms + this.#stage.slackMs
+      life.pauses.push({ from: now, to: now + ms })
+      process.pause(ms)
+      this.#after(action.ms, () => action.do === 'hangAndKill' && end('kill'))
+    } else if (action.do !== 'write') {
+      if (action.do === 'loseHost' && host.outage === undefined)
+        await this.#beginFault(
+          (host.outage = { kind: 'split', side: [action.host], from: now, to: Infinity }),
+        )
+      await end('kill')
+    } else if (this.#runs(life)) this.#write(life, process)
+  }
+
+  #write(life: Life, process: Process): void {
+    life.service = `${life.name}-${++this.#writes}`
+    process.offer(life.service)
+  }
+
+  async #start(host: number, options: Options, keepsId: boolean): Promise<void> {
+    const before = this.#hosts[host]
+    if (before?.outage !== undefined) await this.#endFault(before.outage)
+    const life = new Life(`h${host}p${this.#truth.lives.size}`, host, options)
+    this.#truth.lives.set(life.name, life)
+    const identity = keepsId ? before!.identity : life.name
+    const process = await this.#stage.start(life, identity, (report, at) =>
+      this.#reports.push([life, report, at]),
+    )
+    this.#hosts[host] = { life, process, identity }
+    this.#write(life, process)
+  }
+
+  async #beginFault(fault: LinkFault): Promise<void> {
+    this.#truth.linkFaults.push(fault)
+    await this.#stage.setLinks([...this.#activeFaults.add(fault)])
+  }
+
+  async #endFault(fault: LinkFault): Promise<void> {
+    this.#activeFaults.delete(fault)
+    await this.#stage.setLinks([...this.#activeFaults])
+    fault.to = this.#stage.now()
+  }
+}

@@ -1,0 +1,131 @@
+import { PROFILES, type Profile } from '../../src/profiles.ts'
+import { SeededRandom, type SimNodeOptions } from '../../src/testing/index.ts'
+import { REACHES, type Layout } from './layout.ts'
+
+export type Options = SimNodeOptions & { readonly profile: Profile }
+type Hosts = readonly number[]
+
+/** Each action ends by itself, so a story without some of them is still a story. */
+export type Action =
+  | { do: 'write' | 'kill' | 'loseHost'; host: number }
+  | { do: 'pause' | 'hangAndKill'; host: number; ms: number }
+  | { do: 'restart' | 'replace'; host: number; keepsId: boolean; options: Options }
+  | { do: 'split' | 'cutOneWay' | 'loss'; side: Hosts; ms: number }
+  | { do: 'delay'; side: Hosts; ms: number; delayMs: number }
+
+export type Step = Action & { atMs: number }
+
+export interface Story extends Layout {
+  readonly seed: number
+  readonly maxBackoffMs: number
+  /** Of the first process on each host. */
+  readonly options: readonly Options[]
+  readonly steps: readonly Step[]
+}
+
+/** What a stage can afford. */
+export interface Scale {
+  readonly sizes: readonly (readonly [least: number, most: number])[]
+  readonly profiles: readonly (readonly Profile[])[]
+}
+
+export const SIMULATED: Scale = {
+  sizes: [
+    [2, 4],
+    [3, 8],
+    [5, 8],
+    [9, 12],
+    [9, 20],
+    [20, 40],
+  ],
+  profiles: [
+    ['default'],
+    ['lan'],
+    ['local'],
+    ['default', 'lan'],
+    ['default', 'wan'],
+    ['lan', 'local'],
+    ['lan', 'default', 'wan'],
+  ],
+}
+
+export function periodsOf(options: Options) {
+  const periods = { ...PROFILES[options.profile], ...options }
+  const { downPeriodMs, broadcastPeriodMs, maxSilentPeriods } = periods
+  const heartbeatMs =
+    broadcastPeriodMs * Math.min(maxSilentPeriods, Math.floor(downPeriodMs / 2 / broadcastPeriodMs))
+  return { ...periods, heartbeatMs }
+}
+
+/** Draws a world, switches some kinds of faults on, and draws their times. */
+export function drawStory(seed: number, scale = SIMULATED): Story {
+  const random = new SeededRandom(seed)
+  const whole = (least: number, most: number) => Math.floor(random.between(least, most + 1))
+  const size = whole(...random.pick(scale.sizes))
+  const profiles = random.pick(scale.profiles)
+  const isTuned = random.chance(0.5)
+  const options = (): Options => {
+    const profile = random.pick(profiles)
+    if (!isTuned) return { profile }
+    const { downPeriodMs, broadcastPeriodMs } = PROFILES[profile]
+    return {
+      profile,
+      flush: random.pick(['period', 'eager'] as const),
+      broadcastPeriodMs: broadcastPeriodMs * random.pick([0.5, 1, 1, 2]),
+      maxSilentPeriods: random.pick([2, 4, 10, 20]),
+      downPeriodMs: downPeriodMs * random.pick([1, 1, 1.5]),
+      permdownPeriodMs: downPeriodMs * random.pick([3, 8, 40]),
+      maxNodes: random.pick([2 * size + 8, 10_000]),
+      maxLogWrites: random.pick([2, 4_096]),
+      maxConcurrentSyncs: random.pick([1, 4]),
+    }
+  }
+  const hosts = Array.from({ length: size }, (_, host) => host)
+  /** A time between these multiples of some `downPeriodMs`. */
+  const time = (least: number, most: number) =>
+    Math.round(PROFILES[random.pick(profiles)].downPeriodMs * least * (most / least) ** random.next())
+  const side = (host: number) => (random.chance(0.4) ? [host] : hosts.filter(() => random.chance(0.4)))
+  const anew = (host: number) => ({ host, keepsId: random.chance(0.4), options: options() })
+  const faults: ((atMs: number, host: number) => Step[])[] = [
+    (atMs, host) => [{ atMs, do: 'kill', host }],
+    (atMs, host) => [{ atMs, do: 'loseHost', host }],
+    (atMs, host) => [{ atMs, do: 'hangAndKill', host, ms: time(0.05, 2) }],
+    (atMs, host) => [{ atMs, do: 'restart', ...anew(host) }],
+    (atMs, first) => {
+      const everyMs = time(0.05, 0.5)
+      return hosts
+        .slice(first, first + 10)
+        .map((host, n) => ({ atMs: atMs + n * everyMs, do: 'replace', ...anew(host) }))
+    },
+    (atMs, host) => [{ atMs, do: 'split', side: side(host), ms: time(0.1, 4) }],
+    (atMs, host) => [{ atMs, do: 'cutOneWay', side: side(host), ms: time(0.1, 3) }],
+    (atMs, host) => [{ atMs, do: 'loss', side: side(host), ms: time(0.5, 3) }],
+    (atMs, host) => [{ atMs, do: 'delay', side: side(host), ms: time(0.5, 3), delayMs: time(0.005, 0.02) }],
+    (atMs, host) => [{ atMs, do: 'pause', host, ms: time(0.05, 4) }],
+    (atMs, host) => {
+      const [ms, awakeMs] = [time(0.05, 0.5), time(0.2, 0.9)]
+      return Array.from({ length: 6 }, (_, n) => ({ atMs: atMs + n * (ms + awakeMs), do: 'pause', host, ms }))
+    },
+  ]
+  const switchedOn = faults.filter(() => random.chance(0.35))
+  const steps: Step[] = []
+  for (let left = whole(3, 10), atMs = time(0.5, 4); left > 0; left--, atMs += time(0.03, 2)) {
+    steps.push({ atMs: atMs + time(0.01, 1), do: 'write', host: random.pick(hosts) })
+    if (switchedOn.length > 0) steps.push(...random.pick(switchedOn)(atMs, random.pick(hosts)))
+  }
+  return {
+    seed,
+    size,
+    reach: random.pick(REACHES),
+    hubs: Math.min(size - 1, whole(1, 2)),
+    wall: random.pick(['drops', 'rejects'] as const),
+    maxBackoffMs: PROFILES[random.pick(profiles)].maxBackoffMs,
+    options: hosts.map(options),
+    steps: steps.sort((a, b) => a.atMs - b.atMs),
+  }
+}
+
+export function tell({ options, steps, ...world }: Story): string {
+  const lines = [world, ...options.map((each, host) => ({ host, ...each })), ...steps]
+  return lines.map((line) => JSON.stringify(line).replaceAll('"', '')).join('\n')
+}

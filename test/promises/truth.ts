@@ -1,0 +1,129 @@
+import { canDial } from './layout.ts'
+import { periodsOf, type Options, type Story } from './story.ts'
+
+export interface Span {
+  readonly from: number
+  to: number
+}
+
+/** A fault of the links between `side` and all other hosts. */
+export interface LinkFault extends Span {
+  readonly kind: 'split' | 'cutOneWay' | 'loss' | 'delay'
+  readonly side: readonly number[]
+  readonly delayMs?: number
+}
+
+export const LOSS = 0.02
+/** Three retransmissions in a row. */
+const LOSS_DELAY_MS = 1_400
+const LINK_MS = 5
+
+const overlap = (a: Span, b: Span) => Math.max(0, Math.min(a.to, b.to) - Math.max(a.from, b.from))
+export const crosses = ({ side }: LinkFault, a: number, b: number) => side.includes(a) !== side.includes(b)
+
+/** TCP doubles its pauses, so it can hold a message for twice as long as a link was cut. */
+const withAftermath = ({ kind, from, to, delayMs }: LinkFault): Span => ({
+  from,
+  to: to + (delayMs ?? (kind === 'loss' ? LOSS_DELAY_MS : to - from + 200)),
+})
+
+/** One process, from its start to its death. */
+export class Life {
+  readonly name: string
+  readonly host: number
+  readonly options: Options
+  readonly periods: ReturnType<typeof periodsOf>
+  diedAt = Infinity
+  service = ''
+  readonly pauses: Span[] = []
+  readonly neighbours: { at: number; names: readonly string[] }[] = []
+
+  constructor(name: string, host: number, options: Options) {
+    this.name = name
+    this.host = host
+    this.options = options
+    this.periods = periodsOf(options)
+  }
+
+  pausedMs(span: Span): number {
+    return this.pauses.reduce((sum, pause) => sum + overlap(pause, span), 0)
+  }
+
+  /** The span before `to` in which it ran for so long. */
+  lastRun(ms: number, to: number): Span {
+    let from = to - ms
+    for (const pause of this.pauses.toReversed())
+      if (pause.to > from && pause.from < to) from -= Math.min(to, pause.to) - pause.from
+    return { from, to }
+  }
+
+  wasConnected(other: Life, when: number): boolean {
+    return this.neighbours.findLast(({ at }) => at <= when)?.names.includes(other.name) === true
+  }
+}
+
+/** What really happened. It knows nothing of what nodes believe, except their connections. */
+export class Truth {
+  readonly lives = new Map<string, Life>()
+  readonly linkFaults: LinkFault[] = []
+  readonly story: Story
+
+  constructor(story: Story) {
+    this.story = story
+  }
+
+  get living(): Life[] {
+    return [...this.lives.values()].filter(({ diedAt }) => diedAt === Infinity)
+  }
+
+  longest(period: 'downPeriodMs' | 'broadcastPeriodMs' | 'dialTimeoutMs' | 'syncPeriodMs'): number {
+    return Math.max(...[...this.lives.values()].map(({ periods }) => periods[period]))
+  }
+
+  /** The longest delay on the connection of two processes. Infinity unless it stood during the whole span. */
+  linkMs(a: Life, b: Life, span: Span): number {
+    if (!a.wasConnected(b, span.from) || !b.wasConnected(a, span.from)) return Infinity
+    if (Math.min(a.diedAt, b.diedAt) < span.to) return Infinity
+    return this.linkFaults
+      .filter((fault) => crosses(fault, a.host, b.host) && overlap(withAftermath(fault), span) > 0)
+      .reduce(
+        (ms, { kind, delayMs }) => ms + (delayMs ?? (kind === 'loss' ? LOSS_DELAY_MS : Infinity)),
+        LINK_MS,
+      )
+  }
+
+  /** The delay of the best path from the observer to each process. Pauses count as delay, except those of the observer. */
+  delaysFrom(observer: Life, span: Span): Map<Life, number> {
+    const delays = new Map([[observer, 0]])
+    const open = [observer]
+    for (const near of open) {
+      for (const far of this.lives.values()) {
+        // A neighbour hangs up on a paused observer, which must then be able to dial.
+        const isLost = near.neighbours.some(
+          ({ at, names }) => at > span.from && at <= span.to && !names.includes(far.name),
+        )
+        if (isLost && !(near === observer && canDial(this.story, near.host, far.host))) continue
+        const ms = delays.get(near)! + this.linkMs(near, far, span) + far.pausedMs(span)
+        if (ms >= (delays.get(far) ?? Infinity)) continue
+        delays.set(far, ms)
+        open.push(far)
+      }
+    }
+    return delays
+  }
+
+  /** When the last message of a dead process can reach the observer. A paused relay or a faulty link holds it back. */
+  lastMessageAt(dead: Life, observer: Life): number {
+    const { diedAt } = dead
+    const before = { from: diedAt - dead.periods.downPeriodMs, to: diedAt }
+    const directMs = this.linkMs(dead, observer, before)
+    if (directMs < Infinity && dead.wasConnected(observer, diedAt)) return diedAt + directMs
+    const relays = [...this.lives.values()].filter((life) => life !== observer && life !== dead)
+    // The link of a lost host never delivers again.
+    const faults = this.linkFaults.filter(({ to }) => to < Infinity).map(withAftermath)
+    const holds = [...relays.flatMap(({ pauses }) => pauses), ...faults].sort((a, b) => a.from - b.from)
+    // Gossipsub announces a message to other nodes than its forwarders once a second.
+    const hopsMs = 1_000
+    return holds.reduce((at, { from, to }) => (from <= at ? Math.max(at, to + hopsMs) : at), diedAt + hopsMs)
+  }
+}
