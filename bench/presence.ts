@@ -8,6 +8,7 @@ import { TOPICS, type Cluster } from './presence/commands.ts'
 import type { RollcallCommands } from './presence/rollcall-member.ts'
 import { CHURN_PER_SECOND, measureAll, measureFill, type Results } from './presence/work.ts'
 import { publish } from './record/publish.ts'
+import { inTurns, medianOf, RUNS } from './runs.ts'
 
 // Compares the tracker with Phoenix.Tracker at the size of a fleet of WebSocket servers. A wrong result fails the
 // benchmark. `million` adds a fill of rollcall with ten times the users. `quick` has few users, to try the benchmark.
@@ -19,8 +20,8 @@ if (unknown !== undefined) {
   process.exit(2)
 }
 const load = parts.includes('quick')
-  ? { users: 5_000, churnSeconds: 1 }
-  : { users: 100_000, churnSeconds: 10 }
+  ? { users: 5_000, churnSeconds: 1, runs: 1 }
+  : { users: 100_000, churnSeconds: 10, runs: RUNS }
 
 const rollcall = {
   name: 'rollcall',
@@ -63,17 +64,24 @@ const ROWS: readonly (readonly [keyof Results, string, (value: number) => string
   ['bytes', 'bytes an entry, owner / observer', count],
 ]
 
-const own = await measure(rollcall, (cluster) => measureAll(cluster, load))
 if (PHOENIX.missing !== undefined) console.log(`skipping: ${PHOENIX.name}: ${PHOENIX.missing}`)
-const peer =
-  PHOENIX.missing === undefined ? await measure(phoenix, (cluster) => measureAll(cluster, load)) : undefined
+const [own = [], peer] = await inTurns(
+  PHOENIX.missing === undefined ? [rollcall, phoenix] : [rollcall],
+  (system) => measure(system, (cluster) => measureAll(cluster, load)),
+  load.runs,
+)
+
+const medians = (runs: readonly Results[], row: keyof Results): number[] =>
+  (runs[0]?.[row] ?? []).map((_, at) => medianOf(runs, (run) => run[row][at] ?? NaN))
 
 const titleOf = (users: number): string => `${count(users)} entries in ${count(TOPICS)} topics`
 const heads = [titleOf(load.users), rollcall.name]
 const rows = ROWS.map(([row, title, format]) => [
   title,
-  own[row].map(format).join(' / '),
-  ...(peer === undefined ? [] : [peer[row].map(format).join(' / '), ratios(own[row], peer[row])]),
+  medians(own, row).map(format).join(' / '),
+  ...(peer === undefined
+    ? []
+    : [medians(peer, row).map(format).join(' / '), ratios(medians(own, row), medians(peer, row))]),
 ])
 publish('presence', markdownTable(peer === undefined ? heads : [...heads, phoenix.name, 'ratio'], rows))
 console.log(
@@ -87,7 +95,7 @@ if (parts.includes('million')) {
   const row = [
     'fill, CPU of owner / observer',
     fillMs.map(formatTime).join(' / '),
-    ratios(fillMs, own.fillMs),
+    ratios(fillMs, medians(own, 'fillMs')),
   ]
   publish(
     'presence million',

@@ -6,10 +6,10 @@ export const ROOMS = 1_000
 export type ServerCommands = {
   /** So many users join. */
   fill: (users: number) => number
-  /** So many times a second, a new user joins and the oldest one leaves. */
+  /** So many times a second, a new user joins and a random one leaves. The last one to join has the status `last`. */
   churn: (perSecond: number, seconds: number) => Promise<number>
-  /** Resolves when this server knows exactly so many users, and has at least so many delays. */
-  until: (users: number, delays: number) => Promise<number>
+  /** Resolves when this server knows exactly so many users, and the `last` users of so many others since `forgetDelays`. */
+  until: (users: number, writers: number) => Promise<number>
   /** A percentile of the times from a join at another server to its arrival here. */
   delayMs: (percent: number) => number
   forgetDelays: () => number

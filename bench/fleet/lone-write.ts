@@ -7,7 +7,6 @@ import { installed, rollcall } from './systems.ts'
 /** The last release in which `flush: 'eager'` has a fixed pace. */
 const RELEASE = '06e5e51'
 const SERVERS = 4
-/** A user must not leave in the beat in which it joins, because then nobody sees it. */
 const USERS_EACH = 200
 /** The writes are further apart than `flushIntervalMs`. */
 const PER_SECOND = 20
@@ -37,7 +36,7 @@ async function measureDelays(cluster: Cluster): Promise<[medianMs: number, slowM
   for (const seconds of [WARM_UP_SECONDS, SECONDS]) {
     await askAll(readers, 'forgetDelays')
     await writer?.ask('churn', PER_SECOND, seconds)
-    await askAll(readers, 'until', SERVERS * USERS_EACH, PER_SECOND * seconds)
+    await askAll(readers, 'until', SERVERS * USERS_EACH, 1)
   }
   const atSlowest = async (percent: number): Promise<number> =>
     Math.max(...(await askAll(readers, 'delayMs', percent)))

@@ -10,7 +10,11 @@ defmodule Bench.Tracker do
 
     for {_room, {joins, leaves}} <- diff do
       :counters.add(:persistent_term.get(:present), 1, length(joins) - length(leaves))
-      for {key, meta} <- joins, not String.starts_with?(key, prefix), do: :ets.insert(:delays, {key, now - meta.at})
+
+      for {key, meta} <- joins, not String.starts_with?(key, prefix) do
+        :ets.insert(:delays, {key, now - meta.at})
+        if meta.status == "last", do: :counters.add(:persistent_term.get(:finished), 1, 1)
+      end
     end
 
     {:ok, prefix}
@@ -30,18 +34,16 @@ defmodule Bench.Commands do
 
     repeat(per_second * seconds, fn done, state ->
       Process.sleep(max(0, round(start + done * step - Bench.Clock.now())))
-      {next, pids} = add(state)
-      send(:queue.get(pids), :leave)
-      {next, :queue.drop(pids)}
+      replace_random(state, if(done == per_second * seconds - 1, do: "last", else: "here"))
     end)
   end
 
-  defp command("until", [users, delays]) do
-    if :counters.get(:persistent_term.get(:present), 1) == users and :ets.info(:delays, :size) >= delays do
+  defp command("until", [users, writers]) do
+    if :counters.get(:persistent_term.get(:present), 1) == users and :counters.get(:persistent_term.get(:finished), 1) >= writers do
       0
     else
       Process.sleep(50)
-      command("until", [users, delays])
+      command("until", [users, writers])
     end
   end
 
@@ -52,6 +54,7 @@ defmodule Bench.Commands do
 
   defp command("forgetDelays", []) do
     :ets.delete_all_objects(:delays)
+    :counters.put(:persistent_term.get(:finished), 1, 0)
     0
   end
 
@@ -60,15 +63,25 @@ defmodule Bench.Commands do
     0
   end
 
-  defp add({user, pids}) do
+  defp add({_user, pids} = state), do: add(state, :array.size(pids), "here")
+
+  defp replace_random({_user, pids} = state, status) do
+    place = :rand.uniform(:array.size(pids)) - 1
+    next = add(state, place, status)
+    send(:array.get(place, pids), :leave)
+    next
+  end
+
+  defp add({user, pids}, place, status) do
     pid = spawn(fn -> receive do: (:leave -> :ok) end)
-    meta = %{at: Bench.Clock.now(), status: "here"}
+    meta = %{at: Bench.Clock.now(), status: status}
     {:ok, _} = Phoenix.Tracker.track(Bench.Tracker, pid, "room:#{rem(user, @rooms)}", "#{System.pid()}-#{user}", meta)
-    {user + 1, :queue.in(pid, pids)}
+    {user + 1, :array.set(place, pid, pids)}
   end
 end
 
 :ets.new(:delays, [:named_table, :public])
+:persistent_term.put(:finished, :counters.new(1, []))
 :persistent_term.put(:present, :counters.new(1, []))
-{:ok, _} = Agent.start_link(fn -> {0, :queue.new()} end, name: Bench.Users)
+{:ok, _} = Agent.start_link(fn -> {0, :array.new()} end, name: Bench.Users)
 Bench.Member.run(Bench.Tracker, Bench.Commands)

@@ -15,15 +15,15 @@ export function usersOf(join: Join): {
 } {
   const prefix = `${process.pid}-`
   const leaves: (() => void)[] = []
-  let [oldest, present] = [0, 0]
+  let [nextUser, present, finished] = [0, 0, 0]
   let delays: number[] = []
-  const add = (): void => {
-    const user = leaves.length
-    leaves.push(join(`room:${user % ROOMS}`, `${prefix}${user}`, { at: monotonicNow(), status: 'here' }))
+  const add = (status: string): (() => void) => {
+    const user = nextUser++
+    return join(`room:${user % ROOMS}`, `${prefix}${user}`, { at: monotonicNow(), status })
   }
   const commands: ServerCommands = {
     fill(users) {
-      for (let done = 0; done < users; done++) add()
+      for (let done = 0; done < users; done++) leaves.push(add('here'))
       return 0
     },
     async churn(perSecond, seconds) {
@@ -33,13 +33,15 @@ export function usersOf(join: Join): {
       for (let done = 0; done < perSecond * seconds; done++) {
         const waitMs = start + done * stepMs - monotonicNow()
         if (waitMs > 0) await setTimeout(waitMs)
-        add()
-        leaves[oldest++]?.()
+        const place = Math.floor(Math.random() * leaves.length)
+        const leave = leaves[place]
+        leaves[place] = add(done === perSecond * seconds - 1 ? 'last' : 'here')
+        leave?.()
       }
       return 0
     },
-    async until(users, count) {
-      const isDone = (): boolean => present === users && delays.length >= count
+    async until(users, writers) {
+      const isDone = (): boolean => present === users && finished >= writers
       while (!isDone()) await setTimeout(50)
       return 0
     },
@@ -47,14 +49,17 @@ export function usersOf(join: Join): {
       delays.toSorted((a, b) => a - b)[Math.floor((delays.length * percent) / 100)] ?? NaN,
     forgetDelays() {
       delays = []
+      finished = 0
       return 0
     },
   }
   return {
     commands,
-    joined(key, { at }) {
+    joined(key, { at, status }) {
       present++
-      if (!key.startsWith(prefix)) delays.push(monotonicNow() - at)
+      if (key.startsWith(prefix)) return
+      delays.push(monotonicNow() - at)
+      if (status === 'last') finished++
     },
     left() {
       present--

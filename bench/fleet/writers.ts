@@ -2,7 +2,8 @@ import { setTimeout } from 'node:timers/promises'
 import { cpuSecondsOf } from '../cluster/cpu.ts'
 import { formatTime, markdownTable } from '../markdown.ts'
 import { measure } from '../peers/measure.ts'
-import { askAll, startServers, type Cluster } from './commands.ts'
+import { inTurns, medianOf } from '../runs.ts'
+import { askAll, startServers, type Cluster, type System } from './commands.ts'
 import { installed, phoenix, redis, rollcall } from './systems.ts'
 
 interface Load {
@@ -15,38 +16,40 @@ interface Result {
   readonly delayMs: number
 }
 
-const LOADS: readonly Load[] = [
-  { count: 4, perSecond: 50 },
-  { count: 8, perSecond: 50 },
-  { count: 16, perSecond: 20 },
-]
+const EIGHT: Load = { count: 8, perSecond: 50 }
+const LOADS: readonly Load[] = [{ count: 4, perSecond: 50 }, EIGHT, { count: 16, perSecond: 20 }]
 const USERS_EACH = 1_000
-const WARM_UP_SECONDS = 5
+/** Servers run for days, so the time to compile their code must not count. */
+const WARM_UP_SECONDS = 45
 const SECONDS = 10
 /** Start, warm-up and load take half as long, unless the machine is overloaded. */
-const PATIENCE_MS = 90_000
+const PATIENCE_MS = 150_000
+
+export const writers = (): Promise<string> =>
+  compare(installed([redis, phoenix, rollcall('period'), rollcall('eager')]), LOADS)
+
+/** Two cells of `writers`, in a sixth of its time. */
+export const period = (): Promise<string> => compare(installed([redis, rollcall('period')]), [EIGHT])
 
 /** Users come and go at every server. Each cell has the CPU of all processes, its ratio to Redis, and the delay. */
-export async function writers(): Promise<string> {
-  const systems = installed([redis, phoenix, rollcall('period'), rollcall('eager')])
+async function compare(systems: readonly System[], loads: readonly Load[]): Promise<string> {
   const rows: string[][] = []
-  for (const load of LOADS) {
-    const row = [`${load.count} × ${load.perSecond}`]
-    let redisMs: number | undefined
-    for (const system of systems) {
+  for (const load of loads) {
+    const results = await inTurns(systems, (system) => {
       const work = system === phoenix ? measureUnlessOverloaded : measureLoad
-      const result = await measure(system, (cluster) => work(cluster, load))
-      if (result === undefined) {
-        row.push('did not finish')
-        continue
-      }
-      const { cpuMs, delayMs } = result
-      const ratio = redisMs === undefined ? '' : ` (${(cpuMs / redisMs).toFixed(2)} ×)`
-      if (system === redis) redisMs = cpuMs
-      row.push(`${formatTime(cpuMs)}${ratio}, ${formatTime(delayMs)}`)
-      console.log(`  ${row[0]}: ${row.at(-1)}`)
-    }
-    rows.push(row)
+      return measure(system, (cluster) => work(cluster, load))
+    })
+    const medians = results.map((runs) => ({
+      cpuMs: medianOf(runs, (run) => run?.cpuMs ?? Infinity),
+      delayMs: medianOf(runs, (run) => run?.delayMs ?? Infinity),
+    }))
+    const redisMs = medians[systems.indexOf(redis)]?.cpuMs
+    const cells = medians.map(({ cpuMs, delayMs }, at) => {
+      const ratio =
+        redisMs === undefined || systems[at] === redis ? '' : ` (${(cpuMs / redisMs).toFixed(2)} ×)`
+      return cpuMs === Infinity ? 'did not finish' : `${formatTime(cpuMs)}${ratio}, ${formatTime(delayMs)}`
+    })
+    rows.push([`${load.count} × ${load.perSecond}`, ...cells])
   }
   return markdownTable(['servers × joins a second each', ...systems.map(({ name }) => name)], rows)
 }
@@ -72,7 +75,7 @@ async function measureLoad(cluster: Cluster, { count, perSecond }: Load): Promis
   const churn = async (seconds: number): Promise<void> => {
     await askAll(servers, 'forgetDelays')
     await askAll(servers, 'churn', perSecond, seconds)
-    await askAll(servers, 'until', count * USERS_EACH, (count - 1) * perSecond * seconds)
+    await askAll(servers, 'until', count * USERS_EACH, count - 1)
   }
   await churn(WARM_UP_SECONDS)
   const beforeMs = await readCpuMs()

@@ -6,7 +6,7 @@ export const TOPICS = 1_000
 export type PresenceCommands = {
   /** Tracks so many users, each with its own monitor or process. */
   fill: (users: number) => Promise<number>
-  /** So many times a second, a new user comes and the oldest one leaves. */
+  /** So many times a second, a new user comes and a random one leaves. */
   churn: (perSecond: number, seconds: number) => Promise<number>
   /** Resolves when this node has exactly so many users, and the one with the number `newest` is among them. */
   until: (users: number, newest: number) => Promise<number>

@@ -25,7 +25,7 @@ defmodule Bench.Commands do
     change_users(fn state ->
       Enum.reduce(0..(per_second * seconds - 1), state, fn done, now ->
         until(fn -> done <= (Bench.Clock.now() - start) * per_second / 1000 end)
-        now |> add() |> remove_oldest()
+        replace_random(now)
       end)
     end)
   end
@@ -65,17 +65,20 @@ defmodule Bench.Commands do
     0
   end
 
-  defp add({user, pids}) do
+  defp add({_user, pids} = state), do: add(state, :array.size(pids))
+
+  defp replace_random({_user, pids} = state) do
+    place = :rand.uniform(:array.size(pids)) - 1
+    next = add(state, place)
+    send(:array.get(place, pids), :leave)
+    next
+  end
+
+  defp add({user, pids}, place) do
     pid = spawn(fn -> receive do: (:leave -> :ok) end)
     meta = %{online_at: 1_700_000_000 + user, status: "here"}
     {:ok, _} = Phoenix.Tracker.track(Bench.Tracker, pid, topic_of(user), "user#{user}", meta)
-    {user + 1, :queue.in(pid, pids)}
-  end
-
-  defp remove_oldest({next, pids}) do
-    {{:value, pid}, rest} = :queue.out(pids)
-    send(pid, :leave)
-    {next, rest}
+    {user + 1, :array.set(place, pid, pids)}
   end
 
   defp until(holds) do
@@ -89,5 +92,5 @@ defmodule Bench.Commands do
 end
 
 :persistent_term.put(:present, :counters.new(1, []))
-{:ok, _} = Agent.start_link(fn -> {0, :queue.new()} end, name: Bench.Users)
+{:ok, _} = Agent.start_link(fn -> {0, :array.new()} end, name: Bench.Users)
 Bench.Member.run(Bench.Tracker, Bench.Commands)

@@ -12,19 +12,19 @@ const USERS_PER_TURN = 500
 
 let tracker: Tracker
 let present = 0
-const monitors: (Monitor | undefined)[] = []
-let oldest = 0
+const monitors: Monitor[] = []
+let nextUser = 0
 
 const topicOf = (user: number): string => `room:${user % TOPICS}`
 
 const usersAmong = (entries: readonly Entry<Json>[]): number =>
   entries.reduce((sum, { topic }) => sum + Number(topic.startsWith('room:')), 0)
 
-function addUser(): void {
-  const user = monitors.length
+function addUser(): Monitor {
+  const user = nextUser++
   const monitor = new Monitor()
   tracker.track(monitor, topicOf(user), `user${user}`, { online_at: 1_700_000_000 + user, status: 'here' })
-  monitors.push(monitor)
+  return monitor
 }
 
 const commands = {
@@ -37,7 +37,7 @@ const commands = {
 
   async fill(users) {
     for (let done = 1; done <= users; done++) {
-      addUser()
+      monitors.push(addUser())
       if (done % USERS_PER_TURN === 0) await setImmediate()
     }
     return 0
@@ -47,9 +47,10 @@ const commands = {
     const start = performance.now()
     for (let done = 0; done < perSecond * seconds; done++) {
       while (done > ((performance.now() - start) * perSecond) / 1_000) await setTimeout(10)
-      addUser()
-      monitors[oldest]?.close()
-      monitors[oldest++] = undefined
+      const place = Math.floor(Math.random() * monitors.length)
+      const leaving = monitors[place]
+      monitors[place] = addUser()
+      leaving?.close()
     }
     return 0
   },
