@@ -121,7 +121,8 @@ export class OwnerState<V> {
     const updates: { entry: Entry<V>; previous: Entry<V> }[] = []
     let reasons: Map<number, string> | undefined
     for (const write of writes) {
-      const previous = this.#entries.get(write.ref)
+      // No entry can have the ref of a first write.
+      const previous = write.ref === write.version ? undefined : this.#entries.get(write.ref)
       if (write.kind === 'put') {
         const entry = this.#toEntry(head.incarnation, write)
         this.#entries.set(write.ref, entry)

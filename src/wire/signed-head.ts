@@ -55,5 +55,5 @@ function checkLength(what: string, bytes: Uint8Array, length: number): void {
 }
 
 /** Encodes bytes of a message as text. */
-export const textOf = (bytes: Uint8Array, encoding: 'hex' | 'base64' | 'binary'): string =>
+export const textOf = (bytes: Uint8Array, encoding: 'hex' | 'base64'): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString(encoding)

@@ -1,38 +1,9 @@
-import type { Write } from '../../core/frame.ts'
-import { firstAbove } from '../../core/join.ts'
-import { allocateLeaves, LEAF_BYTES, sha256 } from '../../wire/hash.ts'
-import { textOf } from '../../wire/signed-head.ts'
+import { sha256 } from '../../wire/hash.ts'
 import type { HashedWrites } from '../../wire/writes.ts'
+import { BlockBuilder, viewOf, type Block } from './blocks.ts'
 
-/** A leaf ends a block if its first byte is below this: one leaf in 64. */
-const BLOCK_END = 4
-
-/** Leaves of consecutive entries. */
-interface Run {
-  /** Rising. */
-  readonly refs: readonly number[]
-  readonly leaves: Uint8Array
-}
-
-/** A run as it is kept. Most owners have a few entries only. */
-interface Block {
-  /** The first of `refs`. A search through all blocks is faster if it need not read their lists. */
-  readonly firstRef: number
-  readonly refs: readonly number[]
-  /** One character for each byte. A short typed array takes three times as much memory. */
-  readonly leaves: string
-  /** Hash of all its leaves, hex. */
-  readonly hash: string
-}
-
-interface LeafWrite {
-  readonly ref: number
-  /** Where the leaf of this write begins in `leaves`. -1 for a removal. */
-  readonly start: number
-  readonly leaves: Uint8Array
-}
-
-const NO_LEAVES: Run = { refs: [], leaves: new Uint8Array() }
+/** Takes the first writes of an owner. */
+const NO_BLOCK: Block = { firstRef: 0, refs: [], leaves: '', hash: '' }
 
 /**
  * The hashes of one owner's live entries, and their digest. PROTOCOL.md, section 4, specifies it.
@@ -47,8 +18,7 @@ export class Leaves {
   readonly #blocks: readonly Block[]
 
   private constructor(blocks: readonly Block[]) {
-    // A copy has the exact length. An array that grew has 16 more places.
-    this.#blocks = blocks.slice()
+    this.#blocks = blocks
   }
 
   /** Digest of the live entries, hex. It is not kept, because the signed head has it, too. */
@@ -58,107 +28,42 @@ export class Leaves {
 
   /** The leaves of a snapshot. */
   static of(snapshot: HashedWrites): Leaves {
-    const { writes, leaves } = snapshot
-    const run = isInOrder(writes)
-      ? { refs: writes.map(({ ref }) => ref), leaves }
-      : merge(NO_LEAVES, leafWrites(snapshot))
-    const blocks: Block[] = []
-    close(cut(run, blocks), blocks)
-    return new Leaves(blocks)
+    return Leaves.none.with(snapshot)
   }
 
   /** The leaves after a delta. Cost: a hash over the leaves of each block that has a write. */
-  with(delta: HashedWrites): Leaves {
-    const writes = leafWrites(delta)
-    const blocks: Block[] = []
-    /** Leaves after the last end of a block. */
-    let open = NO_LEAVES
+  with({ writes, leaves }: HashedWrites): Leaves {
+    if (writes.length === 0) return this
+    const refs = writes.map(({ ref }) => ref)
+    const order = refs.map((_, index) => index).sort((a, b) => (refs[a] ?? 0) - (refs[b] ?? 0))
+    const blocks = this.#blocks.length === 0 ? [NO_BLOCK] : this.#blocks
+    const builder = new BlockBuilder()
+    const view = viewOf(leaves)
     let next = 0
-    let index = 0
-    for (const block of this.#blocks) {
+    let passed = 0
+    for (const block of blocks) {
+      const end = ++passed < blocks.length ? (blocks[passed]?.firstRef ?? 0) : Infinity
       const first = next
-      const end = ++index < this.#blocks.length ? (this.#blocks[index]?.firstRef ?? 0) : Infinity
-      while (next < writes.length && (writes[next]?.ref ?? 0) < end) next++
-      if (next === first && open.refs.length === 0) blocks.push(block)
-      else open = cut(merge(concat(open, runOf(block)), writes.slice(first, next)), blocks)
+      let at = 0
+      for (; next < order.length; next++) {
+        const index = order[next] ?? 0
+        const ref = refs[index] ?? 0
+        if (ref >= end) break
+        at = addBefore(builder, block, at, ref)
+        if (writes[index]?.kind === 'put') builder.add(ref, view, index)
+      }
+      if (next === first) builder.addWhole(block)
+      else builder.addPart(block, at, block.refs.length)
     }
-    close(cut(merge(open, writes.slice(next)), blocks), blocks)
-    return new Leaves(blocks)
+    return new Leaves(builder.finish())
   }
 }
 
-/** The writes with their leaves, in the order of their refs. */
-function leafWrites({ writes, leaves }: HashedWrites): LeafWrite[] {
-  const all = writes.map(({ kind, ref }, index) => ({
-    ref,
-    start: kind === 'put' ? index * LEAF_BYTES : -1,
-    leaves,
-  }))
-  return isInOrder(writes) ? all : all.sort((a, b) => a.ref - b.ref)
-}
-
-const isInOrder = (writes: readonly Write<unknown>[]): boolean =>
-  writes.every(({ ref }, index) => index === 0 || ref > (writes[index - 1]?.ref ?? 0))
-
-/** Moves whole blocks from the start of a run to `blocks`. Returns the leaves after the last end of a block. */
-function cut({ refs, leaves }: Run, blocks: Block[]): Run {
-  let start = 0
-  for (let at = 0; at < refs.length; at++) {
-    if ((leaves[at * LEAF_BYTES] ?? 0) >= BLOCK_END) continue
-    blocks.push(
-      blockOf({
-        refs: refs.slice(start, at + 1),
-        leaves: leaves.subarray(start * LEAF_BYTES, (at + 1) * LEAF_BYTES),
-      }),
-    )
-    start = at + 1
-  }
-  return { refs: refs.slice(start), leaves: leaves.subarray(start * LEAF_BYTES) }
-}
-
-/** Makes the last block of what is left. */
-function close(open: Run, blocks: Block[]): void {
-  if (open.refs.length > 0) blocks.push(blockOf(open))
-}
-
-const blockOf = ({ refs, leaves }: Run): Block => ({
-  firstRef: refs[0] ?? 0,
-  refs,
-  leaves: textOf(leaves, 'binary'),
-  hash: sha256(leaves, 'hex'),
-})
-
-const runOf = ({ refs, leaves }: Block): Run => ({ refs, leaves: Buffer.from(leaves, 'binary') })
-
-function concat(a: Run, b: Run): Run {
-  if (a.refs.length === 0) return b
-  const leaves = allocateLeaves(a.refs.length + b.refs.length)
-  leaves.set(a.leaves)
-  leaves.set(b.leaves, a.leaves.length)
-  return { refs: [...a.refs, ...b.refs], leaves }
-}
-
-/** Applies writes to a run. Both are in the order of their refs. Cost: one copy of the run. */
-function merge(run: Run, writes: readonly LeafWrite[]): Run {
-  if (writes.length === 0) return run
-  const refs: number[] = []
-  const leaves = allocateLeaves(run.refs.length + writes.length)
-  let next = 0
-  const keepUntil = (end: number): void => {
-    if (end === next) return
-    leaves.set(run.leaves.subarray(next * LEAF_BYTES, end * LEAF_BYTES), refs.length * LEAF_BYTES)
-    for (; next < end; next++) refs.push(run.refs[next] ?? 0)
-  }
-  for (const { ref, start, leaves: source } of writes) {
-    if (next < run.refs.length) {
-      keepUntil(firstAbove(run.refs.length, (index) => run.refs[index] ?? 0, ref - 1))
-      if (run.refs[next] === ref) next++
-    }
-    if (start < 0) continue
-    // A view of the leaf, for `set`, takes longer to make than this loop takes.
-    for (let at = 0; at < LEAF_BYTES; at++) leaves[refs.length * LEAF_BYTES + at] = source[start + at] ?? 0
-    refs.push(ref)
-  }
-  keepUntil(run.refs.length)
-  return { refs, leaves: leaves.subarray(0, refs.length * LEAF_BYTES) }
+/** Adds the leaves from the index `start` up to a ref. Returns the index after that ref. */
+function addBefore(builder: BlockBuilder, block: Block, start: number, ref: number): number {
+  const { refs } = block
+  let at = start
+  while (at < refs.length && (refs[at] ?? 0) < ref) at++
+  builder.addPart(block, start, at)
+  return at < refs.length && refs[at] === ref ? at + 1 : at
 }

@@ -71,3 +71,13 @@ test('after any snapshots and deltas, the digest is that of all live entries', (
     { numRuns: effort(2_000, 300) },
   )
 })
+
+test('a block can have any length', () => {
+  const model = new Map(
+    Array.from({ length: 5_000 }, (_, at) => [at + 1, new Uint8Array(LEAF_BYTES).fill(4 + (at % 250))]),
+  )
+  const leaves = Leaves.of(hashed(model))
+  expect(leaves.digest).toBe(digestOf(model))
+  model.delete(700)
+  expect(leaves.with(hashed(new Map([[700, undefined]]))).digest).toBe(digestOf(model))
+})
