@@ -1,4 +1,4 @@
-import { createRegistry } from '../../src/index.ts'
+import { createRegistry, type Registry } from '../../src/index.ts'
 import { MemoryNetwork, memoryTransport, SeededRandom, VirtualClock } from '../../src/testing/index.ts'
 import { addressOf, route, seedsOf } from './layout.ts'
 import type { Stage } from './play.ts'
@@ -10,7 +10,7 @@ import { crosses, LOSS, type LinkFault } from './truth.ts'
 const WALL = 'wall'
 const hostAt = (address: string) => parseInt(address.slice('/memory/'.length))
 
-export function simulatedStage(story: Story): Stage {
+export function simulatedStage(story: Story, onStart?: (registry: Registry) => void): Stage {
   const clock = new VirtualClock()
   const random = new SeededRandom(story.seed).fork('stage')
   const kills: (() => void)[] = []
@@ -55,6 +55,7 @@ export function simulatedStage(story: Story): Stage {
         void registry.close()
       }
       kills.push(kill)
+      onStart?.(registry)
       return {
         kill,
         offer: (service) => program.offer(service),
