@@ -247,9 +247,15 @@ export class Holdings {
   }
 
   #statusOf(node: NodeId): Demand['status'] {
-    const life = this.#known.membership.get(node)?.life.is
-    if (life === 'dead') return 'dead'
-    return life === 'down' ? 'silent' : 'living'
+    const member = this.#known.membership.get(node)
+    if (member === undefined || member.status === 'up') return 'living'
+    const { life, lastBeat } = member
+    if (life.is === 'dead') return 'dead'
+    // An owner that was never up does not go down, however long it is silent.
+    const { clock, downPeriodMs } = this.#options
+    return life.is === 'down' || clock.now() - lastBeat.heardAt > downPeriodMs + lastBeat.promiseMs
+      ? 'silent'
+      : 'living'
   }
 }
 

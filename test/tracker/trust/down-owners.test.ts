@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { cluster, simulate, SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
+import { Observer, PERIODS, RemoteNode } from '../observer.ts'
 import { fill, OPTIONS } from './filling.ts'
 
 /** An eighth of the replica. */
@@ -101,3 +102,14 @@ test('a server whose users were dropped returns with all of them', () =>
       others.every(({ tracker }) => tracker.count('room') === 190),
     )
   }))
+
+test('an owner that fell silent before it came up keeps no room', async () => {
+  const [{ reconciler, known, clock }, owner] = [new Observer('a'), new RemoteNode('b')]
+  owner.join('user', 'x'.repeat(230))
+  reconciler.compareHeads('b', [owner.head(0)])
+  reconciler.receiveFrame('b', owner.sent(0))
+  expect(known.holdings.peers.size.application).toBe(500)
+  await clock.advance(2 * PERIODS.downPeriodMs)
+  known.holdings.tick()
+  expect(known.holdings.peers.size.application).toBe(0)
+})
