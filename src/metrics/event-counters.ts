@@ -5,6 +5,7 @@ import type { RegistryEvents, ServiceDownReason } from '../registry/api/events.t
 import type { Emitter } from '../base/emitter.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { DownReason, TrackerEvents } from '../tracker/types.ts'
+import { CallCounts } from './call-counts.ts'
 import { Exemplars } from './exemplars.ts'
 import type { ServiceLabels } from './service-labels.ts'
 
@@ -49,6 +50,7 @@ export class EventCounters {
   }
   /** By the label of the service. Only probes that have run are listed. */
   readonly probeRuns = new Map<string, Partial<Record<ProbeKind, ProbeCounts>>>()
+  readonly calls = new CallCounts()
   readonly exemplars: Exemplars
   readonly #removeListeners: (() => void)[]
 

@@ -32,9 +32,11 @@ export function readSamples(
   const instances = registry.services()
   const diagnostics = registry.diagnostics()
   const { services, watches } = diagnostics
+  const names = new Set(instances.map(({ name }) => name))
+  serviceLabels.update(names)
   return {
     ...readTrackerSamples(registry.tracker, diagnostics, counters),
-    services: single(new Set(instances.map(({ name }) => name)).size),
+    services: single(names.size),
     instances: instanceSamples(instances, serviceLabels),
     service_unavailable_seconds: unavailableSamples(registry.unavailable(), serviceLabels),
     levers: byLabel('kind', leverCounts(registry.levers.list())),
@@ -47,10 +49,12 @@ export function readSamples(
     instance_ups_total: single(counters.instanceUps),
     instance_downs_total: byLabel('reason', counters.instanceDowns),
     instance_changes_total: single(counters.instanceChanges),
-    probe_runs_total: [...counters.probeRuns].flatMap(([service, probes]) =>
+    probe_runs_total: [...serviceLabels.prune(counters.probeRuns)].flatMap(([service, probes]) =>
       Object.entries(probes).flatMap(([probe, counts]) => byLabel('result', counts, { service, probe })),
     ),
-    calls_total: callSamples(diagnostics.calls, serviceLabels),
+    calls_total: [...counters.calls.read(diagnostics.calls, serviceLabels)].flatMap(([service, outcomes]) =>
+      byLabel('result', outcomes, { service }),
+    ),
     resolver_age_seconds: single(diagnostics.resolvers.ageMs / 1_000),
     resolver_stale_answers_total: single(diagnostics.resolvers.staleUses),
     stale_services_total: single(counters.staleServices),
@@ -179,18 +183,6 @@ function unavailableSamples(services: readonly UnavailableService[], serviceLabe
     seconds.set(label, Math.max(seconds.get(label) ?? 0, forMs / 1_000))
   }
   return [...seconds].map(([service, value]) => ({ labels: { service }, value }))
-}
-
-type Calls = ReturnType<Registry['diagnostics']>['calls']
-
-function callSamples(calls: Calls, serviceLabels: ServiceLabels): Sample[] {
-  const sums = new Map<string, Calls[string]>()
-  for (const [name, { ok, error }] of Object.entries(calls)) {
-    const label = serviceLabels.labelOf(name)
-    const before = sums.get(label) ?? { ok: 0, error: 0 }
-    sums.set(label, { ok: before.ok + ok, error: before.error + error })
-  }
-  return [...sums].flatMap(([service, outcomes]) => byLabel('result', outcomes, { service }))
 }
 
 type StateCounts = Record<InstanceState | 'other', number>

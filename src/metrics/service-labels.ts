@@ -2,10 +2,9 @@
 export const OTHER = 'other'
 
 /**
- * Gives the first `max` services their own value of the label `service`. This limits the number of time series.
+ * Gives `max` services their own value of the label `service`. This limits the number of time series.
  *
- * A service keeps its value for ever. When it has gone, it is reported with 0 instances, and its value is not given to another
- * service.
+ * A service that has gone is reported with 0 instances, until a living one needs its place.
  */
 export class ServiceLabels {
   readonly #max: number
@@ -15,7 +14,7 @@ export class ServiceLabels {
     this.#max = max
   }
 
-  /** Services with their own label value, oldest first. */
+  /** Services with their own label value, those first that have been gone for longest. */
   get assigned(): Iterable<string> {
     return this.#assigned
   }
@@ -23,6 +22,25 @@ export class ServiceLabels {
   /** Whether further services get the shared value. */
   get isFull(): boolean {
     return this.#assigned.size >= this.#max
+  }
+
+  /** These services have instances now. */
+  update(living: ReadonlySet<string>): void {
+    for (const service of living) if (this.#assigned.delete(service)) this.#assigned.add(service)
+    for (const service of living) {
+      if (this.labelOf(service) === service) continue
+      const [oldest] = this.#assigned
+      if (oldest === undefined || living.has(oldest)) return
+      this.#assigned.delete(oldest)
+      this.#assigned.add(service)
+    }
+  }
+
+  /** Deletes the values of labels that were given away. */
+  prune<Value>(byLabel: Map<string, Value>): ReadonlyMap<string, Value> {
+    for (const label of byLabel.keys())
+      if (label !== OTHER && !this.#assigned.has(label)) byLabel.delete(label)
+    return byLabel
   }
 
   labelOf(service: string): string {

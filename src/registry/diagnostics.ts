@@ -34,7 +34,7 @@ export interface RegistryDiagnostics extends TrackerDiagnostics {
   }
   /** Results of lookups since the start, including those of selectors and `waitFor`. */
   readonly lookups: Readonly<Record<LookupOutcome, number>>
-  /** Results of calls that `pick.report` was told since the start, by service. After 1,024 services, further ones count as `other`. */
+  /** Results of calls that `pick.report` was told since the start, by service. Above 1,024 services, those that are gone are dropped, and further ones count as `other`. */
   readonly calls: Readonly<Record<string, Readonly<Record<CallOutcome, number>>>>
   /** All results of `cachedResolver` together. */
   readonly resolvers: {

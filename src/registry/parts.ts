@@ -62,6 +62,7 @@ export class RegistryParts {
     this.calls = new CallTracker({
       clock,
       rules: options.outliers,
+      isGone: (service) => core.index.get(service) === undefined,
       changed: (service, instance, isOutlier) =>
         line.avoid({ kind: isOutlier ? 'outlier' : 'outlier_ended', service, instance }),
     })

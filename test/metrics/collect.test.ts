@@ -274,7 +274,7 @@ describe('limits', () => {
     })
   })
 
-  test('short-lived services do not add labels above maxServices', async () => {
+  test('a living service takes the label of the one that has been gone for longest', async () => {
     await withOneNode(async (registry, register) => {
       collectMetrics(registry, { register, maxServices: 3 })
       for (let n = 0; n < 20; n++) {
@@ -284,7 +284,7 @@ describe('limits', () => {
       }
       const scraped = await Scrape.of(register)
       expect(new Set(scraped.samples('instances').map(({ labels }) => labels['service']))).toEqual(
-        new Set(['name 0', 'name 1', 'name 2']),
+        new Set(['name 17', 'name 18', 'name 19']),
       )
     })
   })

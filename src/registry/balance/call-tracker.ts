@@ -4,7 +4,7 @@ import type { CallOutcome } from '../api/lookups.ts'
 import { afterError, NO_STREAK } from './outlier.ts'
 import type { OutlierRules, Streak } from './outlier.ts'
 
-/** Further services are counted together, as `other`. */
+/** Further services are counted together, as `other`, until they get the place of one that is gone. */
 const MAX_COUNTED_SERVICES = 1_024
 
 /** Calls of this process to one instance. */
@@ -27,6 +27,8 @@ export type Outliers = Pick<CallTracker, 'outliers' | 'isOutlier'>
 interface CallTrackerParts {
   readonly clock: Clock
   readonly rules: OutlierRules
+  /** Whether a service has no instances. Default: all have some. */
+  readonly isGone?: (service: string) => boolean
   /** An instance of this service became an outlier, or is no longer one. */
   readonly changed: (service: string, instance: string, isOutlier: boolean) => void
 }
@@ -103,10 +105,22 @@ export class CallTracker {
   #outcomesOf(service: string): Record<CallOutcome, number> {
     const known = this.outcomes.get(service)
     if (known !== undefined) return known
-    if (this.outcomes.size >= MAX_COUNTED_SERVICES && service !== 'other') return this.#outcomesOf('other')
+    if (this.outcomes.size >= MAX_COUNTED_SERVICES && service !== 'other' && !this.#dropGone())
+      return this.#outcomesOf('other')
     const outcomes = { ok: 0, error: 0 }
     this.outcomes.set(service, outcomes)
     return outcomes
+  }
+
+  /** Looks at one service each time, so that a call stays cheap while all of them live. */
+  #dropGone(): boolean {
+    const [oldest] = this.outcomes
+    if (oldest === undefined) return false
+    const [service, outcomes] = oldest
+    this.outcomes.delete(service)
+    if (service !== 'other' && this.#parts.isGone?.(service) === true) return true
+    this.outcomes.set(service, outcomes)
+    return false
   }
 
   #fail(record: CallRecord): void {

@@ -1,3 +1,5 @@
+import { backoff } from '../../base/backoff.ts'
+
 /** When a process avoids an instance, and for how long. */
 export interface OutlierRules {
   /** Errors in a row after which the instance is avoided. Infinity: never. */
@@ -25,6 +27,6 @@ export function afterError(
   { outlierErrors, outlierBackoffMs, maxOutlierBackoffMs }: OutlierRules,
 ): { readonly streak: Streak; readonly avoidMs: number | undefined } {
   if (errors + 1 < outlierErrors) return { streak: { errors: errors + 1, avoidances }, avoidMs: undefined }
-  const avoidMs = Math.min(maxOutlierBackoffMs, outlierBackoffMs * 2 ** avoidances)
+  const avoidMs = backoff(outlierBackoffMs, maxOutlierBackoffMs, avoidances)
   return { streak: { errors: errors + 1, avoidances: avoidances + 1 }, avoidMs }
 }

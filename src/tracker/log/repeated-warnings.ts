@@ -20,6 +20,7 @@ interface Cause {
   warning: Warning
   /** When the cause began, ms on the clock. */
   since: number
+  reportedAt: number
   /** Lines until now, which determine the distance to the next one. */
   lines: number
   /** Reports since the last line. */
@@ -58,11 +59,12 @@ export class RepeatedWarnings {
     const known = causes.get(where)
     if (known !== undefined) {
       known.warning = warning
+      known.reportedAt = this.#clock.now()
       if (known.isQuiet) this.#begin(known)
       else known.repeats++
       return
     }
-    if (causes.size >= MAX_CAUSES) {
+    if (causes.size >= MAX_CAUSES && !this.#dropStale(causes)) {
       this.warn({
         kind: 'more',
         where: kind,
@@ -71,7 +73,15 @@ export class RepeatedWarnings {
       })
       return
     }
-    const cause: Cause = { warning, since: 0, lines: 0, repeats: 0, isQuiet: false, timer: undefined }
+    const cause: Cause = {
+      warning,
+      since: 0,
+      reportedAt: this.#clock.now(),
+      lines: 0,
+      repeats: 0,
+      isQuiet: false,
+      timer: undefined,
+    }
     causes.set(where, cause)
     this.#begin(cause)
   }
@@ -80,6 +90,15 @@ export class RepeatedWarnings {
   stop(): void {
     for (const causes of this.#kinds.values()) for (const { timer } of causes.values()) timer?.cancel()
     this.#kinds.clear()
+  }
+
+  /** Forgets a cause that was not reported lately, such as the address of a dead node. It must not hide a new one. */
+  #dropStale(causes: Map<string, Cause>): boolean {
+    const stale = [...causes.values()].find(
+      ({ reportedAt }) => this.#clock.now() - reportedAt >= DISTANCES_MS[0],
+    )
+    stale?.timer?.cancel()
+    return stale !== undefined && causes.delete(stale.warning.where)
   }
 
   #begin(cause: Cause): void {

@@ -70,3 +70,11 @@ test('the number of causes in memory is limited, and one line says so', async ()
   await clock.advance(600 * MIN_MS)
   expect(lines).toHaveLength(MAX_CAUSES + 1)
 })
+
+test.each([true, false])('old causes make room for a new one, if they go on: %s', async (goesOn) => {
+  const { clock, lines, warn, warnings } = start()
+  for (let at = 0; at < MAX_CAUSES; at++) warn(`dead ${at}`, () => goesOn)
+  await clock.advance(2 * MIN_MS)
+  warn('living')
+  expect([lines.at(-1), warnings.size]).toEqual(['2 living', MAX_CAUSES])
+})
