@@ -4,8 +4,6 @@ export interface LivenessLimits {
   readonly permdownPeriodMs: number
 }
 
-export type Verdict = 'up' | 'down' | 'purge'
-
 /**
  * Longest silence of a node that is up, ms.
  *
@@ -14,35 +12,6 @@ export type Verdict = 'up' | 'down' | 'purge'
  */
 export const allowedSilenceMs = (promiseMs: number, limits: LivenessLimits): number =>
   Math.max(limits.downPeriodMs, Math.min(2 * promiseMs, limits.permdownPeriodMs))
-
-/** Judges a silence. */
-export function judge(silentMs: number, promiseMs: number, limits: LivenessLimits): Verdict {
-  if (silentMs > limits.permdownPeriodMs) return 'purge'
-  return silentMs > allowedSilenceMs(promiseMs, limits) ? 'down' : 'up'
-}
-
-/** What hints say of the silence of a called node. It began before the call, so less of `downPeriodMs` is left. */
-export interface Backdating {
-  /** How long before the call it began, ms. */
-  readonly byMs: number
-  /** Least time for the answer, ms. */
-  readonly graceMs: number
-  /** A hint has named this node. Then the silence of another node says nothing about it. */
-  readonly isNamed?: boolean
-}
-
-/** A request for a sign of life. A node that gives none is down, whatever it promised. */
-export interface Call {
-  readonly at: number
-  readonly backdating?: Backdating
-}
-
-/** When a called node is down if it gives no sign of life. That is never before `downPeriodMs` of silence. */
-export function callDueAt(call: Call | undefined, heardAt: number, { downPeriodMs }: LivenessLimits): number {
-  if (call === undefined) return Infinity
-  const { byMs = 0, graceMs = 0 } = call.backdating ?? {}
-  return Math.max(Math.max(heardAt, call.at - byMs) + downPeriodMs, call.at + graceMs)
-}
 
 /** The newest beat known of an owner. Times are ms on the observer's monotonic clock. */
 export interface LastBeat {

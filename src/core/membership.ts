@@ -1,9 +1,9 @@
 import type { NodeId, SignedHead } from './frame.ts'
-import type { Counts, Evidence, Step, Surroundings, Timing } from './life/evidence.ts'
+import type { Counts, Evidence, Step, Surroundings } from './life/evidence.ts'
 import { newMember, reasonOf, wasFoundDead, type Member } from './life/member.ts'
-import { dueAt, moveDeadline } from './life/silence.ts'
+import { beatsRarely, dueAt } from './life/silence.ts'
 import { step } from './life/step.ts'
-import { allowedSilenceMs, updateLastBeat, judge, type LivenessLimits, type SignOfLife } from './liveness.ts'
+import { allowedSilenceMs, updateLastBeat, type LivenessLimits, type SignOfLife } from './liveness.ts'
 import { RetiredTable, canRevive } from './retired.ts'
 
 export interface MembershipLimits extends LivenessLimits {
@@ -15,18 +15,14 @@ export interface Transition extends Step {
   readonly was: Member
 }
 
-/** A verdict subtracts times, and `dueAt` adds them. Their rounding errors differ by much less than this, ms. */
-const ROUNDING_MS = 1
-
 /** The table of members, and of those that are gone. `step` decides about each, and the caller runs the effects. */
 export class Membership {
-  readonly counts: Counts = { all: 0, up: 0, silent: 0, asked: 0, searched: 0 }
+  readonly counts: Counts = { all: 0, up: 0, rare: 0, silent: 0, asked: 0, searched: 0 }
   readonly #limits: MembershipLimits
   readonly #members = new Map<NodeId, Member>()
   readonly #retired: RetiredTable
-  /** No verdict changes before this time. After a sign of life it may be too early, until `judge` visits all members. */
+  /** No verdict changes before this run time. After a sign of life it may be too early, until `judge` visits all members. */
   #dueAt = Infinity
-  #lastHeardAt = -Infinity
 
   /** @param hasMet - whether a node was ever connected to this one. Default: all were */
   constructor(limits: MembershipLimits, hasMet: (node: NodeId) => boolean = () => true) {
@@ -48,11 +44,6 @@ export class Membership {
 
   get upCount(): number {
     return this.counts.up
-  }
-
-  /** When any member was last heard. */
-  get lastHeardAt(): number {
-    return this.#lastHeardAt
   }
 
   /** Number of nodes remembered after they left or were purged. */
@@ -97,7 +88,7 @@ export class Membership {
   accept(node: NodeId, sign: SignOfLife, now: number): 'known' | 'new' | 'outdated' | 'full' {
     const incarnation = this.#members.get(node)?.lastBeat.incarnation
     if (sign.incarnation === incarnation) return 'known'
-    if (judge(now - sign.heardAt, sign.promiseMs, this.#limits) === 'purge') return 'outdated'
+    if (now - sign.heardAt > this.#limits.permdownPeriodMs) return 'outdated'
     if (incarnation !== undefined) return sign.incarnation > incarnation ? 'known' : 'outdated'
     const retired = this.#retired.get(node)
     if (!canRevive(retired, sign)) return 'outdated'
@@ -105,46 +96,37 @@ export class Membership {
     this.#retired.delete(node)
     const lastBeat = updateLastBeat(undefined, sign, now)
     this.#set(newMember(node, lastBeat, retired?.incarnation === sign.incarnation ? retired.version : 0))
+    this.#dueAt = -Infinity
     return 'new'
   }
 
-  /** Ignores an incarnation that has left from now on. Returns false if a later one is known. */
-  retire(node: NodeId, incarnation: number): boolean {
-    const latest = (this.#members.get(node)?.lastBeat ?? this.#retired.get(node))?.incarnation ?? 0
-    if (latest > incarnation) return false
-    if (!this.hasLeft(node, incarnation))
-      this.#retired.add(node, { incarnation, version: Infinity, beat: Infinity })
-    return true
-  }
-
-  /** Takes one step. Undefined if the node is no member. */
+  /** Takes one step. Undefined if the node is no member. Only a goodbye counts for others too. */
   apply(node: NodeId, evidence: Evidence, now: number, around: Surroundings): Transition | undefined {
-    const was = this.#members.get(node)
+    const was = this.#members.get(node) ?? (evidence.is === 'left' ? this.#former(node, now) : undefined)
     if (was === undefined) return undefined
     const { member, effects } = step(was, evidence, now, around)
-    if (member !== was) this.#set(member)
+    if (member !== was) {
+      this.#set(member)
+      this.#dueAt = Math.min(this.#dueAt, dueAt(member, around))
+    }
     return { was, member, effects }
   }
 
-  /** @param node - default: all members */
-  moveDeadlines(timing: Timing, now: number, node?: NodeId): void {
-    for (const member of node === undefined ? this.all() : [this.get(node)])
-      if (member !== undefined) this.#set(moveDeadline(member, timing, now))
+  #former(node: NodeId, heardAt: number): Member {
+    const { incarnation = 0, beat = 0 } = this.#retired.get(node) ?? {}
+    return newMember(node, { incarnation, beat, promiseMs: 0, heardAt })
   }
 
   /** Tells the members the time, if one is due. Stops after `limit` steps with effects: call it again. */
   judge(now: number, around: Surroundings, limit = Infinity): Transition[] {
     const transitions: Transition[] = []
-    if (now < this.#dueAt - ROUNDING_MS) return transitions
+    if (around.runTime(now) < this.#dueAt) return transitions
     this.#dueAt = Infinity
     for (const member of this.#members.values()) {
       // A member that changes now was due. So the next call visits all again, also those that the limit leaves out.
-      this.#dueAt = Math.min(this.#dueAt, dueAt(member, this.#limits))
+      this.#dueAt = Math.min(this.#dueAt, dueAt(member, around))
       const transition = this.apply(member.node, { is: 'time' }, now, around)
       if (transition === undefined || transition.effects.length === 0) continue
-      const { incarnation, beat } = member.lastBeat
-      if (transition.member.life.is === 'gone')
-        this.#retired.add(member.node, { incarnation, version: member.latest, beat })
       if (transitions.push(transition) >= limit) break
     }
     return transitions
@@ -173,18 +155,19 @@ export class Membership {
     const was = this.#members.get(member.node)
     if (was !== undefined) this.#count(was, -1)
     if (member.life.is === 'gone') {
+      const { incarnation, beat } = member.lastBeat
       this.#members.delete(member.node)
+      this.#retired.add(member.node, { incarnation, version: member.latest, beat })
       return
     }
     this.#count(member, 1)
     this.#members.set(member.node, member)
-    this.#lastHeardAt = Math.max(this.#lastHeardAt, member.lastBeat.heardAt)
-    this.#dueAt = Math.min(this.#dueAt, dueAt(member, this.#limits))
   }
 
   #count(member: Member, change: 1 | -1): void {
     const { search } = member.doubt
     this.counts.all += change
+    if (member.status === 'up' && beatsRarely(member, this.#limits)) this.counts.rare += change
     if (member.status === 'up') this.counts.up += change
     else if (reasonOf(member) === 'silent') this.counts.silent += change
     if (search !== undefined && search.round > 0) this.counts.searched += change

@@ -11,14 +11,15 @@ export interface Retired {
   readonly beat: number
 }
 
-/** True when `sign` may bring a retired owner back: it has a higher incarnation or a newer beat. */
+/** True when `sign` may bring a retired owner back: it is newer, or the owner itself repeats its last beat. */
 export const canRevive = (
   retired: Retired | undefined,
-  sign: Pick<SignOfLife, 'incarnation' | 'beat'>,
+  sign: Pick<SignOfLife, 'incarnation' | 'beat'> & { readonly direct?: boolean },
 ): boolean =>
   retired === undefined ||
   sign.incarnation > retired.incarnation ||
-  (sign.incarnation === retired.incarnation && sign.beat > retired.beat)
+  (sign.incarnation === retired.incarnation &&
+    (sign.direct === true ? sign.beat >= retired.beat : sign.beat > retired.beat))
 
 /** The owners that are gone. Above `limit`, `dropOldest` drops one. */
 export class RetiredTable {

@@ -1,18 +1,16 @@
 import type { NodeId } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
+import { PARTS } from '../core/life/silence.ts'
 import type { Draft } from '../core/writer.ts'
 import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
 import type { Hint, ReceivedBeat } from '../wire/gossip.ts'
 import { diagnose, type TrackerDiagnostics } from './diagnostics/diagnostics.ts'
 import { TrafficCounter } from './traffic-counter.ts'
-import { Hints } from './failure-detection/hints.ts'
-import { kindOf } from './failure-detection/last-hints.ts'
-import { Prober, type ProberPorts } from './failure-detection/prober.ts'
-import { RollCall } from './failure-detection/roll-call.ts'
+import { FailureDetector } from './failure-detector.ts'
 import { Broadcaster } from './gossip/broadcaster.ts'
 import { GossipReceiver } from './gossip/receiver.ts'
 import { KnownNodes } from './membership/known-nodes.ts'
-import { Members } from './membership/members.ts'
+import type { Members } from './membership/members.ts'
 import { OwnNode } from './membership/own-node.ts'
 import { OwnerEntries } from './membership/owner-entries.ts'
 import type { ResolvedTrackerOptions } from './options.ts'
@@ -54,11 +52,12 @@ export class Engine {
   readonly #reconciler: Reconciler
   readonly #receiver: GossipReceiver
   readonly #syncer: Syncer
-  readonly #rollCall: RollCall
-  readonly #hints: Hints
-  readonly #prober: Prober
+  readonly #detector: FailureDetector
   readonly #broadcaster: Broadcaster
   readonly #ticker: Ticker
+  /** A broadcast period, or a part of it if verdicts cannot wait so long. */
+  readonly #tickMs: number
+  #periodAt = 0
   /** Ref of this node's own `$node` entry. */
   #nodeEntryRef: number | undefined
   #state: 'starting' | 'running' | 'stopped' = 'starting'
@@ -80,18 +79,18 @@ export class Engine {
       this.#gossipTraffic,
       known.membership,
     )
-    const beatRequests = this.#broadcaster.requests
     const behind = (owner: NodeId, via: NodeId) => this.#syncer.behind(owner, via)
-    this.#rollCall = new RollCall(
-      options,
-      known.membership,
-      (withinMs) => this.#broadcaster.beatSoon(withinMs),
-      () => beatRequests.send(),
-    )
-    this.#hints = new Hints(options, known.membership, this.#rollCall, this.#gossipTraffic)
-    this.#prober = new Prober(options, this.#probeResults())
-    const memberPorts = { report, behind, beatRequests, hints: this.#hints, prober: this.#prober }
-    this.#members = new Members(options, known, memberPorts)
+    const { broadcastPeriodMs, downPeriodMs } = options
+    this.#tickMs = broadcastPeriodMs / Math.ceil(broadcastPeriodMs / (PARTS.step * downPeriodMs))
+    this.#ticker = new Ticker(clock, this.#tickMs, (now) => this.#tick(now))
+    this.#detector = new FailureDetector(options, known, {
+      report,
+      behind,
+      ticker: this.#ticker,
+      broadcaster: this.#broadcaster,
+      incarnation: () => this.#self.writer.incarnation,
+    })
+    this.#members = this.#detector.members
     this.#entries = new OwnerEntries(options, known, this.#members, { report, behind })
     this.#reconciler = new Reconciler(options, known, this.#members, this.#entries, {
       head: () => this.#broadcaster.head(),
@@ -105,10 +104,11 @@ export class Engine {
       flush: () => this.flush(),
     })
     const handlers = {
-      heard: (author: NodeId) => this.#prober.heard(author),
+      heard: (author: NodeId) => this.#detector.prober.heard(author),
       beat: this.#receiveBeat.bind(this),
-      hint: this.#receiveHint.bind(this),
-      beatRequest: () => beatRequests.receive(),
+      hint: (author: NodeId, hint: Hint) => this.#detector.receiveHint(author, hint),
+      beatRequest: () => this.#detector.rollCall.receiveRequest(),
+      forwardToAll: (message: Uint8Array) => transport.forwardToAll?.(message),
     }
     this.#receiver = new GossipReceiver(options, this.#gossipTraffic, handlers, report)
     this.views = new Views(options, {
@@ -117,12 +117,11 @@ export class Engine {
       nodes: () => known.directory.all(),
       report,
     })
-    this.#ticker = new Ticker(clock, options.broadcastPeriodMs, (now, lateMs) => this.#tick(now, lateMs))
   }
 
   /** Rejects as the transport's `start`. The engine is stopped then. */
   async start(): Promise<void> {
-    const { transport, random, broadcastPeriodMs } = this.#options
+    const { transport, clock, random, broadcastPeriodMs } = this.#options
     try {
       await transport.start(this.#events())
     } catch (error) {
@@ -133,7 +132,9 @@ export class Engine {
     this.#state = 'running'
     this.#writeNodeEntry()
     // A random part of the period, so that nodes started together do not send together.
-    this.#ticker.start(random.next() * broadcastPeriodMs)
+    const delayMs = random.next() * broadcastPeriodMs
+    this.#periodAt = clock.now() + delayMs
+    this.#ticker.start(delayMs % this.#tickMs)
     // Connections that were made during the start were ignored until now.
     for (const peer of transport.neighbours()) this.#connected(peer)
   }
@@ -150,9 +151,7 @@ export class Engine {
     this.catchingUp.close()
     if (goodbye) await this.#waitAtMost(this.#options.leaveTimeoutMs, this.#broadcaster.leave())
     this.#syncer.close()
-    this.#prober.close()
-    this.#hints.close()
-    this.#members.close()
+    this.#detector.close()
     await this.#options.transport.stop()
   }
 
@@ -202,8 +201,8 @@ export class Engine {
       peerReports: this.#reconciler.peerReports,
       suspicionOf: (node) => this.known.suspicions.of(node),
       suspicions: this.known.suspicions.counts,
-      awareness: this.#prober.awareness,
-      probesOf: (node) => this.#prober.countsOf(node),
+      awareness: this.#detector.prober.awareness,
+      probesOf: (node) => this.#detector.prober.countsOf(node),
       syncs: this.#syncer.counts,
       gossip: this.#gossipTraffic,
       gaps: this.#entries.gaps,
@@ -221,7 +220,7 @@ export class Engine {
       gossip: (author, via, message) => !running() || this.#receiver.receive(author, via, message),
       channelOpened: (peer, purpose, channel) => {
         if (!running()) channel.abort(new RollcallError('ROLLCALL_CLOSED', 'the node is not running'))
-        else if (purpose === 'probe') void this.#prober.answer(peer, channel)
+        else if (purpose === 'probe') void this.#detector.prober.answer(peer, channel)
         else if (purpose === 'view') void this.views.accept(peer, channel)
         else void this.#syncer.accept(peer, channel)
       },
@@ -230,8 +229,7 @@ export class Engine {
       },
       disconnected: (peer, hasTimedOut = false) => {
         this.#syncer.disconnected(peer)
-        this.#prober.disconnected(peer)
-        this.#members.tell(peer, { is: 'disconnected', hasTimedOut })
+        this.#detector.disconnected(peer, hasTimedOut)
         this.views.disconnected(peer)
       },
       dead: (peer, reason) => {
@@ -241,37 +239,15 @@ export class Engine {
         if (running()) this.#members.redialled(peer, 'unknown')
       },
       notSubscribed: async (peer) => {
-        if (running() && (await this.#prober.hasTwin(peer))) this.#reportIdentityConflict()
+        if (running() && (await this.#detector.prober.hasTwin(peer))) this.#reportIdentityConflict()
       },
       problem: (where, error) => this.#report('problem', { where, error }),
     }
   }
 
-  #probeResults(): ProberPorts {
-    return {
-      alive: (peer) => this.#members.tell(peer, { is: 'touched' }),
-      answersOthers: (peer) => this.#members.tell(peer, { is: 'reached' }),
-      lastProbe: (peer, askedAt) => this.#members.tell(peer, { is: 'lastProbe', askedAt }),
-      unanswered: (peer, askedAt) => this.#members.tell(peer, { is: 'unanswered', askedAt }),
-      late: (peer) => {
-        if (!this.#hints.areAsksFrequent) this.#hints.ask(peer)
-      },
-      missed: (peer, withOthers) => {
-        if (this.#rollCall.isOverdue(peer, withOthers)) this.#hints.suspected(peer)
-      },
-      hangUp: (peer) => {
-        this.#members.tell(peer, { is: 'hangingUp' })
-        this.#options.transport.hangUp(peer, 'it answers no probe')
-      },
-      report: this.#report,
-    }
-  }
-
   #connected(peer: NodeId): void {
-    this.#members.tell(peer, { is: 'connected' })
+    this.#detector.connected(peer)
     this.#syncer.connected(peer)
-    this.#prober.connected(peer)
-    this.#rollCall.connected()
     // Nobody heard this node until now. Its neighbour forwards the beat to the others before they connect to this node.
     if (this.#options.transport.neighbours().length === 1) this.#broadcaster.beatSoon(0)
   }
@@ -281,23 +257,12 @@ export class Engine {
     if (this.known.membership.get(author) !== undefined) this.#broadcaster.heard(author, beat)
   }
 
-  #receiveHint(author: NodeId, hint: Hint): void {
-    if (hint.node !== this.#options.transport.id) {
-      if (author === hint.node && hint.challenge !== undefined) {
-        if (this.#hints.isAnswer(hint)) this.#members.tell(author, { is: 'answered' })
-      } else if (this.#hints.receive(hint))
-        this.#members.tell(hint.node, { is: 'hinted', kind: kindOf(hint) })
-    } else if (hint.incarnation === this.#self.writer.incarnation) {
-      if (hint.rollCall) this.#rollCall.start()
-      this.#broadcaster.beatNow(hint.rollCall)
-      this.#hints.answer(hint)
-    }
-  }
-
-  #tick(now: number, lateMs: number): void {
+  #tick(now: number): void {
+    const { broadcastPeriodMs } = this.#options
+    this.#members.judge(now)
+    if (this.#tickMs < broadcastPeriodMs && now < this.#periodAt - this.#tickMs / 2) return
+    this.#periodAt = now + broadcastPeriodMs
     this.#writeNodeEntry()
-    this.#rollCall.tick(now, lateMs)
-    this.#members.judge(now, lateMs)
     this.known.holdings.tick()
     this.#entries.suspectRefused()
     this.#syncer.tick()

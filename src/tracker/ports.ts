@@ -128,6 +128,11 @@ export interface Transport {
    * none. Never rejects.
    */
   publish(message: Uint8Array): Promise<void>
+  /**
+   * Called from within `gossip`: this message must go on to every neighbour. Optional, for a transport that forwards other
+   * messages to only some.
+   */
+  forwardToAll?(message: Uint8Array): void
   /** Resolves when the neighbours have read all published messages, or when the transport stops. Never rejects. */
   flush(): Promise<void>
   /**
@@ -167,7 +172,7 @@ export interface Transport {
    * this itself, and calls `dead` or `unreachable`.
    *
    * @param isCheap - only finds out whether the node is dead: a new connection would cost a busy node too much. The result
-   * is `unknown` if something listens at its addresses.
+   * is `unknown` if something listens at its addresses. For a neighbour it may be `refused`, which shows a firewall.
    */
   checkAlive(peer: NodeId, isCheap?: boolean): Promise<Liveness>
   /** Closes all connections to a neighbour that no longer answers. The transport then dials it again. */

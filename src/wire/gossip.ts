@@ -8,13 +8,18 @@ import type { WireLimits } from './limits.ts'
 import { decodeHead, encodeHead } from './signed-head.ts'
 import { decodeWrites, prepareWrite, WriteBatch, type HashedFrame } from './writes.ts'
 
+interface Forwarding {
+  /** A receiver may forward the beat to only some neighbours. */
+  readonly fewForwarders?: boolean
+}
+
 /**
  * Encodes a beat as a gossip message. Returns undefined when the message would be longer than `maxBytes`.
  *
  * @param maxMetaUnits - longest text of all metas. The message can be much shorter, because it has equal parts only once
  */
 export function encodeBeat(
-  beat: Beat<Json>,
+  beat: Beat<Json> & Forwarding,
   maxBytes: number,
   maxMetaUnits = maxBytes,
 ): Uint8Array | undefined {
@@ -26,7 +31,12 @@ export function encodeBeat(
     if (metaUnits > maxMetaUnits) return undefined
     batch.add(prepared)
   }
-  const value = { head: encodeHead(beat.head), from: beat.from, writes: batch.writes }
+  const value = {
+    head: encodeHead(beat.head),
+    from: beat.from,
+    writes: batch.writes,
+    fewForwarders: beat.fewForwarders === true,
+  }
   const bytes = encodeBytes((writer) => Gossip.encode({ kind: { $case: 'beat', value } }, writer))
   return bytes.length > maxBytes ? undefined : bytes
 }
@@ -52,7 +62,7 @@ export const encodeBeatRequest = (): Uint8Array =>
   encodeBytes((writer) => Gossip.encode({ kind: { $case: 'beatRequest', value: {} } }, writer))
 
 /** A beat as it is received, with the hashes of its writes. */
-export type ReceivedBeat = Beat<Json> & HashedFrame
+export type ReceivedBeat = Beat<Json> & HashedFrame & Forwarding
 
 export type GossipMessage =
   | ({ readonly kind: 'beat' } & ReceivedBeat)
@@ -93,5 +103,13 @@ function readBeat(wire: WireBeat, limits: WireLimits): GossipMessage {
   const { from } = wire
   checkCount('beat', head.beat, 1)
   checkRange(from, to)
-  return { kind: 'beat', head, incarnation, from, to, ...decodeWrites(wire.writes, from, to, limits) }
+  return {
+    kind: 'beat',
+    head,
+    incarnation,
+    from,
+    to,
+    ...(wire.fewForwarders && { fewForwarders: true }),
+    ...decodeWrites(wire.writes, from, to, limits),
+  }
 }

@@ -85,7 +85,12 @@ describe('addresses that exist on many hosts', () => {
     transport.checkAlive = (node) => Promise.resolve(node === 'b' ? 'replaced' : 'alive')
     await hear('e', '/memory/bridge', '/memory/b')
     await hear('f', '/memory/a')
-    expect(told.slice(3)).toEqual(['node_down b replaced', 'node_up e'])
+    // It may live on another host with the same addresses, so it has time to answer.
+    await clock.advance(5_000)
+    expect(told.slice(3).filter((each) => !each.includes('suspected'))).toEqual([
+      'node_up e',
+      'node_down b replaced',
+    ])
   })
 
   test('if two nodes have the same addresses, only the living one stays up, whichever is heard first', async () => {

@@ -3,6 +3,7 @@ import { Monitor } from '../../src/tracker/monitors/monitor.ts'
 import type { Channel } from '../../src/tracker/ports.ts'
 import { cluster, expectSame, from } from '../../src/testing/index.ts'
 import type { RecordedEvent, SimNode } from '../../src/testing/index.ts'
+import { decodeGossip } from '../../src/wire/gossip.ts'
 import { decodeBeat } from '../wire/decode-beat.ts'
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'
 import { encodeSyncMessage } from '../../src/wire/sync-message.ts'
@@ -332,6 +333,8 @@ test('nothing follows the goodbye, even if a listener closes the node while it j
   registry.tracker.on('isolated', () => void registry.close())
   await clock.advance(60_000)
   expect(registry.closed).toBe(true)
-  const left = transport.published.map((bytes) => decodeBeat(bytes, WIRE_LIMITS).head.left)
+  const left = transport.published
+    .map((bytes) => decodeGossip(bytes, WIRE_LIMITS))
+    .map((gossip) => gossip.kind === 'beat' && gossip.head.left)
   expect(left.indexOf(true)).toBe(left.length - 1)
 })

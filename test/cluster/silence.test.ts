@@ -109,7 +109,7 @@ describe('a silent node is down after downPeriodMs and at most one period', () =
 
 test('a hint that overstates a silence leaves every node half of downPeriodMs to answer', async () => {
   const { transport, clock, told } = await observer()
-  for (let n = 0; n < 20; n++) transport.events.gossip(`n${n}`, 'x', beatOf(`n${n}`, { promiseMs: 300_000 }))
+  for (let n = 0; n < 20; n++) transport.events.gossip(`n${n}`, 'x', beatOf(`n${n}`, { promiseMs: 60_000 }))
   await clock.advance(2 * DOWN_MS)
   const hint = { node: 'n0', incarnation: 1_000, rollCall: true, silentMs: Number.MAX_SAFE_INTEGER }
   transport.events.gossip('x', 'x', encodeHint(hint))

@@ -514,7 +514,7 @@ test('a dial that began before a restart says nothing about the new process', as
   expect(reported).not.toContain('node_down b refused')
 })
 
-test('a node answers a hint with a beat, unless it has just sent a heartbeat', async () => {
+test('a node answers a hint with a beat, unless it has just answered one', async () => {
   const { transport, clock, registry } = await observer()
   const { incarnation } = registry.diagnostics().self
   const hint = (): boolean =>
@@ -523,11 +523,13 @@ test('a node answers a hint with a beat, unless it has just sent a heartbeat', a
   await clock.advance(20_000)
   const before = published.length
   for (let ms = 0; published.length === before && ms < 60_000; ms += 50) await clock.advance(50)
+  // Few nodes forward that heartbeat, so the sender of the hint may not get it.
   hint()
-  expect(published).toHaveLength(before + 1)
-  await clock.advance(1_000)
   hint()
   expect(published).toHaveLength(before + 2)
+  await clock.advance(1_000)
+  hint()
+  expect(published).toHaveLength(before + 3)
 })
 
 test('all nodes suspect a hung node as soon as usual, even if nobody had to probe it before', async () => {

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { updateLastBeat, judge, type SignOfLife } from '../../src/core/liveness.ts'
+import { updateLastBeat, type SignOfLife } from '../../src/core/liveness.ts'
+import { deadlines } from '../../src/core/life/silence.ts'
 import { reasonOf } from '../../src/core/life/member.ts'
 import type { MembershipLimits } from '../../src/core/membership.ts'
 import { RetiredTable } from '../../src/core/retired.ts'
@@ -39,7 +40,10 @@ describe('verdicts by silence', () => {
     [100, 1e9, 'up'],
     [100.1, 1e9, 'purge'],
   ])('silent for %d ms after a promise of %d: %s', (silentMs, promiseMs, verdict) => {
-    expect(judge(silentMs, promiseMs, LIMITS)).toBe(verdict)
+    const membership = withMember()
+    membership.receiveSign('b', sign(2, 0, { promiseMs }), 0)
+    membership.verdicts(silentMs)
+    expect(membership.get('b')?.status ?? 'purge').toBe(verdict)
   })
 })
 
@@ -99,10 +103,9 @@ test('a silence longer than permdownPeriodMs gives a down and a purge in one tic
 
 /** The verdicts about all members. Unlike `judge`, it remembers nothing, and visits each of them. */
 function verdictsOf(membership: Table, now: number) {
-  const judged = [...membership.all()].map(({ node, status, call, lastBeat }) => {
-    const verdict = judge(now - lastBeat.heardAt, lastBeat.promiseMs, LIMITS)
-    const isMissing = call !== undefined && call.at > lastBeat.heardAt && now > call.at + LIMITS.downPeriodMs
-    return { node, isPurged: verdict === 'purge', isDown: status === 'up' && (verdict !== 'up' || isMissing) }
+  const judged = [...membership.all()].map((member) => {
+    const { downAt, purgeAt } = deadlines(member, membership.around)
+    return { node: member.node, isPurged: now > purgeAt, isDown: member.status === 'up' && now > downAt }
   })
   return {
     down: judged.filter(({ isDown }) => isDown).map(({ node }) => node),
@@ -122,12 +125,11 @@ const STEPS: Record<string, (membership: Table, node: string, now: number, beat:
     membership.markUp(node, { incarnation, version: 0 }, now)
   },
   touch: (membership, node, now) => membership.tell(node, { is: 'touched' }, now),
-  call: (membership, node, now) => membership.moveDeadlines({ is: 'called' }, now, node),
-  callAll: (membership, _, now) => membership.moveDeadlines({ is: 'called' }, now),
+  call: (membership, node, now) => membership.tell(node, { is: 'called' }, now),
+  name: (membership, node, now) => membership.tell(node, { is: 'called', silentMs: 5, isNamed: true }, now),
   refuse: (membership, node, now) => membership.markDead(node, 'refused', now),
   credible: (membership, node) =>
     membership.tell(node, { is: 'dialled', found: 'unknown', purpose: 'revival' }, 12),
-  stall: (membership, _, now) => membership.moveDeadlines({ is: 'stalled', lateMs: 5 }, now),
   forget: (membership, node) => membership.tell(node, { is: 'removed', reason: 'silent' }, 0),
 }
 
@@ -328,27 +330,14 @@ test('there are at most maxNodes members; a leave makes room for another', () =>
   expect(membership.receiveSign('f', sign(1, 0), 0)).toEqual({ kind: 'new' })
 })
 
-describe('the event loop of this node was blocked', () => {
-  test('after a long block, every silence starts again', () => {
-    const membership = withMember()
-    membership.moveDeadlines({ is: 'stalled', lateMs: Infinity }, 90)
-    expect(membership.verdicts(120)).toEqual({ down: [], purged: [] })
-    expect(membership.verdicts(121).down).toEqual(['b'])
-  })
-
-  test('the time of a short block does not count as silence', () => {
-    const membership = withMember()
-    membership.moveDeadlines({ is: 'stalled', lateMs: 10 }, 40)
-    expect(membership.verdicts(40)).toEqual({ down: [], purged: [] })
-    expect(membership.verdicts(41).down).toEqual(['b'])
-  })
-
-  test('a node that was down stays down until it is heard', () => {
-    const membership = withMember()
-    membership.verdicts(31)
-    membership.moveDeadlines({ is: 'stalled', lateMs: Infinity }, 60)
-    expect(membership.verdicts(101).purged).toHaveLength(1)
-  })
+test('a pause of this node is left out of a silence, and is no sign of life', () => {
+  const membership = withMember()
+  membership.pause = { from: 20, to: 520 }
+  expect(membership.verdicts(530)).toEqual({ down: [], purged: [] })
+  expect(membership.get('b')?.lastBeat.heardAt).toBe(0)
+  expect(membership.verdicts(531).down).toEqual(['b'])
+  expect(membership.verdicts(600).purged).toEqual([])
+  expect(membership.verdicts(601).purged).toHaveLength(1)
 })
 
 test('countSilent counts the nodes that fell silent lately', () => {

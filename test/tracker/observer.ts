@@ -49,7 +49,9 @@ export class Observer {
     const behind = (owner: NodeId, via: NodeId) => this.behind.push([owner, via])
     const { known } = this
     this.members = new Members(resolved, known, {
-      beatRequests: { isOpen: false, send: () => undefined },
+      rollCall: { isOpen: false, lastAt: -Infinity, request: () => undefined },
+      runTime: (at) => at,
+      cameUp: () => undefined,
       report,
       behind,
       prober: { check: () => undefined, pingIndirectly: () => Promise.resolve(false) },
@@ -58,7 +60,7 @@ export class Observer {
         areAsksFrequent: false,
         lastAt: () => -Infinity,
         send: (node, { kind }) => {
-          if (kind === 'late') this.asked.push(node)
+          if (kind === 'late' || kind === 'challenge') this.asked.push(node)
         },
       },
     })

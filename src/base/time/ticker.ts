@@ -5,23 +5,22 @@ export const NORMAL_DELAY_MS = 50
 /** Ticks that `Lateness` remembers: about 1.5 min with the default period. */
 const WINDOW_TICKS = 64
 
-/**
- * The periodic timer of a tracker. Each tick receives how late it is. A late tick means that this process was blocked
- * or suspended, and did not hear other nodes meanwhile.
- */
+/** Earlier pauses count as run time. */
+const MAX_PAUSES = 1_024
+
+/** The periodic timer of a tracker. A late tick shows that this process was blocked or suspended. */
 export class Ticker {
   readonly lateness = new Lateness()
   readonly #clock: Clock
   readonly #periodMs: number
-  readonly #tick: (now: number, lateMs: number) => void
+  readonly #tick: (now: number) => void
+  /** `ranTo`: the run time at which the pause began and ended. Oldest first. */
+  readonly #pauses: { readonly from: number; readonly to: number; readonly ranTo: number }[] = []
   #timer: Timer | undefined
-  #dueAt = 0
+  #dueAt = Infinity
 
-  /**
-   * @param tick - `now`: when it began. The process may be suspended at any later moment, so a tick must compare times with
-   * this one. `lateMs`: 0 up to `NORMAL_DELAY_MS`, and Infinity above two periods
-   */
-  constructor(clock: Clock, periodMs: number, tick: (now: number, lateMs: number) => void) {
+  /** @param tick - `now`: when it began. The process may be suspended at any later moment */
+  constructor(clock: Clock, periodMs: number, tick: (now: number) => void) {
     this.#clock = clock
     this.#periodMs = periodMs
     this.#tick = tick
@@ -37,6 +36,26 @@ export class Ticker {
     this.#timer = undefined
   }
 
+  /** A past time of the clock, on a clock that stands still while a tick is overdue. */
+  readonly runTime = (time: number): number => {
+    const at = this.#isOverdue(time) ? this.#dueAt : time
+    const pause = this.#pauses.findLast(({ from }) => from <= at) ?? this.#pauses[0]
+    if (pause === undefined) return at
+    return pause.ranTo + (at < pause.from ? at - pause.from : Math.max(0, at - pause.to))
+  }
+
+  /** The earliest time at which a message may have arrived that was read at `at`. It may have waited during a pause. */
+  arrivalOf(at: number): number {
+    const pause = this.#isOverdue(at)
+      ? { from: this.#dueAt, to: at }
+      : this.#pauses.findLast(({ from }) => from <= at)
+    return pause !== undefined && at < pause.to + this.#periodMs / 2 ? pause.from - this.#periodMs : at
+  }
+
+  #isOverdue(at: number): boolean {
+    return at > this.#dueAt + NORMAL_DELAY_MS
+  }
+
   #schedule(dueAt: number): void {
     this.#dueAt = dueAt
     this.#timer = this.#clock.setTimer(() => this.#fire(), Math.max(0, dueAt - this.#clock.now()))
@@ -46,12 +65,14 @@ export class Ticker {
     const now = this.#clock.now()
     const lateMs = now - this.#dueAt
     this.lateness.note(lateMs)
+    if (this.#isOverdue(now)) this.#pauses.push({ from: this.#dueAt, to: now, ranTo: this.runTime(now) })
+    if (this.#pauses.length > MAX_PAUSES) this.#pauses.shift()
     // A short delay does not shift the later ticks. After a long one the missed ticks are skipped.
     // Fake timers fire early.
     this.#schedule(
       (lateMs < this.#periodMs && lateMs > -NORMAL_DELAY_MS ? this.#dueAt : now) + this.#periodMs,
     )
-    this.#tick(now, lateMs > 2 * this.#periodMs ? Infinity : lateMs > NORMAL_DELAY_MS ? lateMs : 0)
+    this.#tick(now)
   }
 }
 

@@ -1,25 +1,24 @@
 import type { Absence, Finding } from '../dial-verdict.ts'
 import type { Head, NodeId } from '../frame.ts'
-import type { Backdating, LivenessLimits, SignOfLife } from '../liveness.ts'
+import type { LivenessLimits, SignOfLife } from '../liveness.ts'
 import type { DownReason, HintKind, Member, Search, SuspicionReason } from './member.ts'
 
 /**
  * Why a node is dialled: for a hint, a search, a beat after its death, an offer in a sync, or a conflict of names or
- * places. `transport`: the transport dialled by itself.
+ * places. `transport`: the transport dialled by itself. `trial`: to learn what a dial finds while the node lives.
  */
-export type Purpose = HintKind | Search | 'revival' | 'offer' | 'conflict' | 'transport'
+export type Purpose = HintKind | Search | 'revival' | 'offer' | 'conflict' | 'transport' | 'trial'
 
-/** Evidence that only moves the deadline of a silence, and so has no effects. */
-export type Timing =
-  /** `called`: it is asked for a sign of life. `cutOff`: this node hears nobody, so there is no time for an answer. */
-  | { readonly is: 'called' | 'cutOff' }
-  | { readonly is: 'backdated'; readonly silentSince: number; readonly least: Backdating }
-  /** This node itself was blocked. `Infinity` restarts the silence. */
-  | { readonly is: 'stalled'; readonly lateMs: number }
+/** A roll call. `silentMs`: how long a neighbour has not heard this node if `isNamed`, and otherwise another one. */
+export interface Called {
+  readonly is: 'called'
+  readonly silentMs?: number | undefined
+  readonly isNamed?: boolean
+}
 
 /** All that this node can learn about the life of another one. */
 export type Evidence =
-  | Timing
+  | Called
   | { readonly is: 'time' }
   | { readonly is: 'beat'; readonly sign: SignOfLife }
   /** It sent something over a connection, it answered a neighbour, it answered a challenge. */
@@ -27,7 +26,7 @@ export type Evidence =
   /** The replica has taken a beat that `via` delivered, or what `via` offered in a sync. */
   | { readonly is: 'delivered' | 'offered'; readonly via: NodeId }
   /** The nodes with its name or place have been dialled. */
-  | { readonly is: 'admitted' }
+  | { readonly is: 'admitted'; readonly downPeriodMs?: number | undefined }
   | { readonly is: 'connected' | 'hangingUp' }
   | { readonly is: 'disconnected'; readonly hasTimedOut: boolean }
   /** All its addresses are now those of a new node, or of one that has moved. */
@@ -41,6 +40,8 @@ export type Evidence =
   | { readonly is: 'lastProbe' | 'unanswered'; readonly askedAt: number }
   | { readonly is: 'flooding' | 'withinLimits' }
   | { readonly is: 'removed'; readonly reason: DownReason }
+  /** It has signed a goodbye for this incarnation, which may be a later one. */
+  | { readonly is: 'left'; readonly incarnation: number }
 
 /** A hint to send. It is left out if another node sent one after `since`, or within `pauseMs`. */
 export type HintOrder =
@@ -70,8 +71,8 @@ export type Effect =
   | ({ readonly do: 'hint' } & HintOrder)
   | ({ readonly do: 'emit' } & Change)
 
-/** Numbers of members. `asked`: in the first round of a search after a hint. `searched`: in a later round. */
-export type Counts = Record<'all' | 'up' | 'silent' | 'asked' | 'searched', number>
+/** Numbers of members. `rare`: up, with rare heartbeats. `asked`: in the first round of a search after a hint. `searched`: in a later round. */
+export type Counts = Record<'all' | 'up' | 'rare' | 'silent' | 'asked' | 'searched', number>
 
 /** What a step may read besides its member. Reading changes nothing. */
 export interface Surroundings {
@@ -87,7 +88,9 @@ export interface Surroundings {
     readonly areAsksFrequent: boolean
     lastAt(node: NodeId): number
   }
-  readonly beatRequests: { readonly isOpen: boolean }
+  readonly rollCall: { readonly isOpen: boolean; readonly lastAt: number }
+  /** A time on the clock that counts only while this node runs. */
+  readonly runTime: (at: number) => number
 }
 
 export interface Step {

@@ -1,6 +1,6 @@
 import type { Absence } from '../dial-verdict.ts'
 import type { NodeId } from '../frame.ts'
-import type { Call, LastBeat } from '../liveness.ts'
+import type { LastBeat } from '../liveness.ts'
 
 /**
  * Why a node is down.
@@ -35,13 +35,7 @@ export type Life =
   | { readonly is: 'suspected'; readonly upAt: number; readonly since: number; readonly why: SuspicionReason }
   /** It may live. `returning`: it was heard again, and a sync must confirm that. */
   | { readonly is: 'down' | 'returning'; readonly reason: 'silent' | Absence }
-  /** `askAt`: when to ask for a beat, if it has never been up. It may live on another host with the same address. */
-  | {
-      readonly is: 'dead'
-      readonly reason: Absence
-      readonly since: number
-      readonly askAt?: number | undefined
-    }
+  | { readonly is: 'dead'; readonly reason: Absence; readonly since: number }
   | { readonly is: 'gone'; readonly reason: DownReason }
 
 /** The search for a node that is up, and that this one cannot probe. Each stage is a new object. */
@@ -56,6 +50,18 @@ export interface Search {
   readonly round: number
 }
 
+/** The roll calls that a node has not answered. Times are run times of this node. */
+export interface Call {
+  /** When the first one came. */
+  readonly at: number
+  /** The silence of the node counts from here at the latest. */
+  readonly since: number
+  /** A sign of life after this time answers them. */
+  readonly until: number
+  /** A hint has named this node. Then the silence of another node says nothing about it. */
+  readonly isNamed: boolean
+}
+
 /** An incarnation of a node as seen from here. Times are ms on this node's monotonic clock. */
 export interface Member {
   readonly node: NodeId
@@ -65,6 +71,8 @@ export interface Member {
   readonly life: Life
   /** What readers see of `life`. It is `joining` until the node has been up. */
   readonly status: 'joining' | 'up' | 'down'
+  /** Its own option. Known once it has been up. */
+  readonly downPeriodMs: number | undefined
   readonly call: Call | undefined
   readonly doubt: Doubt
   /** What dials found although the node lived on. Such a finding proves nothing any more. */
@@ -73,10 +81,14 @@ export interface Member {
 
 /** What suggests the death of a node, and what this one does about it. Empty for most members. */
 export interface Doubt {
-  /** When somebody lost a connection to it, or another node took its place. */
+  /** When somebody lost a connection to it. */
   readonly lostAt?: number | undefined
+  /** When another node announced its place. */
+  readonly displacedAt?: number
   /** What dials find at its addresses, and since when. */
   readonly absence?: { readonly found: Absence; readonly since: number } | undefined
+  /** The run time at which it was last asked for a beat, because its time was nearly over. */
+  readonly askedAt?: number
   /** When a dial was last neither accepted nor refused. */
   readonly timedOutAt?: number
   /** `closing`: this node hangs up. `closed`: the node was a neighbour. */
@@ -86,7 +98,14 @@ export interface Doubt {
   readonly search?: Search | undefined
 }
 
-const NEW = { life: { is: 'joining' }, status: 'joining', call: undefined, doubt: {}, outlived: [] } as const
+const NEW = {
+  life: { is: 'joining' },
+  status: 'joining',
+  downPeriodMs: undefined,
+  call: undefined,
+  doubt: {},
+  outlived: [],
+} as const
 
 export const newMember = (node: NodeId, lastBeat: LastBeat, latest = 0): Member => ({
   node,

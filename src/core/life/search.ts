@@ -1,3 +1,4 @@
+import { backoff } from '../../base/backoff.ts'
 import { chain, to, type Effect, type HintOrder, type Step, type Surroundings } from './evidence.ts'
 import { become, withDoubt, type HintKind, type Member, type Search, type SuspicionReason } from './member.ts'
 
@@ -115,7 +116,7 @@ function endRound(member: Member, search: Search, now: number, around: Surroundi
 }
 
 function pause(member: Member, search: Search, { limits }: Surroundings): Step {
-  const ms = limits.probePeriodMs * Math.min(2 ** search.round, MAX_PAUSE_PERIODS)
+  const ms = limits.probePeriodMs * backoff(1, MAX_PAUSE_PERIODS, search.round)
   return wait(member, { ...search, is: 'pausing', round: search.round + 1 }, 0.75 * ms, 0.25 * ms)
 }
 

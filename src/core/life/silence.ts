@@ -1,61 +1,81 @@
-import {
-  allowedSilenceMs,
-  callDueAt,
-  judge,
-  type Call,
-  type LivenessLimits,
-  type Verdict,
-} from '../liveness.ts'
-import type { Timing } from './evidence.ts'
-import { withDoubt, type Member } from './member.ts'
+import { allowedSilenceMs, type LivenessLimits } from '../liveness.ts'
+import type { Called, Surroundings } from './evidence.ts'
+import type { Call, Member } from './member.ts'
 
-/** The call that the member has not answered. */
-const openCall = ({ call, lastBeat }: Member): Call | undefined =>
-  call !== undefined && call.at > lastBeat.heardAt ? call : undefined
+// All times here are run times of this node, so its own pauses are no silence of others.
 
-export function judgeSilence(member: Member, now: number, limits: LivenessLimits): Verdict {
-  const { heardAt, promiseMs } = member.lastBeat
-  const verdict = judge(now - heardAt, promiseMs, limits)
-  return verdict === 'up' && now > callDueAt(openCall(member), heardAt, limits) ? 'down' : verdict
+/** Parts of a down period. PROTOCOL.md shows how they add up. */
+export const PARTS = {
+  /** Longest time between two verdicts, two asks or two answers. */
+  step: 1 / 8,
+  /** The neighbours of a node call the roll after this silence. */
+  alarm: 2 / 5,
+  /** A called node has at least this time, however long a hint says that it is silent. */
+  grace: 1 / 2,
+  /** An earlier beat may be from before the call. */
+  answer: 1 / 4,
+  /** A node is asked for a beat when so much is left. */
+  ask: 1 / 3,
+} as const
+
+type Timing = Pick<Surroundings, 'limits' | 'runTime' | 'counts' | 'fewNodes'>
+
+/**
+ * The longer down period of both nodes. A node of an earlier release does not tell its own, but its promise shows one that
+ * is much longer.
+ */
+function downPeriodOf({ downPeriodMs, lastBeat }: Member, { limits, counts, fewNodes }: Timing): number {
+  const estimateMs = 2 * lastBeat.promiseMs * Math.min(1, fewNodes / (counts.all + 1))
+  return Math.max(
+    limits.downPeriodMs,
+    downPeriodMs ?? (estimateMs > 2 * limits.downPeriodMs ? estimateMs : 0),
+  )
+}
+
+/** Whether its heartbeats alone would show its death too late. */
+export const beatsRarely = (member: Member, limits: LivenessLimits): boolean =>
+  2 * member.lastBeat.promiseMs > (member.downPeriodMs ?? limits.downPeriodMs)
+
+export const openCall = ({ call, lastBeat }: Member, { runTime }: Timing): Call | undefined =>
+  call !== undefined && runTime(lastBeat.heardAt) < call.until ? call : undefined
+
+/** When a member that stays silent is asked for a beat, is down, and is purged. */
+export function deadlines(member: Member, timing: Timing): Record<'askAt' | 'downAt' | 'purgeAt', number> {
+  const { limits, runTime } = timing
+  const heardAt = runTime(member.lastBeat.heardAt)
+  const allowedMs = allowedSilenceMs(member.lastBeat.promiseMs, limits)
+  const periodMs = Math.min(allowedMs, downPeriodOf(member, timing))
+  const calledAt = Math.max(heardAt, openCall(member, timing)?.since ?? Infinity)
+  const downAt = Math.min(heardAt + allowedMs, calledAt + periodMs)
+  const againAt = (member.doubt.askedAt ?? -Infinity) + (PARTS.step * periodMs) / 2
+  const askAt = Math.max(downAt - PARTS.ask * periodMs, againAt)
+  return { askAt, downAt, purgeAt: heardAt + limits.permdownPeriodMs }
 }
 
 /** Until then, time alone does not change the member. */
-export function dueAt(member: Member, limits: LivenessLimits): number {
-  const { life, status, lastBeat } = member
-  const purgeAt = lastBeat.heardAt + limits.permdownPeriodMs
-  if (life.is === 'returning') return lastBeat.heardAt + limits.downPeriodMs
-  if (life.is === 'dead') return Math.min(purgeAt, life.askAt ?? purgeAt)
-  if (status !== 'up') return purgeAt
-  const silentAt = lastBeat.heardAt + allowedSilenceMs(lastBeat.promiseMs, limits)
-  return Math.min(purgeAt, silentAt, callDueAt(openCall(member), lastBeat.heardAt, limits))
+export function dueAt(member: Member, timing: Timing): number {
+  const { askAt, downAt, purgeAt } = deadlines(member, timing)
+  if (member.status === 'up') return Math.min(askAt, downAt)
+  return member.life.is === 'returning' ? downAt : purgeAt
 }
 
-export function moveDeadline(member: Member, timing: Timing, now: number): Member {
-  const call = openCall(member)
-  switch (timing.is) {
-    case 'called':
-      return call === undefined ? { ...member, call: { at: now } } : member
-    case 'cutOff':
-      return { ...member, call: { at: now, backdating: { byMs: Infinity, graceMs: -Infinity } } }
-    case 'backdated': {
-      const { silentSince, least } = timing
-      const [isNamed, wasNamed] = [least.isNamed === true, call?.backdating?.isNamed === true]
-      if (call === undefined || silentSince > call.at || (wasNamed && !isNamed)) return member
-      // The latest beginning of the silence counts.
-      const earlierMs = wasNamed === isNamed ? call.backdating?.byMs : undefined
-      const byMs = Math.min(earlierMs ?? Infinity, Math.max(least.byMs, call.at - silentSince))
-      const graceMs = Math.min(call.backdating?.graceMs ?? Infinity, least.graceMs)
-      return { ...member, call: { at: call.at, backdating: { byMs, graceMs, isNamed } } }
-    }
-    case 'stalled': {
-      if (member.status === 'down') return member
-      const later = (at: number): number => Math.min(now, at + timing.lateMs)
-      const { lastBeat, doubt } = member
-      return {
-        ...(doubt.lostAt === undefined ? member : withDoubt(member, { lostAt: later(doubt.lostAt) })),
-        lastBeat: { ...lastBeat, heardAt: later(lastBeat.heardAt) },
-        call: call && { ...call, at: later(call.at) },
-      }
-    }
+/** The earliest silence that a call tells counts for all. For the node that hints name, the latest one counts. */
+export function call(
+  member: Member,
+  { silentMs, isNamed = false }: Called,
+  now: number,
+  timing: Timing,
+): Member {
+  const periodMs = downPeriodOf(member, timing)
+  const ranTo = timing.runTime(now)
+  const open = openCall(member, timing)
+  const at = open?.at ?? ranTo
+  const until = ranTo + PARTS.answer * (member.downPeriodMs ?? periodMs)
+  const told = Math.max(at - (1 - PARTS.grace) * periodMs, ranTo - (silentMs ?? PARTS.alarm * periodMs))
+  if (open?.isNamed === true)
+    return { ...member, call: { ...open, until, since: isNamed ? Math.max(open.since, told) : open.since } }
+  return {
+    ...member,
+    call: { at, until, isNamed, since: isNamed ? told : Math.min(told, open?.since ?? told) },
   }
 }

@@ -22,17 +22,14 @@ import {
   suspect,
   trust,
 } from './search.ts'
-import { judgeSilence, moveDeadline } from './silence.ts'
+import { call, deadlines, PARTS } from './silence.ts'
 
 /** The only place in which the life of a member changes. It has no clock, socket or promise. */
 export function step(member: Member, evidence: Evidence, now: number, around: Surroundings): Step {
   const { life, status, lastBeat, doubt } = member
   switch (evidence.is) {
     case 'called':
-    case 'backdated':
-    case 'cutOff':
-    case 'stalled':
-      return to(moveDeadline(member, evidence, now))
+      return to(call(member, evidence, now, around))
     case 'time':
       return passTime(member, now, around)
     case 'beat':
@@ -48,13 +45,12 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
     case 'offered':
       return considerOffer(member, evidence.via, around)
     case 'admitted':
-      return canComeUp(member, now, around) ? comeUp(member, now) : to(member)
+      return canComeUp(member, now, around) ? comeUp(member, evidence.downPeriodMs, now, around) : to(member)
     case 'connected': {
       const found = touch(withDoubt(member, { link: undefined, search: undefined }), now, around)
       // The other lost nodes may be back too.
-      return doubt.search && areManyLost(around)
-        ? to(found.member, ...found.effects, { do: 'requestBeats' })
-        : found
+      const request: Effect[] = doubt.search && areManyLost(around) ? [{ do: 'requestBeats' }] : []
+      return to(found.member, ...found.effects, ...request, ...trial(member, around))
     }
     case 'hangingUp':
       return to(withDoubt(member, { link: 'closing' }))
@@ -62,12 +58,13 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
       const isLoss = doubt.link !== 'closing' && !evidence.hasTimedOut
       return to(withDoubt(member, { link: 'closed', lostAt: isLoss ? now : doubt.lostAt }))
     }
+    // An address is no identity. So a node that is up is first asked whether it lives.
     case 'placeTaken':
-      return to(withDoubt(member, { lostAt: now }))
+      return to(withDoubt(member, { displacedAt: now }))
     case 'placeClaimed':
       if (isRecent(doubt.checkedAt?.claim, now)) return to(member)
       return to(
-        withDoubt(member, { lostAt: now, checkedAt: { ...doubt.checkedAt, claim: now } }),
+        withDoubt(member, { displacedAt: now, checkedAt: { ...doubt.checkedAt, claim: now } }),
         dial('conflict'),
       )
     case 'hinted':
@@ -93,7 +90,9 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
         : continueSearch(member, purpose, now, around)
     }
     case 'waited':
-      return continueSearch(member, evidence.search, now, around)
+      return chain(continueSearch(member, evidence.search, now, around), (next) =>
+        life.is === 'up' && isUnheard(next) && isDisplaced(next) ? to(next, dial('conflict')) : to(next),
+      )
     case 'lastProbe':
     case 'unanswered':
       if (life.is !== 'up' || Math.max(lastBeat.heardAt, life.upAt) >= evidence.askedAt) return to(member)
@@ -105,33 +104,47 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
       return trust(member, true)
     case 'removed':
       return purge(member, evidence.reason)
+    case 'left': {
+      // An old goodbye says nothing about a later incarnation, which may be behind a network split.
+      const { incarnation } = evidence
+      if (incarnation < lastBeat.incarnation) return to(member)
+      return purge({ ...member, lastBeat: { ...lastBeat, incarnation, beat: Infinity } }, 'left')
+    }
   }
 }
 
 /** True if a node that is not up was heard lately, may live, and the replica has all its known writes. */
-export function canComeUp(member: Member, now: number, { held, limits }: Surroundings): boolean {
+export function canComeUp(member: Member, now: number, around: Surroundings): boolean {
   if (member.status === 'up' || member.life.is === 'dead') return false
-  const head = held(member.node)
+  const head = around.held(member.node)
   const isComplete = head?.incarnation === member.lastBeat.incarnation && head.version >= member.latest
-  return isComplete && judgeSilence(member, now, limits) === 'up'
+  return isComplete && around.runTime(now) <= deadlines(member, around).downAt
 }
 
 const dial = (purpose: Purpose): Effect => ({ do: 'dial', mode: 'queued', purpose })
 const ask = (pauseMs: number): Effect => ({ do: 'hint', kind: 'late', pauseMs })
 const down = (reason: DownReason): Effect => ({ do: 'emit', event: 'down', reason })
+const isUnheard = ({ life }: Member): boolean => life.is === 'suspected' && life.why !== 'flooding'
+const isDisplaced = ({ doubt, lastBeat }: Member): boolean =>
+  (doubt.displacedAt ?? -Infinity) >= lastBeat.heardAt
+/** A firewall may refuse all dials of a neighbour. That must be known before its connection closes. */
+const trial = ({ node, status, outlived }: Member, around: Surroundings): Effect[] =>
+  status === 'up' && around.isNeighbour(node) && !outlived.includes('refused')
+    ? [{ do: 'dial', mode: 'port', purpose: 'trial' }]
+    : []
 const isRecent = (at: number | undefined, now: number): boolean =>
   at !== undefined && now - at < CHECK_INTERVAL_MS
 
-function passTime(member: Member, now: number, { limits }: Surroundings): Step {
-  const { life, status, lastBeat } = member
-  const verdict = judgeSilence(member, now, limits)
-  if (verdict === 'purge') return purge(member, reasonOf(member) ?? 'silent')
-  if (verdict === 'down' && status === 'up')
-    return to(become(member, { is: 'down', reason: 'silent' }), down('silent'))
-  if (life.is === 'returning' && now - lastBeat.heardAt > limits.downPeriodMs)
-    return to(become(member, { ...life, is: 'down' }))
-  if (life.is === 'dead' && now > (life.askAt ?? now))
-    return to(become(member, { ...life, askAt: undefined }), ask(0))
+function passTime(member: Member, now: number, around: Surroundings): Step {
+  const { life, status } = member
+  const { askAt, downAt, purgeAt } = deadlines(member, around)
+  const ranTo = around.runTime(now)
+  if (ranTo > purgeAt) return purge(member, reasonOf(member) ?? 'silent')
+  if (life.is === 'returning' && ranTo > downAt) return to(become(member, { ...life, is: 'down' }))
+  if (status !== 'up') return to(member)
+  if (ranTo > downAt) return to(become(member, { is: 'down', reason: 'silent' }), down('silent'))
+  // A deadline binds only a node that knows it.
+  if (ranTo > askAt) return to(withDoubt(member, { askedAt: ranTo }), ask((downAt - ranTo) / 4))
   return to(member)
 }
 
@@ -143,7 +156,10 @@ function purge(member: Member, reason: DownReason): Step {
 /** A message over a connection keeps a node up, but does not bring it back. */
 function touch(member: Member, now: number, around: Surroundings): Step {
   if (member.status !== 'up') return to(member)
-  return trust(endLoss({ ...member, lastBeat: { ...member.lastBeat, heardAt: now } }, around))
+  const heard = { ...member, lastBeat: { ...member.lastBeat, heardAt: now } }
+  return trust(
+    endLoss(member.doubt.absence && around.isNeighbour(member.node) ? outlive(heard) : heard, around),
+  )
 }
 
 function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundings): Step {
@@ -189,10 +205,14 @@ function dropProof(member: Member): Member {
 /** The node gave a sign of life that it made after all that suggests its death. */
 const survive = (member: Member): Member => withDoubt(dropProof(outlive(member)), { lostAt: undefined })
 
-function comeUp(was: Member, now: number): Step {
-  let member = reasonOf(was) === 'replaced' ? outlive(was, 'replaced') : was
+function comeUp(was: Member, downPeriodMs: number | undefined, now: number, around: Surroundings): Step {
+  let member: Member = { ...was, downPeriodMs }
+  if (reasonOf(was) === 'replaced') member = outlive(member, 'replaced')
+  const answeredAt = around.rollCall.lastAt + PARTS.answer * (downPeriodMs ?? around.limits.downPeriodMs)
+  if (was.lastBeat.heardAt < answeredAt) member = call(member, { is: 'called' }, now, around)
   if (was.status === 'down') member = withDoubt(member, { link: undefined })
-  return to(become(member, { is: 'up', upAt: now }), { do: 'emit', event: 'up' })
+  member = become(member, { is: 'up', upAt: now })
+  return to(member, { do: 'emit', event: 'up' }, ...trial(member, around))
 }
 
 /** Gossip delivers missed messages some seconds late. So a node that is down needs a sync after its beat. */
@@ -209,15 +229,20 @@ function considerOffer(member: Member, via: NodeId, around: Surroundings): Step 
   if (status === 'up') return to(member)
   if (status === 'joining' || life.is === 'returning' || via === node) return to(member, { do: 'admit' })
   if (life.is === 'dead') return to(member, ask(around.limits.downPeriodMs))
-  const areMany = around.counts.silent > around.fewNodes || around.beatRequests.isOpen
+  const areMany = around.counts.silent > around.fewNodes || around.rollCall.isOpen
   return to(member, areMany && !around.isNeighbour(node) ? { do: 'requestBeats' } : dial('offer'))
 }
 
 function weighDial(was: Member, found: Finding, purpose: Purpose, now: number, around: Surroundings): Step {
   const { node, life, doubt, outlived } = was
+  if (purpose === 'trial')
+    return to(found === 'refused' ? withDoubt(was, { absence: { found, since: now } }) : was)
   const hasTimedOut = doubt.timedOutAt !== undefined && doubt.timedOutAt >= was.lastBeat.heardAt
-  // The silence of a node that is down backs a finding, except a refusal on a path that has always refused.
-  const isBacked = life.is === 'down' && (found === 'replaced' || hasTimedOut)
+  // A silence backs a finding that is new, but not one on a path that has always led nowhere.
+  const isSilent = was.status !== 'up' || isUnheard(was)
+  const isNew =
+    life.is === 'down' ? found === 'replaced' || hasTimedOut : doubt.link === 'closed' && hasTimedOut
+  const isBacked = isSilent && (isNew || isDisplaced(was))
   const isLost = doubt.lostAt !== undefined || life.is === 'dead' || isBacked
   const verdict = judgeDial(found, { isConnected: around.isNeighbour(node), isLost, outlived })
   const isAbsent = verdict !== 'alive' && (found === 'refused' || found === 'replaced')
@@ -225,7 +250,7 @@ function weighDial(was: Member, found: Finding, purpose: Purpose, now: number, a
   let member = isNews ? withDoubt(was, { absence: { found, since: now } }) : was
   if (found === 'unknown') member = withDoubt(member, { timedOutAt: now })
   if (verdict === 'refused' || verdict === 'replaced')
-    return chain(die(member, verdict, now, around), (dead) => followDial(dead, verdict, purpose, now, around))
+    return chain(die(member, verdict, now), (dead) => followDial(dead, verdict, purpose, now, around))
   if (verdict === 'alive' || (purpose !== 'transport' && purpose !== 'conflict'))
     return followDial(member, verdict, purpose, now, around)
   if (doubt.link !== 'closed') return isNews ? beginSearch(member, 'late', now, around) : to(member)
@@ -259,11 +284,12 @@ function followDial(
   return beginSearch(member, purpose === 'late' ? 'late' : 'silent', now, around)
 }
 
-function die(member: Member, found: Absence, now: number, { limits }: Surroundings): Step {
+function die(member: Member, found: Absence, now: number): Step {
   const { life, status, doubt } = member
   if (life.is === 'dead') return to(member)
-  const askAt = status === 'joining' ? now + limits.downPeriodMs : undefined
-  const dead = become(member, { is: 'dead', reason: found, since: now, askAt })
+  const dead = become(member, { is: 'dead', reason: found, since: now })
+  // It may live on another host with the same address.
+  if (status === 'joining') return to(dead, { do: 'hint', kind: 'challenge' })
   if (status !== 'up') return to(dead, ...reportDeath(member, found))
   const wasHinted = (['late', 'silent', 'lost'] as const).some((kind) =>
     isRecent(doubt.checkedAt?.[kind], now),

@@ -2,14 +2,13 @@ import { BoundedMap } from '../../base/bounded-map.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { HintOrder } from '../../core/life/evidence.ts'
 import type { Member } from '../../core/life/member.ts'
+import { PARTS } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
 import { encodeHint, type Hint } from '../../wire/gossip.ts'
-import type { TrafficCounter } from '../traffic-counter.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import { Delays, type Delay } from '../../base/time/delays.ts'
 import { addHint, NO_HINTS, type LastHints } from './last-hints.ts'
-import type { RollCall } from './roll-call.ts'
 
 /** What a hint says besides its node. */
 type Content = Omit<Hint, 'node' | 'incarnation'>
@@ -30,12 +29,19 @@ const FREQUENT_ASKS = 16
 /** Hints that are remembered in addition to one for each member. Every node would repeat a hint that it has forgotten. */
 const SPARE_HINTS = 256
 
+export interface HintPorts {
+  readonly publish: (message: Uint8Array) => void
+  /** A hint calls the roll. `node` is undefined unless the hint is about an incarnation that is up here. */
+  readonly call: (silentMs: number | undefined, node: NodeId | undefined) => void
+  /** Undefined unless this node is, or has just been, its neighbour. */
+  readonly silenceOf: (node: NodeId) => number | undefined
+}
+
 /** Sends and receives hints: "this node may be dead, check for yourself". Leaves out those that another node has sent. */
 export class Hints {
   readonly #options: ResolvedTrackerOptions
   readonly #membership: Membership
-  readonly #rollCall: RollCall
-  readonly #traffic: TrafficCounter
+  readonly #ports: HintPorts
   readonly #delays: Delays
   /** The last hints about each incarnation. Oldest first. */
   readonly #last = new BoundedMap<string, LastHints>(() => this.#membership.size + SPARE_HINTS)
@@ -45,16 +51,10 @@ export class Hints {
   /** When the last `FREQUENT_ASKS` hints without a roll call were sent or received. Oldest first. */
   readonly #askedAt = new Array<number>(FREQUENT_ASKS).fill(-Infinity)
 
-  constructor(
-    options: ResolvedTrackerOptions,
-    membership: Membership,
-    rollCall: RollCall,
-    traffic: TrafficCounter,
-  ) {
+  constructor(options: ResolvedTrackerOptions, membership: Membership, ports: HintPorts) {
     this.#options = options
     this.#membership = membership
-    this.#rollCall = rollCall
-    this.#traffic = traffic
+    this.#ports = ports
     this.#delays = new Delays(options)
   }
 
@@ -109,7 +109,7 @@ export class Hints {
   /** Answers a hint about this node, if it has a challenge. */
   answer({ node, incarnation, challenge }: Hint): void {
     if (challenge !== undefined && this.#answers.take(1, this.#now))
-      this.#publish({ node, incarnation, rollCall: false, challenge })
+      this.#ports.publish(encodeHint({ node, incarnation, rollCall: false, challenge }))
   }
 
   /** Whether a hint of a node about itself answers a challenge that is not older than the loss of the node. */
@@ -126,9 +126,14 @@ export class Hints {
    * @param since - no hint is sent if there was one after this time
    */
   suspected(node: NodeId, since = this.#unansweredSince(node)): void {
-    this.#sendSoon(node, HINT_DELAY, ({ rollCallAt, silentSince }, { lastBeat: { heardAt } }) => {
+    const isLarge = this.#membership.counts.rare > 0
+    const linkHeardAt = this.#now - (this.#ports.silenceOf(node) ?? Infinity)
+    this.#sendSoon(node, HINT_DELAY, ({ at, rollCallAt, silentSince }, { lastBeat }) => {
+      // Where beats are rare, only a neighbour knows when the silence began.
+      if (isLarge && linkHeardAt === -Infinity) return at > since ? undefined : { rollCall: false }
+      const heardAt = isLarge ? linkHeardAt : lastBeat.heardAt
       // The others count the silence from a time that is too early.
-      const isCorrection = this.#rollCall.isLarge && heardAt > silentSince + this.#options.probePeriodMs
+      const isCorrection = isLarge && heardAt > silentSince + this.#options.probePeriodMs
       if (rollCallAt > since && !isCorrection) return undefined
       return { rollCall: true, silentMs: Math.max(1, Math.ceil(this.#now - heardAt)) }
     })
@@ -143,13 +148,12 @@ export class Hints {
     this.#sendSoon(node, HINT_DELAY, ({ at }) => (at > since ? undefined : { rollCall: false }))
   }
 
-  /** Another node sent a hint. Returns true if it is about an incarnation that is up here. */
+  /** A hint was sent or received. Returns true if it is about an incarnation that is up here. */
   receive(hint: Hint): boolean {
     this.#remember(hint)
     const member = this.#membership.get(hint.node)
     const isUp = member?.status === 'up' && member.lastBeat.incarnation === hint.incarnation
-    if (hint.rollCall && isUp) this.#startRollCall(hint)
-    else if (hint.rollCall) this.#rollCall.answer()
+    if (hint.rollCall) this.#ports.call(hint.silentMs, isUp ? hint.node : undefined)
     return isUp
   }
 
@@ -165,22 +169,16 @@ export class Hints {
   ): void {
     const incarnation = this.#membership.get(node)?.lastBeat.incarnation
     if (incarnation === undefined) return
-    void this.#delays.wait(this.#delays.draw(delay, this.#membership.upCount)).then(() => {
+    const maxMs = Math.min(delay.maxMs, (PARTS.step * this.#options.downPeriodMs) / 2)
+    void this.#delays.wait(this.#delays.draw({ ...delay, maxMs }, this.#membership.upCount)).then(() => {
       const member = this.#membership.get(node)
       if (member?.lastBeat.incarnation !== incarnation) return
       const content = write(this.#lastAbout(node), member)
       if (content === undefined || (!content.rollCall && !this.#asks.take(1, this.#now))) return
       const hint = { node, incarnation, ...content }
-      this.#remember(hint)
-      if (hint.rollCall) this.#startRollCall(hint)
-      this.#publish(hint)
+      this.#ports.publish(encodeHint(hint))
+      this.receive(hint)
     })
-  }
-
-  #publish(hint: Hint): void {
-    const message = encodeHint(hint)
-    this.#traffic.send(message)
-    void this.#options.transport.publish(message)
   }
 
   /** A hint since this time shows that the node does not answer. It need not answer one that closely follows its beat. */
@@ -191,11 +189,6 @@ export class Hints {
 
   #drawChallenge(): number {
     return 1 + Math.floor(this.#options.random.next() * 2 ** 48)
-  }
-
-  #startRollCall({ node, silentMs }: Hint): void {
-    const askedAt = this.#lastAbout(node).firstAt
-    this.#rollCall.start(node, silentMs === undefined ? undefined : { since: this.#now - silentMs, askedAt })
   }
 
   /** The last hints about the present incarnation of the node. */

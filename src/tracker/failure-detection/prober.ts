@@ -24,7 +24,7 @@ const OTHERS_PERIOD = 1 / 4
  * Unanswered probes in a row after which a node is suspected. With two, one lost packet and its retransmission would
  * be enough.
  */
-export const SUSPECT_AFTER = 3
+const SUSPECT_AFTER = 3
 /**
  * Neighbours that are asked to ping a node that does not answer. SWIM calls this number k; memberlist uses 3 as well.
  */
@@ -62,8 +62,8 @@ export interface ProberPorts {
   readonly lastProbe: (peer: NodeId, askedAt: number) => void
   /** The peer answers neither this node nor others. `askedAt`: time of the first unanswered probe. */
   readonly unanswered: (peer: NodeId, askedAt: number) => void
-  /** A probe was not answered, and that is no reason for `unanswered` yet. `withOthers`: other neighbours fail too. */
-  readonly missed: (peer: NodeId, withOthers: boolean) => void
+  /** The down period by which the silence of the peer raises an alarm. */
+  readonly alarmPeriodOf: (peer: NodeId) => number
   /** The peer has not answered for so long that a new connection is worth a try. */
   readonly hangUp: (peer: NodeId) => void
   readonly report: Report
@@ -238,7 +238,8 @@ export class Prober {
   #periodOf(peer: NodeId, { failures, isHinted }: Neighbour): number {
     const { probePeriodMs, downPeriodMs } = this.#options
     const isClose = peer === this.#watched || failures > 0 || isHinted || this.#awareness > 0
-    return isClose ? probePeriodMs : Math.max(probePeriodMs, OTHERS_PERIOD * downPeriodMs)
+    const periodMs = isClose ? probePeriodMs : Math.max(probePeriodMs, OTHERS_PERIOD * downPeriodMs)
+    return Math.min(periodMs, OTHERS_PERIOD * this.#ports.alarmPeriodOf(peer))
   }
 
   /** The watched neighbour is asked once at the beginning, to learn how soon it usually answers. */
@@ -333,7 +334,6 @@ export class Prober {
     // If most neighbours do not answer, this node itself may be at fault. A single neighbour proves nothing.
     if (failing > 1 && failing > this.#neighbours.size / 2) this.#observe('unanswered')
     if (isHung) this.#ports.unanswered(peer, this.#firstProbeAt(askedAt))
-    else this.#ports.missed(peer, failing > 1)
     const { probePeriodMs, probeTimeoutMs } = this.#options
     const maxSilentMs = HANG_UP_PROBES * Math.max(probePeriodMs, probeTimeoutMs)
     if (this.#now - neighbour.failingSince >= maxSilentMs) this.#ports.hangUp(peer)

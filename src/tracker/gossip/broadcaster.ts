@@ -1,6 +1,7 @@
 import type { Frame, NodeId, SignedHead } from '../../core/frame.ts'
 import { metaSizeOf } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
+import { PARTS } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { Change } from '../../core/owner-state.ts'
 import type { Writer } from '../../core/writer.ts'
@@ -9,8 +10,8 @@ import type { TrafficCounter } from '../traffic-counter.ts'
 import { heartbeatPeriods, type ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import type { OwnHead } from '../trust/own-head.ts'
-import { BeatRequests } from './beat-requests.ts'
 import { FlushSchedule } from './flush-schedule.ts'
+import { reachOf } from './reach.ts'
 
 /**
  * The first beats of a node are snapshots, if it has few entries. Most other nodes do not know it yet. Otherwise each of
@@ -33,6 +34,9 @@ const ENTRIES_PER_WRITE = 20
 /** No owner waits for more writes. A beat with so many blocks each node for about 10 ms. */
 const MOST_WRITES = 2_000
 
+/** Only a plain beat may be left to few forwarders. */
+type BeatKind = 'plain' | 'urgent' | 'goodbye'
+
 /**
  * Publishes the beats of this node.
  *
@@ -41,7 +45,6 @@ const MOST_WRITES = 2_000
  *   nodes notice a lost beat soon, and an idle node sends little. In a large cluster all these times are longer.
  */
 export class Broadcaster {
-  readonly requests: BeatRequests
   readonly #options: ResolvedTrackerOptions
   readonly #writer: Writer<Json>
   readonly #ownHead: OwnHead
@@ -59,8 +62,12 @@ export class Broadcaster {
   /** Periods between the last two heartbeats. */
   #heartbeatPeriods = 1
   #answerTimer: Timer | undefined
-  /** When the last beat was sent, also if it was a heartbeat. */
-  #beatAt = -Infinity
+  /** When the last beat was sent that every node forwards to all. */
+  #floodedAt = -Infinity
+  /** The last beat had writes, and may have missed some nodes. */
+  #mayHaveMissed = false
+  /** Heartbeats are as frequent as in a small cluster, until one is sent after this time. */
+  #calledUntil: number | undefined
   /** Writes that fill half a beat, judged by the last beat with many of them. */
   #fittingWrites = MANY_WRITES
   #stopped = false
@@ -78,7 +85,6 @@ export class Broadcaster {
     this.#traffic = traffic
     this.#membership = membership
     this.#schedule = new FlushSchedule(options, () => this.flush())
-    this.requests = new BeatRequests(options, membership, traffic, (withinMs) => this.beatSoon(withinMs))
   }
 
   /** Longest time between two heartbeats, in broadcast periods. */
@@ -86,10 +92,13 @@ export class Broadcaster {
     return heartbeatPeriods(this.#options, this.#membership.upCount + 1)
   }
 
+  get #presentHeartbeatPeriods(): number {
+    return this.#calledUntil === undefined ? this.#maxHeartbeatPeriods : heartbeatPeriods(this.#options)
+  }
+
   /** Time between a beat with writes and the first heartbeat, in broadcast periods. It grows with the cluster. */
   get #minHeartbeatPeriods(): number {
     const few = heartbeatPeriods(this.#options)
-    // Two such times fit into `downPeriodMs`, because the next roll call may rely on these heartbeats.
     return Math.min(MAX_FIRST_PERIODS, few, this.#maxHeartbeatPeriods / few)
   }
 
@@ -116,13 +125,15 @@ export class Broadcaster {
     const { clock, broadcastPeriodMs } = this.#options
     const now = clock.now()
     // The cluster may have shrunk since the last heartbeat. Then others expect the next one sooner.
-    const longestMs = (this.#maxHeartbeatPeriods - 0.5) * broadcastPeriodMs
+    const longestMs = (this.#presentHeartbeatPeriods - 0.5) * broadcastPeriodMs
     this.#heartbeatDueAt = Math.min(this.#heartbeatDueAt, now + longestMs)
     if (now < this.#heartbeatDueAt) return
-    this.#heartbeatPeriods = Math.min(2 * this.#heartbeatPeriods, this.#maxHeartbeatPeriods)
+    const isAnswer = this.#calledUntil !== undefined
+    this.#endCall(now)
+    this.#heartbeatPeriods = Math.min(2 * this.#heartbeatPeriods, this.#presentHeartbeatPeriods)
     // Due half a period early. A tick may come slightly too soon, and must still send the heartbeat.
     this.#heartbeatDueAt = now + (this.#heartbeatPeriods - 0.5) * broadcastPeriodMs
-    void this.#publish(this.#takeFrame(), false)
+    void this.#publish(this.#takeFrame(), isAnswer || this.#mayHaveMissed ? 'urgent' : 'plain')
   }
 
   /** The application wrote something. */
@@ -145,26 +156,45 @@ export class Broadcaster {
 
   /**
    * Sends a beat now, because another node suspects this one. Many hints may arrive at once, so there is at most one
-   * beat per `probeTimeoutMs`.
+   * such beat per `probeTimeoutMs`, unless `downPeriodMs` leaves no time for that.
    *
    * @param isCalled - the others take this node down if they miss the beat. So heartbeats follow as after a write
    */
   beatNow(isCalled: boolean): void {
-    const { clock, probeTimeoutMs } = this.#options
-    if (this.#stopped || clock.now() - this.#beatAt < probeTimeoutMs) return
-    if (isCalled || this.#writer.pending > 0) this.#flush()
-    else void this.#publish(this.#takeFrame(), false)
+    const { clock, probeTimeoutMs, downPeriodMs } = this.#options
+    if (this.#stopped || clock.now() - this.#floodedAt < Math.min(probeTimeoutMs, PARTS.step * downPeriodMs))
+      return
+    if (isCalled || this.#writer.pending > 0) this.#flush('urgent')
+    else void this.#publish(this.#takeFrame(), 'urgent')
+  }
+
+  /** The roll is called. */
+  called(): void {
+    const { clock, downPeriodMs } = this.#options
+    const few = heartbeatPeriods(this.#options)
+    if (this.#presentHeartbeatPeriods > few) this.beatSoon(PARTS.step * downPeriodMs, 'urgent')
+    if (this.#maxHeartbeatPeriods > few) this.#calledUntil = clock.now() + PARTS.grace * downPeriodMs
+  }
+
+  #endCall(now: number): void {
+    if (now > (this.#calledUntil ?? now)) this.#calledUntil = undefined
+  }
+
+  /** Publishes any gossip message of this node. */
+  send(message: Uint8Array): Promise<void> {
+    this.#traffic.send(message)
+    return this.#options.transport.publish(message)
   }
 
   /**
    * Other nodes wait for a sign of life of this one. Sends a beat after at most `withinMs`, and then heartbeats as after a
    * write.
    */
-  beatSoon(withinMs: number): void {
+  beatSoon(withinMs: number, kind: BeatKind = 'plain'): void {
     const { clock, random } = this.#options
     if (this.#stopped) return
     this.#answerTimer?.cancel()
-    this.#answerTimer = clock.setTimer(() => this.#flush(), random.next() * withinMs)
+    this.#answerTimer = clock.setTimer(() => this.#flush(kind), random.next() * withinMs)
   }
 
   /** This node has a new incarnation. Its beats count from 1. */
@@ -181,7 +211,7 @@ export class Broadcaster {
   async leave(): Promise<void> {
     this.stop()
     const last = this.#writer.pending === 0 ? this.#lastFrame : undefined
-    await this.#publish(last ?? this.#takeFrame(), true)
+    await this.#publish(last ?? this.#takeFrame(), 'goodbye')
     await this.#options.transport.flush()
   }
 
@@ -203,20 +233,23 @@ export class Broadcaster {
     return this.#writer.takeFrame(this.#beat < FIRST_BEATS ? FEW_ENTRIES : 0)
   }
 
-  #flush(): void {
+  #flush(kind: BeatKind = 'plain'): void {
     const now = this.#options.clock.now()
+    this.#endCall(now)
     this.#schedule.flushed(now)
     this.#heartbeatPeriods = this.#minHeartbeatPeriods
     // Due with the next tick in a small cluster.
     this.#heartbeatDueAt = now + (this.#heartbeatPeriods - 1) * this.#options.broadcastPeriodMs
-    void this.#publish(this.#takeFrame(), false)
+    void this.#publish(this.#takeFrame(), kind)
   }
 
-  async #publish(frame: Frame<Json>, left: boolean): Promise<void> {
+  async #publish(frame: Frame<Json>, kind: BeatKind): Promise<void> {
     this.#beat++
-    this.#beatAt = this.#options.clock.now()
+    const reach = kind === 'plain' ? reachOf(this.#options, this.#membership) : 'some'
+    if (reach === 'some') this.#floodedAt = this.#options.clock.now()
+    this.#mayHaveMissed = reach === 'any' && frame.from > 0 && frame.writes.length > 0
     this.#lastFrame = frame
-    const beat = { ...frame, head: this.head(left) }
+    const beat = { ...frame, head: this.head(kind === 'goodbye'), fewForwarders: reach !== 'some' }
     // A frame that is too large for gossip is replaced by its head. The other nodes see the gap and fetch the frame
     // by a sync.
     const { maxFrameBytes, maxSyncChunkBytes } = this.#options
@@ -227,8 +260,6 @@ export class Broadcaster {
       this.#fittingWrites = Math.min(MOST_WRITES, frame.writes.length / (2 * fullness))
     }
     const bytes = whole ?? encodeBeat({ ...beat, from: frame.to, writes: [] }, maxFrameBytes)
-    if (bytes === undefined) return
-    this.#traffic.send(bytes)
-    await this.#options.transport.publish(bytes)
+    if (bytes !== undefined) await this.send(bytes)
   }
 }

@@ -11,6 +11,7 @@ export interface GossipHandlers {
   readonly beat: (author: NodeId, via: NodeId, beat: ReceivedBeat) => void
   readonly hint: (author: NodeId, hint: Hint) => void
   readonly beatRequest: () => void
+  readonly forwardToAll: (message: Uint8Array) => void
 }
 
 /** Decodes messages of the gossip topic and passes each to its handler. */
@@ -43,6 +44,7 @@ export class GossipReceiver {
       if (gossip.kind === 'beat') this.#handlers.beat(author, via, gossip)
       else if (gossip.kind === 'hint') this.#handlers.hint(author, gossip)
       else this.#handlers.beatRequest()
+      if (gossip.kind !== 'beat' || gossip.fewForwarders !== true) this.#handlers.forwardToAll(message)
       return true
     } catch (error) {
       if (!(error instanceof RollcallError)) throw error

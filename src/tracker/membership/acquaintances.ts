@@ -57,6 +57,12 @@ export class Acquaintances {
     return last
   }
 
+  /** The owner is down. It must not keep out the living of which the same neighbour tells. */
+  release(owner: NodeId): void {
+    this.#release(this.#tellers.get(owner))
+    if (this.#tellers.has(owner)) this.#tellers.set(owner, undefined)
+  }
+
   /** The owner is no longer a member. */
   forget(owner: NodeId): void {
     this.#release(this.#tellers.get(owner))

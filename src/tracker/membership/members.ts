@@ -1,12 +1,13 @@
 import type { Finding } from '../../core/dial-verdict.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Change, DialMode, Effect, Evidence, Purpose, Surroundings } from '../../core/life/evidence.ts'
-import { wasFoundDead, type Member } from '../../core/life/member.ts'
+import { reasonOf, wasFoundDead, type Member } from '../../core/life/member.ts'
+import { beatsRarely, openCall } from '../../core/life/silence.ts'
 import { canComeUp } from '../../core/life/step.ts'
 import type { SignOfLife } from '../../core/liveness.ts'
 import type { Hints } from '../failure-detection/hints.ts'
 import type { Prober } from '../failure-detection/prober.ts'
-import type { BeatRequests } from '../gossip/beat-requests.ts'
+import type { RollCall } from '../failure-detection/roll-call.ts'
 import { FEW_NODES, type ResolvedTrackerOptions } from '../options.ts'
 import { Delays } from '../../base/time/delays.ts'
 import type { Report } from '../types.ts'
@@ -20,8 +21,6 @@ import { PurgedNodes } from './purged-nodes.ts'
 
 /** A member can invent 10,000 nodes that go down together. That takes 100 ms of CPU before any listener (measured). */
 const MAX_VERDICTS_PER_TURN = 128
-/** Nothing is remembered of such a node, so it can come back. */
-const DROPPED: Evidence = { is: 'removed', reason: 'silent' }
 
 export interface MembersPorts {
   readonly report: Report
@@ -29,7 +28,9 @@ export interface MembersPorts {
   readonly behind: (owner: NodeId, via: NodeId) => void
   readonly hints: Surroundings['hints'] & Pick<Hints, 'send'>
   readonly prober: Pick<Prober, 'check' | 'pingIndirectly'>
-  readonly beatRequests: Pick<BeatRequests, 'isOpen' | 'send'>
+  readonly rollCall: Pick<RollCall, 'isOpen' | 'lastAt' | 'request'>
+  readonly runTime: Surroundings['runTime']
+  readonly cameUp: (node: NodeId) => void
 }
 
 /** The driver of `step`. It passes evidence in, runs the effects, and passes their results in again. */
@@ -69,7 +70,8 @@ export class Members {
       isNeighbour: (node) => this.#conflicts.isNeighbour(node),
       held: (node) => known.replica.head(node),
       hints: ports.hints,
-      beatRequests: ports.beatRequests,
+      rollCall: ports.rollCall,
+      runTime: ports.runTime,
     }
   }
 
@@ -78,16 +80,27 @@ export class Members {
     return this.#isolation.isActive
   }
 
+  /** Whether a member that is up, and beats rarely, has not answered a roll call. */
+  get hasOpenCall(): boolean {
+    return [...this.#known.membership.all()].some(
+      (member) =>
+        member.status === 'up' &&
+        beatsRarely(member, this.#options) &&
+        openCall(member, this.#around) !== undefined,
+    )
+  }
+
   /** Takes one step in the life of a node. Returns true if its state changed. */
-  tell(node: NodeId, evidence: Evidence, isOutnumbered = false): boolean {
+  tell(node: NodeId, evidence: Evidence): boolean {
     const step = this.#known.membership.apply(node, evidence, this.#options.clock.now(), this.#around)
     if (step === undefined) return false
-    for (const effect of step.effects) this.#run(step.was, effect, isOutnumbered)
+    for (const effect of step.effects) this.#run(step.was, effect, false)
     return step.member.life.is !== step.was.life.is
   }
 
   receiveSign(owner: NodeId, sign: SignOfLife): 'accepted' | 'outdated' | 'full' {
     const result = this.#known.membership.accept(owner, sign, this.#options.clock.now())
+    if (result === 'full' && this.#dropDown()) return this.receiveSign(owner, sign)
     if (result === 'outdated' || result === 'full') return result
     if (result === 'new') this.#purged.delete(owner)
     else this.tell(owner, { is: 'beat', sign })
@@ -100,11 +113,8 @@ export class Members {
     this.tell(node, { is: 'dialled', found, purpose: 'transport' })
   }
 
-  /** An old goodbye says nothing about a later incarnation, which may be behind a network split. */
   markLeft(owner: NodeId, incarnation: number): void {
-    if (!this.#known.membership.retire(owner, incarnation)) return
-    this.#purged.stopDialling(owner)
-    this.tell(owner, { is: 'removed', reason: 'left' })
+    if (this.tell(owner, { is: 'left', incarnation })) this.#purged.delete(owner)
   }
 
   /** The owner announced new addresses while it is up. */
@@ -114,23 +124,32 @@ export class Members {
     this.#known.directory.claimPlace(owner)
   }
 
-  /**
-   * @param now - when the tick began. If this node is blocked after that, it does not count as silence
-   * @param lateMs - how long this node itself was blocked before. That does not count either
-   */
-  judge(now: number, lateMs: number): void {
-    const { membership, suspicions, directory } = this.#known
+  /** @param now - when the tick began */
+  judge(now: number): void {
+    const { suspicions, directory } = this.#known
     this.#removeDisallowed()
-    if (lateMs > 0) membership.moveDeadlines({ is: 'stalled', lateMs }, now)
     this.#judgeSilence(now)
     for (const node of suspicions.tick().flatMap((id) => directory.infoOf(id) ?? []))
       this.#ports.report('node_recovered', { node })
   }
 
-  /** Forgets a node that this one has never met. It may be invented, and must not keep others out. */
+  /** Purges the member that has been down for longest. Returns false if all are up. */
+  #dropDown(): boolean {
+    const { membership } = this.#known
+    let oldest: Member | undefined
+    for (const member of membership.size > membership.upCount ? membership.all() : []) {
+      const isOlder = member.lastBeat.heardAt < (oldest?.lastBeat.heardAt ?? Infinity)
+      if (isOlder && reasonOf(member) !== undefined) oldest = member
+    }
+    return (
+      oldest !== undefined && this.tell(oldest.node, { is: 'removed', reason: reasonOf(oldest) ?? 'silent' })
+    )
+  }
+
+  /** Purges a node that this one has never met. It may be invented, and must not keep others out. */
   dropStranger(): boolean {
     const stranger = this.#known.acquaintances.lastStranger()
-    return stranger !== undefined && this.tell(stranger, DROPPED)
+    return stranger !== undefined && this.tell(stranger, { is: 'removed', reason: 'silent' })
   }
 
   /** Tries to make the node a neighbour. A failure is no evidence, because its addresses may be hearsay. */
@@ -168,7 +187,7 @@ export class Members {
   /** @param isOutnumbered - this node has lost at least half of the cluster */
   #run(was: Member, effect: Effect, isOutnumbered: boolean): void {
     const { node } = was
-    const { hints, prober, beatRequests, behind } = this.#ports
+    const { hints, prober, rollCall, behind } = this.#ports
     if (effect.do === 'emit') this.#emit(was, effect, isOutnumbered)
     else if (effect.do === 'hint') hints.send(node, effect)
     else if (effect.do === 'probe') prober.check(node)
@@ -182,7 +201,7 @@ export class Members {
     else if (effect.do === 'wait') {
       const spreadMs = effect.spreadMs === 0 ? 0 : effect.spreadMs * this.#options.random.next()
       void this.#delays.wait(effect.ms + spreadMs).then(() => this.#tellResult(was, effect.next))
-    } else beatRequests.send()
+    } else rollCall.request()
   }
 
   /** The result of an effect says nothing about a later incarnation. */
@@ -214,7 +233,7 @@ export class Members {
     const member = membership.get(node)
     if (member === undefined || !canComeUp(member, this.#options.clock.now(), this.#around)) return
     if (this.#admission.admits(node, this.#conflicts.of(node), () => this.#admit(node)))
-      this.tell(node, { is: 'admitted' })
+      this.tell(node, { is: 'admitted', downPeriodMs: this.#known.directory.factsOf(node).downPeriodMs })
   }
 
   #emit(was: Member, change: Change, isOutnumbered: boolean): void {
@@ -224,11 +243,15 @@ export class Members {
     if (event === 'purged') {
       const mayBeSplit = change.reason === 'silent' || (change.reason === 'refused' && isOutnumbered)
       // Invented nodes must not take the few places of those that are dialled after a network split.
-      if (mayBeSplit && this.#known.acquaintances.hasMet(node)) this.#purged.add(node, isOutnumbered)
+      if (mayBeSplit && this.#known.acquaintances.hasMet(node))
+        this.#purged.add(node, isOutnumbered, change.reason === 'refused')
       else this.#options.transport.forget(node)
     }
     showChange(this.#known, this.#ports.report, was, change)
-    if (event === 'up') void this.#reportNameConflicts(node)
+    if (event === 'down') this.#known.acquaintances.release(node)
+    if (event !== 'up') return
+    this.#ports.cameUp(node)
+    void this.#reportNameConflicts(node)
   }
 
   /** Reports other nodes with the same name. All stay up. A node that this one has never met is dialled first. */

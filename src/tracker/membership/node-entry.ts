@@ -12,6 +12,8 @@ export interface NodeFacts {
   readonly zone: string | undefined
   /** Version of the rollcall library that it runs. */
   readonly library: string
+  /** Nodes before 0.3.0 do not tell it. */
+  readonly downPeriodMs?: number | undefined
 }
 
 export const UNKNOWN_FACTS: NodeFacts = Object.freeze({
@@ -24,20 +26,22 @@ export const UNKNOWN_FACTS: NodeFacts = Object.freeze({
 /** Largest number of addresses of a node. Without a limit, one node could fill the dial queues of all others. */
 const MAX_ADDRESSES = 32
 
-export const factsToMeta = ({ addresses, zone, library }: NodeFacts): JsonObject => ({
+export const factsToMeta = ({ addresses, zone, library, downPeriodMs }: NodeFacts): JsonObject => ({
   addresses: addresses.slice(0, MAX_ADDRESSES),
   library,
+  ...(downPeriodMs === undefined ? {} : { downPeriodMs }),
   ...(zone === undefined ? {} : { zone }),
 })
 
 /** Reads an entry of the `$node` topic. A field of the wrong type counts as absent. */
 export function readFacts({ key, meta }: Entry<Json>): NodeFacts {
-  const { addresses, zone, library } = isRecord(meta) ? meta : {}
+  const { addresses, zone, library, downPeriodMs } = isRecord(meta) ? meta : {}
   return Object.freeze({
     name: key,
     addresses: readAddresses(addresses),
     zone: isString(zone) ? zone : undefined,
     library: isString(library) ? library : '',
+    downPeriodMs: typeof downPeriodMs === 'number' && downPeriodMs > 0 ? downPeriodMs : undefined,
   })
 }
 

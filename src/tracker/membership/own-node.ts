@@ -30,13 +30,19 @@ export class OwnNode {
 
   /** The write that creates or updates the `$node` entry. Undefined if the addresses have not changed. */
   draftNodeEntry(ref: number | undefined): Draft<Json> | undefined {
-    const { transport, name, zone } = this.#options
+    const { transport, name, zone, downPeriodMs } = this.#options
     const addresses = transport.addresses()
     const known = this.#addresses
     if (known?.length === addresses.length && addresses.every((each, i) => each === known[i]))
       return undefined
     this.#addresses = [...addresses]
-    const meta = factsToMeta({ name, addresses: this.#addresses, zone, library: LIBRARY_VERSION })
+    const meta = factsToMeta({
+      name,
+      addresses: this.#addresses,
+      zone,
+      library: LIBRARY_VERSION,
+      downPeriodMs,
+    })
     return { kind: 'put', ref, topic: NODE_TOPIC, key: name, meta }
   }
 }

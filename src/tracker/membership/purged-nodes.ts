@@ -1,4 +1,3 @@
-import { BoundedMap } from '../../base/bounded-map.ts'
 import type { Absence } from '../../core/dial-verdict.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Transport } from '../ports.ts'
@@ -12,8 +11,8 @@ const MAX_NODES = 32
  */
 export class PurgedNodes {
   readonly #transport: Transport
-  /** Whether each is dialled although it refuses. Oldest first. */
-  readonly #nodes = new BoundedMap<NodeId, boolean>(MAX_NODES, (node) => this.#transport.forget(node))
+  /** Oldest first. */
+  readonly #nodes = new Map<NodeId, { readonly despiteRefusals: boolean; readonly hasRefused: boolean }>()
 
   constructor(transport: Transport) {
     this.#transport = transport
@@ -24,18 +23,21 @@ export class PurgedNodes {
   }
 
   /**
-   * Adds a node. If there are too many, the transport stops dialling the oldest.
+   * Adds a node. If there are too many, the transport stops dialling the oldest that has refused, or else the oldest.
    *
    * @param despiteRefusals - this node has lost at least half of the cluster. That is true on one side of every split, so
    * the other nodes need not dial dead ones for ever
    */
-  add(node: NodeId, despiteRefusals: boolean): void {
-    this.#nodes.set(node, despiteRefusals)
+  add(node: NodeId, despiteRefusals: boolean, hasRefused: boolean): void {
+    this.#nodes.set(node, { despiteRefusals, hasRefused })
+    const nodes = this.#nodes.size > MAX_NODES ? [...this.#nodes] : []
+    const dropped = nodes.find(([, each]) => each.hasRefused) ?? nodes[0]
+    if (dropped !== undefined) this.#stopDialling(dropped[0])
   }
 
   /** A dial found nobody, or another node, at the addresses of the node. */
   found(node: NodeId, absence: Absence): void {
-    if (absence === 'replaced' || this.#nodes.get(node) === false) this.stopDialling(node)
+    if (absence === 'replaced' || this.#nodes.get(node)?.despiteRefusals === false) this.#stopDialling(node)
   }
 
   /** The node is a member again. */
@@ -44,7 +46,7 @@ export class PurgedNodes {
   }
 
   /** Removes a node, and stops dialling it. Does nothing if it is not in this set. */
-  stopDialling(node: NodeId): void {
+  #stopDialling(node: NodeId): void {
     if (this.#nodes.delete(node)) this.#transport.forget(node)
   }
 }

@@ -243,6 +243,10 @@ export class Libp2pTransport implements Transport {
     return this.#events === undefined ? Promise.resolve() : this.#gossip.publish(message)
   }
 
+  forwardToAll(message: Uint8Array): void {
+    this.#gossip.forAll.add(message)
+  }
+
   /**
    * Call it before `stop`: a peer that writes to a closed connection gets an error, and loses what it has not read yet.
    */
@@ -309,6 +313,8 @@ export class Libp2pTransport implements Transport {
   async checkAlive(peer: NodeId, isCheap = false): Promise<Liveness> {
     if (peer === this.id) return 'alive'
     if (this.#events === undefined) return 'unknown'
+    if (isCheap && this.#neighbours.has(peer))
+      return this.#book.wasReached(peer) ? 'alive' : this.#connections.checkProcess(peer, true)
     if (this.#neighbours.isConnected(peer) && (await this.#connections.identify(peer))) return 'alive'
     return this.#neighbours.isConnected(peer) ? 'unknown' : this.#connections.checkProcess(peer, isCheap)
   }

@@ -54,12 +54,13 @@ const KEEP_ALIVES = 3
 export class ConnectionEnd {
   readonly local: Process
   readonly remote: Process
+  readonly isOutbound: boolean
   readonly #settings: NetworkSettings
   readonly #stream: ReliableStream<Piece>
   readonly #channels: ChannelTable
   #other: ConnectionEnd | undefined
   #state: 'opening' | 'open' | 'closed' = 'opening'
-  #dialled: { accepted(): void; broken(): void } | undefined
+  #dialled: { accepted(): void; broken?(): void } | undefined
   /** Gossip that overtook the acceptance. */
   #early: (() => void)[] = []
   #heardAt = 0
@@ -70,6 +71,7 @@ export class ConnectionEnd {
     this.#settings = settings
     this.local = local
     this.remote = remote
+    this.isOutbound = firstNumber === 1
     this.#stream = new ReliableStream(settings, local, remote, (piece) => this.#other?.receive(piece))
     this.#channels = new ChannelTable({
       firstNumber,
@@ -96,8 +98,9 @@ export class ConnectionEnd {
     far.#other = near
     near.#dialled = { accepted: () => accepted(near), broken }
     far.#stream.send({ kind: 'accept' })
-    far.#open()
-    target.opened(far)
+    far.#dialled = { accepted: () => (target.state === 'running' ? target.opened(far) : far.close()) }
+    // A real handshake needs an answer of the dialler.
+    if (!settings.realistic) far.receive({ kind: 'accept' })
     return near
   }
 
@@ -108,10 +111,6 @@ export class ConnectionEnd {
   /** Neither end has noticed a fault. */
   get isIntact(): boolean {
     return this.#state !== 'closed' && this.#other?.state !== 'closed'
-  }
-
-  get isOutbound(): boolean {
-    return this.#dialled !== undefined
   }
 
   control(control: GossipControl): void {
@@ -148,6 +147,11 @@ export class ConnectionEnd {
     if (this.#state !== 'open') return
     this.#heardAt = this.local.clock.now()
     this.local.gossipReceived(this, gossip, isRepeat)
+  }
+
+  /** The dialler still wants the connection. */
+  confirm(): void {
+    if (this.#settings.realistic) this.#send({ kind: 'accept' })
   }
 
   /** Opens a channel. Rejects with `ROLLCALL_PEER_UNREACHABLE`. */
@@ -247,7 +251,7 @@ export class ConnectionEnd {
     this.#markClosed(why)
     this.#stream.sendLast({ kind: 'reset' })
     if (wasOpen) this.local.closed(this, hasTimedOut)
-    else this.#dialled?.broken()
+    else this.#dialled?.broken?.()
   }
 
   /** Answers data for a closed connection with a reset, as in RFC 9293, 3.10.7.1. */

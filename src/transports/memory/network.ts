@@ -1,3 +1,4 @@
+import { backoff } from '../../base/backoff.ts'
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { Timer } from '../../base/time/clock.ts'
@@ -110,7 +111,7 @@ export class MemoryNetwork {
     const { from } = dial
     let isOver = false
     let openingEnd: ConnectionEnd | undefined
-    let retryMs = REDIAL_LOST_MS
+    let losses = 0
     const finish = (outcome: DialOutcome): void => {
       if (isOver) return
       isOver = true
@@ -121,8 +122,7 @@ export class MemoryNetwork {
     const send = (): void => {
       if (isOver) return
       if (this.#pass(from.address, dial.address, () => this.#arrived(dial, callbacks))) return
-      clock.setTimer(send, retryMs)
-      retryMs *= 2
+      clock.setTimer(send, backoff(REDIAL_LOST_MS, Infinity, losses++))
     }
     const answer = (outcome: DialOutcome): void => {
       if (
@@ -130,7 +130,7 @@ export class MemoryNetwork {
         this.#pass(dial.address, from.address, () => from.clock.setTimer(() => finish(outcome), 0))
       )
         return
-      clock.setTimer(send, retryMs)
+      clock.setTimer(send, backoff(REDIAL_LOST_MS, Infinity, losses))
     }
     const callbacks: DialCallbacks = {
       answer,
@@ -142,6 +142,7 @@ export class MemoryNetwork {
           end.close()
           return
         }
+        end.confirm()
         from.opened(end)
         finish('connected')
       },

@@ -89,6 +89,7 @@ export class MemoryTransport implements Transport {
   readonly #redials = new Map<NodeId, Promise<DialOutcome>>()
   /** Open connections by peer. A peer has several while an old connection has not been found broken yet. */
   readonly #peers = new Map<NodeId, ConnectionEnd[]>()
+  #forAll: Uint8Array | undefined
   #events: TransportEvents | undefined
 
   constructor(network: MemoryNetwork, options: MemoryTransportOptions) {
@@ -138,6 +139,10 @@ export class MemoryTransport implements Transport {
     const receivers = new Set([this.#listener])
     this.#send({ author: this.id, payload: copyOf(message), receivers }, this.#ends(), this.id)
     return Promise.resolve()
+  }
+
+  forwardToAll(message: Uint8Array): void {
+    this.#forAll = message
   }
 
   /** A connection of this transport delivers everything before it closes. */
@@ -193,7 +198,8 @@ export class MemoryTransport implements Transport {
 
   async checkAlive(peer: NodeId, isCheap = false): Promise<Liveness> {
     const end = this.#endTo(peer)
-    if (end !== undefined) {
+    if (isCheap && end?.isOutbound === true) return 'alive'
+    if (end !== undefined && !isCheap) {
       const answer = await this.#ping(end)
       if (answer !== 'broken') return answer
     }
@@ -322,8 +328,9 @@ export class MemoryTransport implements Transport {
     if (!isNew && !isRepeat) return
     gossip.receivers.add(this.#listener)
     const mustForward = this.#events?.gossip(gossip.author, end.remote.id, gossip.payload) ?? false
+    const few = this.#forAll === gossip.payload ? undefined : this.#forwarders?.mesh
     // The other neighbours already have a message that the link repeated.
-    if (mustForward && isNew) this.#send(gossip, this.#forwarders?.mesh ?? this.#ends(), end.remote.id)
+    if (mustForward && isNew) this.#send(gossip, few ?? this.#ends(), end.remote.id)
   }
 
   #send(gossip: Gossip, ends: Iterable<ConnectionEnd>, via: NodeId): void {

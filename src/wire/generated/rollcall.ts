@@ -43,6 +43,8 @@ export interface Beat {
   readonly head: Head | undefined;
   readonly from: number;
   readonly writes: readonly Write[];
+  /** A receiver may forward this beat to only some neighbours. It forwards all other gossip to each of them. */
+  readonly fewForwarders: boolean;
 }
 
 /** This incarnation of a node is dead, hangs or answers late. Each receiver checks for itself. */
@@ -413,7 +415,7 @@ export const Head: MessageFns<Head> = {
 };
 
 function createBaseBeat(): Beat {
-  return { head: undefined, from: 0, writes: [] };
+  return { head: undefined, from: 0, writes: [], fewForwarders: false };
 }
 
 export const Beat: MessageFns<Beat> = {
@@ -426,6 +428,9 @@ export const Beat: MessageFns<Beat> = {
     }
     for (const v of message.writes) {
       Write.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.fewForwarders !== false) {
+      writer.uint32(32).bool(message.fewForwarders);
     }
     return writer;
   },
@@ -465,6 +470,14 @@ export const Beat: MessageFns<Beat> = {
             }
 
             message.writes.push(Write.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.fewForwarders = reader.bool();
             continue;
           }
         }

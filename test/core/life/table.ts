@@ -10,6 +10,7 @@ export const eventsOf = (step: Transition | undefined): string[] =>
 /** A membership without a driver and without neighbours. No effect runs. */
 export class Table extends Membership {
   readonly around: Surroundings
+  pause = { from: 0, to: 0 }
 
   constructor(limits: MembershipLimits) {
     super(limits)
@@ -20,7 +21,8 @@ export class Table extends Membership {
       isNeighbour: () => false,
       held: () => undefined,
       hints: { answerMs: 1, areAsksFrequent: false, lastAt: () => -Infinity },
-      beatRequests: { isOpen: false },
+      rollCall: { isOpen: false, lastAt: -Infinity },
+      runTime: (at) => at - Math.max(0, Math.min(at, this.pause.to) - this.pause.from),
     }
   }
 
@@ -38,7 +40,11 @@ export class Table extends Membership {
 
   /** Returns true if it came up. */
   markUp(node: string, head: Head | undefined, now: number): boolean {
-    return eventsOf(this.tell(node, { is: 'admitted' }, now, { held: () => head })).includes('up')
+    return eventsOf(
+      this.tell(node, { is: 'admitted', downPeriodMs: this.around.limits.downPeriodMs }, now, {
+        held: () => head,
+      }),
+    ).includes('up')
   }
 
   /** Returns true if it went down. */
@@ -48,9 +54,8 @@ export class Table extends Membership {
   }
 
   markLeft(node: string, incarnation: number) {
-    return this.retire(node, incarnation)
-      ? this.tell(node, { is: 'removed', reason: 'left' }, 0)?.was
-      : undefined
+    const was = this.get(node)
+    return eventsOf(this.tell(node, { is: 'left', incarnation }, 0)).includes('purged') ? was : undefined
   }
 
   verdicts(now: number, limit?: number) {

@@ -15,11 +15,11 @@ async function afterHints(count: number) {
   const open: Transport['open'] = (_, purpose) =>
     purpose === 'probe' ? Promise.resolve(channel) : new Promise(() => undefined)
   Object.assign(transport, { open })
-  const checkAlive = vi.spyOn(transport, 'checkAlive')
   for (const node of ['near', 'far']) transport.events.gossip(node, 'relay', beatOf(node))
   transport.peers = ['near']
   transport.events.connected('near')
   await clock.advance(3_000)
+  const checkAlive = vi.spyOn(transport, 'checkAlive')
   const receive = (message: Uint8Array, author = 'relay'): void =>
     void transport.events.gossip(author, 'relay', message)
   for (let n = 0; n < count; n++) receive(hintAbout(`other${n}`))

@@ -2,9 +2,7 @@ import { expect, test } from 'vitest'
 import type { Member } from '../../../src/core/life/member.ts'
 import type { Membership } from '../../../src/core/membership.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
-import { TrafficCounter } from '../../../src/tracker/traffic-counter.ts'
 import { Hints } from '../../../src/tracker/failure-detection/hints.ts'
-import { RollCall } from '../../../src/tracker/failure-detection/roll-call.ts'
 import { resolveTrackerOptions } from '../../../src/tracker/options.ts'
 import { StubTransport } from '../stub-transport.ts'
 
@@ -15,16 +13,12 @@ function setUp() {
   const clock = new VirtualClock()
   const transport = new StubTransport('a')
   const get: Membership['get'] = () => ({ status: 'down', lastBeat: { incarnation: 1 } }) as Member
-  const stub: Partial<Membership> = { size: NODES.length, upCount: 1, get }
+  const stub: Partial<Membership> = { size: NODES.length, upCount: 1, get, counts: { rare: 0 } as never }
   const membership = stub as Membership
   const options = resolveTrackerOptions({ transport, clock })
-  const rollCall = new RollCall(
-    options,
-    membership,
-    () => undefined,
-    () => undefined,
-  )
-  return { clock, transport, hints: new Hints(options, membership, rollCall, new TrafficCounter()) }
+  const publish = (message: Uint8Array) => void transport.publish(message)
+  const hints = new Hints(options, membership, { publish, call: () => undefined, silenceOf: () => 1 })
+  return { clock, transport, hints }
 }
 
 test('a peer that tells of many silent nodes causes only a few hints', async () => {

@@ -21,7 +21,7 @@ function createProber(...peers: string[]) {
     answersOthers: (peer) => calls.push(`answers others ${peer}`),
     late: (peer) => late.push(peer),
     lastProbe: () => undefined,
-    missed: () => undefined,
+    alarmPeriodOf: () => Infinity,
     unanswered: (peer) => calls.push(`unanswered ${peer}`),
     hangUp: transport.hangUp,
     report: () => undefined,

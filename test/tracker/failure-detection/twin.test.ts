@@ -25,7 +25,7 @@ function startProcess(clock: VirtualClock, id: NodeId, open: (peer: NodeId) => C
     answersOthers: ignore,
     late: ignore,
     lastProbe: ignore,
-    missed: ignore,
+    alarmPeriodOf: () => Infinity,
     unanswered: ignore,
     hangUp: ignore,
     report: ignore,

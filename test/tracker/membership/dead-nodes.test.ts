@@ -9,7 +9,7 @@ async function withSilentNodes(silent: 'both' | 'b'): Promise<{ a: Observer; b: 
   await a.clock.advance(401)
   if (silent === 'b') a.entries.receiveBeat('c', 'c', c.beat())
   a.reported()
-  a.members.judge(a.clock.now(), 0)
+  a.members.judge(a.clock.now())
   return { a, b, c }
 }
 
@@ -39,14 +39,14 @@ test('isolation ends when at most half of the nodes are silent', async () => {
     const { a, b } = await withSilentNodes('both')
     expect(a.reported()).toContain('isolated')
     expect(a.members.isolated).toBe(true)
-    a.members.judge(a.clock.now(), 0)
+    a.members.judge(a.clock.now())
     expect(a.reported()).toEqual([])
     if (end === 'dead') for (const node of ['b', 'c']) a.lose(node, 'refused')
     else a.reconciler.compareHeads('b', [b.head(0)])
     a.reported()
     expect(a.members.isolated).toBe(true)
-    a.members.judge(a.clock.now(), 0)
-    a.members.judge(a.clock.now(), 0)
+    a.members.judge(a.clock.now())
+    a.members.judge(a.clock.now())
     expect(a.reported()).toEqual(['isolation_ended'])
     expect(a.members.isolated).toBe(false)
   }
@@ -57,7 +57,7 @@ test('an old goodbye of a purged node does not end the dials to its later incarn
   const b = new RemoteNode('b', 10)
   a.entries.receiveBeat('b', 'b', b.beat(0))
   await a.clock.advance(1_501)
-  a.members.judge(a.clock.now(), 0)
+  a.members.judge(a.clock.now())
   const lie = new RemoteNode('b', 9).head(0, { left: true })
   a.reconciler.compareHeads('liar', [lie])
   a.reconciler.receiveLater([lie])
@@ -74,7 +74,7 @@ test('a node that sent one more beat after a silence, and then nothing, is not b
     if (end === 'dead') a.lose('b', 'refused')
     else {
       await a.clock.advance(401)
-      a.members.judge(a.clock.now(), 0)
+      a.members.judge(a.clock.now())
     }
     expect(a.known.isBehind('b')).toBe(false)
   }
@@ -95,7 +95,7 @@ test('a new node is asked for a beat if another one answers at its address', asy
   a.lose('b', 'replaced')
   for (let ms = 0; ms < 1_000; ms += 100) {
     await a.clock.advance(100)
-    a.members.judge(a.clock.now(), 0)
+    a.members.judge(a.clock.now())
   }
   expect(a.asked).toEqual(['b'])
 })

@@ -6,10 +6,10 @@ function withDisallowedNode(accessVersion: number | undefined): Observer {
   const a = new Observer('a')
   a.transport.accessVersion = accessVersion
   for (const id of ['b', 'c']) a.entries.receiveBeat(id, id, new RemoteNode(id).beat(0))
-  a.members.judge(a.clock.now(), 0)
+  a.members.judge(a.clock.now())
   a.reported()
   a.transport.disallowed.add('b')
-  a.members.judge(a.clock.now(), 0)
+  a.members.judge(a.clock.now())
   return a
 }
 
@@ -21,6 +21,6 @@ test('if the transport has an accessVersion, nodes are removed only after it has
   const a = withDisallowedNode(1)
   expect(a.reported()).toEqual([])
   a.transport.accessVersion = 2
-  a.members.judge(a.clock.now(), 0)
+  a.members.judge(a.clock.now())
   expect(a.reported()).toEqual(['node_down b disallowed', 'node_purged b'])
 })

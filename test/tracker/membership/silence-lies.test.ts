@@ -29,7 +29,7 @@ test('a peer that falsely reports a restarted node as silent does not make other
   a.entries.receiveBeat('b', 'b', quietNode(10).beat(0))
   const b = quietNode(11)
   a.reconciler.compareHeads('liar', [b.head(PERIODS.permdownPeriodMs + 1)])
-  a.members.judge(a.clock.now(), 0)
+  a.members.judge(a.clock.now())
   a.reconciler.compareHeads('b', [b.head(0)])
   a.receiveFrame('b', b.sent(0))
   expect(a.list()).toEqual(['entry'])

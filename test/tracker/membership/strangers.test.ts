@@ -28,7 +28,7 @@ test('invented nodes that fall silent do not make a node believe that it is isol
   invent(a, 10)
   await a.clock.advance(PERIODS.downPeriodMs + 1)
   for (const node of neighbours) a.entries.receiveBeat(node.id, node.id, node.beat())
-  a.members.judge(a.clock.now(), 0)
+  a.members.judge(a.clock.now())
   expect(a.known.directory.infoOf('invented-0')).toMatchObject({ status: 'down', reason: 'silent' })
   expect(a.members.isolated).toBe(false)
 })
@@ -47,11 +47,11 @@ test('a node that connects is accepted, even if invented nodes have taken all ma
 test('invented nodes do not end the dials to a node behind a network split', async () => {
   const { a } = withNeighbours()
   await a.clock.advance(PERIODS.permdownPeriodMs + 1)
-  a.members.judge(a.clock.now(), 0)
+  a.members.judge(a.clock.now())
   expect(a.known.membership.size).toBe(0)
   invent(a, 40, PERIODS.permdownPeriodMs - 1)
   await a.clock.advance(2)
-  a.members.judge(a.clock.now(), 0)
+  a.members.judge(a.clock.now())
   expect(a.known.membership.size).toBe(0)
   expect(a.transport.calls).toContain('forget invented-0')
   expect(a.transport.calls).not.toContain('forget b')
@@ -122,7 +122,7 @@ test('many nodes that fall silent together go down in several turns of the event
   const countUp = (): number => [...a.known.membership.all()].filter(({ status }) => status === 'up').length
   await a.clock.advance(PERIODS.downPeriodMs + 1)
   const before = countUp()
-  a.members.judge(a.clock.now(), 0)
+  a.members.judge(a.clock.now())
   expect(before - countUp()).toBeGreaterThan(0)
   expect(before - countUp()).toBeLessThan(200)
   // The clock of the test runs each timer in a turn of its own.

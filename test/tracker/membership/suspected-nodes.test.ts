@@ -35,7 +35,7 @@ test('an unanswered probe does not make a node suspected if it was sent before t
   const { a, b } = suspectB()
   a.members.tell('b', { is: 'touched' })
   await a.clock.advance(401)
-  a.members.judge(a.clock.now(), 0)
+  a.members.judge(a.clock.now())
   const askedAt = a.clock.now()
   await a.clock.advance(50)
   // Node c heard b before the probe, and reports this only now. A dial shows that b is alive.
@@ -53,7 +53,7 @@ test('only a node that is up can be suspected', async () => {
   const { a, b } = suspectB()
   a.members.tell('b', { is: 'touched' })
   await a.clock.advance(401)
-  a.members.judge(a.clock.now(), 0)
+  a.members.judge(a.clock.now())
   expect(a.reported()).toEqual(['node_recovered b', 'node_down b silent', 'isolated'])
   expect(a.members.tell('b', { is: 'unanswered', askedAt: Infinity })).toBe(false)
   expect(a.members.tell('nobody', { is: 'unanswered', askedAt: Infinity })).toBe(false)

@@ -11,7 +11,7 @@ async function downAtC() {
   c.entries.receiveBeat('a', 'a', a.beat(0))
   expect(c.reported()).toEqual(['node_up a', '+alice'])
   await c.clock.advance(DOWN_AFTER_MS)
-  c.members.judge(c.clock.now(), 0)
+  c.members.judge(c.clock.now())
   expect(c.reported()).toEqual(['-alice', 'node_down a silent', 'isolated'])
   expect(c.list()).toEqual([])
   return { c, a, alice }
@@ -139,7 +139,7 @@ describe('an older incarnation', () => {
     expect(c.reconciler.compareHeads('b', [old.head(0)])).toEqual({ wants: [], later: [] })
     c.receiveFrame('b', old.sent(0))
     await c.clock.advance(PERIODS.downPeriodMs)
-    c.members.judge(c.clock.now(), 0)
+    c.members.judge(c.clock.now())
     expect(c.reported()).toEqual([])
     expect(c.list()).toEqual(['living'])
     expect(c.known.directory.all()[1]).toMatchObject({ id: 'a', status: 'up', incarnation: 11 })

@@ -129,6 +129,11 @@ export class PeerBook {
     return [...new Set([...proven, ...known])]
   }
 
+  /** Whether a dial has reached the peer at one of its addresses. */
+  wasReached(peer: NodeId): boolean {
+    return this.addresses(peer).some((address) => this.#records.get(peer)?.proven.has(address))
+  }
+
   /** Whether a connection to the peer ever existed. */
   wasConnected(peer: NodeId): boolean {
     return (this.#records.get(peer)?.hosts.size ?? 0) > 0

@@ -1,5 +1,6 @@
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import type { NodeId } from '../../../core/frame.ts'
+import { forwardNextToAll } from '../stack/internals/gossip-settings.ts'
 import { hasUnsentData, isInboundOpen, isOutboundOpen } from '../stack/internals/gossip-streams.ts'
 import { cancelHeartbeat } from '../stack/internals/heartbeat.ts'
 import type { GossipMessage, PeerIdLike, PubsubLike } from '../stack/libp2p-node.ts'
@@ -33,6 +34,8 @@ function isSignedByAuthor({ from, key }: GossipMessage): boolean {
 
 /** The gossip topic of one cluster, on the gossipsub service of a libp2p node. */
 export class Gossip {
+  /** Received messages that go on to every subscriber. */
+  readonly forAll = new WeakSet<Uint8Array>()
   readonly #pubsub: PubsubLike
   readonly #topic: string
   readonly #self: NodeId
@@ -53,6 +56,7 @@ export class Gossip {
   start(): void {
     this.#pubsub.topicValidators.set(this.#topic, this.#validate)
     this.#pubsub.addEventListener('subscription-change', this.#onSubscription)
+    this.#pubsub.addEventListener('gossipsub:message', this.#beforeForwarding)
     this.#pubsub.subscribe(this.#topic)
     this.#subscribed = true
   }
@@ -66,6 +70,7 @@ export class Gossip {
     // If the start failed, the topic may belong to another transport with the same libp2p node.
     if (this.#subscribed) this.#pubsub.topicValidators.delete(this.#topic)
     this.#pubsub.removeEventListener('subscription-change', this.#onSubscription)
+    this.#pubsub.removeEventListener('gossipsub:message', this.#beforeForwarding)
     if (unsubscribe && this.#subscribed) this.#pubsub.unsubscribe(this.#topic)
     if (!unsubscribe) cancelHeartbeat(this.#pubsub)
   }
@@ -119,6 +124,11 @@ export class Gossip {
     }
     if (author === this.#self) return 'accept'
     return this.#events.message(author, via.toString(), message.data) ? 'accept' : 'ignore'
+  }
+
+  readonly #beforeForwarding = ({ detail }: { readonly detail: unknown }): void => {
+    if (this.forAll.has((detail as { msg: GossipMessage }).msg.data))
+      forwardNextToAll(this.#pubsub, this.#topic)
   }
 
   readonly #onSubscription = ({ detail }: { readonly detail: unknown }): void => {

@@ -1,3 +1,4 @@
+import { backoff } from '../../../base/backoff.ts'
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import { clustersOf } from '../protocols.ts'
@@ -143,7 +144,7 @@ export class Neighbours {
   }
 
   /** Decides again whether the peer is a neighbour. Call it when its subscriptions change. */
-  update(peer: NodeId, pollMs = FIRST_POLL_MS): void {
+  update(peer: NodeId, polls = 0): void {
     const candidate = this.#candidates.get(peer)
     if (candidate === undefined) return
     clearTimeout(candidate.poll)
@@ -167,7 +168,10 @@ export class Neighbours {
       this.#events.connected(peer)
       return
     }
-    candidate.poll = setTimeout(() => this.update(peer, Math.min(2 * pollMs, MAX_POLL_MS)), pollMs)
+    candidate.poll = setTimeout(
+      () => this.update(peer, polls + 1),
+      backoff(FIRST_POLL_MS, MAX_POLL_MS, polls),
+    )
     candidate.poll.unref()
   }
 

@@ -1,3 +1,4 @@
+import { backoff, jittered } from '../../../base/backoff.ts'
 import { clearTimeout, setTimeout } from '../../../base/timers.ts'
 import { MAX_TIMER_MS } from '../../../base/validation.ts'
 import type { ResolvedMesh } from '../options.ts'
@@ -27,8 +28,8 @@ export class SeedVisits {
   readonly #nodeCount: () => number
   readonly #visit: () => Promise<Visit>
   #timer: NodeJS.Timeout | undefined
-  /** The pause for each node that shares the visits. */
-  #pauseMs: number
+  /** Visits in a row without news. */
+  #round = 0
   /** Each of them doubles the pause. Otherwise all nodes of a large cluster would end up connected to each other. */
   #needlessConnections = 0
 
@@ -40,14 +41,14 @@ export class SeedVisits {
   ) {
     this.#firstMs = maxBackoffMs
     this.#longestMs = MAX_GROWTH * Math.max(maxBackoffMs, memberGraceMs)
-    this.#pauseMs = maxBackoffMs
     this.#nodeCount = nodeCount
     this.#visit = visit
   }
 
   start(): void {
-    const factor = Math.min(MAX_SHARING_NODES, this.#nodeCount()) * 2 ** this.#needlessConnections
-    const pauseMs = Math.min(MAX_TIMER_MS, factor * this.#pauseMs) * (0.5 + Math.random() / 2)
+    const sharedMs =
+      Math.min(MAX_SHARING_NODES, this.#nodeCount()) * backoff(this.#firstMs, this.#longestMs, this.#round)
+    const pauseMs = jittered(backoff(sharedMs, MAX_TIMER_MS, this.#needlessConnections), Math.random())
     this.#timer = setTimeout(() => void this.#run(), pauseMs).unref()
   }
 
@@ -60,7 +61,7 @@ export class SeedVisits {
     const visit = await this.#visit()
     if (visit === 'connected') this.#needlessConnections++
     const isRestart = visit === 'stranger' || visit === 'skipped'
-    this.#pauseMs = isRestart ? this.#firstMs : Math.min(this.#longestMs, 2 * this.#pauseMs)
+    this.#round = isRestart ? 0 : this.#round + 1
     if (this.#timer !== undefined) this.start()
   }
 }

@@ -126,6 +126,7 @@ export interface PubsubLike {
   heartbeat?(): Promise<void>
   readonly status?: { readonly heartbeatTimeout?: NodeJS.Timeout }
   readonly opts?: { readonly floodPublish?: boolean }
+  readonly direct?: Set<string>
   readonly peers?: ReadonlyMap<string, unknown>
   readonly streamsInbound?: ReadonlyMap<string, { readonly rawStream: StreamLike }>
   readonly streamsOutbound?: ReadonlyMap<string, OutboundLike>

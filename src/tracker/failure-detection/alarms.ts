@@ -1,0 +1,96 @@
+import type { Timer } from '../../base/time/clock.ts'
+import type { Ticker } from '../../base/time/ticker.ts'
+import type { NodeId } from '../../core/frame.ts'
+import { PARTS } from '../../core/life/silence.ts'
+import type { Membership } from '../../core/membership.ts'
+import type { ResolvedTrackerOptions } from '../options.ts'
+
+/** No neighbour makes this node watch it more closely than the profile `local` does, ms. */
+const MIN_PERIOD_MS = 800
+
+interface Link {
+  heardAt: number
+  isClosed: boolean
+  timer?: Timer | undefined
+}
+
+/**
+ * Where heartbeats are rare, the cluster relies on the neighbours of a node to tell of its silence. Each link raises an
+ * alarm when it has been silent for a fixed time, whatever the probes say, and also if it has closed.
+ */
+export class Alarms {
+  readonly #options: ResolvedTrackerOptions
+  readonly #membership: Membership
+  readonly #ticker: Ticker
+  readonly #raise: (peer: NodeId) => void
+  readonly #links = new Map<NodeId, Link>()
+
+  constructor(
+    options: ResolvedTrackerOptions,
+    membership: Membership,
+    ticker: Ticker,
+    raise: (peer: NodeId) => void,
+  ) {
+    this.#options = options
+    this.#membership = membership
+    this.#ticker = ticker
+    this.#raise = raise
+  }
+
+  /** The shorter down period of both nodes, because third nodes may have it too. Infinity if nobody relies on alarms. */
+  periodOf(peer: NodeId): number {
+    const itsMs = Math.max(MIN_PERIOD_MS, this.#membership.get(peer)?.downPeriodMs ?? Infinity)
+    return this.#membership.counts.rare > 0 ? Math.min(this.#options.downPeriodMs, itsMs) : Infinity
+  }
+
+  /** How long ago the peer may have last sent something over its link. Undefined if there is none. */
+  silenceOf(peer: NodeId): number | undefined {
+    const link = this.#links.get(peer)
+    return link && this.#options.clock.now() - this.#ticker.arrivalOf(link.heardAt)
+  }
+
+  connected(peer: NodeId): void {
+    this.forget(peer)
+    this.#links.set(peer, { heardAt: this.#options.clock.now(), isClosed: false })
+    this.heard(peer)
+  }
+
+  heard(peer: NodeId): void {
+    const link = this.#links.get(peer)
+    if (link === undefined) return
+    link.heardAt = this.#options.clock.now()
+    if (link.timer === undefined) this.#check(peer, link)
+  }
+
+  disconnected(peer: NodeId): void {
+    const link = this.#links.get(peer)
+    if (link?.timer === undefined) this.forget(peer)
+    else link.isClosed = true
+  }
+
+  /** The period of the peer may have become shorter. */
+  update(peer: NodeId): void {
+    const link = this.#links.get(peer)
+    if (link !== undefined) this.#check(peer, link)
+  }
+
+  forget(peer: NodeId): void {
+    this.#links.get(peer)?.timer?.cancel()
+    this.#links.delete(peer)
+  }
+
+  close(): void {
+    for (const peer of this.#links.keys()) this.forget(peer)
+  }
+
+  #check(peer: NodeId, link: Link): void {
+    const { clock } = this.#options
+    const { runTime } = this.#ticker
+    const leftMs = runTime(link.heardAt) + PARTS.alarm * this.periodOf(peer) - runTime(clock.now())
+    link.timer?.cancel()
+    link.timer =
+      leftMs >= 1 && leftMs < Infinity ? clock.setTimer(() => this.#check(peer, link), leftMs) : undefined
+    if (leftMs < 1) this.#raise(peer)
+    if (link.timer === undefined && link.isClosed) this.forget(peer)
+  }
+}
