@@ -91,7 +91,9 @@ export class Checker {
     if (!hasRun(boundMs, dead.diedAt)) return
     const extraMs =
       downAt === undefined && !this.#hasWitness(observer, dead) ? this.#truth.longest('downPeriodMs') : 0
-    if (!hasRun(boundMs + extraMs, this.#truth.lastMessageAt(dead, observer))) return
+    // A hint tells when a neighbour heard it, and both messages take their time.
+    const hintsMs = 2 * this.#truth.slownessMs({ from: dead.diedAt, to: at })
+    if (!hasRun(boundMs + extraMs + hintsMs, this.#truth.lastMessageAt(dead, observer))) return
     const text = `${observer.name} still ${downAt === undefined ? 'shows' : 'knows'} ${dead.name}, which died at ${Math.round(dead.diedAt)} ms`
     throw new BrokenPromise(upAt > dead.diedAt ? 'P3' : 'P1', at, text)
   }
@@ -107,7 +109,9 @@ export class Checker {
   /** P2. */
   #livingStays(observer: Life, other: Life, reason: string, at: number): void {
     if (other.diedAt <= at) return
-    if (reason !== 'silent' || this.#reached(observer, other, at))
+    // An unreachable node whose address another one announces cannot be told from a replaced one.
+    const isFalseProof = reason !== 'silent' && this.#truth.story.reach !== 'equal addresses'
+    if (isFalseProof || this.#reached(observer, other, at))
       throw new BrokenPromise('P2', at, `${observer.name} took the living ${other.name} down as ${reason}`)
   }
 

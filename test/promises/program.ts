@@ -41,6 +41,9 @@ export class Program {
 
   /** Reads the lists, and reports them. */
   look(): void {
+    const listed = new Set(this.#registry.nodes().map(({ name }) => name))
+    for (const [id, about] of this.#names)
+      if (!listed.has(about) && this.#names.delete(id)) this.#report({ is: 'purged', about })
     const names = this.#registry
       .services()
       .map(({ name }) => name)
@@ -51,9 +54,6 @@ export class Program {
     this.#report({ is: 'services', names })
     const { nodes } = this.#registry.diagnostics()
     this.#report({ is: 'neighbours', names: nodes.filter((node) => node.neighbour).map(({ name }) => name) })
-    const listed = new Set(this.#registry.nodes().map(({ name }) => name))
-    for (const [id, about] of this.#names)
-      if (!listed.has(about) && this.#names.delete(id)) this.#report({ is: 'purged', about })
   }
 
   #follow({ id, name }: { id: string; name: string }, isUp: boolean): void {

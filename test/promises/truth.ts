@@ -92,6 +92,13 @@ export class Truth {
       )
   }
 
+  /** What all slow and lossy links together can add to the way of a message. */
+  slownessMs(span: Span): number {
+    return this.linkFaults
+      .filter((fault) => overlap(fault, span) > 0)
+      .reduce((ms, { kind, delayMs = 0 }) => ms + (kind === 'loss' ? LOSS_DELAY_MS : delayMs), 0)
+  }
+
   /** The delay of the best path from the observer to each process. Pauses count as delay, except those of the observer. */
   delaysFrom(observer: Life, span: Span): Map<Life, number> {
     const delays = new Map([[observer, 0]])

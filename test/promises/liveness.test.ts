@@ -1,0 +1,10 @@
+import { expect, test } from 'vitest'
+import { effort } from '../effort.ts'
+import { failureOf } from './shorten.ts'
+import { drawStory } from './story.ts'
+
+const SEEDS = Array.from({ length: effort(60, 10) }, (_, index) => 47 + index)
+
+test.each(SEEDS)('the promises of liveness hold in the world of seed %i', async (seed) => {
+  expect(await failureOf(drawStory(seed))).toBeUndefined()
+})

@@ -1,0 +1,28 @@
+import { parseArgs } from 'node:util'
+import { play } from './play.ts'
+import { REAL, realStage } from './real-stage.ts'
+import { failureOf } from './shorten.ts'
+import { drawStory, tell } from './story.ts'
+
+// Plays new seeds for `--minutes`, or only the one of `--seed`. `--real` uses processes in network namespaces.
+const { values } = parseArgs({
+  options: { minutes: { type: 'string' }, seed: { type: 'string' }, real: { type: 'boolean' } },
+})
+const first = Number(values.seed ?? Math.floor(Math.random() * 1e9))
+const minutes = Number(values.minutes ?? (values.seed === undefined ? 1 : 0))
+if (Number.isNaN(first + minutes)) throw new Error('--seed and --minutes must be numbers')
+
+async function realFailureOf(seed: number): Promise<string | undefined> {
+  const story = drawStory(seed, REAL)
+  const broken = await play(story, await realStage(story))
+  return broken && `seed ${seed} breaks ${broken.message}\n${tell(story)}`
+}
+
+let [seed, failures] = [first, 0]
+do {
+  const failure = await (values.real === true ? realFailureOf(seed) : failureOf(drawStory(seed)))
+  if (failure !== undefined) process.stdout.write(`${++failures}. ${failure}\n`)
+  seed++
+} while (performance.now() < minutes * 60_000)
+process.stdout.write(`${seed - first} seeds from ${first}: ${failures} broke a promise\n`)
+process.exitCode = failures > 0 ? 1 : 0
