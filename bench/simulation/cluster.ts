@@ -2,8 +2,6 @@ import { SERVICE_TOPIC } from '../../src/registry/definition/instance.ts'
 import { cluster, SimulatedNetwork, type SimNode } from '../../src/testing/index.ts'
 import { expectEqual } from '../services.ts'
 
-/** Connections that each node opens in a cluster of more than 8 nodes, as with the default options of libp2p. */
-const DEGREE = 4
 const DEADLINE_MS = 300_000
 
 /** One row of a table. */
@@ -13,7 +11,7 @@ export type Row = Record<string, string>
 export const networkFor = (size: number, loss?: number): SimulatedNetwork =>
   new SimulatedNetwork({
     seed: size,
-    degree: size <= 8 ? Infinity : DEGREE,
+    realistic: true,
     logLimit: 10,
     record: loss === undefined ? [] : ['node_suspected', 'node_down'],
     loss: loss ?? 0,

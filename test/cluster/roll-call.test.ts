@@ -17,7 +17,7 @@ const ANSWERS_MS = 5_000
 const IDLE_AFTER_MS = 120_000
 
 /** Each node has a connection to some others only, as a large cluster has. */
-const LARGE = { degree: 4, delayMs: [1, 20] } as const
+const LARGE = { realistic: true, delayMs: [1, 20] } as const
 
 async function idleCluster(net: SimulatedNetwork): Promise<SimNode[]> {
   const nodes = await cluster(NODES, { net, formWithinMs: 60_000 })

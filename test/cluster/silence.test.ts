@@ -56,7 +56,7 @@ describe('a silent node is down after downPeriodMs and at most one period', () =
     [LARGE / 2, 'alone', 0],
     [3, 'soon after a death', 8_000],
   ])('when %i nodes are split from a large cluster, %s', async (count, _, afterMs) => {
-    await onSeeds(2, { degree: 4 }, async (net) => {
+    await onSeeds(2, { realistic: true }, async (net) => {
       const many = await idle(net, LARGE)
       const few = many.splice(-count)
       if (afterMs > 0) many.pop()!.crash()
@@ -70,7 +70,7 @@ describe('a silent node is down after downPeriodMs and at most one period', () =
   })
 
   test('when nodes hang one after the other, also during a roll call', async () => {
-    await onSeeds(3, { degree: 4 }, async (net) => {
+    await onSeeds(3, { realistic: true }, async (net) => {
       const nodes = await idle(net, LARGE)
       const hung = new Map<SimNode, number>()
       for (const waitMs of [1_500, 12_000, DOWN_MS + 5_000]) {

@@ -60,10 +60,11 @@ test('calls are counted by their reported result, and levers by kind', async () 
 test('calls are counted by service, with a limit in the node and one for the labels', async () => {
   using net = new SimulatedNetwork({ seed: 1 })
   const [a] = (await cluster(2, { net })) as Two
-  for (let at = 0; at < 1_030; at++) {
+  // The first ten go, and leave their places to others.
+  for (let at = 0; at < 1_040; at++) {
     const handle = a.registry.register({ ...MAIL, name: `s${at}` })
     a.registry.acquire(`s${at}`).report('error')
-    handle.unregister()
+    if (at < 10) handle.unregister()
   }
   const { calls } = a.registry.diagnostics()
   expect([Object.keys(calls).length, calls['other']]).toEqual([1_025, { ok: 0, error: 6 }])
@@ -73,6 +74,18 @@ test('calls are counted by service, with a limit in the node and one for the lab
     .samples('calls_total')
     .filter(({ value }) => value > 0)
   expect(few.map(({ value }) => value).sort()).toEqual([1, 1_029])
+})
+
+test('no count of calls moves to another label when a service takes the label of one that is gone', async () => {
+  using net = new SimulatedNetwork({ seed: 1 })
+  const [a] = (await cluster(2, { net })) as Two
+  const scrape = scraperOf(a, { maxServices: 1 })
+  const [first] = ['A', 'B'].map((name) => a.registry.register({ ...MAIL, name }))
+  for (const name of ['A', 'B', 'B', 'B']) a.registry.acquire(name).report('ok')
+  expect((await scrape()).by('calls_total', 'service')).toEqual({ A: 1, other: 3 })
+  first!.unregister()
+  a.registry.acquire('B').report('ok')
+  expect((await scrape()).by('calls_total', 'service')).toEqual({ B: 1, other: 3 })
 })
 
 test('the resolver age is that of the oldest answer, for at least a minute and at most two', async () => {

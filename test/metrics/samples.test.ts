@@ -176,9 +176,10 @@ test('every event is counted until stop', async () => {
     const [{ registry }] = (await cluster(1, { net })) as [SimNode]
     const services = new TestEmitter<RegistryEvents>(REGISTRY_EVENTS)
     const nodes = new TestEmitter<TrackerEvents>(TRACKER_EVENTS)
+    const labels = new ServiceLabels(1)
     const counters = new EventCounters(
       Object.assign(services, { tracker: nodes }) as unknown as Registry,
-      new ServiceLabels(1),
+      labels,
     )
     const times = (n: number, fire: () => void): void => {
       for (let time = 0; time < n; time++) fire()
@@ -201,7 +202,7 @@ test('every event is counted until stop', async () => {
     fireAll()
     counters.stop()
     fireAll()
-    const samples = readSamples(registry, counters, new ServiceLabels(1))
+    const samples = readSamples(registry, counters, labels)
     expect(valuesOf(samples, 'instance_ups_total')).toEqual({ '': 1 })
     expect(valuesOf(samples, 'instance_changes_total')).toEqual({ '': 2 })
     expect(valuesOf(samples, 'stale_services_total')).toEqual({ '': 3 })

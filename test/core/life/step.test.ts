@@ -93,7 +93,7 @@ class Run {
   }
 
   #resultOf(effect: Effect): Evidence | undefined {
-    if (effect.do === 'dial')
+    if (effect.do === 'dial' && effect.purpose !== 'trial')
       return { is: 'dialled', found: FINDINGS[this.#below(4)]!, purpose: effect.purpose }
     if (effect.do === 'ping')
       return { is: 'pinged', isReached: this.#below(3) === 0, purpose: effect.purpose }

@@ -23,7 +23,7 @@ function keepBusy(nodes: readonly SimNode[]): void {
 test.each(Array.from({ length: RUNS }, (_, seed) => seed))(
   'a healthy cluster of 20 has no finding, just formed, idle or busy (seed %i)',
   (seed) =>
-    simulate({ seed, record: [], degree: 4 }, async (net) => {
+    simulate({ seed, record: [], realistic: true }, async (net) => {
       const nodes = await cluster(20, { net, each: (at) => ({ zone: `zone-${at % 2}` }) })
       for (const [at, { registry }] of nodes.entries())
         registry.register({ name: `s${at % 3}`, version: '1.0.0' })
