@@ -2,14 +2,14 @@ import type { ChildCommands } from './child.ts'
 import type { Child } from './fleet.ts'
 
 /**
- * Time until a silent node must be down on an observer, ms. An observer that was itself blocked for more than two periods
- * has missed messages, so it measures the silence from then on.
+ * Time until a silent node must be down on an observer, ms. Its own pauses are left out, but it tells only the longest one.
+ * After a long one, there may have been more.
  */
 export async function maxDownTimeMs(
   observer: Child<ChildCommands>,
   downPeriodMs: number,
   periodMs: number,
 ): Promise<number> {
-  const wasBlocked = (await observer.ask('worstTickMs')) > 2 * periodMs
-  return (wasBlocked ? 2 : 1) * downPeriodMs + periodMs
+  const pausedMs = await observer.ask('worstTickMs')
+  return downPeriodMs + periodMs + (pausedMs > 2 * periodMs ? Math.max(downPeriodMs, pausedMs) : pausedMs)
 }

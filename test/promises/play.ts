@@ -4,7 +4,7 @@ import type { Report } from './program.ts'
 import { periodsOf, type Action, type Options, type Story } from './story.ts'
 import { Life, Truth, type LinkFault } from './truth.ts'
 
-export interface Process {
+interface Process {
   offer(service: string): void
   look(): void
   pause(ms: number): void

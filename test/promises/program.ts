@@ -1,4 +1,4 @@
-import type { Registration, Registry } from '../../src/index.ts'
+import type { Registry } from '../../src/index.ts'
 
 /** What a program sees. `about` and `names` are names of processes, which are unique. */
 export type Report =
@@ -13,7 +13,7 @@ export class Program {
   /** By the events alone. */
   readonly #shown = new Map<string, string>()
   readonly #names = new Map<string, string>()
-  #registration: Registration | undefined
+  #registration: ReturnType<Registry['register']> | undefined
 
   constructor(registry: Registry, report: (report: Report) => void) {
     this.#registry = registry

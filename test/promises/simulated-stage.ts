@@ -61,7 +61,9 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
         offer: (service) => program.offer(service),
         look: () => program.look(),
         pause: (ms) => own.clock.stall(ms),
-        close: async () => void (await Promise.all([registry.close(), clock.advance(1)])),
+        close: async () => {
+          await Promise.all([registry.close(), clock.advance(1)])
+        },
       }
     },
   }

@@ -1,3 +1,4 @@
+import { backoff } from '../../base/backoff.ts'
 import { BoundedMap } from '../../base/bounded-map.ts'
 import type { Head, NodeId } from '../../core/frame.ts'
 import { NO_HEAD } from '../../core/owner-state.ts'
@@ -112,7 +113,10 @@ export class Fetches {
     )
     const moving = others.find((other) => this.#now - other.channel.lastProgressAt < this.patienceMs(other))
     if (moving !== undefined) {
-      if (moving.peer === fetch.peer || this.#now - claim.triedAt <= OVERDUE_AFTER_MS * 2 ** claim.tries) {
+      if (
+        moving.peer === fetch.peer ||
+        this.#now - claim.triedAt <= backoff(OVERDUE_AFTER_MS, Infinity, claim.tries)
+      ) {
         if (head.version > (moving.owners.get(owner)?.version ?? 0)) moving.successor = fetch.peer
         return false
       }

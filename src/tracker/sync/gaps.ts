@@ -1,3 +1,4 @@
+import { backoff } from '../../base/backoff.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../../base/time/clock.ts'
@@ -161,7 +162,7 @@ export class Gaps {
         if (neighbours.includes(owner)) this.#ports.sync(owner)
         else if (gap.tries >= TRIES_BEFORE_DIAL || this.#ports.needsOwner(owner)) this.#ports.connect(owner)
       }
-      gap.dueAt = this.#now + Math.min(MAX_RETRY_MS, this.#options.broadcastPeriodMs * 2 ** gap.tries)
+      gap.dueAt = this.#now + backoff(this.#options.broadcastPeriodMs, MAX_RETRY_MS, gap.tries)
       gap.triedAt = this.#syncedAt = this.#now
       gap.tries++
       if (peer !== undefined) this.#ports.sync(peer)
