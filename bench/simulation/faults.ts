@@ -8,6 +8,8 @@ const LOSSY_MS = 600_000
 export async function measureFaults(size: number): Promise<Row> {
   using net = networkFor(size)
   const { nodes, formed } = await form(net, size)
+  // At first, all nodes are connected only to the seeds.
+  await net.run(PAUSE_MS)
   for (const node of nodes.splice(0, Math.ceil(size / 10))) node.crash()
   const gone = await secondsUntil(net, 'the dead are gone', () => agree(nodes))
   await net.run(PAUSE_MS)

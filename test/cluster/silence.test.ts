@@ -121,3 +121,18 @@ test('a hint that overstates a silence leaves every node half of downPeriodMs to
   await clock.advance(PERIOD_MS)
   expect(downs()).toHaveLength(20)
 })
+
+test('a node that does not tell its down period has the time that its promise shows', async () => {
+  const { transport, clock, told } = await observer({ downPeriodMs: 4_000 })
+  // With 16 nodes, these are the promises of the profiles default and lan.
+  for (let n = 0; n < 15; n++)
+    transport.events.gossip(`n${n}`, 'x', beatOf(`n${n}`, { promiseMs: n === 0 ? 30_000 : 4_000 }))
+  transport.events.gossip('x', 'x', encodeHint({ node: 'x', incarnation: 1, rollCall: true }))
+  const downs = (): string[] => told.filter((each) => each.startsWith('node_down'))
+  await clock.advance(4_500)
+  expect(downs()).toHaveLength(14)
+  await clock.advance(25_000)
+  expect(downs()).toHaveLength(14)
+  await clock.advance(1_000)
+  expect(downs().at(-1)).toBe('node_down n0 silent')
+})
