@@ -16,6 +16,7 @@ import { OwnerEntries } from './membership/owner-entries.ts'
 import type { ResolvedTrackerOptions } from './options.ts'
 import type { TransportEvents } from './ports.ts'
 import { CatchingUp } from './sync/catching-up.ts'
+import { Excerpts } from './sync/excerpts.ts'
 import { Reconciler } from './sync/reconciler.ts'
 import { Syncer } from './sync/syncer.ts'
 import { Ticker } from '../base/time/ticker.ts'
@@ -51,6 +52,7 @@ export class Engine {
   readonly #entries: OwnerEntries
   readonly #reconciler: Reconciler
   readonly #receiver: GossipReceiver
+  readonly #excerpts: Excerpts
   readonly #syncer: Syncer
   readonly #detector: FailureDetector
   readonly #broadcaster: Broadcaster
@@ -96,7 +98,8 @@ export class Engine {
       head: () => this.#broadcaster.head(),
       refute: (incarnation) => this.#refute(incarnation),
     })
-    this.#syncer = new Syncer(options, known, this.#reconciler, report)
+    this.#excerpts = new Excerpts(options, known, this.#broadcaster)
+    this.#syncer = new Syncer(options, known, this.#reconciler, this.#excerpts, report)
     this.catchingUp = new CatchingUp(options, {
       known,
       syncer: this.#syncer,
@@ -253,7 +256,7 @@ export class Engine {
   }
 
   #receiveBeat(author: NodeId, via: NodeId, beat: ReceivedBeat): void {
-    this.#entries.receiveBeat(author, via, beat)
+    this.#entries.receiveBeat(author, via, beat, this.#excerpts.receive(author, beat))
     if (this.known.membership.get(author) !== undefined) this.#broadcaster.heard(author, beat)
   }
 
@@ -267,6 +270,8 @@ export class Engine {
     this.#entries.suspectRefused()
     this.#syncer.tick()
     this.#broadcaster.tick()
+    // A listener may have closed the tracker, and nothing may follow the goodbye.
+    if (this.#state === 'running') this.#excerpts.tick(now)
     this.limits.tick()
   }
 

@@ -1,7 +1,8 @@
-import type { Beat, NodeId } from '../core/frame.ts'
+import type { Beat, NodeId, SignedHead } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import { checkCount, checkRange, checkWireName, decodeBytes, unknownKind } from './check.ts'
 import { encodeBytes } from './encode.ts'
+import { decodeExcerpt, type ExcerptPart } from './excerpt.ts'
 import { Gossip } from './generated/rollcall.ts'
 import type { Beat as WireBeat, Hint as WireHint } from './generated/rollcall.ts'
 import type { WireLimits } from './limits.ts'
@@ -36,9 +37,21 @@ export function encodeBeat(
     from: beat.from,
     writes: batch.writes,
     fewForwarders: beat.fewForwarders === true,
+    wantedExcerpts: [],
+    excerpt: undefined,
   }
   const bytes = encodeBytes((writer) => Gossip.encode({ kind: { $case: 'beat', value } }, writer))
   return bytes.length > maxBytes ? undefined : bytes
+}
+
+/** A node that does not know the addition reads a plain heartbeat. */
+export function encodeHeartbeat(
+  head: SignedHead,
+  addition: Pick<WireBeat, 'wantedExcerpts'> | Pick<WireBeat, 'excerpt'>,
+): Uint8Array {
+  const plain = { head: encodeHead(head), from: head.version, writes: [], fewForwarders: false }
+  const value = { ...plain, wantedExcerpts: [], excerpt: undefined, ...addition }
+  return encodeBytes((writer) => Gossip.encode({ kind: { $case: 'beat', value } }, writer))
 }
 
 /** "This node may be dead. Check for yourself." */
@@ -62,7 +75,9 @@ export const encodeBeatRequest = (): Uint8Array =>
   encodeBytes((writer) => Gossip.encode({ kind: { $case: 'beatRequest', value: {} } }, writer))
 
 /** A beat as it is received, with the hashes of its writes. */
-export type ReceivedBeat = Beat<Json> & HashedFrame & Forwarding
+export type ReceivedBeat = Beat<Json> &
+  HashedFrame &
+  Forwarding & { readonly wantedExcerpts?: readonly NodeId[]; readonly excerpt?: ExcerptPart }
 
 export type GossipMessage =
   | ({ readonly kind: 'beat' } & ReceivedBeat)
@@ -100,9 +115,10 @@ function readHint(wire: WireHint, limits: WireLimits): GossipMessage {
 function readBeat(wire: WireBeat, limits: WireLimits): GossipMessage {
   const head = decodeHead(wire.head, limits)
   const { incarnation, version: to } = head
-  const { from } = wire
+  const { from, wantedExcerpts, excerpt } = wire
   checkCount('beat', head.beat, 1)
   checkRange(from, to)
+  for (const owner of wantedExcerpts) checkWireName('owner', owner, limits.maxOwnerBytes)
   return {
     kind: 'beat',
     head,
@@ -110,6 +126,8 @@ function readBeat(wire: WireBeat, limits: WireLimits): GossipMessage {
     from,
     to,
     ...(wire.fewForwarders && { fewForwarders: true }),
+    ...(wantedExcerpts.length > 0 && { wantedExcerpts }),
+    ...(excerpt !== undefined && { excerpt: decodeExcerpt(excerpt, to, limits) }),
     ...decodeWrites(wire.writes, from, to, limits),
   }
 }

@@ -8,6 +8,8 @@ import { simulatedStage } from './simulated-stage.ts'
 import { periodsOf, type Options, type Story } from './story.ts'
 
 const LIMIT = 160_000
+/** Enough for the services of all. */
+const SMALL_LIMIT = 12_000
 /** More than the service of a process takes. */
 const SERVICE_BYTES = 1_000
 /** The bound of M3: the pause after a try in vain, and the longest pauses between two further tries. */
@@ -21,16 +23,25 @@ export class CrowdedWorld {
   readonly #crowds: Crowd[] = []
   /** What events have shown. A listener cannot throw it. */
   readonly #faults: string[] = []
+  readonly #small: readonly number[]
   #fullness: number
 
-  /** @param fullness - what the users of all other nodes ask for, as a share of `maxReplicaBytes` */
-  constructor(story: Story, fullness: number) {
-    const limited = (options: Options) => ({ ...options, maxReplicaBytes: LIMIT, maxEntriesPerNode: SEATS })
+  /**
+   * @param fullness - what the users of all other nodes ask for, as a share of `maxReplicaBytes`
+   * @param small - hosts that never have room for the users of another one
+   */
+  constructor(story: Story, fullness: number, small: readonly number[] = []) {
+    const limited = (options: Options, host: number) => ({
+      ...options,
+      maxReplicaBytes: small.includes(host) ? SMALL_LIMIT : LIMIT,
+      maxEntriesPerNode: SEATS,
+    })
     const steps = story.steps.map((step) =>
-      'options' in step ? { ...step, options: limited(step.options) } : step,
+      'options' in step ? { ...step, options: limited(step.options, step.host) } : step,
     )
     this.#story = { ...story, options: story.options.map(limited), steps }
     this.#fullness = fullness
+    this.#small = small
     this.#random = new SeededRandom(story.seed).fork('crowds')
     this.#stage = simulatedStage(this.#story, ({ tracker }) =>
       this.#crowds.push(new Crowd(tracker, this.#random)),
@@ -103,7 +114,7 @@ export class CrowdedWorld {
   }
 
   async #allComesBack(): Promise<void> {
-    this.#fullness = Math.min(this.#fullness, 0.9)
+    this.#fullness = Math.min(this.#fullness, this.#small.length > 0 ? 0 : 0.9)
     const living = this.#living
     for (const crowd of living) crowd.change(this.#bytesEach)
     const lacks = () =>

@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import { effort } from '../effort.ts'
 import { CrowdedWorld } from './crowded-world.ts'
-import { drawStory, SIMULATED } from './story.ts'
+import { REACHES, seedsOf } from './layout.ts'
+import { drawStory, SIMULATED, type Story } from './story.ts'
 
 const SCALE = {
   ...SIMULATED,
@@ -26,3 +27,36 @@ describe.each([0, 0.5, 0.93, 1, 1.5, 3].map((fullness, at) => [fullness, 1_000 *
     )
   },
 )
+
+describe.each([...new Set(REACHES)])('with seeds that stay full, in the layout "%s"', (reach) => {
+  function play(story: Story) {
+    const seeds = story.options.flatMap((_, host) => seedsOf(story, host))
+    return new CrowdedWorld(story, 1.5, seeds).play()
+  }
+  const options = { profile: 'lan' } as const
+  const writeInSplit: Story['steps'] = [
+    { atMs: 20_000, do: 'split', side: [5], ms: 40_000 },
+    { atMs: 20_100, do: 'write', host: 3 },
+  ]
+
+  test.each<[string, Story['steps']]>([
+    ['is new', [{ atMs: 20_000, do: 'replace', host: 5, keepsId: false, options }]],
+    ['returns after a split', writeInSplit],
+  ])('a node that %s gets all services', { timeout: 120_000 }, async (_, steps) => {
+    const layout = { size: 6, reach, hubs: 1, wall: 'drops' } as const
+    const all = Array.from({ length: layout.size }, () => options)
+    await expect(
+      play({ ...layout, seed: 1, maxBackoffMs: 10_000, options: all, steps }),
+    ).resolves.toBeUndefined()
+  })
+
+  test.each(Array.from({ length: SEEDS }, (_, at) => 7_001 + at))(
+    'story %i keeps all promises',
+    { timeout: 120_000 },
+    async (seed) => {
+      await expect(
+        play({ ...drawStory(seed, { ...SCALE, sizes: [[4, 10]] }), reach }),
+      ).resolves.toBeUndefined()
+    },
+  )
+})

@@ -34,7 +34,9 @@ const code = (beat: Beat<Json>): string => codeOf(() => decode(encoded(beat)))
 /** A beat with any writes on the wire, valid or not. */
 function raw(writes: readonly WireWrite[], over: Over = {}): Uint8Array {
   const { from, head } = beatOf([], { to: 100, ...over })
-  return Gossip.encode({ kind: { $case: 'beat', value: { head: encodeHead(head), from, writes } } }).finish()
+  return Gossip.encode({
+    kind: { $case: 'beat', value: { head: encodeHead(head), from, writes, wantedExcerpts: [] } },
+  }).finish()
 }
 
 const rawPut = (version: number, over: Partial<WirePut> = {}, ref = 0): WireWrite => ({
@@ -238,7 +240,7 @@ describe('rules', () => {
   test('a head has a digest of 32 bytes and a signature of 64 bytes', () => {
     const headCode = (over: Partial<WireHead>): string => {
       const head = { ...encodeHead(headOf({ incarnation: 1, to: 0 })), ...over }
-      const value = { head, from: 0, writes: [] }
+      const value = { head, from: 0, writes: [], wantedExcerpts: [] }
       return codeOf(() => decode(Gossip.encode({ kind: { $case: 'beat', value } }).finish()))
     }
     expect(headCode({})).toBe('nothing')
@@ -252,7 +254,7 @@ describe('rules', () => {
       expect(headCode({ [field]: new Uint8Array() })).toBe('ROLLCALL_FRAME_INVALID')
     }
     const withoutHead = Gossip.encode({
-      kind: { $case: 'beat', value: { head: undefined, from: 0, writes: [] } },
+      kind: { $case: 'beat', value: { head: undefined, from: 0, writes: [], wantedExcerpts: [] } },
     })
     expect(codeOf(() => decode(withoutHead.finish()))).toBe('ROLLCALL_FRAME_INVALID')
   })

@@ -6,6 +6,7 @@ import { NO_HEAD, type Received } from '../../core/owner-state.ts'
 import type { Replica } from '../../core/replica.ts'
 import { holdingsOf, isFlood, limitedBytes, noSize } from '../../core/room.ts'
 import type { Demand, Holding, Peers, Size } from '../../core/room.ts'
+import type { ExcerptWrites } from '../../wire/excerpt.ts'
 import type { HashedFrame } from '../../wire/writes.ts'
 import type { Acquaintances } from './acquaintances.ts'
 import { reportDiff } from './report-diff.ts'
@@ -16,7 +17,7 @@ import { LaterWrites } from '../trust/later-writes.ts'
 import type { MemoryBudget } from '../trust/memory-budget.ts'
 import { longestPauseMs } from '../trust/refusals.ts'
 import { isOfApplication, isStub } from '../trust/stubs.ts'
-import { noUsage, usageAfter, usageOf, type Usage } from '../trust/usage.ts'
+import { noUsage, usageAfter, usageOf, usageOfExcerpt, type Usage } from '../trust/usage.ts'
 import type { Source, Verified, VerifiedReplica } from '../trust/verified-replica.ts'
 
 /** For the `LaterWrites` of all owners together: about 30,000 writes. */
@@ -112,6 +113,12 @@ export class Holdings {
     return completed === undefined ? checked : this.#take(node, completed)
   }
 
+  /** Makes the copy partial, if the excerpt is newer. */
+  receiveExcerpt(node: NodeId, excerpt: ExcerptWrites, head: SignedHead): Result {
+    const checked = this.#known.verified.checkExcerpt(node, excerpt.writes, head)
+    return checked === undefined ? { kind: 'stale' } : this.#take(node, checked, usageOfExcerpt(excerpt))
+  }
+
   /** Follows the owners that went down, came up or shrank. */
   tick(): void {
     const { budget } = this.#known
@@ -125,17 +132,19 @@ export class Holdings {
     this.#known.verified.forget(node)
   }
 
-  #take(node: NodeId, update: Verified): Result {
+  #take(node: NodeId, update: Verified, usage = this.#usageAfter(node, update)): Result {
     const { budget, replica } = this.#known
     const before = this.#copyOf(node)
-    const usage = this.#usageAfter(node, update)
     const isHeld = heldOf(before).application > 0
     const owner = this.#ownerOf(node, usage, isHeld ? 'held' : 'arrived')
     const others = add({ ...budget.held }, heldOf(before), -1)
     const why = isFlood(owner, before.usage.size, budget, others) ? budget.tooLarge : this.#tooMany(usage)
     if (why !== undefined) return { kind: 'refused', bytes: limitedBytes(usage.size), why }
     const partial: Copy = { usage, holding: 'services', pausedUntil: before.pausedUntil }
-    if (update.leaves === undefined) return this.#applyServices(node, update, partial)
+    if (update.leaves === undefined) {
+      this.#leaveOut(node, 'the nodes on the way to it have no room for its entries (maxReplicaBytes)')
+      return this.#applyServices(node, update, partial)
+    }
 
     const isWanted = this.#wanted.has(node)
     let holding = holdingsOf([owner], budget, others).get(owner)
@@ -209,13 +218,13 @@ export class Holdings {
   }
 
   /** Drops the owner's entries of the application, and says so (M5). Idempotent. */
-  #leaveOut(node: NodeId): void {
+  #leaveOut(node: NodeId, why?: string): void {
     if (this.isPartial(node)) return
     const { verified, replica, budget } = this.#known
     this.#record(node, { ...this.#copyOf(node), holding: 'services' })
     const dropped = verified.drop(node, isOfApplication)
     if (dropped?.kind === 'applied' && replica.isVisible(node)) reportDiff(this.#report, node, dropped.change)
-    const message = `${budget.tooLarge}. This node holds only its services and levers until there is room`
+    const message = `${why ?? budget.tooLarge}. This node holds only its services and levers until there is room`
     if (this.#statusOf(node) === 'living')
       this.#report('rejected', { from: node, code: 'ROLLCALL_FRAME_LIMIT', message })
     else {

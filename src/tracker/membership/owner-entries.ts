@@ -2,6 +2,7 @@ import type { Entry, NodeId, SignedHead } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import type { Change } from '../../core/owner-state.ts'
 import type { RollcallErrorCode } from '../../base/errors.ts'
+import type { ExcerptWrites } from '../../wire/excerpt.ts'
 import type { ReceivedBeat } from '../../wire/gossip.ts'
 import type { HashedFrame } from '../../wire/writes.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
@@ -72,8 +73,8 @@ export class OwnerEntries {
     reportDiff(this.#ports.report, this.#selfId, { joins, leaves, reason: 'replaced' })
   }
 
-  /** Receives a beat that `owner` published and `via` delivered. */
-  receiveBeat(owner: NodeId, via: NodeId, beat: ReceivedBeat): void {
+  /** Receives a beat that `owner` published and `via` delivered, and the excerpt that it completes. */
+  receiveBeat(owner: NodeId, via: NodeId, beat: ReceivedBeat, excerpt?: ExcerptWrites): void {
     if (owner === this.#selfId) return
     const { head } = beat
     this.#known.signedHeads.addPublished({ owner, head })
@@ -81,7 +82,7 @@ export class OwnerEntries {
       this.receiveFrame(owner, via, beat, head, owner)
     if (!this.receiveHead(owner, via, head, this.#options.clock.now())) return
     this.#known.membership.noteVersion(owner, head.incarnation, head.version)
-    this.receiveFrame(owner, via, beat, head, owner)
+    this.receiveFrame(owner, via, excerpt ?? beat, head, owner)
     this.#members.tell(owner, { is: 'delivered', via })
   }
 
@@ -125,24 +126,33 @@ export class OwnerEntries {
   }
 
   /**
-   * Applies a frame of `owner` that `via` delivered.
+   * Applies a frame or an excerpt of `owner` that `via` delivered.
    *
    * @param head - the owner's signed head at the end of the frame
    * @param author - who wrote the frame: the owner in a beat, which nobody can change on its way
    */
-  receiveFrame(owner: NodeId, via: NodeId, frame: HashedFrame, head: SignedHead, author = via): void {
+  receiveFrame(
+    owner: NodeId,
+    via: NodeId,
+    frame: HashedFrame | ExcerptWrites,
+    head: SignedHead,
+    author = via,
+  ): void {
     const { replica, holdings, membership } = this.#known
     if (!this.#mayWrite(owner, head)) return
-    const received = holdings.receive(owner, frame, head, author === owner ? 'owner' : 'relay')
+    const received =
+      'leftOut' in frame
+        ? holdings.receiveExcerpt(owner, frame, head)
+        : holdings.receive(owner, frame, head, author === owner ? 'owner' : 'relay')
     if (received.kind === 'refused' || received.kind === 'postponed')
-      membership.noteVersion(owner, frame.incarnation, frame.to)
+      membership.noteVersion(owner, head.incarnation, head.version)
     if (received.kind === 'refused') this.refuse(owner, owner, received.bytes, received.why)
     // A wrong delta proves nothing against a neighbour: the owner may have signed two histories.
-    if (received.kind === 'mismatch' && (author === owner || frame.from === 0))
+    if (received.kind === 'mismatch' && (author === owner || ('from' in frame && frame.from === 0)))
       this.#reject(author, 'ROLLCALL_FRAME_INVALID', `${owner} did not sign these entries`)
     if (received.kind === 'gap') this.#gaps++
     if (received.kind === 'applied') {
-      membership.noteVersion(owner, frame.incarnation, frame.to)
+      membership.noteVersion(owner, head.incarnation, head.version)
       this.#readNodeEntries(owner, via, received.change)
       if (replica.isVisible(owner)) reportDiff(this.#ports.report, owner, received.change)
       if (this.#known.refusals.forget(owner)) this.#members.tell(owner, { is: 'withinLimits' })

@@ -88,6 +88,10 @@ export class Fetches {
     return this.#claims.size === 0
   }
 
+  isArriving(owner: NodeId): boolean {
+    return [...(this.#claims.get(owner)?.fetches ?? [])].some((fetch) => this.#isCredible(fetch, owner))
+  }
+
   /** A sync has stalled after this time without a byte: when a probe counts as late, unless its link is known to be slower. */
   patienceMs({ channel }: Fetch): number {
     return Math.max(this.#options.probeTimeoutMs / 2, 2 * channel.longestPauseMs)

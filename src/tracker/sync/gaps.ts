@@ -23,6 +23,7 @@ interface Gap {
   via: NodeId
   /** A peer has only a partial copy. All others may have no more. */
   isReferred: boolean
+  wasDialled: boolean
   tries: number
   triedAt: number
   dueAt: number
@@ -38,6 +39,7 @@ export interface GapPorts {
   /** Whether a partial copy lacks a delta, which it takes from the owner alone. */
   readonly needsOwner: (owner: NodeId) => boolean
   readonly connect: (owner: NodeId) => void
+  readonly askByGossip: (owner: NodeId) => void
   readonly randomNeighbour: () => NodeId | undefined
   readonly sync: (peer: NodeId) => void
 }
@@ -71,6 +73,7 @@ export class Gaps {
       since: this.#now,
       via,
       isReferred: false,
+      wasDialled: false,
       tries: 0,
       triedAt: -Infinity,
       dueAt: Infinity,
@@ -160,12 +163,20 @@ export class Gaps {
       if (gap.tries === 0) peer = first ??= peer
       if (gap.isReferred || this.#ports.needsOwner(owner)) {
         if (neighbours.includes(owner)) this.#ports.sync(owner)
-        else if (gap.tries >= TRIES_BEFORE_DIAL || this.#ports.needsOwner(owner)) this.#ports.connect(owner)
+        else this.#reach(owner, gap)
       }
       gap.dueAt = this.#now + backoff(this.#options.broadcastPeriodMs, MAX_RETRY_MS, gap.tries)
       gap.triedAt = this.#syncedAt = this.#now
       gap.tries++
       if (peer !== undefined) this.#ports.sync(peer)
     }
+  }
+
+  /** A connection comes first. Gossip costs every node, and brings no entries of the application. */
+  #reach(owner: NodeId, gap: Gap): void {
+    if (gap.tries < TRIES_BEFORE_DIAL && !this.#ports.needsOwner(owner)) return
+    if (gap.wasDialled) this.#ports.askByGossip(owner)
+    this.#ports.connect(owner)
+    gap.wasDialled = true
   }
 }

@@ -8,6 +8,7 @@ import type { Timer } from '../../base/time/clock.ts'
 import type { Channel } from '../ports.ts'
 import { sleep } from '../../base/time/sleep.ts'
 import type { Report } from '../types.ts'
+import type { Excerpts } from './excerpts.ts'
 import { Fetch, Fetches } from './fetches.ts'
 import { Gaps } from './gaps.ts'
 import { Newcomers } from './newcomers.ts'
@@ -71,7 +72,13 @@ export class Syncer {
   #pauseMs: number
   #nextSyncAt: number
 
-  constructor(options: ResolvedTrackerOptions, known: KnownNodes, reconciler: Reconciler, report: Report) {
+  constructor(
+    options: ResolvedTrackerOptions,
+    known: KnownNodes,
+    reconciler: Reconciler,
+    excerpts: Excerpts,
+    report: Report,
+  ) {
     this.#options = options
     this.#reconciler = reconciler
     this.#known = known
@@ -84,6 +91,9 @@ export class Syncer {
       pausedUntil: (owner) => known.refusals.pausedUntil(owner),
       needsOwner: (owner) => known.holdings.isPartial(owner) && known.isBehind(owner),
       connect: (owner) => reconciler.connect(owner),
+      askByGossip: (owner) => {
+        if (!this.#fetches.isArriving(owner)) excerpts.ask(owner)
+      },
       randomNeighbour: () => this.#randomNeighbour(),
       sync: (peer) => this.#enqueue(peer, 'gap'),
     })

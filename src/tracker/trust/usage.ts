@@ -3,6 +3,7 @@ import { ENTRY_BYTES } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
 import type { OwnerState } from '../../core/owner-state.ts'
 import { noSize, type Size } from '../../core/room.ts'
+import type { ExcerptWrites } from '../../wire/excerpt.ts'
 import { kindOf, type EntryKind } from './entry-kinds.ts'
 import { fullSizeOf } from './stubs.ts'
 
@@ -31,6 +32,15 @@ export function countEntry(usage: Usage, entry: Content, sign: 1 | -1): void {
 export function usageOf(writes: readonly Write<Json>[]): Usage {
   const usage = noUsage()
   for (const write of writes) if (write.kind === 'put') countEntry(usage, write, 1)
+  return usage
+}
+
+/** Entries that an excerpt leaves out count with the least size of an entry, so the result is never too high (M3). */
+export function usageOfExcerpt({ writes, leftOut }: ExcerptWrites): Usage {
+  const usage = usageOf(writes)
+  usage.counts.application += leftOut
+  usage.size.application += leftOut * ENTRY_BYTES
+  usage.largest = Math.max(usage.largest, ENTRY_BYTES)
   return usage
 }
 

@@ -79,6 +79,14 @@ export class VerifiedReplica {
     return { kind: 'verified', frame: { incarnation, from, to, writes }, head, leaves, isRepair }
   }
 
+  /** @param writes - some entries at the head, which the owner itself has published */
+  checkExcerpt(node: NodeId, writes: readonly Write<Json>[], head: SignedHead): Verified | undefined {
+    const owner = this.#owners.get(node)
+    const isRepair = owner?.isDiverged === true && !isOlder(head, owner.head)
+    if (!isRepair && owner !== undefined && compareHeads(head, owner.head) <= 0) return undefined
+    return { kind: 'verified', frame: snapshotAt(head, writes), head, leaves: undefined, isRepair }
+  }
+
   /** Joins an old snapshot and the writes after it. Undefined unless the owner signed the result in the head held here. */
   checkOvertaken(node: NodeId, snapshot: HashedFrame, later: readonly Write<Json>[]): Verified | undefined {
     const head = this.headOf(node)

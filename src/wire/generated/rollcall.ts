@@ -45,6 +45,18 @@ export interface Beat {
   readonly writes: readonly Write[];
   /** A receiver may forward this beat to only some neighbours. It forwards all other gossip to each of them. */
   readonly fewForwarders: boolean;
+  /** These owners should publish an excerpt. */
+  readonly wantedExcerpts: readonly string[];
+  readonly excerpt: Excerpt | undefined;
+}
+
+/** A part of the owner's services and entries of the library, at the head of the beat. */
+export interface Excerpt {
+  readonly writes: readonly Write[];
+  /** Number of writes in all parts. */
+  readonly total: number;
+  /** Number of the owner's entries of the application. */
+  readonly leftOut: number;
 }
 
 /** This incarnation of a node is dead, hangs or answers late. Each receiver checks for itself. */
@@ -415,7 +427,7 @@ export const Head: MessageFns<Head> = {
 };
 
 function createBaseBeat(): Beat {
-  return { head: undefined, from: 0, writes: [], fewForwarders: false };
+  return { head: undefined, from: 0, writes: [], fewForwarders: false, wantedExcerpts: [], excerpt: undefined };
 }
 
 export const Beat: MessageFns<Beat> = {
@@ -431,6 +443,12 @@ export const Beat: MessageFns<Beat> = {
     }
     if (message.fewForwarders !== false) {
       writer.uint32(32).bool(message.fewForwarders);
+    }
+    for (const v of message.wantedExcerpts) {
+      writer.uint32(42).string(v!);
+    }
+    if (message.excerpt !== undefined) {
+      Excerpt.encode(message.excerpt, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -478,6 +496,90 @@ export const Beat: MessageFns<Beat> = {
             }
 
             message.fewForwarders = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.wantedExcerpts.push(reader.string());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.excerpt = Excerpt.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseExcerpt(): Excerpt {
+  return { writes: [], total: 0, leftOut: 0 };
+}
+
+export const Excerpt: MessageFns<Excerpt> = {
+  encode(message: Excerpt, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.writes) {
+      Write.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.total !== 0) {
+      writer.uint32(16).uint32(message.total);
+    }
+    if (message.leftOut !== 0) {
+      writer.uint32(24).uint32(message.leftOut);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Excerpt {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExcerpt() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.writes.push(Write.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.total = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.leftOut = reader.uint32();
             continue;
           }
         }
