@@ -94,9 +94,12 @@ function roomOfLibrary(room: Room): Room {
   return { all, share: all / 4 }
 }
 
-/** What the other owners have. Entries of the application count only while their owner lives. */
+/** What the other owners have. */
 export interface Peers {
+  /** Of the living, with the entries that are left out here. */
   readonly size: Size
+  /** What this node holds and would keep: all services, and the entries of the application of the living. */
+  readonly kept: Size
   /** The `limitedBytes` of the smallest living one. */
   readonly smallest: number
 }
@@ -115,12 +118,14 @@ export function excessOf(
 ): 'own_bytes' | 'replica_bytes' | undefined {
   const { all, share } = room
   if (kind === 'library') return own.library + more > roomOfLibrary(room).share ? 'own_bytes' : undefined
+  const accepted = Math.min(own.application, share)
+  const application = Math.min(accepted + peers.kept.application, OVERSHOOT * all)
+  const isCrowding = application + own.service + peers.kept.service + more > SERVICES.written * all
   if (kind === 'service') {
-    const bytes = own.service + more
-    if (bytes + Math.min(own.application, share) > SERVICES_OF_ONE.written * share) return 'own_bytes'
-    return bytes + peers.size.service > SERVICES.written * all ? 'replica_bytes' : undefined
+    if (own.service + more + accepted > SERVICES_OF_ONE.written * share) return 'own_bytes'
+    return isCrowding ? 'replica_bytes' : undefined
   }
   const bytes = limitedBytes(own) + more
   if (bytes > share) return 'own_bytes'
-  return fullestReplica(bytes, peers, room) > all ? 'replica_bytes' : undefined
+  return isCrowding || fullestReplica(bytes, peers, room) > all ? 'replica_bytes' : undefined
 }

@@ -91,15 +91,17 @@ export class Holdings {
   get peers(): Peers {
     const { upCount } = this.#known.membership
     if (this.#peers?.upCount === upCount) return this.#peers
-    const sum = noSize()
+    const [sum, kept] = [noSize(), noSize()]
     let smallest = Infinity
-    for (const [node, { usage }] of this.#copies) {
-      sum.service += usage.size.service
+    for (const [node, { usage, holding }] of this.#copies) {
+      kept.service += usage.size.service
       if (this.#statusOf(node) !== 'living') continue
+      if (holding === 'whole') kept.application += usage.size.application
+      sum.service += usage.size.service
       sum.application += Math.min(usage.size.application, this.#known.budget.share)
       smallest = Math.min(smallest, limitedBytes(usage.size))
     }
-    this.#peers = { size: sum, smallest, upCount }
+    this.#peers = { size: sum, kept, smallest, upCount }
     return this.#peers
   }
 

@@ -16,6 +16,12 @@ function recordProblems({ tracker }: SimNode) {
   return problems
 }
 
+/** Each service takes a fortieth of the replica. */
+function registerLarge({ registry }: SimNode, count: number) {
+  for (let at = 0; at < count; at++)
+    registry.register({ name: 'Large', version: '1.0.0', metadata: { text: 'x'.repeat(9_500) } })
+}
+
 /** Its services reach the administrator, it follows a lever, and its users can leave. */
 async function expectMember(net: SimulatedNetwork, admin: SimNode, node: SimNode, tabs: Monitor[]) {
   const service = node.registry.register({
@@ -180,3 +186,35 @@ test.each([
 ])('a heap limit of %i MiB gives %i MiB to all entries, and %i MiB to one owner', (heap, all, one) => {
   expect(new MemoryBudget(512 * MIB, heap * MIB)).toMatchObject({ all: all * MIB, share: one * MIB })
 })
+
+test('a service that would push users out of other nodes is refused', () =>
+  run(async (net) => {
+    const nodes = await cluster(8, { net, ...OPTIONS })
+    for (const node of nodes) fill(node, 90)
+    const registerAll = async () => {
+      for (const node of nodes) {
+        await net.run(4_000)
+        registerLarge(node, 5)
+      }
+    }
+    await expect(registerAll()).rejects.toThrow(/all nodes may take/)
+    await net.run(4_000)
+    expect(nodes.map(({ tracker }) => tracker.count('room'))).toEqual(nodes.map(() => 720))
+  }))
+
+test('services of dead nodes fill the room of services before they keep out users', () =>
+  run(async (net) => {
+    const [a, b, c, ...dying] = await cluster(6, { net, ...OPTIONS })
+    for (const node of dying) registerLarge(node, 10)
+    await net.run(4_000)
+    for (const node of dying) node.crash()
+    await net.run(35_000)
+    for (const node of [a, b]) {
+      expect(fill(node)).toHaveLength(200)
+      await net.run(4_000)
+    }
+    const rest = fill(c).length
+    await net.run(4_000)
+    expect(rest).toBeLessThan(100)
+    expect(a.tracker.count('room')).toBe(400 + rest)
+  }))
