@@ -49,6 +49,7 @@ export class Syncer {
   readonly #membership: Membership
   readonly #known: KnownNodes
   readonly #report: Report
+  readonly #excerpts: Excerpts
   readonly #gaps: Gaps
   readonly #fetches: Fetches
   readonly #newcomers: Newcomers
@@ -84,6 +85,7 @@ export class Syncer {
     this.#known = known
     this.#membership = known.membership
     this.#report = report
+    this.#excerpts = excerpts
     this.#gaps = new Gaps(options, {
       isBehind: (owner) => known.isBehind(owner) || known.holdings.wanted.has(owner),
       isReturning: (owner) =>
@@ -281,6 +283,7 @@ export class Syncer {
     const { peer } = fetch
     const reconciler = this.#reconciler
     const startedAt = this.#now
+    let hasOverflowed = false
     return {
       checkPending: () => reconciler.checkPending(),
       heads: () => reconciler.heads(),
@@ -305,11 +308,15 @@ export class Syncer {
       },
       bringUp: (owned) => reconciler.bringUp(peer, owned),
       overflow: () => {
+        hasOverflowed = true
         fetch.isWasteful = true
       },
       refuse: (owner, bytes, why) => {
         fetch.isWasteful = true
         reconciler.refuse(peer, owner, bytes, why)
+        // An excerpt needs no stubs. The unsigned frame of another peer must not cost visible entries.
+        if (hasOverflowed && (peer === owner || !this.#known.replica.isVisible(owner)))
+          this.#excerpts.ask(owner)
       },
       unknownMessage: ({ code, message }) => {
         fetch.isWasteful = true

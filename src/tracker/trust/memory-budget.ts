@@ -4,6 +4,8 @@ import { limitedBytes, noSize, type Room } from '../../core/room.ts'
 const WITH_ARRIVING = 1.75
 /** Enough for the stubs of 250,000 entries, so the services of a full owner pass however low the limit is. */
 const LEAST_REST_BYTES = 32 * 1024 * 1024
+/** A small heap lowers that to this part of its room, which is the most services that it accepts of one owner. */
+const REST_OF_HEAP = 0.625
 /** The limit of the heap includes its young generation, in which no entry stays. It is largest on Node 24. */
 const YOUNG_BYTES = 192 * 1024 * 1024
 
@@ -22,14 +24,17 @@ export class MemoryBudget implements Room {
   /** Visible or hidden. */
   readonly held = noSize()
   readonly arriving: Arriving = { application: 0, rest: 0 }
+  readonly #restOfOne: number
 
   /**
    * @param heapBytes - lowers the limit to about a quarter of this heap, because entries can take twice their estimate. One
    * owner may then take up to half, since its own heap may be larger
    */
   constructor(maxBytes: number, heapBytes = Infinity) {
-    this.all = Math.min(maxBytes, Math.floor(Math.max(heapBytes - YOUNG_BYTES, heapBytes / 2) / 4))
+    const ofHeap = Math.floor(Math.max(heapBytes - YOUNG_BYTES, heapBytes / 2) / 4)
+    this.all = Math.min(maxBytes, ofHeap)
     this.share = Math.floor(Math.min(maxBytes / 4, this.all / 2))
+    this.#restOfOne = Math.min(Math.max(LEAST_REST_BYTES, 2 * this.share), REST_OF_HEAP * ofHeap)
     this.origin =
       this.all < maxBytes ? 'maxReplicaBytes, whose default follows --max-old-space-size' : 'maxReplicaBytes'
   }
@@ -45,7 +50,7 @@ export class MemoryBudget implements Room {
 
   /** Adds bytes to an arriving frame, if they fit. A frame that is within the share always fits while it is the only one. */
   reserve(frame: Arriving, part: keyof Arriving, bytes: number): boolean {
-    const ofOne = part === 'rest' ? Math.max(LEAST_REST_BYTES, 2 * this.share) : this.share
+    const ofOne = part === 'rest' ? this.#restOfOne : this.share
     const ofAll = Math.max(ofOne, WITH_ARRIVING * this.all - this.used + this.arriving[part])
     if (bytes > 0 && (frame[part] + bytes > ofOne || this.arriving[part] + bytes > ofAll)) return false
     frame[part] += bytes

@@ -1,7 +1,8 @@
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Monitor } from '../../../src/index.ts'
 import { cluster, simulate, SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
 import { MemoryBudget } from '../../../src/tracker/trust/memory-budget.ts'
+import { STUB_BYTES } from '../../../src/tracker/trust/stubs.ts'
 import { EXCEEDED, fill, OPTIONS } from './filling.ts'
 
 const MIB = 1024 * 1024
@@ -217,4 +218,30 @@ test('services of dead nodes fill the room of services before they keep out user
     await net.run(4_000)
     expect(rest).toBeLessThan(100)
     expect(a.tracker.count('room')).toBe(400 + rest)
+  }))
+
+test('a heap of 64 MB takes no stubs of 250,000 entries, and one of 256 MB does', () => {
+  const takes = (heap: number) =>
+    new MemoryBudget(512 * MIB, (heap + 192) * MIB).reserve(
+      { application: 0, rest: 0 },
+      'rest',
+      250_000 * STUB_BYTES,
+    )
+  expect([64, 256].map(takes)).toEqual([false, true])
+})
+
+test('a node without room for the stubs of an owner gets its services', () =>
+  run(async (net) => {
+    const [owner] = await cluster(1, { net })
+    fill(owner, 1_000)
+    owner.registry.register({ name: 'Chat', version: '1.0.0' })
+    await net.run(5_000)
+    const reserve = vi
+      .spyOn(MemoryBudget.prototype, 'reserve')
+      .mockImplementation((_frame, _part, bytes) => bytes < 5_000)
+    onTestFinished(() => reserve.mockRestore())
+    const small = await SimNode.start({ net, name: 'small', join: owner.tracker.addresses, options: OPTIONS })
+    await net.run(10_000)
+    expect(small.registry.lookup('Chat').ok).toBe(true)
+    expect(small.events('node_suspected')).toEqual([])
   }))
