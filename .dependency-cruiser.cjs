@@ -90,7 +90,7 @@ module.exports = {
     only('settings', [
       '^src/(create-options|profiles)\\.ts$',
       '^node_modules/@humanwhocodes/momoa/',
-      '^(node:)?(buffer|crypto|fs)$',
+      '^(node:)?(buffer|crypto|fs|tty)$',
     ]),
     only('presence', [
       '^src/core/(frame|json)\\.ts$',
@@ -136,7 +136,8 @@ module.exports = {
       '^src/registry/(definition/definition|registration/handle)\\.ts$',
       '^src/health/(types|probes/(http|tcp))\\.ts$',
       '^src/tracker/monitors/monitor\\.ts$',
-      '^(node:)?(events|fs|https?|os|path|stream/consumers|timers/promises|util)$',
+      '^src/settings/bounded-file\\.ts$',
+      '^(node:)?(events|fs|https?|net|os|path|stream/consumers|timers/promises|util)$',
     ]),
     only('http', [
       // Only for `page/client`, which has its own rule.

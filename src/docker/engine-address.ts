@@ -1,9 +1,10 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import type { RequestOptions } from 'node:https'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { RollcallError } from '../base/errors.ts'
 import { argumentError } from '../registry/api/check.ts'
+import { readBoundedFile } from '../settings/bounded-file.ts'
 import type { RegistrarOptions } from './options.ts'
 
 /** How to connect to an engine. */
@@ -62,9 +63,9 @@ function defaultFolder(): string {
 
 function readPem(folder: string, name: string): Buffer {
   try {
-    return readFileSync(join(folder, `${name}.pem`))
+    return readBoundedFile(join(folder, `${name}.pem`))
   } catch (cause) {
-    const message = `A TLS file for the engine cannot be read: ${(cause as Error).message}`
+    const message = `The TLS file ${name}.pem for the engine cannot be read: ${(cause as Error).message}`
     throw new RollcallError('ROLLCALL_CONFIG_FILE', message, { cause })
   }
 }

@@ -4,9 +4,9 @@ import { withNumbers } from './numbers.ts'
 import { fileSource, readText, sourceError, splitLines, type Source, type Warn } from './text-file.ts'
 
 /** A string, or something outside of strings that JSON does not have: `Infinity`, or a space of another kind. */
-const NOT_JSON = /"(?:[^"\\\n]|\\.)*"|\bInfinity\b|[^\S\r\n\t ]|[\u200B\u2060]/g
+const NOT_JSON = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"|\bInfinity\b|[^\S\r\n\t ]|[\u200B\u2060]/g
 
-const WHOLE_STRING = /"(?:[ !#-[\]-\uFFFF]|\\.)*"/g
+const WHOLE_STRING = /"[ !#-[\]-\uFFFF]*(?:\\.[ !#-[\]-\uFFFF]*)*"/g
 
 /** Common faults, by the text of their line. */
 const CAUSES: readonly (readonly [RegExp, string])[] = [
@@ -22,10 +22,12 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
  * Reads options or routes as JSON, in which a number can also be `Infinity`. Warns of a name that an object has twice.
  *
  * Throws `ROLLCALL_CONFIG_FILE`. Not with the error of `JSON.parse`, which has no line, and quotes the text.
+ *
+ * @param bytes - the content, if the caller has read it. A pipe gives it only once
  */
-export function readJsonFile(path: string, warn: Warn): unknown {
+export function readJsonFile(path: string, warn: Warn, bytes?: Buffer): unknown {
   const source = fileSource(path)
-  const text = splitLines(readText(path, warn))
+  const text = splitLines(readText(path, warn, bytes))
     .join('\n')
     .replaceAll(NOT_JSON, (found) => (found === 'Infinity' ? '1e999999' : found.length === 1 ? ' ' : found))
   if (text.trim() === '') throw sourceError(source, 'must contain valid JSON, but is empty')
@@ -33,14 +35,19 @@ export function readJsonFile(path: string, warn: Warn): unknown {
   const open = text.split('\n').findIndex((line) => line.replaceAll(WHOLE_STRING, '').includes('"'))
   if (open >= 0)
     throw sourceError(source, 'must contain valid JSON: a text has a tab, or lacks its last quote', open + 1)
-  warnOfRepeats(parseTree(text, source), source, warn)
-  return withNumbers(JSON.parse(text))
+  try {
+    warnOfRepeats(parseTree(text, source), source, warn)
+    return withNumbers(JSON.parse(text))
+  } catch (error) {
+    throw error instanceof RangeError ? sourceError(source, 'has too many levels of brackets') : error
+  }
 }
 
 function parseTree(text: string, source: Source): ValueNode {
   try {
     return parse(text).body
   } catch (error) {
+    if (error instanceof RangeError) throw error
     const { line = 1, column = 1 } = error as { readonly line?: number; readonly column?: number }
     const written = text.split('\n')[line - 1] ?? ''
     const [, cause = 'look for a missing comma, quote or bracket'] =

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
-import { readFileSync } from 'node:fs'
 import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
+import { readBoundedFile } from './bounded-file.ts'
 
 /** Receives what is doubtful in a setting, but does not stop the start. */
 export type Warn = (message: string) => void
@@ -33,7 +33,7 @@ export const sourceError = ({ place, code }: Source, fault: string, line?: numbe
 /** Throws `ROLLCALL_CONFIG_FILE`. */
 export function readBytes(path: string): Buffer {
   try {
-    return readFileSync(path)
+    return readBoundedFile(path)
   } catch (cause) {
     const { place, code } = fileSource(path)
     throw new RollcallError(code, `${place()} cannot be read: ${(cause as Error).message}`, { cause })
@@ -41,8 +41,7 @@ export function readBytes(path: string): Buffer {
 }
 
 /** Reads a file that a person wrote. Warns if it has to guess the encoding. Throws `ROLLCALL_CONFIG_FILE`. */
-export function readText(path: string, warn: Warn): string {
-  const bytes = readBytes(path)
+export function readText(path: string, warn: Warn, bytes: Buffer = readBytes(path)): string {
   const text = decodeUnicode(bytes)
   if (text !== undefined) return text
   const lines = splitLines(bytes.toString('latin1'))

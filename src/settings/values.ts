@@ -1,5 +1,5 @@
 /** Spaces, and the invisible characters that come with a copy from a web page or a chat. */
-const OUTER_SPACE = /^[\s\u200B\u2060]+|[\s\u200B\u2060]+$/g
+const OUTER_SPACE = /^[\s\u200B\u2060]+|(?<![\s\u200B\u2060])[\s\u200B\u2060]+$/g
 /** A tool may colour its output also when that goes to a file. */
 const COLOUR = /\p{Cc}\[[\d;]*m/gu
 const QUOTED = /^(?:"([^"]*)"|'([^']*)'|[“„]([^“”]*)[“”]|‘([^’]*)’)$/

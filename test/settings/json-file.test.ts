@@ -80,3 +80,13 @@ test('only options become numbers, and the data of the user stays as written', (
   expect(read(JSON.stringify([route('3')]))).toEqual([[route(3)]])
   expect(read(JSON.stringify(config('3')))).toEqual([config(3)])
 })
+
+test.each(['ab', '\\n'])('a file of the largest size can be one text of %j', (pair) => {
+  const text = `"${pair.repeat(2 ** 21 - 1)}"`
+  expect(read(text)[0] === JSON.parse(text)).toBe(true)
+  expect(() => read(`${text} `)).toThrow('at most 4 MiB')
+})
+
+test('brackets that are too deep for the stack are refused with that cause', () => {
+  expect(() => read('['.repeat(50_000) + ']'.repeat(50_000))).toThrow('too many levels')
+})

@@ -103,17 +103,18 @@ function sectionOf(name: string, section: unknown = {}): Options {
 
 async function readConfig(path: string, warn: Warn): Promise<Options> {
   const { readJsonFile } = await import('../../settings/json-file.ts')
-  const config = readJsonFile(path, warn)
+  const bytes = readBytes(path)
+  const config = readJsonFile(path, warn, bytes)
   if (!isRecord(config)) throw sourceError(fileSource(path), 'must contain a JSON object')
-  const fallbackSecret = mangledSecret(path, config['secret'])
+  const fallbackSecret = mangledSecret(bytes, config['secret'])
   return fallbackSecret === undefined ? config : { fallbackSecret, ...config }
 }
 
 /** Older agents read Windows-1252 as UTF-8. If the secret has a letter such as ü, they run with another one. */
-function mangledSecret(path: string, secret: unknown): unknown {
+function mangledSecret(bytes: Buffer, secret: unknown): unknown {
   if (!/\P{ASCII}/u.test(JSON.stringify(secret ?? ''))) return undefined
   try {
-    const older = (JSON.parse(readBytes(path).toString()) as Options)['secret']
+    const older = (JSON.parse(bytes.toString()) as Options)['secret']
     return JSON.stringify(older) === JSON.stringify(secret) ? undefined : older
   } catch {
     // No older agent starts with this file.
