@@ -6,7 +6,7 @@ import type { Container, ContainerEvent, Engine } from './engine.ts'
 import { isOwnLabel } from './label-text.ts'
 import { hasLabels } from './labels.ts'
 import { SharedNetworks } from './shared-networks.ts'
-import { isStopSignal } from './stop-signal.ts'
+import { isStopSignal, maxStoppingMs } from './stop-signal.ts'
 
 export interface ContainersPorts {
   /** A labelled container runs or is paused. `isStopping`: it got the signal to end. */
@@ -25,8 +25,6 @@ const MAX_PARALLEL_INSPECTIONS = 8
 const RECONNECT_MS = { first: 100, max: 2_000 }
 /** A failed inspection is repeated so often, ms. */
 const REPEAT_MS = 2_000
-/** A container that still runs so long after the signal to end has ignored it, ms. Docker kills it after 10 s by default. */
-const MAX_STOPPING_MS = 120_000
 
 /**
  * Follows the labelled containers of an engine. The engine is the authority: an event or a list only says which container to
@@ -196,7 +194,7 @@ export class Containers {
     const isStopping =
       stopping !== undefined &&
       stopping.startedAt === State?.StartedAt &&
-      performance.now() - stopping.at < MAX_STOPPING_MS
+      performance.now() - stopping.at < maxStoppingMs(container)
     this.#known.set(id, container)
     this.#ports.changed(container, isStopping || State?.Status === 'stopping')
   }

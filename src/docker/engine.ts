@@ -15,6 +15,8 @@ export interface Container {
   readonly Config?: {
     readonly Labels?: Readonly<Record<string, string>> | null
     readonly StopSignal?: string | number
+    /** Seconds. Negative: no limit. */
+    readonly StopTimeout?: number | null
   }
   readonly HostConfig?: { readonly NetworkMode?: string }
   readonly State?: {
@@ -24,7 +26,14 @@ export interface Container {
   }
   readonly NetworkSettings?: {
     readonly Networks?: Readonly<
-      Record<string, { readonly IPAddress?: string; readonly GlobalIPv6Address?: string }>
+      Record<
+        string,
+        {
+          readonly NetworkID?: string
+          readonly IPAddress?: string | null
+          readonly GlobalIPv6Address?: string | null
+        } | null
+      >
     > | null
     readonly Ports?: Readonly<
       Record<string, readonly { readonly HostIp?: string; readonly HostPort?: string }[] | null>

@@ -23,7 +23,7 @@ export function readLabels(
   report: (fault: string) => void,
 ): Label[] {
   const byName = new Map<string, Label>()
-  for (const [written, value] of Object.entries(labels)) {
+  for (const [written, value] of Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1))) {
     if (!isOwnLabel(written)) continue
     const next = readLabel(written, value)
     const name = nameOf(next)
@@ -56,5 +56,5 @@ function readValue(field: string, written: string): string {
   if (field === 'version') return value.replace(/^v(?=\d)/i, '')
   if (field === 'probe') return value.replace(/^tcp$/i, 'tcp')
   if (field === 'port') return value.replace(/(?<=\d)\/tcp$/i, '')
-  return field === 'scheme' || field === 'address' ? value.toLowerCase() : value
+  return ['scheme', 'address', 'oneoff'].includes(field) ? value.toLowerCase() : value
 }

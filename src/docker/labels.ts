@@ -2,6 +2,7 @@ import { RollcallError } from '../base/errors.ts'
 import { argumentError } from '../registry/api/check.ts'
 import { defineService } from '../registry/definition/definition.ts'
 import type { ServiceDefinition } from '../registry/api/types.ts'
+import { bestBinding, INGRESS, isInHostNetwork, rankedNetworks } from './addresses.ts'
 import type { Container } from './engine.ts'
 import { isOwnLabel, LABEL_PREFIX, METADATA_PREFIX, nameOf, readLabels, type Label } from './label-text.ts'
 import { joinHostPort, type RegistrarOptions } from './options.ts'
@@ -18,14 +19,12 @@ export const LABELS = [
   'zone',
   'weight',
   'probe',
+  'oneoff',
 ] as const
 
 const isKnown = (field: string): boolean =>
   field.startsWith(METADATA_PREFIX) || (LABELS as readonly string[]).includes(field)
 const NO_SUCH_LABEL = `there is no such label. The labels are ${LABELS.join(', ')} and ${METADATA_PREFIX}*`
-
-/** Those of Docker and Podman. */
-const DEFAULT_NETWORKS = ['bridge', 'podman']
 
 /** One service of a container. */
 export interface ContainerService {
@@ -87,6 +86,10 @@ export const hasLabels = ({ Config }: Container): boolean =>
 
 export const containerName = ({ Id, Name = Id }: Container): string => Name.replace(/^\//, '')
 
+/** The container of `docker compose run`. It inherits the labels of its service, but runs another command. */
+const isOneOff = ({ Config }: Container): boolean =>
+  /^true$/i.test(Config?.Labels?.['com.docker.compose.oneoff'] ?? '')
+
 /** Reads the services of a container. A service with a mistake is left out, and `faults` says what is wrong. */
 export function readServices(
   container: Container,
@@ -97,6 +100,8 @@ export function readServices(
   const faults = new Set<string>()
   for (const group of groupsOf(container, (fault) => faults.add(fault))) {
     try {
+      group.check('oneoff', /^(?:true|false)$/, 'must be true or false')
+      if (isOneOff(container) && group.get('oneoff') !== 'true') continue
       services.push(readService(group, container, isStopping, settings))
     } catch (error) {
       faults.add((error as Error).message)
@@ -154,10 +159,7 @@ function readService(
     const message = `It uses the network of the container ${owner.replace(/^([\da-f]{12})[\da-f]{52}$/, '$1')}, which has stopped or restarted. Start that one, and then restart this one`
     throw new RollcallError('ROLLCALL_DOCKER_LABEL', message)
   }
-  const hostAndPort =
-    group.get('address') === 'published'
-      ? publishedAddress(group, container, settings)
-      : networkAddress(group, container, settings)
+  const hostAndPort = addressOf(group, container, settings)
   const scheme = group.get('scheme')
   const definition = defineService({
     name,
@@ -182,49 +184,49 @@ function stateOf({ State }: Container, isStopping: boolean): Pick<ServiceDefinit
   return { state: State?.Health?.Status === 'starting' ? 'starting' : 'ready', reason: undefined }
 }
 
-function publishedAddress(
-  group: LabelGroup,
-  { NetworkSettings }: Container,
-  { publishedHost }: Settings,
-): string {
-  const [{ HostIp = '', HostPort } = {}] = NetworkSettings?.Ports?.[`${group.need('port')}/tcp`] ?? []
-  if (HostPort === undefined) throw group.fault('port', 'this port is not published')
-  const host = ['', '0.0.0.0', '::'].includes(HostIp) ? publishedHost : HostIp
+function addressOf(group: LabelGroup, container: Container, settings: Settings): string {
+  if (isInHostNetwork(container)) return hostAddress(group, settings)
+  return group.get('address') === 'published'
+    ? publishedAddress(group, container, settings)
+    : networkAddress(group, container, settings)
+}
+
+function hostAddress(group: LabelGroup, { publishedHost }: Settings): string {
+  if (publishedHost !== undefined) return joinHostPort(publishedHost, group.need('port'))
+  throw group.fault(
+    'port',
+    'the container is in the network host, so the registrar needs the option publishedHost',
+  )
+}
+
+function publishedAddress(group: LabelGroup, container: Container, { publishedHost }: Settings): string {
+  const binding = bestBinding(container, group.need('port'), publishedHost)
+  if (binding === undefined) throw group.fault('port', 'this port is not published')
+  const { host, port } = binding
   if (host === undefined)
     throw group.fault(
       'address',
       'the port is published on all addresses, so the registrar needs the option publishedHost',
     )
-  return joinHostPort(host, HostPort)
+  return joinHostPort(host, port)
 }
 
-function networkAddress(
-  group: LabelGroup,
-  { HostConfig, NetworkSettings }: Container,
-  settings: Settings,
-): string {
-  const port = group.need('port')
-  if (HostConfig?.NetworkMode === 'host') {
-    if (settings.publishedHost !== undefined) return joinHostPort(settings.publishedHost, port)
-    throw group.fault(
-      'port',
-      'the container is in the network host, so the registrar needs the option publishedHost',
-    )
-  }
-  const networks = new Map(Object.entries(NetworkSettings?.Networks ?? {}))
-  const family = group.get('address')
+function networkAddress(group: LabelGroup, container: Container, settings: Settings): string {
+  const networks = new Map(Object.entries(container.NetworkSettings?.Networks ?? {}))
+  const [family, named] = [group.get('address'), group.get('network')]
   const hostIn = (network = ''): string => {
-    const { IPAddress = '', GlobalIPv6Address = '' } = networks.get(network) ?? {}
-    return family === 'ipv6' ? GlobalIPv6Address : IPAddress || (family === 'ipv4' ? '' : GlobalIPv6Address)
+    const { IPAddress, GlobalIPv6Address } = networks.get(network) ?? {}
+    const [ipv4, ipv6] = [IPAddress ?? '', GlobalIPv6Address ?? '']
+    return family === 'ipv6' ? ipv6 : ipv4 || (family === 'ipv4' ? '' : ipv6)
   }
-  const names = [...networks.keys()].sort()
-  // The network in which it started comes before others, so that a further network does not change its address.
-  const first = [HostConfig?.NetworkMode, ...DEFAULT_NETWORKS]
-  const choice =
-    group.get('network') === undefined ? [settings.network, ...first, ...names] : [group.get('network')]
+  const choice = named === undefined ? [settings.network, ...rankedNetworks(container)] : [named]
   const host = choice.map(hostIn).find((address) => address !== '')
-  if (host !== undefined) return joinHostPort(host, port)
-  const where = group.get('network') === undefined ? 'any network' : `the network ${group.need('network')}`
+  if (host !== undefined) return joinHostPort(host, group.need('port'))
+  const names = [...networks.keys()].sort()
+  const except = networks.has(INGRESS)
+    ? ` but ${INGRESS}, which counts only if rollcall.network names it`
+    : ''
+  const where = named === undefined ? `any network${except}` : `the network ${named}`
   throw new RollcallError(
     'ROLLCALL_DOCKER_LABEL',
     `It has no ${family ?? 'IP'} address in ${where}. Its networks: ${names.join(', ') || 'none'}`,

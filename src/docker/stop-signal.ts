@@ -24,3 +24,12 @@ function numberOf(text: string): number {
   const number = NUMBERS.get(name)
   return number === undefined ? TERM : number + Number(offset)
 }
+
+/** The engine does not report the time of `docker stop --timeout`, and a busy engine kills late. This covers both, ms. */
+const STOP_MARGIN_MS = 120_000
+
+/** A container that still runs so long after its stop signal is not being stopped: it has ignored a `docker kill`. */
+export function maxStoppingMs({ Config }: Container): number {
+  const seconds = Config?.StopTimeout ?? 0
+  return seconds < 0 ? Infinity : seconds * 1_000 + STOP_MARGIN_MS
+}

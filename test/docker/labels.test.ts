@@ -182,3 +182,19 @@ test.each([
   expect(services.map(({ definition }) => definition.address)).toEqual(Array(count).fill('172.17.0.2:80'))
   expect(faults[0]).toContain(fault)
 })
+
+test.each([
+  ['True', {}, [], []],
+  ['true', { oneoff: false, port: 'wrong' }, [], []],
+  ['False', {}, ['Web'], []],
+  ['True', { oneoff: 'True' }, ['Web'], []],
+  ['True', { '2.name': 'Job', '2.oneoff': true }, ['Job'], []],
+  ['True', { oneoff: 'maybe' }, [], ['The label rollcall.oneoff is "maybe": must be true or false']],
+])('one-off %s with the labels %j offers %j', (oneOff, labels, names, faults) => {
+  const read = readServices(
+    containerWith({ ...WEB, ...prefixed(labels), 'com.docker.compose.oneoff': oneOff }),
+    false,
+    {},
+  )
+  expect([read.services.map(({ definition }) => definition.name), read.faults]).toEqual([names, faults])
+})

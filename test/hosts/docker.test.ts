@@ -1,4 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest'
+import { readEngineAddress } from '../../src/docker/engine-address.ts'
+import { Engine } from '../../src/docker/engine.ts'
+import { readServices } from '../../src/docker/labels.ts'
+import { maxStoppingMs } from '../../src/docker/stop-signal.ts'
 import { followContainers, Watcher } from '../docker/container-life.ts'
 import { RealEngine, whyNoEngine, type EngineKind } from '../docker/real-engine.ts'
 import { mustSkip } from '../programs.ts'
@@ -84,4 +88,33 @@ test('the health check of Podman sets the state', async ({ skip }) => {
   await watcher.sees(new Map([['web', 'unready']]))
   await engine.run(`docker exec web sh -c ': >/up'; ${check}`)
   await watcher.sees(new Map([['web', 'ready']]))
+})
+
+test('the rules for addresses, one-offs and stop timeouts fit the answers of Docker', async ({
+  skip,
+  signal,
+}) => {
+  const engine = await startEngine('docker', skip)
+  const api = new Engine(readEngineAddress({ engine: engine.address, env: {} }), 60_000)
+  const inspect = async (name: string) => (await api.inspect(name, signal))!
+  const addresses = async (name: string) =>
+    readServices(await inspect(name), false, { publishedHost: 'host.example' }).services.map(
+      ({ definition }) => definition.address,
+    )
+
+  await engine.startWeb('ports', '-l rollcall.address=published -p 127.0.0.1:3000:80 -p 3002:80 -p 3001:80')
+  expect(await addresses('ports')).toEqual(['host.example:3001'])
+  await engine.startWeb('host', '-l rollcall.address=published --network host --stop-timeout 300')
+  expect(await addresses('host')).toEqual(['host.example:80'])
+  expect(maxStoppingMs(await inspect('host'))).toBe(420_000)
+  await engine.startWeb('job', '-l com.docker.compose.oneoff=True --stop-timeout -1')
+  expect(await addresses('job')).toEqual([])
+  expect(maxStoppingMs(await inspect('job'))).toBe(Infinity)
+
+  await engine.startWeb('by-id', '--network $(docker network create --subnet 10.9.0.0/24 shop)')
+  await engine.run('docker network connect bridge by-id')
+  expect(await addresses('by-id')).toEqual(['10.9.0.2:80'])
+  await engine.startWeb('task', '--network $(docker network create ingress)')
+  await engine.run('docker network connect shop task')
+  expect(await addresses('task')).toEqual(['10.9.0.3:80'])
 })

@@ -3,6 +3,7 @@ import { createServer } from 'node:https'
 import { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { performance } from '../../../src/base/timers.ts'
 import { readEngineAddress } from '../../../src/docker/engine-address.ts'
 import { createRegistrar, type RegistrarOptions } from '../../../src/docker/index.ts'
 import { readServices } from '../../../src/docker/labels.ts'
@@ -112,6 +113,29 @@ test('the stop signal makes a container drain until it runs again, and another s
   engine.set(containerWith(WEB, { State: { Status: 'running', StartedAt: 'second' } }), 'start')
   await states().toEqual(['c1 ready'])
 })
+
+test.each([
+  [300, 301, 'draining'],
+  [300, 421, 'ready'],
+  [-1, 1_000, 'draining'],
+  [null, 60, 'draining'],
+  [null, 121, 'ready'],
+])(
+  'with the stop timeout %s, a container that runs %i s after the signal is %s',
+  async (StopTimeout, seconds, state) => {
+    const { engine, registry, states } = await setUp({ leaseMs: 10_000_000 })
+    engine.emit('c1', 'kill', { signal: '15' })
+    await states().toEqual(['c1 draining'])
+    const now = vi
+      .spyOn(performance, 'now')
+      .mockImplementation(() => globalThis.performance.now() + seconds * 1_000)
+    onTestFinished(() => now.mockRestore())
+    engine.set(containerWith(WEB, { Name: '/later', Config: { Labels: WEB, StopTimeout } }), 'rename')
+    await expect
+      .poll(() => registry.services())
+      .toMatchObject([{ state, metadata: { containerName: 'later' } }])
+  },
+)
 
 test('an inspection from before the death of a container does not bring it back', async () => {
   const { engine, registry, states } = await setUp()

@@ -1,0 +1,53 @@
+import { isIPv6 } from 'node:net'
+import type { Container } from './engine.ts'
+
+/** Those of Docker and Podman. */
+const DEFAULT_NETWORKS = ['bridge', 'podman']
+/** It carries only the routing mesh of Swarm. Other containers cannot call an address in it. */
+export const INGRESS = 'ingress'
+
+/** Who can call a published port, the best first. */
+const REACHES = ['published-host', 'own-address', 'other-family', 'loopback', 'unknown'] as const
+
+interface Binding {
+  /** Undefined: all addresses of a machine whose address is not known. */
+  readonly host: string | undefined
+  readonly port: number
+}
+
+/** The mode can also be the id of that network. */
+export const isInHostNetwork = ({ HostConfig, NetworkSettings }: Container): boolean =>
+  HostConfig?.NetworkMode === 'host' || Object.hasOwn(NetworkSettings?.Networks ?? {}, 'host')
+
+/** The network in which it started comes first, so that a further network does not change its address. */
+export function rankedNetworks({ HostConfig, NetworkSettings }: Container): string[] {
+  const networks = NetworkSettings?.Networks ?? {}
+  const names = Object.keys(networks).sort()
+  const mode = HostConfig?.NetworkMode || 'default'
+  const byId = names.filter((name) => networks[name]?.NetworkID?.startsWith(mode) === true)
+  return [mode, ...byId, ...DEFAULT_NETWORKS, ...names].filter((name) => name !== INGRESS)
+}
+
+/** By reach, then IPv4 before IPv6, then the lowest port. Undefined if the port is not published. */
+export function bestBinding(
+  { NetworkSettings }: Container,
+  port: string,
+  publishedHost: string | undefined,
+): Binding | undefined {
+  const rank = (ip: string): number => 2 * REACHES.indexOf(reachOf(ip, publishedHost)) + Number(isIPv6(ip))
+  const [best] = (NetworkSettings?.Ports?.[`${port}/tcp`] ?? [])
+    .map(({ HostIp, HostPort }) => ({ ip: HostIp ?? '', port: Number(HostPort) }))
+    .filter((binding) => binding.port > 0)
+    .sort((a, b) => rank(a.ip) - rank(b.ip) || a.port - b.port || (a.ip < b.ip ? -1 : 1))
+  return best && { host: isWildcard(best.ip) ? publishedHost : best.ip, port: best.port }
+}
+
+const isWildcard = (ip: string): boolean => ['', '0.0.0.0', '::'].includes(ip)
+
+function reachOf(ip: string, publishedHost: string | undefined): (typeof REACHES)[number] {
+  if (ip === publishedHost) return 'published-host'
+  if (!isWildcard(ip)) return ip === '::1' || ip.startsWith('127.') ? 'loopback' : 'own-address'
+  if (publishedHost === undefined) return 'unknown'
+  // Docker can give each family another port.
+  return ip === '' || isIPv6(ip) === isIPv6(publishedHost) ? 'published-host' : 'other-family'
+}
