@@ -11,8 +11,8 @@ export interface Line {
   /** Without quotes, a comment after it, and the name of its variable before it. */
   readonly value: string
   /**
-   * A `setting` sets another variable, and is never a key. An `ambiguous` line begins like a comment or a setting, as a
-   * password can: `#abc`, `//abc`, `aB=c`. It never counts beside a `key`.
+   * A `setting` sets another variable or is a `ROLLCALL_` variable in a comment, and is never a key. An `ambiguous`
+   * line begins like a comment or a setting, as a password can: `#abc`, `//abc`, `aB=c`. It never counts beside a `key`.
    */
   readonly kind: 'key' | 'ambiguous' | 'setting'
 }
@@ -34,6 +34,19 @@ function beginsWithBase64(text: string): boolean {
   return word.length >= 16 || (word === text && word.length % 4 === 0)
 }
 
+/** Whole and valid, with padding. A comment sign before such a key makes its length invalid. */
+export const isPaddedBase64 = (text: string): boolean =>
+  text.length >= 16 &&
+  text.length % 4 === 0 &&
+  (/^[a-z\d+/]+==?$/i.test(text) || (/^[\w-]+==?$/.test(text) && beginsWithBase64(text)))
+
+/** Whether the writer may have meant the value as a comment or a setting. Quotes end the doubt. */
+export function isDoubtful({ kind, text, value }: Line): boolean {
+  if (kind !== 'key') return true
+  if (isPaddedBase64(value)) return false
+  return text.startsWith(value) ? ASSIGNMENT.test(value) : text.endsWith(value) && isComment(value)
+}
+
 const valueOf = (text: string): string => unquote(text.replace(/^(\S+)\s+#.*/, '$1'))
 
 /** Takes the place of a missing key. So the node starts, and lets nobody in. */
@@ -51,12 +64,24 @@ export const earlierValueOf = ({ text }: Line): string =>
 export const readLines = (lines: readonly string[], ownName: RegExp): Line[] =>
   lines.flatMap((whole, index) => {
     const text = trim(whole)
-    return text === '' || isComment(text) ? [] : { number: index + 1, whole, text, ...read(text, ownName) }
+    const isSkipped = text === '' || (isComment(text) && !isPaddedBase64(valueOf(text)))
+    return isSkipped ? [] : { number: index + 1, whole, text, ...read(text, ownName) }
   })
+
+/** The line of a variable that has only one. Nobody sets a variable to a comment, so its value is meant as the key. */
+export function readOnlyLine(lines: readonly string[], ownName: RegExp): Line | undefined {
+  const [whole, second] = lines.filter((line) => trim(line) !== '')
+  if (whole === undefined || second !== undefined) return undefined
+  const text = trim(whole)
+  return { number: lines.indexOf(whole) + 1, whole, text, ...read(text, ownName) }
+}
 
 function read(text: string, ownName: RegExp): Pick<Line, 'kind' | 'value'> {
   const value = valueOf(text)
-  if (COMMENT_SIGN.test(text)) return { kind: 'ambiguous', value }
+  if (COMMENT_SIGN.test(text)) {
+    if (value.includes('ROLLCALL_')) return { kind: 'setting', value }
+    return { kind: isPaddedBase64(value) ? 'key' : 'ambiguous', value }
+  }
   const [start = '', name] = ASSIGNMENT.exec(text) ?? []
   if (name === undefined || beginsWithBase64(text)) return { kind: 'key', value }
   if (ownName.test(name)) return { kind: 'key', value: valueOf(text.slice(start.length)) }

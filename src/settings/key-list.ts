@@ -1,4 +1,4 @@
-import { COMMENT_SIGN } from './key-lines.ts'
+import { COMMENT_SIGN, isPaddedBase64 } from './key-lines.ts'
 import { unquote } from './values.ts'
 
 /** A key in hex or Base64. It cannot contain a separator, as a password can. */
@@ -18,17 +18,19 @@ export function splitKeys(line: string): string[] | undefined {
     inner !== undefined ||
     text.split(',').length >= Math.max(items.length, 2) ||
     (items.length > 1 && items.every((item) => item.length === items[0]?.length || !/[_-]/.test(item)))
-  const hasComment = /(?:^|\s);\S/.test(text) || items.some((item) => COMMENT_SIGN.test(item))
+  const hasComment =
+    /(?:^|\s);\S/.test(text) || items.some((item) => COMMENT_SIGN.test(item) && !isPaddedBase64(item))
   return isList && !hasComment && items.length > 0 && items.every(isKey) ? items.map(unquote) : undefined
 }
 
 const isKey = (item: string): boolean =>
   unquote(item) === item ? isEncodedKey(item) && !/=[^=]/.test(item) : /^[^\\\n]{16,}$/.test(unquote(item))
 
-/** Whether the writer of a text may have meant several keys. */
+/** Whether the writer may have meant several keys. A separator alone says nothing, because passwords have them too. */
 export function resemblesList(text: string): boolean {
   const parts = text.split(/[\s,;|:"'[\]{}()]|\\n/)
-  return (
-    ENCLOSED.test(text) || /.{16}[\s,;|:].{16}/.test(text) || (parts.length > 1 && parts.some(isEncodedKey))
+  const hasKey = parts.some(
+    (part) => /[\da-f]{32}/i.test(part) || (isPaddedBase64(part) && /==$|.{44}/.test(part)),
   )
+  return (parts.length > 1 && hasKey) || /\S{16}\s+\S{16}|^\[\s*(["']).*\1\s*\]$/.test(text)
 }

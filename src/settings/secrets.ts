@@ -1,4 +1,12 @@
-import { earlierValueOf, readLines, unknownKey, type Line } from './key-lines.ts'
+import {
+  COMMENT_SIGN,
+  earlierValueOf,
+  isDoubtful,
+  readLines,
+  readOnlyLine,
+  unknownKey,
+  type Line,
+} from './key-lines.ts'
 import { isEncodedKey, resemblesList, splitKeys } from './key-list.ts'
 import {
   decodeUnicode,
@@ -11,6 +19,7 @@ import {
   type Warn,
 } from './text-file.ts'
 import { trim, unquote } from './values.ts'
+import { findWrappedKey, WRAPPED } from './wrapped-key.ts'
 
 /** Options of `createRegistry`. */
 export interface SecretOptions {
@@ -18,6 +27,7 @@ export interface SecretOptions {
   readonly fallbackSecret?: readonly string[]
 }
 
+const OWN_NAME = /^ROLLCALL_SECRET$/
 const MIN_BYTES = 16
 const QUOTE_ADVICE = 'If a secret looks like a comment or a setting, put it in quotes'
 
@@ -53,22 +63,27 @@ export function readSecretFile(path: string, warn: Warn, warnOfOlder?: Warn): Se
   // With a shorter line, an older agent does not start.
   const older = asUtf8.every(isLongEnough) ? asUtf8 : []
   // An older agent does not end a line at CR, so its lines can have other numbers.
-  const untidy =
-    older.length === 1 ? older : older.filter((line) => secrets.some((secret) => hasLine(line, secret)))
+  const untidy = older.length === 1 ? older : withSecret(older, secrets)
   if (older[0] !== undefined && !untidy.includes(older[0])) {
     warnOfOlder?.(
       `${source.place(1)} is no secret, but older agents dial with it. This node refuses that: while they run, it must join one of them. To end this warning, begin the file with the secret`,
     )
   }
-  return optionsOf(valuesOf(secrets), [...untidy, ...earlierValuesOf(secrets)])
+  return optionsOf(valuesOf(secrets), untidy, secrets)
 }
 
-/** Whether a text that was read as UTF-8 contains the line, also if the file is UTF-16. */
-function hasLine(asUtf8: string, { whole }: Line): boolean {
+/** Of the lines that were read as UTF-8, those that contain a secret, also if the file is UTF-16. */
+function withSecret(asUtf8: readonly string[], secrets: readonly Line[]): string[] {
   const bare = (text: string): string => text.replaceAll('\0', '').replace(/^[\uFEFF\uFFFD]+/, '')
-  const utf16 = Buffer.from(whole, 'utf16le')
-  const forms = [whole, utf16.toString(), utf16.swap16().toString()].map(bare)
-  return [asUtf8, ...asUtf8.split('\r')].some((part) => bare(part) !== '' && forms.includes(bare(part)))
+  const forms = new Set(
+    secrets.flatMap(({ whole }) => {
+      const utf16 = Buffer.from(whole, 'utf16le')
+      return [whole, utf16.toString(), utf16.swap16().toString()].map(bare)
+    }),
+  )
+  return asUtf8.filter((line) =>
+    [line, ...line.split('\r')].some((part) => bare(part) !== '' && forms.has(bare(part))),
+  )
 }
 
 /** Reads one secret, or a list. Throws `ROLLCALL_INVALID_OPTION`. */
@@ -84,27 +99,50 @@ export function readSecretVariable(name: string, text: string, warn: Warn): Secr
   const lines = splitLines(text).map((line) => line.replace(/^\s*[[\]]\s*$/, ''))
   const place = (line?: number): string =>
     line === undefined || lines.length === 1 ? source.place() : `${source.place()}, line ${line},`
-  const secrets = findSecrets(lines, { ...source, place }, warn)
+  const only = readOnlyLine(lines, OWN_NAME)
+  const secrets =
+    only === undefined ? findSecrets(lines, { ...source, place }, warn) : asSecret(only, source, warn)
   if (secrets.length === 0) return { secret: unknownKey() }
   const keys = secrets.flatMap(({ value, number }) => {
     const list = splitKeys(value)
-    if (list === undefined && resemblesList(value))
+    if (list === undefined && !value.includes('\n') && resemblesList(value))
       warn(
         `${place(number)} looks like a list, but counts as one secret. Write ["first", "second"] for two, or ["secret"] for one`,
       )
     return list ?? value
   })
   // A program that passes the variable to the option `secret` uses it as it stands.
-  return optionsOf(keys, [text, ...earlierValuesOf(secrets)])
+  return optionsOf(keys, [text], secrets)
 }
 
-const earlierValuesOf = (lines: readonly Line[]): string[] => lines.map(earlierValueOf).filter(isLongEnough)
+/** The secret of a variable of one line. Empty, after a warning, for a short text with which released nodes start. */
+function asSecret(line: Line, source: Source, warn: Warn): Line[] {
+  const { kind, whole, text, value } = line
+  if (kind === 'setting' && !isLongEnough(whole)) {
+    warn(`${source.place()} ${tooShort(value)}. So this node joins no other`)
+    return []
+  }
+  // A generated password can begin and end with a quote.
+  const needsQuotes = whole === text && value === unquote(text) && !isLongEnough(value) && isLongEnough(text)
+  return [needsQuotes ? { ...line, value: text } : checkLength(line, source, warn)]
+}
 
 const valuesOf = (lines: readonly Line[]): string[] => lines.map(({ value }) => value)
 
-function optionsOf(secrets: readonly string[], fallbacks: readonly string[]): SecretOptions {
+/** The fallbacks are what released nodes read in the same lines. */
+function optionsOf(
+  secrets: readonly string[],
+  untidy: readonly string[],
+  lines: readonly Line[],
+): SecretOptions {
   const [first, second] = secrets
-  const fallbackSecret = [...new Set(fallbacks)].filter((each) => !secrets.includes(each))
+  const earlier = lines.filter(({ kind }) => kind !== 'setting').map(earlierValueOf)
+  const fallbacks = new Set([...untidy, ...earlier.filter(isLongEnough)])
+  for (const secret of secrets) fallbacks.delete(secret)
+  // Nodes of 0.2.0 skip Base64 that begins with //, so a dial to them needs the next key.
+  const plain = lines.find(({ text }) => !COMMENT_SIGN.test(text))
+  if (plain !== undefined && plain !== lines[0]) fallbacks.add(plain.value)
+  const fallbackSecret = [...fallbacks]
   return {
     secret: first !== undefined && second === undefined ? first : secrets,
     ...(fallbackSecret.length > 0 && { fallbackSecret }),
@@ -113,28 +151,41 @@ function optionsOf(secrets: readonly string[], fallbacks: readonly string[]): Se
 
 /** Empty, after a warning, if there are only other settings. */
 function findSecrets(all: readonly string[], source: Source, warn: Warn): Line[] {
-  const lines = readLines(all, /^ROLLCALL_SECRET$/)
+  const lines = readLines(all, OWN_NAME)
   const keys = lines.filter(({ kind }) => kind === 'key')
   const others = lines.filter(({ kind, whole }) => kind !== 'key' && isLongEnough(whole))
   const chosen = keys.length > 0 ? keys : inPlaceOfKeys(others.filter(({ kind }) => kind === 'ambiguous'))
+  const wrapped = findWrappedKey(all)
+  if (wrapped !== undefined) {
+    const fault = `${source.place(wrapped)} ${WRAPPED}. Until then,`
+    // With such a short line, they cannot be several secrets.
+    if (keys.some(({ whole }) => !isLongEnough(whole))) {
+      warn(`${fault} the whole text is the secret, with its line breaks`)
+      const text = trim(all.join('\n'))
+      return [{ number: wrapped, kind: 'key', whole: text, text, value: text }]
+    }
+    warn(`${fault} each line counts by itself. If they are several secrets, put each in quotes`)
+  }
   const [first] = chosen
   if (first === undefined) {
     const setting = lines.find(({ kind }) => kind === 'setting')
     if (setting !== undefined) {
       warn(
-        `${source.place(setting.number)} sets another variable, and is no secret. So this node joins no other. ${QUOTE_ADVICE}`,
+        `${source.place(setting.number)} sets another variable or is commented out, and is no secret. So this node joins no other. ${QUOTE_ADVICE}`,
       )
       return []
     }
     const isEmpty = trim(all.join('')) === ''
     throw sourceError(source, isEmpty ? 'must not be empty' : `has only comments. ${QUOTE_ADVICE}`)
   }
-  for (const line of others) {
-    const isSecret = chosen.includes(line)
-    // These need no warning: a sentence that counts as a comment, and the only word of its file.
-    if (/^#.*\s/.test(line.value) ? !isSecret : lines.length === 1) continue
+  const secrets = new Set(chosen)
+  const doubtful = keys.filter((line) => isDoubtful(line) && splitKeys(line.value) === undefined)
+  for (const line of [...others, ...doubtful]) {
+    const isSecret = secrets.has(line)
+    // A sentence that counts as a comment surprises nobody.
+    if (!isSecret && /^#.*\s/.test(line.value)) continue
     const verdict = isSecret
-      ? 'a secret. If it is none, begin it with # and a space'
+      ? 'a secret, but looks like a comment or a setting. If it is a secret, put it in quotes. If not, begin it with # and a space'
       : `a comment or a setting. Older nodes may accept it as a secret, so remove it. ${QUOTE_ADVICE}`
     warn(`${source.place(line.number)} counts as ${verdict}`)
   }
@@ -156,11 +207,14 @@ const inPlaceOfKeys = (lines: Line[]): Line[] =>
     (each) => each.length > 0,
   ) ?? lines
 
+const tooShort = (secret: string): string =>
+  `has a secret that is too short: it must have at least ${MIN_BYTES} bytes, not ${Buffer.byteLength(secret)}`
+
 /** Keeps the whole line if only that is long enough. */
 function checkLength(line: Line, source: Source, warn: Warn): Line {
   const { number, value, whole } = line
   if (isLongEnough(value)) return line
-  const fault = `has a secret that is too short: it must have at least ${MIN_BYTES} bytes, not ${Buffer.byteLength(value)}`
+  const fault = tooShort(value)
   if (value === '' || !isLongEnough(whole)) throw sourceError(source, fault, number)
   warn(`${source.place(number)} ${fault}. So the whole line counts, with its spaces and quotes`)
   return { ...line, value: whole }

@@ -7,8 +7,11 @@ import {
   type Source,
   type Warn,
 } from './text-file.ts'
-import { readLines, unknownKey } from './key-lines.ts'
+import { COMMENT_SIGN, isDoubtful, readLines, readOnlyLine, unknownKey } from './key-lines.ts'
 import { trim } from './values.ts'
+import { findWrappedKey, WRAPPED } from './wrapped-key.ts'
+
+const OWN_NAME = /^ROLLCALL_(?:READ_|ADMIN_)?TOKEN$/
 
 /** What a token may look like. */
 export interface TokenSyntax {
@@ -28,19 +31,24 @@ export function readTokenFile(path: string, syntax: TokenSyntax, warn?: Warn): s
 }
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT`. */
-export const readTokenVariable = (name: string, text: string, syntax: TokenSyntax, warn?: Warn): string =>
-  findToken(text, asArgument(variableSource(name)), syntax, warn)
+export function readTokenVariable(name: string, text: string, syntax: TokenSyntax, warn?: Warn): string {
+  const only = readOnlyLine(splitLines(text), OWN_NAME)
+  if (only !== undefined && syntax.pattern.test(only.value)) return only.value
+  return findToken(text, asArgument(variableSource(name)), syntax, warn)
+}
 
 /** The code that `serveHttp` has for a token. */
 const asArgument = (source: Source): Source => ({ ...source, code: 'ROLLCALL_INVALID_ARGUMENT' })
 
 function findToken(text: string, source: Source, { pattern, rule }: TokenSyntax, warn?: Warn): string {
-  const lines = readLines(splitLines(text), /^ROLLCALL_(?:READ_|ADMIN_)?TOKEN$/)
-  const keys = lines.filter(({ kind }) => kind === 'key')
+  const all = splitLines(text)
+  const lines = readLines(all, OWN_NAME)
+  // There is only one token, so a line with a comment sign never counts beside a plain one.
+  const keys = lines.filter((line) => line.kind === 'key' && !COMMENT_SIGN.test(line.text))
   // Base64 can begin with // or --, but no token begins with #.
   const [first, second] =
-    keys.length > 0 ? keys : lines.filter((line) => line.kind === 'ambiguous' && !line.text.startsWith('#'))
-  const setting = lines.find(({ kind }) => kind === 'setting')
+    keys.length > 0 ? keys : lines.filter((line) => line.kind !== 'setting' && !line.text.startsWith('#'))
+  const setting = lines.find((line) => line.kind === 'setting' && !COMMENT_SIGN.test(line.text))
   if (first === undefined && setting !== undefined) {
     const fault = 'sets another variable, and has no token. Write the token alone'
     if (warn === undefined) throw sourceError(source, fault, setting.number)
@@ -49,9 +57,20 @@ function findToken(text: string, source: Source, { pattern, rule }: TokenSyntax,
   }
   if (first === undefined && trim(text) !== '') throw sourceError(source, 'has only comments, and no token')
   if (first === undefined || first.value === '') throw sourceError(source, 'must not be empty')
+  const wrapped = findWrappedKey(all)
+  if (wrapped !== undefined) {
+    if (second !== undefined) throw sourceError(source, WRAPPED, wrapped)
+    warn?.(`${source.place(wrapped)} ${WRAPPED}`)
+  }
   if (second !== undefined) throw sourceError(source, 'has a second token: it must have one', second.number)
   const token = first.value.replace(/^Bearer +/i, '')
-  if (pattern.test(token)) return token
+  if (pattern.test(token)) {
+    if (isDoubtful(first))
+      warn?.(
+        `${source.place(first.number)} counts as the token, but looks like a comment or a setting. If it is the token, put it in quotes`,
+      )
+    return token
+  }
   const fault = /\s/.test(token) ? 'a token with white space' : 'a malformed token'
   throw sourceError(asArgument(source), `has ${fault}: it ${rule}`, first.number)
 }

@@ -6,6 +6,7 @@ import { fileWith, SAVED_FORMS } from './files.ts'
 const KEY = '9f86d081884c7d659a2feaa0c55ad015'
 const NEXT = '60303ae22b998861bce3b28f33eec1be'
 const COMMENT = '# rollcall cluster secret'
+const DOUBT: unknown = expect.stringContaining('counts as a secret, but looks like a comment or a setting')
 
 function read(content: string | Uint8Array): SecretOptions & { readonly warnings: string[] } {
   const warnings: string[] = []
@@ -15,7 +16,7 @@ function read(content: string | Uint8Array): SecretOptions & { readonly warnings
 describe('a secret file gives the clean secret', () => {
   test.each(SAVED_FORMS)('saved %s', (_, save) => {
     expect(read(save(KEY))).toMatchObject({ secret: KEY, warnings: [] })
-    expect(read(save(`#${KEY}`))).toMatchObject({ secret: `#${KEY}`, warnings: [] })
+    expect(read(save(`#${KEY}`))).toMatchObject({ secret: `#${KEY}`, warnings: [DOUBT] })
     const list = read(save(`${COMMENT}\n${KEY}\n${NEXT}`))
     expect(list).toMatchObject({ secret: [KEY, NEXT], warnings: [] })
     for (const fallback of list.fallbackSecret ?? [])
@@ -59,19 +60,15 @@ describe('a secret file gives the clean secret', () => {
     expect(read(content)).toEqual({ secret: KEY, warnings: [] })
   })
 
-  test.each([
-    'correct horse # battery staple',
-    `${KEY}"`,
-    `${KEY}#1`,
-    `aB=${KEY}`,
-    `//${KEY}`,
-    `${KEY},${NEXT}`,
-  ])('%j stays whole', (secret) => expect(read(`${secret}\n`)).toEqual({ secret, warnings: [] }))
+  test.each(['correct horse # battery staple', `${KEY}"`, `${KEY}#1`, `${KEY},${NEXT}`])(
+    '%j stays whole',
+    (secret) => expect(read(`${secret}\n`)).toEqual({ secret, warnings: [] }),
+  )
 })
 
 test.each([
-  [`${COMMENT}\n#${KEY}`, { secret: `#${KEY}` }, []],
-  ['#words-without-a-space', { secret: '#words-without-a-space' }, []],
+  [`${COMMENT}\n#${KEY}`, { secret: `#${KEY}` }, ['2, .* a secret']],
+  ['#words-without-a-space', { secret: '#words-without-a-space' }, ['1, .* a secret']],
   ['#a comment above it\n#words-without-a-space', { secret: '#words-without-a-space' }, ['2, .* a secret']],
   ['#1 of all pass phrases', { secret: '#1 of all pass phrases' }, ['1, .* a secret']],
   [`"${COMMENT}"`, { secret: COMMENT, fallbackSecret: [`"${COMMENT}"`] }, []],
@@ -192,6 +189,79 @@ test('with only another setting, a node gets a secret that nobody knows, and a w
   const line = 'ROLLCALL_JOIN=seeds.example:7400'
   const secret: unknown = expect.stringMatching(/^[\da-f]{64}$/)
   expect(read(line)).toEqual({ secret, warnings: [expect.stringContaining('line 1, sets another variable')] })
-  expect(readSecretVariable('ROLLCALL_SECRET', line, () => undefined)).toEqual({ secret })
+  expect(readSecretVariable('ROLLCALL_SECRET', `${COMMENT}\n${line}`, () => undefined)).toEqual({ secret })
   expect(read(line).secret).not.toBe(read(line).secret)
+})
+
+test.each(['QWRT=', 'ROLLCALL_JOIN=', 'NAME: ', '# ', '// ', 'REM ', '<!--', '--'])(
+  'a variable of one line that begins with %j is the secret',
+  (start) => {
+    const secret = `${start}x_N*7]qb&1W<k,9;Zp`
+    expect(readSecretVariable('NAME', secret, expect.unreachable)).toEqual({ secret })
+    expect(readSecretVariable('NAME', `${secret}\r\n`, expect.unreachable).secret).toBe(secret)
+  },
+)
+
+test('a node starts with a short variable that looks like a setting, and lets nobody in', () => {
+  const warnings: string[] = []
+  expect(readSecretVariable('NAME', 'QWRT=x', (text) => warnings.push(text)).secret).toHaveLength(64)
+  expect(warnings).toEqual([expect.stringContaining('too short')])
+})
+
+test.each([
+  `aB=${KEY}`,
+  `//${KEY}`,
+  'cluster: shop-production',
+  '<!-- the secret goes here -->',
+  'DATABASEPASSWORD=',
+  'ROLLCALL_SECRET= # the secret goes here',
+])('%j in a file is the secret with a warning, which quotes end', (line) => {
+  const secret = line.replace('ROLLCALL_SECRET= ', '')
+  expect(read(line)).toMatchObject({ secret, warnings: [DOUBT] })
+  expect(read(line.replace(secret, '"$&"'))).toMatchObject({ secret, warnings: [] })
+})
+
+test.each(['#', '##', '#export ', '//', ';', '--', ':: set ', '<!-- '])(
+  'a variable after %j in a file is never accepted',
+  (sign) => {
+    const line = `${sign}ROLLCALL_SECRET=changeme`
+    expect(read(line).warnings).toEqual([expect.stringContaining('commented out')])
+    for (const text of [line, `${line}\n${line}`, `${line}\n#Kx9$mP2!vL8@qR5&x7`])
+      expect(JSON.stringify(read(text))).not.toContain('changeme')
+  },
+)
+
+test('Base64 that begins with // is a key, but a key after // is a comment', () => {
+  const plain = createHash('sha256').digest('base64')
+  const key = `//${plain.slice(2)}`
+  expect(read(`${KEY}\n${key} # new`)).toMatchObject({ secret: [KEY, key], warnings: [] })
+  expect(read(`${key}\n${KEY}`)).toEqual({ secret: [key, KEY], fallbackSecret: [KEY], warnings: [] })
+  expect(readSecretVariable('NAME', `[${KEY} ${key}]`, expect.unreachable).secret).toEqual([KEY, key])
+  expect(read(`${KEY}\n//${plain}`).secret).toBe(KEY)
+})
+
+test.each([
+  ['base64', 64, 'lines'],
+  ['base64', 76, 'whole'],
+  ['hex', 60, 'whole'],
+] as const)('%s that is wrapped at %i gets a warning', (encoding, width, counts) => {
+  const lines = createHash('sha512')
+    .digest(encoding)
+    .match(new RegExp(`.{1,${width}}`, 'g'))!
+  const text = lines.join('\n')
+  const expected = {
+    secret: counts === 'lines' ? lines : text,
+    warnings: [expect.stringMatching(/line 1, .* wrapped/)],
+  }
+  expect(read(`${text}\n`)).toEqual(expected)
+  const warnings: string[] = []
+  expect({ ...readSecretVariable('NAME', text, (each) => warnings.push(each)), warnings }).toMatchObject(
+    expected,
+  )
+})
+
+test('two usual keys do not look wrapped', () => {
+  const long = createHash('sha384').digest('base64')
+  for (const text of [`${KEY}${NEXT}\n${NEXT}${KEY}`, `${long}\n${KEY}`, `"${long}"\n"${long}"`])
+    expect(read(text).warnings).toEqual([])
 })

@@ -39,3 +39,17 @@ test('with only another setting, a server gets a token that nobody knows, and a 
   expect(token).toMatch(/^[\da-f]{64}$/)
   expect(warnings).toEqual([expect.stringContaining('line 1, sets another variable')])
 })
+
+test('a variable of one line is the token, also if it looks like a setting', () => {
+  expect(readTokenVariable('NAME', 'QWRT_7=', TOKEN_SYNTAX, expect.unreachable)).toBe('QWRT_7=')
+})
+
+test('in a file, a token that looks like a comment gets a warning', () => {
+  const warnings: string[] = []
+  expect(readTokenFile(fileWith('//todo'), TOKEN_SYNTAX, (text) => warnings.push(text))).toBe('//todo')
+  expect(warnings).toEqual([expect.stringContaining('looks like a comment')])
+})
+
+test('a wrapped token is refused with that cause', () => {
+  expect(() => readTokenFile(fileWith(`${'xY'.repeat(32)}\n${TOKEN}`), TOKEN_SYNTAX)).toThrow('wrapped')
+})

@@ -18,6 +18,7 @@ import {
   type PortRange,
 } from './addresses.ts'
 import { Access, type AccessRules } from './stack/access.ts'
+import { warnOfLineBreaks } from './stack/secret-text.ts'
 import { isOccupied } from './storage/state-file.ts'
 
 /**
@@ -286,8 +287,10 @@ export function resolveNodeOptions(options: Libp2pTransportOptions): ResolvedNod
 export function resolveAccess(options: AccessOptions): Partial<AccessRules> {
   const { secret, allow } = options
   checkSecretGiven(options)
+  const secrets = secret === undefined ? undefined : parseSecrets(secret)
+  warnOfLineBreaks(secrets ?? [])
   return {
-    ...(secret === undefined ? {} : { secrets: parseSecrets(secret) }),
+    ...(secrets === undefined ? {} : { secrets }),
     ...(allow === undefined ? {} : { allow: new Set(parseList('allow', allow)) }),
   }
 }
