@@ -45,7 +45,7 @@ const downwards = (folder, at) => ({
 module.exports = {
   forbidden: [
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
-    only('base', ['^(node:)?(async_hooks|events|net|os|perf_hooks|timers|worker_threads)$']),
+    only('base', ['^(node:)?(async_hooks|events|net|os|perf_hooks|timers|util|worker_threads)$']),
     only('core', []),
     only('wire', ['^src/core/', '^node_modules/@bufbuild/protobuf/', '^(node:)?crypto$']),
     only('tracker', ['^src/core/', '^src/wire/', '^(node:)?(events|net|child_process|v8|worker_threads)$']),
@@ -82,10 +82,10 @@ module.exports = {
     only('console', [
       REGISTRY_API,
       '^src/registry/(diagnostics|forwarded-events)\\.ts$',
-      '^src/tracker/(tracker|types)\\.ts$',
+      '^src/tracker/(tracker|types|log/logger)\\.ts$',
       '^src/metrics/collect\\.ts$',
-      '^node_modules/prom-client/',
-      '^(node:)?(events|fs/promises|fs|net|os|path|readline|repl|stream|string_decoder|util|worker_threads)$',
+      '^node_modules/(acorn|prom-client)/',
+      '^(node:)?(async_hooks|console|events|fs/promises|fs|net|os|path|readline|repl|stream|string_decoder|util|vm|worker_threads)$',
     ]),
     only('settings', [
       '^src/(create-options|profiles)\\.ts$',

@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events'
+import { guarded } from './owned-callbacks.ts'
 import { Queue } from './queue.ts'
 import { RollcallError } from './errors.ts'
 import { throwUncaught } from './uncaught.ts'
@@ -54,13 +55,17 @@ export class Emitter<Events extends { [Event in keyof Events]: unknown[] }> exte
         : undefined
     for (const listener of monitors === undefined ? listeners : [...monitors, ...listeners]) {
       try {
-        Reflect.apply(listener, this, payload)
+        Reflect.apply(this.#guarded(event, listener), this, payload)
       } catch (error) {
         throwUncaught(error)
       }
     }
     if (listeners.length === 0 && event === 'error') throwUncaught(payload[0])
     return listeners.length > 0
+  }
+
+  #guarded<Listener>(event: string, listener: Listener): Listener {
+    return guarded(listener, () => EventEmitter.prototype.off.call(this, event, listener as () => void))
   }
 
   /**
@@ -71,7 +76,9 @@ export class Emitter<Events extends { [Event in keyof Events]: unknown[] }> exte
     const name: string = event
     // `node:events` itself fires these two.
     if (name === 'newListener' || name === 'removeListener') {
-      return EventEmitter.prototype.emit.call(this, name, ...payload)
+      const listeners = EventEmitter.prototype.rawListeners.call(this, name)
+      for (const listener of listeners) Reflect.apply(this.#guarded(name, listener), this, payload)
+      return listeners.length > 0
     }
     throw new RollcallError('ROLLCALL_INVALID_ARGUMENT', `only the object itself can fire ${name}`)
   }

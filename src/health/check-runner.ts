@@ -1,3 +1,4 @@
+import { callAsOwner } from '../base/owned-callbacks.ts'
 import type { Clock, Timer } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
 import type { Check, ProbeRun } from './types.ts'
@@ -74,7 +75,7 @@ export class CheckRunner {
 
   async #settle(signal: AbortSignal): Promise<CheckResult> {
     try {
-      const value = await this.#check(signal)
+      const value = await callAsOwner(this.#check, signal)
       return { result: value === false ? 'probe-failed' : 'passed', error: undefined }
     } catch (error) {
       return { result: 'probe-failed', error }

@@ -1,5 +1,5 @@
 import type { Clock, Random, Timer } from '../base/time/clock.ts'
-import { throwUncaught } from '../base/uncaught.ts'
+import { blame } from '../base/owned-callbacks.ts'
 import { CheckRunner } from './check-runner.ts'
 import type { CheckResult } from './check-runner.ts'
 import type { ResolvedProbe } from './options.ts'
@@ -75,7 +75,7 @@ export class Probe {
     try {
       this.#options.check[Symbol.dispose]?.()
     } catch (error) {
-      throwUncaught(error)
+      blame(this.#options.check, error)
     }
   }
 

@@ -1,3 +1,4 @@
+import { LOGGERS } from '../tracker/log/logger.ts'
 import { keyOfVersion, shareClass } from '../base/copies.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Emitter } from '../base/emitter.ts'
@@ -53,6 +54,7 @@ export class Registry extends Emitter<RegistryEvents> {
   constructor(tracker: Tracker, options: ResolvedRegistryBehaviour) {
     super(REGISTRY_EVENTS)
     this.tracker = tracker
+    LOGGERS.set(tracker, options.log.logger)
     this.#parts = new RegistryParts(tracker, options, {
       isHeard: (event) => this.listenerCount(event) > 0,
       dispatch: (event, ...payload) => void this.dispatch(event, ...payload),

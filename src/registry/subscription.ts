@@ -1,3 +1,4 @@
+import { guarded } from '../base/owned-callbacks.ts'
 import { inThisContext } from '../base/context.ts'
 import { EventQueue } from '../base/emitter.ts'
 import { throwUncaught } from '../base/uncaught.ts'
@@ -32,9 +33,10 @@ export function subscribe(
   if (typeof (listener as unknown) !== 'function')
     throw argumentError('The listener', listener, 'must be a function')
   let isActive = true
+  const call = guarded(listener, () => stop())
   const tell = inThisContext((event: ServiceEvent): void => {
     try {
-      if (isActive) listener(event)
+      if (isActive) call(event)
     } catch (error) {
       throwUncaught(error)
     }
@@ -45,6 +47,10 @@ export function subscribe(
     type,
     (event) => queue.push(() => tell({ type, ...event } as ServiceEvent)),
   ])
+  const stop = (): void => {
+    isActive = false
+    for (const [type, each] of listeners) source.off(type, each)
+  }
   whenQuiet(() => {
     if (!isActive) return
     for (const [type, each] of listeners) source.on(type, each)
@@ -53,8 +59,5 @@ export function subscribe(
       for (const instance of existing) tell({ type: 'service_up', instance })
     })
   })
-  return () => {
-    isActive = false
-    for (const [type, each] of listeners) source.off(type, each)
-  }
+  return stop
 }

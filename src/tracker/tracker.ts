@@ -1,3 +1,4 @@
+import { guarded } from '../base/owned-callbacks.ts'
 import { outsideRequests } from '../base/context.ts'
 import { keyOfVersion, shareClass } from '../base/copies.ts'
 import { MAX_REASON_BYTES, type Entry, type NodeId } from '../core/frame.ts'
@@ -327,6 +328,11 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     return this.#options.clock
   }
 
+  /** @internal */
+  get downPeriodMs(): number {
+    return this.#options.downPeriodMs
+  }
+
   /** @internal Asks other nodes what they believe, and answers them. */
   get views(): Views {
     return this.#engine.views
@@ -370,7 +376,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
 
   /** @internal Calls back now, or after the events that are being dispatched. The callback must not throw. */
   afterEvents(callback: () => void): void {
-    this.#events.push(callback)
+    this.#events.push(guarded(callback))
   }
 
   /**
@@ -412,7 +418,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     this.#monitoredEntries.clear()
     this.#events.push(() => this.#readers.close())
     await stopping
-    for (const dependent of this.#dependents) await dependent.close()
+    for (const dependent of this.#dependents) await guarded(Reflect.get(dependent, 'close')).call(dependent)
     this.dispatch('close')
   }
 

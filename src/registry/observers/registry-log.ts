@@ -25,7 +25,7 @@ const SERVICE_LINES = { perSecond: 10, burstSeconds: 1_000 }
  * Writes all log lines of a registry. Warnings say what to do, and are not repeated too often.
  */
 export class RegistryLog {
-  readonly #logger: Logger | undefined
+  readonly logger: Logger | undefined
   readonly #clock: Clock
   readonly #warnings: RepeatedWarnings
   readonly #serviceLines = new TokenBucket(SERVICE_LINES.perSecond, SERVICE_LINES.burstSeconds)
@@ -33,13 +33,13 @@ export class RegistryLog {
   #unfollow: () => void = () => undefined
 
   constructor(logger: Logger | undefined, clock: Clock) {
-    this.#logger = logger
+    this.logger = logger
     this.#clock = clock
     this.#warnings = new RepeatedWarnings(clock, (line) => this.#write('warn', line))
   }
 
   get silent(): boolean {
-    return this.#logger === undefined
+    return this.logger === undefined
   }
 
   /** Logs the problems of a tracker from now on, until `stop`. `position` is read again for each line. */
@@ -147,8 +147,8 @@ export class RegistryLog {
   }
 
   #write(level: keyof Logger, line: string, incarnation = this.#position.incarnation): void {
-    if (this.#logger === undefined) return
-    writeLine(this.#logger, level, withPosition(line, { revision: this.#position.revision, incarnation }))
+    if (this.logger === undefined) return
+    writeLine(this.logger, level, withPosition(line, { revision: this.#position.revision, incarnation }))
   }
 }
 

@@ -1,3 +1,4 @@
+import { guarded } from '../../base/owned-callbacks.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 
 /** Something that closes with its registry, such as a proxy. Both methods are idempotent, and never reject. */
@@ -23,10 +24,10 @@ export class Dependents {
   }
 
   async drain(graceMs: number): Promise<void> {
-    await Promise.all([...this.#open].flatMap(({ drain }) => drain?.(graceMs) ?? []))
+    await Promise.all([...this.#open].flatMap(({ drain }) => guarded(drain)?.(graceMs) ?? []))
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#open].map(({ close }) => close()))
+    await Promise.all([...this.#open].map(({ close }) => guarded(close)()))
   }
 }

@@ -1,3 +1,4 @@
+import { callAsOwner } from '../../base/owned-callbacks.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
 import { sleep } from '../../base/time/sleep.ts'
@@ -67,7 +68,7 @@ export async function untilDrained(
     if (signal.aborted) resolve()
     else signal.addEventListener('abort', () => resolve(), { once: true })
   })
-  const finish = (): unknown => (until === undefined ? atBound : until(signal))
+  const finish = (): unknown => (until === undefined ? atBound : callAsOwner(until, signal))
   // `until` may close a server, so it is called even if there is no time left to wait for it.
   const settled = settle(clock, Math.min(settleMs, graceMs), signal).then(finish, () =>
     isLate ? finish() : undefined,

@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { callAsOwner } from '../../base/owned-callbacks.ts'
 import { outsideRequests } from '../../base/context.ts'
 import type { Server } from 'node:net'
 import { queueMicrotask } from '../../base/timers.ts'
@@ -175,7 +176,7 @@ export class Registrations {
     for (const server of servers) server.beginDrain()
     const callUntil = async (signal: AbortSignal): Promise<void> => {
       try {
-        await until?.(signal)
+        await (until && callAsOwner(until, signal))
       } catch (error) {
         // After `graceMs`, nobody waits for it any more.
         if (!signal.aborted) log.drainFailed(error)

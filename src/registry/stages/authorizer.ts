@@ -1,5 +1,5 @@
 import type { NodeId } from '../../core/frame.ts'
-import { throwUncaught } from '../../base/uncaught.ts'
+import { blame, guarded } from '../../base/owned-callbacks.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
 import { argumentError, isRecord } from '../api/check.ts'
 import { toInstance, type ServiceEntry } from '../definition/instance.ts'
@@ -136,11 +136,11 @@ export class Authorizer {
 
   #decide(info: NodeInfo, entry: ServiceEntry): ServiceEntry | undefined {
     try {
-      const answer: unknown = this.#authorize?.(info, toInstance(entry, info.name))
+      const answer: unknown = guarded(this.#authorize)?.(info, toInstance(entry, info.name))
       if (typeof answer === 'boolean') return answer ? entry : undefined
       return inZone(entry, readZone(answer))
     } catch (error) {
-      throwUncaught(error)
+      blame(this.#authorize, error)
       return undefined
     }
   }

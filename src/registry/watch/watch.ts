@@ -1,3 +1,4 @@
+import { guarded } from '../../base/owned-callbacks.ts'
 import { inThisContext } from '../../base/context.ts'
 import { addEarlierNames } from '../../base/deprecated.ts'
 import { argumentError, checkOptions, checkSignal, isRecord } from '../api/check.ts'
@@ -75,7 +76,10 @@ export class Watch implements ServiceWatch {
     if (typeof (listener as unknown) !== 'function') {
       throw argumentError('The listener', listener, 'must be a function')
     }
-    const called = new WatchListener(this.#begin(), inThisContext(listener))
+    const called: WatchListener = new WatchListener(
+      this.#begin(),
+      inThisContext(guarded(listener, () => called.stop())),
+    )
     called.enter(this.#watches.closed)
     return () => called.stop()
   }

@@ -19,6 +19,9 @@ export function checkLogger(logger: Logger | null | undefined): void {
   checkOption(isValid, 'logger', logger, `must have the methods ${LEVELS.join(', ')}`)
 }
 
+/** The logger of each tracker, or of its registry. */
+export const LOGGERS = new WeakMap<object, Logger | undefined>()
+
 /** Loggers whose last line could not be written. */
 const failing = new WeakSet<Logger>()
 

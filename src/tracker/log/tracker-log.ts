@@ -2,7 +2,7 @@ import { errorMonitor, type EventEmitter } from 'node:events'
 import { TokenBucket } from '../../base/token-bucket.ts'
 import type { Tracker } from '../tracker.ts'
 import type { NodeInfo } from '../types.ts'
-import { writeLine, type Logger } from './logger.ts'
+import { LOGGERS, writeLine, type Logger } from './logger.ts'
 import { warnOfProblems } from './node-warnings.ts'
 import { RepeatedWarnings } from './repeated-warnings.ts'
 
@@ -11,6 +11,7 @@ const NODE_LINES = { perSecond: 10, burstSeconds: 1_000 }
 
 /** Writes the log of a tracker without a registry, until it closes. */
 export function logTracker(tracker: Tracker, logger: Logger): void {
+  LOGGERS.set(tracker, logger)
   const { clock } = tracker
   const warnings = new RepeatedWarnings(clock, (line) => writeLine(logger, 'warn', line))
   const stop = warnOfProblems(tracker, (warning) => warnings.warn(warning))

@@ -1,3 +1,4 @@
+import { guarded } from '../../base/owned-callbacks.ts'
 import { isAbortSignal } from '../../base/realms.ts'
 import { keyOfVersion, OTHER_COPY, shareClass } from '../../base/copies.ts'
 import { RollcallError } from '../../base/errors.ts'
@@ -129,7 +130,7 @@ export class Monitor implements Disposable {
     if (typeof (listener as unknown) !== 'function') {
       throw argumentError('The listener', listener, 'must be a function')
     }
-    return this.#state.onClose(listener)
+    return this.#state.onClose(guarded(listener))
   }
 
   [Symbol.dispose](): void {

@@ -1,3 +1,4 @@
+import { guarded } from '../../base/owned-callbacks.ts'
 import { isAbortSignal } from '../../base/realms.ts'
 import { inThisContext } from '../../base/context.ts'
 import { follow } from '../monitors/follow.ts'
@@ -32,14 +33,17 @@ export class Watch implements TopicWatch {
   subscribe(listener: (change: TopicChange) => void): () => void {
     if (typeof (listener as unknown) !== 'function')
       throw argumentError('The listener', listener, 'must be a function')
+    let stop: (() => void) | undefined = undefined
+    const call = guarded(listener, () => stop?.())
     const changed = (change: TopicChange): void => {
       try {
-        listener(change)
+        call(change)
       } catch (error) {
         throwUncaught(error)
       }
     }
-    return this.#start({ changed: inThisContext(changed), ended: () => undefined })
+    stop = this.#start({ changed: inThisContext(changed), ended: () => undefined })
+    return stop
   }
 
   /** Adds a reader until the signal aborts. Returns a function that removes it. */
