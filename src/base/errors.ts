@@ -85,6 +85,7 @@ export const ERROR_CODES = {
   ROLLCALL_CONSOLE_ABSENT: 'No console listens at this path.',
   ROLLCALL_CONSOLE_PROTOCOL: 'The process at this path is not a rollcall console, or has another version.',
   ROLLCALL_CONSOLE_ENDED: 'The process ended or closed its console before the result was complete.',
+  ROLLCALL_CONSOLE_TIMEOUT: 'The process does not answer on its console: it hangs or is stopped.',
   ROLLCALL_CONSOLE_FAILED:
     'A console command failed because of an unexpected error in the process that ran it.',
   ROLLCALL_URL_NO_ROUTE: 'The command cannot run over HTTP, so it does not take --url.',

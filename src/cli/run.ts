@@ -101,8 +101,8 @@ async function findSocket(): Promise<string> {
 /** Runs an interactive or piped session in the process. */
 async function runSession(path: string, streams: Streams, printer: Printer): Promise<Exit> {
   const { input, output } = streams
-  const { by, text } = await attach(path, { input, output })
-  if (by === 'user') return EXIT.ok
+  const { by, text, failed } = await attach(path, { input, output })
+  if (by === 'user') return failed === true ? EXIT.failed : EXIT.ok
   // The cursor may stand behind a prompt.
   streams.errors.write('\n')
   printer.printNote(text)

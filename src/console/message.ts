@@ -21,7 +21,7 @@ export type ClientMessage =
 export type ConsoleMessage =
   | { readonly kind: 'output'; readonly text: string }
   /** The last message of a session: which side ended it, and why. */
-  | { readonly kind: 'bye'; readonly by: 'user' | 'console'; readonly text: string }
+  | { readonly kind: 'bye'; readonly by: 'user' | 'console'; readonly text: string; readonly failed?: true }
   | { readonly kind: 'item'; readonly value: unknown }
   /** The last message of a successful command. */
   | { readonly kind: 'done' }

@@ -10,7 +10,7 @@ import { memoryTransport } from '../../src/transports/memory/transport.ts'
 const transport = memoryTransport(new MemoryNetwork(), { address: '/memory/a' })
 const registry = await createRegistry({ transport, name: 'billing-1', flush: 'eager' })
 registry.register({ name: 'Orders', version: '1.2.0' })
-await openConsole(registry, { path: process.argv[2] })
+await openConsole(registry, { path: process.argv[2], maxBlockMs: 500 })
 process.stdout.write('open\n')
 process.stdin.once('data', () => {
   for (;;);

@@ -28,17 +28,17 @@ export async function makeFolder(): Promise<string> {
 
 /** A session without a terminal. */
 export interface Pipe {
-  type(text: string): void
+  type: (text: string) => void
   endInput(): void
   /** Returns all output so far. */
-  shown(): string
+  shown: () => string
   readonly end: Promise<AttachEnd>
 }
 
-/** Attaches to a console as a pipe does. */
-export function pipe(path: string): Pipe {
-  const input = new PassThrough()
-  const output = new PassThrough()
+/** Attaches to a console as a pipe does, or as a terminal. */
+export function pipe(path: string, { isTTY = false } = {}): Pipe {
+  const input = Object.assign(new PassThrough(), { isTTY })
+  const output = Object.assign(new PassThrough(), { isTTY })
   let shown = ''
   output.setEncoding('utf8').on('data', (text: string) => (shown += text))
   return {

@@ -71,6 +71,7 @@ function send(node: RemoteNode, asked: RouteRequest, signal?: AbortSignal): Prom
     request.on('response', (received) => resolve((response = received)))
     request.on('error', reject)
     request.on('timeout', () => {
+      if (response !== undefined && response.listenerCount('timeout') > 0) return
       const message = `${node.url} did not answer within ${node.timeoutMs} ms`
       ;(response ?? request).destroy(new RollcallError('ROLLCALL_URL_TIMEOUT', message))
     })
@@ -109,7 +110,8 @@ function readProblem(node: RemoteNode, route: Route, problem: Args): unknown {
 }
 
 async function* readEvents(node: RemoteNode, route: Route, response: IncomingMessage): AsyncGenerator {
-  response.socket.setTimeout(0).setKeepAlive(true, KEEP_ALIVE_MS)
+  response.socket.setKeepAlive(true, KEEP_ALIVE_MS)
+  askWhenSilent(node, response)
   const events: EventSourceMessage[] = []
   const parser = createParser({ onEvent: (event) => events.push(event) })
   let length = 0
@@ -123,6 +125,22 @@ async function* readEvents(node: RemoteNode, route: Route, response: IncomingMes
     }
   }
   throw endedError(node)
+}
+
+/** Ends a silent stream if its process answers no other request either. TCP does not notice a process that hangs. */
+function askWhenSilent(node: RemoteNode, stream: IncomingMessage): void {
+  const closed = new AbortController()
+  stream.once('close', () => closed.abort())
+  const ask = async (): Promise<void> => {
+    try {
+      const answer = await send(node, routeOf('nodes').request({}), closed.signal)
+      answer.destroy()
+    } catch (error) {
+      if (error instanceof RollcallError) stream.destroy(error)
+    }
+    if (!stream.destroyed) stream.setTimeout(node.timeoutMs)
+  }
+  stream.on('timeout', () => void ask())
 }
 
 async function readText(response: IncomingMessage): Promise<string> {

@@ -1,5 +1,7 @@
 import { StringDecoder } from 'node:string_decoder'
 import type { Readable, Writable } from 'node:stream'
+import { RollcallError } from '../../base/errors.ts'
+import { watchForHang } from './hang-watch.ts'
 import { checkOptions } from '../../base/validation.ts'
 import { connectTo } from '../socket-file.ts'
 import { CONSOLE_SCHEMA, encodeMessage, MessageReader } from '../message.ts'
@@ -18,6 +20,8 @@ export interface AttachEnd {
   readonly by: 'user' | 'console'
   /** The reason, as text for people. Empty when the user ended the session. */
   readonly text: string
+  /** Present if a piped script stopped at an error. The output shows the error. */
+  readonly failed?: true
 }
 
 /** Ctrl-\. The client handles it itself, so it works even if the process hangs. */
@@ -32,7 +36,7 @@ const PROCESS_ENDED: AttachEnd = { by: 'console', text: 'the process has ended' 
  * back in its normal mode.
  *
  * Rejects with `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_CONSOLE_PATH`, `ROLLCALL_CONSOLE_ABSENT` or
- * `ROLLCALL_CONSOLE_UNTRUSTED`.
+ * `ROLLCALL_CONSOLE_UNTRUSTED`, and with `ROLLCALL_CONSOLE_TIMEOUT` if the process hangs.
  *
  *     const { by, text } = await attach(path, { input: process.stdin, output: process.stdout })
  */
@@ -52,14 +56,17 @@ export async function attach(path: string, options: AttachOptions): Promise<Atta
   }
   const send = (message: ClientMessage): boolean => socket.writable && socket.write(encodeMessage(message))
 
-  return new Promise((resolve) => {
+  return new Promise((resolve, reject) => {
+    const stopWatching = watchForHang(socket, path)
+    // Who has got a prompt decides how long to wait.
+    if (isTerminal) socket.once('data', stopWatching)
     const decoder = new StringDecoder()
     const reader = new MessageReader<ConsoleMessage>(CONSOLE_SCHEMA)
     let end = PROCESS_ENDED
 
     const onInput = (chunk: Buffer | string): void => {
       const text = typeof chunk === 'string' ? chunk : decoder.write(chunk)
-      if (isTerminal && text === DETACH_KEY) {
+      if (isTerminal && text.includes(DETACH_KEY)) {
         end = { by: 'user', text: '' }
         socket.destroy()
       } else if (!send({ kind: 'input', text })) input.pause()
@@ -75,7 +82,8 @@ export async function attach(path: string, options: AttachOptions): Promise<Atta
       }
       for (const message of messages ?? []) {
         if (message.kind === 'output') output.write(message.text)
-        else if (message.kind === 'bye') end = { by: message.by, text: message.text }
+        else if (message.kind === 'bye')
+          end = { by: message.by, text: message.text, ...(message.failed && { failed: true }) }
       }
     })
     socket.on('drain', () => void input.resume())
@@ -86,7 +94,8 @@ export async function attach(path: string, options: AttachOptions): Promise<Atta
       output.off('resize', onResize)
       if (isTerminal) input.setRawMode?.(false)
       input.pause()
-      resolve(end)
+      if (socket.errored instanceof RollcallError) reject(socket.errored)
+      else resolve(end)
     })
 
     send({ kind: 'hello', ...info })

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import { watchForHang } from './hang-watch.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { RollcallErrorCode } from '../../base/errors.ts'
 import type { CommandName } from '../server/remote-commands.ts'
@@ -11,7 +12,7 @@ import type { Call, ConsoleMessage } from '../message.ts'
  * command is done or `signal` aborts. A slow reader slows the command down.
  *
  * Throws `ROLLCALL_CONSOLE_PATH`, `ROLLCALL_CONSOLE_ABSENT`, `ROLLCALL_CONSOLE_UNTRUSTED`, `ROLLCALL_CONSOLE_PROTOCOL`,
- * `ROLLCALL_CONSOLE_ENDED`, and every error of the command itself.
+ * `ROLLCALL_CONSOLE_ENDED`, `ROLLCALL_CONSOLE_TIMEOUT`, and every error of the command itself.
  */
 export async function* call(
   path: string,
@@ -20,6 +21,7 @@ export async function* call(
   signal?: AbortSignal,
 ): AsyncGenerator<unknown, undefined> {
   const socket = await connectTo(path)
+  watchForHang(socket, path)
   const disconnect = (): void => void socket.destroy()
   signal?.addEventListener('abort', disconnect)
   if (signal?.aborted === true) disconnect()

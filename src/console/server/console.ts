@@ -6,7 +6,7 @@ import type { Registry } from '../../registry/registry.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { argumentError, checkOptions, hasMethods } from '../../base/validation.ts'
 import { Session } from './session.ts'
-import { nounOf, type Subject } from '../subject.ts'
+import { nounOf, trackerOf, type Subject } from '../subject.ts'
 import { defaultPath, listenAt } from '../socket-file.ts'
 import type { SocketFile } from '../socket-file.ts'
 
@@ -17,7 +17,14 @@ export interface ConsoleOptions {
    * system's temporary folder.
    */
   readonly path?: string | undefined
+  /**
+   * How long code that was typed at a terminal may block the process, in ms. `Infinity` sets no limit. Default: 2,000,
+   * or a quarter of `downPeriodMs` if that is less.
+   */
+  readonly maxBlockMs?: number | undefined
 }
+
+const DEFAULT_BLOCK_MS = 2_000
 
 /**
  * The open console of a registry or a tracker, with which it closes. A user who can open its socket can run any code in this
@@ -84,8 +91,11 @@ export async function openConsole(
 ): Promise<Console> {
   if (!hasMethods(subject, ['nodes', 'attach']))
     throw argumentError('The registry', subject, 'must come from createRegistry or createTracker')
-  checkOptions(options, ['path'])
-  const { path: given } = options
+  checkOptions(options, ['path', 'maxBlockMs'])
+  const { path: given, maxBlockMs = Math.min(DEFAULT_BLOCK_MS, trackerOf(subject).downPeriodMs / 4) } =
+    options
+  if (options.maxBlockMs !== undefined && !(typeof maxBlockMs === 'number' && maxBlockMs > 0))
+    throw argumentError('The option maxBlockMs', maxBlockMs, 'must be a number above 0')
   if (given !== undefined && (typeof given !== 'string' || given === '' || given.includes('\0'))) {
     throw argumentError('The option path', given, 'must be the path of a socket')
   }
@@ -94,7 +104,7 @@ export async function openConsole(
   const sessions = new Set<Session>()
   const server = createServer((socket) => {
     socket.unref()
-    const session = new Session(socket, subject)
+    const session = new Session(socket, subject, maxBlockMs)
     sessions.add(session)
     socket.once('close', () => sessions.delete(session))
   })

@@ -1,5 +1,4 @@
-import type { REPLEval, REPLServer } from 'node:repl'
-import { inspect, types } from 'node:util'
+import { inspect, types, type InspectOptions } from 'node:util'
 import { printable } from '../output/table.ts'
 import { nodeRepl } from './node-repl.ts'
 
@@ -14,11 +13,11 @@ const MAX_DISTANCE = 2
  * `commands` are the names that it suggests.
  */
 export const writerFor =
-  (commands: readonly string[], colors: boolean) =>
+  (commands: readonly string[], options: InspectOptions) =>
   (value: unknown): string =>
     types.isNativeError(value)
       ? MARK + printReplError(value, commands)
-      : inspect(value, { ...nodeRepl().writer.options, colors })
+      : inspect(value, { ...nodeRepl().writer.options, ...options })
 
 /** Removes the mark of an error, and the word `Uncaught` that a `repl` puts before it. */
 export const withoutPrefix = (text: string): string =>
@@ -73,24 +72,17 @@ function distanceOf(a: string, b: string): number {
   return at(a.length, b.length)
 }
 
-/**
- * Makes a `repl` report a command without its closing bracket, such as `services(`. Otherwise it would wait for the rest
- * on the next line. Statements that span lines still work. Returns a function that tells whether the last statement is unfinished.
- */
-export function reportOpenCommands(repl: REPLServer, commands: readonly string[]): () => boolean {
-  const { Recoverable } = nodeRepl()
-  const evaluate = repl.eval
-  let isUnfinished = false
-  const evaluateAndCheck: REPLEval = (code, context, file, done) => {
-    isUnfinished = false
-    evaluate.call(repl, code, context, file, (error, result) => {
-      const [, command] = /^\s*(\w+)\(\s*$/.exec(code) ?? []
-      const isOpenCommand =
-        error instanceof Recoverable && command !== undefined && commands.includes(command)
-      isUnfinished = error instanceof Recoverable && !isOpenCommand
-      done(isOpenCommand ? new SyntaxError(`${command}( has no closing bracket`) : error, result)
-    })
+/** Formats any value that was thrown. Never throws. */
+export function printThrown(error: unknown, commands: readonly string[]): string {
+  try {
+    return types.isNativeError(error) ? printReplError(error, commands) : `Uncaught ${inspect(error)}`
+  } catch {
+    return 'Uncaught error that cannot be printed'
   }
-  Object.assign(repl, { eval: evaluateAndCheck })
-  return () => isUnfinished
+}
+
+/** The error for a command without its closing bracket, such as `services(`. Other statements may span lines. */
+export function openCommandError(code: string, commands: readonly string[]): Error | undefined {
+  const [, command = ''] = /^\s*(\w+)\(\s*$/.exec(code) ?? []
+  return commands.includes(command) ? new SyntaxError(`${command}( has no closing bracket`) : undefined
 }

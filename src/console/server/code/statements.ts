@@ -1,0 +1,50 @@
+import { readInput, type Reading } from './syntax.ts'
+
+/** Statements that end at the end of a line, or a command such as `.exit`. */
+export type Step = Reading | { readonly is: 'command'; readonly name: string; readonly argument: string }
+
+const GAP = /(?:\s+|\/\/.*|^#!.*|\/\*[^]*?\*\/)*/y
+const COMMAND = /^\.(?:(break|clear|editor|exit|help|stop)(?:\s+\/\/.*)?|(load|save)\s+([^\s(].*?))\s*$/
+/** No statement begins so. */
+const CONTINUES = /^(?:\.(?!\d)|[?,*%&|^<>=]|!=|[-+/][\s=]|(?:else|catch|finally|in|instanceof)(?![\w$]))/
+/** These can begin a statement, or continue one. Scripts without semicolons rely on both, so the indentation decides. */
+const MAY_CONTINUE = /^[-+/([`]/
+
+/**
+ * Splits the whole lines of a script into steps, and returns the text that must wait for more.
+ *
+ * @param input - `flowing` holds the last statement back, because the next line may continue it
+ */
+export function splitSteps(text: string, input: 'flowing' | 'quiet'): { steps: Step[]; rest: string } {
+  const steps: Step[] = []
+  const tokenAfter = (at: number): number => {
+    GAP.lastIndex = at
+    return at + (GAP.exec(text)?.[0].length ?? 0)
+  }
+  const lineAt = (at: number): string => text.slice(at, text.indexOf('\n', at) + 1 || at)
+  const columnOf = (at: number): number => at - text.lastIndexOf('\n', at)
+  const mayGoOn = (first: number, next: number): boolean => {
+    const line = lineAt(next)
+    if (line === '' || line.startsWith('/*')) return input === 'flowing'
+    if (COMMAND.test(line)) return false
+    return CONTINUES.test(line) || (MAY_CONTINUE.test(line) && columnOf(next) > columnOf(first))
+  }
+  let start = 0
+  let first = tokenAfter(0)
+  for (let end = first; end < text.length;) {
+    const line = lineAt(end)
+    const [, plain, withFile, argument = ''] = COMMAND.exec(line.trimStart()) ?? []
+    const name = end === first || plain === 'break' ? (plain ?? withFile) : undefined
+    end += line.length
+    // Such a line ends no statement. To parse a long list again after each item would block the process.
+    const isOpen = end < text.length && /[,{[(]$/.test(line.trimEnd()) && !line.includes('//')
+    if (name === undefined && (isOpen || mayGoOn(first, tokenAfter(end)))) continue
+    const step: Step =
+      name === undefined ? readInput(text.slice(first, end)) : { is: 'command', name, argument }
+    if (step.is === 'unfinished') continue
+    steps.push(step)
+    start = end
+    end = first = tokenAfter(end)
+  }
+  return { steps, rest: first < text.length ? text.slice(start) : '' }
+}

@@ -1,0 +1,193 @@
+import { Console } from 'node:console'
+import { clearLine, cursorTo } from 'node:readline'
+import type { REPLEval, REPLServer } from 'node:repl'
+import { PassThrough } from 'node:stream'
+import { runInContext } from 'node:vm'
+import { currentContext, type Context } from '../../base/context.ts'
+import { guarded, setOwner, type CallbackOwner } from '../../base/owned-callbacks.ts'
+import { LOGGERS, writeLine } from '../../tracker/log/logger.ts'
+import type { TerminalInfo } from '../message.ts'
+import { printable } from '../output/table.ts'
+import { trackerOf, type Subject } from '../subject.ts'
+import { CHECKPOINTS, Checkpoints } from './code/checkpoints.ts'
+import { evaluate } from './code/evaluate.ts'
+import { readInput } from './code/syntax.ts'
+import { completeNames } from './name-completion.ts'
+import { nodeRepl } from './node-repl.ts'
+import { PipedScript } from './piped-script.ts'
+import { RemoteTerminal } from './remote-terminal.ts'
+import { ReplCommands } from './repl-commands.ts'
+import { openCommandError, printThrown, withoutPrefix, writerFor } from './repl-errors.ts'
+import { TypedKeys } from './typed-keys.ts'
+
+const UNCUT = { depth: null, maxArrayLength: null, maxStringLength: null }
+
+interface Client extends TerminalInfo {
+  send(text: string): void
+  end(how: { readonly failed?: true }): void
+}
+
+/** The JavaScript of one session: its variables, its input, and the errors of its code. */
+export class Prompt implements CallbackOwner {
+  readonly terminal: RemoteTerminal
+  readonly input: TypedKeys | PipedScript
+  hasLeft = false
+  readonly #subject: Subject
+  readonly #client: Client
+  readonly #commands: ReplCommands
+  readonly #names: readonly string[]
+  readonly #repl: REPLServer
+  /** In it, the `repl` catches the errors of timers and promises, and gives them to its writer. */
+  #scope: Context | undefined
+
+  constructor(subject: Subject, client: Client, maxBlockMs: number) {
+    this.#subject = subject
+    this.#client = client
+    const terminal = (this.terminal = new RemoteTerminal(client, (text) => {
+      // A pasted `.filter(…)` was refused. The lines after it would act on the unfiltered list.
+      if (text === 'Invalid REPL keyword\n') this.input.stop()
+      client.send(withoutPrefix(text))
+    }))
+    this.#commands = new ReplCommands(subject, {
+      get width() {
+        return terminal.isTTY ? terminal.columns : Infinity
+      },
+      print: (text) => this.#print(text),
+    })
+    this.#names = Object.keys(this.#commands.globals)
+    const write = writerFor(this.#names, client.terminal ? { colors: client.colours } : UNCUT)
+    const keys = new PassThrough()
+    const repl = (this.#repl = this.#startRepl(keys, write))
+    const print = (value: unknown): void => {
+      Object.assign(repl, { last: value })
+      this.#print(write(value))
+    }
+    this.input = client.terminal
+      ? new TypedKeys(keys)
+      : new PipedScript(repl, { print, fail: (error) => this.report(error) }, (work) => this.run(work))
+    // The first evaluation reveals the scope.
+    repl.eval('', repl.context, '', () => undefined)
+    this.#defineGlobals(maxBlockMs)
+    repl.on('reset', () => this.#defineGlobals(maxBlockMs))
+    repl.on('exit', () => client.end({}))
+    this.#offerToStopWatches()
+    completeNames(repl, subject)
+  }
+
+  run<Result>(work: () => Result): Result {
+    return this.#scope === undefined ? work() : this.#scope.runInAsyncScope(work)
+  }
+
+  report(error: unknown): void {
+    const text = printThrown(error, this.#names)
+    if (this.hasLeft) {
+      const line = `code from a console that has left failed: ${text}`
+      const logger = LOGGERS.get(trackerOf(this.#subject))
+      if (logger === undefined) process.emitWarning(line, 'RollcallWarning')
+      else writeLine(logger, 'error', line)
+      return
+    }
+    Object.assign(this.#repl, { lastError: error })
+    this.#print(text)
+    if (!this.#client.terminal) this.#client.end({ failed: true })
+  }
+
+  /** Idempotent. */
+  close(): void {
+    if (this.hasLeft) return
+    this.hasLeft = true
+    // A closed `repl` may throw when a late error makes it show its prompt.
+    this.#repl.displayPrompt = () => undefined
+    this.input.stop()
+    this.#commands.stopWatches()
+    this.#repl.close()
+  }
+
+  #startRepl(input: PassThrough, write: (value: unknown) => string): REPLServer {
+    const { terminal, colours } = this.#client
+    return nodeRepl().start({
+      prompt: terminal ? `${printable(this.#subject.nodes()[0]?.name ?? '') || 'rollcall'}> ` : '',
+      input,
+      output: this.terminal,
+      terminal,
+      useColors: colours,
+      eval: (code, _context, _file, done) => this.#evaluateLine(code, done),
+      writer: (value: unknown) => {
+        // Only a terminal that is still there has results here. All else is an error of a timer or a promise.
+        if (!terminal || this.hasLeft) this.report(value)
+        try {
+          return write(value)
+        } catch (error) {
+          return printThrown(error, this.#names)
+        }
+      },
+      useGlobal: false,
+      ignoreUndefined: true,
+      // A preview evaluates a line while it is typed. That would cost a busy process time.
+      preview: false,
+    })
+  }
+
+  #evaluateLine(code: string, done: Parameters<REPLEval>[3]): void {
+    this.#scope ??= currentContext()
+    if (code === '' || !(this.input instanceof TypedKeys)) return
+    const input = readInput(code)
+    if (input.is === 'unfinished') {
+      done(openCommandError(code, this.#names) ?? new (nodeRepl().Recoverable)(input.error), undefined)
+      return
+    }
+    this.input.run(
+      (signal) => evaluate(input, this.#repl.context, signal),
+      (outcome) => {
+        if (this.hasLeft) return
+        if (outcome === undefined) this.terminal.write('Interrupted\n')
+        else if ('error' in outcome) this.report(outcome.error)
+        done(null, outcome !== undefined && 'value' in outcome ? outcome.value : undefined)
+      },
+    )
+  }
+
+  #defineGlobals(maxBlockMs: number): void {
+    const { context } = this.#repl
+    const { globals } = this.#commands
+    Object.assign(context, globals)
+    Object.defineProperty(context, CHECKPOINTS, { value: new Checkpoints(maxBlockMs) })
+    if (!this.#client.terminal)
+      context['console'] = new Console({ stdout: this.terminal, inspectOptions: UNCUT })
+    // A `repl` does not catch the errors of microtasks.
+    context['queueMicrotask'] = (callback: () => void): void => globalThis.queueMicrotask(guarded(callback))
+    // Each function that is typed in this session inherits from this prototype.
+    setOwner(runInContext('Function.prototype', context) as object, this)
+    for (const each of Object.values(globals)) if (typeof each === 'function') setOwner(each, this)
+  }
+
+  /** `.stop` and Ctrl-C end the watches. Without a watch, Ctrl-C works as in every `repl`. */
+  #offerToStopWatches(): void {
+    const repl = this.#repl
+    repl.defineCommand('stop', {
+      help: 'End all watches',
+      action: () => {
+        this.#commands.stopWatches()
+        repl.displayPrompt()
+      },
+    })
+    const defaultListeners = repl.listeners('SIGINT')
+    repl.removeAllListeners('SIGINT')
+    repl.on('SIGINT', () => {
+      if (this.#commands.stopWatches()) repl.displayPrompt(true)
+      else for (const listener of defaultListeners) Reflect.apply(listener, repl, [])
+    })
+    // Without a listener, Ctrl-Z would suspend this process, and not the client.
+    repl.on('SIGTSTP', () => undefined)
+  }
+
+  /** Prints above the line that the user is typing. */
+  #print(text: string): void {
+    if (this.terminal.isTTY) {
+      cursorTo(this.terminal, 0)
+      clearLine(this.terminal, 0)
+    }
+    this.terminal.write(`${text}\n`)
+    if (this.terminal.isTTY) this.#repl.displayPrompt(true)
+  }
+}

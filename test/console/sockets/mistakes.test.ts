@@ -1,0 +1,184 @@
+import { join } from 'node:path'
+import { expect, test, vi } from 'vitest'
+import { openConsole } from '../../../src/console/server/console.ts'
+import { MemoryNetwork } from '../../../src/transports/memory/network.ts'
+import { memoryTransport } from '../../../src/transports/memory/transport.ts'
+import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
+import { waitFor } from '../../wait-for.ts'
+import { makeFolder, pipe, runLines, startRegistry } from '../fixtures.ts'
+import { startConsoleProcess } from '../processes.ts'
+
+const MAIL = "void registry.register({ name: 'Mail', version: '1.0.0' })"
+
+function terminal(path: string) {
+  const client = pipe(path, { isTTY: true })
+  const enter = async (keys: string, expected: string) => {
+    const from = client.shown().length
+    client.type(keys)
+    await waitFor(() => expect(client.shown().slice(from)).toMatch(expected))
+  }
+  return { ...client, enter }
+}
+
+async function open(options = {}) {
+  const logger = { debug() {}, info() {}, warn() {}, error: vi.fn() }
+  const registry = await startRegistry({ logger })
+  const { path } = await openConsole(registry, { path: join(await makeFolder(), 'c.sock'), ...options })
+  return { registry, logger, ...terminal(path) }
+}
+
+test.each([
+  "registry.on('service_up', (e) => e.a.b)",
+  "registry.once('service_up', async (e) => { await 0; e.a.b })",
+  "registry.on('service_up', (e) => setTimeout(() => e.a.b))",
+  "registry.on('service_up', (e) => { Promise.resolve().then(() => e.a.b) })",
+  "registry.waitFor('Mail').then((e) => e.a.b)",
+  "registry.watch('Mail').subscribe((e) => e.instances[0]?.a.b)",
+  "new Promise((_, reject) => registry.on('service_up', () => reject(new TypeError())))",
+])('the error of %s reaches its console, or the log when that has left', async (line) => {
+  const server = await startConsoleProcess()
+  const [stays, leaves] = [terminal(server.path), terminal(server.path)]
+  for (const each of [stays, leaves]) await each.enter(`${line}, 600 * 7\r`, '4200')
+  leaves.type('.exit\r')
+  await leaves.end
+  expect(await runLines(server.path, MAIL)).toBe('')
+  await waitFor(() => expect(stays.shown()).toMatch('TypeError:'))
+  await waitFor(() => expect(server.errors()).toMatch('has left failed: TypeError'))
+  await stays.enter('600 * 7\r', '4200')
+})
+
+test.each([
+  "registry.on('service_up', wrong)",
+  "tracker.prependListener('diff', wrong)",
+  'registry.subscribe(wrong)',
+  "registry.watch('Mail').subscribe(wrong)",
+  "tracker.watch(tracker.topics().find((name) => name.includes('serv'))).subscribe(wrong)",
+  'registry.attach({ close: wrong })',
+  'tracker.attach({ close: wrong })',
+])('%s fails only once after its console has left', async (line) => {
+  const { registry, logger, enter, type, end } = await open()
+  registry.register({ name: 'Mail', version: '1.0.0' })
+  await enter(`const wrong = () => null.x; ${line}; 600 * 7\r`, '4200')
+  type('.exit\r')
+  await end
+  for (const version of ['1.0.0', '2.0.0']) {
+    registry.register({ name: 'Mail', version })
+    await new Promise(setImmediate)
+  }
+  await registry.close()
+  expect(logger.error.mock.calls).toEqual([[expect.stringContaining('TypeError')]])
+})
+
+test.each([
+  "await registry.waitFor('Mail')",
+  "try { await registry.waitFor('Mail') } catch {}",
+  "for await (const each of registry.watch('Mail')) if (each.instances.length) break",
+  "await (async () => { await registry.waitFor('Mail'); registry.freeze() })()",
+])('Ctrl-C ends %s, and drops what follows', async (line) => {
+  const { registry, enter } = await open()
+  await enter(`console.log(600 * 7); ${line}; registry.freeze()\r`, '4200')
+  await enter('registry.freeze()\r\x03', 'Interrupted')
+  await enter(`${MAIL}\r600 * 7\r`, '4200')
+  expect(registry.frozen).toBe(false)
+})
+
+test('Ctrl-C closes the iterator of a loop', async () => {
+  const { registry, enter, type } = await open()
+  type("for await (const each of require('events').on(registry, 'degraded'));\r")
+  await waitFor(() => expect(registry.listenerCount('degraded')).toBe(1))
+  await enter('\x03', 'Interrupted')
+  expect(registry.listenerCount('degraded')).toBe(0)
+})
+
+test('nothing starts after the terminal has left', async () => {
+  const { path } = await startConsoleProcess()
+  const { enter, type, end } = terminal(path)
+  await enter(
+    "console.log(600 * 7); await registry.waitFor('Mail'); registry.freeze()\rregistry.freeze()\r",
+    '4200',
+  )
+  type('\x1c')
+  await end
+  expect(await runLines(path, `0\n${MAIL}\n0\nregistry.frozen`)).toBe('0\n0\nfalse\n')
+})
+
+test.each([
+  'while (true);',
+  'for (;;) await 0',
+  'do try { for (;;); } catch {} while (true)',
+  'const slow = (n) => n && slow(n - 1) + slow(n - 1); slow(99)',
+  '[...(function* () { for (;;) yield })()]',
+  `registry.once('service_up', () => { for (;;); }); ${MAIL}`,
+])('the time limit ends %s, and the registry works on', async (line) => {
+  const { enter } = await open({ maxBlockMs: 30 })
+  await enter(`${line}\r`, 'blocked the process for 30 ms')
+  await enter(`${MAIL}; 'found ' + lookup('Mail').ok\r`, 'found true')
+})
+
+test.each([0, -1, NaN, '5', null])('maxBlockMs %o is refused', async (maxBlockMs) => {
+  await expect(open({ maxBlockMs })).rejects.toMatchObject({ code: 'ROLLCALL_INVALID_ARGUMENT' })
+})
+
+test.each([
+  ['services(\r', 'has no closing bracket'],
+  ['null.x\r_error.stack\r', 'at console:1'],
+  ['throw undefined\r', 'Uncaught undefined'],
+  ['throw Object.assign(new Error(), { message: 1 })\r', 'cannot be printed'],
+  ['await { [util.inspect.custom]: () => null.x }\r', 'TypeError'],
+  ['for await (const n of [300]) {\rconsole.log(n * 3)\r}\r', '900'],
+  ["(function ({ a = 9 }) { 'use strict' })\r", 'SyntaxError'],
+  ["(function () { 'use strict'; return typeof this })()\r", "'undefined'"],
+  ['outer: for (const { a = 300 } of [{}]) for (;;) { console.log(a * 3); continue outer }\r', '900'],
+  ['.editor\rconst a = [300]\r.map((n) => n * 3)\ra\r\x04', '900'],
+  ['[1]\r.filter(Boolean)\rregistry.close()\r', 'Invalid REPL keyword'],
+  ['Promise.reject(300 * 3), 0\r', '900'],
+  [
+    "void registry.register({ name: 'A', version: '1.0.0' }).drain({ settleMs: 1, until: () => setTimeout(() => null.x) })\r",
+    'TypeError',
+  ],
+  [
+    "void registry.register({ name: 'A', version: '1.0.0' }, { health: { readiness: () => setTimeout(() => null.x) } })\r",
+    'TypeError',
+  ],
+  ['process.nextTick(() => { throw null })\r', 'Uncaught null'],
+  ['function open() {\r.break\r300 * 3\r', '900'],
+  ['let kept = 300; for (;;);\rkept * 3\r', '900'],
+  ['queueMicrotask(() => null.x)\r', 'TypeError'],
+  ['setTimeout(() => { for (;;); }), 0\r', 'blocked the process'],
+  ["import x from 'y'\r", 'SyntaxError'],
+  ['\x1a300 * 3\r', '900'],
+])('%j shows %j, and the session continues', async (keys, expected) => {
+  const { enter } = terminal((await startConsoleProcess()).path)
+  await enter(keys, expected)
+  await enter('600 * 7\r', '4200')
+})
+
+test('repeated Ctrl-C during a loop drops the typed lines, and keeps the session', async () => {
+  const { registry, enter } = await open({ maxBlockMs: 30 })
+  await enter('for (;;);\r\x03registry.freeze()\r\x03\x03600 * 7\r', '4200')
+  expect(registry.frozen).toBe(false)
+})
+
+test('the error of a listener of a monitor reaches its console', async () => {
+  const { registry, enter } = await open()
+  Object.assign(registry, { monitor: new Monitor() })
+  await enter('registry.monitor.onClose(() => null.x); registry.monitor.close()\r', 'TypeError')
+  expect(registry.closed).toBe(false)
+})
+
+test('an authorize that throws refuses the instance, and its error reaches the console', async () => {
+  const network = new MemoryNetwork()
+  const other = await startRegistry({
+    name: 'mail-1',
+    transport: memoryTransport(network, { address: '/memory/a' }),
+  })
+  const registry = await startRegistry({
+    transport: memoryTransport(network, { address: '/memory/b', join: ['/memory/a'] }),
+  })
+  const { path } = await openConsole(registry, { path: join(await makeFolder(), 'c.sock') })
+  const { enter, shown } = terminal(path)
+  await enter('registry.reload({ authorize: () => null.x }), 600 * 7\r', '4200')
+  other.register({ name: 'Mail', version: '1.0.0' })
+  await waitFor(() => expect(shown()).toMatch('TypeError'))
+  expect(registry.lookup('Mail').ok).toBe(false)
+})

@@ -1,0 +1,75 @@
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { openConsole } from '../../../src/console/server/console.ts'
+import { waitFor } from '../../wait-for.ts'
+import { makeFolder, pipe, runLines, startRegistry } from '../fixtures.ts'
+import { spawnCommand, startConsoleProcess } from '../processes.ts'
+
+const open = async () =>
+  (await openConsole(await startRegistry(), { path: join(await makeFolder(), 'c.sock') })).path
+
+test.each([
+  ['const few = [1, 2]\n\n// why\n.filter((n) => n > 1)\nfew', '[ 2 ]'],
+  ['const n = true\r\n? 1\r\n: 2\r\nn\r\n+ 4', '5'],
+  ['if (false) 1\nelse 2', '2'],
+  ['try { null.x }\ncatch { 3 }\nfinally {}', '3'],
+  ['let n = 0\ndo n++\nwhile (n < 3)', '2'],
+  ['services(\n).length', '0'],
+  ['1\n[2].length\n(3)\n-4\n.5', '1\n1\n3\n-4\n0.5'],
+  ['[7]\n  [0]', '7'],
+  ['{ a: 1,\nb: 2 }\n_.b', '{ a: 1, b: 2 }\n2'],
+  ['`a\n.exit\n`.length', '8'],
+  ["'a\\\nb'", "'ab'"],
+  ['#!/bin/rollcall\n/* a\nb */ 1 // c\n// d', '1'],
+  ['late()\nfunction late() { return 1 }\n', '1'],
+  ['1\n.exit\n2', '1'],
+  ['.editor\n1', '1'],
+  ['const { a, b: [c = 2], ...d } = await { a: 1, b: [] }\na + c', '3'],
+  ['if (await 1) { var a = 2; function b() {} }\na + b.name', "'2b'"],
+  ['for (var n of [1, 2]) await n\nn', '2'],
+  ['for (let n = 0; n < 2; n++) await n\ntypeof n', "'undefined'"],
+  ['await null; class A {}; function b() {}\nA.name + b.name', "'Ab'"],
+  ["new Error('a value')\n1", 'Error: a value\n1'],
+])('the script %j prints %j', async (script, shown) => {
+  expect(await runLines(await open(), script)).toBe(`${shown}\n`)
+})
+
+test.each([
+  'throw null',
+  'await Promise.reject()',
+  '.filter(Boolean)',
+  'return 1',
+  "JSON.parse('{')",
+  'void Promise.reject(new Error())',
+  'await new Promise(() => setTimeout(() => null.x))',
+  'registry.subscribe(() => null.x)',
+])('a script stops at %s, and exits with 1', async (line) => {
+  const { path } = await startConsoleProcess()
+  const run = spawnCommand(['console', path])
+  run.child.stdin.end(`${line}\nregistry.freeze()\n`)
+  expect(await run.code).toBe(1)
+  expect(run.out()).toMatch(/Error|Uncaught/)
+  expect(await runLines(path, 'registry.frozen')).toBe('false\n')
+})
+
+test('a continuation that comes after its statement has run stops the script', async () => {
+  const client = pipe(await open())
+  client.type('[1]\n')
+  await waitFor(() => expect(client.shown()).toBe('[ 1 ]\n'))
+  client.type('.filter(Boolean)\n2\n')
+  expect(await client.end).toMatchObject({ failed: true })
+})
+
+test('long and deep values are whole', async () => {
+  const script =
+    "const all = [...Array(200).keys(), [[[['x'.repeat(20000) + 'END']]]]]\nall\nconsole.log(all)"
+  expect((await runLines(await open(), script)).match(/END/g)).toHaveLength(2)
+})
+
+test('a script can load a file and import a module', async () => {
+  const file = join(await makeFolder(), 'a.js')
+  await writeFile(file, "const { sep } = await import('node:path')")
+  const server = await startConsoleProcess()
+  expect(await runLines(server.path, `.load ${file}\nsep`)).toBe("'/'\n")
+})
