@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
-import { LongestFirst } from './test/longest-first.ts'
+import { LongestFirst } from './test/support/longest-first.ts'
 
 /** Folders of tests that open sockets on this machine or start processes. */
 const SOCKETS = [
@@ -29,10 +29,10 @@ const YOUNG_OBJECTS = ['--max-semi-space-size=64', '--no-allocation-site-pretenu
 const CPU_BOUND = { execArgv: [...YOUNG_OBJECTS, '--single-threaded'], sequence: { groupOrder: 0 } }
 
 /**
- * Every test file is in exactly one project: `unit` takes what the other folders leave. `test/no-sockets.ts` fails a
+ * Every test file is in exactly one project: `unit` takes what the other folders leave. `test/support/no-sockets.ts` fails a
  * test that is in `unit` by mistake.
  *
- * `--mode full` (`npm test`, CI) runs every seed. Any other mode is the quick run, see `test/effort.ts`.
+ * `--mode full` (`npm test`, CI) runs every seed. Any other mode is the quick run, see `test/support/effort.ts`.
  */
 export default defineConfig(({ mode }) => {
   // Only the first call has the mode of the command line. Vitest calls this again for each project.
@@ -46,8 +46,8 @@ export default defineConfig(({ mode }) => {
       hookTimeout: 300_000,
       // Its default of 1 s is too short on a busy machine.
       expect: { poll: { timeout: 30_000 } },
-      globalSetup: 'test/bundled.ts',
-      setupFiles: ['test/compile-cache.setup.ts', 'test/forgotten-monitors.setup.ts'],
+      globalSetup: 'test/support/bundled.ts',
+      setupFiles: ['test/support/compile-cache.setup.ts', 'test/support/forgotten-monitors.setup.ts'],
       experimental: { viteModuleRunner: !isNative, nodeLoader: false },
       // Vitest leaves one core idle by default: that is half of a machine with two.
       maxWorkers: availableParallelism(),
@@ -67,7 +67,7 @@ export default defineConfig(({ mode }) => {
               ...HOSTS,
               ...BROWSER,
             ],
-            setupFiles: ['test/no-sockets.ts', 'test/fixed-seed.ts'],
+            setupFiles: ['test/support/no-sockets.ts', 'test/support/fixed-seed.ts'],
             // These tests share nothing, so a worker loads the source once for all its files.
             isolate: false,
             ...CPU_BOUND,
@@ -80,7 +80,7 @@ export default defineConfig(({ mode }) => {
           test: {
             name,
             include,
-            setupFiles: ['test/child-node.setup.ts'],
+            setupFiles: ['test/support/child-node.setup.ts'],
             isolate: false,
             execArgv: YOUNG_OBJECTS,
             maxWorkers: WAITING_WORKERS,

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { cpus } from 'node:os'
-import { bundled } from '../test/bundled.ts'
+import { bundled } from '../test/support/bundled.ts'
 import { record } from './record/record.ts'
 
 /**

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { bundled } from '../test/bundled.ts'
+import { bundled } from '../test/support/bundled.ts'
 import { Fleet } from '../test/processes/fleet.ts'
 import { formatTime, markdownTable } from './markdown.ts'
 import { elixirCluster, NO_SPINNING, PHOENIX } from './peers/elixir-cluster.ts'

@@ -1,6 +1,6 @@
 import { createRegistry } from '../../src/index.ts'
-import { bundled } from '../../test/bundled.ts'
-import { CLUSTER } from '../../test/cluster-name.ts'
+import { bundled } from '../../test/support/bundled.ts'
+import { CLUSTER } from '../../test/support/cluster-name.ts'
 import { Fleet } from '../../test/processes/fleet.ts'
 import type { WebCommands } from '../../test/processes/web.ts'
 import type { WorkerCommands } from './worker.ts'

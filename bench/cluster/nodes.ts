@@ -1,4 +1,4 @@
-import { bundled } from '../../test/bundled.ts'
+import { bundled } from '../../test/support/bundled.ts'
 import { Fleet, until, type Child } from '../../test/processes/fleet.ts'
 import type { Setup } from '../../test/processes/node.ts'
 import type { Commands } from '../../test/processes/child-protocol.ts'

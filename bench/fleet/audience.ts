@@ -1,5 +1,5 @@
 import { setTimeout } from 'node:timers/promises'
-import { bundled } from '../../test/bundled.ts'
+import { bundled } from '../../test/support/bundled.ts'
 import { Fleet } from '../../test/processes/fleet.ts'
 import { formatTime, markdownTable } from '../markdown.ts'
 import { measure } from '../peers/measure.ts'

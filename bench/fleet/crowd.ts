@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
-import { bundled } from '../../test/bundled.ts'
+import { bundled } from '../../test/support/bundled.ts'
 import { Fleet, until, type Child } from '../../test/processes/fleet.ts'
 import { formatTime, markdownTable } from '../markdown.ts'
 import { measure } from '../peers/measure.ts'

@@ -1,5 +1,5 @@
 import { Fleet } from '../../test/processes/fleet.ts'
-import { bundled } from '../../test/bundled.ts'
+import { bundled } from '../../test/support/bundled.ts'
 import type { ClientCommands } from './client.ts'
 import type { Cluster } from './system.ts'
 

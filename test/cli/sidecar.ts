@@ -1,7 +1,7 @@
 import { expect } from 'vitest'
 import { spawnCommand } from '../console/processes.ts'
 import type { Run } from '../console/processes.ts'
-import { waitFor } from '../wait-for.ts'
+import { waitFor } from '../support/wait-for.ts'
 
 /** The first line of output of a standalone node. */
 export interface Ready {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { cluster, expectSame, simulate, type SimNode } from '../../src/testing/index.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 import { OPTIONS, World } from './world.ts'
 
 const SEEDS = effort(300, 20)

@@ -12,7 +12,7 @@ import {
   told,
 } from './scenario.ts'
 import type { Three, Two } from './scenario.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 
 const CHANGES = effort(10_000, 2_000)
 

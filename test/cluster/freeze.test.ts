@@ -5,7 +5,7 @@ import type { SimNode, SimulatedNetwork } from '../../src/testing/index.ts'
 import type { Registry } from '../../src/registry/registry.ts'
 import type { RegistrationHandle } from '../../src/registry/registration/handle.ts'
 import type { Snapshot } from '../../src/registry/api/watches.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 import { expectOrderly, PERIOD_MS, service } from './scenario.ts'
 import type { Four, Three, Two } from './scenario.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { cluster, differences, expectSame, simulate, type SimNode } from '../../src/testing/index.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 import { Liar } from './liar.ts'
 import { OPTIONS, World } from './world.ts'
 

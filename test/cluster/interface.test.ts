@@ -2,7 +2,7 @@ import { describe, expect, test, vi } from 'vitest'
 import type { JsonObject } from '../../src/core/json.ts'
 import { Monitor } from '../../src/tracker/monitors/monitor.ts'
 import { cluster, expectSame, from, haveMet, simAddress, simulate, SimNode } from '../../src/testing/index.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 import {
   expectOrderly,
   instanceOf,

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { cluster, haveMet, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { encodeBeatRequest } from '../../src/wire/gossip.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 import { onSeeds } from './scenario.ts'
 import { observer } from './scripted.ts'
 

@@ -12,7 +12,7 @@ import {
   told,
 } from './scenario.ts'
 import type { Five, Four } from './scenario.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 
 /** With a heartbeat every period, a rough network takes no node down: it would have to lose six in a row. */
 const PURGE = { downPeriodMs: 9_000, permdownPeriodMs: 30_000, maxSilentPeriods: 1 } as const

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { cluster, SimulatedNetwork } from '../../src/testing/index.ts'
 import type { SimNode } from '../../src/testing/index.ts'
 import { encodeHint } from '../../src/wire/gossip.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 import { onSeeds, service } from './scenario.ts'
 import { beatOf, heartbeatOf, observer } from './scripted.ts'
 

@@ -12,7 +12,7 @@ import type {
 } from '../../src/testing/index.ts'
 import type { Chunk } from '../../src/wire/generated/rollcall.ts'
 import { peekSync } from '../wire/peek.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 
 /** The default `broadcastPeriodMs`. */
 export const PERIOD_MS = 1_500

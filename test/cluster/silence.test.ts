@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { PROFILES } from '../../src/profiles.ts'
 import { cluster, from, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { encodeHint } from '../../src/wire/gossip.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 import { onSeeds, PERIOD_MS } from './scenario.ts'
 import { beatOf, observer } from './scripted.ts'
 

@@ -3,7 +3,7 @@ import { cluster, expectSame, simAddress, simulate } from '../../src/testing/ind
 import type { SimNode, SimulatedNetwork } from '../../src/testing/index.ts'
 import { encodeHint } from '../../src/wire/gossip.ts'
 import { decodeProbeMessage } from '../../src/wire/probe-message.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 import { metadataAt, onSeeds, ROUGH, service, told } from './scenario.ts'
 import type { Five, Four, Three } from './scenario.ts'
 import { beatOf, heartbeatOf, observer } from './scripted.ts'

@@ -5,9 +5,9 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished } from 'vitest'
-import { bundled } from '../bundled.ts'
+import { bundled } from '../support/bundled.ts'
 import { makeFolder } from './fixtures.ts'
-import { waitFor } from '../wait-for.ts'
+import { waitFor } from '../support/wait-for.ts'
 
 /** A process and its output. */
 export interface Run {

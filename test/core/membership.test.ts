@@ -5,7 +5,7 @@ import { deadlines } from '../../src/core/life/silence.ts'
 import { reasonOf } from '../../src/core/life/member.ts'
 import type { MembershipLimits } from '../../src/core/membership.ts'
 import { RetiredTable } from '../../src/core/retired.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 import { Table } from './life/table.ts'
 
 const LIMITS: MembershipLimits = { downPeriodMs: 30, permdownPeriodMs: 100, maxNodes: 4 }

@@ -4,7 +4,7 @@ import { compareHeads, type Entry, type Head, type Write } from '../../src/core/
 import { NO_HEAD, OwnerState, type Change } from '../../src/core/owner-state.ts'
 import { WriteLog } from '../../src/core/write-log.ts'
 import { withoutOwner, frameBetween, historyAndFrames, entriesAt, createLog, ownerLogs } from './history.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 
 const RUNS = { numRuns: effort(2_000, 400) }
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type { Entry } from '../../src/core/frame.ts'
 import { Replica } from '../../src/core/replica.ts'
 import { Writer } from '../../src/core/writer.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 
 /** An action on one of three owners. */
 const action = fc.record({

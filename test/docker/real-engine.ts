@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
-import { firstMissing } from '../programs.ts'
+import { firstMissing } from '../support/programs.ts'
 
 export type EngineKind = 'docker' | 'podman'
 

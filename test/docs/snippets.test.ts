@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { transform } from 'esbuild'
 import ts from 'typescript'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { projectWithPackage } from '../bundled.ts'
+import { projectWithPackage } from '../support/bundled.ts'
 import { readPages, snippetsOf } from './pages.ts'
 
 /** How many snippets run at the same time. They mostly wait, for example for gossip. */

@@ -25,7 +25,7 @@ import { REGISTRY_DEFAULTS } from '../../src/registry/options.ts'
 import { SECRET_VARIABLES, VARIABLES } from '../../src/settings/environment.ts'
 import { TRACKER_DEFAULTS } from '../../src/tracker/options.ts'
 import { MESH_DEFAULTS, NODE_DEFAULTS } from '../../src/transports/libp2p/options.ts'
-import { projectWithPackage } from '../bundled.ts'
+import { projectWithPackage } from '../support/bundled.ts'
 import { runCommand } from '../cli/run-command.ts'
 import { readPage, readPages, snippetsOf, tableUnder } from './pages.ts'
 

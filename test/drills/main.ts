@@ -1,5 +1,5 @@
 import { markdownTable } from '../../bench/markdown.ts'
-import shareCompiledCode from '../bundled.ts'
+import shareCompiledCode from '../support/bundled.ts'
 import { whyNot } from '../hosts/lab.ts'
 import { Cluster } from './cluster.ts'
 import { INCIDENTS } from './incidents/incidents.ts'

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { bundled } from '../bundled.ts'
+import { bundled } from '../support/bundled.ts'
 import { ADMIN_TOKEN, type Cluster, type Machine } from './cluster.ts'
 
 export interface ShellRun {

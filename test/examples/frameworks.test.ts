@@ -2,8 +2,8 @@ import { setTimeout } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { createFetch } from '../../src/fetch/index.ts'
 import { createRegistry } from '../../src/index.ts'
-import { CLUSTER } from '../cluster-name.ts'
-import { freePort } from '../free-port.ts'
+import { CLUSTER } from '../support/cluster-name.ts'
+import { freePort } from '../support/free-port.ts'
 import { Run } from './run.ts'
 
 const CALLERS = 4

@@ -4,8 +4,8 @@ import { createInterface } from 'node:readline'
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { onTestFinished } from 'vitest'
-import { compiled } from '../bundled.ts'
-import { startStopwatch } from '../stopwatch.ts'
+import { compiled } from '../support/bundled.ts'
+import { startStopwatch } from '../support/stopwatch.ts'
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 const EXAMPLES = await compiled('examples')

@@ -4,8 +4,8 @@ import { createRegistry, type Registry } from '../../src/index.ts'
 import { startSidecar, TOKEN } from '../cli/sidecar.ts'
 import { start } from '../console/processes.ts'
 import type { Run } from '../console/processes.ts'
-import { isProgramMissing } from '../programs.ts'
-import { waitFor } from '../wait-for.ts'
+import { isProgramMissing } from '../support/programs.ts'
+import { waitFor } from '../support/wait-for.ts'
 
 /** The script renews three times in this time. On a busy machine, each of its commands can take a second. */
 const LEASE_MS = 6_000

@@ -1,9 +1,9 @@
 import { setTimeout } from 'node:timers/promises'
 import type { Dispatcher } from 'undici'
 import { createRegistry, type CallOptions, type Registry } from '../../src/index.ts'
-import { bundled } from '../bundled.ts'
-import { CLUSTER } from '../cluster-name.ts'
-import { freePort } from '../free-port.ts'
+import { bundled } from '../support/bundled.ts'
+import { CLUSTER } from '../support/cluster-name.ts'
+import { freePort } from '../support/free-port.ts'
 import { Fleet, until, type Child } from '../processes/fleet.ts'
 import type { WebCommands } from '../processes/web.ts'
 

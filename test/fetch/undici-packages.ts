@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { build } from 'esbuild'
-import { projectWithPackage } from '../bundled.ts'
+import { projectWithPackage } from '../support/bundled.ts'
 
 /** The versions of undici that this Node supports. undici 8 needs Node 22. */
 export const UNDICI_PACKAGES = ['undici', ...(parseInt(process.versions.node) >= 22 ? ['undici8'] : [])]

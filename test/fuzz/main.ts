@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { SeededRandom } from '../../src/testing/index.ts'
-import { heapUsed } from '../heap-used.ts'
+import { heapUsed } from '../support/heap-used.ts'
 import { CORPUS, Findings } from './findings.ts'
 import { FuzzedNode } from './fuzzed-node.ts'
 import { Mutator } from './mutator.ts'

@@ -19,8 +19,8 @@ import {
   type OfferedHead,
   type Want,
 } from '../../src/wire/sync-message.ts'
-import { CLUSTER } from '../cluster-name.ts'
-import { timeoutSignal } from '../stopwatch.ts'
+import { CLUSTER } from '../support/cluster-name.ts'
+import { timeoutSignal } from '../support/stopwatch.ts'
 import { put, snapshotOf, type Owner } from './signed-frames.ts'
 
 /** Large enough to encode messages that break the limits. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { wait, print } from '../processes/cluster.ts'
-import { startStopwatch } from '../stopwatch.ts'
+import { startStopwatch } from '../support/stopwatch.ts'
 import { maxDownTimeMs } from '../processes/down-time.ts'
 import { DOWN_MS, HEALED_MS, PERIOD_MS, SLACK_MS, type Host } from './host.ts'
 import { useHosts } from './hosts.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { COMMAND, start } from '../console/processes.ts'
 import { whyNoEngine } from '../docker/real-engine.ts'
-import { mustSkip } from '../programs.ts'
+import { mustSkip } from '../support/programs.ts'
 
 test('the example calls three containers through the proxy, and loses no call when one is killed', async ({
   skip,

@@ -5,7 +5,7 @@ import { readServices } from '../../src/docker/labels.ts'
 import { maxStoppingMs } from '../../src/docker/stop-signal.ts'
 import { followContainers, Watcher } from '../docker/container-life.ts'
 import { RealEngine, whyNoEngine, type EngineKind } from '../docker/real-engine.ts'
-import { mustSkip } from '../programs.ts'
+import { mustSkip } from '../support/programs.ts'
 
 async function startEngine(kind: EngineKind, skip: (condition: boolean) => void): Promise<RealEngine> {
   skip(mustSkip(`a test with ${kind} is skipped`, whyNoEngine(kind)))

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { wait, print } from '../processes/cluster.ts'
 import { monotonicNow } from '../processes/child-protocol.ts'
-import { startStopwatch } from '../stopwatch.ts'
+import { startStopwatch } from '../support/stopwatch.ts'
 import { HEALED_MS, PERIOD_MS, RELAYED_MS, SLACK_MS, WATCH_MS, type Host } from './host.ts'
 import { useHosts } from './hosts.ts'
 import { expectNobodyDown, expectSame, expectWritten, expectConnected, write } from './expectations.ts'

@@ -6,7 +6,7 @@ import { createRegistry } from '../../src/registry/create-registry.ts'
 import type { Registry } from '../../src/registry/registry.ts'
 import { MemoryNetwork } from '../../src/transports/memory/network.ts'
 import { memoryTransport } from '../../src/transports/memory/transport.ts'
-import { CountedClock } from '../counted-clock.ts'
+import { CountedClock } from '../support/counted-clock.ts'
 import { createStreamServer, SseClient } from './sse-client.ts'
 import type { SseRequest } from './sse-client.ts'
 

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { readPage, snippetsOf } from '../docs/pages.ts'
-import { freePort } from '../free-port.ts'
+import { freePort } from '../support/free-port.ts'
 import { emptyFolder, pack, shell, USER_ENV, writeFiles } from './project.ts'
 
 const readme = readPage('README.md')

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Monitor } from '../../src/index.ts'
 import { createPresence } from '../../src/presence/index.ts'
 import { cluster, simulate } from '../../src/testing/index.ts'
-import { heapGrowth } from '../heap-used.ts'
+import { heapGrowth } from '../support/heap-used.ts'
 
 const ROOMS = 2_000
 const LIMIT = 50 * ROOMS

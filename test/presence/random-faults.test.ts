@@ -10,7 +10,7 @@ import {
   type PresenceState,
 } from '../../src/presence/index.ts'
 import { cluster, simulate, type SeededRandom, type SimNode } from '../../src/testing/index.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 import { BrowserState, sorted } from './browser-state.ts'
 
 const TOPICS = ['room:a', 'room:b']

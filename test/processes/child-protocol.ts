@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { RollcallError } from '../../src/base/errors.ts'
-import { saveCompiledCode } from '../compile-cache.ts'
+import { saveCompiledCode } from '../support/compile-cache.ts'
 
 /** The functions of a child that its parent can call. Arguments and results are plain data. */
 // `never[]` allows any parameters, without the type `any`.

@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import { bundled } from '../bundled.ts'
+import { bundled } from '../support/bundled.ts'
 import { until } from './fleet.ts'
 
 test('each worker of node:cluster has ports of its own', async () => {

@@ -8,7 +8,7 @@ import {
   type ChildEvent,
   type ChildMessage,
 } from './child-protocol.ts'
-import { startStopwatch } from '../stopwatch.ts'
+import { startStopwatch } from '../support/stopwatch.ts'
 
 /** Nothing takes this long on an idle machine. Time for which processes wait for a CPU hardly counts. */
 const DEADLINE_MS = 20_000

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, test } from 'vitest'
 import { allSee, cluster, LINES, print, useProcesses, type Member } from './cluster.ts'
 import { monotonicNow } from './child-protocol.ts'
-import { startStopwatch } from '../stopwatch.ts'
+import { startStopwatch } from '../support/stopwatch.ts'
 
 /** The documentation promises 100 ms, which the benchmarks measure. A node that is only silent goes down after 30 s. */
 const GONE_MS = 5_000

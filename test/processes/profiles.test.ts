@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { PROFILES } from '../../src/profiles.ts'
-import { CLUSTER } from '../cluster-name.ts'
+import { CLUSTER } from '../support/cluster-name.ts'
 import { wait, prepare, print, SLACK_MS, startProcess, useProcesses } from './cluster.ts'
 import type { ChildCommands } from './child.ts'
 import { until, type Child } from './fleet.ts'

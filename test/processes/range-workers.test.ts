@@ -1,9 +1,9 @@
 import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import { bundled } from '../bundled.ts'
-import { CLUSTER } from '../cluster-name.ts'
-import { freePorts } from '../free-ports.ts'
+import { bundled } from '../support/bundled.ts'
+import { CLUSTER } from '../support/cluster-name.ts'
+import { freePorts } from '../support/free-port.ts'
 import { until } from './fleet.ts'
 
 test('workers of node:cluster share a range of ports, and find each other', async () => {

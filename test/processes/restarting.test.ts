@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { freePort } from '../free-port.ts'
+import { freePort } from '../support/free-port.ts'
 import {
   allSee,
   cluster,

@@ -1,8 +1,8 @@
 import { setTimeout } from 'node:timers/promises'
 import { createRegistry } from '../../src/index.ts'
-import { CLUSTER } from '../cluster-name.ts'
-import { bundled } from '../bundled.ts'
-import { timeoutSignal } from '../stopwatch.ts'
+import { CLUSTER } from '../support/cluster-name.ts'
+import { bundled } from '../support/bundled.ts'
+import { timeoutSignal } from '../support/stopwatch.ts'
 import { Fleet, until, type Child } from './fleet.ts'
 import type { WebCommands } from './web.ts'
 

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer as createHttpServer } from 'node:http'
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import { freePort } from '../free-port.ts'
+import { freePort } from '../support/free-port.ts'
 import { allSee, prepare, register, start, useProcesses } from './cluster.ts'
 
 useProcesses()

@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import { expect, test } from 'vitest'
-import { projectWithPackage } from '../bundled.ts'
+import { projectWithPackage } from '../support/bundled.ts'
 import { cluster, LINES, PERIOD_MS, SLACK_MS, useProcesses } from './cluster.ts'
-import { startStopwatch } from '../stopwatch.ts'
+import { startStopwatch } from '../support/stopwatch.ts'
 import { monotonicNow } from './child-protocol.ts'
 
 useProcesses()

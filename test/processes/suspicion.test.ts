@@ -13,7 +13,7 @@ import {
 } from './cluster.ts'
 import type { Member } from './cluster.ts'
 import { until } from './fleet.ts'
-import { startStopwatch } from '../stopwatch.ts'
+import { startStopwatch } from '../support/stopwatch.ts'
 import { monotonicNow } from './child-protocol.ts'
 
 /** With the default periods, a hung process is suspected within 4 s. */

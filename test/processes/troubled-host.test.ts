@@ -7,12 +7,12 @@ import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import { createRegistry } from '../../src/create.ts'
 import { encodeState } from '../../src/transports/libp2p/storage/state-file.ts'
-import { bundled } from '../bundled.ts'
-import { CLUSTER } from '../cluster-name.ts'
+import { bundled } from '../support/bundled.ts'
+import { CLUSTER } from '../support/cluster-name.ts'
 import { makeFolder, pipe, runLines } from '../console/fixtures.ts'
 import { start, type Run } from '../console/processes.ts'
 import { fakePeers } from '../transports/libp2p/storage/state-peers.ts'
-import { waitFor } from '../wait-for.ts'
+import { waitFor } from '../support/wait-for.ts'
 
 interface Host extends Run {
   readonly folder: string

@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
 import { createRegistry, type CallOptions, type CreateRegistryOptions } from '../../src/index.ts'
-import { startStopwatch } from '../stopwatch.ts'
+import { startStopwatch } from '../support/stopwatch.ts'
 import { serve, standAlone } from './child-protocol.ts'
 
 // An HTTP server that registers itself. On SIGTERM, it drains before it ends.

@@ -3,7 +3,7 @@ import { PROFILES, type Profile } from '../../src/profiles.ts'
 import { cluster, simulate } from '../../src/testing/index.ts'
 import type { SimNode, SimulatedNetworkOptions } from '../../src/testing/index.ts'
 import { service } from '../cluster/scenario.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 
 /** The simulated network that each profile is made for. A delay counts for one direction. */
 const NETWORKS: Readonly<Record<Profile, Omit<SimulatedNetworkOptions, 'seed'>>> = {

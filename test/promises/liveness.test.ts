@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 import { failureOf } from './shorten.ts'
 import { LONG_STORIES, STORIES } from './stories.ts'
 import { drawStory } from './story.ts'

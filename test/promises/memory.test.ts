@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 import { CrowdedWorld } from './crowded-world.ts'
 import { REACHES, seedsOf } from './layout.ts'
 import { drawStory, SIMULATED, type Story } from './story.ts'

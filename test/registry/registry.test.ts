@@ -12,7 +12,7 @@ import type { Clock } from '../../src/base/time/clock.ts'
 import { systemClock } from '../../src/base/time/system.ts'
 import { MemoryNetwork } from '../../src/transports/memory/network.ts'
 import { memoryTransport } from '../../src/transports/memory/transport.ts'
-import { waitFor } from '../wait-for.ts'
+import { waitFor } from '../support/wait-for.ts'
 
 const open: Registry[] = []
 

@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import { projectWithPackage } from '../bundled.ts'
+import { projectWithPackage } from '../support/bundled.ts'
 import { startNode, type NodeProcess } from './nodes.ts'
 import { testWithRelease } from './release.ts'
 

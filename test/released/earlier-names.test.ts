@@ -4,7 +4,7 @@ import { resolveHealthOptions } from '../../src/health/options.ts'
 import { createRegistry, type Doubt, type LookupAnswer, type NodeInfo } from '../../src/index.ts'
 import { cluster, simulate } from '../../src/testing/index.ts'
 import { libp2pTransport } from '../../src/transports/libp2p/index.ts'
-import { CLUSTER } from '../cluster-name.ts'
+import { CLUSTER } from '../support/cluster-name.ts'
 
 test('the earlier options are accepted, and act as the present ones', async () => {
   const registry = await createRegistry({

@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
-import { projectWithPackage } from '../bundled.ts'
+import { projectWithPackage } from '../support/bundled.ts'
 import { startNode } from './nodes.ts'
 import { testWithRelease } from './release.ts'
 

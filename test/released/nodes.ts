@@ -5,7 +5,7 @@ import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
 import type { CreateRegistryOptions } from '../../src/index.ts'
-import { CLUSTER } from '../cluster-name.ts'
+import { CLUSTER } from '../support/cluster-name.ts'
 
 export interface NodeProcess {
   readonly id: string

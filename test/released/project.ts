@@ -3,7 +3,7 @@ import { mkdtemp, rm, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { installPackage, madeOnce } from '../bundled.ts'
+import { installPackage, madeOnce } from '../support/bundled.ts'
 
 const run = promisify(execFile)
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import type { Ready } from '../cli/sidecar.ts'
-import { CLUSTER } from '../cluster-name.ts'
+import { CLUSTER } from '../support/cluster-name.ts'
 import { COMMAND, start } from '../console/processes.ts'
 import { fileWith } from '../settings/files.ts'
 import { testWithRelease } from './release.ts'

@@ -17,7 +17,7 @@ import type {
   PresenceMessage,
   PresenceState,
 } from '../../src/presence/index.ts'
-import { CLUSTER } from '../cluster-name.ts'
+import { CLUSTER } from '../support/cluster-name.ts'
 
 /** The methods that have type parameters, as commit 1da77e8 declares them. */
 interface ReleasedTracker {

@@ -1,4 +1,4 @@
-import { bundled } from '../bundled.ts'
+import { bundled } from '../support/bundled.ts'
 import type { ChildCommands } from '../processes/child.ts'
 import { Fleet, until, type Child } from '../processes/fleet.ts'
 

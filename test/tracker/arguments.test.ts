@@ -5,7 +5,7 @@ import { RollcallError } from '../../src/base/errors.ts'
 import { checkName, copyMeta } from '../../src/tracker/arguments.ts'
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'
 import { codeOf } from '../wire/codes.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 
 const MAX = 16 * 1024
 

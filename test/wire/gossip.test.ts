@@ -16,7 +16,7 @@ import { hashWrites } from '../../src/wire/writes.ts'
 import { decodeBeat } from './decode-beat.ts'
 import { beat as anyBeat, headOf, mutated, name, put } from './arbitraries.ts'
 import { codeOf } from './codes.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 
 const MAX = WIRE_LIMITS.maxFrameBytes
 

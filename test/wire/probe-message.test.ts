@@ -4,7 +4,7 @@ import { ProbeMessage as Wire } from '../../src/wire/generated/rollcall.ts'
 import { decodeProbeMessage, encodeProbeMessage, type ProbeMessage } from '../../src/wire/probe-message.ts'
 import { mutated, name } from './arbitraries.ts'
 import { codeOf } from './codes.ts'
-import { effort } from '../effort.ts'
+import { effort } from '../support/effort.ts'
 
 const number = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER })
 const message: fc.Arbitrary<ProbeMessage> = fc.oneof(

@@ -8,8 +8,8 @@ import type { OfferedHead, OutgoingSyncMessage, SyncMessage, Want } from '../../
 import { hashWrites } from '../../src/wire/writes.ts'
 import { frame, head, headOf, mutated, name, put } from './arbitraries.ts'
 import { codeOf } from './codes.ts'
-import { effort } from '../effort.ts'
-import { startCpuStopwatch } from '../stopwatch.ts'
+import { effort } from '../support/effort.ts'
+import { startCpuStopwatch } from '../support/stopwatch.ts'
 
 const decode = (bytes: Uint8Array): SyncMessage => decodeSyncMessage(bytes, WIRE_LIMITS)
 const code = (message: OutgoingSyncMessage): string => codeOf(() => decode(encodeSyncMessage(message)))

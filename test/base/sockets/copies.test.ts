@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, test } from 'vitest'
 import { LIBRARY_VERSION } from '../../../src/base/version.ts'
-import { madeOnce, projectWithPackage } from '../../bundled.ts'
+import { madeOnce, projectWithPackage } from '../../support/bundled.ts'
 import { resultOf } from './program.ts'
 
 /** The start of a program that has the package as `one`, and a copy with this version as `two`. */

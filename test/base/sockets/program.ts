@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, onTestFinished } from 'vitest'
-import { projectWithPackage } from '../../bundled.ts'
+import { projectWithPackage } from '../../support/bundled.ts'
 
 /** Runs an ES module that can import the package. */
 export async function runProgram(source: string, before: readonly string[] = []) {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { mustSkip } from '../../programs.ts'
+import { mustSkip } from '../../support/programs.ts'
 import { runProgram } from './program.ts'
 
 /** The interval stands for a pool of connections. `stopOn` starts a registry whose drain awaits `work`. */

@@ -6,13 +6,13 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
 import { createRegistry } from '../../../src/create.ts'
-import { CLUSTER } from '../../cluster-name.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
 import { makeFolder } from '../../console/fixtures.ts'
 import { spawnCommand, withoutPackage } from '../../console/processes.ts'
 import { startSidecar, TOKEN } from '../sidecar.ts'
-import { freePort } from '../../free-port.ts'
-import { startStopwatch } from '../../stopwatch.ts'
-import { waitFor } from '../../wait-for.ts'
+import { freePort } from '../../support/free-port.ts'
+import { startStopwatch } from '../../support/stopwatch.ts'
+import { waitFor } from '../../support/wait-for.ts'
 
 const authorization = `Bearer ${TOKEN}`
 

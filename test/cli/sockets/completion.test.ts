@@ -3,7 +3,7 @@ import { Command } from 'commander'
 import { expect, test } from 'vitest'
 import { completionScript } from '../../../src/cli/completion.ts'
 import { EXIT } from '../../../src/cli/exit.ts'
-import { isProgramMissing } from '../../programs.ts'
+import { isProgramMissing } from '../../support/programs.ts'
 import { runCommand } from '../run-command.ts'
 
 /** Asks bash what Tab offers after these words. It calls the function that the script has registered. */

@@ -4,7 +4,7 @@ import { EXIT } from '../../../src/cli/exit.ts'
 import { printExamination } from '../../../src/console/output/examination.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { makeFolder, startRegistry } from '../../console/fixtures.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { linesOf, runCommand, startCommand } from '../run-command.ts'
 
 /** The timeout is too short to ask twice, so the tests need no pause. */

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { makeFolder, startRegistry } from '../../console/fixtures.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { linesOf, runCommand } from '../run-command.ts'
 
 /** Billing is ready at the moment `at`, and unready afterwards. */

@@ -3,8 +3,8 @@ import { promisify } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
 import { COMMAND, spawnCommand, startConsoleProcess, start, withoutPackage } from '../../console/processes.ts'
-import { isProgramMissing } from '../../programs.ts'
-import { waitFor } from '../../wait-for.ts'
+import { isProgramMissing } from '../../support/programs.ts'
+import { waitFor } from '../../support/wait-for.ts'
 
 describe('Ctrl-C', () => {
   test('ends a watch with exit code 0', async () => {

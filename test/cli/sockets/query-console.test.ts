@@ -9,7 +9,7 @@ import type { Registry } from '../../../src/registry/registry.ts'
 import type { Snapshot } from '../../../src/registry/api/watches.ts'
 import { makeFolder, startRegistry } from '../../console/fixtures.ts'
 import { runCommand, linesOf, startCommand } from '../run-command.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 
 afterEach(() => vi.unstubAllEnvs())
 

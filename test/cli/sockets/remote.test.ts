@@ -14,10 +14,10 @@ import { promRegistryOf } from '../../../src/console/server/metrics-text.ts'
 import { httpHandler } from '../../../src/http/handler.ts'
 import type { HttpServerOptions } from '../../../src/http/options.ts'
 import { serveHttp } from '../../../src/http/server.ts'
-import { isOpensslMissing, makeCertificate } from '../../certificate.ts'
+import { isOpensslMissing, makeCertificate } from '../../support/certificate.ts'
 import { makeFolder, startRegistry } from '../../console/fixtures.ts'
 import { spawnCommand } from '../../console/processes.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { linesOf, runCommand, startCommand } from '../run-command.ts'
 
 afterEach(() => vi.unstubAllEnvs())

@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
 import { createRegistry } from '../../../src/index.ts'
-import { CLUSTER } from '../../cluster-name.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
 import { makeFolder } from '../../console/fixtures.ts'
 import { spawnCommand } from '../../console/processes.ts'
 import { addServer } from '../../fetch/servers.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 
 async function fileWith(text: string): Promise<string> {
   const path = join(await makeFolder(), 'file.json')

@@ -10,7 +10,7 @@ import type { Tracker } from '../../../src/tracker/tracker.ts'
 import { MemoryNetwork } from '../../../src/transports/memory/network.ts'
 import { memoryTransport } from '../../../src/transports/memory/transport.ts'
 import { makeFolder, runLines, startRegistry } from '../../console/fixtures.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { linesOf, runCommand, startCommand } from '../run-command.ts'
 
 async function startTracker(network = new MemoryNetwork(), name = 'chat-1'): Promise<Tracker> {

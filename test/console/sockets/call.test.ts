@@ -10,7 +10,7 @@ import type { ClientMessage, ConsoleMessage } from '../../../src/console/message
 import type { Registry } from '../../../src/registry/registry.ts'
 import type { Snapshot } from '../../../src/registry/api/watches.ts'
 import { makeFolder, startRegistry } from '../fixtures.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 
 async function open() {
   const registry = await startRegistry()

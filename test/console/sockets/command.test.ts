@@ -5,8 +5,8 @@ import { describe, expect, test } from 'vitest'
 import { makeFolder } from '../fixtures.ts'
 import { COMMAND, spawnCommand, startConsoleProcess, start } from '../processes.ts'
 import type { Run } from '../processes.ts'
-import { isProgramMissing } from '../../programs.ts'
-import { waitFor } from '../../wait-for.ts'
+import { isProgramMissing } from '../../support/programs.ts'
+import { waitFor } from '../../support/wait-for.ts'
 
 describe('with piped input', () => {
   test('runs each line, prints plain text and ends with exit code 0', async () => {

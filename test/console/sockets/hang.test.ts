@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { call } from '../../../src/console/client/call.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { pipe, runLines } from '../fixtures.ts'
 import { spawnCommand, startConsoleProcess } from '../processes.ts'
 

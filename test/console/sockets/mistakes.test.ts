@@ -4,7 +4,7 @@ import { openConsole } from '../../../src/console/server/console.ts'
 import { MemoryNetwork } from '../../../src/transports/memory/network.ts'
 import { memoryTransport } from '../../../src/transports/memory/transport.ts'
 import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { makeFolder, pipe, runLines, startRegistry } from '../fixtures.ts'
 import { startConsoleProcess } from '../processes.ts'
 

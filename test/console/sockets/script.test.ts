@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { openConsole } from '../../../src/console/server/console.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { makeFolder, pipe, runLines, startRegistry } from '../fixtures.ts'
 import { spawnCommand, startConsoleProcess } from '../processes.ts'
 

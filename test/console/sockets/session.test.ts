@@ -8,7 +8,7 @@ import { openConsole } from '../../../src/console/server/console.ts'
 import { encodeMessage } from '../../../src/console/message.ts'
 import type { ServiceWatch } from '../../../src/registry/api/watches.ts'
 import { makeFolder, pipe, runLines, startRegistry } from '../fixtures.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 
 async function open() {
   const registry = await startRegistry()

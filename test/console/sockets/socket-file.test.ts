@@ -8,7 +8,7 @@ import { attach } from '../../../src/console/client/attach.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { listSockets } from '../../../src/console/socket-file.ts'
 import { makeFolder, pipe, runLines, startRegistry } from '../fixtures.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 
 const isRoot = process.getuid?.() === 0
 /** Another user: `nobody` on most systems. */

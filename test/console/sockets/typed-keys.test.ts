@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { CONSOLE_SCHEMA, encodeMessage, MessageReader } from '../../../src/console/message.ts'
 import type { ConsoleMessage } from '../../../src/console/message.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { makeFolder, startRegistry } from '../fixtures.ts'
 
 /** Types keys into a session with a terminal, one at a time. Returns a function that gives the output so far. */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Effect, Evidence } from '../../../src/core/life/evidence.ts'
 import { SeededRandom } from '../../../src/testing/random.ts'
-import { effort } from '../../effort.ts'
+import { effort } from '../../support/effort.ts'
 import { eventsOf, Table } from './table.ts'
 
 const [PERIOD_MS, DOWN_MS, PURGE_MS] = [500, 10_000, 40_000]

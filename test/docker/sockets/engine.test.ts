@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { readEngineAddress } from '../../../src/docker/engine-address.ts'
 import { Engine } from '../../../src/docker/engine.ts'
-import { stall } from '../../stall.ts'
+import { stall } from '../../support/stall.ts'
 import { containerWith, WEB } from '../containers.ts'
 import { FakeEngine } from './fake-engine.ts'
 

@@ -9,10 +9,10 @@ import { createRegistrar, type RegistrarOptions } from '../../../src/docker/inde
 import { readServices } from '../../../src/docker/labels.ts'
 import { Offer } from '../../../src/docker/offer.ts'
 import { createRegistry, Monitor, type Registry } from '../../../src/index.ts'
-import { CLUSTER } from '../../cluster-name.ts'
-import { isOpensslMissing, makeCertificate } from '../../certificate.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
+import { isOpensslMissing, makeCertificate } from '../../support/certificate.ts'
 import { addServer, localRegistry, LONG_MS } from '../../fetch/servers.ts'
-import { stall } from '../../stall.ts'
+import { stall } from '../../support/stall.ts'
 import { containerWith, WEB } from '../containers.ts'
 import { FakeEngine } from './fake-engine.ts'
 

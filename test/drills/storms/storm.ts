@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { HTTP_DEFAULTS, HTTP_SERVER_DEFAULTS } from '../../../src/http/options.ts'
-import { bundled } from '../../bundled.ts'
+import { bundled } from '../../support/bundled.ts'
 import { monotonicNow } from '../../processes/child-protocol.ts'
 import { Fleet, until, type Child } from '../../processes/fleet.ts'
 import type { Cluster, Machine } from '../cluster.ts'

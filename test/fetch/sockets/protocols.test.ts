@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { isOpensslMissing, makeCertificate } from '../../certificate.ts'
+import { isOpensslMissing, makeCertificate } from '../../support/certificate.ts'
 import { runWith, UNDICI_PACKAGES } from '../undici-packages.ts'
 
 describe.skipIf(isOpensslMissing('skipping the tests of protocols')).each(UNDICI_PACKAGES)('%s', (undici) => {

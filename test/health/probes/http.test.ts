@@ -9,9 +9,9 @@ import { CheckRunner } from '../../../src/health/check-runner.ts'
 import { Health } from '../../../src/health/health.ts'
 import { httpProbe, type HttpProbeOptions } from '../../../src/health/probes/http.ts'
 import { backgroundClock, systemRandom } from '../../../src/base/time/system.ts'
-import { isOpensslMissing, makeCertificate } from '../../certificate.ts'
-import { isAddressMissing } from '../../loopback.ts'
-import { stall } from '../../stall.ts'
+import { isOpensslMissing, makeCertificate } from '../../support/certificate.ts'
+import { isAddressMissing } from '../../support/loopback.ts'
+import { stall } from '../../support/stall.ts'
 
 const NEVER = new AbortController().signal
 

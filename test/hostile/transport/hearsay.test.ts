@@ -3,7 +3,7 @@ import { createServer, type Server } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
 import { kindOf } from '../../../src/base/this-host.ts'
 import { libp2pTransport, type Libp2pTransportOptions } from '../../../src/transports/libp2p/index.ts'
-import { freePort } from '../../free-port.ts'
+import { freePort } from '../../support/free-port.ts'
 import { delay, Recorder } from '../../transports/libp2p/harness.ts'
 import { fakePeers } from '../../transports/libp2p/storage/state-peers.ts'
 

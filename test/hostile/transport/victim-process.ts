@@ -1,4 +1,4 @@
-import { heapUsed } from '../../heap-used.ts'
+import { heapUsed } from '../../support/heap-used.ts'
 import { libp2pTransport } from '../../../src/transports/libp2p/index.ts'
 import type { Libp2pTransportOptions } from '../../../src/transports/libp2p/index.ts'
 import { Recorder } from '../../transports/libp2p/harness.ts'

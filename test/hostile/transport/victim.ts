@@ -2,8 +2,8 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import type { Libp2pTransportOptions } from '../../../src/transports/libp2p/index.ts'
-import { CLUSTER } from '../../cluster-name.ts'
-import { bundled } from '../../bundled.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
+import { bundled } from '../../support/bundled.ts'
 
 export interface VictimState {
   readonly id: string

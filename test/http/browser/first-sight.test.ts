@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { serveHttp } from '../../../src/http/index.ts'
 import { createRegistry } from '../../../src/index.ts'
-import { CLUSTER } from '../../cluster-name.ts'
-import { waitFor } from '../../wait-for.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { describePage } from './page-fixture.ts'
 
 const MAIL = { name: 'Mail', version: '1.0.0' }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Examination } from '../../../src/registry/operations/doctor/types.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { describePage } from './page-fixture.ts'
 
 describePage('the page helps in an incident', (fixture) => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { describePage } from './page-fixture.ts'
 
 describePage('the page can be used', (fixture) => {

@@ -1,7 +1,7 @@
 import axe from 'axe-core'
 import { expect, test } from 'vitest'
 import { describePage, HOSTILE } from './page-fixture.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 
 describePage('the page is safe and accessible', (fixture) => {
   test('hostile names are shown as text in every view', async () => {

@@ -4,9 +4,9 @@ import type { AddressInfo } from 'node:net'
 import express from 'express'
 import { expect, onTestFinished, test } from 'vitest'
 import { httpHandler } from '../../../src/http/index.ts'
-import { freePort } from '../../free-port.ts'
+import { freePort } from '../../support/free-port.ts'
 import { describePage } from './page-fixture.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 
 describePage('the page shows the current data', (fixture) => {
   test('follows changes, shows what is wrong first, and reads all instances only once', async () => {

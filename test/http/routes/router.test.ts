@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { readOptions, readQueryString } from '../../../src/http/requests/query-string.ts'
 import { decodeParameter, Router } from '../../../src/http/routes/router.ts'
 import { codeOf } from '../../wire/codes.ts'
-import { effort } from '../../effort.ts'
+import { effort } from '../../support/effort.ts'
 
 /** Any text that UTF-8 can represent. */
 const text = fc.string({ unit: 'binary' })

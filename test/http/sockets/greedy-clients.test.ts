@@ -7,7 +7,7 @@ import { setImmediate } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { limitConnections } from '../../../src/http/connection-limits.ts'
 import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
-import { isAddressMissing } from '../../loopback.ts'
+import { isAddressMissing } from '../../support/loopback.ts'
 import { GET, RawConnection } from './raw-connection.ts'
 import { useServer } from './server-fixture.ts'
 

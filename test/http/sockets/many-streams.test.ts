@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { serveHttp } from '../../../src/http/server.ts'
 import type { Snapshot } from '../../../src/registry/api/watches.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { createSingleRegistry } from '../streams-fixture.ts'
 
 const STREAMS = 100

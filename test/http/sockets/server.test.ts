@@ -4,12 +4,12 @@ import { networkInterfaces } from 'node:os'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { serveHttp } from '../../../src/http/index.ts'
 import type { HttpServerOptions } from '../../../src/http/index.ts'
-import { bundled } from '../../bundled.ts'
-import { CountedClock } from '../../counted-clock.ts'
+import { bundled } from '../../support/bundled.ts'
+import { CountedClock } from '../../support/counted-clock.ts'
 import { SseClient } from '../sse-client.ts'
 import { BODY, GET, RawConnection, pause, PUT } from './raw-connection.ts'
 import { useServer } from './server-fixture.ts'
-import { startStopwatch } from '../../stopwatch.ts'
+import { startStopwatch } from '../../support/stopwatch.ts'
 
 const fixture = useServer()
 

@@ -16,12 +16,12 @@ import type { Registry } from '../../../src/registry/registry.ts'
 import type { Snapshot } from '../../../src/registry/api/watches.ts'
 import type { Clock, Timer } from '../../../src/base/time/clock.ts'
 import { backgroundClock } from '../../../src/base/time/system.ts'
-import { freePort } from '../../free-port.ts'
-import { heapUsed } from '../../heap-used.ts'
-import { startStopwatch } from '../../stopwatch.ts'
+import { freePort } from '../../support/free-port.ts'
+import { heapUsed } from '../../support/heap-used.ts'
+import { startStopwatch } from '../../support/stopwatch.ts'
 import { SseClient, createStreamServer } from '../sse-client.ts'
 import { createSingleRegistry } from '../streams-fixture.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 
 const S = { name: 's', version: '1.0.0' }
 const MIB = 1_048_576

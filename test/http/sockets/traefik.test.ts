@@ -6,8 +6,8 @@ import { serveHttp } from '../../../src/http/index.ts'
 import type { Registry } from '../../../src/index.ts'
 import { makeFolder } from '../../console/fixtures.ts'
 import { addServer, echoes, localRegistry, says } from '../../fetch/servers.ts'
-import { freePort } from '../../free-port.ts'
-import { firstMissing, mustSkip } from '../../programs.ts'
+import { freePort } from '../../support/free-port.ts'
+import { firstMissing, mustSkip } from '../../support/programs.ts'
 import { startProgram } from './other-program.ts'
 
 /** Starts a Traefik that polls the registry. Returns a function that calls it, and resolves with status and body. */

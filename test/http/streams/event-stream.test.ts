@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest'
 import { EventStream } from '../../../src/http/streams/event-stream.ts'
 import { Turns } from '../../../src/http/turns.ts'
 import { SseClient, until } from '../sse-client.ts'
-import { settle } from '../../settle.ts'
+import { settle } from '../../support/settle.ts'
 
 /** Opens a stream with a connected client. */
 async function openStream(): Promise<[EventStream, SseClient]> {

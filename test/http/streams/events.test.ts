@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { until } from '../sse-client.ts'
-import { settle } from '../../settle.ts'
+import { settle } from '../../support/settle.ts'
 import type { SseClient } from '../sse-client.ts'
 import { BATCH_MS, HEARTBEAT_MS, StreamsFixture } from '../streams-fixture.ts'
 

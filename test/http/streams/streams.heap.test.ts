@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import { connect, type AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { serveHttp } from '../../../src/http/server.ts'
-import { heapGrowth, heapUsed } from '../../heap-used.ts'
+import { heapGrowth, heapUsed } from '../../support/heap-used.ts'
 import { until } from '../sse-client.ts'
 import { countListeners, StreamsFixture } from '../streams-fixture.ts'
 

@@ -1,9 +1,9 @@
 import { createServer } from 'node:http'
 import { describe, expect, test } from 'vitest'
 import { Streams } from '../../../src/http/streams/streams.ts'
-import { CountedClock } from '../../counted-clock.ts'
+import { CountedClock } from '../../support/counted-clock.ts'
 import { connectTo, SseClient, until } from '../sse-client.ts'
-import { settle } from '../../settle.ts'
+import { settle } from '../../support/settle.ts'
 import { createSingleRegistry, HEARTBEAT_MS, countListeners, StreamsFixture } from '../streams-fixture.ts'
 
 const PATHS = ['/v1/events', '/v1/watch/s']

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
 import type { Snapshot } from '../../../src/registry/api/watches.ts'
 import { until } from '../sse-client.ts'
-import { settle } from '../../settle.ts'
+import { settle } from '../../support/settle.ts'
 import type { SseClient } from '../sse-client.ts'
 import { BATCH_MS, HEARTBEAT_MS, StreamsFixture } from '../streams-fixture.ts'
 

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
 import { METRICS, type MetricKind } from '../../../src/metrics/definitions.ts'
 import { makeFolder } from '../../console/fixtures.ts'
-import { firstMissing, mustSkip } from '../../programs.ts'
+import { firstMissing, mustSkip } from '../../support/programs.ts'
 
 const FILE = resolve('examples/alerts.yaml')
 const text = await readFile(FILE, 'utf8')

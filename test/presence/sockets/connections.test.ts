@@ -7,7 +7,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { createTracker, Monitor } from '../../../src/index.ts'
 import { createPresence, guardSocket, type Presence } from '../../../src/presence/index.ts'
-import { CLUSTER } from '../../cluster-name.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
 
 /** More than the buffers of the kernel take. */
 const LARGE = 'x'.repeat(16 * 1024 * 1024)

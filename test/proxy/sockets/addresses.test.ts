@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { ProxyRoute } from '../../../src/proxy/index.ts'
-import { isOpensslMissing, makeCertificate } from '../../certificate.ts'
+import { isOpensslMissing, makeCertificate } from '../../support/certificate.ts'
 import { echoes, redirects, registerWeb, says } from '../../fetch/servers.ts'
 import { proxyTo, statusOf } from './proxy-fixture.ts'
 

@@ -6,8 +6,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { createFetch } from '../../../src/fetch/index.ts'
 import { makeFolder } from '../../console/fixtures.ts'
 import { registerWeb } from '../../fetch/servers.ts'
-import { freePort } from '../../free-port.ts'
-import { isProgramMissing } from '../../programs.ts'
+import { freePort } from '../../support/free-port.ts'
+import { isProgramMissing } from '../../support/programs.ts'
 import { proxyTo } from './proxy-fixture.ts'
 
 /** Serves `/files/docs/index.html`, and returns its origin. It refuses uploads, and does not wait for their end. */

@@ -10,7 +10,7 @@ import type { DownReason } from '../../../src/tracker/types.ts'
 import { codeOf } from '../../wire/codes.ts'
 import { entry, TestRegistry } from '../test-registry.ts'
 import type { Meta } from '../test-registry.ts'
-import { effort } from '../../effort.ts'
+import { effort } from '../../support/effort.ts'
 
 const MAX_MS = 1_000
 const KEEP: LookupOptions = { stale: 'keep-last', maxStaleMs: MAX_MS }

@@ -7,7 +7,7 @@ import { instanceId } from '../../../src/registry/definition/instance.ts'
 import type { ServiceChange } from '../../../src/registry/state/service-changes.ts'
 import type { Diff, DownReason } from '../../../src/tracker/types.ts'
 import { entry, TestRegistry } from '../test-registry.ts'
-import { effort } from '../../effort.ts'
+import { effort } from '../../support/effort.ts'
 
 const diff = (change: Partial<Diff>): Diff => ({
   node: 'n1',

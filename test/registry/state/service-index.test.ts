@@ -5,8 +5,8 @@ import type { Entry } from '../../../src/core/frame.ts'
 import type { Json } from '../../../src/core/json.ts'
 import type { Diff, EntryUpdate } from '../../../src/tracker/types.ts'
 import { entry, TestRegistry } from '../test-registry.ts'
-import { effort } from '../../effort.ts'
-import { startCpuStopwatch } from '../../stopwatch.ts'
+import { effort } from '../../support/effort.ts'
+import { startCpuStopwatch } from '../../support/stopwatch.ts'
 
 const NODES = ['n1', 'n2', 'n3']
 const NAMES = ['a', '__proto__', 'c']

@@ -5,7 +5,7 @@ import { parseElixir } from '../../../src/registry/versions/elixir.ts'
 import { Requirements } from '../../../src/registry/versions/requirement.ts'
 import type { PrereleasePolicy } from '../../../src/registry/api/lookups.ts'
 import { parseVersion } from '../../../src/registry/versions/version.ts'
-import { effort } from '../../effort.ts'
+import { effort } from '../../support/effort.ts'
 
 const RUNS = effort(100_000, 2_000)
 

@@ -6,7 +6,7 @@ import type { Snapshot } from '../../../src/registry/api/watches.ts'
 import { entry } from '../test-registry.ts'
 import type { Meta } from '../test-registry.ts'
 import { EPOCH, settle, WatchedRegistry } from './watched-registry.ts'
-import { effort } from '../../effort.ts'
+import { effort } from '../../support/effort.ts'
 
 const NAMES = ['s', 't'] as const
 const NODES = ['n1', 'n2', 'n3'] as const

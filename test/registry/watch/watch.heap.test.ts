@@ -4,8 +4,8 @@ import { createRegistry } from '../../../src/registry/create-registry.ts'
 import type { Registry } from '../../../src/registry/registry.ts'
 import { MemoryNetwork } from '../../../src/transports/memory/network.ts'
 import { memoryTransport } from '../../../src/transports/memory/transport.ts'
-import { heapGrowth } from '../../heap-used.ts'
-import { effort } from '../../effort.ts'
+import { heapGrowth } from '../../support/heap-used.ts'
+import { effort } from '../../support/effort.ts'
 
 const MB = 1024 * 1024
 const WATCHES = effort(100_000, 20_000)

@@ -8,7 +8,7 @@ import { cluster, simulate } from '../../../src/testing/index.ts'
 import { MemoryNetwork } from '../../../src/transports/memory/network.ts'
 import { memoryTransport } from '../../../src/transports/memory/transport.ts'
 import { settle } from './watched-registry.ts'
-import { waitFor } from '../../wait-for.ts'
+import { waitFor } from '../../support/wait-for.ts'
 
 const open: Registry[] = []
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import { Admission } from '../../../src/tracker/membership/admission.ts'
-import { settle } from '../../settle.ts'
+import { settle } from '../../support/settle.ts'
 
 test('nodes that wait for the same dial come up in many turns of the event loop', async () => {
   const clock = new VirtualClock()

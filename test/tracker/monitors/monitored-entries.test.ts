@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
 import { MonitoredEntries } from '../../../src/tracker/monitors/monitored-entries.ts'
-import { startStopwatch } from '../../stopwatch.ts'
+import { startStopwatch } from '../../support/stopwatch.ts'
 
 test('the entries of one monitor can end one by one, however many there are', () => {
   const entries = new MonitoredEntries(() => undefined)

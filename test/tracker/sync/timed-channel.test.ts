@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { VirtualClock } from '../../../src/testing/index.ts'
-import { CountedClock } from '../../counted-clock.ts'
+import { CountedClock } from '../../support/counted-clock.ts'
 import { sleep } from '../../../src/base/time/sleep.ts'
 import type { Channel } from '../../../src/tracker/ports.ts'
 import { TrafficCounter } from '../../../src/tracker/traffic-counter.ts'

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { Leaves } from '../../../src/tracker/trust/leaves.ts'
 import { LEAF_BYTES } from '../../../src/wire/hash.ts'
 import type { HashedWrites } from '../../../src/wire/writes.ts'
-import { effort } from '../../effort.ts'
+import { effort } from '../../support/effort.ts'
 import { put } from '../../wire/arbitraries.ts'
 
 /** The leaf of each entry, by ref. Undefined if the entry was removed. */

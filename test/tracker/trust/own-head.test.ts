@@ -7,7 +7,7 @@ import { OwnHead } from '../../../src/tracker/trust/own-head.ts'
 import { VerifiedReplica } from '../../../src/tracker/trust/verified-replica.ts'
 import { headText } from '../../../src/wire/signed-head.ts'
 import { hashWrites } from '../../../src/wire/writes.ts'
-import { effort } from '../../effort.ts'
+import { effort } from '../../support/effort.ts'
 import { StubTransport } from '../stub-transport.ts'
 
 const FACTS = { beat: 1, promiseMs: 200, left: false }

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect } from 'vitest'
 import type { NodeId } from '../../../src/core/frame.ts'
 import type { RollcallError } from '../../../src/base/errors.ts'
 import type { Channel, ChannelPurpose, Transport, TransportEvents } from '../../../src/tracker/ports.ts'
-import { startStopwatch } from '../../stopwatch.ts'
+import { startStopwatch } from '../../support/stopwatch.ts'
 
 /** What the tests need from an implementation besides the port. Each test gets a new harness. */
 export interface TransportHarness {

@@ -3,7 +3,7 @@ import type { RollcallError } from '../../../src/base/errors.ts'
 import type { Channel, ChannelPurpose, Transport, TransportEvents } from '../../../src/tracker/ports.ts'
 import { createDefaultNode } from '../../../src/transports/libp2p/default-node.ts'
 import * as libp2p3 from '../../libp2p3/index.ts'
-import { startStopwatch } from '../../stopwatch.ts'
+import { startStopwatch } from '../../support/stopwatch.ts'
 import type { NodeLike, PubsubLike } from '../../../src/transports/libp2p/stack/libp2p-node.ts'
 import {
   resolveMeshOptions,
@@ -16,7 +16,7 @@ import { providePromiseWithResolvers } from '../../../src/transports/libp2p/stac
 import { checkStack } from '../../../src/transports/libp2p/stack/stack-check.ts'
 import type { RefusalListener } from '../../../src/transports/libp2p/problem-reports.ts'
 import { Libp2pTransport } from '../../../src/transports/libp2p/transport.ts'
-import { CLUSTER } from '../../cluster-name.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
 
 /** A transport and the libp2p node below it, which tests break. */
 export interface TestTransport {

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { createRegistry, type CreateRegistryOptions } from '../../../src/index.ts'
-import { CLUSTER } from '../../cluster-name.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
 
 const ID = '12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA'
 

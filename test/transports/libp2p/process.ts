@@ -2,10 +2,10 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface, type Interface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { bundled } from '../../bundled.ts'
+import { bundled } from '../../support/bundled.ts'
 import type { NodeId } from '../../../src/core/frame.ts'
 import type { Libp2pTransportOptions } from '../../../src/transports/libp2p/index.ts'
-import { CLUSTER } from '../../cluster-name.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
 
 export interface ChildNode {
   readonly id: NodeId

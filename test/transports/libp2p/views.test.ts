@@ -2,8 +2,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { createRegistry } from '../../../src/index.ts'
 import { protocolOf } from '../../../src/transports/libp2p/protocols.ts'
 import { libp2pTransport } from '../../../src/transports/libp2p/index.ts'
-import { CLUSTER } from '../../cluster-name.ts'
-import { waitFor } from '../../wait-for.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
+import { waitFor } from '../../support/wait-for.ts'
 import { createV2, createV3, type TestTransport } from './harness.ts'
 
 async function start(name: string, { transport }: TestTransport) {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { cluster, simulate, type SimNode } from '../../../../src/testing/index.ts'
-import { effort } from '../../../effort.ts'
+import { effort } from '../../../support/effort.ts'
 import { examine, summariesOf } from './examined.ts'
 
 /** `ROLLCALL_DOCTOR_RUNS=1000` runs more seeds. */

@@ -6,7 +6,7 @@ import type { Registry } from '../../../../src/registry/registry.ts'
 import { INSTANCE_STATES } from '../../../../src/registry/api/types.ts'
 import { cluster, SimulatedNetwork, type SimNode } from '../../../../src/testing/index.ts'
 import type { Three, Two } from '../../../cluster/scenario.ts'
-import { effort } from '../../../effort.ts'
+import { effort } from '../../../support/effort.ts'
 
 const BILLING = { name: 'Billing', version: '2.1.0' }
 const NAMES = ['Billing', 'Billing', 'Mail']

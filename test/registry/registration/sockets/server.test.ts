@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
 import { createRegistry, Monitor, type CreateRegistryOptions, type Registry } from '../../../../src/index.ts'
 import { libp2pTransport } from '../../../../src/transports/libp2p/index.ts'
-import { CLUSTER } from '../../../cluster-name.ts'
+import { CLUSTER } from '../../../support/cluster-name.ts'
 
 const BILLING = { name: 'Billing', version: '1.0.0' }
 /** Longer than any test may take, so a shutdown that waits for all of it fails. */

@@ -6,9 +6,9 @@ import type { RollcallError } from '../../../../src/base/errors.ts'
 import type { ByteStream } from '../../../../src/transports/libp2p/channels/framed-channel.ts'
 import type { ConnectionLike } from '../../../../src/transports/libp2p/stack/libp2p-node.ts'
 import { FramedChannel } from '../../../../src/transports/libp2p/channels/framed-channel.ts'
-import { heapUsed } from '../../../heap-used.ts'
+import { heapUsed } from '../../../support/heap-used.ts'
 import { createV2, createV3, Recorder, delay, until, type TestTransport } from '../harness.ts'
-import { timeoutSignal } from '../../../stopwatch.ts'
+import { timeoutSignal } from '../../../support/stopwatch.ts'
 
 const cleanups: (() => Promise<unknown>)[] = []
 afterEach(async () => {

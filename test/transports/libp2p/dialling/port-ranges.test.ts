@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { freePorts } from '../../../free-ports.ts'
+import { freePorts } from '../../../support/free-port.ts'
 import { createV2, Recorder, until } from '../harness.ts'
 import { portOf, startRegistry, untilOneCluster } from './started-registries.ts'
 

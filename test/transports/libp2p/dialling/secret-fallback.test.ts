@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { createRegistry, type CreateRegistryOptions, type Registry } from '../../../../src/index.ts'
-import { CLUSTER } from '../../../cluster-name.ts'
+import { CLUSTER } from '../../../support/cluster-name.ts'
 
 const CLEAN = 'the secret of the cluster'
 const [QUOTED, SPACED] = [`"${CLEAN}"`, `${CLEAN} `]

@@ -4,8 +4,8 @@ import { connect, createServer, type AddressInfo, type Server, type Socket } fro
 import { afterEach, describe, expect, test } from 'vitest'
 import type { RollcallErrorCode } from '../../../../src/base/errors.ts'
 import type { Libp2pTransportOptions } from '../../../../src/transports/libp2p/index.ts'
-import { CLUSTER } from '../../../cluster-name.ts'
-import { freePort } from '../../../free-port.ts'
+import { CLUSTER } from '../../../support/cluster-name.ts'
+import { freePort } from '../../../support/free-port.ts'
 import { bytes, createV2, Recorder, until, type TestTransport } from '../harness.ts'
 import { stayOffline } from '../offline.ts'
 

@@ -1,6 +1,6 @@
 import { onTestFinished } from 'vitest'
 import { createRegistry, type CreateRegistryOptions, type Registry } from '../../../../src/index.ts'
-import { CLUSTER } from '../../../cluster-name.ts'
+import { CLUSTER } from '../../../support/cluster-name.ts'
 import { until } from '../harness.ts'
 
 /** A real registry until the end of the test. Its warnings are added to `warnings`. */

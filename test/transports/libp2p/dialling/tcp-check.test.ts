@@ -12,10 +12,10 @@ import {
   until,
   type TestTransport,
 } from '../harness.ts'
-import { freePort } from '../../../free-port.ts'
+import { freePort } from '../../../support/free-port.ts'
 import { waitedForCpuMs } from '../../../processes/child-protocol.ts'
 import { spawnNode, type ChildNode } from '../process.ts'
-import { startStopwatch } from '../../../stopwatch.ts'
+import { startStopwatch } from '../../../support/stopwatch.ts'
 import { stayOffline } from '../offline.ts'
 
 stayOffline()

@@ -12,7 +12,7 @@ import {
   until,
   type TestTransport,
 } from '../harness.ts'
-import { startStopwatch, timeoutSignal } from '../../../stopwatch.ts'
+import { startStopwatch, timeoutSignal } from '../../../support/stopwatch.ts'
 
 const cleanups: (() => Promise<unknown>)[] = []
 afterEach(async () => {

@@ -7,7 +7,7 @@ import { Mesh } from '../../../../src/transports/libp2p/mesh/mesh.ts'
 import type { MeshNode } from '../../../../src/transports/libp2p/mesh/mesh-node.ts'
 import { resolveMeshOptions, type MeshOptions } from '../../../../src/transports/libp2p/options.ts'
 import { delay, until } from '../harness.ts'
-import { startStopwatch } from '../../../stopwatch.ts'
+import { startStopwatch } from '../../../support/stopwatch.ts'
 
 const cleanups: (() => void)[] = []
 afterEach(() => {

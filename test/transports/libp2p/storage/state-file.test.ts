@@ -13,7 +13,7 @@ import {
   STATE_LIMITS,
   writeState,
 } from '../../../../src/transports/libp2p/storage/state-file.ts'
-import { bundled } from '../../../bundled.ts'
+import { bundled } from '../../../support/bundled.ts'
 import { delay, until } from '../harness.ts'
 import { fakePeers } from './state-peers.ts'
 

@@ -22,7 +22,7 @@ import {
 import { spawnNode } from '../process.ts'
 import { fakePeers } from './state-peers.ts'
 import { fromLibp2p } from '../../../../src/transports/libp2p/index.ts'
-import { CLUSTER } from '../../../cluster-name.ts'
+import { CLUSTER } from '../../../support/cluster-name.ts'
 
 const cleanups: (() => Promise<unknown>)[] = []
 let folder = ''

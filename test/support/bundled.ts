@@ -5,9 +5,9 @@ import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { transform } from 'esbuild'
 import { build } from 'vite'
-import { pagePlugin } from '../scripts/page-plugin.mjs'
+import { pagePlugin } from '../../scripts/page-plugin.mjs'
 
-const ROOT = fileURLToPath(new URL('../', import.meta.url))
+const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 const FOLDER = 'ROLLCALL_TEST_BUNDLES'
 
 /**

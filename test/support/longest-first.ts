@@ -15,7 +15,7 @@ const LONG: readonly string[] = [
 ]
 
 for (const path of LONG)
-  if (!existsSync(new URL(`../${path}`, import.meta.url))) throw new Error(`${path} does not exist`)
+  if (!existsSync(new URL(`../../${path}`, import.meta.url))) throw new Error(`${path} does not exist`)
 
 const isLong = ({ moduleId }: TestSpecification): boolean => LONG.some((path) => moduleId.endsWith(path))
 

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { copyFile, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { makeFolder } from './console/fixtures.ts'
+import { makeFolder } from '../console/fixtures.ts'
 import { isProgramMissing } from './programs.ts'
 
 /** `mustSkip` for tests that call `makeCertificate`. */

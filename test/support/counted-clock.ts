@@ -1,5 +1,5 @@
-import { VirtualClock } from '../src/testing/virtual-clock.ts'
-import type { Clock, Timer } from '../src/base/time/clock.ts'
+import { VirtualClock } from '../../src/testing/virtual-clock.ts'
+import type { Clock, Timer } from '../../src/base/time/clock.ts'
 import { settle } from './settle.ts'
 
 /** A virtual clock that knows how many timers are pending. */

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { setImmediate } from 'node:timers/promises'
 import { afterAll, expect } from 'vitest'
-import { gc, onForgottenMonitor } from './tracker/monitors/garbage.ts'
+import { gc, onForgottenMonitor } from '../tracker/monitors/garbage.ts'
 
 // Fails a test file that drops an open monitor. Its entries would vanish whenever the garbage collector happens to run.
 
