@@ -204,6 +204,8 @@ describe('the table of purged nodes', () => {
       node.told.length = 0
       hear(first)
       expect(node.told).toEqual([])
+      // The scripted transport records the hints about silent nodes.
+      node.transport.published.length = 0
     }
     for (let n = 0; n < 20; n++) await round(100 * n)
     let next = 20
