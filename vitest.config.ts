@@ -1,5 +1,5 @@
 import { availableParallelism } from 'node:os'
-import { defineConfig } from 'vitest/config'
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { LongestFirst } from './test/support/longest-first.ts'
 
 /** Folders of tests that open sockets on this machine or start processes. */
@@ -16,6 +16,8 @@ const SOCKETS = [
 ]
 /** Tests of processes wait most of the time, so there may be more of them than CPUs. */
 const WAITING_WORKERS = 2 * availableParallelism()
+/** Tests that `npm test` leaves out: they are slow, or need root, the git history or another program than Node. */
+const EXTRA = ['test/**/*.extra.test.ts']
 /** Tests that measure the heap, so they cannot share a process with others. */
 const HEAP = ['test/**/*.heap.test.ts']
 /** Folders of tests that build networks out of network namespaces. They need root. */
@@ -28,11 +30,53 @@ const YOUNG_OBJECTS = ['--max-semi-space-size=64', '--no-allocation-site-pretenu
 /** These tests keep all cores busy. So V8 gains nothing from its own threads, which need a tenth of the CPU. */
 const CPU_BOUND = { execArgv: [...YOUNG_OBJECTS, '--single-threaded'], sequence: { groupOrder: 0 } }
 
+const simulated = (
+  name: string,
+  include: string[],
+  exclude: string[] = [],
+): TestProjectInlineConfiguration => ({
+  extends: true,
+  test: {
+    name,
+    include,
+    exclude: [
+      '**/node_modules/**',
+      'test/{install,embedding}/**',
+      ...HEAP,
+      ...SOCKETS,
+      ...HOSTS,
+      ...BROWSER,
+      ...exclude,
+    ],
+    setupFiles: ['test/support/no-sockets.ts', 'test/support/fixed-seed.ts'],
+    // These tests share nothing, so a worker loads the source once for all its files.
+    isolate: false,
+    ...CPU_BOUND,
+  },
+})
+
+/** These tests live by the real time. So the CPU-bound tests end first. */
+const real = (name: string, include: string[], exclude: string[] = []): TestProjectInlineConfiguration => ({
+  extends: true,
+  test: {
+    name,
+    include,
+    exclude: ['**/node_modules/**', ...exclude],
+    setupFiles: ['test/support/child-node.setup.ts'],
+    isolate: false,
+    execArgv: YOUNG_OBJECTS,
+    maxWorkers: WAITING_WORKERS,
+    sequence: { groupOrder: 1 },
+  },
+})
+
 /**
  * Every test file is in exactly one project: `unit` takes what the other folders leave. `test/support/no-sockets.ts` fails a
  * test that is in `unit` by mistake.
  *
- * `--mode full` (`npm test`, CI) runs every seed. Any other mode is the quick run, see `test/support/effort.ts`.
+ * `npm test` runs `unit` and `sockets`. `.ci/run` names the other projects.
+ *
+ * `--mode full` (`npm run test:all`, CI) runs every seed. Any other mode is the quick run, see `test/support/effort.ts`.
  */
 export default defineConfig(({ mode }) => {
   // Only the first call has the mode of the command line. Vitest calls this again for each project.
@@ -54,39 +98,16 @@ export default defineConfig(({ mode }) => {
       sequence: { sequencer: LongestFirst },
       coverage: { include: ['src/**'], exclude: ['src/wire/generated/**'] },
       projects: [
-        {
-          extends: true,
-          test: {
-            name: 'unit',
-            include: ['test/**/*.test.ts'],
-            exclude: [
-              '**/node_modules/**',
-              'test/{install,embedding}/**',
-              ...HEAP,
-              ...SOCKETS,
-              ...HOSTS,
-              ...BROWSER,
-            ],
-            setupFiles: ['test/support/no-sockets.ts', 'test/support/fixed-seed.ts'],
-            // These tests share nothing, so a worker loads the source once for all its files.
-            isolate: false,
-            ...CPU_BOUND,
-          },
-        },
+        simulated('unit', ['test/**/*.test.ts'], EXTRA),
+        simulated('extra-unit', EXTRA),
         { extends: true, test: { name: 'heap', include: HEAP, ...CPU_BOUND } },
-        // The projects below live by the real time. So the CPU-bound tests end first.
-        ...Object.entries({ hosts: HOSTS, sockets: SOCKETS, browser: BROWSER }).map(([name, include]) => ({
-          extends: true as const,
-          test: {
-            name,
-            include,
-            setupFiles: ['test/support/child-node.setup.ts'],
-            isolate: false,
-            execArgv: YOUNG_OBJECTS,
-            maxWorkers: WAITING_WORKERS,
-            sequence: { groupOrder: 1 },
-          },
-        })),
+        real('hosts', HOSTS),
+        real(
+          'extra-sockets',
+          SOCKETS.map((glob) => glob.replace('.test.ts', '.extra.test.ts')),
+        ),
+        real('sockets', SOCKETS, EXTRA),
+        real('browser', BROWSER),
       ],
     },
   }

@@ -1,6 +1,6 @@
 import { defineConfig } from 'vitest/config'
 
-/** These tests need the built package, and download from the npm registry. So `npm test` leaves them out. */
+/** These tests need the built package, and download from the npm registry. So `test:all` leaves them out. */
 export default defineConfig({
   test: {
     include: ['test/install/*.test.ts'],

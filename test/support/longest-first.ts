@@ -7,11 +7,11 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
  */
 const LONG: readonly string[] = [
   'test/hosts/drills.test.ts',
-  'test/processes/rolling.test.ts',
+  'test/processes/rolling.extra.test.ts',
   'test/transports/libp2p/contract.test.ts',
-  'test/hostile/floods.test.ts',
-  'test/processes/relay.test.ts',
-  'test/processes/stopping.test.ts',
+  'test/hostile/floods.extra.test.ts',
+  'test/processes/relay.extra.test.ts',
+  'test/processes/stopping.extra.test.ts',
 ]
 
 for (const path of LONG)
