@@ -1,23 +1,18 @@
 import { guarded } from '../base/owned-callbacks.ts'
 import { outsideRequests } from '../base/context.ts'
 import { keyOfVersion, shareClass } from '../base/copies.ts'
-import { MAX_REASON_BYTES, type Entry, type NodeId } from '../core/frame.ts'
+import type { Entry, NodeId } from '../core/frame.ts'
 import type { Json, JsonInput } from '../core/json.ts'
-import { nameFault } from '../core/name.ts'
 import { addEarlierNames } from '../base/deprecated.ts'
 import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
-import { checkEntryKey, checkMonitor, checkName, checkString, copyMeta, describeKey } from './arguments.ts'
+import { checkString } from './arguments.ts'
 import type { TrackerDiagnostics } from './diagnostics/diagnostics.ts'
 import { Emitter, EventQueue } from '../base/emitter.ts'
 import { Engine } from './engine.ts'
-import { MonitoredEntries } from './monitors/monitored-entries.ts'
+import { LocalWrites } from './local-writes.ts'
+import type { MonitoredEntries } from './monitors/monitored-entries.ts'
 import type { Monitor } from './monitors/monitor.ts'
-import {
-  resolveTrackerOptions,
-  URGENT_META_BYTES,
-  type ResolvedTrackerOptions,
-  type TrackerOptions,
-} from './options.ts'
+import { resolveTrackerOptions, type ResolvedTrackerOptions, type TrackerOptions } from './options.ts'
 import type { Clock } from '../base/time/clock.ts'
 import type { AccessOptions } from './ports.ts'
 import type { CatchingUp } from './sync/catching-up.ts'
@@ -60,11 +55,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   declare readonly doubted: Tracker['suspicionCounts']
   readonly #options: ResolvedTrackerOptions
   readonly #engine: Engine
-  readonly #monitoredEntries = new MonitoredEntries((refs, reason) => {
-    // A monitor can close with any value. Only a short text is sent to other nodes.
-    const text = nameFault(reason, MAX_REASON_BYTES) === undefined ? String(reason) : undefined
-    this.#remove(refs, text)
-  })
+  readonly #writes: LocalWrites
   readonly #events = new EventQueue()
   readonly #readers = new TopicReaders((topic) => this.#engine.known.replica.list(topic), this.#events)
   readonly #dependents = new Set<{ close(): Promise<void> }>()
@@ -77,6 +68,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       report: (event, ...payload) => this.#events.push(() => this.#report(event, payload)),
       identityConflict: () => this.#closeAfterIdentityConflict(),
     })
+    this.#writes = new LocalWrites(options, this.#engine, () => this.closed)
   }
 
   /** @internal Use `createTracker`. */
@@ -125,28 +117,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     key: string,
     meta: MetaOf<Topics, Topic, JsonInput>,
   ): number {
-    this.#checkOpen()
-    checkEntryKey(monitor, topic, key, this.#options.maxKeyBytes)
-    const copy = copyMeta(meta, this.#options.maxMetaBytes)
-    // Copying the meta may have run getters of the caller, which may have closed the tracker or the monitor.
-    this.#checkOpen()
-    if (monitor.closed)
-      throw new RollcallError(
-        'ROLLCALL_MONITOR_CLOSED',
-        `cannot track ${describeKey(topic, key)}: the monitor is closed`,
-      )
-    if (this.#monitoredEntries.get(monitor, topic, key) !== undefined) {
-      throw new RollcallError(
-        'ROLLCALL_ALREADY_TRACKED',
-        `the monitor already tracks ${describeKey(topic, key)}`,
-      )
-    }
-    this.#engine.limits.admit({ topic, key, meta: copy })
-    const [ref = 0] = this.#engine.write(
-      [{ kind: 'put', ref: undefined, topic, key, meta: copy }],
-      ([newRef = 0]) => this.#monitoredEntries.add(monitor, topic, key, newRef),
-    )
-    return ref
+    return this.#writes.track(monitor, topic, key, meta)
   }
 
   /**
@@ -165,22 +136,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     meta: MetaUpdate<MetaOf<Topics, Topic>, MetaOf<Topics, Topic, JsonInput>>,
     options: { readonly urgent?: boolean } = {},
   ): number {
-    this.#checkOpen()
-    checkEntryKey(monitor, topic, key, this.#options.maxKeyBytes)
-    const ref = this.#monitoredEntries.get(monitor, topic, key)
-    const entry = ref === undefined ? undefined : this.#ownEntry(ref)
-    if (ref === undefined || entry === undefined) {
-      throw new RollcallError('ROLLCALL_NOT_TRACKED', `the monitor does not track ${describeKey(topic, key)}`)
-    }
-    const next = typeof meta === 'function' ? (meta as (current: Json) => unknown)(entry.meta) : meta
-    const isUrgent = options.urgent === true
-    const copy = copyMeta(next, this.#options.maxMetaBytes + (isUrgent ? URGENT_META_BYTES : 0))
-    // The function may have closed the monitor or the tracker, or changed the entry.
-    if (this.#monitoredEntries.get(monitor, topic, key) !== ref)
-      return this.update(monitor, topic, key, copy as MetaOf<Topics, Topic, JsonInput>, options)
-    this.#engine.limits.admit({ topic, key, meta: copy }, this.#ownEntry(ref), isUrgent)
-    this.#engine.write([{ kind: 'put', ref, topic, key, meta: copy }])
-    return ref
+    return this.#writes.update(monitor, topic, key, meta, options)
   }
 
   /**
@@ -193,14 +149,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
    * `monitor.close`
    */
   untrack(monitor: Monitor, topic?: string, key?: string, reason?: string): void {
-    checkMonitor(monitor)
-    if (topic === undefined && key !== undefined) {
-      throw new RollcallError('ROLLCALL_INVALID_ARGUMENT', 'untrack needs a topic if there is a key')
-    }
-    if (topic !== undefined) checkName('topic', topic, this.#options.maxKeyBytes)
-    if (key !== undefined) checkName('key', key, this.#options.maxKeyBytes)
-    if (reason !== undefined) checkName('reason', reason, MAX_REASON_BYTES)
-    this.#remove(this.#monitoredEntries.take(monitor, topic, key), reason)
+    this.#writes.untrack(monitor, topic, key, reason)
   }
 
   /** Sends pending writes now, whatever the option `flush` says. */
@@ -315,7 +264,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
 
   /** @internal What each monitor tracks. */
   get monitored(): Pick<MonitoredEntries, 'get' | 'topicsOf'> {
-    return this.#monitoredEntries
+    return this.#writes.monitored
   }
 
   /** @internal How much of each limit is in use, by its name. */
@@ -399,10 +348,6 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     if (event === 'node_recovered') this.dispatch('node_trusted', (payload[0] as { node: NodeInfo }).node)
   }
 
-  #remove(refs: readonly number[], reason: string | undefined): void {
-    if (refs.length > 0) this.#engine.write(refs.map((ref) => ({ kind: 'remove', ref, reason })))
-  }
-
   /**
    * Another process uses this node's id. Closes without a goodbye, because other nodes would apply it to both
    * processes.
@@ -415,19 +360,11 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
 
   async #shutDown(goodbye: boolean): Promise<void> {
     const stopping = this.#engine.stop(goodbye)
-    this.#monitoredEntries.clear()
+    this.#writes.monitored.clear()
     this.#events.push(() => this.#readers.close())
     await stopping
     for (const dependent of this.#dependents) await guarded(Reflect.get(dependent, 'close')).call(dependent)
     this.dispatch('close')
-  }
-
-  #ownEntry(ref: number): Entry<Json> | undefined {
-    return this.#engine.known.replica.state(this.id)?.entries.get(ref)
-  }
-
-  #checkOpen(): void {
-    if (this.closed) throw new RollcallError('ROLLCALL_CLOSED')
   }
 }
 
