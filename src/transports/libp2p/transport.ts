@@ -13,25 +13,17 @@ import type {
 } from '../../tracker/ports.ts'
 import { Channels } from './channels/channels.ts'
 import { topicOf } from './protocols.ts'
-import { mayDial } from './dialling/address-kind.ts'
-import { Connections } from './dialling/connections.ts'
-import { ForgottenPeers } from './dialling/forgotten-peers.ts'
 import { advertisedBy } from './dialling/node-addresses.ts'
-import { PeerBook } from './dialling/peer-book.ts'
-import { SavedPeers } from './dialling/saved-peers.ts'
 import { Gossip } from './mesh/gossip.ts'
-import { Mesh } from './mesh/mesh.ts'
-import { Neighbours, type MissingPart } from './mesh/neighbours.ts'
-import { seedNode } from './mesh/seed-node.ts'
 import { Watchdog } from './mesh/watchdog.ts'
-import { MESH_DEFAULTS, type ResolvedMesh } from './options.ts'
+import type { ResolvedMesh } from './options.ts'
+import { Peers } from './peers.ts'
 import { ProblemReports, type RefusalListener } from './problem-reports.ts'
 import type { Access } from './stack/access.ts'
 import { fingerprintsOf } from './stack/fingerprints.ts'
-import { adaptToSize, isFlooding, missingLimits } from './stack/internals/gossip-settings.ts'
+import { isFlooding, missingLimits } from './stack/internals/gossip-settings.ts'
 import { spareHeartbeat } from './stack/internals/heartbeat.ts'
 import { Keys } from './stack/keys.ts'
-import { listenToNode } from './stack/node-events.ts'
 import { startFailure, startNode, stopNode, waitAtMost } from './stack/node-lifecycle.ts'
 import type { CheckedStack } from './stack/stack-check.ts'
 
@@ -50,7 +42,7 @@ export interface NodeOrigin {
   readonly access?: Access
 }
 
-/** The `Transport` port on a node of libp2p 2 or 3. */
+/** The `Transport` port on a node of libp2p 2 or 3. It starts and stops the parts, and passes each call to one of them. */
 export class Libp2pTransport implements Transport {
   readonly id: NodeId
 
@@ -59,18 +51,11 @@ export class Libp2pTransport implements Transport {
   readonly #access: Access | undefined
   readonly #isOwnNode: boolean
   readonly #keys: Keys
-  readonly #book = new PeerBook((host) => mayDial(host, this.addresses()))
-  readonly #connections: Connections
   readonly #channels: Channels
   readonly #reports: ProblemReports
   readonly #gossip: Gossip
-  readonly #neighbours: Neighbours
-  readonly #forgotten: ForgottenPeers
-  readonly #mesh: Mesh
-  readonly #savedPeers: SavedPeers | undefined
+  readonly #peers: Peers
   readonly #watchdog: Watchdog
-  /** Neighbours on which the watchdog hangs up. That is no sign of their death. */
-  readonly #reconnecting = new Set<NodeId>()
   #events: TransportEvents | undefined
   #starting: Promise<void> | undefined
   #stopping: Promise<void> | undefined
@@ -86,7 +71,6 @@ export class Libp2pTransport implements Transport {
     this.#access = access
     this.#isOwnNode = isOwn
     this.#keys = new Keys(stack.privateKey, options.cluster)
-    this.#connections = new Connections(stack, this.#book, (address) => this.#admitsStranger(address))
     this.#channels = new Channels(stack, options.cluster, {
       maxMessageBytes: options.maxMessageBytes,
       stallMs: options.channelStallMs,
@@ -96,10 +80,14 @@ export class Libp2pTransport implements Transport {
       refusalListener.onRefused = (where, reason, code) => this.#reports.refused(where, reason, code)
     }
     this.#gossip = this.#createGossip()
-    this.#neighbours = this.#createNeighbours()
-    this.#forgotten = new ForgottenPeers(this.#connections, this.#book, isOwn)
-    this.#mesh = this.#createMesh()
-    this.#savedPeers = this.#createSavedPeers()
+    this.#peers = new Peers(stack, options, {
+      isOwn,
+      access,
+      syncProtocol: this.#channels.protocolOf('sync'),
+      gossip: this.#gossip,
+      reports: this.#reports,
+      events: () => this.#events,
+    })
     this.#watchdog = this.#createWatchdog()
   }
 
@@ -111,76 +99,8 @@ export class Libp2pTransport implements Transport {
         return this.#events?.gossip(author, via, data) ?? false
       },
       oversized: (via, bytes) => this.#reports.oversized(via, bytes, maxGossipBytes),
-      subscriptionChanged: (peer) => this.#neighbours.update(peer),
+      subscriptionChanged: (peer) => this.#peers.neighbours.update(peer),
     })
-  }
-
-  #createNeighbours(): Neighbours {
-    return new Neighbours(
-      {
-        cluster: this.#options.cluster,
-        syncProtocol: this.#channels.protocolOf('sync'),
-        graceMs: this.#options.memberGraceMs,
-        isSubscribed: (peer) => this.#gossip.isSubscribed(peer),
-        canReach: (peer) => this.#gossip.canReach(peer),
-      },
-      {
-        connected: (peer) => this.#connected(peer),
-        disconnected: (peer) => this.#events?.disconnected(peer, this.#reconnecting.delete(peer)),
-        graceExpired: (peer, missing) => void this.#graceExpired(peer, missing),
-        otherClusterFound: (peer, clusters) => this.#otherClusterFound(peer, clusters),
-        identifyOutdated: (peer) => void this.#connections.identify(peer),
-      },
-    )
-  }
-
-  #createMesh(): Mesh {
-    return new Mesh(
-      {
-        id: this.id,
-        dial: (addresses, timeoutMs) => this.#connections.dial(addresses, timeoutMs),
-        isConnected: (peer) => this.#neighbours.isConnected(peer),
-        hasNeighbours: () => this.neighbours().length > 0,
-        resized: (isLarge) => {
-          if (this.#isOwnNode) adaptToSize(this.#stack.pubsub, isLarge)
-        },
-        ...seedNode(this.#stack.node, this.#options, this.#reports, (peer) => this.#neighbours.has(peer)),
-        dialFailed: (where, failure, message) => {
-          this.#reports.dialFailed(where, failure, message)
-          if (failure === 'other-identity' && this.#book.absenceOf(where) === 'refused')
-            void this.#redial(where)
-        },
-        peerUnreachable: (peer) => {
-          if (this.#book.absenceOf(peer) === undefined) void this.#redial(peer)
-        },
-        clearProblems: (where) => this.#reports.clear(where),
-      },
-      this.#book,
-      this.#options,
-    )
-  }
-
-  #createSavedPeers(): SavedPeers | undefined {
-    const { stateFile } = this.#options
-    if (stateFile === undefined) return undefined
-    return new SavedPeers(
-      stateFile,
-      {
-        id: this.id,
-        scheduler: this.#mesh.scheduler,
-        dial: (addresses, timeoutMs) => this.#connections.dial(addresses, timeoutMs),
-        isConnected: (peer) => this.#neighbours.isConnected(peer),
-        isOwnEndpoint: (endpoint) => this.#connections.own.has(endpoint),
-        neighbours: () => this.neighbours(),
-        dialFailed: (peer, failure, message) => this.#reports.dialFailed(peer, failure, message),
-        fileFailed: (cause, message) => {
-          this.#reports.report(stateFile, cause, 'ROLLCALL_STATE_FILE', message)
-        },
-        fileWritten: () => this.#reports.clear(stateFile),
-      },
-      this.#book,
-      this.#options,
-    )
   }
 
   #createWatchdog(): Watchdog {
@@ -190,14 +110,10 @@ export class Libp2pTransport implements Transport {
       isFlooding: isFlooding(this.#stack.pubsub),
       neighbours: () => this.neighbours(),
       isHealthy: (peer) => this.#gossip.isHealthy(peer),
-      reconnect: (peer, reason) => {
-        if (this.#connections.openTo(peer).length > 0) this.#reconnecting.add(peer)
-        this.#connections.hangUp(peer, reason)
-      },
+      reconnect: (peer, reason) => this.#peers.reconnect(peer, reason),
       cleanUp: () => {
         if (!this.#isOwnNode) return
-        this.#connections.closeDuplicates(this.neighbours())
-        this.#forgotten.cleanUp()
+        this.#peers.cleanUp()
         beatIfOverdue?.()
       },
     })
@@ -212,7 +128,7 @@ export class Libp2pTransport implements Transport {
     if (this.#isStopping()) throw new RollcallError('ROLLCALL_CLOSED', 'the transport was stopped')
     const { node } = this.#stack
     this.#events = events
-    this.#unlisten = this.#subscribe()
+    this.#unlisten = this.#peers.listen()
     try {
       await this.#channels.listen((peer, purpose, channel) => {
         this.#events?.channelOpened(peer, purpose, channel)
@@ -225,18 +141,10 @@ export class Libp2pTransport implements Transport {
     }
     if (this.#isStopping()) return
     this.#gossip.start()
-    this.#mesh.start()
+    this.#peers.start()
     this.#watchdog.start()
-    void this.#savedPeers?.start()
     if (!this.#isOwnNode)
       this.#reports.checkLimits(missingLimits(this.#stack.pubsub, topicOf(this.#options.cluster)))
-    // A node that the caller created may be connected already.
-    for (const connection of node.getConnections()) {
-      const peer = connection.remotePeer.toString()
-      this.#book.addConnection(connection)
-      this.#neighbours.opened(peer)
-      void this.#connections.identify(peer)
-    }
   }
 
   publish(message: Uint8Array): Promise<void> {
@@ -252,14 +160,14 @@ export class Libp2pTransport implements Transport {
    */
   async flush(): Promise<void> {
     await this.#gossip.flush()
-    const connections = this.neighbours().flatMap((peer) => this.#connections.openTo(peer))
+    const connections = this.neighbours().flatMap((peer) => this.#peers.connections.openTo(peer))
     await Promise.all(connections.map((connection) => this.#channels.flush(connection)))
   }
 
   async open(peer: NodeId, purpose: ChannelPurpose, signal: AbortSignal): Promise<Channel> {
     try {
       signal.throwIfAborted()
-      const [connection] = this.#connections.openTo(peer)
+      const [connection] = this.#peers.connections.openTo(peer)
       if (connection === undefined || this.#events === undefined) throw new Error('not connected')
       return await this.#channels.open(connection, purpose, signal)
     } catch (error) {
@@ -271,7 +179,7 @@ export class Libp2pTransport implements Transport {
   }
 
   neighbours(): readonly NodeId[] {
-    return this.#neighbours.list()
+    return this.#peers.neighbours.list()
   }
 
   addresses(): readonly string[] {
@@ -280,18 +188,12 @@ export class Libp2pTransport implements Transport {
 
   /** @param source - the node that told the addresses. Each has its own budget of dials. */
   learn(peer: NodeId, addresses: readonly string[], source?: NodeId, waitMs?: number): void {
-    if (peer === this.id || this.#isStopping()) return
-    this.#book.learn(peer, addresses, source)
-    this.#mesh.scheduler.learn(peer, waitMs)
-    this.#savedPeers?.changed()
+    if (peer !== this.id && !this.#isStopping()) this.#peers.learn(peer, addresses, source, waitMs)
   }
 
   forget(peer: NodeId): void {
-    this.#savedPeers?.forgotten(peer)
-    this.#mesh.scheduler.forget(peer)
+    this.#peers.forget(peer)
     this.#watchdog.forget(peer)
-    this.#forgotten.forget(peer)
-    this.#reports.clear(peer)
   }
 
   allows(node: NodeId): boolean {
@@ -310,29 +212,24 @@ export class Libp2pTransport implements Transport {
     return this.#keys.verify(node, text, signature)
   }
 
-  async checkAlive(peer: NodeId, isCheap = false): Promise<Liveness> {
-    if (peer === this.id) return 'alive'
-    if (this.#events === undefined) return 'unknown'
-    if (isCheap && this.#neighbours.has(peer))
-      return this.#book.wasReached(peer) ? 'alive' : this.#connections.checkProcess(peer, true)
-    if (this.#neighbours.isConnected(peer) && (await this.#connections.identify(peer))) return 'alive'
-    return this.#neighbours.isConnected(peer) ? 'unknown' : this.#connections.checkProcess(peer, isCheap)
+  checkAlive(peer: NodeId, isCheap = false): Promise<Liveness> {
+    return this.#peers.checkAlive(peer, isCheap)
   }
 
   dials(): readonly DialState[] {
-    return this.#mesh.dials()
+    return this.#peers.mesh.dials()
   }
 
   seeds(): readonly SeedState[] {
-    return this.#mesh.seeds.states()
+    return this.#peers.mesh.seeds.states()
   }
 
   hasUntriedPeers(): boolean {
-    return this.#savedPeers?.hasUntried ?? false
+    return this.#peers.saved?.hasUntried ?? false
   }
 
   checkAddresses(peer: NodeId): Promise<boolean | undefined> {
-    return this.#connections.checkAddresses(peer)
+    return this.#peers.connections.checkAddresses(peer)
   }
 
   accessFingerprints(): AccessFingerprints | undefined {
@@ -343,12 +240,12 @@ export class Libp2pTransport implements Transport {
   disconnectUnless(isAllowed: (peer: NodeId) => boolean): void {
     for (const { remotePeer } of this.#stack.node.getConnections()) {
       const peer = remotePeer.toString()
-      if (!isAllowed(peer)) this.#connections.hangUp(peer, 'the option allow does not list it any more')
+      if (!isAllowed(peer)) this.#peers.connections.hangUp(peer, 'the option allow does not list it any more')
     }
   }
 
   hangUp(peer: NodeId, reason: string): void {
-    this.#connections.hangUp(peer, reason)
+    this.#peers.connections.hangUp(peer, reason)
   }
 
   stop(): Promise<void> {
@@ -360,18 +257,16 @@ export class Libp2pTransport implements Transport {
     this.#events = undefined
     // Wait for a start in progress. Otherwise it would set up more after the clean-up.
     await this.#starting?.catch(() => undefined)
-    const saved = this.#savedPeers?.stop()
+    const saved = this.#peers.saved?.stop()
     await this.#end()
     await saved
   }
 
   async #end(): Promise<void> {
     this.#events = undefined
-    this.#mesh.stop()
     this.#watchdog.stop()
-    this.#neighbours.stop()
     this.#unlisten()
-    this.#connections.stop()
+    this.#peers.stop()
     this.#channels.stop()
     this.#gossip.stop(!this.#startedNode)
     // The caller may use the node again, with another transport.
@@ -381,107 +276,5 @@ export class Libp2pTransport implements Transport {
 
   #isStopping(): boolean {
     return this.#stopping !== undefined
-  }
-
-  #subscribe(): () => void {
-    return listenToNode(this.#stack.node, {
-      opened: (connection) => {
-        this.#book.addConnection(connection)
-        if (this.#isOwnNode) this.#connections.limit(connection)
-      },
-      connected: (peer) => this.#neighbours.opened(peer),
-      disconnected: (peer) => this.#disconnected(peer),
-      identified: (peer, protocols, addresses) => {
-        if (this.#connections.openTo(peer).length === 0) return
-        this.#book.addIdentified(peer, addresses)
-        this.#reports.checkVersions(peer, this.#channels.protocolOf('sync'), protocols)
-        this.#neighbours.identified(peer, protocols)
-      },
-    })
-  }
-
-  #disconnected(peer: NodeId): void {
-    const clusters = this.#neighbours.otherClusters(peer)
-    const wasNeighbour = this.#neighbours.closed(peer)
-    const reason = clusters.length === 0 ? undefined : this.#otherClusterReason(clusters)
-    this.#mesh.disconnected(peer, wasNeighbour, reason)
-    this.#savedPeers?.disconnected(peer)
-    if (wasNeighbour) void this.#redial(peer)
-    else this.#forgotten.forgetStranger(peer)
-  }
-
-  /** Reports what is at the addresses of a lost peer. The tracker judges it. */
-  async #redial(peer: NodeId): Promise<void> {
-    const found = await this.#connections.checkProcess(peer)
-    if (this.#neighbours.isConnected(peer)) return
-    // A peer that was forgotten meanwhile has left in order.
-    if (found !== 'alive' && this.#book.knows(peer)) {
-      if (found === 'unknown') this.#events?.unreachable(peer)
-      else if (this.#book.noteAbsence(peer, found)) this.#events?.dead(peer, found)
-    }
-    this.#forgotten.forgetStranger(peer)
-  }
-
-  /**
-   * Whether an unknown node at the address of a lost one may join. Another installation may have got the address. With the
-   * default name and without a secret, nothing else would keep the two apart.
-   */
-  #admitsStranger(address: string): boolean {
-    const { secrets = [], allow } = this.#access?.rules ?? {}
-    if (this.#options.cluster !== MESH_DEFAULTS.cluster || secrets.length > 0 || allow !== undefined)
-      return true
-    return this.#mesh.seeds.has(address) || this.#savedPeers?.wasLoaded(address) === true
-  }
-
-  /** A peer became a neighbour. */
-  #connected(peer: NodeId): void {
-    this.#mesh.connected(peer, this.neighbours().length === 1)
-    this.#savedPeers?.changed()
-    this.#events?.connected(peer)
-  }
-
-  #otherClusterReason(clusters: readonly string[]): string {
-    const theirs = clusters.map((cluster) => JSON.stringify(cluster)).join(' and ')
-    const own = JSON.stringify(this.#options.cluster)
-    return `the peer belongs to the cluster ${theirs}, and this node to ${own}: compare the option cluster on both nodes`
-  }
-
-  #otherClusterFound(peer: NodeId, clusters: readonly string[]): void {
-    const where = this.#mesh.nameOf(peer)
-    // A node that the caller created may be in several clusters. Only seeds concern this one.
-    if (!this.#isOwnNode && where === peer) return
-    const reason = this.#otherClusterReason(clusters)
-    this.#reports.notMember(where, reason)
-    this.#mesh.rejected(peer, reason)
-  }
-
-  /** A peer is connected but has not become a neighbour in time. */
-  async #graceExpired(peer: NodeId, missing: MissingPart): Promise<void> {
-    // A node that the caller created may have connections for other purposes. Only seeds and members concern us there.
-    const where = this.#mesh.nameOf(peer)
-    const isSeed = where !== peer
-    if (missing === 'not-member' || missing === 'other-version') {
-      const clusters = this.#neighbours.otherClusters(peer)
-      if (clusters.length > 0) this.#otherClusterFound(peer, clusters)
-      // Another version was reported when the peer identified itself.
-      else if (missing === 'not-member' && (this.#isOwnNode || isSeed)) {
-        this.#reports.notMember(
-          where,
-          'the peer did not join the cluster: probably it is not a rollcall node',
-        )
-      }
-      if (this.#isOwnNode) this.#connections.hangUp(peer, 'not a member of the cluster')
-      return
-    }
-    // On a bad network, identify requests and gossip streams get lost, and libp2p does not retry them.
-    if (missing === 'no-gossip') await this.#events?.notSubscribed(peer)
-    // A busy peer needs time. It should answer before the next call of this method.
-    else if (await this.#connections.identify(peer, this.#options.memberGraceMs / 2)) return
-    const isRelevant = this.#isOwnNode || isSeed || this.#book.isLearned(peer)
-    if (this.#neighbours.has(peer) || !isRelevant) return
-    this.#connections.hangUp(
-      peer,
-      missing === 'no-gossip' ? 'gossip does not reach it' : 'it did not identify itself',
-    )
   }
 }
