@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process'
 import { cpus } from 'node:os'
+import { fileURLToPath } from 'node:url'
 import { bundled } from '../test/support/bundled.ts'
 import { record } from './record/record.ts'
 
@@ -64,7 +65,9 @@ for (const { name, parts } of runs) {
   const file = new URL(`${name}.ts`, import.meta.url)
   const flags = BUNDLED[name]
   const script =
-    flags === undefined ? ['--import', 'tsx', file.pathname] : [...flags, (await bundled(file)).pathname]
+    flags === undefined
+      ? ['--import', 'tsx', fileURLToPath(file)]
+      : [...flags, fileURLToPath(await bundled(file))]
   const start = (env = {}): Promise<number | null> => run([...script, ...parts], env)
   const code = await (isRecorded ? record([name, ...parts], start) : start())
   if (code !== 0) {

@@ -47,7 +47,7 @@ async function load(url: string, connections: number, seconds = 1) {
 async function startNginx(target: string, folder: string) {
   const port = await freePort()
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
-    (kind) => `${kind}_temp_path ${folder};`,
+    (kind) => `${kind}_temp_path "${folder}";`,
   )
   const config = `daemon off; master_process off; pid nginx.pid; events {}
     http { access_log off; keepalive_requests 1000000; ${temporary.join(' ')}

@@ -3,7 +3,7 @@ import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { expect, onTestFinished } from 'vitest'
 import { bundled } from '../support/bundled.ts'
 import { makeFolder } from './fixtures.ts'
@@ -58,7 +58,7 @@ export async function withoutPackage(name: string): Promise<NodeJS.ProcessEnv> {
   const loader = join(await makeFolder(), 'without.mjs')
   const url = `data:text/javascript,${encodeURIComponent(hooks)}`
   await writeFile(loader, `import { register } from 'node:module'\nregister(${JSON.stringify(url)})\n`)
-  return { NODE_OPTIONS: `--import ${loader}` }
+  return { NODE_OPTIONS: `--import ${pathToFileURL(loader).href}` }
 }
 
 /** Starts a process with an open console. */

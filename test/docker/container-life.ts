@@ -114,7 +114,7 @@ export async function followContainers(
     })
 
     const survivor = watcher.instanceOf('other')?.id
-    const killBoth = `pid=$(docker inspect -f '{{.State.Pid}}' web1); kill -9 $(cat ${engine.folder}/engine.pid) $pid; true`
+    const killBoth = `pid=$(docker inspect -f '{{.State.Pid}}' web1); kill -9 $(cat '${engine.folder}/engine.pid') $pid; true`
     await step('the engine and a container killed', killBoth, ['web1'], undefined)
     assert.equal(watcher.instanceOf('other')?.id, survivor)
 

@@ -1,3 +1,4 @@
+import { relative } from 'node:path'
 import { expect, test } from 'vitest'
 import { COMMAND, start } from '../console/processes.ts'
 import { whyNoEngine } from '../docker/real-engine.ts'
@@ -8,7 +9,8 @@ test('the example calls three containers through the proxy, and loses no call wh
 }) => {
   skip(mustSkip('the example docker-proxy is skipped', whyNoEngine('docker')))
   const run = start('bash', ['examples/docker-proxy/run.sh'], {
-    ROLLCALL: [process.execPath, ...COMMAND].join(' '),
+    // The script splits this at spaces, and the path of the clone may have some.
+    ROLLCALL: `node ${relative('.', COMMAND[0]!)}`,
   })
   expect(await run.code, run.errors()).toBe(0)
   const answers = (step: string) =>

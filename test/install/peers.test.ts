@@ -60,7 +60,7 @@ test.each([
       outfile = join(await emptyFolder(), `console.${extension}`)
       await build({ entryPoints, outfile, format, bundle: true, platform: 'node' })
     }
-    const output = await shell(project, `node ${outfile} node_modules/.bin/rollcall`)
+    const output = await shell(project, `node '${outfile}' node_modules/.bin/rollcall`)
     expect(output.match(/no package prom-client/g)).toHaveLength(2)
     expect(output).toMatch(/domain: false$/)
   },

@@ -1,6 +1,7 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { setTimeout } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
 import {
   monotonicNow,
   type ChildCall,
@@ -52,7 +53,7 @@ export class Child<C extends Commands> {
   #next = 1
 
   constructor(script: URL, flags: readonly string[], { through = [], env = {} }: Launch = {}) {
-    const line = [...through, process.execPath, ...flags, script.pathname]
+    const line = [...through, process.execPath, ...flags, fileURLToPath(script)]
     const child = spawn(line[0]!, line.slice(1), {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       env: { ...process.env, ...env },

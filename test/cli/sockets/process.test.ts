@@ -42,7 +42,7 @@ test('a watch ends with exit code 3 when the process is killed', async () => {
 
 test('a reader that closes the pipe early, such as head, causes no error', async () => {
   const { path } = await startConsoleProcess()
-  const command = `${process.execPath} ${COMMAND.join(' ')} watch Orders --socket ${path}`
+  const command = [process.execPath, ...COMMAND, 'watch', 'Orders', '--socket', path]
   const writer = spawnCommand(['console', path])
   const writing = setInterval(
     () => writer.type("registry.register({ name: 'Orders', version: '1.2.0' }), 0\n"),
@@ -53,7 +53,9 @@ test('a reader that closes the pipe early, such as head, causes no error', async
       '-o',
       'pipefail',
       '-c',
-      `${command} | head -n 1`,
+      '"$@" | head -n 1',
+      'bash',
+      ...command,
     ])
     expect(stdout).toMatch(/^Orders at revision .*\n$/)
     expect(stderr).toBe('')

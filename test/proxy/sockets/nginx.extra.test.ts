@@ -23,7 +23,7 @@ async function startNginx(): Promise<string> {
     `daemon off; master_process off; pid pid; events {}
     http {
       access_log off; lingering_close off; client_max_body_size 1k; ${paths.join(' ')}
-      server { listen 127.0.0.1:${port}; root ${folder}; }
+      server { listen 127.0.0.1:${port}; root "${folder}"; }
     }`,
   )
   const nginx = spawn('nginx', ['-p', folder, '-e', 'errors', '-c', 'nginx.conf'], { stdio: 'ignore' })
