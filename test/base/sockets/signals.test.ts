@@ -1,22 +1,5 @@
 import { expect, test } from 'vitest'
-import { mustSkip } from '../../support/programs.ts'
-import { runProgram } from './program.ts'
-
-/** The interval stands for a pool of connections. `stopOn` starts a registry whose drain awaits `work`. */
-const program = (body: string) => `
-  import { setTimeout as sleep } from 'node:timers/promises'
-  import { createRegistry } from 'rollcall'
-  const pool = setInterval(() => {}, 1000)
-  const raise = (signal = 'SIGTERM') => process.kill(process.pid, signal)
-  const never = () => new Promise(() => {})
-  async function stopOn(signals, work = () => {}, graceMs = 60000) {
-    const registry = await createRegistry()
-    const until = async () => { await work(); console.log('drained') }
-    return { registry, done: registry.shutdown({ signals, settleMs: 0, graceMs, until }) }
-  }
-  ${body}`
-
-const run = (body: string, before?: string[]) => runProgram(program(body), before)
+import { run } from './signals-program.ts'
 
 test.each(['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'])(
   '%s drains, and ends the process',
@@ -111,14 +94,4 @@ test('a process that cannot raise the signal exits with its number, as on Window
     raise('SIGHUP')
     process.kill = () => { throw Object.assign(new Error('kill ENOSYS'), { code: 'ENOSYS' }) }`)
   expect(result).toEqual({ end: 129, lines: ['drained'] })
-})
-
-const isRoot = process.platform === 'linux' && process.getuid?.() === 0
-
-test.skipIf(mustSkip('PID 1 is skipped', isRoot ? undefined : 'it needs root on Linux')).each([
-  ['ends', '', 143],
-  ['keeps its own exit code if it ends by itself', 'clearInterval(pool)', 0],
-])('PID 1 %s', async (_, after, end) => {
-  const body = `const { done } = await stopOn(['SIGTERM']); console.log(process.pid); raise(); await done; ${after}`
-  expect(await run(body, ['unshare', '--pid', '--kill-child'])).toEqual({ end, lines: ['1', 'drained'] })
 })

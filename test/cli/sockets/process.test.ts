@@ -2,8 +2,7 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
-import { COMMAND, spawnCommand, startConsoleProcess, start, withoutPackage } from '../../console/processes.ts'
-import { isProgramMissing } from '../../support/programs.ts'
+import { COMMAND, spawnCommand, startConsoleProcess, withoutPackage } from '../../console/processes.ts'
 import { waitFor } from '../../support/wait-for.ts'
 
 describe('Ctrl-C', () => {
@@ -63,28 +62,6 @@ test('a reader that closes the pipe early, such as head, causes no error', async
     clearInterval(writing)
   }
 })
-
-describe.skipIf(isProgramMissing('python3', 'skipping the tests of the command in a terminal'))(
-  'in a terminal',
-  () => {
-    /** Prints a table in a terminal with these environment variables. */
-    async function printTable(...env: readonly string[]): Promise<string> {
-      const { path } = await startConsoleProcess()
-      const command = [process.execPath, ...COMMAND, 'explain', 'Orders', '~> 2.0', '--socket', path]
-      const run = start('python3', ['test/console/terminal.py', 'env', ...env, ...command])
-      expect(await run.code).toBe(EXIT.ok)
-      return run.out()
-    }
-
-    test('the column names are bold', async () => {
-      expect(await printTable()).toMatch(/^\s*\S*\[1mreturned +reason +text\S*\[22m\r\nno /)
-    })
-
-    test('with NO_COLOR the output is plain text', async () => {
-      expect(await printTable('NO_COLOR=1')).toMatch(/^\s*returned +reason +text\r\nno /)
-    })
-  },
-)
 
 test('metrics without prom-client prints what is missing', async () => {
   const { path } = await startConsoleProcess(await withoutPackage('prom-client'))

@@ -14,7 +14,7 @@ import { promRegistryOf } from '../../../src/console/server/metrics-text.ts'
 import { httpHandler } from '../../../src/http/handler.ts'
 import type { HttpServerOptions } from '../../../src/http/options.ts'
 import { serveHttp } from '../../../src/http/server.ts'
-import { isOpensslMissing, makeCertificate } from '../../support/certificate.ts'
+import { makeCertificate } from '../../support/certificate.ts'
 import { makeFolder, startRegistry } from '../../console/fixtures.ts'
 import { spawnCommand } from '../../console/processes.ts'
 import { waitFor } from '../../support/wait-for.ts'
@@ -201,17 +201,14 @@ describe('a server that is not rollcall', () => {
   })
 })
 
-test.skipIf(isOpensslMissing('skipping the test of the command over https'))(
-  'over https, the command asks only a server whose certificate it trusts',
-  async () => {
-    const { folder, cert, key } = await makeCertificate()
-    const { registry } = await open()
-    const server = createSecureServer({ cert, key }, httpHandler(registry)).listen(0, '127.0.0.1')
-    await once(server, 'listening')
-    onTestFinished(() => server.close().closeAllConnections())
-    const args = ['services', '--url', `https://127.0.0.1:${(server.address() as AddressInfo).port}`]
-    expect((await runCommand(args)).errors).toMatch(/certificate.*ROLLCALL_URL_UNREACHABLE/)
-    const trusting = spawnCommand(args, { NODE_EXTRA_CA_CERTS: join(folder, 'ca.pem') })
-    await waitFor(() => expect(trusting.out()).toContain('Orders'))
-  },
-)
+test('over https, the command asks only a server whose certificate it trusts', async () => {
+  const { folder, cert, key } = await makeCertificate()
+  const { registry } = await open()
+  const server = createSecureServer({ cert, key }, httpHandler(registry)).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  onTestFinished(() => server.close().closeAllConnections())
+  const args = ['services', '--url', `https://127.0.0.1:${(server.address() as AddressInfo).port}`]
+  expect((await runCommand(args)).errors).toMatch(/certificate.*ROLLCALL_URL_UNREACHABLE/)
+  const trusting = spawnCommand(args, { NODE_EXTRA_CA_CERTS: join(folder, 'ca.pem') })
+  await waitFor(() => expect(trusting.out()).toContain('Orders'))
+})

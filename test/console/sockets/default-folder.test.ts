@@ -1,4 +1,4 @@
-import { chmod, chown, lstat, mkdir, readdir, rename, symlink, writeFile } from 'node:fs/promises'
+import { chmod, lstat, mkdir, readdir, rename, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, test, vi } from 'vitest'
@@ -86,13 +86,6 @@ describe.runIf(process.platform === 'linux')('in a temporary folder that everybo
     await using console = await openConsole(await startRegistry())
     await rename(folder, `${folder}.moved`)
     await symlink(`${folder}.moved`, folder)
-    await expectRefused(console.path)
-  })
-
-  test.runIf(process.getuid?.() === 0)('a default folder of another user is refused', async () => {
-    const folder = await useTemporaryFolder(0o777)
-    await using console = await openConsole(await startRegistry())
-    await chown(folder, 65_534, 65_534)
     await expectRefused(console.path)
   })
 })

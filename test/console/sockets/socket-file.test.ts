@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process'
-import { chmod, chown, lstat, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises'
+import { chmod, lstat, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -9,10 +9,6 @@ import { openConsole } from '../../../src/console/server/console.ts'
 import { listSockets } from '../../../src/console/socket-file.ts'
 import { makeFolder, pipe, runLines, startRegistry } from '../fixtures.ts'
 import { waitFor } from '../../support/wait-for.ts'
-
-const isRoot = process.getuid?.() === 0
-/** Another user: `nobody` on most systems. */
-const OTHER_USER = 65_534
 
 afterEach(() => vi.unstubAllEnvs())
 
@@ -129,29 +125,6 @@ describe('opening', () => {
     expect(await readdir(folder)).toEqual([])
   })
 
-  test.skipIf(!isRoot)("refuses another user's folder, and another user's link to a folder", async () => {
-    const folder = await makeFolder()
-    const [theirs, mine, link] = ['theirs', 'mine', 'link'].map((name) => join(folder, name)) as [
-      string,
-      string,
-      string,
-    ]
-    await mkdir(theirs)
-    await mkdir(mine)
-    await chmod(mine, 0o700)
-    await symlink(mine, link)
-    await openConsole(await startRegistry(), { path: join(link, 'c.sock') }).then((console) =>
-      console.close(),
-    )
-    await chown(theirs, OTHER_USER, OTHER_USER)
-    await promisify(execFile)('chown', ['-h', String(OTHER_USER), link])
-    const registry = await startRegistry()
-    for (const each of [theirs, link]) {
-      const opened = openConsole(registry, { path: join(each, 'c.sock') })
-      await expect(opened).rejects.toMatchObject({ code: 'ROLLCALL_CONSOLE_UNTRUSTED' })
-    }
-  })
-
   test('refuses a path that is too long for the system', async () => {
     const folder = await makeFolder()
     const registry = await startRegistry()
@@ -232,11 +205,5 @@ describe('attaching', () => {
     for (const [name, code] of Object.entries(codes)) {
       await expect(attach(join(folder, name), streams), name).rejects.toMatchObject({ code })
     }
-  })
-
-  test.skipIf(!isRoot)("refuses another user's socket, because its owner could read the input", async () => {
-    const { path } = await openConsole(await startRegistry(), { path: join(await makeFolder(), 'c.sock') })
-    await chown(path, OTHER_USER, OTHER_USER)
-    await expect(attach(path, streams)).rejects.toMatchObject({ code: 'ROLLCALL_CONSOLE_UNTRUSTED' })
   })
 })

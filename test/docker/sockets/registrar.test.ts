@@ -10,7 +10,7 @@ import { readServices } from '../../../src/docker/labels.ts'
 import { Offer } from '../../../src/docker/offer.ts'
 import { createRegistry, Monitor, type Registry } from '../../../src/index.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
-import { isOpensslMissing, makeCertificate } from '../../support/certificate.ts'
+import { makeCertificate } from '../../support/certificate.ts'
 import { addServer, localRegistry, LONG_MS } from '../../fetch/servers.ts'
 import { stall } from '../../support/stall.ts'
 import { containerWith, WEB } from '../containers.ts'
@@ -426,21 +426,18 @@ describe('the address of the engine', () => {
       ])
   })
 
-  test.skipIf(isOpensslMissing('skipping the test of the registrar over TLS'))(
-    'with DOCKER_TLS_VERIFY, both sides check a certificate',
-    async () => {
-      const [{ folder, cert, key }, { folder: other }] = [await makeCertificate(), await makeCertificate()]
-      const DOCKER_HOST = await new FakeEngine().listen(
-        createServer({ cert, key, ca: cert, requestCert: true }),
-      )
-      const registry = await openRegistry()
-      const followWith = (DOCKER_CERT_PATH: string) =>
-        follow(registry, { env: { DOCKER_HOST, DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH } })
-      const { registrar, connected } = followWith(folder)
-      await connected
-      registrar.close()
-      const { problems } = followWith(other)
-      await expect.poll(() => problems).toEqual([expect.stringContaining('certificate')])
-    },
-  )
+  test('with DOCKER_TLS_VERIFY, both sides check a certificate', async () => {
+    const [{ folder, cert, key }, { folder: other }] = [await makeCertificate(), await makeCertificate()]
+    const DOCKER_HOST = await new FakeEngine().listen(
+      createServer({ cert, key, ca: cert, requestCert: true }),
+    )
+    const registry = await openRegistry()
+    const followWith = (DOCKER_CERT_PATH: string) =>
+      follow(registry, { env: { DOCKER_HOST, DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH } })
+    const { registrar, connected } = followWith(folder)
+    await connected
+    registrar.close()
+    const { problems } = followWith(other)
+    await expect.poll(() => problems).toEqual([expect.stringContaining('certificate')])
+  })
 })

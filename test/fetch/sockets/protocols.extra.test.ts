@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { isOpensslMissing, makeCertificate } from '../../support/certificate.ts'
+import { makeCertificate } from '../../support/certificate.ts'
 import { runWith, UNDICI_PACKAGES } from '../undici-packages.ts'
 
-describe.skipIf(isOpensslMissing('skipping the tests of protocols')).each(UNDICI_PACKAGES)('%s', (undici) => {
+describe.each(UNDICI_PACKAGES)('%s', (undici) => {
   test.each(['HTTP/1.1', 'TLS', 'HTTP/2'])('calls and the proxy work over %s', async (protocol) => {
     const { folder } = await makeCertificate('DNS:web.internal')
     const ofEachClient = {

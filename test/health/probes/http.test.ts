@@ -9,7 +9,7 @@ import { CheckRunner } from '../../../src/health/check-runner.ts'
 import { Health } from '../../../src/health/health.ts'
 import { httpProbe, type HttpProbeOptions } from '../../../src/health/probes/http.ts'
 import { backgroundClock, systemRandom } from '../../../src/base/time/system.ts'
-import { isOpensslMissing, makeCertificate } from '../../support/certificate.ts'
+import { makeCertificate } from '../../support/certificate.ts'
 import { isAddressMissing } from '../../support/loopback.ts'
 import { stall } from '../../support/stall.ts'
 
@@ -128,29 +128,26 @@ test('a server that accepts no further connection fails, although it keeps the o
   await expect(check(NEVER)).rejects.toThrow(/socket hang up|ECONNRESET/)
 })
 
-test.skipIf(isOpensslMissing('skipping the test of a probe over TLS'))(
-  'https takes a CA and a server name',
-  async () => {
-    const { cert, key } = await makeCertificate('DNS:shop.example.com,IP:127.0.0.1')
-    const names: unknown[] = []
-    const server = createTlsServer({ cert, key }, ({ socket }, response) => {
-      names.push(socket instanceof TLSSocket && socket.servername)
-      response.end()
-    })
-    await once(server.listen(0, '127.0.0.1'), 'listening')
-    onTestFinished(() => shut(server))
-    const run = (options: HttpProbeOptions): unknown =>
-      httpProbe(`https://127.0.0.1:${(server.address() as AddressInfo).port}/`, options)(NEVER)
+test('https takes a CA and a server name', async () => {
+  const { cert, key } = await makeCertificate('DNS:shop.example.com,IP:127.0.0.1')
+  const names: unknown[] = []
+  const server = createTlsServer({ cert, key }, ({ socket }, response) => {
+    names.push(socket instanceof TLSSocket && socket.servername)
+    response.end()
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => shut(server))
+  const run = (options: HttpProbeOptions): unknown =>
+    httpProbe(`https://127.0.0.1:${(server.address() as AddressInfo).port}/`, options)(NEVER)
 
-    await expect(run({})).rejects.toThrow(/self.signed certificate/)
-    await expect(run({ ca: cert, servername: 'other.example.com' })).rejects.toThrow(
-      "is not in the cert's altnames",
-    )
-    await run({ ca: [String(cert)], servername: 'shop.example.com' })
-    await run({ ca: cert, headers: { Host: 'other.example.com' } })
-    expect(names).toEqual(['shop.example.com', false])
-  },
-)
+  await expect(run({})).rejects.toThrow(/self.signed certificate/)
+  await expect(run({ ca: cert, servername: 'other.example.com' })).rejects.toThrow(
+    "is not in the cert's altnames",
+  )
+  await run({ ca: [String(cert)], servername: 'shop.example.com' })
+  await run({ ca: cert, headers: { Host: 'other.example.com' } })
+  expect(names).toEqual(['shop.example.com', false])
+})
 
 test.each([
   ['the expected instance', 'mine', undefined, true],

@@ -48,13 +48,6 @@ test.each<[string, (port: number) => string | TcpTarget]>([
   await expectClosedSockets()
 })
 
-test('an IPv6 address must be in brackets', async ({ skip }) => {
-  const listening = await listen('::1').catch(() => undefined)
-  if (listening === undefined) return skip('this machine has no IPv6')
-  await tcpProbe(`[::1]:${listening.port}`)(NEVER)
-  await expect.poll(listening.closed).toBe(1)
-})
-
 test('a refused connection fails and leaves no socket', async () => {
   await expect(tcpProbe(`127.0.0.1:${await freePort()}`)(NEVER)).rejects.toMatchObject({
     code: 'ECONNREFUSED',

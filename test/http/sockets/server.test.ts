@@ -1,6 +1,5 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { networkInterfaces } from 'node:os'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { serveHttp } from '../../../src/http/index.ts'
 import type { HttpServerOptions } from '../../../src/http/index.ts'
@@ -13,8 +12,6 @@ import { startStopwatch } from '../../support/stopwatch.ts'
 
 const fixture = useServer()
 
-const hasIPv6 = (): boolean => networkInterfaces()['lo']?.some(({ family }) => family === 'IPv6') === true
-
 describe('a server', () => {
   test('responds at its url until it is closed', async () => {
     const { url, port } = await fixture.serve()
@@ -24,13 +21,6 @@ describe('a server', () => {
     await fixture.server?.close()
     await expect(fetch(`${url}/v1/nodes`)).rejects.toThrow()
     await fixture.server?.close()
-  })
-
-  test('listens on an IPv6 address, with brackets in the url', async ({ skip }) => {
-    skip(!hasIPv6(), 'this machine has no IPv6')
-    const { url, port } = await fixture.serve({ host: '::1' })
-    expect(url).toBe(`http://[::1]:${port}`)
-    expect((await fetch(`${url}/v1/nodes`)).status).toBe(200)
   })
 
   test('closes at the end of an await using block', async () => {

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { ProxyRoute } from '../../../src/proxy/index.ts'
-import { isOpensslMissing, makeCertificate } from '../../support/certificate.ts'
+import { makeCertificate } from '../../support/certificate.ts'
 import { echoes, redirects, registerWeb, says } from '../../fetch/servers.ts'
 import { proxyTo, statusOf } from './proxy-fixture.ts'
 
@@ -88,7 +88,7 @@ test.each([undefined, '*', '*.example.com'])('a route for the host %s can keep H
   expect(servers[0]!.requests[0]?.headers.host).toBe('a.example.com:81')
 })
 
-describe.skipIf(isOpensslMissing('skipping the tests of server names'))('the name in a certificate', () => {
+describe('the name in a certificate', () => {
   /** Returns a function that sends a request to each path, and returns the SNI and the host that the instance got. */
   async function setUp(names: string, routes: Omit<ProxyRoute, 'service'>[]) {
     const tls = await makeCertificate(names)

@@ -1,11 +1,7 @@
-import { networkInterfaces } from 'node:os'
 import { expect, onTestFinished, test } from 'vitest'
 import { createTracker } from '../../../src/create.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
-
-const hasIPv6 = Object.values(networkInterfaces()).some((all) =>
-  all?.some(({ address }) => address === '::1'),
-)
+import { hasIPv6 } from '../../support/loopback.ts'
 
 test.skipIf(!hasIPv6)('two nodes with IPv6 only form a cluster', async () => {
   const options = { cluster: CLUSTER, listen: '[::1]:0' }
