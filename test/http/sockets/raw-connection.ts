@@ -1,3 +1,5 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import type { ServerResponse } from 'node:http'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { expect } from 'vitest'
@@ -32,8 +34,14 @@ export class RawConnection {
   }
 }
 
-/** Gives written data time to arrive. */
-export const pause = (): Promise<unknown> => new Promise((resolve) => setTimeout(resolve, 50))
+/** Resolves when a server of this process has the head of the next request. Returns its response. */
+export const nextRequest = (): Promise<ServerResponse> =>
+  new Promise((resolve) => {
+    subscribe('http.server.request.start', function onStart(message) {
+      unsubscribe('http.server.request.start', onStart)
+      resolve((message as { response: ServerResponse }).response)
+    })
+  })
 
 /** Head of a PUT, without the length of its body. */
 export const PUT =

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { BODY, GET, RawConnection, pause, PUT } from './raw-connection.ts'
+import { BODY, GET, nextRequest, RawConnection, PUT } from './raw-connection.ts'
 import { useServer } from './server-fixture.ts'
 
 const fixture = useServer()
@@ -92,8 +92,9 @@ describe('the request body', () => {
     const connection = new RawConnection(port)
     connection.socket.pause()
     connection.write(PUT, `Content-Length: ${bytes}`, '', 'x'.repeat(bytes))
+    const response = await nextRequest()
     await expect.poll(() => connection.socket.writableLength).toBe(0)
-    await pause()
+    await expect.poll(() => response.writableEnded).toBe(true)
     connection.socket.resume()
     await connection.receive(/^HTTP\/1\.1 413 [^]*ROLLCALL_HTTP_BODY/)
     await connection.waitForClose()
@@ -114,10 +115,9 @@ describe('the request body', () => {
     const { port, url } = await fixture.serve()
     const connection = new RawConnection(port)
     connection.write(PUT, `Content-Length: ${BODY.length}`, '', BODY.slice(0, -1))
-    await pause()
+    const { req } = await nextRequest()
     connection.socket.resetAndDestroy()
-    await connection.waitForClose()
-    await pause()
+    await expect.poll(() => req.closed).toBe(true)
     expect(await (await fetch(`${url}/v1/registrations`)).json()).toEqual({ registrations: [] })
   })
 })

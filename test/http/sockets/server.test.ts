@@ -6,7 +6,7 @@ import type { HttpServerOptions } from '../../../src/http/index.ts'
 import { bundled } from '../../support/bundled.ts'
 import { CountedClock } from '../../support/counted-clock.ts'
 import { SseClient } from '../sse-client.ts'
-import { BODY, GET, RawConnection, pause, PUT } from './raw-connection.ts'
+import { BODY, GET, nextRequest, RawConnection, PUT } from './raw-connection.ts'
 import { useServer } from './server-fixture.ts'
 import { startStopwatch } from '../../support/stopwatch.ts'
 
@@ -50,7 +50,7 @@ describe('a server', () => {
     const { port } = await fixture.serve()
     const slow = new RawConnection(port)
     slow.write(PUT, 'Content-Length: 10', '', '{')
-    await pause()
+    await nextRequest()
     const elapsedMs = startStopwatch()
     await fixture.server?.close()
     expect(elapsedMs()).toBeLessThan(3_000)

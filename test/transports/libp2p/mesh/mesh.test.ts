@@ -6,7 +6,8 @@ import { PeerBook } from '../../../../src/transports/libp2p/dialling/peer-book.t
 import { Mesh } from '../../../../src/transports/libp2p/mesh/mesh.ts'
 import type { MeshNode } from '../../../../src/transports/libp2p/mesh/mesh-node.ts'
 import { resolveMeshOptions, type MeshOptions } from '../../../../src/transports/libp2p/options.ts'
-import { delay, until } from '../harness.ts'
+import { until } from '../harness.ts'
+import { settle } from '../../../support/settle.ts'
 import { startStopwatch } from '../../../support/stopwatch.ts'
 
 const cleanups: (() => void)[] = []
@@ -153,7 +154,11 @@ describe('mesh', () => {
       expect(maxParallel()).toBe(4)
       join()
       listAt(book, hosts.slice(0, -2))
-      await delay(150)
+      dials.length = 0
+      await until(
+        'the last one is dialled again and again',
+        () => dials.filter((address) => hostOf([address]) === hosts.at(-1)).length > 1,
+      )
       dials.length = 0
       await until('both unknown ones are dialled', () => hostsDialled().size >= 2)
       expect(hostsDialled()).toEqual(new Set(hosts.slice(-2)))
@@ -224,7 +229,7 @@ describe('mesh', () => {
     join()
     for (const peer of peers(200)) learn(peer)
     // The mesh chooses the peers in the next turn of the event loop. It dials them within 15 s.
-    await delay(1)
+    await settle()
     leave()
     const elapsedMs = startStopwatch()
     made.disconnected('seed', true)
@@ -279,14 +284,12 @@ describe('mesh', () => {
   test('reports when the cluster becomes large, and when it becomes small again', async () => {
     const { made, learn, sizes } = mesh({ fullMeshNodes: 8 }, () => undefined)
     for (const peer of peers(7)) learn(peer)
-    await delay(10)
+    await settle()
     expect(sizes).toEqual([])
     learn('n7')
-    await delay(10)
-    expect(sizes).toEqual(['large'])
+    await expect.poll(() => sizes).toEqual(['large'])
     made.scheduler.forget('n3')
-    await delay(10)
-    expect(sizes).toEqual(['large', 'small'])
+    await expect.poll(() => sizes).toEqual(['large', 'small'])
   })
 
   test('resets the back-off of all targets when the first neighbour connects', async () => {

@@ -14,7 +14,7 @@ import {
   writeState,
 } from '../../../../src/transports/libp2p/storage/state-file.ts'
 import { bundled } from '../../../support/bundled.ts'
-import { delay, until } from '../harness.ts'
+import { until } from '../harness.ts'
 import { fakePeers } from './state-peers.ts'
 
 let folder = ''
@@ -150,7 +150,6 @@ describe('writing', () => {
         return child.signalCode !== null
       })
       await exited
-      await delay(1)
       await expectComplete()
       expect(reads).toBeGreaterThan(10)
     }
