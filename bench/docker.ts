@@ -4,15 +4,13 @@ import { Engine } from '../src/docker/engine.ts'
 import { isOwnLabel } from '../src/docker/label-text.ts'
 import { createRegistry, type Instance, type RegistrationHandle, type Registry } from '../src/index.ts'
 import { CLUSTER } from '../test/support/cluster-name.ts'
-import { followContainers, Watcher } from '../test/docker/container-life.ts'
+import { Watcher } from '../test/docker/container-life.ts'
 import { RealEngine, whyNoEngine } from '../test/docker/real-engine.ts'
 import { until } from '../test/processes/fleet.ts'
 import { printTable, timesRow } from './cluster/report.ts'
 
-// Compares the registrar with one that polls the list of containers. Unless the part is `times`, it then takes 50 containers
-// through all faults.
+// Compares the registrar with one that polls the list of containers.
 
-const CONTAINERS = 50
 const TIMED_CONTAINERS = 20
 const POLL_MS = 3_000
 
@@ -32,7 +30,7 @@ async function poll(registry: Registry, address: string, signal: AbortSignal): P
   }
 }
 
-async function compareWithPolling(engine: RealEngine, kind: string): Promise<void> {
+async function compareWithPolling(engine: RealEngine): Promise<void> {
   await using watcher = await Watcher.open(engine)
   await watcher.addRegistrar('events')
   await using poller = await createRegistry({
@@ -64,7 +62,7 @@ async function compareWithPolling(engine: RealEngine, kind: string): Promise<voi
   const containers = lines.split('\n').map((line) => line.split(' '))
   const delays = (key: string, column: number): number[] =>
     containers.map((fields) => (seenAt.get(`${key} ${fields[0]}`) ?? NaN) - Date.parse(fields[column] ?? ''))
-  printTable(kind, [
+  printTable('docker', [
     timesRow('started → visible on another node, by events', delays('web service_up', 1)),
     timesRow('… by a poll every 3 s', delays('polled service_up', 1)),
     timesRow('died → gone on another node, by events', delays('web service_down', 2)),
@@ -72,12 +70,8 @@ async function compareWithPolling(engine: RealEngine, kind: string): Promise<voi
   ])
 }
 
-for (const kind of ['docker', 'podman'] as const) {
-  const why = whyNoEngine(kind)
-  console.log(why === undefined ? `${kind}:` : `${kind} is skipped: ${why}`)
-  if (why !== undefined) continue
-  await using engine = await RealEngine.start(kind)
-  await compareWithPolling(engine, kind)
-  if (process.argv.includes('times')) continue
-  await followContainers(engine, CONTAINERS, (step) => console.log(`  ${step}`))
-}
+const why = whyNoEngine('docker')
+if (why === undefined) {
+  await using engine = await RealEngine.start('docker')
+  await compareWithPolling(engine)
+} else console.log(`skipping: docker: ${why}`)

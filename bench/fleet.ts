@@ -1,7 +1,6 @@
 import { count, friends } from './fleet/audience.ts'
 import { crowd } from './fleet/crowd.ts'
 import { growth } from './fleet/growth.ts'
-import { loneWrite } from './fleet/lone-write.ts'
 import { period, writers } from './fleet/writers.ts'
 import { publish } from './record/publish.ts'
 
@@ -12,7 +11,6 @@ import { publish } from './record/publish.ts'
 const PARTS: Readonly<Record<string, () => Promise<string>>> = {
   writers,
   period,
-  lone: loneWrite,
   crowd,
   friends,
   count,

@@ -5,18 +5,13 @@ import { bundled } from '../test/support/bundled.ts'
 import { record } from './record/record.ts'
 
 /**
- * `npm run bench` runs all benchmarks, `npm run bench -- join memory` only these two. Each checks its own results. Other
- * words choose parts of the benchmark before them: `npm run bench -- cluster many`, `npm run bench -- faults quick`.
+ * `npm run bench` runs all benchmarks, `npm run bench -- start memory` only these two. Each checks its own results. Other
+ * words choose parts of the benchmark before them: `npm run bench -- cluster idle`, `npm run bench -- faults quick`.
  * `--record` writes the results into `docs/measurements.md`.
  */
 const BENCHES = [
-  'lookup',
-  'register',
-  'join',
-  'trust',
   'memory',
   'simulation',
-  'http',
   'page',
   'calls',
   'proxy',
@@ -28,15 +23,13 @@ const BENCHES = [
   'presence',
   'fleet',
   'start',
-  'manual',
 ]
 
 /**
  * Benchmarks that run without the TypeScript loader, and their flags. The loader names each function when it is created,
- * which the built package does not do. A simulation holds up to 1,000 nodes in one process.
+ * which the built package does not do. A simulation of 1,000 nodes needs about 8 GB in one process.
  */
 const BUNDLED: Readonly<Record<string, readonly string[]>> = {
-  register: [],
   simulation: [
     '--max-old-space-size=12000',
     '--max-semi-space-size=256',

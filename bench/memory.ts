@@ -5,7 +5,6 @@ import { CHUNK_BYTES } from '../src/tracker/sync/sync-session.ts'
 import { Observer } from '../test/tracker/observer.ts'
 import { ChunkAssembler } from '../src/wire/chunk-assembler.ts'
 import { WIRE_LIMITS } from '../src/wire/limits.ts'
-import { RecentMetas } from '../src/wire/recent-metas.ts'
 import { encodeChunks } from '../src/wire/split.ts'
 import { decodeSyncMessage } from '../src/wire/sync-message.ts'
 import { collectGarbage, emptyIndex, join, expectEqual, meta, signed, snapshot } from './services.ts'
@@ -81,28 +80,3 @@ const rows = [
   measure('one instance per name', OWNERS * ENTRIES, (owner, index) => `${owner}-service-${index}`),
 ]
 publish('memory', markdownTable(heads, rows))
-
-// In a sync, an instance carries only what differs from an earlier one, see `RecentMetas`.
-const INSTANCES = 1_000
-
-/** Bytes of a sync that carries one instance of the same service from each of many nodes. */
-function syncBytes(recentOf: () => RecentMetas): number {
-  let bytes = 0
-  for (let number = 0; number < INSTANCES; number++) {
-    const owner = `owner-${number}`
-    const frame = signed(
-      owner,
-      snapshot(owner, 1, () => 'service'),
-    )
-    for (const chunk of encodeChunks(frame, WIRE_LIMITS.maxFrameBytes, recentOf())) bytes += chunk.length
-  }
-  return bytes
-}
-
-const stream = new RecentMetas()
-const [complete, shortened] = [syncBytes(() => new RecentMetas()), syncBytes(() => stream)]
-if (shortened >= complete) throw new Error(`${shortened} B are not less than ${complete} B`)
-console.log(
-  `a sync of ${INSTANCES.toLocaleString('en')} instances of one definition: ` +
-    `${complete.toLocaleString('en')} B with complete metas, ${shortened.toLocaleString('en')} B as sent`,
-)

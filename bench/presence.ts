@@ -6,17 +6,17 @@ import { elixirCluster, NO_SPINNING, PHOENIX } from './peers/elixir-cluster.ts'
 import { measure } from './peers/measure.ts'
 import { TOPICS, type Cluster } from './presence/commands.ts'
 import type { RollcallCommands } from './presence/rollcall-member.ts'
-import { CHURN_PER_SECOND, measureAll, measureFill, type Results } from './presence/work.ts'
+import { CHURN_PER_SECOND, measureAll, type Results } from './presence/work.ts'
 import { publish } from './record/publish.ts'
 import { inTurns, medianOf, RUNS } from './runs.ts'
 
 // Compares the tracker with Phoenix.Tracker at the size of a fleet of WebSocket servers. A wrong result fails the
-// benchmark. `million` adds a fill of rollcall with ten times the users. `quick` has few users, to try the benchmark.
+// benchmark. `quick` has few users, to try the benchmark.
 
 const parts = process.argv.slice(2)
-const unknown = parts.find((part) => !['million', 'quick'].includes(part))
+const unknown = parts.find((part) => part !== 'quick')
 if (unknown !== undefined) {
-  console.error(`unknown part: ${unknown}. Choose from: million, quick.`)
+  console.error(`unknown part: ${unknown}. The only one is quick.`)
   process.exit(2)
 }
 const load = parts.includes('quick')
@@ -74,8 +74,7 @@ const [own = [], peer] = await inTurns(
 const medians = (runs: readonly Results[], row: keyof Results): number[] =>
   (runs[0]?.[row] ?? []).map((_, at) => medianOf(runs, (run) => run[row][at] ?? NaN))
 
-const titleOf = (users: number): string => `${count(users)} entries in ${count(TOPICS)} topics`
-const heads = [titleOf(load.users), rollcall.name]
+const heads = [`${count(load.users)} entries in ${count(TOPICS)} topics`, rollcall.name]
 const rows = ROWS.map(([row, title, format]) => [
   title,
   medians(own, row).map(format).join(' / '),
@@ -88,17 +87,3 @@ console.log(
   'Each entry has its own monitor, or its own Erlang process. Their memory counts at the owner.' +
     '\nBoth have their default periods. rollcall has a secret and raised limits. Erlang does not encrypt.',
 )
-
-if (parts.includes('million')) {
-  const users = 10 * load.users
-  const fillMs = await measure(rollcall, (cluster) => measureFill(cluster, users))
-  const row = [
-    'fill, CPU of owner / observer',
-    fillMs.map(formatTime).join(' / '),
-    ratios(fillMs, medians(own, 'fillMs')),
-  ]
-  publish(
-    'presence million',
-    markdownTable([titleOf(users), rollcall.name, `ratio to ${count(load.users)}`], [row]),
-  )
-}

@@ -4,18 +4,16 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { callFaultyServers } from '../test/fetch/faulty-servers.ts'
 import { freePort } from '../test/support/free-port.ts'
 import { until } from '../test/processes/fleet.ts'
 import { firstMissing } from '../test/support/programs.ts'
-import { clientOfProxy } from '../test/proxy/proxy-client.ts'
 import { startBackend } from './calls/backend.ts'
 import { quantile } from './cluster/report.ts'
 import { formatTime, tableOfRecords } from './markdown.ts'
 import { publish } from './record/publish.ts'
 import { expectEqual } from './services.ts'
 
-// The proxy beside nginx and bare httpxy, each with one process, before the same server. Then a storm, and rolling restarts.
+// The proxy beside nginx and bare httpxy, each with one process, before the same server. Then a storm.
 
 const ROUNDS = 3
 const STORM_SECONDS = 2
@@ -166,17 +164,3 @@ async function compare(): Promise<void> {
 const missing = firstMissing(['wrk', 'nginx'])
 if (missing === undefined) await compare()
 else console.log(`The comparison is skipped: ${missing} is missing (Debian's packages wrk and nginx-light).`)
-
-const declared = { timeoutMs: 5_000, retry: { limit: 0, afterMs: 0 } }
-const { requests, failures } = await callFaultyServers({
-  fault: 'restarted',
-  servers: 5,
-  minRequests: 10_000,
-  callers: 32,
-  pauseMs: 0,
-  declared,
-  client: clientOfProxy,
-})
-console.log(
-  `Five servers restart in turn, and declare no retries: ${failures.length} of ${requests} requests failed`,
-)

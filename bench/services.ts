@@ -1,4 +1,3 @@
-import { performance } from 'node:perf_hooks'
 import type { Entry, Frame, NodeId } from '../src/core/frame.ts'
 import type { Json } from '../src/core/json.ts'
 import { SERVICE_TOPIC } from '../src/registry/definition/instance.ts'
@@ -10,7 +9,7 @@ import { hashWrites } from '../src/wire/writes.ts'
 import { validate } from '../src/registry/stages/validate.ts'
 
 /** A realistic value. Large numbers need more memory than small ones. */
-export const INCARNATION = 1_777_346_150_400_397
+const INCARNATION = 1_777_346_150_400_397
 
 /** The meta of a registered service: about 150 bytes of JSON. */
 export const meta = (version: number): Json => ({
@@ -55,17 +54,6 @@ export function signed(owner: NodeId, frame: Frame<Json>): SignedFrame {
   }
 }
 
-/** Returns the time of the fastest of `rounds` runs, in ms. Other work of the machine can only make a run slower. */
-export function fastest(rounds: number, run: () => void): number {
-  let best = Infinity
-  for (let round = 0; round < rounds; round++) {
-    const start = performance.now()
-    run()
-    best = Math.min(best, performance.now() - start)
-  }
-  return best
-}
-
 export function expectEqual(what: string, found: unknown, expected: unknown): void {
   if (found !== expected) throw new Error(`${what}: found ${String(found)}, expected ${String(expected)}`)
 }
@@ -77,11 +65,3 @@ export function collectGarbage(): void {
   gc()
   gc()
 }
-
-/** One of many services with different names. */
-export const serviceNumber = (prefix: string, index: number) => ({
-  name: `${prefix}-service-${index}`,
-  version: `2.${index % 10}.0`,
-  address: `10.0.${index % 250}.7:4000`,
-  functions: { 'get/1': { timeoutMs: 500, retry: { limit: 1, afterMs: 10 } } },
-})

@@ -1,25 +1,16 @@
 import { tableOfRecords } from './markdown.ts'
 import { publish } from './record/publish.ts'
 import { cpuMsSince, type Row } from './simulation/cluster.ts'
-import { measureCosts, printGrowth, rowOf, type Costs } from './simulation/costs.ts'
+import { measureCosts } from './simulation/costs.ts'
 import { measureFaults, measureLoss } from './simulation/faults.ts'
-import { measureForming, measurePlainForming } from './simulation/forming.ts'
 
 // Simulates clusters of growing size on virtual time. Words choose parts, numbers choose sizes, and
 // percentages the loss: `npm run bench -- simulation convergence 300 1000`, `npm run bench -- simulation loss 5% 300`.
 
-const costs: Costs[] = []
-
 const PARTS: Readonly<Record<string, (size: number) => Promise<Row>>> = {
-  async costs(size) {
-    const measured = await measureCosts(size)
-    costs.push(measured)
-    return rowOf(measured)
-  },
+  costs: measureCosts,
   convergence: measureFaults,
   loss: (size) => measureLoss(size, losses.length > 0 ? losses.map(parseFloat) : [0, 5, 20]),
-  forming: measureForming,
-  'plain forming': measurePlainForming,
 }
 
 const words = process.argv.slice(2)
@@ -44,5 +35,4 @@ for (const [name, measure] of Object.entries(PARTS)) {
     console.log(`  CPU of the simulator: ${(cpuMsSince(before) / 1_000).toFixed(0)} s`)
   }
   publish(`simulation ${name}`, tableOfRecords('nodes', table))
-  if (name === 'costs') printGrowth(costs.slice(-2))
 }

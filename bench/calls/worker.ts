@@ -14,15 +14,14 @@ import { quantile } from '../cluster/report.ts'
 
 type Cluster = Pick<CreateRegistryOptions, 'cluster' | 'join'>
 
-type ClientKind = 'undici.request' | 'fetch' | `${'' | 'released '}${'dispatcher' | 'createFetch'}`
+type ClientKind = 'undici.request' | 'fetch' | 'dispatcher' | 'createFetch'
 
-type Side = 'bare' | 'own' | 'released'
+type Side = 'bare' | 'own'
 
 /** Clients that take turns. The speed of a machine drifts, so a turn lasts only some tens of ms. */
 export interface Comparison {
   readonly bare: ClientKind
   readonly own: ClientKind
-  readonly released: ClientKind
   /** In one turn. */
   readonly requests: number
   /** Rounds, in which each has one turn. */
@@ -40,47 +39,32 @@ let clients: Record<ClientKind, () => Promise<unknown>> | undefined
 let changesSeen = 0
 let changeNext: (() => void) | undefined
 
-async function join(cluster: Cluster, create = createRegistry) {
-  const registry = await create({ ...cluster, flush: 'eager' })
+async function join(cluster: Cluster) {
+  const registry = await createRegistry({ ...cluster, flush: 'eager' })
   const { address = '' } = await registry.waitFor('web', undefined, { timeoutMs: 60_000 })
   return { registry, address }
 }
 
 /** A turn pays for the garbage of the one before it. So the order is random. */
-const sides = (): readonly Side[] => {
-  const left: Side[] = ['bare', 'own', 'released']
-  return [3, 2, 1].flatMap((count) => left.splice(Math.floor(Math.random() * count), 1))
-}
+const sides = (): readonly Side[] => (Math.random() < 0.5 ? ['bare', 'own'] : ['own', 'bare'])
 
 async function send(kind: ClientKind, answer: string): Promise<void> {
   if ((await clients?.[kind]()) !== answer) throw new Error('wrong answer')
 }
 
-/** Returns the time and the CPU time for one request, in µs. */
-async function call(kind: ClientKind, count: number, answer: string) {
+/** Returns the time for one request, in µs. */
+async function call(kind: ClientKind, count: number, answer: string): Promise<number> {
   let left = count
-  const [startedAt, cpuBefore] = [performance.now(), process.cpuUsage()]
+  const startedAt = performance.now()
   const caller = async (): Promise<void> => {
     while (left-- > 0) await send(kind, answer)
   }
   await Promise.all(Array.from({ length: CALLERS }, caller))
-  const { user, system } = process.cpuUsage(cpuBefore)
-  return { us: ((performance.now() - startedAt) * 1_000) / count, cpuUs: (user + system) / count }
+  return ((performance.now() - startedAt) * 1_000) / count
 }
 
 const commands = {
-  /** @param dist - the URL of that folder of a release */
-  async openClients(cluster: Cluster, dist: string): Promise<void> {
-    const release = {
-      ...(await import(`${dist}/index.js`)),
-      ...(await import(`${dist}/fetch/index.js`)),
-    } as {
-      createRegistry: typeof createRegistry
-      dispatcher: typeof dispatcher
-      createFetch: typeof createFetch
-    }
-    const old = (await join(cluster, release.createRegistry)).registry
-    const [oldServices, oldFetch] = [release.dispatcher(old), release.createFetch(old)]
+  async openClients(cluster: Cluster): Promise<void> {
     const { registry, address } = await join(cluster)
     const [agent, services, serviceFetch] = [new Agent(), dispatcher(registry), createFetch(registry)]
     clients = {
@@ -89,21 +73,16 @@ const commands = {
         (await request('http://web.rollcall/items/7', { dispatcher: services })).body.text(),
       fetch: async () => (await fetch(`${address}/items/7`, { dispatcher: agent as never })).text(),
       createFetch: async () => (await serviceFetch('service://web/items/7')).text(),
-      'released dispatcher': async () =>
-        (await request('http://web.rollcall/items/7', { dispatcher: oldServices })).body.text(),
-      'released createFetch': async () => (await oldFetch('service://web/items/7')).text(),
     }
   },
 
-  /** Returns the mean time and CPU time for one request of each client, in µs. */
+  /** Returns the mean time for one request of each client, in µs. */
   async compare({ requests, rounds, ...kinds }: Comparison, answer: string) {
-    const means = { bare: { us: 0, cpuUs: 0 }, own: { us: 0, cpuUs: 0 }, released: { us: 0, cpuUs: 0 } }
+    const means = { bare: 0, own: 0 }
     for (let round = -WARM_UP_ROUNDS; round < rounds; round++) {
       for (const side of sides()) {
-        const { us, cpuUs } = await call(kinds[side], requests, answer)
-        if (round < 0) continue
-        means[side].us += us / rounds
-        means[side].cpuUs += cpuUs / rounds
+        const us = await call(kinds[side], requests, answer)
+        if (round >= 0) means[side] += us / rounds
       }
     }
     return means
@@ -113,26 +92,18 @@ const commands = {
    * Returns how much longer a request takes than with the bare client, in µs: the median of rounds of single requests. The drift of the
    * machine does not reach it, and neither does garbage collection.
    */
-  async compareSingly(
-    kinds: Pick<Comparison, Side>,
-    answer: string,
-  ): Promise<Record<'own' | 'released', number>> {
-    const added: Record<Side, number>[] = []
+  async compareSingly(kinds: Pick<Comparison, Side>, answer: string): Promise<number> {
+    const added: number[] = []
     while (added.length < 2 * SINGLE_ROUNDS) {
-      const us = { bare: 0, own: 0, released: 0 }
+      const us = { bare: 0, own: 0 }
       for (const side of sides()) {
         const startedAt = performance.now()
         await send(kinds[side], answer)
         us[side] = 1_000 * (performance.now() - startedAt)
       }
-      added.push(us)
+      added.push(us.own - us.bare)
     }
-    const medianOf = (side: Side): number =>
-      quantile(
-        added.slice(SINGLE_ROUNDS).map((us) => us[side] - us.bare),
-        0.5,
-      )
-    return { own: medianOf('own'), released: medianOf('released') }
+    return quantile(added.slice(SINGLE_ROUNDS), 0.5)
   },
 
   async rollcallProxy(cluster: Cluster): Promise<string> {

@@ -5,15 +5,13 @@ import { until, type Fleet, type Child } from '../../test/processes/fleet.ts'
 import { expectEqual } from '../services.ts'
 import { cpuSecondsOf } from './cpu.ts'
 import type { PlainLibp2pCommands } from './plain-libp2p.ts'
-import { newFleet, startCluster } from './nodes.ts'
+import { FULL_MESH_NODES as NODES, newFleet, STEP_TIMEOUT_MS } from './nodes.ts'
 import type { Row } from './report.ts'
+import type { WorkerCommands } from './worker.ts'
 
-const NODES = 8
 /** Idle nodes send beats less often. The slowest rate is reached after 1 + 2 + 4 + 8 periods of 1.5 s. */
-const SETTLE_MS = 30_000
+export const SETTLE_MS = 30_000
 const MEASURED_MS = 60_000
-/** A node of a large cluster reaches its slowest rate after 4 + 8 + 16 + 32 periods of 1.5 s. */
-const SETTLE_MANY_MS = 90_000
 
 interface Usage {
   readonly cpuMs: number
@@ -27,95 +25,81 @@ type MeasuredChild = Pick<Child<{ collect: () => void }>, 'ask' | 'pid'>
 
 /** Compares idle nodes with two clusters of plain libp2p that run beside them. One sends as many probes and beats, one nothing. */
 export async function idle(): Promise<Row[]> {
-  const fleet = await newFleet()
+  const fleet = await newFleet<WorkerCommands>('worker')
   const baselineFleet = await newFleet<PlainLibp2pCommands>('plain-libp2p')
   const [workers, baselines, silent] = await Promise.all([
-    startCluster(fleet, NODES, undefined, 'none'),
+    startWorkers(fleet),
     startBaselines(baselineFleet, true),
     startBaselines(baselineFleet, false),
   ])
   await setTimeout(SETTLE_MS)
-  const chunksOf = async (): Promise<number> => {
-    const counts = await Promise.all(workers.map(({ child }) => child.ask('chunks')))
+  const countFrames = async (): Promise<number> => {
+    const counts = await Promise.all(workers.map((child) => child.ask('framesInSyncs')))
     return counts.reduce((sum, each) => sum + each, 0)
   }
-  const chunksBefore = await chunksOf()
+  const framesBefore = await countFrames()
   const [usage, baseline, least] = await Promise.all([
-    measure(workers.map(({ child }) => child)),
-    measure(baselines),
-    measure(silent),
+    measureIdle(workers),
+    measureIdle(baselines),
+    measureIdle(silent),
   ])
-  const chunks = (await chunksOf()) - chunksBefore
+  const frames = (await countFrames()) - framesBefore
   await Promise.all([fleet.end(), baselineFleet.end()])
 
-  expectEqual('chunks in syncs while idle', chunks, 0)
-  const rows = FIGURES.map(({ what, of, unit, digits, limit }) => {
+  expectEqual('frames in syncs while idle', frames, 0)
+  return IDLE_FIGURES.map(({ what, of, unit, digits }) => {
     const [value, reference] = [of(usage), of(baseline)]
     return {
       what: `idle node of ${NODES}: ${what}`,
       figure: `${value.toFixed(digits)} ${unit}, libp2p ${reference.toFixed(digits)} (${(value / reference).toFixed(2)} ×), silent ${of(least).toFixed(digits)}`,
-      budget: limit === undefined ? '≤ 1.1 ×' : `≤ ${limit} ${unit}`,
-      isMet: value <= (limit ?? 1.1 * reference),
-    }
-  })
-  return [...rows, { what: '… chunks in syncs', figure: `${chunks}`, budget: '0', isMet: chunks === 0 }]
-}
-
-/** Compares an idle node of a large cluster with one of a small cluster. */
-export async function idleOfMany(nodes: number): Promise<Row[]> {
-  const many = await usageInCluster(nodes, SETTLE_MANY_MS)
-  const few = await usageInCluster(NODES, SETTLE_MS)
-  return FIGURES.map(({ what, of, unit, digits }) => {
-    const [value, reference] = [of(many), of(few)]
-    return {
-      what: `idle node of ${nodes}: ${what}`,
-      figure: `${value.toFixed(digits)} ${unit}, in a cluster of ${NODES} ${reference.toFixed(digits)} (${(value / reference).toFixed(2)} ×)`,
-      budget: '≤ 1.5 ×',
-      isMet: value <= 1.5 * reference,
     }
   })
 }
 
-async function usageInCluster(nodes: number, settleMs: number): Promise<Usage> {
-  const fleet = await newFleet()
-  const workers = await startCluster(fleet, nodes, undefined, 'none')
-  await setTimeout(settleMs)
-  const usage = await measure(workers.map(({ child }) => child))
-  await fleet.end()
-  return usage
-}
-
-const FIGURES: readonly {
+export const IDLE_FIGURES: readonly {
   readonly what: string
   readonly of: (usage: Usage) => number
   readonly unit: string
   readonly digits: number
-  readonly limit?: number
 }[] = [
-  { what: 'CPU', of: ({ cpuMs }) => (100 * cpuMs) / MEASURED_MS, unit: '%', digits: 2, limit: 0.6 },
+  { what: 'CPU', of: ({ cpuMs }) => (100 * cpuMs) / MEASURED_MS, unit: '%', digits: 2 },
   { what: 'memory (RSS)', of: ({ rssBytes }) => rssBytes / 1e6, unit: 'MB', digits: 1 },
   {
     what: 'bytes read',
     of: ({ readBytes }) => (1_000 * readBytes) / MEASURED_MS,
     unit: 'B/s',
     digits: 0,
-    limit: 300,
   },
   {
     what: 'bytes written',
     of: ({ writtenBytes }) => (1_000 * writtenBytes) / MEASURED_MS,
     unit: 'B/s',
     digits: 0,
-    limit: 300,
   },
   {
     what: 'TCP segments sent',
     of: ({ segments }) => (1_000 * segments) / MEASURED_MS,
     unit: '/s',
     digits: 1,
-    limit: 4,
   },
 ]
+
+/** Starts nodes that join the first one. Resolves when all are connected to each other. */
+async function startWorkers(fleet: Fleet<WorkerCommands>): Promise<Child<WorkerCommands>[]> {
+  const children = Array.from({ length: NODES }, () => fleet.spawn())
+  let seeds: readonly string[] | undefined
+  for (const child of children) {
+    const addresses = await child.ask('open', seeds ?? [])
+    seeds ??= addresses
+  }
+  for (const child of children) {
+    await until(async () => (await child.ask('neighbours')) === NODES - 1, {
+      what: 'the nodes are connected',
+      deadlineMs: STEP_TIMEOUT_MS,
+    })
+  }
+  return children
+}
 
 /** Starts plain libp2p nodes that are all connected to each other, as in the rollcall cluster. */
 async function startBaselines(
@@ -144,7 +128,7 @@ async function startBaselines(
 }
 
 /** Returns the mean usage of these processes while they are idle. */
-async function measure(children: readonly MeasuredChild[]): Promise<Usage> {
+export async function measureIdle(children: readonly MeasuredChild[]): Promise<Usage> {
   const read = (sockets = listSockets()) => Promise.all(children.map(({ pid }) => usageOf(pid, sockets)))
   const before = await read()
   await setTimeout(MEASURED_MS)

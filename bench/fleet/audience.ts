@@ -18,7 +18,7 @@ export async function friends(): Promise<string> {
     fleet.spawn().ask('follow', 10_000, 500, 100_000),
   )
   const rows = [['of 100,000 users', `${(bytes / 1_000).toFixed(1)} kB`]]
-  return markdownTable(['10,000 pages follow 500 keys each', 'heap for each page (aim: 50 kB)'], rows)
+  return markdownTable(['10,000 pages follow 500 keys each', 'heap for each page'], rows)
 }
 
 /** The CPU of a room that fills, while each socket follows its count. */
@@ -31,10 +31,7 @@ export async function count(): Promise<string> {
     smallMs ??= cpuMs
     rows.push([name, (sends / size).toFixed(1), formatTime(cpuMs), (cpuMs / smallMs).toFixed(1)])
   }
-  return markdownTable(
-    ['1,000 sockets a second', 'sends for each', 'CPU of the server', 'ratio (aim: 12)'],
-    rows,
-  )
+  return markdownTable(['1,000 sockets a second', 'sends for each', 'CPU of the server', 'ratio'], rows)
 }
 
 async function fill(fleet: Fleet<AudienceCommands>, size: number): ReturnType<AudienceCommands['filled']> {

@@ -11,11 +11,10 @@ import type { System } from './commands.ts'
 import type { RedisCommands } from './redis-server.ts'
 import type { RollcallCommands } from './rollcall-server.ts'
 
-/** @param project - returns a folder in which the package is installed */
-export const rollcall = (flush: 'period' | 'eager', project = projectWithPackage): System => ({
+export const rollcall = (flush: 'period' | 'eager'): System => ({
   name: `\`'${flush}'\``,
   async open() {
-    const entry = pathToFileURL(join(await project(), 'node_modules/rollcall/dist/index.js')).href
+    const entry = pathToFileURL(join(await projectWithPackage(), 'node_modules/rollcall/dist/index.js')).href
     const fleet = new Fleet<RollcallCommands>(await bundled(new URL('./rollcall-server.ts', import.meta.url)))
     const secret = randomBytes(32).toString('hex')
     let seeds: readonly string[] | undefined

@@ -43,10 +43,6 @@ export async function measureAll(cluster: Cluster, { users, churnSeconds }: Load
   return { fillMs, churnMs, newcomerMs, listMs: [listNs / 1e6], bytes: bytes.map((all) => all / users) }
 }
 
-/** Measures only the fill. */
-export const measureFill = async (cluster: Cluster, users: number): Promise<number[]> =>
-  fill(await startPair(cluster), users)
-
 async function startPair(cluster: Cluster): Promise<Pair> {
   const pair = [await cluster.start(), await cluster.start()] as const
   await setTimeout(SETTLE_MS)

@@ -15,15 +15,19 @@ interface Source {
   readonly row: string
   /** The column of rollcall, if it has another name. */
   readonly own?: string
+  /** The row of rollcall, if it is another one. */
+  readonly ownRow?: string
   /** Which time of a cell, if not the first. */
   readonly at?: number
 }
 
+const NEW_SERVICE = { id: 'peers', row: 'a service is registered' }
 const WRITERS = { id: 'fleet writers', row: '8 × 50', own: "`'eager'`" }
 
 const SOURCES: readonly Source[] = [
   { what: 'a lookup', id: 'peers', row: 'look up' },
-  { what: 'a new service is found', id: 'peers', row: 'a service is registered' },
+  { what: 'a new service is found', ...NEW_SERVICE },
+  { what: "… if rollcall has flush: 'eager'", ...NEW_SERVICE, ownRow: '… with `flush' },
   { what: 'a killed process is gone', id: 'peers', row: 'its process is killed' },
   { what: 'presence: CPU to track 100,000 users', id: 'presence', row: 'fill' },
   { what: 'presence: CPU of 8 busy servers in 10 s', ...WRITERS },
@@ -32,10 +36,10 @@ const SOURCES: readonly Source[] = [
 
 /** The figures of the page of measurements that the README repeats. */
 export const headlinesOf = (page: string): Headline[] =>
-  SOURCES.map(({ what, id, row, own, at = 0 }) => ({
+  SOURCES.map(({ what, id, row, own = 'rollcall', ownRow = row, at = 0 }) => ({
     what,
     times: SYSTEMS.map((system) => {
-      const cell = cellOf(page, id, row, system === 'rollcall' ? (own ?? system) : system)
+      const cell = system === 'rollcall' ? cellOf(page, id, ownRow, own) : cellOf(page, id, row, system)
       return cell?.match(/[\d.]+ [nµm]?s\b/g)?.[at]
     }),
   }))

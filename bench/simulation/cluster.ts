@@ -21,8 +21,8 @@ export const networkFor = (size: number, loss?: number): SimulatedNetwork =>
  * Whether each of these nodes sees as many services as they have together. Counts entries, because `services()` of 1,000
  * nodes would take longer than the simulation.
  */
-export const agree = (nodes: readonly SimNode[], servicesEach = 1): boolean =>
-  nodes.every(({ tracker }) => tracker.list(SERVICE_TOPIC).length === nodes.length * servicesEach)
+export const agree = (nodes: readonly SimNode[]): boolean =>
+  nodes.every(({ tracker }) => tracker.list(SERVICE_TOPIC).length === nodes.length)
 
 /** Returns after how many seconds the condition holds. */
 export async function secondsUntil(
@@ -39,13 +39,11 @@ export async function secondsUntil(
 }
 
 /** Starts nodes together, and waits until all see the services of all. */
-export async function form(net: SimulatedNetwork, size: number, servicesEach = 1) {
+export async function form(net: SimulatedNetwork, size: number) {
   const nodes = await cluster(size, { net, formWithinMs: 0 })
-  const registrations = nodes.flatMap(({ registry }) =>
-    Array.from({ length: servicesEach }, (_, n) => registry.register({ name: `s${n}`, version: '1.0.0' })),
-  )
-  const formed = await secondsUntil(net, 'all see all', () => agree(nodes, servicesEach))
-  expectEqual('services of the last node', nodes.at(-1)?.registry.services().length, size * servicesEach)
+  const registrations = nodes.map(({ registry }) => registry.register({ name: 's0', version: '1.0.0' }))
+  const formed = await secondsUntil(net, 'all see all', () => agree(nodes))
+  expectEqual('services of the last node', nodes.at(-1)?.registry.services().length, size)
   return { nodes, registrations, formed }
 }
 

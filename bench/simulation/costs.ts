@@ -1,5 +1,5 @@
 import type { SimNode, SimulatedNetwork, Traffic } from '../../src/testing/index.ts'
-import { cpuMsSince, form, networkFor, type Row } from './cluster.ts'
+import { form, networkFor, type Row } from './cluster.ts'
 
 /** Heartbeats of an idle node become rarer. In a large cluster that takes ten minutes. */
 const SETTLE_MS = 700_000
@@ -7,8 +7,6 @@ const SETTLE_MS = 700_000
 const IDLE_MS = 400_000
 /** Changes while every node changes a service each second. Each one reaches every node several times. */
 const MAX_CHANGES = 1_500
-/** The size for which the costs are extrapolated. */
-const FAR = 10_000
 
 function sum(traffic: Traffic, field: 'messages' | 'bytes'): number {
   const { gossip, sync, probe, control } = traffic
@@ -20,7 +18,6 @@ interface Cost {
   readonly messages: number
   readonly probes: number
   readonly bytes: number
-  readonly cpuMs: number
 }
 
 const printCost = ({ messages, bytes }: Cost): string =>
@@ -33,7 +30,7 @@ async function costOf(
   measuredMs: number,
   everySecond = (): void => undefined,
 ): Promise<Cost> {
-  const [before, cpuBefore] = [net.traffic, process.cpuUsage()]
+  const before = net.traffic
   for (let ms = 0; ms < measuredMs; ms += 1_000) {
     everySecond()
     await net.run(1_000)
@@ -43,18 +40,11 @@ async function costOf(
     messages: perSecond(sum(net.traffic, 'messages') - sum(before, 'messages')),
     probes: perSecond(net.traffic.probe.messages - before.probe.messages),
     bytes: perSecond(sum(net.traffic, 'bytes') - sum(before, 'bytes')),
-    cpuMs: perSecond(cpuMsSince(cpuBefore)),
   }
 }
 
-export interface Costs {
-  readonly size: number
-  readonly idle: Cost
-  readonly busy: Cost
-}
-
 /** Measures what one node costs while all are idle, and while each changes a service every second. */
-export async function measureCosts(size: number): Promise<Costs> {
+export async function measureCosts(size: number): Promise<Row> {
   using net = networkFor(size)
   const { nodes, registrations } = await form(net, size)
   await net.run(SETTLE_MS)
@@ -65,27 +55,9 @@ export async function measureCosts(size: number): Promise<Costs> {
     change++
     for (const registration of registrations) registration.update({ metadata: { change } })
   })
-  return { size, idle, busy }
-}
-
-export const rowOf = ({ idle, busy }: Costs): Row => ({
-  'idle, per node and second': printCost(idle),
-  'probe messages': idle.probes.toFixed(1),
-  'one change per second': printCost(busy),
-})
-
-/** Prints how the costs grow between the two largest clusters, and what follows from that for a much larger one. */
-export function printGrowth([small, large]: readonly Costs[]): void {
-  if (small === undefined || large === undefined) return
-  const ratio = large.size / small.size
-  for (const kind of ['idle', 'busy'] as const) {
-    const grow = (what: keyof Cost): string => {
-      const power = Math.log(large[kind][what] / small[kind][what]) / Math.log(ratio)
-      const far = large[kind][what] * (FAR / large.size) ** power
-      return `${what} × nodes^${power.toFixed(2)} (${FAR.toLocaleString('en')} nodes: ${far.toPrecision(2)})`
-    }
-    console.log(
-      `${kind}, from ${small.size} to ${large.size} nodes: ${grow('messages')}, ${grow('bytes')}, ${grow('cpuMs')}`,
-    )
+  return {
+    'idle, per node and second': printCost(idle),
+    'probe messages': idle.probes.toFixed(1),
+    'one change per second': printCost(busy),
   }
 }

@@ -1,10 +1,12 @@
 import type * as Rollcall from '../../src/index.ts'
 import { monotonicNow, serve } from '../../test/processes/child-protocol.ts'
+import { collectGarbage } from '../services.ts'
 
 // A node of any built version, with one service. Times are monotonic ms.
 
 let filledAt: number | undefined
 let downs = 0
+let downAt: number | undefined
 
 const commands = {
   /**
@@ -17,7 +19,10 @@ const commands = {
     const registry = await createRegistry(options)
     const upAt = monotonicNow()
     let ups = 0
-    registry.on('service_down', () => downs++)
+    registry.on('service_down', () => {
+      downs++
+      downAt = monotonicNow()
+    })
     registry.subscribe(({ type }) => {
       if (type === 'service_up' && ++ups - downs === nodes) filledAt ??= monotonicNow()
     })
@@ -25,10 +30,12 @@ const commands = {
     return upAt
   },
 
-  /** Returns when it first had the services of all nodes, and how many it has lost. */
-  result: () => ({ filledAt, downs }),
+  /** Returns when it first had the services of all nodes, how many it has lost, and when it last lost one. */
+  result: () => ({ filledAt, downs, downAt }),
+
+  collect: collectGarbage,
 }
 
-export type FormingCommands = typeof commands
+export type BuiltCommands = typeof commands
 
 serve(commands)
