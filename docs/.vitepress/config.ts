@@ -73,7 +73,7 @@ export default defineConfig({
         text: 'Runbooks',
         collapsed: true,
         items: [
-          { text: 'Overview and drills', link: '/runbooks/' },
+          { text: 'Overview', link: '/runbooks/' },
           { text: 'A zone is unreachable', link: '/runbooks/zone-unreachable' },
           { text: 'Probes fail everywhere', link: '/runbooks/probes-failing' },
           { text: 'A service has no endpoints', link: '/runbooks/zero-endpoints' },

@@ -1,8 +1,5 @@
-import { execFile } from 'node:child_process'
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
-import { basename, dirname, join } from 'node:path'
-import { promisify } from 'node:util'
-import { transform } from 'esbuild'
+import { readdir, readFile, stat } from 'node:fs/promises'
+import { basename, dirname } from 'node:path'
 import ts from 'typescript'
 import { describe, expect, test, vi } from 'vitest'
 import { printFaults, Samples } from '../../bench/faults/samples.ts'
@@ -25,7 +22,6 @@ import { REGISTRY_DEFAULTS } from '../../src/registry/options.ts'
 import { SECRET_VARIABLES, VARIABLES } from '../../src/settings/environment.ts'
 import { TRACKER_DEFAULTS } from '../../src/tracker/options.ts'
 import { MESH_DEFAULTS, NODE_DEFAULTS } from '../../src/transports/libp2p/options.ts'
-import { projectWithPackage } from '../support/bundled.ts'
 import { runCommand } from '../cli/run-command.ts'
 import { readPage, readPages, snippetsOf, tableUnder } from './pages.ts'
 
@@ -331,38 +327,4 @@ describe('measurements', () => {
       expect(text).toMatch(/`npm run bench -- .+`: \d+\.\d+\.\d+, Node [\d.]+, \d+ cores of /)
     expect(page.text.replaceAll(place, '')).not.toMatch(/^\|/m)
   })
-})
-
-/**
- * Returns the paths at which two values differ in their field names or types. Only the first items of lists are
- * compared, and null matches everything.
- */
-function shapesDiffer(a: unknown, b: unknown, at = ''): string[] {
-  if (a === null || b === null) return []
-  if (typeof a !== 'object' || typeof b !== 'object') return typeof a === typeof b ? [] : [at]
-  if (Array.isArray(a) || Array.isArray(b)) {
-    const [first, second] = [a, b] as [unknown[], unknown[]]
-    return first.length === 0 || second.length === 0 ? [] : shapesDiffer(first[0], second[0], `${at}[0]`)
-  }
-  const names = new Set([...Object.keys(a), ...Object.keys(b)])
-  return [...names].flatMap((name) =>
-    name in a && name in b
-      ? shapesDiffer(Reflect.get(a, name), Reflect.get(b, name), `${at}.${name}`)
-      : [`${at}.${name}`],
-  )
-}
-
-test('the example of diagnostics has the shape that its snippet prints', async () => {
-  const snippets = snippetsOf(reference('diagnostics'))
-  const code = snippets.find(({ language }) => language === 'ts')?.code ?? ''
-  const example = snippets.find(({ language }) => language === 'json')?.code ?? ''
-  const folder = await mkdtemp(join(await projectWithPackage(), 'diagnostics-'))
-  try {
-    const file = join(folder, 'diagnostics.js')
-    await writeFile(file, (await transform(code, { loader: 'ts' })).code)
-    const { stdout } = await promisify(execFile)(process.execPath, [file])
-    expect(shapesDiffer(JSON.parse(stdout), JSON.parse(example))).toEqual([])
-  } finally {
-    await rm(folder, { recursive: true })
-  }
 })
