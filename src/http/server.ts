@@ -12,7 +12,7 @@ import { createApi } from './handler.ts'
 import { defaultHosts } from './requests/hosts.ts'
 import { HTTP_DEFAULTS, splitServerOptions } from './options.ts'
 import type { HttpServerOptions, ListenOptions } from './options.ts'
-import { Turns } from './turns.ts'
+import { httpTurns } from './turns.ts'
 
 /** A running HTTP server for the API of one registry. */
 export interface HttpServer extends AsyncDisposable {
@@ -56,7 +56,7 @@ export async function serveHttp(registry: Registry, options: HttpServerOptions =
   const { hosts = defaultHosts(listen.host), clock = backgroundClock } = handlerOptions
   const api = createApi(registry, { ...handlerOptions, hosts })
   // More requests than connections wait only if a client sends several at once.
-  const turns = new Turns(listen.maxConnections)
+  const turns = httpTurns(listen.maxConnections)
   const { heartbeatMs = HTTP_DEFAULTS.heartbeatMs } = handlerOptions
   const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS })
   server.on('request', (request, response) =>

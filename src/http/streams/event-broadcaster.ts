@@ -2,7 +2,7 @@ import { onForwardedEvents, type ForwardedEvent } from '../../registry/forwarded
 import type { Registry } from '../../registry/registry.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import { systemRandom } from '../../base/time/system.ts'
-import type { Turns } from '../turns.ts'
+import type { TurnLimiter } from '../../base/time/turn-limiter.ts'
 import { EventLog } from './event-log.ts'
 import { EventReader } from './event-reader.ts'
 import type { EventStream } from './event-stream.ts'
@@ -36,7 +36,7 @@ const BATCH_MS = 10
 export class EventBroadcaster {
   readonly #registry: Registry
   readonly #clock: Clock
-  readonly #turns: Turns
+  readonly #turns: TurnLimiter
   readonly #log: EventLog
   readonly #readers = new Set<EventReader>()
   /** Set by the first client. Before it, nobody has an id to continue from, so the log needs no events. */
@@ -44,7 +44,7 @@ export class EventBroadcaster {
   #timer: Timer | undefined
 
   /** @param maxBytes - size of the log for slow and reconnecting clients. */
-  constructor(registry: Registry, maxBytes: number, clock: Clock, turns: Turns) {
+  constructor(registry: Registry, maxBytes: number, clock: Clock, turns: TurnLimiter) {
     this.#registry = registry
     this.#clock = clock
     this.#turns = turns

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { queueMicrotask } from '../../base/timers.ts'
 import { COMMON_HEADERS } from '../responses/response.ts'
-import type { Turns } from '../turns.ts'
+import type { TurnLimiter } from '../../base/time/turn-limiter.ts'
 import { CHUNK_BYTES } from './sse.ts'
 
 /** A client that cannot receive this many heartbeats in a row, because it reads nothing, is disconnected. */
@@ -25,7 +25,7 @@ const HEARTBEAT = ':\n\n'
 interface Sending {
   readonly bytes: Buffer
   readonly done: () => void
-  readonly turns: Turns | undefined
+  readonly turns: TurnLimiter | undefined
   /** Start of the next chunk. */
   at: number
   waitsForClient: boolean
@@ -70,7 +70,7 @@ export class EventStream {
    * @param done - called when the client can receive more, or when the stream has ended. Wait for it before the next call.
    * @param turns - each chunk waits for its turn, because a fast client takes megabytes without a pause
    */
-  send(bytes: Buffer, done: () => void, turns?: Turns): void {
+  send(bytes: Buffer, done: () => void, turns?: TurnLimiter): void {
     this.#sending = { bytes, done, turns, at: 0, waitsForClient: false }
     this.#continue(this.#sending)
   }

@@ -6,7 +6,7 @@ import type { Snapshot } from '../../registry/api/watches.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import { backgroundClock } from '../../base/time/system.ts'
 import { AddressLimit } from '../requests/address-limit.ts'
-import { Turns } from '../turns.ts'
+import { httpTurns } from '../turns.ts'
 import { EventBroadcaster } from './event-broadcaster.ts'
 import { EventStream } from './event-stream.ts'
 import { lastEventId } from './sse.ts'
@@ -42,7 +42,7 @@ export class Streams {
   readonly #perAddress: AddressLimit
   readonly #watches = new Map<EventStream, AsyncIterator<Snapshot, undefined>>()
   /** Each stream has at most two waiting tasks: its data, and its heartbeat. */
-  readonly #turns = new Turns(Infinity)
+  readonly #turns = httpTurns()
   #heartbeat: Timer | undefined
   #closed = false
 

@@ -1,5 +1,5 @@
 import type { Since, Snapshot } from '../../registry/api/watches.ts'
-import type { Turns } from '../turns.ts'
+import type { TurnLimiter } from '../../base/time/turn-limiter.ts'
 import type { EventStream } from './event-stream.ts'
 import { encodeEvent, type EventId } from './sse.ts'
 
@@ -10,7 +10,7 @@ const encodedSnapshots = new WeakMap<Snapshot, Buffer>()
 export function sendSnapshots(
   snapshots: AsyncIterator<Snapshot, undefined>,
   stream: EventStream,
-  turns: Turns,
+  turns: TurnLimiter,
 ): void {
   const next = (): void => void snapshots.next().then(send)
   const send = ({ value }: IteratorResult<Snapshot, undefined>): void => {

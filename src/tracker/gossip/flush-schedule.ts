@@ -44,7 +44,7 @@ export class FlushSchedule {
     for (const entry of joins) this.#add(entry.topic, entrySizeOf(entry))
     for (const { entry } of updates) this.#add(entry.topic, entrySizeOf(entry))
     for (const { topic } of leaves) this.#add(topic, 0)
-    // A beat that is too large for gossip makes every other node sync.
+    // A beat that is too large for gossip makes every other node sync. `MANY_WRITES` misses a few long metas.
     if (this.#bytes >= this.#options.maxFrameBytes / 2) this.hurry()
   }
 

@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { Clock } from '../../base/time/clock.ts'
+import { TurnLimiter } from '../../base/time/turn-limiter.ts'
 
 /**
  * Longest time a new node waits for the dials, ms. A living process answers much sooner; a hung one may never answer.
@@ -16,14 +17,13 @@ export class Admission {
   readonly #clock: Clock
   readonly #isAlive: (node: NodeId, newcomer: NodeId) => Promise<boolean>
   readonly #states = new Map<NodeId, 'waiting' | 'admitted'>()
-  /** Calls for the nodes that may come up now. */
-  readonly #due: (() => void)[] = []
-  #isAdmitting = false
+  readonly #turns: TurnLimiter
 
   /** @param isAlive - dials a node, and takes it down if it is dead. Must not reject */
   constructor(clock: Clock, isAlive: (node: NodeId, newcomer: NodeId) => Promise<boolean>) {
     this.#clock = clock
     this.#isAlive = isAlive
+    this.#turns = new TurnLimiter(clock, MAX_PER_TURN)
   }
 
   /**
@@ -41,22 +41,11 @@ export class Admission {
       timer.cancel()
       if (this.#states.get(node) !== 'waiting') return
       this.#states.set(node, 'admitted')
-      this.#due.push(admitted)
-      if (!this.#isAdmitting) this.#admitDue()
+      this.#turns.run(admitted)
     }
     const timer = this.#clock.setTimer(admit, MAX_WAIT_MS)
     void Promise.all(conflicts.map((other) => this.#isAlive(other, node))).then(admit)
     return false
-  }
-
-  /** Brings up some of the nodes. The others, and those that become due meanwhile, follow in later turns. */
-  #admitDue(): void {
-    for (const admitted of this.#due.splice(0, MAX_PER_TURN)) admitted()
-    this.#isAdmitting = true
-    this.#clock.setTimer(() => {
-      this.#isAdmitting = false
-      if (this.#due.length > 0) this.#admitDue()
-    }, 0)
   }
 
   /** The node is up or gone. If it comes again, its conflicts are dialled again. */

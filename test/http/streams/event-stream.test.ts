@@ -1,7 +1,8 @@
 import { createServer } from 'node:http'
 import { expect, test, vi } from 'vitest'
 import { EventStream } from '../../../src/http/streams/event-stream.ts'
-import { Turns } from '../../../src/http/turns.ts'
+import type { TurnLimiter } from '../../../src/base/time/turn-limiter.ts'
+import { httpTurns } from '../../../src/http/turns.ts'
 import { SseClient, until } from '../sse-client.ts'
 import { settle } from '../../support/settle.ts'
 
@@ -17,7 +18,7 @@ async function openStream(): Promise<[EventStream, SseClient]> {
 const event = (text: string): Buffer => Buffer.from(`data: ${text}\n\n`)
 const BIG = event('x'.repeat(1_000_000))
 
-const send = (stream: EventStream, bytes: Buffer, turns?: Turns): Promise<void> =>
+const send = (stream: EventStream, bytes: Buffer, turns?: TurnLimiter): Promise<void> =>
   new Promise((resolve) => stream.send(bytes, resolve, turns))
 
 /** Whether the promise is settled after all pending work. */
@@ -70,7 +71,7 @@ test('send is done immediately once the client has disconnected or the stream ha
 
 test('a send that waits for its turn is done once, although the stream ends before', async () => {
   const [stream] = await openStream()
-  const turns = new Turns(Infinity)
+  const turns = httpTurns()
   for (let task = 0; task < 100; task++) turns.run(() => undefined)
   const done = vi.fn()
   stream.send(BIG, done, turns)

@@ -1,8 +1,9 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { Turns } from '../../src/http/turns.ts'
+import { systemClock } from '../../src/base/time/system.ts'
+import { TurnLimiter } from '../../src/base/time/turn-limiter.ts'
 
-function burst(turns: Turns, count: number): number[] {
+function burst(turns: TurnLimiter, count: number): number[] {
   const done: number[] = []
   for (let at = 0; at < count; at++) turns.run(() => done.push(at))
   return done
@@ -11,7 +12,7 @@ function burst(turns: Turns, count: number): number[] {
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at)
 
 test('a burst runs in order, 32 tasks in each turn, and a later task runs at once', async () => {
-  const turns = new Turns(Infinity)
+  const turns = new TurnLimiter(systemClock, 32)
   const done = burst(turns, 120)
   for (const count of [32, 64, 96, 120, 120]) {
     expect(done).toEqual(upTo(count))
@@ -21,11 +22,11 @@ test('a burst runs in order, 32 tasks in each turn, and a later task runs at onc
 })
 
 test('no more tasks wait than the limit', () => {
-  expect(burst(new Turns(10), 120)).toEqual(upTo(110))
+  expect(burst(new TurnLimiter(systemClock, 32, 10), 120)).toEqual(upTo(110))
 })
 
 test('a function that waits runs once, and later tasks run after it', async () => {
-  const turns = new Turns(Infinity)
+  const turns = new TurnLimiter(systemClock, 32)
   const done = burst(turns, 70)
   const waiting = (): void => void done.push(70)
   turns.run(waiting)
