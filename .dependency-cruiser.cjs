@@ -45,10 +45,18 @@ const downwards = (folder, at) => ({
 module.exports = {
   forbidden: [
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
-    only('base', ['^(node:)?(async_hooks|events|net|os|perf_hooks|timers|util|worker_threads)$']),
+    only('base', [
+      '^(node:)?(async_hooks|events|net|os|perf_hooks|timers|util|worker_threads)$',
+      '^node_modules/denque/',
+    ]),
     only('core', []),
     only('wire', ['^src/core/', '^node_modules/@bufbuild/protobuf/', '^(node:)?crypto$']),
-    only('tracker', ['^src/core/', '^src/wire/', '^(node:)?(events|net|child_process|v8|worker_threads)$']),
+    only('tracker', [
+      '^src/core/',
+      '^src/wire/',
+      '^(node:)?(events|net|child_process|v8|worker_threads)$',
+      '^node_modules/p-queue/',
+    ]),
     only('health', ['^(node:)?(events|https?|net|tls)$']),
     only('registry', [
       '^src/core/',
@@ -93,6 +101,7 @@ module.exports = {
       '^(node:)?(buffer|crypto|fs|tty)$',
     ]),
     only('presence', [
+      '^node_modules/denque/',
       '^src/core/(frame|json)\\.ts$',
       '^src/tracker/(arguments|ports|tracker|types|trust/entry-kinds|monitors/(connections|follow|monitor))\\.ts$',
       '^(node:)?(crypto|events)$',

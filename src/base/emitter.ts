@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events'
+import Denque from 'denque'
 import { guarded } from './owned-callbacks.ts'
-import { Queue } from './queue.ts'
 import { RollcallError } from './errors.ts'
 import { throwUncaught } from './uncaught.ts'
 import { printValue } from './validation.ts'
@@ -95,7 +95,7 @@ for (const method of ['on', 'addListener', 'prependListener'] as const) {
 
 /** Runs functions one after the other. So events that a listener causes are dispatched after the current event. */
 export class EventQueue {
-  readonly #waiting = new Queue<() => void>()
+  readonly #waiting = new Denque<() => void>()
   #isRunning = false
 
   /** Runs a function now, or after the functions that are running and waiting. It must not throw. */

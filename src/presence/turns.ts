@@ -1,4 +1,4 @@
-import { Queue } from '../base/queue.ts'
+import Denque from 'denque'
 import type { Clock, Timer } from '../base/time/clock.ts'
 
 /** The work of one line in a turn of the event loop. Each batch to 10,000 sockets would block it for 180 ms (measured). */
@@ -13,7 +13,7 @@ export type Job = () => number | undefined
  */
 export class Turns {
   readonly clock: Clock
-  readonly #lines = { quiet: new Queue<Job>(), busy: new Queue<Job>() }
+  readonly #lines = { quiet: new Denque<Job>(), busy: new Denque<Job>() }
   #timer: Timer | undefined
 
   constructor(clock: Clock) {
@@ -43,7 +43,7 @@ export class Turns {
     if (quiet.length + busy.length > 0) this.#plan()
   }
 
-  #serve(line: Queue<Job>): void {
+  #serve(line: Denque<Job>): void {
     let left = SENDS_PER_TURN
     let job = line.shift()
     while (job !== undefined && left > 0) {

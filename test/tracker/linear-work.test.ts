@@ -1,7 +1,6 @@
 import { getEventListeners } from 'node:events'
 import { expect, test, vi } from 'vitest'
 import { EntryIndex } from '../../src/core/entry-index.ts'
-import { Queue } from '../../src/base/queue.ts'
 import { Monitor } from '../../src/index.ts'
 import { EventQueue } from '../../src/base/emitter.ts'
 import { monitorState } from '../../src/tracker/monitors/monitor.ts'
@@ -33,15 +32,6 @@ function itemsVisited(
 }
 
 const numbers = (length: number) => Array.from({ length }, (_, at) => at)
-
-test('a queue keeps its order while it grows and shrinks', () => {
-  const [queue, model] = [new Queue(), [] as number[]]
-  for (const at of numbers(200)) {
-    if (at % 5 < (at < 80 ? 3 : 1)) for (const each of [queue, model]) each.push(at)
-    else expect(queue.shift()).toBe(model.shift())
-    expect([queue.first, queue.length]).toEqual([model[0], model.length])
-  }
-})
 
 test('each event that a listener causes is moved at most once', () => {
   const [events, order] = [new EventQueue(), [] as number[]]

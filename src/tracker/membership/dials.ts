@@ -1,3 +1,4 @@
+import PQueue from 'p-queue'
 import type { Finding } from '../../core/dial-verdict.ts'
 import type { DialMode } from '../../core/life/evidence.ts'
 import type { Member } from '../../core/life/member.ts'
@@ -13,7 +14,7 @@ export class Dials {
   readonly #transport: Transport
   /** By incarnation, because a dial from before a restart says nothing about the new process. */
   readonly #queued = new Map<string, Promise<Finding>>()
-  readonly #waiting: (() => void)[] = []
+  readonly #queue = new PQueue({ concurrency: MAX_DIALS })
 
   constructor(transport: Transport) {
     this.#transport = transport
@@ -24,16 +25,11 @@ export class Dials {
     const dial = (): Promise<Finding> => this.#transport.checkAlive(node, mode === 'port')
     if (mode !== 'queued') return dial()
     const key = `${node}/${lastBeat.incarnation}`
-    if (!this.#queued.has(key) && this.#waiting.length < MAX_WAITING)
-      this.#queued.set(key, this.#inTurn(key, dial))
+    if (!this.#queued.has(key) && this.#queue.size < MAX_WAITING) {
+      const run = (): Promise<Finding> => dial().finally(() => this.#queued.delete(key))
+      // There is no timeout. The option only removes `void` from the type of the result.
+      this.#queued.set(key, this.#queue.add(run, { throwOnTimeout: true }))
+    }
     return this.#queued.get(key)
-  }
-
-  async #inTurn(key: string, dial: () => Promise<Finding>): Promise<Finding> {
-    if (this.#queued.size >= MAX_DIALS) await new Promise<void>((resolve) => this.#waiting.push(resolve))
-    const found = await dial()
-    this.#queued.delete(key)
-    this.#waiting.shift()?.()
-    return found
   }
 }

@@ -1,3 +1,4 @@
+import PQueue from 'p-queue'
 import { isError } from '../../base/realms.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Membership } from '../../core/membership.ts'
@@ -58,11 +59,9 @@ export class Syncer {
   readonly #queued = new Map<NodeId, SyncCause>()
   /** Peers with a running sync that this node started. */
   readonly #outgoing = new Set<NodeId>()
-  #incoming = 0
+  readonly #incoming: PQueue
   /** Number of syncs accepted from each peer, waiting ones included. */
   readonly #accepted = new Map<NodeId, number>()
-  /** Syncs of peers that wait until fewer than `maxConcurrentSyncs` run. */
-  readonly #waiting: (() => void)[] = []
   readonly #connectTimers = new Map<NodeId, Timer>()
   #retryTimer: Timer | undefined
   #lastTurn = Promise.resolve()
@@ -86,6 +85,7 @@ export class Syncer {
     this.#membership = known.membership
     this.#report = report
     this.#excerpts = excerpts
+    this.#incoming = new PQueue({ concurrency: options.maxConcurrentSyncs })
     this.#gaps = new Gaps(options, {
       isBehind: (owner) => known.isBehind(owner) || known.holdings.wanted.has(owner),
       isReturning: (owner) =>
@@ -171,7 +171,7 @@ export class Syncer {
   /** Runs a sync that a peer started. */
   async accept(peer: NodeId, channel: Channel): Promise<void> {
     const ofPeer = this.#accepted.get(peer) ?? 0
-    if (this.#waiting.length >= MAX_WAITING || ofPeer >= MAX_PER_PEER) {
+    if (this.#incoming.size >= MAX_WAITING || ofPeer >= MAX_PER_PEER) {
       channel.abort(new RollcallError('ROLLCALL_SYNC_FAILED', 'too many syncs are waiting'))
       return
     }
@@ -179,14 +179,10 @@ export class Syncer {
     // Both sides of a sync do the same, so this node need not start one for the connection.
     this.#cancelConnectTimer(peer)
     if (this.#queued.get(peer) === 'connect') this.#queued.delete(peer)
-    while (this.#incoming >= this.#options.maxConcurrentSyncs) {
-      await new Promise<void>((resolve) => this.#waiting.push(resolve))
-    }
-    this.#incoming++
-    this.counts.byCause.incoming.begun++
-    await this.#run(peer, channel, 'incoming')
-    this.#incoming--
-    this.#waiting.shift()?.()
+    await this.#incoming.add(() => {
+      this.counts.byCause.incoming.begun++
+      return this.#run(peer, channel, 'incoming')
+    })
     const left = (this.#accepted.get(peer) ?? 1) - 1
     if (left > 0) this.#accepted.set(peer, left)
     else this.#accepted.delete(peer)

@@ -1,5 +1,5 @@
+import Denque from 'denque'
 import { backoff } from '../../base/backoff.ts'
-import { Queue } from '../../base/queue.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import { deliveryDelays } from './settings.ts'
 import type { NetworkSettings } from './settings.ts'
@@ -39,9 +39,9 @@ export class ReliableStream<P> {
   readonly #from: LinkEnd
   readonly #to: LinkEnd
   readonly #deliver: (piece: P) => void
-  readonly #queue = new Queue<Queued<P>>()
+  readonly #queue = new Denque<Queued<P>>()
   /** Every arrival delivers the first of these, so that equal arrival times cannot change the order. */
-  readonly #inFlight = new Queue<P>()
+  readonly #inFlight = new Denque<P>()
   #retry: Timer | undefined
   #retries = 0
   #notBefore = 0
@@ -90,7 +90,7 @@ export class ReliableStream<P> {
   #pump(): void {
     const { clock } = this.#settings
     for (;;) {
-      const next = this.#queue.first
+      const next = this.#queue.peekFront()
       if (next === undefined) return
       const [delay] = deliveryDelays(this.#settings, {
         from: this.#from.address,

@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { newMember } from '../../../src/core/life/member.ts'
 import { Dials } from '../../../src/tracker/membership/dials.ts'
 import { StubTransport } from '../stub-transport.ts'
@@ -18,6 +18,9 @@ test('invented nodes cannot make a dial wait for minutes, or delay the dial afte
 })
 
 test('all queued dials get their turn, and only those of one incarnation share it', async () => {
+  // The fake timers of Jest do this. From version 9 on, p-queue then starts no waiting task.
+  vi.stubGlobal('queueMicrotask', () => undefined)
+  onTestFinished(() => void vi.unstubAllGlobals())
   const transport = new StubTransport()
   const checkAlive = vi.spyOn(transport, 'checkAlive')
   const dials = new Dials(transport)
