@@ -37,6 +37,22 @@ test('the followers of a busy key share the calls of fetch, and are paced like a
   })
 })
 
+test('after a change of a popular key, a subscriber gets the changes of its other keys at once again', () =>
+  withRooms({}, async ({ net, here }) => {
+    for (let page = 0; page < 500; page++) here.subscribe(ROOM, () => undefined, { keys: ['ada'] })
+    const browser = new BrowserState(here, ROOM, { keys: ['ada', 'grace'] })
+    const tab = new Monitor()
+    await net.run(1)
+    here.set(tab, ROOM, 'ada')
+    await net.run(1_000)
+    for (let step = 0; step < 3; step++) {
+      here.set(tab, ROOM, 'grace', { step })
+      await net.run(1)
+      expect(browser.state).toMatchObject({ grace: { metas: [{ step }] } })
+    }
+    tab.close()
+  }))
+
 test('a room that fills sends each page a few counts, and none for an update', () =>
   withRooms({}, async ({ net, here }) => {
     const sent: string[] = []

@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { TOKEN_SYNTAX } from '../../src/http/options.ts'
+import { readLines } from '../../src/settings/key-lines.ts'
 import { readSecretFile, readSecretVariable } from '../../src/settings/secrets.ts'
 import { readTokenFile } from '../../src/settings/tokens.ts'
 import { fileWith, SAVED_FORMS } from './files.ts'
@@ -38,4 +39,13 @@ test('nothing but a key line is accepted, and no warning repeats a line', () => 
     expect(readTokenFile(path, TOKEN_SYNTAX)).toBe(key)
   })
   fc.assert(property, { seed: 1, numRuns: 500 })
+})
+
+test.each([
+  ['dGhpc2lzYWtleTE= # new', 'key'],
+  ['YWI=', 'key'],
+  ['YWI= # new', 'ambiguous'],
+  ['DEBUG=', 'setting'],
+])('only its length tells Base64 from an empty variable: %j is %s', (line, kind) => {
+  expect(readLines([line], /^ROLLCALL_SECRET$/)).toMatchObject([{ kind }])
 })

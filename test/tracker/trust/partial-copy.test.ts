@@ -161,3 +161,11 @@ test('entries that are left out get free room before new ones, but take none fro
   expect(excessOf(noSize(), 'application', 1, known.holdings.peers, known.budget)).toBe('replica_bytes')
   expect(excessOf(noSize(), 'service', SHARE, known.holdings.peers, known.budget)).toBeUndefined()
 })
+
+test('entries that are left out claim no more room than the share of their owner', () => {
+  const { put, receive, holdings, budget } = pair()
+  put('room', 5 * SHARE)
+  receive()
+  expect(holdings.isPartial('a')).toBe(true)
+  expect(excessOf(noSize(), 'application', SHARE, holdings.peers, budget)).toBeUndefined()
+})
