@@ -93,7 +93,9 @@ export class Checker {
       downAt === undefined && !this.#hasWitness(observer, dead) ? this.#truth.longest('downPeriodMs') : 0
     // A hint tells when a neighbour heard it, and both messages take their time.
     const hintsMs = 2 * this.#truth.slownessMs({ from: dead.diedAt, to: at })
-    if (!hasRun(boundMs + extraMs + hintsMs, this.#truth.lastMessageAt(dead, observer))) return
+    const hintAt = this.#truth.story.size > 8 ? this.#truth.heldHintAt(dead, at) : -Infinity
+    const lastAt = Math.max(hintAt, this.#truth.lastMessageAt(dead, observer))
+    if (!hasRun(boundMs + extraMs + hintsMs, lastAt)) return
     const text = `${observer.name} still ${downAt === undefined ? 'shows' : 'knows'} ${dead.name}, which died at ${Math.round(dead.diedAt)} ms`
     throw new BrokenPromise(upAt > dead.diedAt ? 'P3' : 'P1', at, text)
   }

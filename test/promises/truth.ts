@@ -119,6 +119,19 @@ export class Truth {
     return delays
   }
 
+  /** When the last hint of a neighbour of the dead has arrived, if a cut that healed before `at` may have held it back. */
+  heldHintAt(dead: Life, at: number): number {
+    const neighbours = [...this.lives.values()].filter((life) => life.wasConnected(dead, dead.diedAt))
+    const healed = this.linkFaults.filter(
+      (fault) =>
+        (fault.kind === 'split' || fault.kind === 'cutOneWay') &&
+        fault.to > dead.diedAt &&
+        fault.to < at &&
+        neighbours.some(({ host }) => crosses(fault, host, dead.host)),
+    )
+    return Math.max(-Infinity, ...healed.map((fault) => withAftermath(fault).to))
+  }
+
   /** When the last message of a dead process can reach the observer. A paused relay or a faulty link holds it back. */
   lastMessageAt(dead: Life, observer: Life): number {
     const { diedAt } = dead
