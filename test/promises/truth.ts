@@ -17,6 +17,8 @@ export const LOSS = 0.02
 /** Three retransmissions in a row. */
 const LOSS_DELAY_MS = 1_400
 const LINK_MS = 5
+/** Gossipsub announces a message to other nodes than its forwarders once a second. */
+const GOSSIP_MS = 1_000
 
 const overlap = (a: Span, b: Span) => Math.max(0, Math.min(a.to, b.to) - Math.max(a.from, b.from))
 export const crosses = ({ side }: LinkFault, a: number, b: number) => side.includes(a) !== side.includes(b)
@@ -119,7 +121,7 @@ export class Truth {
     return delays
   }
 
-  /** When the last hint of a neighbour of the dead has arrived, if a cut that healed before `at` may have held it back. */
+  /** When the last hint about the dead has arrived, if its sender was cut off or lost all neighbours, and is back at `at`. */
   heldHintAt(dead: Life, at: number): number {
     const neighbours = [...this.lives.values()].filter((life) => life.wasConnected(dead, dead.diedAt))
     const healed = this.linkFaults.filter(
@@ -129,7 +131,14 @@ export class Truth {
         fault.to < at &&
         neighbours.some(({ host }) => crosses(fault, host, dead.host)),
     )
-    return Math.max(-Infinity, ...healed.map((fault) => withAftermath(fault).to))
+    const isDead = (name: string) => this.lives.get(name)!.diedAt < at
+    const backAt = neighbours.flatMap(({ neighbours: lists }) => {
+      const alone = lists.findLastIndex((list) => list.at <= dead.diedAt)
+      if (!lists[alone]!.names.every(isDead)) return []
+      const back = lists.slice(alone).find(({ names }) => !names.every(isDead))
+      return back === undefined ? [] : back.at + GOSSIP_MS
+    })
+    return Math.max(-Infinity, ...backAt, ...healed.map((fault) => withAftermath(fault).to))
   }
 
   /** When the last message of a dead process can reach the observer. A paused relay or a faulty link holds it back. */
@@ -142,8 +151,9 @@ export class Truth {
     // The link of a lost host never delivers again.
     const faults = this.linkFaults.filter(({ to }) => to < Infinity).map(withAftermath)
     const holds = [...relays.flatMap(({ pauses }) => pauses), ...faults].sort((a, b) => a.from - b.from)
-    // Gossipsub announces a message to other nodes than its forwarders once a second.
-    const hopsMs = 1_000
-    return holds.reduce((at, { from, to }) => (from <= at ? Math.max(at, to + hopsMs) : at), diedAt + hopsMs)
+    return holds.reduce(
+      (at, { from, to }) => (from <= at ? Math.max(at, to + GOSSIP_MS) : at),
+      diedAt + GOSSIP_MS,
+    )
   }
 }
