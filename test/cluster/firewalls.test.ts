@@ -257,3 +257,16 @@ test('a stranger at the address of a dead node stays in its own cluster', async 
     expect(infoOf(a!, x!)).toBeUndefined()
   })
 })
+
+test('a kill is seen at once if a firewall has refused dials only at the start of the node', async () => {
+  await onSeeds(5, {}, async (net) => {
+    net.reject(['a', 'b'].map(simAddress), simAddress('c'))
+    const [a, , c] = (await cluster(3, { net })) as Three
+    await net.run(5_000)
+    net.heal()
+    await net.run(2 * DOWN_MS)
+    c.crash()
+    await net.run(1_000)
+    expect(infoOf(a, c)).toMatchObject({ status: 'down', reason: 'refused' })
+  })
+})

@@ -89,6 +89,8 @@ export interface Doubt {
   readonly absence?: { readonly found: Absence; readonly since: number } | undefined
   /** The run time at which it was last asked for a beat, because its time was nearly over. */
   readonly askedAt?: number
+  /** Set while trial dials are refused: when the last one was made. */
+  readonly walledAt?: number | undefined
   /** When a dial was last neither accepted nor refused. */
   readonly timedOutAt?: number
   /** `closing`: this node hangs up. `closed`: the node was a neighbour. */

@@ -121,6 +121,7 @@ export function canComeUp(member: Member, now: number, around: Surroundings): bo
   return isComplete && around.runTime(now) <= deadlines(member, around).downAt
 }
 
+const TRIAL: Effect = { do: 'dial', mode: 'port', purpose: 'trial' }
 const dial = (purpose: Purpose): Effect => ({ do: 'dial', mode: 'queued', purpose })
 const ask = (pauseMs: number): Effect => ({ do: 'hint', kind: 'late', pauseMs })
 const down = (reason: DownReason): Effect => ({ do: 'emit', event: 'down', reason })
@@ -129,9 +130,7 @@ const isDisplaced = ({ doubt, lastBeat }: Member): boolean =>
   (doubt.displacedAt ?? -Infinity) >= lastBeat.heardAt
 /** A firewall may refuse all dials of a neighbour. That must be known before its connection closes. */
 const trial = ({ node, status, outlived }: Member, around: Surroundings): Effect[] =>
-  status === 'up' && around.isNeighbour(node) && !outlived.includes('refused')
-    ? [{ do: 'dial', mode: 'port', purpose: 'trial' }]
-    : []
+  status === 'up' && around.isNeighbour(node) && !outlived.includes('refused') ? [TRIAL] : []
 const isRecent = (at: number | undefined, now: number): boolean =>
   at !== undefined && now - at < CHECK_INTERVAL_MS
 
@@ -157,9 +156,11 @@ function purge(member: Member, reason: DownReason): Step {
 function touch(member: Member, now: number, around: Surroundings): Step {
   if (member.status !== 'up') return to(member)
   const heard = { ...member, lastBeat: { ...member.lastBeat, heardAt: now } }
-  return trust(
-    endLoss(member.doubt.absence && around.isNeighbour(member.node) ? outlive(heard) : heard, around),
-  )
+  const { absence, walledAt = now } = member.doubt
+  const trusted = trust(endLoss(absence && around.isNeighbour(member.node) ? outlive(heard) : heard, around))
+  if (now - walledAt < around.limits.downPeriodMs) return trusted
+  // The firewall may be gone.
+  return chain(trusted, (next) => to(withDoubt(next, { walledAt: now }), TRIAL))
 }
 
 function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundings): Step {
@@ -233,10 +234,22 @@ function considerOffer(member: Member, via: NodeId, around: Surroundings): Step 
   return to(member, areMany && !around.isNeighbour(node) ? { do: 'requestBeats' } : dial('offer'))
 }
 
+function weighTrial(member: Member, found: Finding, now: number): Member {
+  const { doubt, outlived } = member
+  if (found === 'refused') {
+    const absence = outlived.includes(found) ? doubt.absence : { found, since: now }
+    return withDoubt(member, { absence, walledAt: now })
+  }
+  if (found !== 'alive' || doubt.walledAt === undefined) return member
+  return {
+    ...withDoubt(member, { walledAt: undefined }),
+    outlived: outlived.filter((each) => each !== 'refused'),
+  }
+}
+
 function weighDial(was: Member, found: Finding, purpose: Purpose, now: number, around: Surroundings): Step {
   const { node, life, doubt, outlived } = was
-  if (purpose === 'trial')
-    return to(found === 'refused' ? withDoubt(was, { absence: { found, since: now } }) : was)
+  if (purpose === 'trial') return to(weighTrial(was, found, now))
   const hasTimedOut = doubt.timedOutAt !== undefined && doubt.timedOutAt >= was.lastBeat.heardAt
   // A silence backs a finding that is new, but not one on a path that has always led nowhere.
   const isSilent = was.status !== 'up' || isUnheard(was)
