@@ -33,7 +33,7 @@ export function readSamples(
   const diagnostics = registry.diagnostics()
   const { services, watches } = diagnostics
   const names = new Set(instances.map(({ name }) => name))
-  serviceLabels.update(names)
+  serviceLabels.update(names, registry.tracker.clock.now())
   return {
     ...readTrackerSamples(registry.tracker, diagnostics, counters),
     services: single(names.size),

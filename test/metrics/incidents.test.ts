@@ -88,6 +88,20 @@ test('no count of calls moves to another label when a service takes the label of
   expect((await scrape()).by('calls_total', 'service')).toEqual({ B: 1, other: 3 })
 })
 
+test('a service keeps its label during an outage, also if others wait for one', async () => {
+  using net = new SimulatedNetwork({ seed: 1 })
+  const [a] = (await cluster(1, { net })) as Two
+  const scrape = scraperOf(a, { maxServices: 1 })
+  const labels = async () => Object.keys((await scrape()).by('instances', 'service'))
+  const [first] = ['A', 'B', 'C'].map((name) => a.registry.register({ ...MAIL, name }))
+  expect(await labels()).toEqual(['A', 'other'])
+  first!.unregister()
+  await net.run(14 * 60_000)
+  expect(await labels()).toEqual(['A', 'other'])
+  await net.run(2 * 60_000)
+  expect(await labels()).toEqual(['B', 'other'])
+})
+
 test('the resolver age is that of the oldest answer, for at least a minute and at most two', async () => {
   using net = new SimulatedNetwork({ seed: 1 })
   const [a] = (await cluster(2, { net })) as Two
