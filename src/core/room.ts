@@ -25,8 +25,6 @@ export interface Demand {
 
 /** How far entries of the application may fill the room. Owners hear of each other late, so together they overshoot. */
 const OVERSHOOT = 1.25
-/** Missing entries leave this much free, so that the next write does not drop them again. */
-const MARGIN = 0.05
 /** How far services may fill it. An owner stops before its peers refuse, and strangers leave a rest for the others. */
 const SERVICES = { written: 1.325, ofStrangers: 1.35, held: 1.4 }
 /** The same for the share of one owner. */
@@ -62,8 +60,7 @@ export function holdingsOf<Owner extends Demand>(
   let used = taken.application
   for (const owner of owners.toSorted(byPrecedence)) {
     const bytes = owner.size.application
-    const margin = owner.entries === 'missing' ? MARGIN * all : 0
-    const room = owner.status === 'living' ? forLiving - margin : all - services
+    const room = owner.status === 'living' ? forLiving : all - services
     const fits = bytes === 0 || (bytes <= share && used + bytes <= room)
     if (fits) used += bytes
     holdings.set(owner, fits ? 'whole' : 'services')

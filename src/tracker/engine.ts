@@ -202,7 +202,9 @@ export class Engine {
       leftOutOf: (node) => this.known.holdings.leftOutOf(node),
       behindSince: (node) => this.#syncer.behindSince(node),
       peerReports: this.#reconciler.peerReports,
-      suspicionOf: (node) => this.known.suspicions.of(node),
+      // An owner that is refused may never come up, and so never be suspected.
+      suspicionOf: (node) =>
+        this.known.suspicions.of(node) ?? (this.known.isRefused(node) ? 'flooding' : undefined),
       suspicions: this.known.suspicions.counts,
       awareness: this.#detector.prober.awareness,
       probesOf: (node) => this.#detector.prober.countsOf(node),

@@ -91,7 +91,7 @@ export class Holdings {
   get peers(): Peers {
     const { upCount } = this.#known.membership
     if (this.#peers?.upCount === upCount) return this.#peers
-    const [sum, kept] = [noSize(), noSize()]
+    const [sum, kept] = [noSize(), this.#discount]
     let smallest = Infinity
     for (const [node, { usage, holding }] of this.#copies) {
       kept.service += usage.size.service
@@ -123,8 +123,12 @@ export class Holdings {
 
   /** Follows the owners that went down, came up or shrank. */
   tick(): void {
-    const { budget } = this.#known
+    const { budget, acquaintances } = this.#known
     this.#peers = undefined
+    let ofDown = 0
+    for (const [node, { usage }] of this.#copies)
+      if (this.#statusOf(node) !== 'living' && acquaintances.hasMet(node)) ofDown += usage.size.service
+    budget.spared = Math.min(ofDown, budget.spare)
     if (this.#partialCount > 0 || limitedBytes(budget.held) > budget.all) this.#decide()
   }
 
@@ -139,7 +143,7 @@ export class Holdings {
     const before = this.#copyOf(node)
     const isHeld = heldOf(before).application > 0
     const owner = this.#ownerOf(node, usage, isHeld ? 'held' : 'arrived')
-    const others = add({ ...budget.held }, heldOf(before), -1)
+    const others = add(add(this.#discount, budget.held, 1), heldOf(before), -1)
     const why = isFlood(owner, before.usage.size, budget, others) ? budget.tooLarge : this.#tooMany(usage)
     if (why !== undefined) return { kind: 'refused', bytes: limitedBytes(usage.size), why }
     const partial: Copy = { usage, holding: 'services', pausedUntil: before.pausedUntil }
@@ -184,7 +188,7 @@ export class Holdings {
   #decide(writer?: Owner): ReadonlyMap<Owner, Holding> {
     const now = this.#options.clock.now()
     const owners = writer === undefined ? [] : [writer]
-    const taken = noSize()
+    const taken = this.#discount
     for (const [node, copy] of this.#copies) {
       if (node === writer?.node) continue
       const owner = this.#ownerOf(node, copy.usage, copy.holding === 'whole' ? 'held' : 'missing')
@@ -241,6 +245,11 @@ export class Holdings {
     this.#copies.set(node, copy)
     if (copy.holding === 'whole') this.#wanted.delete(node)
     this.#peers = undefined
+  }
+
+  /** The start of each sum that the limit binds. */
+  get #discount(): Size {
+    return { ...noSize(), service: -this.#known.budget.spared }
   }
 
   #copyOf(node: NodeId): Copy {

@@ -58,6 +58,11 @@ export class KnownNodes {
     return held.incarnation !== member.lastBeat.incarnation || held.version < member.latest
   }
 
+  /** True while the owner exceeds a limit of this node. */
+  isRefused(owner: NodeId): boolean {
+    return this.refusals.isConfirmed(owner) && this.isBehind(owner)
+  }
+
   /** The node is no longer a member. Its signed head stays, because it proves that the node left. */
   forget(node: NodeId): void {
     this.forgetEntries(node)

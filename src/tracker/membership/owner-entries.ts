@@ -178,17 +178,13 @@ export class OwnerEntries {
   }
 
   #suspectIfRefused(owner: NodeId): void {
-    if (this.#isRefused(owner)) this.#members.tell(owner, { is: 'flooding' })
-  }
-
-  #isRefused(owner: NodeId): boolean {
-    return this.#known.refusals.isConfirmed(owner) && this.#known.isBehind(owner)
+    if (this.#known.isRefused(owner)) this.#members.tell(owner, { is: 'flooding' })
   }
 
   /** Whether the owner may write so fast. If not, its last state stays until it writes less. */
   #mayWrite(owner: NodeId, { incarnation, version }: SignedHead): boolean {
     if (this.#known.writeRates.take(owner, incarnation, version)) {
-      if (!this.#isRefused(owner)) this.#members.tell(owner, { is: 'withinLimits' })
+      if (!this.#known.isRefused(owner)) this.#members.tell(owner, { is: 'withinLimits' })
       return true
     }
     if (this.#members.tell(owner, { is: 'flooding' })) {

@@ -1,4 +1,5 @@
 import { limitedBytes, noSize, type Room } from '../../core/room.ts'
+import { TRACKER_DEFAULTS } from '../options.ts'
 
 /** A snapshot is in memory together with the entries that it replaces. Both may fill the room so far. */
 const WITH_ARRIVING = 1.75
@@ -19,10 +20,14 @@ export interface Arriving {
 export class MemoryBudget implements Room {
   readonly all: number
   readonly share: number
+  /** What a low limit leaves of the default one. Services of owners that are down take it first. */
+  readonly spare: number
   /** Where the limit comes from, for messages. */
   readonly origin: string
   /** Visible or hidden. */
   readonly held = noSize()
+  /** The part of `held.service` that lies in the spare memory. */
+  spared = 0
   readonly arriving: Arriving = { application: 0, rest: 0 }
   readonly #restOfOne: number
 
@@ -33,6 +38,7 @@ export class MemoryBudget implements Room {
   constructor(maxBytes: number, heapBytes = Infinity) {
     const ofHeap = Math.floor(Math.max(heapBytes - YOUNG_BYTES, heapBytes / 2) / 4)
     this.all = Math.min(maxBytes, ofHeap)
+    this.spare = Math.max(0, Math.min(TRACKER_DEFAULTS.maxReplicaBytes, ofHeap) - this.all)
     this.share = Math.floor(Math.min(maxBytes / 4, this.all / 2))
     this.#restOfOne = Math.min(Math.max(LEAST_REST_BYTES, 2 * this.share), REST_OF_HEAP * ofHeap)
     this.origin =
@@ -51,7 +57,7 @@ export class MemoryBudget implements Room {
   /** Adds bytes to an arriving frame, if they fit. A frame that is within the share always fits while it is the only one. */
   reserve(frame: Arriving, part: keyof Arriving, bytes: number): boolean {
     const ofOne = part === 'rest' ? this.#restOfOne : this.share
-    const ofAll = Math.max(ofOne, WITH_ARRIVING * this.all - this.used + this.arriving[part])
+    const ofAll = Math.max(ofOne, WITH_ARRIVING * this.all + this.spared - this.used + this.arriving[part])
     if (bytes > 0 && (frame[part] + bytes > ofOne || this.arriving[part] + bytes > ofAll)) return false
     frame[part] += bytes
     this.arriving[part] += bytes

@@ -113,3 +113,40 @@ test('an owner that fell silent before it came up keeps no room', async () => {
   known.holdings.tick()
   expect(known.holdings.peers.size.application).toBe(0)
 })
+
+test('the services of a worker in a crash loop keep out neither its next life nor users', () =>
+  run(async (net) => {
+    const [a, , worker] = await cluster(3, { net, ...OPTIONS })
+    const metadata = { text: 'x'.repeat(2_500) }
+    for (let life = 0; life < 24; life++) {
+      for (let at = 0; at < 10; at++) worker.registry.register({ name: `s${at}`, version: '1.0.0', metadata })
+      expect(fill(worker, 50)).toHaveLength(50)
+      await net.run(8_000)
+      expect([a.registry.services().length, a.tracker.count('room')]).toEqual([10, 50])
+      await worker.restart({ sameIdentity: false })
+      await net.run(3_000)
+    }
+  }))
+
+test('a server returns from a hang with all users, if they would have stayed without the hang', () =>
+  run(async (net) => {
+    const [reader, away, ...others] = await cluster(7, { net, ...OPTIONS })
+    fill(away, 195)
+    await net.run(5_000)
+    away.stall(90_000)
+    await net.run(DOWN_MS + 5_000)
+    for (const node of others) expect(fill(node, 158)).toHaveLength(158)
+    await net.until('all are back', 120_000, () => reader.tracker.count('room') === 195 + 5 * 158)
+  }))
+
+test('the doctor names an owner that stays down because it has too many entries', () =>
+  run(async (net) => {
+    const [a, , large] = await cluster(3, { net, each: (at) => ({ maxEntriesPerNode: at === 2 ? 500 : 50 }) })
+    net.isolate(large)
+    await net.run(DOWN_MS)
+    fill(large, 100)
+    net.heal()
+    await net.run(60_000)
+    const { findings } = await net.settle(a.registry.examine())
+    expect(findings).toContainEqual(expect.objectContaining({ code: 'node-refused', severity: 'critical' }))
+  }))

@@ -61,8 +61,10 @@ const refused: Check = (earlier, later) =>
       .map(({ viewer }) => viewer)
     if (viewers.length === 0) return []
     const own = later.viewOf(owner.id)
-    // Readers miss nothing of a node that is down.
-    const isDown = viewers.every(({ id }) => later.rowOf(id, owner.id)?.status === 'down')
+    // Readers miss nothing of a node that is down, unless the limit keeps it down.
+    const isDown = viewers
+      .map(({ id }) => later.rowOf(id, owner.id))
+      .every((row) => row?.status === 'down' && (row.suspicion !== 'flooding' || own === undefined))
     return [
       {
         code: 'node-refused',
