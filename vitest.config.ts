@@ -81,8 +81,8 @@ const real = (name: string, include: string[], exclude: string[] = []): TestProj
 export default defineConfig(({ mode }) => {
   // Only the first call has the mode of the command line. Vitest calls this again for each project.
   process.env['ROLLCALL_TEST_EFFORT'] ??= mode === 'full' ? 'full' : 'quick'
-  // Node 24 runs the source as it is, which needs less CPU. Quick runs use Vite, because `--changed` needs its module graph.
-  const isNative = process.env['ROLLCALL_TEST_EFFORT'] === 'full' && parseInt(process.versions.node) >= 24
+  // Node 24 runs the source as it is, which needs less CPU. `--changed` needs the module graph of Vite.
+  const isNative = !process.argv.includes('--changed') && parseInt(process.versions.node) >= 24
   return {
     test: {
       // Only ends a test that hangs. A test that must be fast measures that itself.

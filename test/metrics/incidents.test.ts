@@ -92,7 +92,10 @@ test('a service keeps its label during an outage, also if others wait for one', 
   using net = new SimulatedNetwork({ seed: 1 })
   const [a] = (await cluster(1, { net })) as Two
   const scrape = scraperOf(a, { maxServices: 1 })
-  const labels = async () => Object.keys((await scrape()).by('instances', 'service'))
+  const labels = async () =>
+    [...new Set((await scrape()).samples('instances').map((each) => each.labels['service']))]
+      .map(String)
+      .sort()
   const [first] = ['A', 'B', 'C'].map((name) => a.registry.register({ ...MAIL, name }))
   expect(await labels()).toEqual(['A', 'other'])
   first!.unregister()

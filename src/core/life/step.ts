@@ -240,7 +240,7 @@ function weighTrial(member: Member, found: Finding, now: number): Member {
     const absence = outlived.includes(found) ? doubt.absence : { found, since: now }
     return withDoubt(member, { absence, walledAt: now })
   }
-  if (found !== 'alive' || doubt.walledAt === undefined) return member
+  if (doubt.walledAt === undefined) return member
   return {
     ...withDoubt(member, { walledAt: undefined }),
     outlived: outlived.filter((each) => each !== 'refused'),

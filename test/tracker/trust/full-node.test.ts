@@ -203,21 +203,20 @@ test('a service that would push users out of other nodes is refused', () =>
     expect(nodes.map(({ tracker }) => tracker.count('room'))).toEqual(nodes.map(() => 720))
   }))
 
-test('services of dead nodes fill the room of services before they keep out users', () =>
+test('services of dead nodes take what a low limit leaves of the default, and keep out no users', () =>
   run(async (net) => {
     const [a, b, c, ...dying] = await cluster(6, { net, ...OPTIONS })
     for (const node of dying) registerLarge(node, 10)
     await net.run(4_000)
     for (const node of dying) node.crash()
     await net.run(35_000)
-    for (const node of [a, b]) {
+    for (const node of [a, b, c]) {
       expect(fill(node)).toHaveLength(200)
       await net.run(4_000)
     }
-    const rest = fill(c).length
-    await net.run(4_000)
-    expect(rest).toBeLessThan(100)
-    expect(a.tracker.count('room')).toBe(400 + rest)
+    expect(a.tracker.count('room')).toBe(600)
+    const spareOf = (limit: number, heap?: number) => new MemoryBudget(limit * MIB, heap).spare / MIB
+    expect([spareOf(512), spareOf(12), spareOf(12, (256 + 192) * MIB)]).toEqual([0, 500, 52])
   }))
 
 test('a heap of 64 MB takes no stubs of 250,000 entries, and one of 256 MB does', () => {
