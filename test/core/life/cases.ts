@@ -1,0 +1,51 @@
+import type { Evidence, Surroundings } from '../../../src/core/life/evidence.ts'
+import { newMember, type Doubt, type Life, type Member } from '../../../src/core/life/member.ts'
+import { step } from '../../../src/core/life/step.ts'
+
+export const NOW = 100_000
+export const [PROBE_MS, TIMEOUT_MS, DOWN_MS, PURGE_MS] = [1_000, 500, 12_000, 60_000]
+export const HEARD_AT = NOW - 2_000
+
+export const AROUND: Surroundings = {
+  limits: {
+    probePeriodMs: PROBE_MS,
+    probeTimeoutMs: TIMEOUT_MS,
+    downPeriodMs: DOWN_MS,
+    permdownPeriodMs: PURGE_MS,
+  },
+  fewNodes: 8,
+  counts: { all: 4, up: 4, rare: 0, silent: 0, asked: 0, searched: 0 },
+  isNeighbour: () => false,
+  held: () => ({ incarnation: 1, version: 0 }),
+  hints: { answerMs: 700, areAsksFrequent: false, lastAt: () => -Infinity },
+  rollCall: { isOpen: false, lastAt: -Infinity },
+  runTime: (at) => at,
+}
+export const CONNECTED = { isNeighbour: () => true }
+export const counts = (some: Partial<Surroundings['counts']>) => ({ counts: { ...AROUND.counts, ...some } })
+
+const inState = (status: Member['status'], life: Life): Member => ({
+  ...newMember('b', { incarnation: 1, beat: 1, promiseMs: 1_000, heardAt: HEARD_AT }),
+  status,
+  life,
+})
+export const JOINING = inState('joining', { is: 'joining' })
+export const UP = inState('up', { is: 'up', upAt: 0 })
+export const SUSPECTED = inState('up', { is: 'suspected', upAt: 0, since: HEARD_AT, why: 'unanswered' })
+export const FLOODING = inState('up', { is: 'suspected', upAt: 0, since: HEARD_AT, why: 'flooding' })
+export const DOWN = inState('down', { is: 'down', reason: 'silent' })
+export const RETURNING = inState('down', { is: 'returning', reason: 'silent' })
+export const DEAD = inState('down', { is: 'dead', reason: 'refused', since: HEARD_AT })
+
+export const doubted = (member: Member, doubt: Doubt): Member => ({ ...member, doubt })
+export const heard = (member: Member, heardAt: number): Member => ({
+  ...member,
+  lastBeat: { ...member.lastBeat, heardAt },
+})
+
+/** One step at `NOW`. Its `outcome` is the next state and the names of the effects, as in `up: dial hint`. */
+export function tell(was: Member, evidence: Evidence, around: Partial<Surroundings> = {}) {
+  const { member, effects } = step(was, evidence, NOW, { ...AROUND, ...around })
+  const names = effects.map((effect) => (effect.do === 'emit' ? effect.event : effect.do))
+  return { member, doubt: member.doubt, effects, outcome: `${member.life.is}: ${names.join(' ')}`.trim() }
+}

@@ -1,0 +1,252 @@
+import { describe, expect, test } from 'vitest'
+import type { Finding } from '../../../src/core/dial-verdict.ts'
+import type { Purpose } from '../../../src/core/life/evidence.ts'
+import { wasFoundDead, type Member } from '../../../src/core/life/member.ts'
+import { CONNECTED, counts, doubted, heard, tell } from './cases.ts'
+import { DEAD, DOWN, FLOODING, JOINING, RETURNING, SUSPECTED, UP } from './cases.ts'
+import { DOWN_MS, HEARD_AT, NOW, TIMEOUT_MS } from './cases.ts'
+
+const beat = (direct: boolean, heardAt = NOW, incarnation = 1) =>
+  ({ is: 'beat', sign: { incarnation, beat: 2, promiseMs: 1_000, heardAt, direct } }) as const
+const dialled = (found: Finding, purpose: Purpose = 'transport') =>
+  ({ is: 'dialled', found, purpose }) as const
+const refusedSince = (since: number) => ({ absence: { found: 'refused', since } }) as const
+const LOST = doubted(UP, { lostAt: NOW })
+
+test.each([
+  [{ is: 'reached' }, 'joining: | up: | up: recovered | down: | returning: | dead:'],
+  [{ is: 'touched' }, 'joining: | up: | up: recovered | down: | returning: | dead:'],
+  [{ is: 'answered' }, 'joining: | up: | suspected: | down: | returning: | down: admit'],
+  [{ is: 'admitted' }, 'up: up | up: | suspected: | up: up | up: up | dead:'],
+  [
+    { is: 'delivered', via: 'c' },
+    'joining: admit | up: | suspected: | returning: sync | returning: sync | dead:',
+  ],
+  [
+    { is: 'offered', via: 'c' },
+    'joining: admit | up: | suspected: | down: dial | returning: admit | dead: hint',
+  ],
+  [
+    { is: 'offered', via: 'b' },
+    'joining: admit | up: | suspected: | down: admit | returning: admit | dead: admit',
+  ],
+  [{ is: 'hinted', kind: 'silent' }, 'joining: | up: wait | suspected: wait | down: | returning: | dead:'],
+  [{ is: 'flooding' }, 'joining: | suspected: suspected | suspected: | down: | returning: | dead:'],
+  [{ is: 'lastProbe', askedAt: NOW }, 'joining: | up: hint | suspected: | down: | returning: | dead:'],
+  [beat(true), 'joining: | up: | up: recovered | down: | returning: | down:'],
+  [beat(false), 'joining: | up: | up: recovered | down: | returning: | dead: dial'],
+  [
+    dialled('alive', 'offer'),
+    'joining: admit | up: | suspected: | returning: sync | returning: sync | dead:',
+  ],
+  [dialled('unknown', 'offer'), 'joining: | up: | suspected: | down: hint | returning: hint | dead: hint'],
+  [dialled('alive', 'silent'), 'joining: | up: | up: recovered | down: | returning: | dead:'],
+  [dialled('alive', 'transport'), 'joining: | up: | suspected: | down: | returning: | dead:'],
+  [dialled('alive', 'conflict'), 'joining: | up: | suspected: | down: | returning: | dead:'],
+] as const)('%j in each state', (evidence, outcomes) => {
+  const states = [JOINING, UP, SUSPECTED, DOWN, RETURNING, DEAD]
+  expect(states.map((member) => tell(member, evidence).outcome).join(' | ')).toBe(outcomes)
+})
+
+describe('a sign of life', () => {
+  test('outlives a refusal only if it comes over a connection that is still open', () => {
+    const member = doubted(UP, { lostAt: NOW, ...refusedSince(NOW) })
+    for (const sign of [beat(true), { is: 'touched' }] as const) {
+      expect(tell(member, sign, CONNECTED).member.outlived).toEqual(['refused'])
+      expect(tell(member, sign).member).toMatchObject({ outlived: [], doubt: member.doubt })
+    }
+    expect(tell(member, beat(false), CONNECTED).doubt).toEqual(member.doubt)
+    expect(tell(member, beat(true), CONNECTED).doubt).toEqual({})
+    expect(tell(LOST, beat(true), CONNECTED).member).toMatchObject({
+      outlived: [],
+      doubt: { lostAt: undefined },
+    })
+  })
+
+  test('outlives it also by gossip, after more than downPeriodMs', () => {
+    const after = (ms: number) => tell(doubted(UP, refusedSince(NOW - ms)), beat(false)).member.outlived
+    expect([after(DOWN_MS), after(DOWN_MS + 1)]).toEqual([[], ['refused']])
+  })
+
+  test('ends a loss and a suspicion by gossip, after more than probeTimeoutMs', () => {
+    const member = doubted(SUSPECTED, { lostAt: HEARD_AT })
+    const [soon, later] = [0, 1].map((ms) => tell(member, beat(false, HEARD_AT + TIMEOUT_MS + ms)))
+    expect([soon.outcome, soon.doubt]).toEqual(['suspected:', member.doubt])
+    expect([later.outcome, later.doubt]).toEqual(['up: recovered', {}])
+    expect(tell(member, beat(true, HEARD_AT)).outcome).toBe('up: recovered')
+  })
+
+  test('does not end the suspicion of flooding, and nothing else ends with it', () => {
+    expect(tell(UP, { is: 'flooding' }).effects).toEqual([
+      { do: 'emit', event: 'suspected', reason: 'flooding' },
+    ])
+    expect(tell(FLOODING, beat(true)).outcome).toBe('suspected:')
+    expect(tell(FLOODING, { is: 'withinLimits' }).outcome).toBe('up: recovered')
+    expect(tell(SUSPECTED, { is: 'withinLimits' }).outcome).toBe('suspected:')
+  })
+
+  test('counts again from everybody while the node joins', () => {
+    const again = { is: 'beat', sign: { ...beat(false).sign, beat: 1 } } as const
+    expect([JOINING, UP].map((member) => tell(member, again).member.lastBeat.heardAt)).toEqual([
+      NOW,
+      HEARD_AT,
+    ])
+  })
+
+  test('of a later incarnation reports the death of the earlier one, once', () => {
+    const restarted = { do: 'emit', event: 'restarted' }
+    expect([UP, DOWN, DEAD].map((member) => tell(member, beat(false, NOW, 2)).effects)).toEqual([
+      [{ do: 'emit', event: 'down', reason: 'replaced' }, restarted],
+      [{ do: 'emit', event: 'dead', reason: 'replaced' }, restarted],
+      [restarted],
+    ])
+  })
+})
+
+test('probes without an answer count only if the node was up, and not heard, since they began', () => {
+  const unanswered = (member: Member, askedAt: number) => tell(member, { is: 'unanswered', askedAt }).effects
+  expect(unanswered(UP, HEARD_AT)).toEqual([])
+  expect(unanswered({ ...UP, life: { is: 'up', upAt: NOW } }, NOW - 1)).toEqual([])
+  expect(unanswered(UP, HEARD_AT + 1)).toEqual([
+    { do: 'emit', event: 'suspected', reason: 'unanswered' },
+    { do: 'hint', kind: 'silent' },
+  ])
+  const { effects } = tell(UP, { is: 'lastProbe', askedAt: NOW - 300 })
+  expect(effects).toEqual([{ do: 'hint', kind: 'late', pauseMs: 300 }])
+})
+
+describe('a connection', () => {
+  test('that ends is a loss, unless this node hung up or it timed out', () => {
+    const end = (member: Member, hasTimedOut: boolean) =>
+      tell(member, { is: 'disconnected', hasTimedOut }).doubt
+    expect(end(UP, false)).toEqual({ link: 'closed', lostAt: NOW })
+    expect(end(UP, true)).toEqual({ link: 'closed' })
+    expect(end(tell(UP, { is: 'hangingUp' }).member, false)).toEqual({ link: 'closed' })
+  })
+
+  test('makes this node try once what a dial finds while the node lives', () => {
+    const trial = { do: 'dial', mode: 'port', purpose: 'trial' }
+    expect(tell(UP, { is: 'connected' }, CONNECTED).effects).toEqual([trial])
+    expect(tell(JOINING, { is: 'admitted' }, CONNECTED).effects).toContainEqual(trial)
+    expect(tell(DOWN, { is: 'connected' }, CONNECTED).effects).toEqual([])
+    expect(tell(UP, dialled('unknown', 'trial')).doubt).toEqual({})
+    const refused = tell(UP, dialled('refused', 'trial'), CONNECTED)
+    expect(refused.doubt).toEqual(refusedSince(NOW))
+    const { member } = tell(refused.member, { is: 'touched' }, CONNECTED)
+    expect(tell(member, { is: 'connected' }, CONNECTED).effects).toEqual([])
+  })
+})
+
+describe('a dial', () => {
+  const timedOut = { timedOutAt: HEARD_AT }
+  const hung = { ...timedOut, link: 'closed' } as const
+
+  test.each([
+    ['lost', 'refused', LOST, true],
+    ['lost', 'replaced', LOST, true],
+    ['lost, but has outlived that', 'refused', { ...LOST, outlived: ['refused'] }, false],
+    ['up', 'refused', UP, false],
+    ['a neighbour that hung', 'refused', doubted(SUSPECTED, hung), true],
+    ['the same, but not suspected', 'refused', doubted(UP, hung), false],
+    ['the same, but only flooding', 'refused', doubted(FLOODING, hung), false],
+    ['the same, but heard since', 'refused', heard(doubted(SUSPECTED, hung), NOW), false],
+    ['the same, but never a neighbour', 'refused', doubted(SUSPECTED, timedOut), false],
+    ['down', 'refused', DOWN, false],
+    ['down', 'replaced', DOWN, true],
+    ['down, after a timeout', 'refused', doubted(DOWN, timedOut), true],
+    ['suspected and displaced', 'refused', doubted(SUSPECTED, { displacedAt: HEARD_AT }), true],
+    ['the same, but heard since', 'refused', doubted(SUSPECTED, { displacedAt: HEARD_AT - 1 }), false],
+  ] as const)('to a node that is %s finds %s', (_, found, member, isProof) => {
+    expect(wasFoundDead(tell(member, dialled(found)).member)).toBe(isProof)
+  })
+
+  test('that proves nothing leaves a note, unless it tells nothing new', () => {
+    const noted = doubted(DOWN, refusedSince(0))
+    expect(tell(DOWN, dialled('unknown')).doubt).toEqual({ timedOutAt: NOW })
+    expect(tell(DOWN, dialled('refused')).doubt).toEqual(refusedSince(NOW))
+    expect(tell(noted, dialled('refused')).doubt).toEqual(noted.doubt)
+    expect(tell(noted, dialled('replaced')).doubt.absence).toEqual({ found: 'replaced', since: NOW })
+    expect(tell({ ...DOWN, outlived: ['refused'] }, dialled('refused')).doubt).toEqual({})
+    expect(tell(LOST, dialled('refused'), CONNECTED).member).toEqual(LOST)
+  })
+
+  test.each([
+    [{}, false],
+    [{ late: NOW }, true],
+    [{ silent: NOW }, true],
+    [{ lost: NOW }, true],
+    [{ lost: NOW - 5_000 }, false],
+  ])('that proves a death is told to the others, after checks at %j', (checkedAt, wasHinted) => {
+    expect(tell(doubted(UP, { lostAt: NOW, checkedAt }), dialled('refused')).effects).toEqual([
+      { do: 'emit', event: 'down', reason: 'refused' },
+      { do: 'hint', kind: 'lost', wasHinted },
+    ])
+  })
+
+  test('that proves the death of a node that is down reports only that, and once', () => {
+    expect(tell(DOWN, dialled('replaced')).effects).toEqual([
+      { do: 'emit', event: 'dead', reason: 'replaced' },
+    ])
+    expect(tell(DEAD, dialled('replaced')).member.life).toEqual(DEAD.life)
+  })
+
+  test('that proves the death of a node that never was up challenges it, and shows nothing', () => {
+    const { member, effects } = tell(doubted(JOINING, { lostAt: NOW }), dialled('refused'))
+    expect([member.status, effects]).toEqual(['joining', [{ do: 'hint', kind: 'challenge' }]])
+    expect(tell(member, { is: 'answered' }).outcome).toBe('joining: admit')
+  })
+
+  test('after the beat of a dead node brings it back, or asks the others', () => {
+    expect(tell(DEAD, beat(false)).effects).toEqual([{ do: 'dial', mode: 'queued', purpose: 'revival' }])
+    for (const found of ['alive', 'unknown'] as const)
+      expect(tell(DEAD, dialled(found, 'revival')).outcome).toBe('returning: sync')
+    expect(tell(DEAD, dialled('refused', 'revival')).effects).toEqual([
+      { do: 'hint', kind: 'challenge' },
+      { do: 'ping', purpose: 'revival' },
+    ])
+    const pinged = (isReached: boolean) => tell(DEAD, { is: 'pinged', isReached, purpose: 'revival' }).outcome
+    expect([pinged(true), pinged(false)]).toEqual(['returning: sync', 'dead:'])
+  })
+})
+
+test('a node that is down stays down if it is not complete, or was not heard lately', () => {
+  const delivered = { is: 'delivered', via: 'c' } as const
+  expect(tell({ ...DOWN, latest: 1 }, delivered).outcome).toBe('down:')
+  expect(tell(heard(DOWN, NOW - DOWN_MS - 1), delivered).outcome).toBe('down:')
+})
+
+test('a claim of its place marks a node as displaced', () => {
+  for (const is of ['placeTaken', 'placeClaimed'] as const)
+    expect(tell(UP, { is }).doubt.displacedAt).toBe(NOW)
+  expect(tell(UP, { is: 'placeClaimed' }).effects).toMatchObject([{ purpose: 'conflict' }])
+})
+
+test('if many nodes may be back, one request for beats replaces the dials', () => {
+  const offer = (around: object) => tell(DOWN, { is: 'offered', via: 'c' }, around)
+  expect(offer(counts({ silent: 8 })).effects).toEqual([{ do: 'dial', mode: 'queued', purpose: 'offer' }])
+  expect(offer(counts({ silent: 9 })).outcome).toBe('down: requestBeats')
+  expect(offer({ rollCall: { isOpen: true } }).outcome).toBe('down: requestBeats')
+  expect(offer({ ...counts({ silent: 9 }), ...CONNECTED }).outcome).toBe('down: dial')
+})
+
+test('a node that comes up has outlived a replacement, is no former neighbour, and must answer a recent call', () => {
+  const admit = (member: Member, calledAt = -Infinity) =>
+    tell(member, { is: 'admitted', downPeriodMs: 4_000 }, { rollCall: { isOpen: true, lastAt: calledAt } })
+      .member
+  expect(admit({ ...DOWN, life: { is: 'down', reason: 'replaced' } }).outlived).toEqual(['replaced'])
+  expect(admit(DOWN)).toMatchObject({ outlived: [], downPeriodMs: 4_000 })
+  expect([DOWN, JOINING].map((member) => admit(doubted(member, { link: 'closed' })).doubt.link)).toEqual([
+    undefined,
+    'closed',
+  ])
+  expect([1_000, 999].map((ms) => admit(DOWN, HEARD_AT - ms).call?.at)).toEqual([undefined, NOW])
+})
+
+test('a goodbye and a removal give their reason', () => {
+  expect(tell(UP, { is: 'left', incarnation: 1 }).effects).toMatchObject([
+    { reason: 'left' },
+    { reason: 'left' },
+  ])
+  const { effects } = tell(DOWN, { is: 'removed', reason: 'disallowed' })
+  expect(effects).toEqual([{ do: 'emit', event: 'purged', reason: 'disallowed' }])
+})
