@@ -1,0 +1,62 @@
+// Makes small mistakes in the source with Stryker, and lists those that no test notices. Needs Node 22.
+//
+//   npm run mutate -- src/core/life src/core/room.ts:48-72 test/core/life test/core/room.test.ts
+//
+// Each argument is a file or a folder. Without a test, `src/<folder>` gets those of `test/<folder>`.
+// Stryker is no devDependency, because each install from git would download it.
+import { execFileSync, spawnSync } from 'node:child_process'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { posix } from 'node:path'
+
+const VERSION = '10.1.1'
+const HOME = `.stryker/${VERSION}`
+const STRYKER = `${HOME}/node_modules/@stryker-mutator/core/bin/stryker.js`
+
+const paths = process.argv.slice(2).map((path) => posix.normalize(path))
+const sources = paths.filter((path) => path.startsWith('src/'))
+const tests = paths.filter((path) => path.startsWith('test/'))
+const wrong = paths.find((path) => !/^(src|test)\//.test(path) || !existsSync(path.replace(/:.*/, '')))
+if (sources.length === 0 || wrong !== undefined)
+  throw new Error(`${wrong ?? 'no source'}: name files or folders in src, and optionally some in test`)
+if (tests.length === 0) tests.push(...sources.map((path) => `test/${path.split('/')[1]}`))
+const globs = (list, ending) =>
+  list.map((path) => (path.includes('.') ? path : posix.join(path, '**', ending)))
+
+if (!existsSync(STRYKER)) {
+  mkdirSync(HOME, { recursive: true })
+  const packages = ['core', 'vitest-runner'].map((name) => `@stryker-mutator/${name}@${VERSION}`)
+  // Without its peers, Stryker finds the Vitest of this project.
+  const flags = ['--prefix', HOME, '--legacy-peer-deps', '--ignore-scripts', '--no-audit', '--no-fund']
+  execFileSync('npm', ['install', ...flags, ...packages], { stdio: 'inherit' })
+}
+
+// Only simulated tests: the others are too slow to run for each mutant.
+const test = {
+  include: globs(tests, '*.test.ts'),
+  exclude: ['**/{node_modules,sockets,browser}/**', '**/*.{heap,extra}.test.ts'],
+  setupFiles: ['no-sockets', 'fixed-seed', 'forgotten-monitors.setup'].map(
+    (name) => `test/support/${name}.ts`,
+  ),
+  isolate: false,
+  testTimeout: 300_000,
+}
+writeFileSync('.stryker/vitest.config.mjs', `export default ${JSON.stringify({ test })}`)
+
+const config = {
+  mutate: globs(sources, '*.ts'),
+  testRunner: 'vitest',
+  vitest: { configFile: '.stryker/vitest.config.mjs' },
+  ignorePatterns: ['/*', '!/src', '!/test', '!/*.json', '!/.stryker', '/.stryker/*', '!/.stryker/*.mjs'],
+  tempDirName: '.stryker/sandbox',
+  cleanTempDir: 'always',
+  disableTypeChecks: false,
+  concurrency: 1,
+  // A mutant that times out counts as dead. A busy machine must not cause that.
+  timeoutMS: 30_000,
+  reporters: ['clear-text', 'progress', 'json'],
+  clearTextReporter: { logTests: false, reportTests: false },
+  jsonReporter: { fileName: '.stryker/report.json' },
+}
+writeFileSync('.stryker/config.json', JSON.stringify(config))
+const { status } = spawnSync(process.execPath, [STRYKER, 'run', '.stryker/config.json'], { stdio: 'inherit' })
+process.exitCode = status ?? 1
