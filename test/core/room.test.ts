@@ -27,7 +27,7 @@ describe('holdingsOf', () => {
   test.each([
     ['a share', {}, {}, [], 1_000],
     ['1.25 limits', {}, { application: 4_500 }, [], 500],
-    ['0.05 limits less if they are missing', { entries: 'missing' }, { application: 4_500 }, [], 300],
+    ['the same if they are missing', { entries: 'missing' }, { application: 4_500 }, [], 500],
     ['1.4 limits with all services', {}, { service: 2_000 }, [services(3_000, false)], 600],
     ['the same with few services of strangers', {}, { service: 4_000 }, [services(900, true)], 700],
     ['the same with 0.4 limits for all strangers', {}, { service: 3_500 }, [services(9_000, true)], 500],

@@ -131,9 +131,21 @@ describe('a connection', () => {
     expect(tell(DOWN, { is: 'connected' }, CONNECTED).effects).toEqual([])
     expect(tell(UP, dialled('unknown', 'trial')).doubt).toEqual({})
     const refused = tell(UP, dialled('refused', 'trial'), CONNECTED)
-    expect(refused.doubt).toEqual(refusedSince(NOW))
+    expect(refused.doubt).toEqual({ ...refusedSince(NOW), walledAt: NOW })
     const { member } = tell(refused.member, { is: 'touched' }, CONNECTED)
     expect(tell(member, { is: 'connected' }, CONNECTED).effects).toEqual([])
+  })
+
+  test('behind a firewall is tried again after downPeriodMs, and a refusal counts again when it has opened', () => {
+    const walled = (ms: number): Member => ({
+      ...doubted(UP, { walledAt: NOW - ms }),
+      outlived: ['replaced', 'refused'],
+    })
+    const [soon, later] = [DOWN_MS - 1, DOWN_MS].map((ms) => tell(walled(ms), { is: 'touched' }, CONNECTED))
+    expect([soon.outcome, later.outcome, later.doubt]).toEqual(['up:', 'up: dial', { walledAt: NOW }])
+    expect(tell(walled(1), dialled('refused', 'trial')).doubt).toEqual({ walledAt: NOW })
+    const { member, doubt } = tell(walled(1), dialled('unknown', 'trial'))
+    expect([member.outlived, doubt]).toEqual([['replaced'], {}])
   })
 })
 
