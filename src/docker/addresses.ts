@@ -6,6 +6,10 @@ const DEFAULT_NETWORKS = ['bridge', 'podman']
 /** It carries only the routing mesh of Swarm. Other containers cannot call an address in it. */
 export const INGRESS = 'ingress'
 
+/** The engine does not tell the kind of a container's network. But only a task can be in the `ingress` of Swarm. */
+export const isSwarmTask = ({ Config }: Container): boolean =>
+  Config?.Labels?.['com.docker.swarm.task.id'] !== undefined
+
 /** Who can call a published port, the best first. */
 const REACHES = ['published-host', 'own-address', 'other-family', 'loopback', 'unknown'] as const
 
@@ -20,12 +24,14 @@ export const isInHostNetwork = ({ HostConfig, NetworkSettings }: Container): boo
   HostConfig?.NetworkMode === 'host' || Object.hasOwn(NetworkSettings?.Networks ?? {}, 'host')
 
 /** The network in which it started comes first, so that a further network does not change its address. */
-export function rankedNetworks({ HostConfig, NetworkSettings }: Container): string[] {
+export function rankedNetworks(container: Container): string[] {
+  const { HostConfig, NetworkSettings } = container
   const networks = NetworkSettings?.Networks ?? {}
   const names = Object.keys(networks).sort()
   const mode = HostConfig?.NetworkMode || 'default'
   const byId = names.filter((name) => networks[name]?.NetworkID?.startsWith(mode) === true)
-  return [mode, ...byId, ...DEFAULT_NETWORKS, ...names].filter((name) => name !== INGRESS)
+  const ranked = [mode, ...byId, ...DEFAULT_NETWORKS, ...names].filter((name) => name !== INGRESS)
+  return isSwarmTask(container) ? ranked : [...ranked, INGRESS]
 }
 
 /** By reach, then IPv4 before IPv6, then the lowest port. Undefined if the port is not published. */
