@@ -44,6 +44,8 @@ export const isPaddedBase64 = (text: string): boolean =>
 export function isDoubtful({ kind, text, value }: Line): boolean {
   if (kind !== 'key') return true
   if (isPaddedBase64(value)) return false
+  // For a shell, `NAME= #text` is an empty variable and a comment.
+  if (value.startsWith('#') && /^[^#]*[=:]\s+#/.test(text)) return true
   return text.startsWith(value) ? ASSIGNMENT.test(value) : text.endsWith(value) && isComment(value)
 }
 
@@ -67,6 +69,21 @@ export const readLines = (lines: readonly string[], ownName: RegExp): Line[] =>
     const isSkipped = text === '' || (isComment(text) && !isPaddedBase64(valueOf(text)))
     return isSkipped ? [] : { number: index + 1, whole, text, ...read(text, ownName) }
   })
+
+/** A `ROLLCALL_` variable between the start and the end of a block comment is commented out. */
+export function withBlockComments(lines: readonly Line[], all: readonly string[]): Line[] {
+  const inside = new Set<number>()
+  let open: { readonly at: number; readonly end: string } | undefined
+  for (const [at, text] of all.map(trim).entries()) {
+    if (open === undefined && /^(?:\/\*|<!--)/.test(text)) open = { at, end: text[0] === '/' ? '*/' : '-->' }
+    if (open === undefined || !text.includes(open.end)) continue
+    for (let index = open.at; index <= at; index += 1) inside.add(index + 1)
+    open = undefined
+  }
+  return lines.map((line) =>
+    inside.has(line.number) && line.text.includes('ROLLCALL_') ? { ...line, kind: 'setting' } : line,
+  )
+}
 
 /** The line of a variable that has only one. Nobody sets a variable to a comment, so its value is meant as the key. */
 export function readOnlyLine(lines: readonly string[], ownName: RegExp): Line | undefined {

@@ -5,6 +5,7 @@ import {
   readLines,
   readOnlyLine,
   unknownKey,
+  withBlockComments,
   type Line,
 } from './key-lines.ts'
 import { isEncodedKey, resemblesList, splitKeys } from './key-list.ts'
@@ -151,7 +152,7 @@ function optionsOf(
 
 /** Empty, after a warning, if there are only other settings. */
 function findSecrets(all: readonly string[], source: Source, warn: Warn): Line[] {
-  const lines = readLines(all, OWN_NAME)
+  const lines = withBlockComments(readLines(all, OWN_NAME), all)
   const keys = lines.filter(({ kind }) => kind === 'key')
   const others = lines.filter(({ kind, whole }) => kind !== 'key' && isLongEnough(whole))
   const chosen = keys.length > 0 ? keys : inPlaceOfKeys(others.filter(({ kind }) => kind === 'ambiguous'))

@@ -49,3 +49,14 @@ test.each([
 ])('only its length tells Base64 from an empty variable: %j is %s', (line, kind) => {
   expect(readLines([line], /^ROLLCALL_SECRET$/)).toMatchObject([{ kind }])
 })
+
+test.each([
+  ['/*\nROLLCALL_SECRET=changemechangeme\n*/', /^[\da-f]{64}$/],
+  ['<!--\nROLLCALL_SECRET=changemechangeme\n-->\nthe-key-of-this-cluster', /^the-key-of-this-cluster$/],
+  ['ROLLCALL_SECRET= #changemechangeme', /^#changemechangeme$/],
+])('the file %j gives a warning and the secret %s', (text, secret) => {
+  const warnings: string[] = []
+  const options = readSecretFile(fileWith(text), (message) => void warnings.push(message))
+  expect(options.secret).toMatch(secret)
+  expect(warnings.join()).toMatch('comment')
+})
