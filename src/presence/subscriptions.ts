@@ -1,5 +1,6 @@
 import { ChurnMap } from '../base/churn-map.ts'
 import { inThisContext } from '../base/context.ts'
+import { guarded } from '../base/owned-callbacks.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import { canWrite } from '../tracker/monitors/follow.ts'
@@ -108,8 +109,9 @@ export class Subscriptions {
     { topic, listener, until }: Subscriber<Message>,
   ): { readonly send: Listener<Message>; readonly end: () => void } {
     const state = until && monitorState(until)
+    const call = guarded(listener, () => end())
     const send = inThisContext((message: Message) => {
-      if (state === undefined || canWrite(state)) listener(message)
+      if (state === undefined || canWrite(state)) call(message)
       else end()
     })
     const end = (): void => {
