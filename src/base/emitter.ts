@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events'
 import Denque from 'denque'
-import { guarded } from './owned-callbacks.ts'
+import { adopted, guardedIfOwned } from './owned-callbacks.ts'
 import { RollcallError } from './errors.ts'
 import { throwUncaught } from './uncaught.ts'
 import { printValue } from './validation.ts'
@@ -65,7 +65,9 @@ export class Emitter<Events extends { [Event in keyof Events]: unknown[] }> exte
   }
 
   #guarded<Listener>(event: string, listener: Listener): Listener {
-    return guarded(listener, () => EventEmitter.prototype.off.call(this, event, listener as () => void))
+    return guardedIfOwned(listener, () =>
+      EventEmitter.prototype.off.call(this, event, listener as () => void),
+    )
   }
 
   /**
@@ -88,7 +90,7 @@ export class Emitter<Events extends { [Event in keyof Events]: unknown[] }> exte
 for (const method of ['on', 'addListener', 'prependListener'] as const) {
   Emitter.prototype[method] = function (event: string | symbol, listener: never) {
     this.beforeListening(event)
-    EventEmitter.prototype[method].call(this, event, listener)
+    EventEmitter.prototype[method].call(this, event, adopted(listener))
     return this
   }
 }

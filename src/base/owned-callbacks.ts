@@ -19,6 +19,33 @@ export const setOwner = (target: object, owner: CallbackOwner): void =>
 const ownerOf = (callback: unknown): CallbackOwner | undefined =>
   (callback as { readonly [OWNER]?: CallbackOwner } | undefined)?.[OWNER]
 
+/** The functions that an owner has just passed as arguments. */
+const handedOver = new Map<unknown, CallbackOwner>()
+
+/** Notes who passes a function to a call. The note is brief, because the program may use the same function. */
+export function handOver(callback: unknown, owner: CallbackOwner): void {
+  if (typeof callback !== 'function' || ownerOf(callback) !== undefined) return
+  if (handedOver.size === 0) globalThis.queueMicrotask(() => handedOver.clear())
+  handedOver.set(callback, owner)
+}
+
+/** For a callback that was just handed over, returns a wrapper with that owner. Returns any other as it is. */
+export function adopted<Callback>(callback: Callback): Callback {
+  if (handedOver.size === 0 || typeof callback !== 'function' || ownerOf(callback) !== undefined)
+    return callback
+  // `once` has made a wrapper already, and must find it again to remove it.
+  const ownerOfOnce = handedOver.get((callback as { listener?: unknown }).listener)
+  if (ownerOfOnce !== undefined) setOwner(callback, ownerOfOnce)
+  const owner = handedOver.get(callback)
+  if (owner === undefined) return callback
+  function wrapper(this: unknown, ...args: unknown[]): unknown {
+    return Reflect.apply(callback as () => unknown, this, args)
+  }
+  setOwner(wrapper, owner)
+  // By this property, `off` finds the wrapper.
+  return Object.assign(wrapper, { listener: callback }) as Callback
+}
+
 /** Gives an error to the owner of the callback that caused it. Without an owner, it is an uncaught exception. */
 export function blame(callback: unknown, error: unknown): void {
   const owner = ownerOf(callback)
@@ -40,7 +67,11 @@ export function callAsOwner<Argument, Result>(
  *
  * @param remove - called after an error, if the owner has left
  */
-export function guarded<Callback>(callback: Callback, remove?: () => unknown): Callback {
+export const guarded = <Callback>(callback: Callback, remove?: () => unknown): Callback =>
+  guardedIfOwned(adopted(callback), remove)
+
+/** Like `guarded`, for a callback that was stored earlier. It does not matter who passes it around now. */
+export function guardedIfOwned<Callback>(callback: Callback, remove?: () => unknown): Callback {
   if (typeof callback !== 'function') return callback
   // `once` wraps its listener.
   const owner = ownerOf(callback) ?? ownerOf((callback as { listener?: unknown }).listener)

@@ -1,4 +1,3 @@
-import { Console } from 'node:console'
 import { clearLine, cursorTo } from 'node:readline'
 import type { REPLEval, REPLServer } from 'node:repl'
 import { PassThrough } from 'node:stream'
@@ -9,7 +8,7 @@ import { LOGGERS, writeLine } from '../../tracker/log/logger.ts'
 import type { TerminalInfo } from '../message.ts'
 import { printable } from '../output/table.ts'
 import { trackerOf, type Subject } from '../subject.ts'
-import { CHECKPOINTS, Checkpoints } from './code/checkpoints.ts'
+import { CHECKPOINTS, Checkpoints, withoutCheckpoints } from './code/checkpoints.ts'
 import { evaluate } from './code/evaluate.ts'
 import { readInput } from './code/syntax.ts'
 import { completeNames } from './name-completion.ts'
@@ -17,10 +16,16 @@ import { nodeRepl } from './node-repl.ts'
 import { PipedScript } from './piped-script.ts'
 import { RemoteTerminal } from './remote-terminal.ts'
 import { ReplCommands } from './repl-commands.ts'
-import { openCommandError, printThrown, withoutPrefix, writerFor } from './repl-errors.ts'
+import {
+  acceptSealedErrors,
+  openCommandError,
+  printThrown,
+  unsealed,
+  withoutPrefix,
+  writerFor,
+} from './repl-errors.ts'
 import { TypedKeys } from './typed-keys.ts'
-
-const UNCUT = { depth: null, maxArrayLength: null, maxStringLength: null }
+import { UNCUT, uncutConsole, withWholeBuffers } from './uncut.ts'
 
 interface Client extends TerminalInfo {
   send(text: string): void
@@ -58,9 +63,10 @@ export class Prompt implements CallbackOwner {
     const write = writerFor(this.#names, client.terminal ? { colors: client.colours } : UNCUT)
     const keys = new PassThrough()
     const repl = (this.#repl = this.#startRepl(keys, write))
+    acceptSealedErrors(repl)
     const print = (value: unknown): void => {
       Object.assign(repl, { last: value })
-      this.#print(write(value))
+      this.#print(withWholeBuffers(() => write(value)))
     }
     this.input = client.terminal
       ? new TypedKeys(keys)
@@ -112,7 +118,8 @@ export class Prompt implements CallbackOwner {
       terminal,
       useColors: colours,
       eval: (code, _context, _file, done) => this.#evaluateLine(code, done),
-      writer: (value: unknown) => {
+      writer: (given: unknown) => {
+        const value = unsealed(given)
         // Only a terminal that is still there has results here. All else is an error of a timer or a promise.
         if (!terminal || this.hasLeft) this.report(value)
         try {
@@ -150,14 +157,19 @@ export class Prompt implements CallbackOwner {
   #defineGlobals(maxBlockMs: number): void {
     const { context } = this.#repl
     const { globals } = this.#commands
-    Object.assign(context, globals)
-    Object.defineProperty(context, CHECKPOINTS, { value: new Checkpoints(maxBlockMs) })
-    if (!this.#client.terminal)
-      context['console'] = new Console({ stdout: this.terminal, inspectOptions: UNCUT })
+    const checkpoints = new Checkpoints(maxBlockMs, this)
+    Object.assign(context, globals, checkpoints.timers())
+    Object.defineProperty(context, CHECKPOINTS, { value: checkpoints })
+    if (!this.#client.terminal) context['console'] = uncutConsole(this.terminal)
     // A `repl` does not catch the errors of microtasks.
     context['queueMicrotask'] = (callback: () => void): void => globalThis.queueMicrotask(guarded(callback))
     // Each function that is typed in this session inherits from this prototype.
-    setOwner(runInContext('Function.prototype', context) as object, this)
+    const prototype = runInContext('Function.prototype', context) as object
+    setOwner(prototype, this)
+    // The source may run where there are no checkpoints, for example in a worker.
+    prototype.toString = function (this: unknown): string {
+      return withoutCheckpoints(Function.prototype.toString.call(this))
+    }
     for (const each of Object.values(globals)) if (typeof each === 'function') setOwner(each, this)
   }
 

@@ -81,6 +81,27 @@ export function printThrown(error: unknown, commands: readonly string[]): string
   }
 }
 
+/** Carries a thrown value that takes no new properties. */
+class Sealed {
+  readonly value: unknown
+
+  constructor(value: unknown) {
+    this.value = value
+  }
+}
+
+export const unsealed = (value: unknown): unknown => (value instanceof Sealed ? value.value : value)
+
+/** The domain of a `repl` adds properties to what was thrown. If that fails, the process ends. */
+export function acceptSealedErrors(repl: object): void {
+  const domain = Reflect.get(repl, '_domain') as object | undefined
+  if (domain === undefined) return
+  const handle = Reflect.get(domain, '_errorHandler') as (error: unknown) => boolean
+  Reflect.set(domain, '_errorHandler', (error: unknown): boolean =>
+    handle.call(domain, Object(error) === error && !Object.isExtensible(error) ? new Sealed(error) : error),
+  )
+}
+
 /** The error for a command without its closing bracket, such as `services(`. Other statements may span lines. */
 export function openCommandError(code: string, commands: readonly string[]): Error | undefined {
   const [, command = ''] = /^\s*(\w+)\(\s*$/.exec(code) ?? []

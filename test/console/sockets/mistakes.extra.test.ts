@@ -1,8 +1,10 @@
 import { join } from 'node:path'
-import { expect, test, vi } from 'vitest'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { MemoryNetwork } from '../../../src/transports/memory/network.ts'
 import { memoryTransport } from '../../../src/transports/memory/transport.ts'
+import { createPresence } from '../../../src/presence/index.ts'
 import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
 import { waitFor } from '../../support/wait-for.ts'
 import { makeFolder, pipe, runLines, startRegistry } from '../fixtures.ts'
@@ -32,6 +34,8 @@ test.each([
   "registry.once('service_up', async (e) => { await 0; e.a.b })",
   "registry.on('service_up', (e) => setTimeout(() => e.a.b))",
   "registry.on('service_up', (e) => { Promise.resolve().then(() => e.a.b) })",
+  "registry.on('service_up', registry.freeze.bind(null))",
+  "registry.once('service_up', tracker.topics)",
   "registry.waitFor('Mail').then((e) => e.a.b)",
   "registry.watch('Mail').subscribe((e) => e.instances[0]?.a.b)",
   "new Promise((_, reject) => registry.on('service_up', () => reject(new TypeError())))",
@@ -51,6 +55,8 @@ test.each([
   "registry.on('service_up', wrong)",
   "tracker.prependListener('diff', wrong)",
   'registry.subscribe(wrong)',
+  'registry.subscribe(registry.freeze)',
+  "registry.on('service_up', tracker.topics)",
   "registry.watch('Mail').subscribe(wrong)",
   "tracker.watch(tracker.topics().find((name) => name.includes('serv'))).subscribe(wrong)",
   'registry.attach({ close: wrong })',
@@ -71,6 +77,7 @@ test.each([
 
 test.each([
   "await registry.waitFor('Mail')",
+  "await registry.waitFor('Mail').then(() => registry.freeze())",
   "try { await registry.waitFor('Mail') } catch {}",
   "for await (const each of registry.watch('Mail')) if (each.instances.length) break",
   "await (async () => { await registry.waitFor('Mail'); registry.freeze() })()",
@@ -80,6 +87,63 @@ test.each([
   await enter('registry.freeze()\r\x03', 'Interrupted')
   await enter(`${MAIL}\r600 * 7\r`, '4200')
   expect(registry.frozen).toBe(false)
+})
+
+test.each(['subscribe', 'subscribeCount'])(
+  'a wrong listener of presence.%s is logged once',
+  async (method) => {
+    const { registry, logger, enter, type, end } = await open()
+    const presence = createPresence(registry)
+    const monitor = new Monitor()
+    onTestFinished(() => monitor.close())
+    Object.assign(registry, { presence })
+    await enter(`registry.presence.${method}('room', async () => null.x), 0\r`, 'TypeError')
+    type('.exit\r')
+    await end
+    presence.track(monitor, 'room', 'ann', {})
+    await waitFor(() => expect(logger.error).toHaveBeenCalled())
+    presence.track(monitor, 'room', 'bob', {})
+    await sleep(100)
+    expect(logger.error).toHaveBeenCalledOnce()
+  },
+)
+
+test('a listener of the program stays its own, and off finds one that was handed over', async () => {
+  const { registry, enter } = await open()
+  const own = vi.fn()
+  Object.assign(registry, { own, start: () => registry.on('service_up', own) })
+  await enter(`registry.start(); String(registry.own); ${MAIL}; 600 * 7\r`, '4200')
+  await enter("registry.on('degraded', registry.own).off('degraded', registry.own), 600 * 7\r", '4200')
+  expect(registry.rawListeners('service_up')).toEqual([own])
+  expect(registry.listenerCount('degraded')).toBe(0)
+})
+
+test.each([
+  'const timer = setInterval(() => { clearInterval(timer); tick() })',
+  'await (async () => void setTimeout(tick))()',
+  'const work = tick()',
+])('Ctrl-C does not stop the work of %s', async (line) => {
+  const { registry, enter } = await open()
+  await enter(
+    "const tick = async () => { await mail; registry.freeze() }, mail = registry.waitFor('Mail'); 600 * 7\r",
+    '4200',
+  )
+  await enter(`${line}; console.log(300 * 3); await mail\r`, '900')
+  await enter('\x03', 'Interrupted')
+  registry.register({ name: 'Mail', version: '1.0.0' })
+  await waitFor(() => expect(registry.frozen).toBe(true))
+})
+
+test('the time limit clears the interval that loops, and no other', async () => {
+  const { enter } = await open({ maxBlockMs: 1000 })
+  await enter(
+    'let n = 0, m = 0; setInterval(() => { n++; for (;;); }), other = setInterval(() => m++), 0\r',
+    'blocked',
+  )
+  await enter(
+    "m = 0; while (m < 3) await new Promise((r) => setTimeout(r)); clearInterval(other); 'ticks ' + n\r",
+    'ticks 1',
+  )
 })
 
 test('Ctrl-C closes the iterator of a loop', async () => {
@@ -143,6 +207,18 @@ test.each([
   ['process.nextTick(() => { throw null })\r', 'Uncaught null'],
   ['function open() {\r.break\r300 * 3\r', '900'],
   ['let kept = 300; for (;;);\rkept * 3\r', '900'],
+  ['setTimeout(() => { throw Object.freeze({ n: 300 * 3 }) }), 0\r', 'n: 900'],
+  ['setTimeout(() => { throw Object.freeze(new RangeError()) }), 0\r', 'RangeError:'],
+  [
+    "'<' + (async (a) => { for (;;) await f(a, () => 1) }) + '>'\r",
+    '<async (a) => { for (;;) await f(a, () => 1) }>',
+  ],
+  ["/(.)/.test('9')\rRegExp.$1 * 100\r", '900'],
+  ['.1234\r', '0.1234'],
+  ["'9\\\r00'\r", "'900'"],
+  ['`9\r00`\r', "'9\\n00'"],
+  ["('a9'\r.charAt(1) * 100\r)\r", '900'],
+  ['await\r300 * 3\r', '900'],
   ['queueMicrotask(() => null.x)\r', 'TypeError'],
   ['setTimeout(() => { for (;;); }), 0\r', 'blocked the process'],
   ["import x from 'y'\r", 'SyntaxError'],

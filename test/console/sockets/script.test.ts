@@ -18,6 +18,10 @@ test.each([
   ['services(\n).length', '0'],
   ['1\n[2].length\n(3)\n-4\n.5', '1\n1\n3\n-4\n0.5'],
   ['[7]\n  [0]', '7'],
+  ["1\n/ b/.test(' b')", '1\ntrue'],
+  ['8\n/ 2 // half', '4'],
+  ['Buffer.alloc(60)', `<Buffer${' 00'.repeat(60)}>`],
+  ['console.log(Buffer.alloc(60))', `<Buffer${' 00'.repeat(60)}>`],
   ['{ a: 1,\nb: 2 }\n_.b', '{ a: 1, b: 2 }\n2'],
   ['`a\n.exit\n`.length', '8'],
   ["'a\\\nb'", "'ab'"],
@@ -44,10 +48,11 @@ test.each([
   'void Promise.reject(new Error())',
   'await new Promise(() => setTimeout(() => null.x))',
   'registry.subscribe(() => null.x)',
+  'registry.subscribe(registry.freeze)',
 ])('a script stops at %s, and exits with 1', async (line) => {
   const { path } = await startConsoleProcess()
   const run = spawnCommand(['console', path])
-  run.child.stdin.end(`${line}\nregistry.freeze()\n`)
+  run.child.stdin?.end(`${line}\nregistry.freeze()\n`)
   expect(await run.code).toBe(1)
   expect(run.out()).toMatch(/Error|Uncaught/)
   expect(await runLines(path, 'registry.frozen')).toBe('false\n')

@@ -1,5 +1,5 @@
 import { constants, Script, type Context } from 'node:vm'
-import { addCheckpoints, interruption } from './checkpoints.ts'
+import { addCheckpoints, addHandovers, interruption } from './checkpoints.ts'
 import type { Reading } from './syntax.ts'
 import { wrapAwait } from './top-level-await.ts'
 
@@ -8,12 +8,12 @@ export type Outcome = { readonly value: unknown } | { readonly error: unknown }
 /**
  * Runs one input. Returns a promise only if it awaits. Never throws or rejects.
  *
- * @param signal - stops the code at its next checkpoint. Without it, the code gets no checkpoints
+ * @param signal - stops the code at its next checkpoint. Without it, nothing stops the code
  */
 export function evaluate(input: Reading, context: Context, signal?: AbortSignal): Outcome | Promise<Outcome> {
   if (input.is !== 'complete') return input
   try {
-    const code = signal === undefined ? input.code : addCheckpoints(input.code, input.program)
+    const code = (signal === undefined ? addHandovers : addCheckpoints)(input.code, input.program)
     const wrapped = wrapAwait(code)
     const script = new Script(wrapped ?? code, {
       filename: 'console',

@@ -27,7 +27,12 @@ export function splitSteps(text: string, input: 'flowing' | 'quiet'): { steps: S
     const line = lineAt(next)
     if (line === '' || line.startsWith('/*')) return input === 'flowing'
     if (COMMAND.test(line)) return false
-    return CONTINUES.test(line) || (MAY_CONTINUE.test(line) && columnOf(next) > columnOf(first))
+    // `/ 2` divides, but `/ b/.test(text)` can only be a regular expression.
+    const isPattern =
+      line.startsWith('/') && readInput(`0 ${line}`).is === 'invalid' && readInput(line).is !== 'invalid'
+    return (
+      (CONTINUES.test(line) && !isPattern) || (MAY_CONTINUE.test(line) && columnOf(next) > columnOf(first))
+    )
   }
   let start = 0
   let first = tokenAfter(0)

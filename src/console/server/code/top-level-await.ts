@@ -41,7 +41,7 @@ export function wrapAwait(code: string): string | undefined {
   return `${hoisted.join('')};(async () => {${body}\n})()`
 }
 
-const awaits = (node: AnyNode): boolean =>
+export const awaits = (node: AnyNode): boolean =>
   node.type === 'AwaitExpression' ||
   (node.type === 'ForOfStatement' && node.await) ||
   (!isFunction(node) && childrenOf(node).some(awaits))
