@@ -23,15 +23,19 @@ presence.on('offline', ({ topic, key }) => {
 })
 
 const page = readFileSync(new URL('./index.html', import.meta.url))
-const client = readFileSync(new URL(import.meta.resolve('phoenix')))
-const server = createServer(({ url }, response) => {
-  if (url === '/phoenix.js') response.setHeader('content-type', 'text/javascript').end(client)
+const scripts = new Map([
+  ['/follow-presence.js', readFileSync(new URL('./follow-presence.js', import.meta.url))],
+  ['/phoenix.js', readFileSync(new URL(import.meta.resolve('phoenix')))],
+  ['/partysocket.js', readFileSync(new URL(import.meta.resolve('partysocket/ws')))],
+])
+const server = createServer(({ url = '' }, response) => {
+  if (scripts.has(url)) response.setHeader('content-type', 'text/javascript').end(scripts.get(url))
   else response.setHeader('content-type', 'text/html; charset=utf-8').end(page)
 })
 
 const sockets = new WebSocketServer({ server, maxPayload: 2_000 })
 sockets.on('connection', (socket, { url = '' }) => {
-  const send = guardSocket(socket)
+  const send = guardSocket(socket, { heartbeat: true, pingPeriodMs: 5_000 })
   // A real server takes the user from the session, and the friends from its database.
   const query = new URLSearchParams(url.split('?')[1])
   const user = query.get('user') ?? ''

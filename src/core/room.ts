@@ -86,7 +86,7 @@ export function isFlood({ size, isStranger }: Demand, before: Size, room: Room, 
   return exceeds('service', room) || exceeds('library', roomOfLibrary(room))
 }
 
-function roomOfLibrary(room: Room): Room {
+export function roomOfLibrary(room: Room): Room {
   const all = Math.max(LEAST_LIBRARY_BYTES, room.all / 4)
   return { all, share: all / 4 }
 }

@@ -16,4 +16,5 @@ export type {
   PresenceMessage,
   PresenceMeta,
   PresenceState,
+  StatusEvent,
 } from './types.ts'

@@ -10,6 +10,7 @@ type Entries = readonly Entry<Json>[]
 /** The last leave of a key. An entry can leave twice, so it cannot stand for its leave. */
 interface Leave {
   readonly entry: Entry<Json>
+  readonly at: number
 }
 
 /** A diff in which the last leave of each key is held back. */
@@ -47,6 +48,20 @@ export class OnlineKeys {
     return this.#topics.get(topic)?.keys() ?? []
   }
 
+  has({ topic, key }: Entry<Json>): boolean {
+    return this.#topics.get(topic)?.has(key) === true
+  }
+
+  /** The last entry of each key. */
+  all(): Entry<Json>[] {
+    return this.#lastEntries(() => true)
+  }
+
+  /** The last entry of each key that is in its grace. */
+  held(): Entry<Json>[] {
+    return this.#held.values().flatMap((leaves) => leaves.values().map(({ entry }) => entry))
+  }
+
   heldIn(topic: string): Pick<ChurnMap<string, Leave>, 'get' | 'size' | 'values'> | undefined {
     return this.#held.get(topic)
   }
@@ -77,14 +92,7 @@ export class OnlineKeys {
 
   /** The last entry of each online key that has none on another node. */
   endingWithNode(): Entry<Json>[] {
-    const tracker = this.#tracker
-    return this.#topics.keys().flatMap((topic) =>
-      this.of(topic).flatMap((key) => {
-        const entries = tracker.getByKey(topic, key)
-        if (entries.some(({ node }) => node !== tracker.id)) return []
-        return entries.at(-1) ?? this.heldIn(topic)?.get(key)?.entry ?? []
-      }),
-    )
+    return this.#lastEntries((entries) => entries.every(({ node }) => node === this.#tracker.id))
   }
 
   close(): void {
@@ -92,6 +100,16 @@ export class OnlineKeys {
     this.#waves.clear()
     this.#topics.clear()
     this.#held.clear()
+  }
+
+  #lastEntries(isWanted: (entries: Entries) => boolean): Entry<Json>[] {
+    return this.#topics.keys().flatMap((topic) =>
+      this.of(topic).flatMap((key) => {
+        const entries = this.#tracker.getByKey(topic, key)
+        if (!isWanted(entries)) return []
+        return entries.at(-1) ?? this.heldIn(topic)?.get(key)?.entry ?? []
+      }),
+    )
   }
 
   #isHeld({ topic, key, node, incarnation, version }: Entry<Json>): boolean {
@@ -102,7 +120,7 @@ export class OnlineKeys {
   /** Returns the entry that was held for the key until now. */
   #hold(entry: Entry<Json>): Entry<Json> | undefined {
     const earlier = this.#release(entry)
-    const leave = { entry }
+    const leave = { entry, at: this.#tracker.clock.now() }
     this.#held.set(
       entry.topic,
       (this.#held.get(entry.topic) ?? new ChurnMap<string, Leave>()).set(entry.key, leave),

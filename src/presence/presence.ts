@@ -1,4 +1,5 @@
 import type { EventEmitter } from 'node:events'
+import { isDeepStrictEqual } from 'node:util'
 import { OTHER_COPY } from '../base/copies.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json, JsonObject } from '../core/json.ts'
@@ -15,6 +16,7 @@ import { resolvePresenceOptions, type PresenceOptions } from './options.ts'
 import { Presenter } from './presenter.ts'
 import { Responsibility } from './responsibility.ts'
 import { RoomState } from './room-state.ts'
+import { StatusReporter, type Status } from './status/reporter.ts'
 import type { Subscriber, Subscriptions } from './subscriptions.ts'
 import type {
   KeyPresence,
@@ -55,22 +57,26 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   readonly #state: RoomState
   readonly #responsibilities: Readonly<Record<'online' | 'offline', Responsibility>>
   readonly #events = new EventQueue()
+  readonly #graceMs: number
+  #reporter: StatusReporter | undefined
   #closed = false
 
   /** @internal Use `createPresence`. */
   constructor(tracker: Tracker, options: PresenceOptions) {
-    super(['online', 'offline', 'problem', 'close'])
+    super(['online', 'offline', 'status', 'problem', 'close'])
     const resolved = resolvePresenceOptions(options)
     this.#tracker = tracker
+    this.#graceMs = resolved.graceMs
     this.#checkOpen()
     this.#presenter = new Presenter(
       resolved,
       tracker.clock,
       (topic, error) => this.closed || this.dispatch('problem', { topic, error }),
     )
-    this.#state = new RoomState(tracker, resolved.graceMs, this.#presenter, (event, entries) =>
-      this.#report(event, entries),
-    )
+    this.#state = new RoomState(tracker, resolved.graceMs, this.#presenter, (event, entries) => {
+      for (const entry of entries) this.#reporter?.changed(entry, event === 'online')
+      this.#report(event, entries)
+    })
     this.#responsibilities = {
       online: new Responsibility(tracker, 'online'),
       offline: new Responsibility(tracker, 'offline'),
@@ -81,11 +87,18 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   /** @internal */
   override beforeListening(event: string | symbol): void {
     super.beforeListening(event)
-    if (this.closed || (event !== 'online' && event !== 'offline')) return
+    if (this.closed || (event !== 'online' && event !== 'offline' && event !== 'status')) return
     // Not in the constructor, because `removeAllListeners` removes this one too.
     const emitter = this as EventEmitter
     emitter.off('removeListener', this.#onListenerRemoved).on('removeListener', this.#onListenerRemoved)
-    this.#responsibilities[event].claim()
+    if (event !== 'status') this.#responsibilities[event].claim()
+    else
+      this.#reporter ??= new StatusReporter(
+        this.#tracker,
+        this.#state.onlineKeys,
+        this.#graceMs,
+        this.#reportStatuses,
+      )
   }
 
   /** True after `close`, and when the node is closing. */
@@ -114,16 +127,19 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     return true
   }
 
-  /** Like `track`, but replaces the meta if the connection has this topic and key already. */
+  /** Like `track`, but replaces the meta if the connection has this topic and key already. An equal meta sends nothing. */
   set<Topic extends string>(
     connection: object,
     topic: Topic,
     key: PresenceKey,
     meta: MetaIn<Topics, Topic> = {} as MetaIn<Topics, Topic>,
   ): boolean {
-    return this.#tracker.monitored.get(monitorOf(connection), topic, keyOf(key)) === undefined
-      ? this.track(connection, topic, key, meta)
-      : this.update(connection, topic, key, () => meta)
+    const ref = this.#tracker.monitored.get(monitorOf(connection), topic, keyOf(key))
+    if (ref === undefined) return this.track(connection, topic, key, meta)
+    checkTopic(topic)
+    const isSame =
+      !this.closed && isDeepStrictEqual(checkedMeta(meta), this.#tracker.progress.ownEntry(ref)?.meta)
+    return isSame || this.update(connection, topic, key, () => meta)
   }
 
   /**
@@ -253,6 +269,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
    * closes with its node. Idempotent.
    */
   close(): void {
+    this.#stopReporting()
     if (this.#closed) return
     this.#closed = true
     this.#tracker.off('close', this.#onNodeClosed)
@@ -273,8 +290,23 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   }
 
   readonly #onListenerRemoved = (event: string | symbol): void => {
+    if (event === 'status' && this.listenerCount(event) === 0) this.#stopReporting()
     if (event !== 'online' && event !== 'offline') return
     if (this.listenerCount(event) === 0) this.#responsibilities[event].release()
+  }
+
+  #stopReporting(): void {
+    const reporter = this.#reporter
+    this.#reporter = undefined
+    reporter?.close()
+  }
+
+  /** Also after `close` was called, because these reports count as made. */
+  readonly #reportStatuses = (statuses: readonly Status[]): void => {
+    this.#events.push(() => {
+      for (const { entry, online, at } of statuses)
+        this.dispatch('status', { topic: entry.topic, ...this.#state.metas.rowOf(entry), online, at })
+    })
   }
 
   #subscriptionsFor({ grace = false }: SubscribeOptions): Subscriptions {

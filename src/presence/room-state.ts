@@ -10,6 +10,7 @@ import { OnlineKeys } from './online-keys.ts'
 import type { Presenter } from './presenter.ts'
 import { Subscriptions } from './subscriptions.ts'
 import type { PresenceCount } from './types.ts'
+import { Visits } from './visits.ts'
 
 type Report = (event: 'online' | 'offline', entries: readonly Entry<Json>[]) => void
 
@@ -22,6 +23,7 @@ export class RoomState {
   readonly graceSubscriptions: Subscriptions
   readonly #tracker: Tracker
   readonly #report: Report
+  readonly #visits: Visits
   /** Made by the first call of `topicsOf`. */
   #topicsByKey: MultiMap<string> | undefined
   #isClosed = false
@@ -29,6 +31,7 @@ export class RoomState {
   constructor(tracker: Tracker, graceMs: number, presenter: Presenter, report: Report) {
     this.#tracker = tracker
     this.#report = report
+    this.#visits = new Visits(tracker, graceMs)
     const sourceOf = (grace: boolean): FeedSource => ({
       rows: (topic, keys) => this.rows(topic, keys, grace),
       count: (topic) => this.count(topic, grace),
@@ -80,6 +83,7 @@ export class RoomState {
     this.subscriptions.close()
     this.graceSubscriptions.close()
     this.onlineKeys.close()
+    this.#visits.close()
   }
 
   readonly #apply = (diff: Diff): void => {
@@ -87,6 +91,11 @@ export class RoomState {
     if (this.#isClosed) return
     const [joins, leaves] = [diff.joins.filter(isOfUser), diff.leaves.filter(isOfUser)]
     const updates = diff.updates.filter(({ entry }) => isOfUser(entry))
+    const isOwn = diff.node === this.#tracker.id && diff.reason === undefined
+    for (const { topic, key } of isOwn ? joins : []) {
+      const leave = this.onlineKeys.heldIn(topic)?.get(key)
+      if (leave !== undefined) this.#visits.returned(leave.at)
+    }
     const seen = this.onlineKeys.apply(joins, leaves)
     for (const { previous, entry } of updates) this.metas.link(entry, previous)
     this.subscriptions.publish({ joins, updates, leaves }, this.metas)
@@ -95,7 +104,17 @@ export class RoomState {
     for (const entry of leaves) this.metas.forget(entry)
     this.#index(joins)
     this.#index(leaves)
-    this.#report('online', seen.firsts)
+    for (const entry of isOwn ? leaves : []) this.#visits.ended(entry)
+    this.#report('online', seen.firsts.concat(this.#visits.of(diff).flatMap((entry) => this.#visit(entry))))
+  }
+
+  /** Starts the grace of a key anew. Returns the entry if the key was offline. */
+  #visit(entry: Entry<Json>): Entry<Json>[] {
+    if (this.#tracker.has(entry.topic, entry.key)) return []
+    const { joins, leaves, firsts } = this.onlineKeys.apply([entry], [])
+    this.onlineKeys.apply([], [entry])
+    this.graceSubscriptions.publish({ joins, updates: [], leaves }, this.metas)
+    return firsts
   }
 
   #index(entries: readonly Entry<Json>[]): void {

@@ -70,12 +70,24 @@ export interface KeyEvent {
   readonly responsible: boolean
 }
 
+export interface StatusEvent {
+  readonly topic: string
+  readonly key: string
+  readonly online: boolean
+  /** A meta with which the key came, or the one that left last. */
+  readonly meta: PresenceMeta
+  /** When it was reported, in ms since the epoch. Of two reports of a key, the one with the higher value counts. */
+  readonly at: number
+}
+
 /** Payloads by event name. `online` and `offline` are about the whole cluster, and every node fires them. */
 export interface PresenceEvents {
   /** A key has its first meta in a topic. A key that returns within `graceMs` was never offline. */
   online: [event: KeyEvent]
   /** A key has had no meta in a topic for `graceMs`. */
   offline: [event: KeyEvent]
+  /** For a table of users. One of the listening nodes reports each change. The last report of a key is the truth. */
+  status: [event: StatusEvent]
   /**
    * `fetch` or `show` has failed, so subscribers got a batch without its data. Without a listener, the first of a series
    * of failures is a warning of the process.

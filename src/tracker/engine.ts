@@ -1,6 +1,7 @@
-import type { NodeId } from '../core/frame.ts'
+import type { Entry, Head, NodeId } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import { PARTS } from '../core/life/silence.ts'
+import { NO_HEAD } from '../core/owner-state.ts'
 import type { Draft } from '../core/writer.ts'
 import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
 import type { Hint, ReceivedBeat } from '../wire/gossip.ts'
@@ -31,6 +32,17 @@ export interface EnginePorts {
   readonly identityConflict: () => void
 }
 
+/** How far the writes of this node and of others have come. */
+export interface Progress {
+  readonly ownEntry: (ref: number) => Entry<Json> | undefined
+  readonly headOf: (node: NodeId) => Head
+  /** Whether no beat has had this version of this node yet. */
+  readonly isUnsent: (version: number) => boolean
+  /** Whether this node leaves out entries of one that is up. */
+  readonly isFull: () => boolean
+  readonly hasRoomForNote: () => boolean
+}
+
 /**
  * Connects the parts of one node. It passes events of the network and the clock to the part that handles them, and
  * writes of the application to the broadcaster. Runs from `start` until `stop`, and cannot be restarted.
@@ -40,6 +52,13 @@ export class Engine {
   readonly limits: OwnLimits
   readonly views: Views
   readonly catchingUp: CatchingUp
+  readonly progress: Progress = {
+    ownEntry: (ref) => this.known.replica.state(this.#options.transport.id)?.entries.get(ref),
+    headOf: (node) => this.known.replica.head(node) ?? NO_HEAD,
+    isUnsent: (version) => version > this.#self.writer.version - this.#self.writer.pending,
+    isFull: () => this.known.holdings.isFull,
+    hasRoomForNote: () => this.limits.hasRoomForNote,
+  }
   /** Number of dropped messages of peers, by error code. */
   readonly rejected = new Map<RollcallErrorCode, number>()
   /** Number of `problem` events, by error code. */
@@ -140,6 +159,11 @@ export class Engine {
     this.#ticker.start(delayMs % this.#tickMs)
     // Connections that were made during the start were ignored until now.
     for (const peer of transport.neighbours()) this.#connected(peer)
+  }
+
+  /** Waits at most `leaveTimeoutMs` until this node and its neighbours have each other's writes. */
+  exchange(): Promise<void> {
+    return this.#waitAtMost(this.#options.leaveTimeoutMs, this.catchingUp.exchanged())
   }
 
   /**

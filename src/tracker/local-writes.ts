@@ -1,4 +1,4 @@
-import { MAX_REASON_BYTES, type Entry } from '../core/frame.ts'
+import { MAX_REASON_BYTES } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import { nameFault } from '../core/name.ts'
 import { RollcallError } from '../base/errors.ts'
@@ -60,7 +60,7 @@ export class LocalWrites {
     this.#checkOpen()
     checkEntryKey(monitor, topic, key, this.#options.maxKeyBytes)
     const ref = this.monitored.get(monitor, topic, key)
-    const entry = ref === undefined ? undefined : this.#ownEntry(ref)
+    const entry = ref === undefined ? undefined : this.#engine.progress.ownEntry(ref)
     if (ref === undefined || entry === undefined) {
       throw new RollcallError('ROLLCALL_NOT_TRACKED', `the monitor does not track ${describeKey(topic, key)}`)
     }
@@ -70,7 +70,7 @@ export class LocalWrites {
     // The function may have closed the monitor or the tracker, or changed the entry.
     if (this.monitored.get(monitor, topic, key) !== ref)
       return this.update(monitor, topic, key, copy, options)
-    this.#engine.limits.admit({ topic, key, meta: copy }, this.#ownEntry(ref), isUrgent)
+    this.#engine.limits.admit({ topic, key, meta: copy }, this.#engine.progress.ownEntry(ref), isUrgent)
     this.#engine.write([{ kind: 'put', ref, topic, key, meta: copy }])
     return ref
   }
@@ -88,10 +88,6 @@ export class LocalWrites {
 
   #remove(refs: readonly number[], reason: string | undefined): void {
     if (refs.length > 0) this.#engine.write(refs.map((ref) => ({ kind: 'remove', ref, reason })))
-  }
-
-  #ownEntry(ref: number): Entry<Json> | undefined {
-    return this.#engine.known.replica.state(this.#options.transport.id)?.entries.get(ref)
   }
 
   #checkOpen(): void {

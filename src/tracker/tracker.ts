@@ -8,7 +8,7 @@ import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
 import { checkString } from './arguments.ts'
 import type { TrackerDiagnostics } from './diagnostics/diagnostics.ts'
 import { Emitter, EventQueue } from '../base/emitter.ts'
-import { Engine } from './engine.ts'
+import { Engine, type Progress } from './engine.ts'
 import { LocalWrites } from './local-writes.ts'
 import type { MonitoredEntries } from './monitors/monitored-entries.ts'
 import type { Monitor } from './monitors/monitor.ts'
@@ -53,6 +53,8 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   declare readonly doubtOf: Tracker['suspicionOf']
   /** @deprecated Use `suspicionCounts`. */
   declare readonly doubted: Tracker['suspicionCounts']
+  /** @internal Each runs before the node closes. If one returns true, the node exchanges writes before its goodbye. */
+  readonly closeHooks = new Set<() => boolean>()
   readonly #options: ResolvedTrackerOptions
   readonly #engine: Engine
   readonly #writes: LocalWrites
@@ -65,7 +67,9 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     super([...TRACKER_EVENTS, 'node_trusted'])
     this.#options = options
     this.#engine = new Engine(options, {
-      report: (event, ...payload) => this.#events.push(() => this.#report(event, payload)),
+      report: (event, ...payload) => {
+        if (!this.closed) this.#events.push(() => this.#report(event, payload))
+      },
       identityConflict: () => this.#closeAfterIdentityConflict(),
     })
     this.#writes = new LocalWrites(options, this.#engine, () => this.closed)
@@ -278,8 +282,14 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   }
 
   /** @internal */
-  get downPeriodMs(): number {
-    return this.#options.downPeriodMs
+  get options(): Pick<ResolvedTrackerOptions, 'broadcastPeriodMs' | 'downPeriodMs'> {
+    const { broadcastPeriodMs, downPeriodMs } = this.#options
+    return { broadcastPeriodMs, downPeriodMs }
+  }
+
+  /** @internal */
+  get progress(): Progress {
+    return this.#engine.progress
   }
 
   /** @internal Asks other nodes what they believe, and answers them. */
@@ -333,7 +343,10 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
    * Idempotent. Never rejects.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#shutDown(true)
+    const hooks = this.closed ? [] : [...this.closeHooks]
+    this.closeHooks.clear()
+    const exchanges = hooks.map((hook) => hook()).includes(true)
+    this.#closing ??= this.#shutDown(true, exchanges)
     return this.#closing
   }
 
@@ -358,8 +371,9 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     this.dispatch('error', new RollcallError('ROLLCALL_IDENTITY_CONFLICT', message))
   }
 
-  async #shutDown(goodbye: boolean): Promise<void> {
-    const stopping = this.#engine.stop(goodbye)
+  async #shutDown(goodbye: boolean, exchanges = false): Promise<void> {
+    const stop = (): Promise<void> => this.#engine.stop(goodbye)
+    const stopping = exchanges ? this.#engine.exchange().then(stop) : stop()
     this.#writes.monitored.clear()
     this.#events.push(() => this.#readers.close())
     await stopping

@@ -62,7 +62,10 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
         look: () => program.look(),
         pause: (ms) => own.clock.stall(ms),
         close: async () => {
-          await Promise.all([registry.close(), clock.advance(1)])
+          const closing = { isDone: false }
+          void registry.close().then(() => (closing.isDone = true))
+          do await clock.advance(1)
+          while (!closing.isDone)
         },
       }
     },

@@ -122,16 +122,16 @@ export const projectWithPackage = (): Promise<string> =>
 
 /**
  * Compiles a folder of scripts that import the package `rollcall`, and returns the compiled folder. The scripts keep
- * their relative paths, so that they can import each other. Pages are copied.
+ * their relative paths, so that they can import each other. Pages and their scripts are copied.
  */
 export async function compiled(name: string): Promise<string> {
   const project = await projectWithPackage()
   return madeOnce(join(basename(project), name), async (unfinished) => {
     const paths = await readdir(join(ROOT, name), { recursive: true })
-    for (const path of paths.filter((each) => /\.(ts|html)$/.test(each))) {
+    for (const path of paths.filter((each) => /\.(ts|js|html)$/.test(each))) {
       const target = join(unfinished, path.replace(/ts$/, 'js'))
       await mkdir(dirname(target), { recursive: true })
-      if (path.endsWith('.html')) {
+      if (!path.endsWith('.ts')) {
         await copyFile(join(ROOT, name, path), target)
         continue
       }

@@ -92,8 +92,10 @@ export async function openConsole(
   if (!hasMethods(subject, ['nodes', 'attach']))
     throw argumentError('The registry', subject, 'must come from createRegistry or createTracker')
   checkOptions(options, ['path', 'maxBlockMs'])
-  const { path: given, maxBlockMs = Math.min(DEFAULT_BLOCK_MS, trackerOf(subject).downPeriodMs / 4) } =
-    options
+  const {
+    path: given,
+    maxBlockMs = Math.min(DEFAULT_BLOCK_MS, trackerOf(subject).options.downPeriodMs / 4),
+  } = options
   if (options.maxBlockMs !== undefined && !(typeof maxBlockMs === 'number' && maxBlockMs > 0))
     throw argumentError('The option maxBlockMs', maxBlockMs, 'must be a number above 0')
   if (given !== undefined && (typeof given !== 'string' || given === '' || given.includes('\0'))) {

@@ -4,7 +4,7 @@ import type { Json } from '../../core/json.ts'
 import type { Change } from '../../core/owner-state.ts'
 import { HAS_FIXED_PACE, type PaceMark, type ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../../base/time/clock.ts'
-import { kindOf, type EntryKind } from '../trust/entry-kinds.ts'
+import { kindOf, NOTE_TOPICS, type EntryKind } from '../trust/entry-kinds.ts'
 import { Pace } from './pace.ts'
 
 /** Decides when unsent writes go out, if they do not wait for the next tick. */
@@ -79,7 +79,7 @@ export class FlushSchedule {
 
   #add(topic: string, bytes: number): void {
     this.#bytes += bytes
-    const kind = kindOf(topic)
+    const kind = topic === NOTE_TOPICS.visits ? 'application' : kindOf(topic)
     const pace = kind === 'library' ? undefined : this.#paces?.[kind]
     if (pace !== undefined) this.#waiting.add(pace)
     this.#flushAt(pace?.dueAt ?? -Infinity)

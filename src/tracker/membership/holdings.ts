@@ -72,6 +72,12 @@ export class Holdings {
     return this.#copyOf(node).holding === 'services'
   }
 
+  /** Whether entries of an owner that is up are missing here. */
+  get isFull(): boolean {
+    const isMissed = (node: NodeId): boolean => this.isPartial(node) && this.#known.replica.isVisible(node)
+    return this.#partialCount > 0 && [...this.#copies.keys()].some(isMissed)
+  }
+
   /** Number of the owner's entries that are missing here. Undefined for a whole copy. */
   leftOutOf(node: NodeId): number | undefined {
     return this.isPartial(node) ? this.#copyOf(node).usage.counts.application : undefined

@@ -68,6 +68,14 @@ export class CatchingUp {
     })
   }
 
+  /** Resolves when this node and its neighbours have each other's writes. */
+  async exchanged(): Promise<void> {
+    await this.announced(() => true)
+    await this.#until(
+      () => !this.#options.transport.neighbours().some((peer) => this.#parts.known.isBehind(peer)),
+    )
+  }
+
   close(): void {
     this.#isClosed = true
     for (const end of this.#waits) end()

@@ -5,15 +5,27 @@
 export type EntryKind = 'application' | 'service' | 'library'
 
 /** The topics in which listeners of presence claim an event. */
-export const CLAIM_TOPICS = { online: 'rollcall/presence/online', offline: 'rollcall/presence/offline' }
+export const CLAIM_TOPICS = {
+  online: 'rollcall/presence/online',
+  offline: 'rollcall/presence/offline',
+  status: 'rollcall/presence/status',
+}
+/** The topics in which presences tell each other of users who have left. */
+export const NOTE_TOPICS = { visits: 'rollcall/presence/visits', reminders: 'rollcall/presence/reminders' }
 
-const LIBRARY_TOPICS: readonly string[] = ['$node', '$lever', '$lever-challenge', '$lever-answer']
-/** Far more than the library writes: 64 levers, a challenge for each administrator, and two claims for each presence. */
+const LIBRARY_TOPICS: readonly string[] = [
+  '$node',
+  '$lever',
+  '$lever-challenge',
+  '$lever-answer',
+  ...Object.values(CLAIM_TOPICS),
+  ...Object.values(NOTE_TOPICS),
+]
+/** Far more than the library writes: 64 levers, a challenge for each administrator, and three claims for each presence. */
 const LEAST_LIBRARY_ENTRIES = 1_000
 
 export function kindOf(topic: string): EntryKind {
-  if (topic === CLAIM_TOPICS.online || topic === CLAIM_TOPICS.offline) return 'library'
-  if (!topic.startsWith('$')) return 'application'
+  if (!topic.startsWith('$') && !topic.startsWith('rollcall/')) return 'application'
   if (topic === '$service') return 'service'
   return LIBRARY_TOPICS.includes(topic) ? 'library' : 'application'
 }

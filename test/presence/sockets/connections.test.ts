@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { createServer, type ServerResponse } from 'node:http'
-import { connect, type AddressInfo } from 'node:net'
+import { connect, createServer as createTcpServer, type AddressInfo } from 'node:net'
 import { Server } from 'socket.io'
 import { Manager } from 'socket.io-client'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -96,6 +96,56 @@ test('guardSocket ends a socket that reads too slowly, but not for one large mes
   expect(socket.readyState).toBe(WebSocket.OPEN)
   send({ json: '{}' })
   expect(socket.readyState).toBe(WebSocket.CLOSING)
+})
+
+test.each([
+  ['one long message', 1],
+  ['many short ones', 400],
+])('guardSocket keeps a client that loads %s slowly, until it stops reading', async (_, count) => {
+  const { server, port } = await serve()
+  const link = { bytesPerStep: 16_000 }
+  const proxy = createTcpServer((near) => {
+    const far = connect(port, '127.0.0.1').on('readable', () => undefined)
+    near.pipe(far)
+    const pass = () => near.write(far.read(Math.min(link.bytesPerStep, far.readableLength)) ?? '')
+    const timer = setInterval(pass, 40)
+    for (const end of [near, far]) end.on('error', () => undefined)
+    onTestFinished(() => {
+      clearInterval(timer)
+      for (const end of [near, far]) end.destroy()
+      proxy.close()
+    })
+  })
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  const client = new WebSocket(`ws://127.0.0.1:${(proxy.address() as AddressInfo).port}`)
+  const texts: string[] = []
+  client.on('message', (data: Buffer, isBinary) => texts.push(isBinary ? '' : data.toString()))
+  const [socket] = (await once(new WebSocketServer({ server }), 'connection')) as [WebSocket]
+  // The load takes four periods.
+  const [send, json] = [guardSocket(socket, { pingPeriodMs: 1_000 }), 'ä€'.repeat(320_000 / count)]
+  for (let sent = 0; sent < count; sent++) send({ json })
+  await expect.poll(() => texts.filter((text) => text === json).length).toBe(count)
+  expect(socket.readyState).toBe(WebSocket.OPEN)
+  link.bytesPerStep = 0
+  send({ json })
+  await once(socket, 'close')
+})
+
+test('guardSocket sends heartbeats only on request', async () => {
+  const [asked, plain] = [await webSockets(), await webSockets()]
+  const [first, second] = [asked, plain].map(({ client }) => {
+    const messages: unknown[] = []
+    client.on('message', (data: Buffer) => messages.push(JSON.parse(data.toString())))
+    return messages
+  })
+  guardSocket(plain.socket, { pingPeriodMs: 300 })
+  guardSocket(asked.socket, { pingPeriodMs: 300, heartbeat: true })
+  await expect.poll(() => first.length).toBeGreaterThan(2)
+  expect([first[0], second]).toEqual([
+    { topic: 'rollcall/socket', event: 'heartbeat', payload: { periodMs: 300 } },
+    [],
+  ])
+  expect(() => guardSocket(plain.socket, { heartbeat: 1 as never })).toThrow(/heartbeat/)
 })
 
 test('guardSocket ends a socket with an error', async () => {

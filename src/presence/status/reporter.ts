@@ -1,0 +1,254 @@
+import type { Timer } from '../../base/time/clock.ts'
+import type { Entry, NodeId } from '../../core/frame.ts'
+import type { Json } from '../../core/json.ts'
+import type { Tracker } from '../../tracker/tracker.ts'
+import { CLAIM_TOPICS, NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
+import type { Diff, NodeInfo } from '../../tracker/types.ts'
+import { isUserTopic } from '../arguments.ts'
+import { Notes, readNote } from '../notes.ts'
+import type { OnlineKeys } from '../online-keys.ts'
+import { Office, type Roles } from './office.ts'
+import { RecentChanges, type Change } from './recent-changes.ts'
+
+const TICK_MS = 250
+/** The claims of nodes that began to listen together with this one may be on their way for so long. */
+const SPREAD_MS = 1_000
+/** So that the reports after a kill do not block the node. */
+const MAX_REPORTS_PER_TURN = 1_000
+/** Each tells what became of a node that was silent. */
+const OUTCOMES = ['node_up', 'node_dead', 'node_purged'] as const
+
+export interface Status {
+  readonly entry: Entry<Json>
+  readonly online: boolean
+  readonly at: number
+}
+
+/** Keeps the promise of the event `status` while a presence listens to it. PROTOCOL.md has the rules S1 to S6. */
+export class StatusReporter {
+  readonly #tracker: Tracker
+  readonly #keys: OnlineKeys
+  readonly #report: (statuses: readonly Status[]) => void
+  readonly #office: Office
+  readonly #reminders: Notes
+  readonly #recent = new RecentChanges()
+  /** Another node reports the users of a lost one after this time. A change is remembered for as long. */
+  readonly #settleMs: number
+  /** Listeners that fell silent. Each may be the reporter of the other side of a split. */
+  readonly #lost = new Set<NodeId>()
+  #roles: Roles = { mine: undefined, reporter: undefined, deputy: undefined, witnessed: 0 }
+  /** `starting`: it has neither reported, nor seen another node in that role. */
+  #state: 'starting' | 'reporting' | 'following' = 'starting'
+  /** Ticks count it, so it leaves out the pauses of this node. */
+  #runTime = 0
+  #inOfficeAt = -Infinity
+  #lastAt = 0
+  /** When the node began to close. It gets no events from then on. */
+  #lastOnline: Entry<Json>[] | undefined
+  #tick: Timer
+  #turn: Timer | undefined
+  #isClosed = false
+
+  constructor(
+    tracker: Tracker,
+    keys: OnlineKeys,
+    graceMs: number,
+    report: (statuses: readonly Status[]) => void,
+  ) {
+    this.#tracker = tracker
+    this.#keys = keys
+    this.#report = report
+    this.#settleMs = tracker.options.downPeriodMs + graceMs
+    this.#office = new Office(tracker)
+    this.#reminders = new Notes(tracker, NOTE_TOPICS.reminders, this.#settleMs)
+    this.#tick = tracker.clock.setTimer(this.#onTick, TICK_MS)
+    for (const entry of keys.all()) this.changed(entry, true)
+    tracker.on('diff', this.#onDiff).on('node_recovered', this.#onRecovered)
+    for (const event of OUTCOMES) tracker.on(event, this.#onOutcome)
+    tracker.closeHooks.add(this.#handOver)
+    this.#schedule()
+  }
+
+  /** A key went online or offline on this node. */
+  changed(entry: Entry<Json>, online: boolean): void {
+    const visit = online || this.#state === 'following' ? undefined : this.#recent.unreportedJoin(entry)
+    const change = this.#note(entry, online)
+    change.visit = visit
+    this.#recent.setDue(change, true)
+    this.#schedule()
+  }
+
+  /** The last listener of the cluster reports everybody as offline, because nobody would report that they leave (S6). */
+  close(): void {
+    const tracker = this.#tracker
+    if (!tracker.closed) this.#handOver()
+    this.#isClosed = true
+    tracker.closeHooks.delete(this.#handOver)
+    tracker.off('diff', this.#onDiff).off('node_recovered', this.#onRecovered)
+    for (const event of OUTCOMES) tracker.off(event, this.#onOutcome)
+    this.#tick.cancel()
+    this.#turn?.cancel()
+    this.#reminders.close()
+    if (this.#office.hasOthers) return
+    for (const entry of this.#lastOnline ?? this.#keys.all()) this.changed(entry, false)
+    const isOwed = (change: Change): boolean =>
+      this.#state !== 'reporting' || change.isDoubted || this.#recent.isDue(change)
+    this.#report(this.#recent.all.filter(isOwed).flatMap((change) => this.#statusesOf(change)))
+  }
+
+  #note(entry: Entry<Json>, online: boolean): Change {
+    const change = this.#recent.note(entry, online, this.#runTime)
+    change.isMine ||= entry.node === this.#tracker.id || this.#runTime < this.#inOfficeAt + this.#settleMs
+    return change
+  }
+
+  #schedule(): void {
+    if (!this.#isClosed) this.#turn ??= this.#tracker.clock.setTimer(this.#onTurn, 0)
+  }
+
+  readonly #onDiff = ({ node, joins, leaves, reason }: Diff): void => {
+    const isOwn = node === this.#tracker.id
+    for (const entry of joins) {
+      // A reporter that got the writes of two nodes in another order has seen this key offline.
+      if (isUserTopic(entry.topic)) this.#note(entry, true)
+      else if (entry.topic === NOTE_TOPICS.reminders && !isOwn) this.#onReminder(readNote(entry))
+    }
+    if (!isOwn && reason !== undefined && leaves.some(({ topic }) => topic === CLAIM_TOPICS.status)) {
+      if (reason === 'silent') this.#lost.add(node)
+      this.#doubtAll()
+    }
+    this.#schedule()
+  }
+
+  #onReminder(entry: Entry<Json> | undefined): void {
+    if (entry === undefined) this.#doubtAll()
+    else if (!this.#keys.has(entry)) this.#recent.setDue(this.#recent.note(entry, false, this.#runTime), true)
+  }
+
+  readonly #onOutcome = ({ node }: { readonly node: NodeInfo }): void => {
+    if (this.#lost.delete(node.id)) this.#doubtAll()
+  }
+
+  /** A sync has brought the reporter up to date, and left out the users who came and went. */
+  readonly #onRecovered = ({ node }: { readonly node: NodeInfo }): void => {
+    if (node.id === this.#roles.reporter) this.#doubtRecent()
+  }
+
+  /** S4. */
+  #doubtAll(): void {
+    for (const { entry, online } of this.#recent.all) this.#recent.note(entry, online, this.#runTime)
+    for (const entry of this.#keys.all()) this.#note(entry, true)
+    this.#doubtRecent()
+  }
+
+  #doubtRecent(): void {
+    for (const change of this.#recent.all) {
+      change.isDoubted = true
+      this.#recent.setDue(change, true)
+    }
+    this.#schedule()
+  }
+
+  readonly #onTurn = (): void => {
+    this.#turn = undefined
+    if (this.#tracker.closed) return
+    this.#review()
+    if (this.#state !== 'reporting') return
+    const statuses: Status[] = []
+    for (const change of this.#recent.due) {
+      if (statuses.length >= MAX_REPORTS_PER_TURN) {
+        this.#schedule()
+        break
+      }
+      // S2. If this node were killed now, nobody would report that the user has left.
+      const join = change.online ? change.entry : change.visit
+      if (join?.node === this.#tracker.id && join.ref > this.#roles.witnessed) continue
+      statuses.push(...this.#statusesOf(change))
+    }
+    this.#report(statuses)
+  }
+
+  #statusesOf(change: Change): Status[] {
+    const { entry, online, visit } = change
+    const stamp = (): number => {
+      this.#lastAt = Math.max(this.#lastAt, Math.floor(this.#tracker.clock.wallNow()))
+      return (change.reportedAt = Math.max(this.#lastAt, change.reportedAt + 1))
+    }
+    this.#recent.setDue(change, false)
+    change.visit = undefined
+    const before = visit === undefined || online ? [] : [{ entry: visit, online: true, at: stamp() }]
+    return [...before, { entry, online, at: stamp() }]
+  }
+
+  #review(): void {
+    const before = this.#roles
+    const roles = this.#office.review()
+    this.#roles = roles
+    if (roles.mine !== undefined) this.#inOfficeAt = this.#runTime
+    if (roles.mine !== 'reporter') {
+      if (this.#state === 'reporting' && this.#lastAt > 0) {
+        this.#reminders.write({})
+        this.#tracker.flush()
+        this.#doubtAll()
+      }
+      if (roles.reporter !== undefined) this.#state = 'following'
+    } else if (this.#state === 'reporting') {
+      if (roles.deputy !== undefined && roles.deputy !== before.deputy) this.#remindOfHeld()
+    } else if (this.#knowsAllClaims()) {
+      // S3.
+      if (this.#state === 'following') this.#doubtRecent()
+      if (roles.deputy !== undefined) this.#remindOfHeld()
+      this.#state = 'reporting'
+    }
+  }
+
+  #knowsAllClaims(): boolean {
+    const tracker = this.#tracker
+    if (tracker.catchingUp.expectsFirstSync) return false
+    return this.#state === 'following' || this.#runTime >= SPREAD_MS || tracker.nodes().length === 1
+  }
+
+  /** A new node does not know the keys that are in their grace. */
+  #remindOfHeld(): void {
+    for (const entry of this.#keys.held()) this.#reminders.tellOf(entry)
+    this.#tracker.flush()
+  }
+
+  readonly #onTick = (): void => {
+    const tracker = this.#tracker
+    this.#runTime += TICK_MS
+    this.#tick = tracker.clock.setTimer(this.#onTick, TICK_MS)
+    this.#schedule()
+    if (this.#runTime % 1_000 !== 0 || tracker.closed) return
+    // A silent reporter may be dead.
+    const settledAt = this.#runTime - this.#settleMs - tracker.silenceOf(this.#roles.reporter ?? tracker.id)
+    for (const change of this.#recent.all) if (change.notedAt < settledAt) this.#settle(change)
+  }
+
+  /** S5. */
+  #settle(change: Change): void {
+    if (this.#state === 'following') {
+      if (this.#tell(change)) this.#recent.forget(change)
+    } else if (change.isDoubted) {
+      change.isDoubted = false
+      this.#recent.setDue(change, true)
+    } else if (!this.#recent.isDue(change)) this.#recent.forget(change)
+  }
+
+  /** Reminds the reporter of a key that it may never have seen. Returns false if there is no room for that now. */
+  #tell({ entry, online, isDoubted, isMine }: Change): boolean {
+    return online || !isDoubted || !isMine || this.#reminders.tellOf(entry) !== undefined
+  }
+
+  /** Returns true if another listener may go on. */
+  readonly #handOver = (): boolean => {
+    this.#office.leave()
+    const { hasOthers } = this.#office
+    this.#lastOnline = this.#keys.all()
+    if (hasOthers) for (const change of this.#recent.all) this.#tell(change)
+    if (hasOthers && this.#state === 'reporting') this.#remindOfHeld()
+    if (this.#lost.size > 0 || !hasOthers) this.#reminders.write({})
+    this.#tracker.flush()
+    return hasOthers
+  }
+}

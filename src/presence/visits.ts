@@ -1,0 +1,73 @@
+import type { Timer } from '../base/time/clock.ts'
+import type { Entry } from '../core/frame.ts'
+import type { Json } from '../core/json.ts'
+import type { Tracker } from '../tracker/tracker.ts'
+import { CLAIM_TOPICS, NOTE_TOPICS } from '../tracker/trust/entry-kinds.ts'
+import type { Diff } from '../tracker/types.ts'
+import { idOf, Notes, readNote } from './notes.ts'
+
+/** Time for a beat to reach the other nodes, ms. */
+const TRANSIT_MS = 250
+
+/**
+ * Makes grace the same on all nodes, whenever this one flushes. A join and a leave between two beats cancel each other, so
+ * a note tells of that visit. And a return goes out before the grace ends elsewhere.
+ */
+export class Visits {
+  readonly #tracker: Tracker
+  readonly #graceMs: number
+  readonly #notes: Notes
+  /** The keys of the notes that wait for the next beat, and the ref of the last one. */
+  readonly #unsent = new Set<string>()
+  #lastRef = 0
+  #flush: { readonly at: number; readonly timer: Timer } | undefined
+
+  constructor(tracker: Tracker, graceMs: number) {
+    this.#tracker = tracker
+    this.#graceMs = graceMs
+    // One period until it is sent, and one until a node that missed it has synced.
+    this.#notes = new Notes(tracker, NOTE_TOPICS.visits, 2 * tracker.options.broadcastPeriodMs + TRANSIT_MS)
+  }
+
+  /** An entry of this node has left. */
+  ended(entry: Entry<Json>): void {
+    const { progress } = this.#tracker
+    if (!progress.isUnsent(entry.ref)) return
+    if (this.#graceMs === 0 && this.#tracker.count(CLAIM_TOPICS.status) === 0) return
+    if (!progress.isUnsent(this.#lastRef)) this.#unsent.clear()
+    if (this.#unsent.has(idOf(entry))) return
+    const ref = this.#notes.tellOf(entry)
+    if (ref === undefined) return
+    this.#lastRef = ref
+    this.#unsent.add(idOf(entry))
+  }
+
+  /** A key that left at `leftAt` has an entry on this node again. */
+  returned(leftAt: number): void {
+    const { clock, options } = this.#tracker
+    const leftMs = leftAt + this.#graceMs - clock.now()
+    if (this.#graceMs === 0 || leftMs > options.broadcastPeriodMs + TRANSIT_MS) return
+    const delayMs = Math.max(0, leftMs - TRANSIT_MS) / 2
+    if (this.#flush !== undefined && this.#flush.at <= clock.now() + delayMs) return
+    this.#flush?.timer.cancel()
+    const flush = (): void => {
+      this.#flush = undefined
+      this.#tracker.flush()
+    }
+    this.#flush = { at: clock.now() + delayMs, timer: clock.setTimer(flush, delayMs) }
+  }
+
+  /** The entries of another node that came and went unseen. */
+  of({ node, joins, leaves }: Diff): Entry<Json>[] {
+    const notes = node === this.#tracker.id ? [] : joins.filter(({ topic }) => topic === NOTE_TOPICS.visits)
+    if (notes.length === 0) return []
+    // A sync brings entries before their beat.
+    const seen = new Set(leaves.map(({ ref }) => ref))
+    return notes.flatMap((note) => readNote(note) ?? []).filter(({ ref }) => !seen.has(ref))
+  }
+
+  close(): void {
+    this.#flush?.timer.cancel()
+    this.#notes.close()
+  }
+}

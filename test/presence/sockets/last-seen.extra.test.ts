@@ -1,0 +1,68 @@
+import { once } from 'node:events'
+import { expect, onTestFinished, test } from 'vitest'
+import { WebSocket } from 'ws'
+import { recipe } from '../../embedding/recipes.ts'
+import { mustSkip } from '../../support/programs.ts'
+import { missingPostgres, startPostgres } from './postgres.ts'
+import { createSite, type Server } from './site.ts'
+
+test.skipIf(mustSkip('last seen', missingPostgres))(
+  'the table of the guide is right after a deployment, a kill, a stop of all, and a sweep',
+  async () => {
+    const { database, pool } = await startPostgres()
+    await pool.query(recipe('CREATE TABLE last_seen'))
+    const site = await createSite({ database, graceMs: 500 })
+    const servers: Server[] = []
+    for (let count = 0; count < 3; count++) servers.push(await site.start(servers))
+    const sockets = new Map<string, WebSocket>()
+    onTestFinished(() => sockets.forEach((socket) => socket.terminate()))
+    /** A third of the users stay, a third leave with their server, and a third leave at once. */
+    const enter = async (server: Server, wave: string) => {
+      const keys = ['stays', 'ends', 'visits'].flatMap((kind) => [1, 2, 3].map((n) => `${kind}-${wave}-${n}`))
+      await Promise.all(keys.map((key) => connect(server, key)))
+      for (const key of keys) if (key.startsWith('visits')) sockets.get(key)!.close()
+    }
+    const connect = (server: Server, key: string) => {
+      const socket = new WebSocket(`ws://127.0.0.1:${server.port}/${key}`).on('error', () => undefined)
+      sockets.set(key, socket)
+      return once(socket, 'message')
+    }
+    const isOpen = (key: string) => sockets.get(key)!.readyState === WebSocket.OPEN
+    const expectTruth = () =>
+      expect
+        .poll(async () => {
+          const { rows } = await pool.query<{ key: string; online: boolean }>('SELECT * FROM last_seen')
+          const table = new Map(rows.map(({ key, online }) => [key, online]))
+          return [...sockets.keys()].filter((key) => table.get(key) !== isOpen(key))
+        })
+        .toEqual([])
+
+    for (const [wave, signal] of (['SIGTERM', 'SIGTERM', 'SIGTERM', 'SIGKILL'] as const).entries()) {
+      const old = servers.shift()!
+      await enter(old, `${wave}`)
+      if (signal === 'SIGKILL') await expectTruth()
+      const moving = [...sockets].filter(
+        ([key, { url }]) => isOpen(key) && url.includes(`:${old.port}/stays`),
+      )
+      await old.end(signal)
+      await Promise.all(moving.map(([key]) => connect(servers[0], key)))
+      servers.push(await site.start(servers))
+    }
+    await expectTruth()
+    expect([...sockets.keys()].filter(isOpen)).toHaveLength(12)
+
+    await Promise.all(servers.map((server) => server.end('SIGTERM')))
+    expect((await pool.query('SELECT * FROM last_seen WHERE online')).rows).toEqual([])
+
+    const lone = await site.start([])
+    await enter(lone, 'lone')
+    await expectTruth()
+    await lone.end('SIGKILL')
+    const next = await site.start([])
+    await enter(next, 'next')
+    await expect.poll(async () => (await pool.query('SELECT FROM last_seen WHERE online')).rowCount).toBe(12)
+    await pool.query("UPDATE last_seen SET at = at - interval '1 minute'")
+    next.child.send('sweep')
+    await expectTruth()
+  },
+)

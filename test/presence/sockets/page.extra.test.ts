@@ -1,0 +1,77 @@
+import { readFileSync } from 'node:fs'
+import { build } from 'esbuild'
+import { expect, onTestFinished, test } from 'vitest'
+import { WebSocket } from 'ws'
+import { recipe } from '../../embedding/recipes.ts'
+import { launch, skipReason } from '../../http/browser/browser.ts'
+import { createSite, type Server } from './site.ts'
+
+/** Each row is memoized, so it shows only what comes as a new object. */
+const APP = `import { memo, StrictMode } from 'react'
+import { createRoot } from 'react-dom/client'
+import { usePresence } from './use-presence.js'
+
+const Row = memo(({ id, user }) => <li>{id} {user.metas.length} {user.name}</li>)
+function Room({ url }) {
+  const { isLive, rooms } = usePresence(url)
+  const users = Object.entries(rooms.room ?? {}).sort()
+  return <ul>{isLive ? users.map(([id, user]) => <Row key={id} id={id} user={user} />) : <li>lost</li>}</ul>
+}
+const root = createRoot(document.body.appendChild(document.createElement('div')))
+window.render = (url) => root.render(<StrictMode>{url && <Room url={url} />}</StrictMode>)
+`
+
+test('the demo uses the recipe of the guide', () => {
+  expect(readFileSync('examples/presence/follow-presence.js', 'utf8').trim()).toBe(
+    recipe('// follow-presence.js'),
+  )
+})
+
+test.skipIf(skipReason !== undefined)(
+  'the page of the guide stays true while its server is killed, hangs and is replaced',
+  async () => {
+    const site = await createSite()
+    const other = await site.start([])
+    let server = await site.start([other])
+    const { port } = server
+    const enter = ({ port: at }: Server, user: string) => {
+      const socket = new WebSocket(`ws://127.0.0.1:${at}/${user}`).on('error', () => undefined)
+      onTestFinished(() => socket.terminate())
+      return socket
+    }
+    const stdin = { contents: APP, loader: 'jsx', resolveDir: site.folder } as const
+    const { outputFiles } = await build({ stdin, bundle: true, write: false, jsx: 'automatic' })
+    const browser = await launch()
+    onTestFinished(() => browser.close())
+    const errors: Error[] = []
+    const page = (await browser.newPage()).on('pageerror', (error) => errors.push(error))
+    await page.addScriptTag({ content: outputFiles[0].text })
+    const expectRows = (...rows: string[]) =>
+      expect
+        .poll(async () => (await page.locator('li').allTextContents()).map((row) => row.trim()))
+        .toEqual(rows)
+
+    await page.evaluate(`render('ws://127.0.0.1:${port}/ada')`)
+    await expectRows('ada 1')
+    const [tab, linus] = ['grace', 'linus', 'grace'].map((user) => enter(other, user))
+    await expectRows('ada 1', 'grace 2', 'linus 1')
+    tab.close()
+    await expectRows('ada 1', 'grace 1', 'linus 1')
+
+    await server.end('SIGKILL')
+    await expectRows('lost')
+    server = await site.start([other], { port, name: 'new' })
+    await expectRows('ada 1 new', 'grace 1 new', 'linus 1 new')
+
+    server.child.kill('SIGSTOP')
+    await expectRows('lost')
+    linus.close()
+    await server.end('SIGKILL')
+    await site.start([other], { port, name: 'third' })
+    await expectRows('ada 1 third', 'grace 1 third')
+
+    await page.evaluate(`render('ws://127.0.0.1:${other.port}/bob')`)
+    await expectRows('bob 1', 'grace 1')
+    expect(errors).toEqual([])
+  },
+)
