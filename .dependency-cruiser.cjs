@@ -104,7 +104,7 @@ module.exports = {
       '^node_modules/denque/',
       '^src/core/(frame|json)\\.ts$',
       '^src/tracker/(arguments|ports|tracker|types|trust/entry-kinds|monitors/(connections|follow|monitor))\\.ts$',
-      '^(node:)?(crypto|events)$',
+      '^(node:)?(crypto|events|util)$',
     ]),
     only('optional-packages', ['^node_modules/(@grpc/grpc-js|@opentelemetry/api|prom-client|undici)/']),
     only('cli', [

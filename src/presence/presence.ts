@@ -298,7 +298,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   #stopReporting(): void {
     const reporter = this.#reporter
     this.#reporter = undefined
-    reporter?.close()
+    reporter?.leave()
   }
 
   /** Also after `close` was called, because these reports count as made. */

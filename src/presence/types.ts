@@ -93,6 +93,6 @@ export interface PresenceEvents {
    * of failures is a warning of the process.
    */
   problem: [event: { readonly topic: string; readonly error: RollcallError }]
-  /** The presence or its node has closed. This is the last event. */
+  /** The presence or its node has closed. Only `status` can follow, if no other node goes on reporting. */
   close: []
 }

@@ -60,7 +60,8 @@ export class Visits {
   /** The entries of another node that came and went unseen. */
   of({ node, joins, leaves }: Diff): Entry<Json>[] {
     const notes = node === this.#tracker.id ? [] : joins.filter(({ topic }) => topic === NOTE_TOPICS.visits)
-    if (notes.length === 0) return []
+    // The visits of a node that comes up are as old as its other leaves.
+    if (notes.length === 0 || joins.some(({ topic }) => topic === '$node')) return []
     // A sync brings entries before their beat.
     const seen = new Set(leaves.map(({ ref }) => ref))
     return notes.flatMap((note) => readNote(note) ?? []).filter(({ ref }) => !seen.has(ref))

@@ -18,6 +18,7 @@ import type { AccessOptions } from './ports.ts'
 import type { CatchingUp } from './sync/catching-up.ts'
 import {
   TRACKER_EVENTS,
+  type CloseHook,
   type Diff,
   type AnyTopics,
   type MetaOf,
@@ -53,8 +54,8 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   declare readonly doubtOf: Tracker['suspicionOf']
   /** @deprecated Use `suspicionCounts`. */
   declare readonly doubted: Tracker['suspicionCounts']
-  /** @internal Each runs before the node closes. If one returns true, the node exchanges writes before its goodbye. */
-  readonly closeHooks = new Set<() => boolean>()
+  /** @internal */
+  readonly closeHooks = new Set<CloseHook>()
   readonly #options: ResolvedTrackerOptions
   readonly #engine: Engine
   readonly #writes: LocalWrites
@@ -62,6 +63,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   readonly #readers = new TopicReaders((topic) => this.#engine.known.replica.list(topic), this.#events)
   readonly #dependents = new Set<{ close(): Promise<void> }>()
   #closing: Promise<void> | undefined
+  #isFinishing = false
 
   private constructor(options: ResolvedTrackerOptions) {
     super([...TRACKER_EVENTS, 'node_trusted'])
@@ -72,7 +74,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       },
       identityConflict: () => this.#closeAfterIdentityConflict(),
     })
-    this.#writes = new LocalWrites(options, this.#engine, () => this.closed)
+    this.#writes = new LocalWrites(options, this.#engine, () => this.closed && !this.#isFinishing)
   }
 
   /** @internal Use `createTracker`. */
@@ -345,8 +347,8 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   close(): Promise<void> {
     const hooks = this.closed ? [] : [...this.closeHooks]
     this.closeHooks.clear()
-    const exchanges = hooks.map((hook) => hook()).includes(true)
-    this.#closing ??= this.#shutDown(true, exchanges)
+    const begun = hooks.map((hook) => hook())
+    this.#closing ??= this.#shutDown(true, begun)
     return this.#closing
   }
 
@@ -371,10 +373,17 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     this.dispatch('error', new RollcallError('ROLLCALL_IDENTITY_CONFLICT', message))
   }
 
-  async #shutDown(goodbye: boolean, exchanges = false): Promise<void> {
-    const stop = (): Promise<void> => this.#engine.stop(goodbye)
-    const stopping = exchanges ? this.#engine.exchange().then(stop) : stop()
-    this.#writes.monitored.clear()
+  async #shutDown(goodbye: boolean, hooks: readonly ReturnType<CloseHook>[] = []): Promise<void> {
+    const stop = (): Promise<void> => {
+      this.#isFinishing = true
+      for (const { finish } of hooks) finish()
+      this.#isFinishing = false
+      const stopped = this.#engine.stop(goodbye)
+      this.#writes.monitored.clear()
+      return stopped
+    }
+    const exchanged = hooks.some(({ exchanges }) => exchanges) ? this.#engine.exchange() : Promise.resolve()
+    const stopping = hooks.length > 0 ? exchanged.then(stop) : stop()
     this.#events.push(() => this.#readers.close())
     await stopping
     for (const dependent of this.#dependents) await guarded(Reflect.get(dependent, 'close')).call(dependent)

@@ -74,6 +74,13 @@ export interface Diff {
   readonly reason: DownReason | undefined
 }
 
+/** Runs when a node begins to close. `finish` runs before the goodbye, and may still write. */
+export type CloseHook = () => {
+  /** In between, the node exchanges writes with its neighbours. */
+  readonly exchanges: boolean
+  readonly finish: () => void
+}
+
 /** Reports an event, after the state has changed. */
 export type Report = <Event extends keyof TrackerEvents>(
   event: Event,

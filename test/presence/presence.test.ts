@@ -228,8 +228,8 @@ describe('close', () => {
       await clock.pass(1)
       grace.close()
       presence.subscribe('room:other', () => undefined)
-      // Two leaves, a call of fetch and a batch.
-      expect(clock.pending).toBe(4)
+      // Two leaves, their notes, a call of fetch and a batch.
+      expect(clock.pending).toBe(5)
       presence.close()
       await settle()
       expect([clock.pending, a.tracker.listenerCount('diff')]).toEqual([0, listeners])

@@ -155,19 +155,24 @@ test.each([
   }),
 )
 
-test('a user is offline who leaves the other side just before a long split heals', () =>
-  withSite(3, { graceMs: 20_000 }, async ({ net, nodes: [a, , c], table, enter }) => {
-    net.isolate(c)
-    await net.run(2 * SETTLED_MS)
-    const tab = enter(c, 'ada')
-    await net.run(5_000)
-    tab.close()
-    await net.run(1_000)
-    net.heal()
-    await net.settle(c.transport.checkAlive(a.id))
-    await net.run(SETTLED_MS)
-    expect([table.writes[0], table.wrong([])]).toEqual(['ada online', []])
-  }))
+test.each([false, true])(
+  'a user is offline who leaves just before a long split heals, with a kill after it: %s',
+  (isKilled) =>
+    withSite(3, { graceMs: 20_000 }, async ({ net, nodes: [a, , c], table, enter }) => {
+      net.isolate(c)
+      await net.run(2 * SETTLED_MS)
+      const tab = enter(c, 'ada')
+      await net.run(5_000)
+      tab.close()
+      await net.run(1_000)
+      net.heal()
+      await net.settle(c.transport.checkAlive(a.id))
+      await net.run(10_000)
+      if (isKilled) c.crash()
+      await net.run(SETTLED_MS)
+      expect([table.writes[0], table.wrong([])]).toEqual(['ada online', []])
+    }),
+)
 
 test('a reporter that wakes up corrects what the last other listener said when it closed', () =>
   withSite(2, {}, async ({ net, nodes: [a, b], table, enter }) => {
@@ -199,7 +204,7 @@ test.each([
   (_, order) =>
     withSite(4, { graceMs: 5_000 }, async ({ net, nodes, table, serve, enter }) => {
       enter(nodes[3], 'calm')
-      let tab = enter(nodes[order[0]], 'mover')
+      let tab = enter(nodes.at(order[0] ?? 0)!, 'mover')
       await net.run(SETTLED_MS)
       for (const [step, index] of order.entries()) {
         await net.settle(nodes[index].close())
@@ -233,16 +238,44 @@ test.each([0, 2, 30, 2_000])(
     }),
 )
 
-test('a closing server does not leave the reports to one that it suspects', () =>
+test.each([0, 10_000])(
+  'a closing server does not leave the reports to one that was lost %i ms before',
+  (ms) =>
+    withSite(2, {}, async ({ net, nodes: [a, b], table, enter }) => {
+      for (const node of [a, b]) enter(node, node.name)
+      await net.run(5_000)
+      net.isolate(a)
+      await net.run(ms)
+      await net.settle(b.close())
+      a.crash()
+      expect([table.size, table.wrong([])]).toEqual([2, []])
+    }),
+)
+
+test('a listener that answers too late corrects the last reports of a closing one', () =>
   withSite(2, {}, async ({ net, nodes: [a, b], table, enter }) => {
-    for (const node of [a, b]) enter(node, node.name)
-    await net.run(5_000)
-    net.isolate(a)
-    await net.run(10_000)
+    enter(a, 'ada')
+    await net.run(SETTLED_MS)
+    a.stall(2_500)
     await net.settle(b.close())
-    a.crash()
-    expect([table.size, table.wrong([])]).toEqual([2, []])
+    await net.run(3_000)
+    expect(table.writes).toEqual(['ada online', 'ada offline', 'ada online'])
   }))
+
+test.each([false, true])(
+  'all users are offline when all presences close together, with their nodes: %s',
+  (closes) =>
+    simulate({ seed: 1 }, async (net) => {
+      const [table, tab, nodes] = [new Table(), new Monitor(), await cluster(3, { net })]
+      const presences = nodes.map(({ tracker }) => createPresence(tracker).on('status', table.write))
+      for (const [at, presence] of presences.entries()) presence.set(tab, ROOM, at)
+      await net.run(5_000)
+      for (const presence of presences) presence.close()
+      await (closes ? net.settle(Promise.all(nodes.map((node) => node.close()))) : net.run(2_000))
+      expect([table.size, table.wrong([])]).toEqual([3, []])
+      tab.close()
+    }),
+)
 
 test('a new server ends the grace of a user whom it never saw, if the reporter is killed', () =>
   withSite(1, { graceMs: 10_000 }, async ({ net, nodes: [a], table, serve, enter }) => {

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { Monitor } from '../../src/index.ts'
 import { createPresence } from '../../src/presence/index.ts'
-import { cluster, simulate } from '../../src/testing/index.ts'
+import { cluster, simulate, SimNode } from '../../src/testing/index.ts'
 import { recordKeyEvents, ROOM, SPREAD_MS, withRooms } from './rooms.ts'
 
 test.each([
@@ -35,8 +35,8 @@ test.each([
 
 test('a visit with the longest meta is told, and visits never take the room of the library', () =>
   simulate({ seed: 1 }, async (net) => {
-    const [a, b] = await cluster(2, { net, maxEntriesPerNode: 10, maxMetaBytes: 1_000 })
-    const [here, there] = [a, b].map(({ tracker }) => createPresence(tracker, { graceMs: 5_000 }))
+    const nodes = await cluster(2, { net, maxEntriesPerNode: 10, maxMetaBytes: 1_000 })
+    const [here, there] = nodes.map(({ tracker }) => createPresence(tracker, { graceMs: 5_000 }))
     for (let at = 0; at < 2_000; at++) {
       const tab = new Monitor()
       here.set(tab, ROOM, `u${at}`, { text: 'x'.repeat(at === 0 ? 985 : 0) })
@@ -45,7 +45,19 @@ test('a visit with the longest meta is told, and visits never take the room of t
     here.on('online', () => undefined)
     await net.run(SPREAD_MS)
     expect(there.online(ROOM)).toContain('u0')
-    expect(b.tracker.count('rollcall/presence/online')).toBe(1)
+    expect(nodes[1].tracker.count('rollcall/presence/online')).toBe(1)
+  }))
+
+test('a new node fires no event for a visit that was over before it started', () =>
+  withRooms({ graceMs: 200 }, async ({ net, a, here }) => {
+    const tab = new Monitor()
+    here.set(tab, ROOM, 'ada')
+    tab.close()
+    await net.run(SPREAD_MS)
+    const late = await SimNode.start({ net, name: 'late', join: [a.address] })
+    const events = recordKeyEvents(createPresence(late.tracker, { graceMs: 200 }))
+    await net.run(500)
+    expect([late.tracker.count('rollcall/presence/visits'), events]).toEqual([1, []])
   }))
 
 test('a note that tells of no user is ignored', () =>

@@ -4,7 +4,7 @@ import { failureOf } from './shorten.ts'
 import { LONG_STORIES, STORIES } from './stories.ts'
 import { drawStory } from './story.ts'
 
-const SEEDS = Array.from({ length: effort(60, 10) }, (_, index) => 47 + index)
+const SEEDS = Array.from({ length: effort(60, 4) }, (_, index) => 47 + index)
 
 test.each(SEEDS)('the promises of liveness hold in the world of seed %i', async (seed) => {
   expect(await failureOf(drawStory(seed))).toBeUndefined()

@@ -77,10 +77,7 @@ export class StatusWorld {
       return process.kill()
     }
     const close = async () => {
-      const from = this.#stage.now()
       await process.close()
-      // It has waited for an answer in vain.
-      server.wasKilled = this.#stage.now() - from >= periodsOf(rest[0].options).leaveTimeoutMs / 2
       this.#end(server)
     }
     return { ...process, kill, close }

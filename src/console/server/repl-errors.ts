@@ -95,8 +95,8 @@ export const unsealed = (value: unknown): unknown => (value instanceof Sealed ? 
 /** The domain of a `repl` adds properties to what was thrown. If that fails, the process ends. */
 export function acceptSealedErrors(repl: object): void {
   const domain = Reflect.get(repl, '_domain') as object | undefined
-  if (domain === undefined) return
-  const handle = Reflect.get(domain, '_errorHandler') as (error: unknown) => boolean
+  const handle = Reflect.get(domain ?? {}, '_errorHandler') as ((error: unknown) => boolean) | undefined
+  if (domain === undefined || handle === undefined) return
   Reflect.set(domain, '_errorHandler', (error: unknown): boolean =>
     handle.call(domain, Object(error) === error && !Object.isExtensible(error) ? new Sealed(error) : error),
   )

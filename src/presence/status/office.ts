@@ -36,8 +36,6 @@ export class Office {
   readonly #tracker: Tracker
   readonly #monitor = new Monitor()
   readonly #rank: number
-  /** The nodes that did not answer when this one left. They may be dead. */
-  #unheard: readonly NodeId[] = []
   #own: { readonly ref: number; readonly meta: JsonObject } | undefined
 
   constructor(tracker: Tracker) {
@@ -47,8 +45,8 @@ export class Office {
   }
 
   /** Whether a presence besides this one listens. */
-  get hasOthers(): boolean {
-    return this.#claims.some((claim) => !this.#isOwn(claim) && !this.#unheard.includes(claim.node))
+  hasOthers(counts: (node: NodeId) => boolean = () => true): boolean {
+    return this.#claims.some((claim) => !this.#isOwn(claim) && counts(claim.node))
   }
 
   /** Brings the claim of this node up to date, and returns the roles. */
@@ -74,9 +72,6 @@ export class Office {
   }
 
   leave(): void {
-    const isUnheard = (node: NodeId): boolean =>
-      ['unanswered', 'unreachable'].includes(this.#tracker.suspicionOf(node) ?? '')
-    this.#unheard = this.#claims.map(({ node }) => node).filter(isUnheard)
     this.#monitor.close()
   }
 

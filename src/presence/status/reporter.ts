@@ -3,7 +3,7 @@ import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { CLAIM_TOPICS, NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
-import type { Diff, NodeInfo } from '../../tracker/types.ts'
+import type { CloseHook, Diff, NodeInfo } from '../../tracker/types.ts'
 import { isUserTopic } from '../arguments.ts'
 import { Notes, readNote } from '../notes.ts'
 import type { OnlineKeys } from '../online-keys.ts'
@@ -38,13 +38,15 @@ export class StatusReporter {
   readonly #lost = new Set<NodeId>()
   #roles: Roles = { mine: undefined, reporter: undefined, deputy: undefined, witnessed: 0 }
   /** `starting`: it has neither reported, nor seen another node in that role. */
-  #state: 'starting' | 'reporting' | 'following' = 'starting'
+  #state: 'starting' | 'reporting' | 'following' | 'leaving' = 'starting'
   /** Ticks count it, so it leaves out the pauses of this node. */
   #runTime = 0
   #inOfficeAt = -Infinity
   #lastAt = 0
-  /** When the node began to close. It gets no events from then on. */
-  #lastOnline: Entry<Json>[] | undefined
+  /** What it knew when it gave up its claim. It gets no events from then on. */
+  #leaving:
+    | { readonly online: Entry<Json>[]; readonly at: number; readonly wasReporting: boolean }
+    | undefined
   #tick: Timer
   #turn: Timer | undefined
   #isClosed = false
@@ -65,35 +67,31 @@ export class StatusReporter {
     for (const entry of keys.all()) this.changed(entry, true)
     tracker.on('diff', this.#onDiff).on('node_recovered', this.#onRecovered)
     for (const event of OUTCOMES) tracker.on(event, this.#onOutcome)
-    tracker.closeHooks.add(this.#handOver)
+    tracker.closeHooks.add(this.#onNodeClosing)
     this.#schedule()
   }
 
   /** A key went online or offline on this node. */
   changed(entry: Entry<Json>, online: boolean): void {
-    const visit = online || this.#state === 'following' ? undefined : this.#recent.unreportedJoin(entry)
+    const visit = online || !this.#isFirst ? undefined : this.#recent.unreportedJoin(entry)
     const change = this.#note(entry, online)
     change.visit = visit
     this.#recent.setDue(change, true)
     this.#schedule()
   }
 
-  /** The last listener of the cluster reports everybody as offline, because nobody would report that they leave (S6). */
-  close(): void {
-    const tracker = this.#tracker
-    if (!tracker.closed) this.#handOver()
-    this.#isClosed = true
-    tracker.closeHooks.delete(this.#handOver)
-    tracker.off('diff', this.#onDiff).off('node_recovered', this.#onRecovered)
-    for (const event of OUTCOMES) tracker.off(event, this.#onOutcome)
-    this.#tick.cancel()
-    this.#turn?.cancel()
-    this.#reminders.close()
-    if (this.#office.hasOthers) return
-    for (const entry of this.#lastOnline ?? this.#keys.all()) this.changed(entry, false)
-    const isOwed = (change: Change): boolean =>
-      this.#state !== 'reporting' || change.isDoubted || this.#recent.isDue(change)
-    this.#report(this.#recent.all.filter(isOwed).flatMap((change) => this.#statusesOf(change)))
+  /** Gives up the claim. The others may do that at the same moment, so this one may still turn out to be the last (S6). */
+  leave(): void {
+    if (this.#tracker.closed) this.#end(this.#office.hasOthers())
+    else {
+      this.#handOver()
+      if (!this.#office.hasOthers()) this.#end(false)
+    }
+  }
+
+  /** Whether nobody else may have reported the changes. */
+  get #isFirst(): boolean {
+    return this.#leaving?.wasReporting ?? this.#state !== 'following'
   }
 
   #note(entry: Entry<Json>, online: boolean): Change {
@@ -151,7 +149,7 @@ export class StatusReporter {
 
   readonly #onTurn = (): void => {
     this.#turn = undefined
-    if (this.#tracker.closed) return
+    if (this.#tracker.closed || this.#state === 'leaving') return
     this.#review()
     if (this.#state !== 'reporting') return
     const statuses: Status[] = []
@@ -188,8 +186,8 @@ export class StatusReporter {
     if (roles.mine !== 'reporter') {
       if (this.#state === 'reporting' && this.#lastAt > 0) {
         this.#reminders.write({})
-        this.#tracker.flush()
         this.#doubtAll()
+        this.#remindOfAll()
       }
       if (roles.reporter !== undefined) this.#state = 'following'
     } else if (this.#state === 'reporting') {
@@ -219,7 +217,10 @@ export class StatusReporter {
     this.#runTime += TICK_MS
     this.#tick = tracker.clock.setTimer(this.#onTick, TICK_MS)
     this.#schedule()
-    if (this.#runTime % 1_000 !== 0 || tracker.closed) return
+    if (tracker.closed) return
+    if (this.#leaving !== undefined && this.#runTime > this.#leaving.at + SPREAD_MS)
+      this.#end(this.#office.hasOthers())
+    if (this.#leaving !== undefined || this.#runTime % 1_000 !== 0) return
     // A silent reporter may be dead.
     const settledAt = this.#runTime - this.#settleMs - tracker.silenceOf(this.#roles.reporter ?? tracker.id)
     for (const change of this.#recent.all) if (change.notedAt < settledAt) this.#settle(change)
@@ -240,15 +241,47 @@ export class StatusReporter {
     return online || !isDoubted || !isMine || this.#reminders.tellOf(entry) !== undefined
   }
 
-  /** Returns true if another listener may go on. */
-  readonly #handOver = (): boolean => {
+  /** Tells at once what only this node may know, because it may end before the settling time does. */
+  #remindOfAll(): void {
+    for (const change of this.#recent.all) this.#tell(change)
+    if (this.#state === 'reporting') this.#remindOfHeld()
+  }
+
+  #handOver(): void {
+    if (this.#state === 'leaving') return
+    this.#leaving = { online: this.#keys.all(), at: this.#runTime, wasReporting: this.#state === 'reporting' }
+    this.#tracker.off('diff', this.#onDiff).off('node_recovered', this.#onRecovered)
+    for (const event of OUTCOMES) this.#tracker.off(event, this.#onOutcome)
     this.#office.leave()
-    const { hasOthers } = this.#office
-    this.#lastOnline = this.#keys.all()
-    if (hasOthers) for (const change of this.#recent.all) this.#tell(change)
-    if (hasOthers && this.#state === 'reporting') this.#remindOfHeld()
-    if (this.#lost.size > 0 || !hasOthers) this.#reminders.write({})
+    if (this.#office.hasOthers()) this.#remindOfAll()
+    if (this.#lost.size > 0) this.#reminders.write({})
+    this.#state = 'leaving'
     this.#tracker.flush()
-    return hasOthers
+  }
+
+  readonly #onNodeClosing: CloseHook = () => {
+    this.#handOver()
+    const { id, progress, catchingUp } = this.#tracker
+    const head = progress.headOf(id)
+    const isReached = (node: NodeId): boolean => catchingUp.hasReached(node, head)
+    return { exchanges: this.#office.hasOthers(), finish: () => this.#end(this.#office.hasOthers(isReached)) }
+  }
+
+  /** The last listener reports everybody as offline, because nobody would report that they leave. */
+  #end(hasSuccessor: boolean): void {
+    if (this.#isClosed) return
+    this.#tracker.closeHooks.delete(this.#onNodeClosing)
+    this.#isClosed = true
+    this.#tick.cancel()
+    this.#turn?.cancel()
+    // A listener that only answered late must correct these reports.
+    if (!hasSuccessor) this.#reminders.write({})
+    this.#reminders.close()
+    if (hasSuccessor || this.#leaving === undefined) return
+    const { online, wasReporting } = this.#leaving
+    for (const entry of online) this.changed(entry, false)
+    const isOwed = (change: Change): boolean =>
+      !wasReporting || change.isDoubted || this.#recent.isDue(change)
+    this.#report(this.#recent.all.filter(isOwed).flatMap((change) => this.#statusesOf(change)))
   }
 }

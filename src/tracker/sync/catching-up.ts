@@ -76,6 +76,19 @@ export class CatchingUp {
     )
   }
 
+  /** Whether a node has shown these writes of this one. If it is no neighbour, one that can pass them on must have. */
+  hasReached(node: NodeId, head: Head): boolean {
+    const neighbours = this.#options.transport.neighbours()
+    const hasShown = (peer: NodeId): boolean =>
+      compareHeads(this.#parts.peerReports.get(peer)?.head ?? NO_HEAD, head) >= 0
+    if (hasShown(node)) return true
+    return (
+      !neighbours.includes(node) &&
+      this.#parts.known.suspicions.of(node) === undefined &&
+      neighbours.some(hasShown)
+    )
+  }
+
   close(): void {
     this.#isClosed = true
     for (const end of this.#waits) end()

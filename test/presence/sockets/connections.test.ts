@@ -107,7 +107,8 @@ test.each([
   const proxy = createTcpServer((near) => {
     const far = connect(port, '127.0.0.1').on('readable', () => undefined)
     near.pipe(far)
-    const pass = () => near.write(far.read(Math.min(link.bytesPerStep, far.readableLength)) ?? '')
+    const pass = () =>
+      near.write((far.read(Math.min(link.bytesPerStep, far.readableLength)) as Buffer | null) ?? '')
     const timer = setInterval(pass, 40)
     for (const end of [near, far]) end.on('error', () => undefined)
     onTestFinished(() => {

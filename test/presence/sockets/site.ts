@@ -60,8 +60,8 @@ export async function createSite(shared: object = {}) {
     })
     const ended = once(child, 'exit')
     const end = (signal: NodeJS.Signals) => (child.kill(signal), ended)
-    onTestFinished(async () => void (await end('SIGKILL')))
-    const [started] = await Promise.race([once(child, 'message'), ended])
+    onTestFinished(() => end('SIGKILL').then(() => undefined))
+    const [started] = (await Promise.race([once(child, 'message'), ended])) as unknown[]
     if (typeof started !== 'object') throw new Error('the server did not start')
     return { ...(started as Server), child, end }
   }
