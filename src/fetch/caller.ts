@@ -27,6 +27,8 @@ export class Caller {
   readonly #pools: Pools
   readonly #running = new Set<Exchange>()
   #agent: Agent | undefined
+  /** The global `fetch` under which the connections were opened. */
+  #fetch = globalThis.fetch
   #closing: Promise<void> | undefined
   #onIdle = (): void => undefined
 
@@ -43,6 +45,7 @@ export class Caller {
 
   /** Starts a call. Never throws: the handler gets every error. */
   send(service: ServiceRef, plan: CallPlan, request: HttpRequest, handler: Dispatcher.DispatchHandler): void {
+    this.#followFetch()
     const { method, headers, body } = request
     const path = nonEmptyPath(request.path)
     const isIdempotent = plan.idempotent ?? request.idempotent ?? isIdempotentMethod(method)
@@ -60,7 +63,17 @@ export class Caller {
 
   /** Sends a request to a host that is not a service, for example after a redirect. */
   sendToHost(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
+    this.#followFetch()
     return (this.#agent ??= new Agent()).dispatch(request, handler)
+  }
+
+  /** A mock that replaces `fetch` may intercept sockets too, but only new ones. */
+  #followFetch(): void {
+    if (this.#fetch === globalThis.fetch || this.#closing !== undefined) return
+    this.#fetch = globalThis.fetch
+    this.#pools.close()
+    this.#agent?.close(() => undefined)
+    this.#agent = undefined
   }
 
   /** Refuses new calls, waits for the others, and closes all connections. Idempotent. */

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { Client, errors, type buildConnector, type Pool } from 'undici'
+import { Client, errors, type buildConnector, type Dispatcher, type Pool } from 'undici'
 import { setImmediate } from '../base/timers.ts'
 import { outsideRequests, type Context } from '../base/context.ts'
 
@@ -38,23 +38,44 @@ export function withContext<Request extends object>(request: Request, context: C
   return copy
 }
 
+/** The context of the request that a pool is given in this moment. */
+let dispatching: Context | undefined
+
+/** Sends a request whose bytes are written in this context. A mock of sockets finds the caller by it. */
+export function dispatchIn(context: Context, pool: Pool, ...args: Parameters<Dispatcher['dispatch']>): void {
+  dispatching = context
+  try {
+    pool.dispatch(...args)
+  } finally {
+    dispatching = undefined
+  }
+}
+
 /** Returns the option `factory` of a pool whose sockets are watched. */
 export function watchingFactory(pool: Pool.Options): NonNullable<Pool.Options['factory']> {
   return (origin, given) => {
     const { connect } = given as { readonly connect: buildConnector.connector }
+    // That of the last request. Weak, because the connection outlives it.
+    let writer: WeakRef<Context> | undefined
     const watching: buildConnector.connector = (to, connected) =>
       outsideRequests(() =>
         connect(to.servername === NAME_OF_ADDRESS ? { ...to, servername: '' } : to, (...result) => {
-          if (result[0] === null) watch(result[1])
+          if (result[0] === null) {
+            watch(result[1])
+            writeIn(() => writer?.deref(), result[1])
+          }
           connected(...result)
         }),
       )
     const options = { ...given, connect: watching }
     const client = pool.factory?.(origin, options) ?? new Client(origin, options)
     const dispatch = client.dispatch.bind(client)
-    client.dispatch = (request, handler) =>
-      contexts.get(request)?.runInAsyncScope(dispatch, undefined, request, handler) ??
-      dispatch(request, handler)
+    client.dispatch = (request, handler) => {
+      const waited = contexts.get(request)
+      const context = waited ?? dispatching
+      writer = context && new WeakRef(context)
+      return waited?.runInAsyncScope(dispatch, undefined, request, handler) ?? dispatch(request, handler)
+    }
     return client
   }
 }
@@ -65,6 +86,19 @@ function watch(socket: Socket & { readonly alpnProtocol?: unknown }): void {
       closes.set(error, socket.alpnProtocol === 'h2' ? 'abrupt' : 'idle')
   })
   readBeforeFailing(socket)
+}
+
+/** undici writes a request that had to wait in the context of the connection. */
+function writeIn(contextOf: () => Context | undefined, socket: Socket): void {
+  for (const method of ['_write', '_writev'] as const) {
+    const write = socket[method]?.bind(socket) as ((...args: unknown[]) => void) | undefined
+    if (write === undefined) continue
+    socket[method] = (...args: unknown[]): void => {
+      const context = contextOf()
+      if (context === undefined) write(...args)
+      else context.runInAsyncScope(write, undefined, ...args)
+    }
+  }
 }
 
 type WriteCallback = (error?: Error | null) => void

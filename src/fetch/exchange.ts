@@ -8,7 +8,7 @@ import { setDeadline } from '../base/time/deadline.ts'
 import { systemClock } from '../base/time/system.ts'
 import { attemptHandler, type AttemptHandler, type AttemptOwner } from './attempt-handler.ts'
 import type { Call } from './call.ts'
-import { withContext, type Close } from './connections.ts'
+import { dispatchIn, withContext, type Close } from './connections.ts'
 import { pathAtInstance, serviceLocation, type Destination } from './links.ts'
 import type { InstancePool, Pools, PoolUse } from './pools.ts'
 import { Upload, type UploadOwner } from './upload.ts'
@@ -162,7 +162,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
     let request = path === given.path ? given : { ...given, path }
     if (isNamed) request = { ...request, servername: given.servername ?? name }
     if (this.#pools.isLimited) request = withContext(request, this.context)
-    target.pool.dispatch(request as Dispatcher.DispatchOptions, this.#attempt)
+    dispatchIn(this.context, target.pool, request as Dispatcher.DispatchOptions, this.#attempt)
   }
 
   #setDueAt(dueAt: number): void {

@@ -10,6 +10,7 @@ import { markOf } from './call-mark.ts'
 import { Caller } from './caller.ts'
 import { checkDispatcherSupport } from './dispatcher-support.ts'
 import { ServiceDispatcher } from './dispatcher.ts'
+import { GlobalFetch, urlOf } from './global-fetch.ts'
 import {
   planOf,
   resolveFetchOptions,
@@ -18,7 +19,7 @@ import {
   type RequestOptions,
 } from './options.ts'
 import { initOf, isRequest } from './request-fields.ts'
-import { fetchOfRuntime } from './runtime-fetch.ts'
+import type { Fetch } from './runtime-fetch.ts'
 import { ServiceOrigins } from './service-origins.ts'
 
 /** The options of `fetch`, and those of a call. */
@@ -76,8 +77,7 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   const { caller: callerOptions, plan } = resolveFetchOptions(registry, defaults)
   const caller = new Caller(registry, callerOptions)
   const parts = { registry, caller, domain: defaults.domain }
-  // Taken now, because the program may put the result in its place.
-  const fetch = fetchOfRuntime()
+  const globalFetch = new GlobalFetch(serviceFetch)
   const routes = new GenerationCache<ServiceRef, Route>(MAX_ROUTES)
   const origins = new ServiceOrigins()
   let last: LastUrl | undefined
@@ -117,15 +117,17 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   function call({ service, path }: Target, given?: ServiceRequestInit, input?: unknown): Promise<Response> {
     const { origin, mark, dispatcher } = routeOf(service, given === undefined ? plan : planOf(given, plan))
     origins.remember(origin, service)
-    return ifSupported(() => sendTo(origin + path, mark, dispatcher, given, input))
+    return ifSupported((fetch) => sendTo(fetch, origin + path, mark, dispatcher, given, input))
   }
 
-  function ifSupported(start: () => Promise<Response>): Promise<Response> {
-    return checkDispatcherSupport(fetch)?.then(start) ?? start()
+  function ifSupported(start: (fetch: Fetch) => Promise<Response>): Promise<Response> {
+    const fetch = globalFetch.current
+    return checkDispatcherSupport(fetch)?.then(() => start(fetch)) ?? start(fetch)
   }
 
   /** @param input - the first argument of the caller. If it is a `Request`, `url` replaces its URL. */
   function sendTo(
+    fetch: Fetch,
     url: string,
     mark: string,
     dispatcher: ServiceDispatcher,
@@ -135,11 +137,16 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
     // A URL loses the white space at its end, but not that before a fragment.
     const marked = url.trimEnd() + mark
     const request = isRequest(given) ? given : isRequest(input) ? input : undefined
-    if (request === undefined) return send(marked, dispatcher, given)
-    return initOf(request, given).then((init) => send(marked, dispatcher, init))
+    if (request === undefined) return send(fetch, marked, dispatcher, given)
+    return initOf(request, given).then((init) => send(fetch, marked, dispatcher, init))
   }
 
-  function send(url: string, dispatcher: ServiceDispatcher, given?: ServiceRequestInit): Promise<Response> {
+  function send(
+    fetch: Fetch,
+    url: string,
+    dispatcher: ServiceDispatcher,
+    given?: ServiceRequestInit,
+  ): Promise<Response> {
     // The types of Node have their own copy of undici's types.
     const own: RequestInit = { dispatcher: dispatcher as never }
     // With `...`, each copy would have a hidden class of its own on Node 20.
@@ -152,15 +159,16 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
         return call({ service: first, path: checkPath(second) }, third ?? undefined)
       refuseLookalike(first)
       const given: ServiceRequestInit | undefined = second ?? undefined
-      const url = typeof first === 'string' ? first : isRequest(first) ? first.url : String(first)
+      const url = urlOf(first)
+      if (globalFetch.isPassing(url)) return globalFetch.first(first as Request, given)
       const target = targetOf(url)
       if (target !== undefined) return call(target, given, first)
-      if (parts.domain === undefined) return fetch(first as Request, given)
+      if (parts.domain === undefined) return globalFetch.current(first as Request, given)
       const own = planOf(given ?? {}, plan)
       const dispatcher = new ServiceDispatcher(parts, fromNow(own))
       if (URL.canParse(url) && new URL(url).hostname.endsWith(`.${parts.domain}`))
-        return ifSupported(() => sendTo(url, markOf(registry, '', own), dispatcher, given, first))
-      return sendTo(url, '', dispatcher, given, first)
+        return ifSupported((fetch) => sendTo(fetch, url, markOf(registry, '', own), dispatcher, given, first))
+      return sendTo(globalFetch.current, url, '', dispatcher, given, first)
     } catch (error) {
       return Promise.reject(toError(error))
     }

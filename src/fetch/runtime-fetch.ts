@@ -2,12 +2,11 @@ import { fetch as undiciFetch, type Dispatcher } from 'undici'
 import { isError } from '../base/realms.ts'
 import { modernHandler } from './legacy-handler.ts'
 
-type Fetch = typeof globalThis.fetch
+export type Fetch = typeof globalThis.fetch
 type Send = (url: string, init: RequestInit) => Promise<Response>
 
-/** The global `fetch`, adapted where it does not treat the option `dispatcher` as that of Node does. */
-export function fetchOfRuntime(): Fetch {
-  const { fetch } = globalThis
+/** A global `fetch`, adapted where it does not treat the option `dispatcher` as that of Node does. */
+export function adapted(fetch: Fetch): Fetch {
   const dispatchingBy =
     (send: Send): Fetch =>
     (input, init) =>

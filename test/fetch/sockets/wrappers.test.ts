@@ -1,3 +1,6 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { Socket } from 'node:net'
+import { setImmediate } from 'node:timers/promises'
 import { Request as UndiciRequest } from 'undici'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createFetch, type CallError, type ServiceFetch } from '../../../src/fetch/index.ts'
@@ -71,3 +74,73 @@ test('an option that has no JSON gets the error of the lookup', async () => {
   const call = createFetch(await localRegistry())('service://Web', { zone: 1n as never })
   expect(await answerOf(call)).toBe('ROLLCALL_INVALID_ARGUMENT')
 })
+
+function replaceFetch(by: typeof fetch) {
+  vi.stubGlobal('fetch', by)
+  onTestFinished(() => void vi.unstubAllGlobals())
+}
+
+async function clientOfWeb() {
+  const registry = await localRegistry()
+  const { handle, requests } = await addServer(registry, says('real'))
+  const urls = ['service://Web/a', `http://${handle.instance.address}/a`]
+  return { registry, requests, urls, client: createFetch(registry) }
+}
+
+const answersOf = (send: typeof fetch, urls: string[]) => Promise.all(urls.map((url) => answerOf(send(url))))
+
+test('a call uses the fetch of that moment', async () => {
+  const { client, urls, requests } = await clientOfWeb()
+  replaceFetch(() => Promise.resolve(new Response('mocked')))
+  expect(await answersOf(client, urls)).toEqual(['ROLLCALL_FETCH_UNSUPPORTED', 'mocked'])
+  expect(requests).toEqual([])
+  replaceFetch(real)
+  expect(await answersOf(client, urls)).toEqual(['real', 'real'])
+})
+
+test('a call under another fetch gets another connection', async () => {
+  const { client, requests } = await clientOfWeb()
+  for (const global of [real, (...args: Parameters<typeof fetch>) => real(...args)]) {
+    replaceFetch(global)
+    await answerOf(client('service://Web'))
+    await setImmediate()
+  }
+  expect(new Set(requests.map(({ socket }) => socket)).size).toBe(2)
+})
+
+test.each(['at once', 'later'])('a client can be the global fetch, and be wrapped %s', async (when) => {
+  const { registry, urls, client: earlier } = await clientOfWeb()
+  const client = createFetch(registry, { domain: 'svc' })
+  replaceFetch(client)
+  if (when === 'later') expect(await answersOf(fetch, urls)).toEqual(['real', 'real'])
+  const wrapper = vi.fn<typeof fetch>(async (input, init) => {
+    await setImmediate()
+    return client(new Request(input, init))
+  })
+  replaceFetch(wrapper)
+  expect(await answersOf(fetch, urls)).toEqual(['real', 'real'])
+  wrapper.mockClear()
+  expect(await answersOf(fetch, urls)).toEqual(['real', 'real'])
+  expect(wrapper).toHaveBeenCalledTimes(2)
+  expect(await answerOf(earlier('service://Web', { requirement: '9.0.0' }))).toBe('ROLLCALL_CALL_NOVERSION')
+})
+
+test.each([{}, { connections: 1 }])(
+  'a request is written in the context of its caller, with the pool %j',
+  async (pool) => {
+    const client = createFetch((await clientOfWeb()).registry, { pool })
+    const store = new AsyncLocalStorage<string>()
+    const seen: string[] = []
+    const write = Reflect.get(Socket.prototype, '_write')
+    const spy = vi.spyOn(Socket.prototype, '_write').mockImplementation(function (this: Socket, ...args) {
+      if (/^\w+ \/ HTTP/.test(String(args[0])))
+        seen.push(`${String(args[0]).split(' ')[0]} in ${store.getStore()}`)
+      write.apply(this, args)
+    })
+    onTestFinished(() => spy.mockRestore())
+    await Promise.all(
+      ['GET', 'HEAD'].map((method) => store.run(method, () => answerOf(client('service://Web', { method })))),
+    )
+    expect(seen.sort()).toEqual(['GET in GET', 'HEAD in HEAD'])
+  },
+)
