@@ -1,6 +1,8 @@
 // Builds `dist`. Plain JavaScript, because npm runs it when a user installs from a git URL.
 //
 // - `dist/*.js`: ES modules. Few files load faster than one for each source file. The dependencies stay outside.
+//   Noise is inlined, as the only user of `@noble/hashes` 1. That version imports itself by name, so it fails beside
+//   version 2 in the output of a tool that copies traced files, such as Nitro. Noise 17 ends this, but needs libp2p 3.
 // - `dist/cjs`: for loaders that cannot `require` an ES module, such as Jest. libp2p has no CommonJS, so it is inlined.
 // - One set of types, in `dist/cjs`. So a project with both kinds of module sees each class once.
 import { execFileSync } from 'node:child_process'
@@ -41,9 +43,20 @@ const optionalPackages = (format) => ({
 const shared = { platform: 'node', transform: { target: 'node20.19' } }
 const comments = { legal: true, annotation: true, jsdoc: false }
 
+/** Builds, and writes the licences of the inlined packages beside the output. */
+async function buildWithLicences({ plugins, ...options }) {
+  const thirdParty = { output: `${options.output.dir}/THIRD-PARTY-LICENSES.txt`, multipleVersions: true }
+  await build({ ...shared, ...options, plugins: [...plugins, license({ thirdParty })] })
+  // Most packages of libp2p name this licence, but have no file with its text. TypeScript has one.
+  const apache = await readFile(locate('typescript/LICENSE.txt'), 'utf8')
+  await appendFile(
+    thirdParty.output,
+    `\n\n---\n\nThe text of Apache-2.0, for each package above that names it:\n\n${apache}`,
+  )
+}
+
 async function buildModules() {
-  await build({
-    ...shared,
+  await buildWithLicences({
     input: inputOf([...entries, nameOf(bin.rollcall)]),
     external: partOf(Object.keys(dependencies)),
     plugins: [pagePlugin, optionalPackages('esm')],
@@ -55,13 +68,11 @@ async function buildModules() {
 }
 
 async function buildCommonJs() {
-  const thirdParty = { output: 'dist/cjs/THIRD-PARTY-LICENSES.txt', multipleVersions: true }
-  await build({
-    ...shared,
+  await buildWithLicences({
     input: inputOf(entries),
     // These have CommonJS of their own.
     external: partOf(['@bufbuild/protobuf', 'semver']),
-    plugins: [pagePlugin, optionalPackages('cjs'), license({ thirdParty })],
+    plugins: [pagePlugin, optionalPackages('cjs')],
     output: {
       dir: 'dist/cjs',
       format: 'cjs',
@@ -71,12 +82,6 @@ async function buildCommonJs() {
       comments,
     },
   })
-  // Most packages of libp2p name this licence, but have no file with its text. TypeScript has one.
-  const apache = await readFile(locate('typescript/LICENSE.txt'), 'utf8')
-  await appendFile(
-    thirdParty.output,
-    `\n\n---\n\nThe text of Apache-2.0, for each package above that names it:\n\n${apache}`,
-  )
   await writeFile('dist/cjs/package.json', '{ "type": "commonjs", "sideEffects": false }\n')
 }
 

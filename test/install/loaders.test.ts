@@ -106,12 +106,12 @@ test.each([
   expect(await readFile(file, 'utf8')).not.toMatch(/node_modules\/(?:prom-client|@grpc|@opentelemetry)/)
 })
 
-test('the package has the licence of what it inlines', async () => {
+test.each(['dist', 'dist/cjs'])('%s has the licence of what it inlines', async (folder) => {
   const text = await readFile(
-    join(project, 'node_modules/rollcall/dist/cjs/THIRD-PARTY-LICENSES.txt'),
+    join(project, 'node_modules/rollcall', folder, 'THIRD-PARTY-LICENSES.txt'),
     'utf8',
   )
-  expect(text).toContain('Name: libp2p\n')
+  expect(text).toContain('Name: @chainsafe/libp2p-noise\n')
   // The file has the text of Apache-2.0 once, for all packages that have none of their own.
   const bare = text.split('\n---\n\nName: ').filter((each) => !each.includes('License Text'))
   expect(bare.filter((each) => !/^License: Apache-2\.0(?: OR MIT)?$/m.test(each))).toEqual([])
