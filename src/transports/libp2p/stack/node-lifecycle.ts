@@ -1,7 +1,9 @@
+import { isMainThread } from 'node:worker_threads'
 import { isError } from '../../../base/realms.ts'
 import { clearTimeout, setTimeout } from '../../../base/timers.ts'
 import { wildcardHost } from '../../../base/this-host.ts'
 import { cancelAddressUpdate } from './internals/components.ts'
+import { portsOfNodes } from './internals/listeners.ts'
 import type { NodeLike } from './libp2p-node.ts'
 
 /** How long connections may take to close in order. After that they are aborted. */
@@ -41,11 +43,20 @@ function listenFailure(cause: string): string {
   if (code === 'EADDRINUSE' && port.includes('-')) {
     return `all ports ${port} on ${host} are in use: widen the range in listen, or end a process that has one of them`
   }
+  if (code === 'EADDRINUSE' && portsOfNodes().has(Number(port))) {
+    return (
+      `port ${port} on ${host} is in use by another node of this process: close that one first, or choose another port in listen. ` +
+      'If your server reloads modules, keep one node on globalThis: see docs/frameworks.md'
+    )
+  }
   if (code === 'EADDRINUSE') {
     const first = Math.min(Number(port), 65_528)
+    const cause = isMainThread
+      ? 'For several workers on one host,'
+      : 'This node runs in a worker thread, so another thread of this process may have the port. A server that reloads starts the new thread before the old one ends. Then'
     return (
       `port ${port} on ${host} is in use: choose another port in listen, or end the process that has it. ` +
-      `For several workers on one host, give listen and join a range of ports, such as ${String(first)}-${String(first + 7)}`
+      `${cause} give listen and join a range of ports, such as ${String(first)}-${String(first + 7)}`
     )
   }
   if (code === 'EACCES') {

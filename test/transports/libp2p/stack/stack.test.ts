@@ -259,14 +259,18 @@ test('the start fails with an error code when the address is in use', async () =
   const a = await libp2pTransport()
   cleanups.push(() => a.stop())
   await a.start(new Recorder())
+  const [, port] = /tcp\/(\d+)/.exec(a.addresses()[0]!)!
   const b = await libp2pTransport({ listen: a.addresses()[0]! })
   await expect(b.start(new Recorder())).rejects.toMatchObject({
     code: 'ROLLCALL_START_FAILED',
     message: expect.stringMatching(
-      /^port \d+ on 127\.0\.0\.1 is in use: choose another port in listen, or end the process that has it\. For several workers .* range of ports, such as \d+-\d+$/,
+      /^port \d+ on 127\.0\.0\.1 is in use by another node of this process: .* globalThis/,
     ) as string,
   })
   await expect(b.stop()).resolves.toBeUndefined()
+  const taken = new Error(`Error: listen EADDRINUSE: address already in use 127.0.0.1:${port}`)
+  await a.stop()
+  expect(startFailure(taken)).toMatch(/is in use: .* end the process that has it\. .* such as \d+-\d+$/)
 })
 
 test.each([

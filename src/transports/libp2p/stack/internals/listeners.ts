@@ -1,5 +1,6 @@
 import { isIPv6, type AddressInfo } from 'node:net'
 import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
+import { keyOfAllVersions, sharedByCopies } from '../../../../base/copies.ts'
 import { toError } from '../../../../base/errors.ts'
 import { multiaddrOf, portsOf, type PortRange } from '../../addresses.ts'
 import { changeListeners, serverOf, type Listener, type Transports } from './tcp-server.ts'
@@ -21,7 +22,21 @@ export const withListeners = (
   changeListeners(create, (listener) => {
     takeFirstFreePort(listener, ranges)
     keepAddresses(listener, onLoopbackOnly)
+    notePort(listener)
   })
+
+/** The ports on which the nodes of this thread listen. */
+export const portsOfNodes = (): Set<number> =>
+  sharedByCopies(keyOfAllVersions('ports-of-nodes'), () => new Set<number>())
+
+function notePort(listener: Listener): void {
+  const server = serverOf(listener)
+  server?.on('listening', () => {
+    const { port } = server.address() as AddressInfo
+    portsOfNodes().add(port)
+    server.once('close', () => portsOfNodes().delete(port))
+  })
+}
 
 /** Only `listen` itself can tell whether a port is free: after a check, another worker could take it. */
 function takeFirstFreePort(listener: Listener, ranges: readonly PortRange[]): void {
