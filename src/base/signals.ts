@@ -33,7 +33,10 @@ export interface SignalListener {
  * Calls back at the first of some signals. A repeat within a second is ignored. A later one ends the process, unless the
  * program handles it.
  */
-export function onFirstSignal(wanted: readonly NodeJS.Signals[], callback: () => void): SignalListener {
+export function onFirstSignal(
+  wanted: readonly NodeJS.Signals[],
+  callback: (signal: NodeJS.Signals) => void,
+): SignalListener {
   const signals = [...new Set(wanted)]
   let first: NodeJS.Signals | undefined
   let isSameStop = true
@@ -50,7 +53,7 @@ export function onFirstSignal(wanted: readonly NodeJS.Signals[], callback: () =>
     if (first === undefined) {
       first = signal
       setDeadline(backgroundClock, () => (isSameStop = false), SAME_STOP_MS)
-      callback()
+      callback(signal)
     } else if (!isSameStop && !isHandled(signal)) endProcess(signal, 0)
   }
   const finish = (): void => {
@@ -74,12 +77,12 @@ export interface FirstSignal extends Pick<SignalListener, 'stop'> {
 /** `onFirstSignal` as a promise. */
 export function firstSignal(signals: readonly NodeJS.Signals[]): FirstSignal {
   let stop = (): void => undefined
-  const received = new Promise<void>((resolve) => ({ stop } = onFirstSignal(signals, resolve)))
+  const received = new Promise<void>((resolve) => ({ stop } = onFirstSignal(signals, () => resolve())))
   return { received, stop }
 }
 
 /** Whether the program listens for a signal. Then it decides when the process ends. */
-function isHandled(signal: NodeJS.Signals): boolean {
+export function isHandled(signal: NodeJS.Signals): boolean {
   const own = [...waiters()].filter(({ signals }) => signals.includes(signal)).length
   return process.listenerCount(signal) > own + signalExitListeners(signal)
 }

@@ -310,7 +310,8 @@ export class Registry extends Emitter<RegistryEvents> {
    * requests of a proxy get `graceMs` of their own.
    *
    * With `signals`, it starts at the first signal. Afterwards that signal stops the process, unless the program listens for
-   * it too. A repeat within a second is the same stop. A later one stops the process at once.
+   * it too. The code that awaits it first runs up to its next real wait.
+   * A repeat within a second is the same stop. A later one stops the process at once.
    * Throws `ROLLCALL_INVALID_ARGUMENT`.
    */
   shutdown(options: ShutdownOptions = {}): Promise<void> {

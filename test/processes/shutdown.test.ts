@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Worker } from 'node:worker_threads'
@@ -58,28 +59,41 @@ test('a later SIGTERM ends the process at once', async () => {
   expect((await observer.waitFor('service_down', isOf)).reason).toBe('refused')
 })
 
-test('a worker thread cannot wait for signals, because it never gets one', async () => {
+/** Runs code in a worker thread, and returns the message that it posts. */
+async function inWorker(code: string): Promise<unknown> {
   const main = join(await projectWithPackage(), 'node_modules/rollcall/dist/index.js')
   const script = `
     const { parentPort, workerData } = require('node:worker_threads')
-    void (async () => {
-      const { createRegistry } = await import(workerData)
-      const registry = await createRegistry()
-      try {
-        await registry.shutdown({ signals: ['SIGTERM'] })
-      } catch ({ code, message }) {
-        parentPort.postMessage({ code, message })
-      }
-      await registry.shutdown()
-    })()`
+    const post = ({ code, message }) => parentPort.postMessage({ code, message })
+    import(workerData).then(async ({ createRegistry }) => { ${code} })`
   const worker = new Worker(script, { eval: true, workerData: pathToFileURL(main).href })
   // If this thread is late, Node emits both events in one turn.
-  const [[error]] = (await Promise.all([once(worker, 'message'), once(worker, 'exit')])) as [
-    [unknown],
-    unknown,
-  ]
-  expect(error).toEqual({
+  const [[message]] = await Promise.all([once(worker, 'message'), once(worker, 'exit')])
+  return message
+}
+
+test('in a worker thread, signals warns, and the shutdown waits until the registry closes', async () => {
+  const warning = await inWorker(`
+    const registry = await createRegistry()
+    process.removeAllListeners('warning')
+    const done = registry.shutdown({ signals: ['SIGTERM'] })
+    const [warning] = await require('node:events').once(process, 'warning')
+    registry.register({ name: 'Orders', version: '1.0.0' })
+    await registry.close()
+    await done
+    post(warning)`)
+  expect(warning).toEqual({
     code: 'ROLLCALL_INVALID_ARGUMENT',
-    message: expect.stringContaining('must not be given in a worker thread') as string,
+    message: expect.stringContaining('has no effect in a worker thread'),
+  })
+})
+
+test('in a worker thread, the error for a port in use names overlapping workers', async () => {
+  await using server = createServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const { port } = server.address() as AddressInfo
+  expect(await inWorker(`await createRegistry({ listen: '127.0.0.1:${port}' }).catch(post)`)).toEqual({
+    code: 'ROLLCALL_START_FAILED',
+    message: expect.stringMatching(/worker thread.* range of ports/),
   })
 })

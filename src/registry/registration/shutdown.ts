@@ -1,12 +1,15 @@
-import { getsSignals, onFirstSignal } from '../../base/signals.ts'
+import { getsSignals, isHandled, onFirstSignal } from '../../base/signals.ts'
+import { setImmediate } from '../../base/timers.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
+import { endpointOf } from '../definition/address.ts'
 import type { Dependents } from './dependents.ts'
 import { checkDrain, DRAIN_DEFAULTS, DRAIN_FIELDS, type DrainOptions } from './drain.ts'
+import { DrainWatch } from './drain-watch.ts'
 import type { Registrations } from './registrations.ts'
 
 export interface ShutdownOptions extends DrainOptions {
-  /** Starts at the first of these signals. Only the main thread can wait for them. Default: starts at once. */
+  /** Starts at the first of these signals. A worker thread never gets one, and warns. Default: starts at once. */
   readonly signals?: readonly NodeJS.Signals[] | undefined
 }
 
@@ -38,30 +41,53 @@ export function shutDown(
   options: ShutdownOptions,
 ): Promise<void> {
   const { signals, ...drain } = checkShutdown(options)
-  const drainAndClose = async (): Promise<void> => {
+  const { graceMs = DRAIN_DEFAULTS.graceMs, settleMs = DRAIN_DEFAULTS.settleMs } = drain
+  const drainAndClose = async (watch?: DrainWatch): Promise<void> => {
     await registrations.drainAll(drain)
-    await dependents.drain(drain.graceMs ?? DRAIN_DEFAULTS.graceMs)
+    watch?.stop()
+    await dependents.drain(graceMs)
     await registry.close()
     await dependents.close()
   }
   // A closed registry has nothing to drain. So a signal ends the process by itself.
   if (signals === undefined || registry.tracker.closed) return drainAndClose()
+  if (!getsSignals) {
+    warnOfWorker(signals)
+    return new Promise((resolve) => registry.tracker.once('close', () => resolve(dependents.close())))
+  }
   return new Promise((resolve) => {
     let hasBegun = false
-    const { stop, finish } = onFirstSignal(signals, () => {
+    const watch = new DrainWatch()
+    const { stop, finish } = onFirstSignal(signals, (signal) => {
       hasBegun = true
-      void drainAndClose().then(() => {
+      const ports = new Set(registrations.list().map(({ instance }) => endpointOf(instance.address)?.port))
+      if (ports.size > 0 && isHandled(signal)) watch.begin(signal, ports, Math.min(settleMs, graceMs))
+      void drainAndClose(watch).then(() => {
         resolve()
-        finish()
+        // The code that awaits the shutdown runs first, up to its next real wait.
+        setImmediate(finish)
       })
     })
     registry.tracker.once('close', () => {
       if (hasBegun) return
       // Closed in another way: there is nothing left to drain.
       stop()
+      watch.stop()
       resolve(dependents.close())
     })
   })
+}
+
+function warnOfWorker(signals: readonly NodeJS.Signals[]): void {
+  process.emitWarning(
+    `The option signals (${signals.join(', ')}) has no effect in a worker thread: Node passes signals only to the main thread.`,
+    {
+      type: 'RollcallWarning',
+      code: 'ROLLCALL_INVALID_ARGUMENT',
+      detail:
+        'A development server needs no drain. Elsewhere, call shutdown() without signals before the worker ends.',
+    },
+  )
 }
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT`. */
@@ -75,10 +101,6 @@ function checkShutdown(options: ShutdownOptions): ShutdownOptions {
     signals.every((each) => (SIGNALS as readonly unknown[]).includes(each))
   if (signals !== undefined && !isList) {
     throw argumentError('The option signals', signals, `must be an array with some of ${SIGNALS.join(', ')}`)
-  }
-  if (signals !== undefined && !getsSignals) {
-    const rule = 'must not be given in a worker thread: Node passes signals only to the main thread'
-    throw argumentError('The option signals', signals, rule)
   }
   return options
 }

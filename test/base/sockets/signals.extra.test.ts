@@ -1,4 +1,7 @@
+import { once } from 'node:events'
 import { expect, test } from 'vitest'
+import { createRegistry } from '../../../src/index.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
 import { mustSkip } from '../../support/programs.ts'
 import { runProgram } from './program.ts'
 
@@ -45,6 +48,47 @@ test('two registries both finish their drain', async () => {
     await stopOn(['SIGTERM'], () => first.done)
     raise()`)
   expect(result).toEqual({ end: 'SIGTERM', lines: ['drained', 'drained'] })
+})
+
+test('the code after the shutdown runs up to its next real wait', async () => {
+  const result = await run(`
+    const { done } = await stopOn(['SIGTERM'])
+    raise()
+    try { await done } finally { await Promise.all([null]); console.log('cleaned up') }
+    await sleep(60000)`)
+  expect(result).toEqual({ end: 'SIGTERM', lines: ['drained', 'cleaned up'] })
+})
+
+/** A host whose two servers have had a call. Only the first is registered. `onSignal` is the handler of the host. */
+const host = (onSignal: string, options = '') => `
+  import { createServer } from 'node:http'
+  process.removeAllListeners('warning').on('warning', ({ code, message }) => console.log(code, message))
+  const [server, other] = [0, 1].map(() => createServer((request, response) => response.end()).listen())
+  const registry = await createRegistry({ ${options} })
+  const address = '127.0.0.1:' + server.address().port
+  await registry.register({ name: 'Orders', version: '1.0.0', address }).announced()
+  process.on('SIGTERM', () => { ${onSignal} })
+  const done = registry.shutdown({ signals: ['SIGTERM'], settleMs: 400, graceMs: 500 })
+  for (const each of [server, other]) await fetch('http://127.0.0.1:' + each.address().port)
+  raise()
+  await done
+  process.exit()`
+
+test.each([
+  ['closes the server', 'server.close()', [/^ROLLCALL_DRAIN_CUT_SHORT .* port \d+ closed .* SIGTERM/]],
+  ['exits', 'process.exit()', [/^ROLLCALL_DRAIN_CUT_SHORT .* exits .* SIGTERM/]],
+  ['does both', 'server.close(); setTimeout(process.exit, 300)', [/^ROLLCALL_DRAIN_CUT_SHORT /]],
+  ['closes another server', 'other.close()', []],
+])('a handler that %s gets one warning if that cuts the drain short', async (_, onSignal, warnings) => {
+  const { lines } = await run(host(onSignal))
+  expect(lines).toEqual(warnings.map((warning) => expect.stringMatching(warning)))
+})
+
+test('the drain leaves in the turn of the signal', async () => {
+  await using caller = await createRegistry({ cluster: CLUSTER })
+  const changed = once(caller, 'service_changed')
+  await run(host('setImmediate(process.exit)', `cluster: '${CLUSTER}', join: '${caller.addresses[0]}'`))
+  expect(await changed).toMatchObject([{ instance: { state: 'draining' } }])
 })
 
 const SIGNAL_EXIT = {
