@@ -1,7 +1,10 @@
 import { channel } from 'node:diagnostics_channel'
 import { performance } from '../base/timers.ts'
-import type { RollcallErrorCode } from '../base/errors.ts'
-import { NOTHING } from '../registry/definition/definition.ts'
+import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
+import type { Timer } from '../base/time/clock.ts'
+import { setDeadline } from '../base/time/deadline.ts'
+import { systemClock } from '../base/time/system.ts'
+import { NOTHING, SERVICE_DEFAULTS } from '../registry/definition/definition.ts'
 import { nameOf } from '../registry/lookup/query.ts'
 import type { CallOutcome, LookupError, ServicePick } from '../registry/api/lookups.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -18,6 +21,8 @@ export interface CallContext {
 
 export interface CallRequest extends Pick<CallEvent, 'method' | 'path' | 'headers'> {
   readonly service: ServiceRef
+  /** Finds the service again after a sync. Only then may a host name stand for it. */
+  readonly findService: (() => ServiceRef | undefined) | undefined
   readonly plan: CallPlan
   /** Whether an instance may get the request although another one got it before. */
   readonly isRepeatable: boolean
@@ -45,6 +50,9 @@ const MISSES = {
   noinstance: ['ROLLCALL_CALL_NOINSTANCE', 'found no instance that is ready and matches the filters'],
 } as const satisfies Record<LookupError, readonly [RollcallErrorCode, string]>
 
+const STILL_BEHIND =
+  'This process was paused, and its node has not caught up: call again, or give the call more time'
+
 /** A request that was not sent goes to so many other instances, whatever its method and its retries. */
 const MAX_FAILOVERS = 5
 
@@ -68,7 +76,7 @@ const outcomeOf = (status = 0): CallOutcome => (isUnavailable(status) ? 'error' 
  */
 export class Call {
   readonly #context: CallContext
-  readonly #request: CallRequest
+  #request: CallRequest
   /** Undefined until a subscriber or a failed attempt needs it. */
   #lazyEvent: OwnEvent | undefined
   #running: Running | undefined
@@ -77,6 +85,7 @@ export class Call {
   #deadline: number
   #retries = 0
   #failovers = 0
+  #hasWaited = false
 
   constructor(context: CallContext, request: CallRequest) {
     this.#context = context
@@ -111,14 +120,22 @@ export class Call {
     this.#deadline = Math.min(this.#deadline, performance.now() + (this.#request.plan.deadlineMs ?? Infinity))
   }
 
-  /** Chooses the instance for the next attempt. Throws a `CallError`, or as `registry.lookup`. */
-  begin(): Instance {
+  /** Chooses the instance for the next attempt. Undefined: call `wait` first. Throws a `CallError`, or as `registry.lookup`. */
+  begin(): Instance | undefined {
+    if (this.#hasWaited)
+      this.#request = { ...this.#request, service: this.#request.findService?.() ?? this.#request.service }
     const pick = this.#next ?? this.#acquire()
     this.#next = undefined
     const { result } = pick
+    if (!this.#isUntried(pick) && this.#mayWait) {
+      pick.release()
+      return undefined
+    }
     if (!result.ok) {
       const [code, problem] = MISSES[result.error]
-      throw this.#error(code, problem)
+      const { closed, tracker } = this.#context.registry
+      if (closed) throw new RollcallError('ROLLCALL_CLOSED')
+      throw this.#error(code, tracker.thaw.isBehind ? `${problem}. ${STILL_BEHIND}` : problem)
     }
     const startedAt = performance.now()
     const options = this.#optionsOf(result.service)
@@ -138,6 +155,29 @@ export class Call {
       this.#context.budgetOf(nameOf(service)).addCall(startedAt)
     }
     return result.service
+  }
+
+  /** Whether a sync may bring an instance that this node has missed. A call waits for that once. */
+  get #mayWait(): boolean {
+    return !this.#hasWaited && this.#leftMs > 0 && this.#context.registry.tracker.thaw.isBehind
+  }
+
+  /** Waits until this node has caught up, at most as long as an attempt would. */
+  wait(then: () => void): Timer {
+    this.#hasWaited = true
+    this.startEarly()
+    const cancel = (): void => {
+      stopWaiting()
+      timer.cancel()
+    }
+    const end = (): void => {
+      cancel()
+      then()
+    }
+    const limitMs = Math.min(this.#request.plan.timeoutMs ?? SERVICE_DEFAULTS.timeoutMs, this.#leftMs)
+    const timer = setDeadline(systemClock, end, limitMs)
+    const stopWaiting = this.#context.registry.tracker.thaw.whenOver(end)
+    return { cancel }
   }
 
   /** When the whole call times out, on the clock of `performance.now()`. It may be Infinity. */
@@ -186,7 +226,7 @@ export class Call {
     const running = this.#running
     if (SHORTAGES.includes(error?.code)) this.excuse()
     this.#endAttempt(why, error)
-    if (running !== undefined && !isSent && this.#failOver()) return 0
+    if (running !== undefined && !isSent && (this.#failOver() || this.#mayWait)) return 0
     // If a response has begun, the caller has a part of it.
     const mayRetry = running?.status === undefined && (!isSent || this.#request.isRepeatable)
     const pauseMs = running !== undefined && mayRetry ? this.#takeRetry(running) : undefined
@@ -227,14 +267,18 @@ export class Call {
   #failOver(): boolean {
     if (this.#failovers === MAX_FAILOVERS || this.#leftMs === 0) return false
     const pick = this.#acquire()
-    const id = pick.service?.id
-    if (id === undefined || this.#event.attempts.some(({ instance }) => instance.id === id)) {
+    if (!this.#isUntried(pick)) {
       pick.release()
       return false
     }
     this.#failovers++
     this.#next = pick
     return true
+  }
+
+  #isUntried({ service }: ServicePick): boolean {
+    if (service === undefined) return false
+    return this.#isFresh || !this.#event.attempts.some(({ instance }) => instance.id === service.id)
   }
 
   /** Returns the pause before a retry, if the limit, the deadline and the budget allow one. */

@@ -4,7 +4,7 @@ import { RollcallError } from '../base/errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { ServiceRef } from '../registry/api/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'
-import { Call, type CallContext } from './call.ts'
+import { Call, type CallContext, type CallRequest } from './call.ts'
 import { Exchange, isStream, type HttpRequest } from './exchange.ts'
 import { nonEmptyPath } from './links.ts'
 import type { CallPlan, ResolvedCallerOptions } from './options.ts'
@@ -27,8 +27,9 @@ export class Caller {
   readonly #pools: Pools
   readonly #running = new Set<Exchange>()
   #agent: Agent | undefined
-  /** The global `fetch` under which the connections were opened. */
+  /** The global `fetch` and the number of pauses when the connections were opened. */
   #fetch = globalThis.fetch
+  #pauses = 0
   #closing: Promise<void> | undefined
   #onIdle = (): void => undefined
 
@@ -44,8 +45,14 @@ export class Caller {
   }
 
   /** Starts a call. Never throws: the handler gets every error. */
-  send(service: ServiceRef, plan: CallPlan, request: HttpRequest, handler: Dispatcher.DispatchHandler): void {
-    this.#followFetch()
+  send(
+    service: ServiceRef,
+    plan: CallPlan,
+    request: HttpRequest,
+    handler: Dispatcher.DispatchHandler,
+    findService?: CallRequest['findService'],
+  ): void {
+    this.#renewConnections()
     const { method, headers, body } = request
     const path = nonEmptyPath(request.path)
     const isIdempotent = plan.idempotent ?? request.idempotent ?? isIdempotentMethod(method)
@@ -53,7 +60,16 @@ export class Caller {
     const replayedBytes = isOnce && isIdempotent ? lengthOfShortFetchBody(request) : undefined
     const isStreamed = isOnce && replayedBytes === undefined
     const isRepeatable = isIdempotent && !isStreamed
-    const call = new Call(this.#context, { service, plan, method, path, headers, isRepeatable, isStreamed })
+    const call = new Call(this.#context, {
+      service,
+      findService,
+      plan,
+      method,
+      path,
+      headers,
+      isRepeatable,
+      isStreamed,
+    })
     const exchange = new Exchange(call, this.#pools, request, handler, this.#onEnd)
     this.#running.add(exchange)
     if (this.#closing !== undefined || this.#context.registry.closed)
@@ -63,13 +79,18 @@ export class Caller {
 
   /** Sends a request to a host that is not a service, for example after a redirect. */
   sendToHost(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
-    this.#followFetch()
+    this.#renewConnections()
     return (this.#agent ??= new Agent()).dispatch(request, handler)
   }
 
-  /** A mock that replaces `fetch` may intercept sockets too, but only new ones. */
-  #followFetch(): void {
-    if (this.#fetch === globalThis.fetch || this.#closing !== undefined) return
+  /**
+   * A mock that replaces `fetch` may intercept sockets too, but only new ones. And after a pause of this process, a connection
+   * may be closed although Node has not read that yet.
+   */
+  #renewConnections(): void {
+    const { pauses } = this.#context.registry.tracker.thaw
+    if ((this.#fetch === globalThis.fetch && this.#pauses === pauses) || this.#closing !== undefined) return
+    this.#pauses = pauses
     this.#fetch = globalThis.fetch
     this.#pools.close()
     this.#agent?.close(() => undefined)

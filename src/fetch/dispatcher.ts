@@ -77,7 +77,9 @@ export class ServiceDispatcher extends Dispatcher {
     const request = HAS_SLOW_OPTIONS && this.bound === undefined ? Object.assign({}, options) : options
     const service = this.serviceAt(request.origin)
     if (service === undefined) return this.parts.caller.sendToHost(request, modernHandler(handler))
-    this.parts.caller.send(service, this.plan, request, modernHandler(handler))
+    this.parts.caller.send(service, this.plan, request, modernHandler(handler), () =>
+      this.serviceAt(request.origin),
+    )
     return true
   }
 

@@ -139,7 +139,12 @@ export class Exchange implements AttemptOwner, UploadOwner {
   #begin(): void {
     if (this.#isOver) return
     try {
-      this.#send((this.#instance = this.#call.begin()), 'shared')
+      const instance = this.#call.begin()
+      if (instance !== undefined) this.#send((this.#instance = instance), 'shared')
+      else {
+        this.#timeOut?.cancel()
+        this.#timeOut = this.#call.wait(() => this.context.runInAsyncScope(() => this.#begin()))
+      }
     } catch (error) {
       this.abort(toError(error))
     }

@@ -28,6 +28,9 @@ export const sourceOption = (): string => `${experimental.SUBCHANNEL_ARGS_EXCLUD
 /** gRPC may drop a pick without a word. One that has not started after so long no longer counts as in flight, ms. */
 const MAX_UNSTARTED_MS = 10_000
 
+/** After a pause of this process, calls wait so long, ms. Node then has read which connections were closed meanwhile. */
+const AFTER_PAUSE_MS = 20
+
 /** Statuses that count against an instance. */
 const FAILURES: readonly status[] = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED]
 
@@ -59,6 +62,10 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
   #source: InstanceSource | undefined
   #options: ChannelOptions = {}
   #lastError: string | null = null
+  /** The pauses of this process that the connections have seen. */
+  #pauses = 0
+  #pauseTimer: NodeJS.Timeout | undefined
+  #stopWaiting: (() => void) | undefined
 
   constructor(helper: experimental.ChannelControlHelper) {
     this.#helper = helper
@@ -92,6 +99,15 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
     // No further snapshot would wake a call that waits.
     if (source === undefined || source.registry.closed)
       return new experimental.UnavailablePicker({ details: 'The registry is closed' }).pick(args)
+    const { thaw } = source.registry.tracker
+    if (thaw.pauses > this.#pauses) {
+      this.#pauseTimer ??= setTimeout(() => {
+        this.#pauseTimer = undefined
+        this.#pauses = thaw.pauses
+        this.#update()
+      }, AFTER_PAUSE_MS)
+      return new experimental.QueuePicker(this).pick(args)
+    }
     const { keyHeader } = source.target
     const key = keyHeader === undefined ? undefined : args.metadata.get(keyHeader).join()
     const tried: Instance[] = []
@@ -115,7 +131,9 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
       pick.release()
       tried.push(instance)
     }
-    const details = this.#failure()
+    const { isBehind } = thaw
+    if (isBehind) this.#stopWaiting = thaw.whenOver(this.#update)
+    const details = isBehind ? null : this.#failure()
     return (
       details === null ? new experimental.QueuePicker(this) : new experimental.UnavailablePicker({ details })
     ).pick(args)
@@ -133,6 +151,8 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
     for (const connection of this.#connections.values()) connection.close()
     this.#connections.clear()
     this.#waiting.offer()
+    clearTimeout(this.#pauseTimer)
+    this.#stopWaiting?.()
     this.#source = undefined
   }
 
@@ -171,7 +191,7 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
       : `No instance of ${name} is reachable: ${this.#lastError ?? ''}`
   }
 
-  #update(): void {
+  readonly #update = (): void => {
     const { READY, CONNECTING, TRANSIENT_FAILURE } = connectivityState
     const failure = this.#failure()
     const isReady = [...this.#connections.values()].some((connection) => connection.isReady)

@@ -97,9 +97,9 @@ export class Registry extends Emitter<RegistryEvents> {
     return this.#parts.line.frozen
   }
 
-  /** True while everything known of other nodes may be old: this node is isolated (see `tracker.isolated`) or frozen. */
+  /** True while everything known of other nodes may be old: this node is isolated, frozen, or behind after a pause. */
   get degraded(): boolean {
-    return this.frozen || this.#parts.index.nodes.isDegraded
+    return this.frozen || this.#parts.index.nodes.isDegraded || this.tracker.thaw.isBehind
   }
 
   /**

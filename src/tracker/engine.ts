@@ -20,6 +20,7 @@ import { CatchingUp } from './sync/catching-up.ts'
 import { Excerpts } from './sync/excerpts.ts'
 import { Reconciler } from './sync/reconciler.ts'
 import { Syncer } from './sync/syncer.ts'
+import { Thaw } from './sync/thaw.ts'
 import { Ticker } from '../base/time/ticker.ts'
 import { OwnHead } from './trust/own-head.ts'
 import { OwnLimits } from './trust/own-limits.ts'
@@ -52,6 +53,7 @@ export class Engine {
   readonly limits: OwnLimits
   readonly views: Views
   readonly catchingUp: CatchingUp
+  readonly thaw: Thaw
   readonly progress: Progress = {
     ownEntry: (ref) => this.known.replica.state(this.#options.transport.id)?.entries.get(ref),
     headOf: (node) => this.known.replica.head(node) ?? NO_HEAD,
@@ -125,6 +127,11 @@ export class Engine {
       peerReports: this.#reconciler.peerReports,
       flush: () => this.flush(),
     })
+    this.thaw = new Thaw(options, {
+      ticker: this.#ticker,
+      membership: known.membership,
+      syncer: this.#syncer,
+    })
     const handlers = {
       heard: (author: NodeId) => this.#detector.prober.heard(author),
       beat: this.#receiveBeat.bind(this),
@@ -176,6 +183,7 @@ export class Engine {
     this.#broadcaster.stop()
     this.views.close()
     this.catchingUp.close()
+    this.thaw.close()
     if (goodbye) await this.#waitAtMost(this.#options.leaveTimeoutMs, this.#broadcaster.leave())
     this.#syncer.close()
     this.#detector.close()
@@ -288,6 +296,7 @@ export class Engine {
 
   #tick(now: number): void {
     const { broadcastPeriodMs } = this.#options
+    this.thaw.tick(now)
     this.#members.judge(now)
     if (this.#tickMs < broadcastPeriodMs && now < this.#periodAt - this.#tickMs / 2) return
     this.#periodAt = now + broadcastPeriodMs

@@ -16,6 +16,7 @@ import { resolveTrackerOptions, type ResolvedTrackerOptions, type TrackerOptions
 import type { Clock } from '../base/time/clock.ts'
 import type { AccessOptions } from './ports.ts'
 import type { CatchingUp } from './sync/catching-up.ts'
+import type { Thaw } from './sync/thaw.ts'
 import {
   TRACKER_EVENTS,
   type CloseHook,
@@ -302,6 +303,11 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   /** @internal Waits for the first sync, and for other nodes to have the writes of this one. */
   get catchingUp(): CatchingUp {
     return this.#engine.catchingUp
+  }
+
+  /** @internal Whether this node is behind after a pause of its process. */
+  get thaw(): Thaw {
+    return this.#engine.thaw
   }
 
   /** Diagnostics of this node. Cost: proportional to the number of known nodes. */

@@ -36,6 +36,11 @@ export class Ticker {
     this.#timer = undefined
   }
 
+  /** How late the next tick is already, ms. Negative before it is due. */
+  get lateMs(): number {
+    return this.#clock.now() - this.#dueAt
+  }
+
   /** A past time of the clock, on a clock that stands still while a tick is overdue. */
   readonly runTime = (time: number): number => {
     const at = this.#isOverdue(time) ? this.#dueAt : time

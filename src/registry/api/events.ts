@@ -75,8 +75,11 @@ export const REGISTRY_EVENTS = Object.keys({
   restored: true,
 } satisfies Record<keyof RegistryEvents, true>) as (keyof RegistryEvents)[]
 
-/** `isolated`: more than half of the known nodes became silent at the same time. `frozen`: see `registry.freeze`. */
-export type DegradedReason = 'isolated' | 'frozen'
+/**
+ * `isolated`: more than half of the known nodes became silent at the same time. `frozen`: see `registry.freeze`. `behind`: this
+ * process was suspended or blocked, and has not synced since.
+ */
+export type DegradedReason = 'isolated' | 'frozen' | 'behind'
 
 /**
  * What happened:

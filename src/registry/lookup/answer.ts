@@ -125,3 +125,5 @@ const MISSES = {
   nofunction: missesOf('nofunction'),
   noinstance: missesOf('noinstance'),
 } as const
+
+export const asDegraded = ({ error }: LookupMiss): LookupMiss => MISSES[error][1]

@@ -55,9 +55,9 @@ export class Lookups implements Observer {
   readonly #resolverCounts = new ResolverCounts()
 
   constructor(parts: LookupsParts) {
-    const { index, clock, random, queries, calls } = parts
+    const { tracker, index, clock, random, queries, calls } = parts
     this.#parts = parts
-    this.#pool = new SelectorPool(index, queries, random, calls, this.counts)
+    this.#pool = new SelectorPool(index, queries, random, calls, this.counts, () => tracker.thaw.isBehind)
     this.#waiters = new Waiters(clock)
   }
 

@@ -35,6 +35,7 @@ export class SelectorPool {
   readonly #calls: CallTracker
   readonly #counts: LookupCounts
   readonly #context: QueryContext
+  readonly #isBehind: () => boolean
   readonly #byName = new ChurnMap<string, Prepared>()
 
   constructor(
@@ -43,12 +44,14 @@ export class SelectorPool {
     random: Random,
     calls: CallTracker,
     counts: LookupCounts,
+    isBehind = (): boolean => false,
   ) {
     this.#index = index
     this.#context = context
     this.#random = random
     this.#calls = calls
     this.#counts = counts
+    this.#isBehind = isBehind
   }
 
   /** Number of services with a cached selector. */
@@ -121,7 +124,7 @@ export class SelectorPool {
   }
 
   #make(query: Query): Selector {
-    return new Selector(query, this.#index, this.#random, this.#calls, this.#counts)
+    return new Selector(query, this.#index, this.#random, this.#calls, this.#counts, this.#isBehind)
   }
 
   #find(

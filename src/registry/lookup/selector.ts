@@ -12,7 +12,7 @@ import type { Query } from './query.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { Instance } from '../api/types.ts'
 import type { LookupHit, LookupMiss, LookupResult, ServicePick, ServiceSelector } from '../api/lookups.ts'
-import { Answer } from './answer.ts'
+import { Answer, asDegraded } from './answer.ts'
 
 /** See `ServiceSelector`. It balances between the instances of an `Answer`. */
 export class Selector implements ServiceSelector {
@@ -21,6 +21,7 @@ export class Selector implements ServiceSelector {
   readonly #calls: CallTracker
   readonly #counts: LookupCounts
   readonly #random: Random
+  readonly #isBehind: () => boolean
   readonly #answer: Answer
   readonly #balancer: Balancer
   /** Chooses instead of the balancer while a lever `shift` divides the instances. */
@@ -35,12 +36,20 @@ export class Selector implements ServiceSelector {
   #miss: LookupMiss
   #isStale = false
 
-  constructor(query: Query, index: ServiceIndex, random: Random, calls: CallTracker, counts: LookupCounts) {
+  constructor(
+    query: Query,
+    index: ServiceIndex,
+    random: Random,
+    calls: CallTracker,
+    counts: LookupCounts,
+    isBehind: () => boolean,
+  ) {
     this.query = query
     this.#index = index
     this.#calls = calls
     this.#counts = counts
     this.#random = random
+    this.#isBehind = isBehind
     this.#answer = new Answer(query, index, calls)
     this.#balancer = createBalancer(query.balance, random, calls)
     this.#miss = this.#answer.miss
@@ -53,7 +62,8 @@ export class Selector implements ServiceSelector {
     const hits = this.#hits
     if (hits.length === 0) {
       this.#counts[this.#miss.error]++
-      return this.#miss
+      // The index learns of a pause from a timer. Only a miss can afford to read the clock.
+      return this.#isBehind() ? asDegraded(this.#miss) : this.#miss
     }
     if (this.#isStale) this.#counts.stale++
     else this.#counts.found++

@@ -99,10 +99,10 @@ export class Line {
     this.#tell([...this.#suspect(node), ...(isLost ? index.forgetSilent(node) : [])])
   }
 
-  /** For the events about an isolation. They pass a freeze. */
-  isolate(isIsolated: boolean): void {
+  /** This node is isolated or behind, or no longer. That passes a freeze. */
+  degrade(reason: 'isolated' | 'behind', applies: boolean): void {
     const { index, clock } = this.#parts
-    this.#tell(index.degrade('isolated', isIsolated ? clock.now() : undefined))
+    this.#tell(index.degrade(reason, applies ? clock.now() : undefined))
   }
 
   /** It causes no event, so it need not wait. The next lookup knows it, also inside a listener. */

@@ -20,8 +20,8 @@ export function followTracker(
   const onDiff = (diff: Diff): void => line.receive(diff)
   const onVerdict = ({ node }: { readonly node: NodeInfo }): void => line.reviewNode(node.id, false)
   const onLoss = ({ node }: { readonly node: NodeInfo }): void => line.reviewNode(node.id, true)
-  const onIsolated = (): void => line.isolate(true)
-  const onIsolationEnded = (): void => line.isolate(false)
+  const onIsolated = (): void => line.degrade('isolated', true)
+  const onIsolationEnded = (): void => line.degrade('isolated', false)
   const onError = (error: RollcallError): void => {
     // An `error` event without listeners is thrown. Our own listener must not prevent that.
     if (tracker.listenerCount('error') === 1) throwUncaught(error)
@@ -36,5 +36,6 @@ export function followTracker(
     tracker[method]('error', onError)[method]('close', onClose)
   }
   each('on')
+  tracker.thaw.onChange = (isBehind) => line.enqueue(() => line.degrade('behind', isBehind))
   return () => each('off')
 }

@@ -7,8 +7,8 @@ import type { PeerReports } from './peer-reports.ts'
 import type { Syncer } from './syncer.ts'
 
 /** The longest wait, ms. A dial of a silent seed takes as long. */
-const MAX_WAIT_MS = 5_000
-const POLL_MS = 20
+export const MAX_WAIT_MS = 5_000
+export const POLL_MS = 20
 /** Time for gossip to reach the nodes that are no neighbours, ms. */
 const RELAY_MS = 500
 /** The same after the first sync. Neighbours may not forward for a new node yet, but by then it has dialled the others. */

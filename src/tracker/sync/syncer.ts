@@ -71,6 +71,8 @@ export class Syncer {
    */
   #pauseMs: number
   #nextSyncAt: number
+  /** The latest start of a sync that has succeeded. */
+  #syncedFrom = -Infinity
 
   constructor(
     options: ResolvedTrackerOptions,
@@ -136,6 +138,11 @@ export class Syncer {
   /** The peer may miss writes of this node. */
   syncWith(peer: NodeId): void {
     this.#enqueue(peer, 'gap')
+  }
+
+  /** Whether a sync that began at this time or later has brought all that its peer offered. */
+  hasSyncedSince(at: number): boolean {
+    return this.#syncedFrom >= at && this.#fetches.isEmpty
   }
 
   /** Since when writes of the owner are missing here. Undefined if none are. */
@@ -261,8 +268,10 @@ export class Syncer {
     const source = this.#source(fetch, cause)
     // A peer may know `maxNodes` others, and offers itself as well.
     const session = new SyncSession(timed, source, wireLimits(this.#options), maxNodes + 1)
+    const startedAt = this.#now
     try {
       await session.run()
+      this.#syncedFrom = Math.max(this.#syncedFrom, startedAt)
       this.#fetches.release(fetch)
       if (this.#fetches.isEmpty) this.firstSyncAt ??= this.#now
     } catch (error) {

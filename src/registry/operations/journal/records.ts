@@ -151,11 +151,16 @@ const DEGRADATIONS: Readonly<Record<DegradedStep['kind'], Readonly<Record<Degrad
   degraded: {
     isolated: 'is isolated: more than half of the other nodes became silent together',
     frozen: 'is frozen: its lookups do not follow changes',
+    behind: 'is behind: its process was suspended or blocked',
   },
-  restored: { isolated: 'is no longer isolated', frozen: 'is no longer frozen' },
+  restored: {
+    isolated: 'is no longer isolated',
+    frozen: 'is no longer frozen',
+    behind: 'is no longer behind',
+  },
 }
 
-/** Puts the start or the end of an isolation or a freeze into words. */
+/** Puts the start or the end of a degradation into words. */
 export function recordOfDegraded(step: DegradedStep): JournalRecord {
   const { at, revision, incarnation, kind, node, nodeName, reason } = step
   const text = `${nodeName} ${DEGRADATIONS[kind][reason]}`

@@ -1,0 +1,114 @@
+import type { Timer } from '../../base/time/clock.ts'
+import type { Ticker } from '../../base/time/ticker.ts'
+import { queueMicrotask } from '../../base/timers.ts'
+import type { Membership } from '../../core/membership.ts'
+import type { ResolvedTrackerOptions } from '../options.ts'
+import { MAX_WAIT_MS, POLL_MS } from './catching-up.ts'
+import type { Syncer } from './syncer.ts'
+
+/** A busy process is often late by less, ms. */
+const MIN_PAUSE_MS = 1_000
+/** A connection may have died during the pause. So another neighbour is asked after this time, which then doubles, ms. */
+const ASK_AGAIN_MS = 250
+
+export interface ThawParts {
+  readonly ticker: Ticker
+  readonly membership: Membership
+  readonly syncer: Syncer
+}
+
+/** A process that was frozen or blocked has missed writes. Its node is behind until a sync that began after the pause. */
+export class Thaw {
+  /** Called from a timer, when the node is found behind and when that ends. */
+  onChange: (isBehind: boolean) => void = () => undefined
+  readonly #options: ResolvedTrackerOptions
+  readonly #parts: ThawParts
+  readonly #waiting = new Set<() => void>()
+  #pauses = 0
+  /** Set while the node catches up. */
+  #timer: Timer | undefined
+  #isClosed = false
+
+  constructor(options: ResolvedTrackerOptions, parts: ThawParts) {
+    this.#options = options
+    this.#parts = parts
+  }
+
+  /** True from the first turn after a pause, before any timer has fired. */
+  get isBehind(): boolean {
+    return this.#timer !== undefined || (this.#isOverdue && this.#hasPeers)
+  }
+
+  /** Number of pauses so far. It also rises in the first turn. */
+  get pauses(): number {
+    return this.#pauses + Number(this.#isOverdue)
+  }
+
+  /** Calls the listener once, when `isBehind` ends. Returns a function that cancels that. */
+  whenOver(listener: () => void): () => void {
+    this.#waiting.add(listener)
+    return () => void this.#waiting.delete(listener)
+  }
+
+  tick(now: number): void {
+    if (!this.#isPause(this.#parts.ticker.lateness.lastMs)) return
+    this.#pauses++
+    this.#timer?.cancel()
+    this.#poll(now, 0)
+    if (this.#timer !== undefined) this.onChange(true)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#end()
+  }
+
+  #isPause(lateMs: number): boolean {
+    return !this.#isClosed && lateMs > Math.max(MIN_PAUSE_MS, this.#options.broadcastPeriodMs)
+  }
+
+  get #isOverdue(): boolean {
+    return this.#isPause(this.#parts.ticker.lateMs)
+  }
+
+  get #hasPeers(): boolean {
+    const seeds = this.#options.transport.seeds?.() ?? []
+    return this.#parts.membership.upCount > 0 || seeds.some(({ isOwn }) => !isOwn)
+  }
+
+  /** @param asks - number of syncs that it has started since `thawedAt` */
+  #poll(thawedAt: number, asks: number): void {
+    const { clock, transport } = this.#options
+    const { syncer } = this.#parts
+    const elapsedMs = clock.now() - thawedAt
+    const isSynced = syncer.hasSyncedSince(thawedAt)
+    // After a further pause, the tick begins again.
+    if (!this.#isOverdue && this.#isOver(isSynced, elapsedMs)) {
+      this.#end()
+      return
+    }
+    const isDue = !isSynced && elapsedMs >= ASK_AGAIN_MS * (2 ** asks - 1)
+    const neighbours = isDue ? transport.neighbours() : []
+    const peer = neighbours[asks % neighbours.length]
+    this.#timer = clock.setTimer(() => this.#poll(thawedAt, peer === undefined ? asks : asks + 1), POLL_MS)
+    if (peer !== undefined) syncer.syncWith(peer)
+  }
+
+  #isOver(isSynced: boolean, elapsedMs: number): boolean {
+    const { membership } = this.#parts
+    // After a down period, a node that reaches nobody is isolated instead.
+    if (elapsedMs >= MAX_WAIT_MS)
+      return isSynced || membership.upCount === 0 || elapsedMs >= this.#options.downPeriodMs
+    if (!isSynced) return !this.#hasPeers
+    // A node that replaces another one comes up only after a dial.
+    return ![...membership.all()].some(({ life }) => life.is === 'joining' || life.is === 'returning')
+  }
+
+  #end(): void {
+    this.#timer?.cancel()
+    this.#timer = undefined
+    if (!this.#isClosed) this.onChange(false)
+    // Not within a tick, or within `close`.
+    for (const listener of this.#waiting) queueMicrotask(() => this.#waiting.delete(listener) && listener())
+  }
+}
