@@ -1,7 +1,9 @@
 import { RollcallError } from '../base/errors.ts'
 
-/** The result of `require`. */
-export type Attempt = { readonly module: unknown } | { readonly error: unknown }
+/** The result of `require`. `version` is that of the installed package, if the loader has read it. */
+export type Attempt =
+  | { readonly module: unknown }
+  | { readonly error: unknown; readonly version?: string | undefined }
 
 /**
  * Returns the module of an optional package. Throws `ROLLCALL_PACKAGE_ABSENT` or `ROLLCALL_PACKAGE_MISMATCH`.
@@ -11,18 +13,27 @@ export type Attempt = { readonly module: unknown } | { readonly error: unknown }
 export function loadPackage(name: string, major: number, attempt: () => Attempt): unknown {
   const result = attempt()
   if ('module' in result) return result.module
-  const { error: cause } = result
-  const { message = String(cause) } = cause as Partial<Error>
+  const { error: cause, version } = result
+  const { message = String(cause), code = '' } = cause as Partial<NodeJS.ErrnoException>
   const [reason = ''] = message.split('\n')
-  const advice = `where rollcall is installed (with -g if it is global), run npm install ${name}@${major}`
-  // Node, Jest and bundlers have different codes, but all quote the name.
-  if (reason.split(/['"]/).some((quoted) => quoted === name || quoted === `${name}/index.js`)) {
+  const install = `where rollcall is installed (with -g if it is global), run npm install ${name}@${major}`
+  // Node, Jest, Yarn and bundlers have different codes and words.
+  const isNotFound = /MODULE_NOT_FOUND|cannot find|could not resolve/i.test(`${code} ${reason}`)
+  if (isNotFound && reason.split(/['"\s,]/).some((word) => word === name || word === `${name}/index.js`)) {
     throw new RollcallError(
       'ROLLCALL_PACKAGE_ABSENT',
-      `this part of rollcall needs the package ${name}: ${advice}`,
+      `this part of rollcall needs the package ${name}, and did not find it. A bundle or a copy of the program must include it. If it is not installed: ${install}`,
       { cause },
     )
   }
-  const fault = `the installed package ${name} cannot be loaded on Node ${process.versions.node} (${reason})`
-  throw new RollcallError('ROLLCALL_PACKAGE_MISMATCH', `${fault}: ${advice}`, { cause })
+  const what = version === undefined ? name : `${name} ${version}`
+  const cure =
+    version === undefined || version.startsWith(`${major}.`)
+      ? 'the process must be able to read all its files, and a bundle must be able to require it'
+      : install
+  throw new RollcallError(
+    'ROLLCALL_PACKAGE_MISMATCH',
+    `loading the package ${what} failed on Node ${process.versions.node} (${reason}): ${cure}`,
+    { cause },
+  )
 }

@@ -51,6 +51,7 @@ async function loadMetrics() {
     }
     return { createPromRegistry, collectMetrics }
   } catch (error) {
-    throw new RollcallError('ROLLCALL_METRICS_ABSENT', undefined, { cause: error })
+    const isThere = error instanceof RollcallError && error.code === 'ROLLCALL_PACKAGE_MISMATCH'
+    throw new RollcallError('ROLLCALL_METRICS_ABSENT', isThere ? error.message : undefined, { cause: error })
   }
 }
