@@ -17,7 +17,7 @@ test.each([
 ])('a package that was not found may be missing, or left out of a copy: %s', (message, code) => {
   expect(failureOf(message, code)).toMatchObject({
     code: 'ROLLCALL_PACKAGE_ABSENT',
-    message: expect.stringMatching(/bundle.*If it is not installed.*npm install undici@7$/),
+    message: expect.stringMatching(/bundle.*If it is not installed.*npm install undici@7$/) as unknown,
   })
 })
 
@@ -29,7 +29,7 @@ test.each([
   const failure = failureOf(message, code, version)
   expect(failure).toMatchObject({
     code: 'ROLLCALL_PACKAGE_MISMATCH',
-    message: expect.stringContaining(message),
+    message: expect.stringContaining(message) as unknown,
   })
   expect(String(failure)).not.toMatch(/install/)
 })

@@ -106,7 +106,7 @@ test.each([{ timeoutMs: 20 }, { timeoutMs: LONG_MS, deadlineMs: 20 }])(
       await thaw()
       await expect(createFetch(caller.registry)('service://Web', limits)).rejects.toMatchObject({
         code: 'ROLLCALL_CALL_NOSERVICE',
-        message: expect.stringContaining('has not caught up'),
+        message: expect.stringContaining('has not caught up') as unknown,
       })
     }),
 )
