@@ -76,6 +76,7 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
   /** Ties this registrar's entry in `TOPIC` to its connection. Undefined while the engine is out of reach. */
   #presence: { readonly monitor: Monitor; readonly key: string } | undefined
   #hasReportedLoss = false
+  #isShuttingDown = false
 
   /** @internal Use `createRegistrar`. */
   constructor(registry: Registry, options: ResolvedRegistrarOptions) {
@@ -102,8 +103,8 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
       this.close()
       return this.#ended
     }
-    // It ends as soon as its registrations have drained. Otherwise it would register them again.
-    this.#ended = this.#containers.run().then(registry.attach({ drain: end, close: end }))
+    const stopRegistering = (): void => void (this.#isShuttingDown = true)
+    this.#ended = this.#containers.run().then(registry.attach({ stopRegistering, drain: end, close: end }))
   }
 
   /** Ends all its registrations, and stops following the engine. The containers are not touched. Idempotent. */
@@ -151,7 +152,7 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
 
   #reconcile(id: string): void {
     const { tracker, closed } = this.#registry
-    if (this.#presence === undefined || closed) return
+    if (this.#presence === undefined || closed || this.#isShuttingDown) return
     const isSecond = tracker.getByKey(TOPIC, this.#presence.key).some(({ node }) => node < tracker.id)
     for (const offer of this.#known.get(id)?.offers.values() ?? []) {
       try {

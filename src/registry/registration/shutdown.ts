@@ -43,6 +43,7 @@ export function shutDown(
   const { signals, ...drain } = checkShutdown(options)
   const { graceMs = DRAIN_DEFAULTS.graceMs, settleMs = DRAIN_DEFAULTS.settleMs } = drain
   const drainAndClose = async (watch?: DrainWatch): Promise<void> => {
+    dependents.stopRegistering()
     await registrations.drainAll(drain)
     watch?.stop()
     await dependents.drain(graceMs)

@@ -329,6 +329,16 @@ test('a shutdown drains the containers, registers none again, and ends the conne
   await expect.poll(() => engine.streamCount).toBe(0)
 })
 
+test('a container that starts during a shutdown is not registered', async () => {
+  const { engine, registry } = await setUp({ leaseMs: 400 })
+  const seen: string[] = []
+  registry.on('service_up', () => seen.push('up')).on('service_down', ({ reason }) => seen.push(reason))
+  const stopped = registry.shutdown({ settleMs: 0, graceMs: 1_000 })
+  engine.set(containerWith(WEB, { Id: 'late' }), 'start')
+  await stopped
+  expect(seen).toEqual(['drained'])
+})
+
 test('a probe decides whether the container is ready', async () => {
   const { engine, states } = await setUp()
   const { handle } = await addServer(await localRegistry(), ({ url }, response) =>
