@@ -19,12 +19,12 @@ export function loadPackage(name: string, major: number, attempt: () => Attempt)
   const install = `where rollcall is installed (with -g if it is global), run npm install ${name}@${major}`
   // Node, Jest, Yarn and bundlers have different codes and words.
   const isNotFound = /MODULE_NOT_FOUND|cannot find|could not resolve/i.test(`${code} ${reason}`)
-  if (isNotFound && reason.split(/['"\s,]/).some((word) => word === name || word === `${name}/index.js`)) {
-    throw new RollcallError(
-      'ROLLCALL_PACKAGE_ABSENT',
-      `this part of rollcall needs the package ${name}, and did not find it. A bundle or a copy of the program must include it. If it is not installed: ${install}`,
-      { cause },
-    )
+  const words = reason.split(isNotFound ? /['"\s,]/ : /['"]/)
+  if (words.includes(name) || words.includes(`${name}/index.js`)) {
+    // A bundle that cannot `require` has not looked for the package.
+    const advice = `A bundle or a copy of the program must include it${isNotFound ? `. If it is not installed: ${install}` : ''}`
+    const fault = `this part of rollcall needs the package ${name}, and did not get it (${reason})`
+    throw new RollcallError('ROLLCALL_PACKAGE_ABSENT', `${fault}. ${advice}`, { cause })
   }
   const what = version === undefined ? name : `${name} ${version}`
   const cure =

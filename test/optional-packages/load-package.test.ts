@@ -22,7 +22,7 @@ test.each([
 })
 
 test.each([
-  ['Dynamic require of "undici" is not supported', undefined, undefined],
+  ['Dynamic require of "node:assert" is not supported', undefined, undefined],
   ['Access to this API has been restricted', 'ERR_ACCESS_DENIED', undefined],
   ["Cannot find module './lib/api'", 'MODULE_NOT_FOUND', '7.1.0'],
 ])('another failure is quoted, and nothing is to be installed: %s', (message, code, version) => {
@@ -32,6 +32,12 @@ test.each([
     message: expect.stringContaining(message) as unknown,
   })
   expect(String(failure)).not.toMatch(/install/)
+})
+
+test('a bundle that has left a package out does not say whether it is installed', () => {
+  const failure = failureOf('Dynamic require of "undici" is not supported')
+  expect(failure).toMatchObject({ code: 'ROLLCALL_PACKAGE_ABSENT' })
+  expect(String(failure)).toMatch(/must include it$/)
 })
 
 test('another major version is named, with the one that works', () => {
