@@ -97,7 +97,10 @@ function checkPrivate(folder: string, stats: Stats): void {
  * the sticky bit is set, as in `/tmp`.
  */
 async function checkParents(folder: string, parent: string): Promise<void> {
-  const stats = await stat(parent)
+  const stats = await stat(parent).catch((error: unknown) => {
+    const cure = 'Under node --permission, allow the folders above it with --allow-fs-read'
+    throw pathError(folder, `cannot check who may change ${parent} (${codeOf(error)}). ${cure}`, error)
+  })
   const isReplaceable = (stats.mode & WRITABLE_BY_OTHERS) !== 0 && (stats.mode & STICKY) === 0
   if (isReplaceable || !isTrusted(stats)) {
     throw untrusted(folder, `must be where no other user can replace it: others can change ${parent}`)

@@ -21,8 +21,16 @@ export async function waitAtMost(ms: number, work: Promise<unknown>): Promise<vo
 
 /** Starts the node if it is not started. Rejects when it does not run afterwards. */
 export async function startNode(node: NodeLike): Promise<void> {
+  // Node would throw from `listen` in a later tick, which ends the process.
+  if (isNetworkForbidden()) throw new Error('node --permission forbids the network: add --allow-net')
   if (!isStarted(node)) await node.start()
   if (!isStarted(node)) throw new Error(`the node is ${node.status}`)
+}
+
+/** A Node without the flag allows the network, although it denies this scope. */
+function isNetworkForbidden(): boolean {
+  const { permission } = process as Partial<NodeJS.Process>
+  return permission?.has('net') === false && process.allowedNodeEnvironmentFlags.has('--allow-net')
 }
 
 /** A function, so that the compiler does not assume that the status stays the same during a start. */
