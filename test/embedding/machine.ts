@@ -10,6 +10,8 @@ const TOOLS = process.env['ROLLCALL_TEST_TOOLS']!
 const NO_TELEMETRY = {
   DO_NOT_TRACK: '1',
   NEXT_TELEMETRY_DISABLED: '1',
+  NUXT_TELEMETRY_DISABLED: '1',
+  ASTRO_TELEMETRY_DISABLED: '1',
   DENO_NO_UPDATE_CHECK: '1',
   PM2_DISABLE_VERSION_CHECK: 'true',
   PM2_DISCRETE_MODE: 'true',
@@ -22,15 +24,15 @@ export type Machine = Awaited<ReturnType<typeof startMachine>>
  * A folder with these files, the installed package and the tools. Its commands share a network with only loopback, and
  * their own process ids. So recipes keep their ports, and even a daemon ends with the test.
  */
-export async function startMachine(files: Record<string, string>) {
-  const folder = await mkdtemp(join(TOOLS, 'app-'))
+export async function startMachine(files: Record<string, string>, tools = TOOLS, path = USER_ENV['PATH']) {
+  const folder = await mkdtemp(join(tools, 'app-'))
   await writeFiles(folder, files)
   const env = {
     ...NO_TELEMETRY,
     NO_COLOR: '1',
     HOME: await emptyFolder(),
     APP: folder,
-    PATH: `${TOOLS}/node_modules/.bin:${USER_ENV['PATH']}`,
+    PATH: `${tools}/node_modules/.bin:${path}`,
   }
   const flags = ['--net', '--pid', '--mount-proc', '--kill-child']
   // The shell collects orphans while it waits for `cat`.

@@ -46,9 +46,10 @@ export async function pack(): Promise<string> {
 }
 
 /** Returns a new project in which npm has installed the packed package, and these others. */
-export async function projectWith(packages: string): Promise<string> {
+export async function projectWith(packages: string, env: NodeJS.ProcessEnv = {}): Promise<string> {
   const folder = await emptyFolder()
   await shell(folder, `npm init -y && npm install --no-audit "$tarball" ${packages}`, {
+    ...env,
     tarball: await pack(),
   })
   return folder
