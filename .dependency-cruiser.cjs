@@ -62,7 +62,7 @@ module.exports = {
       '^src/core/',
       '^src/tracker/',
       '^src/health/',
-      '^(node:)?(events|http|http2|net|tls)$',
+      '^(node:)?(diagnostics_channel|events|http|http2|net|tls)$',
       '^node_modules/(@types/)?semver/',
     ]),
     ...REGISTRY_FOLDERS.map(downwards),

@@ -68,7 +68,10 @@ async function inWorker(code: string): Promise<unknown> {
     import(workerData).then(async ({ createRegistry }) => { ${code} })`
   const worker = new Worker(script, { eval: true, workerData: pathToFileURL(main).href })
   // If this thread is late, Node emits both events in one turn.
-  const [[message]] = await Promise.all([once(worker, 'message'), once(worker, 'exit')])
+  const [[message]] = (await Promise.all([once(worker, 'message'), once(worker, 'exit')])) as [
+    [unknown],
+    unknown,
+  ]
   return message
 }
 
@@ -84,7 +87,7 @@ test('in a worker thread, signals warns, and the shutdown waits until the regist
     post(warning)`)
   expect(warning).toEqual({
     code: 'ROLLCALL_INVALID_ARGUMENT',
-    message: expect.stringContaining('has no effect in a worker thread'),
+    message: expect.stringContaining('has no effect in a worker thread') as string,
   })
 })
 
@@ -94,6 +97,6 @@ test('in a worker thread, the error for a port in use names overlapping workers'
   const { port } = server.address() as AddressInfo
   expect(await inWorker(`await createRegistry({ listen: '127.0.0.1:${port}' }).catch(post)`)).toEqual({
     code: 'ROLLCALL_START_FAILED',
-    message: expect.stringMatching(/worker thread.* range of ports/),
+    message: expect.stringMatching(/worker thread.* range of ports/) as string,
   })
 })

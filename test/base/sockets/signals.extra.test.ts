@@ -81,7 +81,7 @@ test.each([
   ['closes another server', 'other.close()', []],
 ])('a handler that %s gets one warning if that cuts the drain short', async (_, onSignal, warnings) => {
   const { lines } = await run(host(onSignal))
-  expect(lines).toEqual(warnings.map((warning) => expect.stringMatching(warning)))
+  expect(lines).toEqual(warnings.map((warning) => expect.stringMatching(warning) as string))
 })
 
 test('the drain leaves in the turn of the signal', async () => {
