@@ -7,7 +7,7 @@ import { modernHandler } from './legacy-handler.ts'
  * A request that leads nowhere if a `fetch` sends it by itself. The port is unassigned and not one that `fetch` refuses. undici
  * refuses the header before it connects.
  */
-const PROBE_URL = 'http://127.0.0.1:4/'
+export const PROBE_URL = 'http://127.0.0.1:4/'
 const PROBE = { method: 'HEAD', headers: { expect: '100-continue' } }
 
 const supporting = new WeakSet<typeof fetch>()
@@ -28,7 +28,7 @@ export function checkDispatcherSupport(send: typeof fetch): Promise<void> | unde
     if (supporting.has(send)) return
     throw new RollcallError(
       'ROLLCALL_FETCH_UNSUPPORTED',
-      'The global fetch ignores the option dispatcher, so it cannot call a service. Use the fetch of Node, or choose an instance with registry.acquire',
+      `The global fetch ignores the option dispatcher or refuses the probe of ${PROBE_URL}, so it cannot call a service. Use the fetch of Node, let that address pass your mock, or choose an instance with registry.acquire`,
       cause === undefined ? undefined : { cause },
     )
   }

@@ -121,8 +121,7 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   }
 
   function ifSupported(start: (fetch: Fetch) => Promise<Response>): Promise<Response> {
-    const fetch = globalFetch.current
-    return checkDispatcherSupport(fetch)?.then(() => start(fetch)) ?? start(fetch)
+    return globalFetch.use((fetch) => checkDispatcherSupport(fetch)?.then(() => start(fetch)) ?? start(fetch))
   }
 
   /** @param input - the first argument of the caller. If it is a `Request`, `url` replaces its URL. */
@@ -163,12 +162,12 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
       if (globalFetch.isPassing(url)) return globalFetch.first(first as Request, given)
       const target = targetOf(url)
       if (target !== undefined) return call(target, given, first)
-      if (parts.domain === undefined) return globalFetch.current(first as Request, given)
+      if (parts.domain === undefined) return globalFetch.use((fetch) => fetch(first as Request, given))
       const own = planOf(given ?? {}, plan)
       const dispatcher = new ServiceDispatcher(parts, fromNow(own))
       if (URL.canParse(url) && new URL(url).hostname.endsWith(`.${parts.domain}`))
         return ifSupported((fetch) => sendTo(fetch, url, markOf(registry, '', own), dispatcher, given, first))
-      return sendTo(globalFetch.current, url, '', dispatcher, given, first)
+      return globalFetch.use((fetch) => sendTo(fetch, url, '', dispatcher, given, first))
     } catch (error) {
       return Promise.reject(toError(error))
     }

@@ -144,3 +144,38 @@ test.each([{}, { connections: 1 }])(
     expect(seen.sort()).toEqual(['GET in GET', 'HEAD in HEAD'])
   },
 )
+
+/** Lets one call in at a time, and starts it without the context of its caller. */
+function oneByOne(send: typeof fetch): typeof fetch {
+  let last: Promise<unknown> = Promise.resolve()
+  const inRoot = AsyncLocalStorage.snapshot()
+  return (input, init) => {
+    const answer = last.then(() => inRoot(send, input, init))
+    last = answer.catch(() => undefined)
+    return answer
+  }
+}
+
+test.each([
+  ['changes each request', (send: typeof fetch) => send, {}],
+  ['changes each request, with a domain', (send: typeof fetch) => send, { domain: 'rollcall' }],
+  ['lets one call in at a time', oneByOne, {}],
+])('a call passes a wrapper around its client once, if that %s', async (_, wrap, options) => {
+  const { registry, urls, requests } = await clientOfWeb()
+  const client = createFetch(registry, options)
+  replaceFetch(wrap((url, init) => client((url as string).replace(/(?=#|$)/, '?a'), init)))
+  expect(await answersOf(fetch, urls)).toEqual(['real', 'real'])
+  expect(requests.map(({ url }) => url)).toEqual(['/a?a', '/a?a'])
+})
+
+test('a mock function sees no probe for an ordinary URL, also after the client was the global fetch', async () => {
+  const { client, urls } = await clientOfWeb()
+  for (const global of [client, real]) {
+    replaceFetch(global)
+    expect(await answersOf(fetch, urls.slice(1))).toEqual(['real'])
+    await answersOf(client, urls)
+  }
+  const mock = vi.fn<typeof fetch>().mockResolvedValueOnce(new Response('mocked'))
+  replaceFetch(mock)
+  expect([await answersOf(client, urls.slice(1)), mock.mock.calls.length]).toEqual([['mocked'], 1])
+})
