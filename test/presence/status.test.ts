@@ -174,6 +174,29 @@ test.each([false, true])(
     }),
 )
 
+test('the deputy of the other side tells of a user whose reporter is lost as the split heals', () =>
+  withSite(4, { graceMs: 20_000 }, async ({ net, nodes: [a, b, c, d], table, enter }) => {
+    net.partition([a, b], [c, d])
+    await net.run(2 * SETTLED_MS)
+    enter(c, 'ada')
+    await net.run(5_000)
+    net.heal()
+    net.isolate(c)
+    c.crash()
+    await net.settle(d.transport.checkAlive(a.id))
+    await net.run(2 * SETTLED_MS)
+    expect([table.writes[0], table.wrong([])]).toEqual(['ada online', []])
+  }))
+
+test('many reports take several turns of the event loop', () =>
+  withSite(1, {}, async ({ net, nodes: [a], table, enter }) => {
+    for (let at = 0; at < 2_500; at++) enter(a, `u${at}`)
+    let inFirstTurn = 0
+    a.clock.setTimer(() => (inFirstTurn = table.size), 0)
+    await net.run(1)
+    expect([inFirstTurn, table.size]).toEqual([1_000, 2_500])
+  }))
+
 test('a reporter that wakes up corrects what the last other listener said when it closed', () =>
   withSite(2, {}, async ({ net, nodes: [a, b], table, enter }) => {
     enter(a, 'ada')
