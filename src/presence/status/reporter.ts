@@ -214,10 +214,10 @@ export class StatusReporter {
 
   readonly #onTick = (): void => {
     const tracker = this.#tracker
+    if (tracker.closed) return
     this.#runTime += TICK_MS
     this.#tick = tracker.clock.setTimer(this.#onTick, TICK_MS)
     this.#schedule()
-    if (tracker.closed) return
     if (this.#leaving !== undefined && this.#runTime > this.#leaving.at + SPREAD_MS)
       this.#end(this.#office.hasOthers())
     if (this.#leaving !== undefined || this.#runTime % 1_000 !== 0) return
