@@ -1,8 +1,7 @@
-import { dirname } from 'node:path'
 import { beforeAll, expect, test } from 'vitest'
-import { projectWith, USER_ENV } from '../install/project.ts'
+import { projectWith } from '../install/project.ts'
 import { startLoad } from './load.ts'
-import { startMachine, type Machine } from './machine.ts'
+import { NEW_NODE_PATH, startMachine, type Machine } from './machine.ts'
 import { BILLING, recipe, recipeFiles } from './recipes.ts'
 
 const TOOLS = [
@@ -10,7 +9,7 @@ const TOOLS = [
   '@sveltejs/kit@3.7.0 @sveltejs/adapter-node@6.0.6 @sveltejs/vite-plugin-svelte@7.4.0',
 ]
 /** These hosts need Node 22 or later. So they have a project of their own. */
-const PATH = `${dirname(process.env['ROLLCALL_TEST_NEW_NODE'] ?? process.execPath)}:${USER_ENV['PATH']}`
+const PATH = NEW_NODE_PATH
 const JOIN = 'ROLLCALL_JOIN=127.0.0.1:7400'
 
 let tools: string

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { expect, onTestFailed, onTestFinished } from 'vitest'
 import { emptyFolder, USER_ENV, writeFiles } from '../install/project.ts'
@@ -19,6 +19,9 @@ const NO_TELEMETRY = {
 }
 
 export type Machine = Awaited<ReturnType<typeof startMachine>>
+
+/** For tools that need Node 22 or later. */
+export const NEW_NODE_PATH = `${dirname(process.env['ROLLCALL_TEST_NEW_NODE'] ?? process.execPath)}:${USER_ENV['PATH']}`
 
 /**
  * A folder with these files, the installed package and the tools. Its commands share a network with only loopback, and
