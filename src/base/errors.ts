@@ -12,6 +12,8 @@ export const ERROR_CODES = {
   ROLLCALL_INVALID_REQUIREMENT: 'A version requirement has a syntax error.',
   ROLLCALL_INVALID_ADDRESS: 'An address has a syntax error or a type that is not supported here.',
   ROLLCALL_LIMIT_EXCEEDED: 'A size or a count exceeds its limit.',
+  ROLLCALL_DRAIN_CUT_SHORT:
+    'Another handler of the signal closed the server or exited during the drain. A warning, never thrown.',
   ROLLCALL_LIMIT_NEAR: 'Four fifths of a limit are in use. Reported by an event, never thrown.',
   ROLLCALL_ALREADY_TRACKED: 'The monitor already tracks this topic and key.',
   ROLLCALL_NOT_TRACKED: 'The monitor does not track this topic and key.',

@@ -13,8 +13,7 @@ test('ERROR_CODES has exactly the codes that the source uses', async () => {
   const text = (await Promise.all(files.map((file) => readFile(join('src', file), 'utf8')))).join('\n')
   const used = new Set([...text.matchAll(/'(ROLLCALL_[A-Z_]+)'/g)].map(([, code]) => code))
   // Process warnings, not errors.
-  for (const name of ['DRAIN_CUT_SHORT', 'MONITOR_FORGOTTEN', 'NODES_PILE_UP'])
-    used.delete(`ROLLCALL_${name}`)
+  for (const name of ['MONITOR_FORGOTTEN', 'NODES_PILE_UP']) used.delete(`ROLLCALL_${name}`)
   // Environment variables of the command.
   for (const name of ['URL', 'TOKEN', 'READ_TOKEN', 'ADMIN_TOKEN']) used.delete(`ROLLCALL_${name}`)
   expect([...used].sort()).toEqual(Object.keys(ERROR_CODES).sort())

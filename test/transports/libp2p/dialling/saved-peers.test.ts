@@ -194,7 +194,8 @@ describe('dialling saved peers', () => {
     expect(early).toBeGreaterThanOrEqual(100)
     expect(early).toBeLessThanOrEqual(100 + 50)
     await advance(9_000)
-    expect(node.dials.length - early).toBeLessThanOrEqual(9 * 50 + 1)
+    // What the first second left unused counts later.
+    expect(node.dials.length).toBeLessThanOrEqual(100 + 10 * 50 + 1)
     expect(new Set(node.dials).size).toBe(256)
     await node.stopAndRead()
   })
