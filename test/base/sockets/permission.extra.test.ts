@@ -1,8 +1,11 @@
+import { execFileSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { projectWithPackage } from '../../support/bundled.ts'
 import { runProgram } from './program.ts'
 
-const has = (flag: string) => process.allowedNodeEnvironmentFlags.has(flag)
+/** Child processes may run on another Node than the tests. */
+const HELP = execFileSync(process.execPath, ['--help'], { encoding: 'utf8' })
+const has = (flag: string) => HELP.includes(`\n  ${flag} `)
 
 /** Runs code that may read only the project, and returns what it printed or its error. */
 async function restricted(code: string, flags = '') {
