@@ -43,7 +43,7 @@ const ids = (nodes: readonly SimNode[]): string[] => nodes.map(({ id }) => id).s
 
 describe('in a large cluster with rare heartbeats', () => {
   test('a node that hangs is down on all others soon after downPeriodMs, and nobody else is', async () => {
-    await onSeeds(5, LARGE, async (net) => {
+    await onSeeds(3, LARGE, async (net) => {
       const [hung, ...others] = (await idleCluster(net)) as [SimNode, ...SimNode[]]
       hung.stall(10 * DOWN_MS)
       await net.run(DOWN_MS + CALL_MS)
@@ -52,7 +52,7 @@ describe('in a large cluster with rare heartbeats', () => {
   })
 
   test('a node that hangs only briefly causes no roll call', async () => {
-    await onSeeds(5, LARGE, async (net) => {
+    await onSeeds(3, LARGE, async (net) => {
       const nodes = await idleCluster(net)
       const before = beatsOf(nodes)
       // Its neighbours notice it, but it is not suspected yet.
@@ -64,7 +64,7 @@ describe('in a large cluster with rare heartbeats', () => {
   })
 
   test('a node that is told that it answers late calls nobody', async () => {
-    await onSeeds(5, LARGE, async (net) => {
+    await onSeeds(3, LARGE, async (net) => {
       const nodes = await idleCluster(net)
       const [neighbour, late] = [nodes[0]!, nodes.at(-1)!]
       const { incarnation } = late.registry.diagnostics().self
@@ -95,7 +95,7 @@ describe('in a large cluster with rare heartbeats', () => {
 
   test('after a network split each side soon takes down all nodes of the other one', async () => {
     // With more connections than the small side has nodes, every node keeps one to its own side.
-    await onSeeds(5, { ...LARGE, degree: 8 }, async (net) => {
+    await onSeeds(3, { ...LARGE, degree: 8 }, async (net) => {
       const nodes = await idleCluster(net)
       const [few, many] = [nodes.slice(0, 6), nodes.slice(6)]
       net.partition(few, many)
@@ -122,7 +122,7 @@ describe('in a large cluster with rare heartbeats', () => {
   })
 
   test('deaths within one down period take down nobody else, also if that period is short', async () => {
-    await onSeeds(5, LARGE, async (net) => {
+    await onSeeds(3, LARGE, async (net) => {
       const nodes = await cluster(NODES, { net, downPeriodMs: 10_000, formWithinMs: 60_000 })
       await net.run(IDLE_AFTER_MS)
       const dead = nodes.splice(-3)

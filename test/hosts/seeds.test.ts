@@ -20,6 +20,7 @@ describeFaults('seeds', () => {
     const nowhere = Array.from({ length: DEAD / 2 }, (_, index) => `10.77.0.${101 + index}:7400`)
     const closed = Array.from({ length: DEAD / 2 }, (_, index) => `${d.ip}:${101 + index}`)
     await start(a, { join: [...nowhere, ...closed], mesh: { maxBackoffMs: BACKOFF_MS } })
+    const startMs = await a.child.ask('cpuMs')
     for (const where of [...nowhere, ...closed])
       await a.child.waitFor('problem', ({ node }) => node === where)
     await wait(2 * BACKOFF_MS)
@@ -28,7 +29,8 @@ describeFaults('seeds', () => {
     await wait(WATCHED_MS)
     const spent = (await a.child.ask('cpuMs')) - cpu
     print(`CPU of ${DEAD} dead seeds in ${WATCHED_MS} ms`, [spent])
-    expect(spent).toBeLessThan(WATCHED_MS / 10)
+    // The seeds cost about a third of the start of the process. A slow machine needs more for both.
+    expect(spent).toBeLessThan(startMs)
 
     const made = await attempts()
     const dials = (where: string): number[] =>

@@ -7,6 +7,8 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
  */
 const LONG: readonly string[] = [
   'test/hosts/drills.test.ts',
+  'test/hosts/promises.test.ts',
+  'test/promises/memory.extra.test.ts',
   'test/processes/rolling.extra.test.ts',
   'test/transports/libp2p/contract.test.ts',
   'test/hostile/floods.extra.test.ts',
