@@ -34,14 +34,7 @@ export async function measureLoss(size: number, percents: readonly number[]): Pr
   const row: Row = {}
   for (const percent of percents) {
     using net = networkFor(size, percent / 100)
-    const formed = await form(net, size).catch((error: unknown) => {
-      if (!String(error).includes('not within')) throw error
-    })
-    if (formed === undefined) {
-      row[`${percent} % loss`] = 'does not form in 5 minutes'
-      continue
-    }
-    const { nodes } = formed
+    const { nodes } = await form(net, size)
     for (const node of nodes) node.forgetEvents()
     const before = net.traffic.gossip.messages
     await net.run(LOSSY_MS)

@@ -47,14 +47,14 @@ class Link {
     this.#random = random
   }
 
-  pass({ from, to, kind }: LinkMessage): readonly number[] {
+  pass({ from, to, kind, sharesPacket }: LinkMessage): readonly number[] {
     if (!this.open) return LOST
     const { loss, gossipLoss, delayMs, repeat, reorder, strayMs } = this.faults
     const random =
       kind === 'gossip'
         ? (this.#gossip ??= this.#random.fork(`${keyOf(from, to)}/gossip`))
         : (this.#stream ??= this.#random.fork(`${keyOf(from, to)}/stream`))
-    const lost = random.chance(kind === 'gossip' ? loss + gossipLoss : loss)
+    const lost = random.chance(kind === 'gossip' ? loss + gossipLoss : loss) && sharesPacket !== true
     const delay = random.between(...delayMs)
     if (kind !== 'gossip') return lost ? LOST : [delay]
     const late = random.chance(reorder) ? random.between(0, strayMs) : 0

@@ -65,6 +65,19 @@ const gossipReceived = (to: Host, from: Host): string[] =>
   to.events.filter((line) => line.startsWith(`${from.id} via`))
 
 describe('SimulatedNetwork', () => {
+  test('if realistic, the messages that wait behind a lost one share packets', () =>
+    simulate({ seed: 1, realistic: true }, async (net) => {
+      const [a, b] = (await mesh(net, 'a', 'b')) as [Host, Host]
+      net.setFaults(a, b, { loss: 0.2 })
+      const texts = Array.from({ length: 1_000 }, (_, at) => String(at))
+      for (const text of texts) void a.transport.publish(encode(text))
+      // Seven of them fit into a packet, and a fifth of the packets waits for 200 ms or more.
+      await net.run(3_000)
+      expect(gossipReceived(b, a).length).toBeLessThan(texts.length)
+      await net.run(22_000)
+      expect(gossipReceived(b, a)).toEqual(texts.map((text) => `a via a: ${text}`))
+    }))
+
   test('loses, delays, repeats and reorders gossip with the given probabilities', async () => {
     const net = new SimulatedNetwork({
       seed: 1,

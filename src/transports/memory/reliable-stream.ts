@@ -10,6 +10,10 @@ const RETRANSMIT_MS = 200
 /** Longest wait between two attempts. TCP waits up to two minutes, but simulations should use a healed link soon. */
 const RETRANSMIT_MAX_MS = { real: 120_000, quick: 1_000 }
 
+/** The data of one TCP packet, and what gossipsub, yamux and Noise add to a message. */
+const PACKET_BYTES = 1_448
+const ENVELOPE_BYTES = 190
+
 /** One end of a link. */
 export interface LinkEnd {
   readonly address: string
@@ -32,7 +36,8 @@ interface Queued<P> {
 
 /**
  * One direction of a connection. Like TCP, it delivers every piece once and in order. A lost piece is sent again, and
- * delays the pieces after it.
+ * delays the pieces after it. On a `realistic` network these then share packets. Otherwise each would risk a loss of its
+ * own, and a link that loses a fifth would carry only 15 messages a second.
  */
 export class ReliableStream<P> {
   readonly #settings: NetworkSettings
@@ -88,15 +93,20 @@ export class ReliableStream<P> {
   }
 
   #pump(): void {
-    const { clock } = this.#settings
+    const { clock, realistic } = this.#settings
+    let room = 0
     for (;;) {
       const next = this.#queue.peekFront()
       if (next === undefined) return
+      const bytes = ENVELOPE_BYTES + (next.info?.payload.length ?? 0)
+      const sharesPacket = realistic && bytes <= room
+      room = (sharesPacket ? room : PACKET_BYTES) - bytes
       const [delay] = deliveryDelays(this.#settings, {
         from: this.#from.address,
         to: this.#to.address,
         kind: next.info?.kind ?? 'control',
         payload: next.info?.payload,
+        ...(sharesPacket && { sharesPacket }),
       })
       if (delay === undefined) {
         this.#retryLater()

@@ -12,6 +12,8 @@ export interface LinkMessage {
   readonly kind: 'gossip' | 'sync' | 'probe' | 'view' | 'control'
   /** The message as the node sent it. Undefined for `control`. Do not modify it. */
   readonly payload: Uint8Array | undefined
+  /** @internal It is in the packet of the message before it, which was not lost. */
+  readonly sharesPacket?: true
 }
 
 /**
