@@ -10,7 +10,7 @@ import { markOf } from './call-mark.ts'
 import { Caller } from './caller.ts'
 import { checkDispatcherSupport } from './dispatcher-support.ts'
 import { ServiceDispatcher } from './dispatcher.ts'
-import { GlobalFetch, urlOf } from './global-fetch.ts'
+import { GlobalFetch, unlessAborted, urlOf } from './global-fetch.ts'
 import {
   planOf,
   resolveFetchOptions,
@@ -117,11 +117,20 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   function call({ service, path }: Target, given?: ServiceRequestInit, input?: unknown): Promise<Response> {
     const { origin, mark, dispatcher } = routeOf(service, given === undefined ? plan : planOf(given, plan))
     origins.remember(origin, service)
-    return ifSupported((fetch) => sendTo(fetch, origin + path, mark, dispatcher, given, input))
+    return ifSupported(
+      (fetch) => sendTo(fetch, origin + path, mark, dispatcher, given, input),
+      signalOf(input, given),
+    )
   }
 
-  function ifSupported(start: (fetch: Fetch) => Promise<Response>): Promise<Response> {
-    return globalFetch.use((fetch) => checkDispatcherSupport(fetch)?.then(() => start(fetch)) ?? start(fetch))
+  function ifSupported(
+    start: (fetch: Fetch) => Promise<Response>,
+    signal: RequestInit['signal'],
+  ): Promise<Response> {
+    return globalFetch.use((fetch) => {
+      const checked = checkDispatcherSupport(fetch)
+      return checked === undefined ? start(fetch) : unlessAborted(checked, signal).then(() => start(fetch))
+    }, signal)
   }
 
   /** @param input - the first argument of the caller. If it is a `Request`, `url` replaces its URL. */
@@ -162,12 +171,17 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
       if (globalFetch.isPassing(url)) return globalFetch.first(first as Request, given)
       const target = targetOf(url)
       if (target !== undefined) return call(target, given, first)
-      if (parts.domain === undefined) return globalFetch.use((fetch) => fetch(first as Request, given))
+      const signal = signalOf(first, given)
+      if (parts.domain === undefined)
+        return globalFetch.use((fetch) => fetch(first as Request, given), signal)
       const own = planOf(given ?? {}, plan)
       const dispatcher = new ServiceDispatcher(parts, fromNow(own))
       if (URL.canParse(url) && new URL(url).hostname.endsWith(`.${parts.domain}`))
-        return ifSupported((fetch) => sendTo(fetch, url, markOf(registry, '', own), dispatcher, given, first))
-      return globalFetch.use((fetch) => sendTo(fetch, url, '', dispatcher, given, first))
+        return ifSupported(
+          (fetch) => sendTo(fetch, url, markOf(registry, '', own), dispatcher, given, first),
+          signal,
+        )
+      return globalFetch.use((fetch) => sendTo(fetch, url, '', dispatcher, given, first), signal)
     } catch (error) {
       return Promise.reject(toError(error))
     }
@@ -175,6 +189,9 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
 
   return Object.assign(serviceFetch, { close: () => caller.close() })
 }
+
+const signalOf = (input: unknown, given: ServiceRequestInit | undefined): RequestInit['signal'] =>
+  given?.signal === undefined && isRequest(input) ? input.signal : given?.signal
 
 /** Starts the deadline. Each redirect is a call of its own, and they share it. */
 const fromNow = (plan: CallPlan): CallPlan =>

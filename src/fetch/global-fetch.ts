@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { isAbortSignal } from '../base/realms.ts'
 import { setDeadline } from '../base/time/deadline.ts'
 import { systemClock } from '../base/time/system.ts'
 import { queueMicrotask } from '../base/timers.ts'
@@ -11,6 +12,8 @@ const MAX_PROBE_MS = 5_000
 
 /** The URL that a client has passed to a later `fetch`. Unused until there is one, because it slows all promises before Node 24. */
 const passedOn = new AsyncLocalStorage<string>()
+
+type Signal = RequestInit['signal']
 
 interface Later {
   readonly global: Fetch
@@ -37,14 +40,17 @@ export class GlobalFetch {
     queueMicrotask(() => (this.#isInstalled ||= globalThis.fetch === client))
   }
 
-  /** Starts a request with the right `fetch`. */
-  use(start: (fetch: Fetch) => Promise<Response>): Promise<Response> {
-    const global = globalThis.fetch
+  /** Starts a request with the right `fetch`. If the program has removed the global one, that is the first. */
+  use(start: (fetch: Fetch) => Promise<Response>, signal: Signal): Promise<Response> {
+    const global = typeof globalThis.fetch === 'function' ? globalThis.fetch : this.#found
     this.#isInstalled = global !== this.#found && (this.#isInstalled || global === this.#client)
     if (global === this.#found || this.#isInstalled || passedOn.getStore() !== undefined)
       return start(this.first)
     const { send, probe } = this.#later?.global === global ? this.#later : this.#meet(global)
-    return probe?.then((isDone) => start(isDone && !this.#isInstalled ? send : this.first)) ?? start(send)
+    if (probe === undefined) return start(send)
+    return unlessAborted(probe, signal).then((isDone) =>
+      start(isDone && !this.#isInstalled ? send : this.first),
+    )
   }
 
   /** Whether a client has passed this request to the global `fetch`, which has led it here. It must go on unchanged. */
@@ -72,6 +78,18 @@ export class GlobalFetch {
     })
     return later
   }
+}
+
+/** A call that waits for a probe ends with its signal, as it would inside `fetch`. */
+export async function unlessAborted<T>(probe: Promise<T>, signal: Signal): Promise<T> {
+  if (!isAbortSignal(signal)) return probe
+  let onAbort = (): void => undefined
+  const aborted = new Promise<void>((resolve) => (onAbort = resolve))
+  if (signal.aborted) onAbort()
+  signal.addEventListener('abort', onAbort)
+  await Promise.race([probe, aborted]).finally(() => signal.removeEventListener('abort', onAbort))
+  if (signal.aborted) throw signal.reason
+  return probe
 }
 
 export const urlOf = (input: unknown): string =>

@@ -179,3 +179,29 @@ test('a mock function sees no probe for an ordinary URL, also after the client w
   replaceFetch(mock)
   expect([await answersOf(client, urls.slice(1)), mock.mock.calls.length]).toEqual([['mocked'], 1])
 })
+
+test.each(['before', 'after'])(
+  'a call that waits for a probe ends with its signal, if fetch was replaced %s the client was made',
+  async (when) => {
+    const { registry, urls, requests, client: earlier } = await clientOfWeb()
+    replaceFetch(
+      (_, init) =>
+        new Promise((_resolve, reject) => {
+          init?.signal?.addEventListener('abort', () => reject(init.signal?.reason as Error))
+        }),
+    )
+    const client = when === 'before' ? createFetch(registry) : earlier
+    const stop = new AbortController()
+    const { signal } = stop
+    const calls = [...urls.map((url) => client(url, { signal })), client(new Request(urls[0]!, { signal }))]
+    stop.abort(Object.assign(new Error('stop'), { code: 'STOP' }))
+    const answers = await Promise.race([Promise.all(calls.map(answerOf)), setImmediate('still waiting')])
+    expect([answers, requests]).toEqual([['STOP', 'STOP', 'STOP'], []])
+  },
+)
+
+test('a client works on when the global fetch is removed', async () => {
+  const { client, urls } = await clientOfWeb()
+  replaceFetch(undefined as never)
+  expect(await answersOf(client, urls)).toEqual(['real', 'real'])
+})
