@@ -15,6 +15,7 @@ export interface Line {
    * line begins like a comment or a setting, as a password can: `#abc`, `//abc`, `aB=c`. It never counts beside a `key`.
    */
   readonly kind: 'key' | 'ambiguous' | 'setting'
+  readonly isInBlockComment?: boolean
 }
 
 export const COMMENT_SIGN = /^\uFFFD*(?:#|\/[/*]|;|--|<!--|::)/
@@ -41,8 +42,8 @@ export const isPaddedBase64 = (text: string): boolean =>
   (/^[a-z\d+/]+==?$/i.test(text) || (/^[\w-]+==?$/.test(text) && beginsWithBase64(text)))
 
 /** Whether the writer may have meant the value as a comment or a setting. Quotes end the doubt. */
-export function isDoubtful({ kind, text, value }: Line): boolean {
-  if (kind !== 'key') return true
+export function isDoubtful({ kind, text, value, isInBlockComment = false }: Line): boolean {
+  if (kind !== 'key' || (isInBlockComment && text.startsWith(value))) return true
   if (isPaddedBase64(value)) return false
   // For a shell, `NAME= #text` is an empty variable and a comment.
   if (value.startsWith('#') && /^[^#]*[=:]\s+#/.test(text)) return true
@@ -81,7 +82,9 @@ export function withBlockComments(lines: readonly Line[], all: readonly string[]
     open = undefined
   }
   return lines.map((line) =>
-    inside.has(line.number) && line.text.includes('ROLLCALL_') ? { ...line, kind: 'setting' } : line,
+    inside.has(line.number)
+      ? { ...line, isInBlockComment: true, kind: line.text.includes('ROLLCALL_') ? 'setting' : line.kind }
+      : line,
   )
 }
 

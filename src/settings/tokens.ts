@@ -7,7 +7,14 @@ import {
   type Source,
   type Warn,
 } from './text-file.ts'
-import { COMMENT_SIGN, isDoubtful, readLines, readOnlyLine, unknownKey } from './key-lines.ts'
+import {
+  COMMENT_SIGN,
+  isDoubtful,
+  readLines,
+  readOnlyLine,
+  unknownKey,
+  withBlockComments,
+} from './key-lines.ts'
 import { trim } from './values.ts'
 import { findWrappedKey, WRAPPED } from './wrapped-key.ts'
 
@@ -42,7 +49,7 @@ const asArgument = (source: Source): Source => ({ ...source, code: 'ROLLCALL_INV
 
 function findToken(text: string, source: Source, { pattern, rule }: TokenSyntax, warn?: Warn): string {
   const all = splitLines(text)
-  const lines = readLines(all, OWN_NAME)
+  const lines = withBlockComments(readLines(all, OWN_NAME), all)
   // There is only one token, so a line with a comment sign never counts beside a plain one.
   const keys = lines.filter((line) => line.kind === 'key' && !COMMENT_SIGN.test(line.text))
   // Base64 can begin with // or --, but no token begins with #.

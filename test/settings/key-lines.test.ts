@@ -53,10 +53,20 @@ test.each([
 test.each([
   ['/*\nROLLCALL_SECRET=changemechangeme\n*/', /^[\da-f]{64}$/],
   ['<!--\nROLLCALL_SECRET=changemechangeme\n-->\nthe-key-of-this-cluster', /^the-key-of-this-cluster$/],
+  ['/*\nthe-old-key-of-this-cluster\n*/', /^the-old-key-of-this-cluster$/],
   ['ROLLCALL_SECRET= #changemechangeme', /^#changemechangeme$/],
 ])('the file %j gives a warning and the secret %s', (text, secret) => {
   const warnings: string[] = []
   const options = readSecretFile(fileWith(text), (message) => void warnings.push(message))
   expect(options.secret).toMatch(secret)
   expect(warnings.join()).toMatch('comment')
+})
+
+test.each([
+  ['/*\nthe-old-token\n*/', /^the-old-token$/],
+  ['/*\nROLLCALL_TOKEN=changeme\n*/', /^[\da-f]{64}$/],
+])('the token file %j gives a warning and the token %s', (text, token) => {
+  const warnings: string[] = []
+  expect(readTokenFile(fileWith(text), TOKEN_SYNTAX, (message) => void warnings.push(message))).toMatch(token)
+  expect(warnings).toHaveLength(1)
 })
