@@ -188,6 +188,9 @@ const listen = (server: Server, path: string): Promise<void> =>
 
 function checkLength(path: string): void {
   if (Buffer.byteLength(path) > MAX_PATH_BYTES) {
-    throw pathError(path, `must have at most ${MAX_PATH_BYTES} bytes; use a folder with a shorter path`)
+    const cure = isDefaultFolder(dirname(path))
+      ? 'set XDG_RUNTIME_DIR to a folder with a shorter path, or give openConsole a path'
+      : 'use a folder with a shorter path'
+    throw pathError(path, `must have at most ${MAX_PATH_BYTES} bytes; ${cure}`)
   }
 }

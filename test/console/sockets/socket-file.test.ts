@@ -137,6 +137,13 @@ describe('opening', () => {
     expect(await runLines(console.path, '6 * 7\n')).toBe('42\n')
   })
 
+  test('names the cure if the default folder is too long', async () => {
+    const folder = join(await makeFolder(), 'x'.repeat(90))
+    await mkdir(folder)
+    vi.stubEnv('XDG_RUNTIME_DIR', folder)
+    await expect(openConsole(await startRegistry())).rejects.toThrow('set XDG_RUNTIME_DIR')
+  })
+
   test.each([{ path: '' }, { path: 7 }, { path: 'a\0b' }, { paht: '/tmp/x' }, null])(
     'refuses %o',
     async (options) => {
