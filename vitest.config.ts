@@ -90,7 +90,7 @@ export default defineConfig(({ mode }) => {
       hookTimeout: 300_000,
       // Its default of 1 s is too short on a busy machine.
       expect: { poll: { timeout: 30_000 } },
-      globalSetup: 'test/support/bundled.ts',
+      globalSetup: ['test/support/plain-environment.ts', 'test/support/bundled.ts'],
       setupFiles: ['test/support/compile-cache.setup.ts', 'test/support/forgotten-monitors.setup.ts'],
       experimental: { viteModuleRunner: !isNative, nodeLoader: false },
       // Vitest leaves one core idle by default: that is half of a machine with two.
