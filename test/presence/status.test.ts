@@ -312,6 +312,21 @@ test('a new server ends the grace of a user whom it never saw, if the reporter i
     expect(table.writes).toEqual(['ada online', 'ada offline'])
   }))
 
+test('so does a new server that takes the place of the deputy', () =>
+  withSite(2, { graceMs: 10_000 }, async ({ net, nodes: [a, b], table, serve, enter }) => {
+    const tab = enter(a, 'ada')
+    await net.run(5_000)
+    tab.close()
+    await net.run(2_000)
+    serve(await SimNode.start({ net, name: 'c', join: [a.address] }))
+    await net.run(3_000)
+    b.crash()
+    await net.run(1_000)
+    a.crash()
+    await net.run(SETTLED_MS)
+    expect(table.writes.at(-1)).toBe('ada offline')
+  }))
+
 test('a clock that is behind does not hide the reports of the next reporter for good', () =>
   withSite(2, {}, async ({ net, nodes: [a, b], table, enter }) => {
     b.jumpWall(-20_000)
