@@ -15,7 +15,9 @@ const SOCKETS = [
   'test/transports/libp2p/**/*.test.ts',
 ]
 /** Tests of processes wait most of the time, so there may be more of them than CPUs. */
-const WAITING_WORKERS = 2 * availableParallelism()
+const WAITING = { maxWorkers: 2 * availableParallelism(), sequence: { groupOrder: 1 } }
+/** The slow ones keep many processes busy. With as many workers, those would wait seconds for a CPU, and miss their times. */
+const BUSY = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 2 } }
 /** Tests that `npm test` leaves out: they are slow, or need root, the git history or another program than Node. */
 const EXTRA = ['test/**/*.extra.test.ts']
 /** Tests that measure the heap, so they cannot share a process with others. */
@@ -56,7 +58,12 @@ const simulated = (
 })
 
 /** These tests live by the real time. So the CPU-bound tests end first. */
-const real = (name: string, include: string[], exclude: string[] = []): TestProjectInlineConfiguration => ({
+const real = (
+  name: string,
+  include: string[],
+  workers: typeof BUSY,
+  exclude: string[] = [],
+): TestProjectInlineConfiguration => ({
   extends: true,
   test: {
     name,
@@ -65,8 +72,7 @@ const real = (name: string, include: string[], exclude: string[] = []): TestProj
     setupFiles: ['test/support/child-node.setup.ts'],
     isolate: false,
     execArgv: YOUNG_OBJECTS,
-    maxWorkers: WAITING_WORKERS,
-    sequence: { groupOrder: 1 },
+    ...workers,
   },
 })
 
@@ -101,13 +107,14 @@ export default defineConfig(({ mode }) => {
         simulated('unit', ['test/**/*.test.ts'], EXTRA),
         simulated('extra-unit', EXTRA),
         { extends: true, test: { name: 'heap', include: HEAP, ...CPU_BOUND } },
-        real('hosts', HOSTS),
+        real('hosts', HOSTS, BUSY),
         real(
           'extra-sockets',
           SOCKETS.map((glob) => glob.replace('.test.ts', '.extra.test.ts')),
+          BUSY,
         ),
-        real('sockets', SOCKETS, EXTRA),
-        real('browser', BROWSER),
+        real('sockets', SOCKETS, WAITING, EXTRA),
+        real('browser', BROWSER, BUSY),
       ],
     },
   }

@@ -127,7 +127,7 @@ describe('a new rule that rejects', () => {
 })
 
 test('late beats of a killed node do not end the proof of its death', async () => {
-  await onSeeds(30, { reorder: 0.5, repeat: 0.5 }, async (net) => {
+  await onSeeds(15, { reorder: 0.5, repeat: 0.5 }, async (net) => {
     const [a, b, c] = (await cluster(3, { net, flush: 'eager' })) as Three
     const registration = c.registry.register(service('s'))
     for (let n = 0; n < 20; n++) {

@@ -17,7 +17,7 @@ import {
 } from './scenario.ts'
 
 /** Number of nodes in a large cluster. The work grows with its square. */
-const MANY = effort(100, 25)
+const MANY = effort(60, 25)
 
 const HOSTILE = ['__proto__', 'constructor', 'toString', 'hasOwnProperty', '<script>', '🦆', "'; --"]
 

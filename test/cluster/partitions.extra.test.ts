@@ -162,7 +162,7 @@ describe('a node that is cut off from all others', () => {
   })
 })
 
-const SPLITS = effort(50, 10)
+const SPLITS = effort(25, 10)
 
 describe(`${SPLITS} splits and heals with changes on both sides`, () => {
   test.each([

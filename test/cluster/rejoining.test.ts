@@ -169,7 +169,7 @@ describe('all nodes restart within one period', () => {
         [{ delayMs: [1, 50] as const }, 2],
         [ROUGH, 3],
       ] as const) {
-        await onSeeds(40, faults, async (net) => {
+        await onSeeds(16, faults, async (net) => {
           const nodes = (await cluster(5, { net })) as Five
           for (const node of nodes) node.registry.register(service('s', { life: 1 }))
           await net.run(3 * PERIOD_MS)

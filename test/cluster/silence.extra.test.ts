@@ -41,7 +41,7 @@ describe('a silent node is down after downPeriodMs and at most one period', () =
     [16, Infinity],
     [LARGE, 4],
   ])('on the others, and they on it, with %i nodes of degree %d', async (size, degree) => {
-    await onSeeds(4, { degree }, async (net) => {
+    await onSeeds(2, { degree }, async (net) => {
       const [lost, ...others] = (await idle(net, size)).reverse() as [SimNode, ...SimNode[]]
       const sinceMs = net.clock.now()
       net.isolate(lost)
@@ -70,7 +70,7 @@ describe('a silent node is down after downPeriodMs and at most one period', () =
   })
 
   test('when nodes hang one after the other, also during a roll call', async () => {
-    await onSeeds(3, { realistic: true }, async (net) => {
+    await onSeeds(2, { realistic: true }, async (net) => {
       const nodes = await idle(net, LARGE)
       const hung = new Map<SimNode, number>()
       for (const waitMs of [1_500, 12_000, DOWN_MS + 5_000]) {

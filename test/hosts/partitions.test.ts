@@ -110,6 +110,9 @@ describeFaults('partitions', () => {
       [d, b],
       [e, a],
     ] as const
+    const waitedForCpuMs = async (): Promise<number[]> =>
+      Promise.all([a, b, c, d, e].map(({ child }) => child.ask('waitedForCpuMs')))
+    const before = await waitedForCpuMs()
     const soon = await Promise.all(
       pairs.map(async ([one, other]) => {
         await one.waitFor('node_up', other)
@@ -117,11 +120,10 @@ describeFaults('partitions', () => {
         return timeUntilSeen(one, other)
       }),
     )
-    await expectConnected([a, b, c, d, e])
-    // The same without a reconnect. This shows how busy the machine is.
-    const ordinary = await Promise.all([timeUntilSeen(b, a), timeUntilSeen(c, d)])
-    print('seen just after a reconnect, and later', [...soon, ...ordinary])
-    expect(Math.max(...soon)).toBeLessThan(PERIOD_MS + SLACK_MS + 3 * Math.max(...ordinary))
+    const waits = (await waitedForCpuMs()).map((ms, index) => ms - before[index]!)
+    print('seen just after a reconnect', soon)
+    // The handshakes of a reconnect need the CPU at both ends, one after the other.
+    expect(Math.max(...soon)).toBeLessThan(PERIOD_MS + SLACK_MS + 2 * Math.max(...waits))
   })
 
   test('no node goes down when a connection works in one direction only, and all writes arrive', async () => {

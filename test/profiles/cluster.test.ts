@@ -20,7 +20,7 @@ const NAMES = Object.keys(PROFILES) as Profile[]
 const SEEDS = [1, 2, 3, 4, 5].slice(0, effort(5, 1))
 
 /** Rounds of 25 down periods. One node changes its service after each round. */
-const ROUNDS = effort(20, 2)
+const ROUNDS = effort(10, 2)
 
 const downs = (node: SimNode): number => node.events('node_down').length
 

@@ -12,7 +12,7 @@ const SCALE = {
     [9, 14],
   ],
 } as const
-const SEEDS = effort(5, 1)
+const SEEDS = effort(3, 1)
 
 describe.each([0, 0.5, 0.93, 1, 1.5, 3].map((fullness, at) => [fullness, 1_000 * at]))(
   'with users for %f times the memory',

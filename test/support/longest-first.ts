@@ -7,7 +7,8 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
  */
 const LONG: readonly string[] = [
   'test/hosts/drills.test.ts',
-  'test/hosts/promises.test.ts',
+  'test/cluster/churn.heap.test.ts',
+  'test/promises/liveness.test.ts',
   'test/promises/memory.extra.test.ts',
   'test/processes/rolling.extra.test.ts',
   'test/transports/libp2p/contract.test.ts',
@@ -21,7 +22,7 @@ for (const path of LONG)
 
 const isLong = ({ moduleId }: TestSpecification): boolean => LONG.some((path) => moduleId.endsWith(path))
 
-/** Starts the longest tests of each project first. */
+/** Starts the longest tests of each project first. The project with most files comes last, so that short ones end the run. */
 export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const byProject = new Map<string, TestSpecification[]>()
@@ -31,9 +32,8 @@ export class LongestFirst extends BaseSequencer {
       if (others === undefined) byProject.set(name, [file])
       else others.push(file)
     }
-    return [...byProject.values()].flatMap((each) => [
-      ...each.filter(isLong),
-      ...each.filter((file) => !isLong(file)),
-    ])
+    return [...byProject.values()]
+      .sort((a, b) => a.length - b.length)
+      .flatMap((each) => [...each.filter(isLong), ...each.filter((file) => !isLong(file))])
   }
 }
