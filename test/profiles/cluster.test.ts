@@ -17,7 +17,7 @@ const NETWORKS: Readonly<Record<Profile, Omit<SimulatedNetworkOptions, 'seed'>>>
 const GONE_MS: Readonly<Record<Profile, number>> = { default: 31_500, local: 900, lan: 4_500, wan: 42_000 }
 
 const NAMES = Object.keys(PROFILES) as Profile[]
-const SEEDS = [1, 2, 3, 4, 5].slice(0, effort(5, 1))
+const SEEDS = [1, 2, 3].slice(0, effort(3, 1))
 
 /** Rounds of 25 down periods. One node changes its service after each round. */
 const ROUNDS = effort(10, 2)

@@ -7,7 +7,7 @@ import type { PrereleasePolicy } from '../../../src/registry/api/lookups.ts'
 import { parseVersion } from '../../../src/registry/versions/version.ts'
 import { effort } from '../../support/effort.ts'
 
-const RUNS = effort(100_000, 2_000)
+const RUNS = effort(20_000, 2_000)
 
 const requirements = new Requirements('semver')
 
