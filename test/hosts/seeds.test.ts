@@ -29,7 +29,7 @@ describeFaults('seeds', () => {
     await wait(WATCHED_MS)
     const spent = (await a.child.ask('cpuMs')) - cpu
     print(`CPU of ${DEAD} dead seeds in ${WATCHED_MS} ms`, [spent])
-    // The seeds cost about a third of the start of the process. A slow machine needs more for both.
+    // The start of the process is the measure, because a slow machine needs more CPU time for both.
     expect(spent).toBeLessThan(startMs)
 
     const made = await attempts()
