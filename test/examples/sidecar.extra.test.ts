@@ -1,4 +1,5 @@
-import { setTimeout } from 'node:timers/promises'
+import { once } from 'node:events'
+import { connect, createServer, type AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { createRegistry, type Registry } from '../../src/index.ts'
 import { startSidecar, TOKEN } from '../cli/sidecar.ts'
@@ -15,6 +16,8 @@ interface Sidecar {
   readonly registry: Registry
   /** For each service that went down: the pid of its script, and the reason. */
   readonly downs: readonly unknown[]
+  /** All that the scripts have sent to the sidecar. */
+  readonly sent: () => string
   /** Starts the shell script, and waits for its service. */
   readonly startScript: () => Promise<Run>
 }
@@ -27,7 +30,16 @@ async function joinSidecar(): Promise<Sidecar> {
   onTestFinished(() => registry.close())
   const downs: unknown[] = []
   registry.on('service_down', ({ instance, reason }) => downs.push({ ...instance.metadata, reason }))
-  const env = { ROLLCALL_URL: ready.url, ROLLCALL_TOKEN: TOKEN, LEASE_MS: String(LEASE_MS) }
+  let sent = ''
+  const tap = createServer((client) => {
+    const agent = connect(Number(new URL(ready.url).port), '127.0.0.1')
+    client.on('data', (chunk) => (sent += String(chunk))).on('error', () => agent.destroy())
+    client.pipe(agent.on('error', () => client.destroy())).pipe(client)
+  })
+  await once(tap.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void tap.close())
+  const url = `http://127.0.0.1:${(tap.address() as AddressInfo).port}`
+  const env = { ROLLCALL_URL: url, ROLLCALL_TOKEN: TOKEN, LEASE_MS: String(LEASE_MS) }
   const startScript = async (): Promise<Run> => {
     const script = start('examples/sidecar.sh', [], env)
     const service = { address: '127.0.0.1:3700', nodeName: 'side', metadata: { pid: script.child.pid } }
@@ -36,7 +48,7 @@ async function joinSidecar(): Promise<Sidecar> {
       .toContainEqual(expect.objectContaining(service))
     return script
   }
-  return { registry, downs, startScript }
+  return { registry, downs, sent: () => sent, startScript }
 }
 
 const noCurl = isProgramMissing('curl', 'the shell example is not tested')
@@ -44,11 +56,14 @@ const noCurl = isProgramMissing('curl', 'the shell example is not tested')
 test.skipIf(noCurl)(
   'a service in a shell script can be looked up, and expires after the script dies',
   async () => {
-    const { registry, downs, startScript } = await joinSidecar()
+    const { registry, downs, sent, startScript } = await joinSidecar()
     const older = await startScript()
     const killed = await startScript()
-    // Both have renewed their leases once by then.
-    await setTimeout(LEASE_MS / 2)
+    // The second request of a script renews its lease.
+    for (const { child } of [older, killed])
+      await expect
+        .poll(() => sent().match(new RegExp(`^\\w+ /\\S*\\D${child.pid}\\b`, 'gm'))?.length)
+        .toBeGreaterThan(1)
     killed.child.kill('SIGKILL')
     await waitFor(() => expect(downs).not.toEqual([]), { timeout: 3 * LEASE_MS })
     // The lease of the older script would have ended first, if it had not renewed it again.

@@ -23,8 +23,15 @@ describeFaults('seeds', () => {
     const startMs = await a.child.ask('cpuMs')
     for (const where of [...nowhere, ...closed])
       await a.child.waitFor('problem', ({ node }) => node === where)
-    await wait(2 * BACKOFF_MS)
-    await attempts()
+    // After three dials, the pauses have their full length.
+    const early: string[] = []
+    await until(
+      async () => {
+        early.push(...(await attempts()).map(({ to, port }) => `${to}:${port}`))
+        return closed.every((where) => early.filter((each) => each === where).length >= 3)
+      },
+      { what: 'three dials of each closed port' },
+    )
     const cpu = await a.child.ask('cpuMs')
     await wait(WATCHED_MS)
     const spent = (await a.child.ask('cpuMs')) - cpu
