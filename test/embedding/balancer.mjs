@@ -5,9 +5,13 @@ import { setTimeout as pause } from 'node:timers/promises'
 
 const answers = {}
 async function call(port, path) {
-  const answer = await fetch(`http://127.0.0.1:${port}${path}`, { method: 'POST' })
-    .then(async (response) => `${response.status} ${await response.text()}`)
-    .catch(String)
+  let answer
+  try {
+    const response = await fetch(`http://127.0.0.1:${port}${path}`, { method: 'POST' })
+    answer = `${response.status} ${await response.text()}`
+  } catch (error) {
+    answer = `port ${port}: ${String(error.cause ?? error)}`
+  }
   answers[answer] = Number(answers[answer] ?? 0) + 1
 }
 

@@ -60,10 +60,11 @@ async function serve(
   const closed = new Promise<void>((resolve) => registry.tracker.once('close', resolve))
   // Loaded on demand, because no other command needs it. The HTTP server and the console close with the registry.
   const { serveHttp } = await import('../../http/server.ts')
-  const http =
-    config.http && (await serveHttp(registry, { metrics: await metricsOf(registry), ...config.http }))
+  const httpOptions = config.http && { metrics: await metricsOf(registry), ...config.http }
   const console = config.console && (await openConsole(registry, config.console))
   const role = config.role && (await startRole(config.role, registry, log))
+  // It starts last, because `/readyz` speaks for the whole process.
+  const http = httpOptions && (await serveHttp(registry, httpOptions))
   await printReady(registry, { url: http?.url, console: console?.path, ...role?.places }, printer)
   logJoin(registry, log)
   const error = await Promise.race([stopped, fatalError, closed])

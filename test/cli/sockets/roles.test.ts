@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import type { ServerResponse } from 'node:http'
 import { join } from 'node:path'
@@ -8,6 +9,7 @@ import { CLUSTER } from '../../support/cluster-name.ts'
 import { makeFolder } from '../../console/fixtures.ts'
 import { spawnCommand } from '../../console/processes.ts'
 import { addServer } from '../../fetch/servers.ts'
+import { freePort } from '../../support/free-port.ts'
 import { waitFor } from '../../support/wait-for.ts'
 
 async function fileWith(text: string): Promise<string> {
@@ -15,6 +17,12 @@ async function fileWith(text: string): Promise<string> {
   await writeFile(path, text)
   return path
 }
+
+const statusAt = (port: number, path: string) =>
+  fetch(`http://127.0.0.1:${port}${path}`).then(
+    ({ status }) => status,
+    () => 'refused',
+  )
 
 test('the proxy serves its routes and metrics, reads the routes again at SIGHUP, and drains at SIGTERM', async () => {
   const registry = await createRegistry({ cluster: CLUSTER })
@@ -63,6 +71,17 @@ test('the proxy serves its routes and metrics, reads the routes again at SIGHUP,
   await expect.poll(() => statusOf('/b').catch(() => 'refused')).toBe('refused')
   held[0]?.end()
   expect([await slow, await run.code]).toEqual([200, EXIT.ok])
+})
+
+test('when /readyz first answers, the proxy and the console are open', async () => {
+  const [port, httpPort] = [await freePort(), await freePort()]
+  const routes = await fileWith('[{ "path": "/a", "service": "Web" }]')
+  const socket = join(await makeFolder(), 'console')
+  spawnCommand(
+    `proxy --port ${port} --http-port ${httpPort}`.split(' ').concat('--routes', routes, '--console', socket),
+  )
+  await expect.poll(() => statusAt(httpPort, '/readyz'), { interval: 1 }).toBe(200)
+  expect([existsSync(socket), await statusAt(port, '/b')]).toEqual([true, 404])
 })
 
 test.each([
