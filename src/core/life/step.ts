@@ -300,7 +300,9 @@ function followDial(
 function die(member: Member, found: Absence, now: number): Step {
   const { life, status, doubt } = member
   if (life.is === 'dead') return to(member)
-  const dead = become(member, { is: 'dead', reason: found, since: now })
+  // A beat on its way may be later than the first refusal of a firewall. It must be later than the proof.
+  const proven = withDoubt(member, { absence: { found, since: now } })
+  const dead = become(proven, { is: 'dead', reason: found, since: now })
   // It may live on another host with the same address.
   if (status === 'joining') return to(dead, { do: 'hint', kind: 'challenge' })
   if (status !== 'up') return to(dead, ...reportDeath(member, found))

@@ -68,6 +68,15 @@ describe('a sign of life', () => {
     expect([after(DOWN_MS), after(DOWN_MS + 1)]).toEqual([[], ['refused']])
   })
 
+  test('does not end a proof of death because a firewall refused long before', () => {
+    const { member } = tell(
+      doubted(UP, { lostAt: NOW, ...refusedSince(NOW - 2 * DOWN_MS) }),
+      dialled('refused'),
+    )
+    const late = tell(member, beat(false)).member
+    expect(tell(late, dialled('refused', 'revival')).outcome).toBe('dead: hint ping')
+  })
+
   test('ends a loss and a suspicion by gossip, after more than probeTimeoutMs', () => {
     const member = doubted(SUSPECTED, { lostAt: HEARD_AT })
     const [soon, later] = [0, 1].map((ms) => tell(member, beat(false, HEARD_AT + TIMEOUT_MS + ms)))
