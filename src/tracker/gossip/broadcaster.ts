@@ -128,12 +128,11 @@ export class Broadcaster {
     const longestMs = (this.#presentHeartbeatPeriods - 0.5) * broadcastPeriodMs
     this.#heartbeatDueAt = Math.min(this.#heartbeatDueAt, now + longestMs)
     if (now < this.#heartbeatDueAt) return
-    const isAnswer = this.#calledUntil !== undefined
     this.#endCall(now)
     this.#heartbeatPeriods = Math.min(2 * this.#heartbeatPeriods, this.#presentHeartbeatPeriods)
     // Due half a period early. A tick may come slightly too soon, and must still send the heartbeat.
     this.#heartbeatDueAt = now + (this.#heartbeatPeriods - 0.5) * broadcastPeriodMs
-    void this.#publish(this.#takeFrame(), isAnswer || this.#mayHaveMissed ? 'urgent' : 'plain')
+    void this.#publish(this.#takeFrame(), this.#mayHaveMissed ? 'urgent' : 'plain')
   }
 
   /** The application wrote something. */
@@ -172,7 +171,7 @@ export class Broadcaster {
   called(): void {
     const { clock, downPeriodMs } = this.#options
     const few = heartbeatPeriods(this.#options)
-    if (this.#presentHeartbeatPeriods > few) this.beatSoon(PARTS.step * downPeriodMs, 'urgent')
+    if (this.#presentHeartbeatPeriods > few) this.beatSoon(PARTS.step * downPeriodMs)
     if (this.#maxHeartbeatPeriods > few) this.#calledUntil = clock.now() + PARTS.grace * downPeriodMs
   }
 

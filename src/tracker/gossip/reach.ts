@@ -1,5 +1,5 @@
 import type { Membership } from '../../core/membership.ts'
-import { FEW_NODES, type ResolvedTrackerOptions } from '../options.ts'
+import type { ResolvedTrackerOptions } from '../options.ts'
 
 /**
  * How well this node reaches the others. `all`: each is a neighbour. `any`: it needs only some, and can dial whom it likes.
@@ -10,6 +10,5 @@ export type Reach = 'all' | 'any' | 'some'
 export function reachOf({ transport }: ResolvedTrackerOptions, membership: Membership): Reach {
   const isUp = (node: string): boolean => membership.get(node)?.status === 'up'
   if (transport.neighbours().filter(isUp).length === membership.upCount) return 'all'
-  const isHindered = membership.upCount < FEW_NODES || transport.dials?.().some(({ where }) => isUp(where))
-  return isHindered === true ? 'some' : 'any'
+  return transport.dials?.().some(({ where }) => isUp(where)) === true ? 'some' : 'any'
 }

@@ -1,0 +1,46 @@
+import { expect, test } from 'vitest'
+import { cluster, type SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
+import { decodeGossip } from '../../../src/wire/gossip.ts'
+import { WIRE_LIMITS } from '../../../src/wire/limits.ts'
+import { onSeeds } from '../../cluster/scenario.ts'
+
+// A message that takes every path costs a hub one copy for each neighbour. So a slow hub would get slower.
+
+/** Collects the signatures of all beats from now on, by who forwards them. */
+function tapBeats(net: SimulatedNetwork) {
+  const beats = { few: new Set(), all: new Set() }
+  net.tap(({ kind, payload }) => {
+    if (kind !== 'gossip' || payload === undefined) return
+    const gossip = decodeGossip(payload, WIRE_LIMITS)
+    if (gossip.kind === 'beat') beats[gossip.fewForwarders ? 'few' : 'all'].add(gossip.head.signature)
+  })
+  return beats
+}
+
+test('nodes that have not dialled each other yet leave their beats to few forwarders', async () => {
+  await onSeeds(5, { realistic: true }, async (net) => {
+    const beats = tapBeats(net)
+    await cluster(6, { net, seeds: 1 })
+    await net.run(5_000)
+    expect(beats.few.size).toBeGreaterThan(6)
+    expect(beats.all.size).toBe(0)
+  })
+})
+
+test.each([
+  ['few', 'the nodes can dial each other'],
+  ['all', 'they depend on a hub'],
+])('%s forward the answers to a roll call if %s', async (who) => {
+  await onSeeds(3, { realistic: true }, async (net) => {
+    const [seed, hung, ...others] = (await cluster(20, { net, seeds: 1 })) as [SimNode, SimNode, ...SimNode[]]
+    if (who === 'all') net.limitLinks([hung, ...others].map((other) => [seed, other]))
+    await net.run(120_000)
+    const beats = tapBeats(net)
+    hung.stall(60_000)
+    await net.run(35_000)
+    const { few, all } = beats
+    const share = (who === 'few' ? few : all).size / (few.size + all.size)
+    expect(share).toBeGreaterThan(0.8)
+    for (const other of others) expect(other.events('node_down')).toMatchObject([{ about: hung.id }])
+  })
+})
