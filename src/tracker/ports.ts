@@ -177,7 +177,10 @@ export interface Transport {
   checkAlive(peer: NodeId, isCheap?: boolean): Promise<Liveness>
   /** Closes all connections to a neighbour that no longer answers. The transport then dials it again. */
   hangUp(peer: NodeId, why: string): void
-  /** Addresses and nodes that do not answer, and seeds that have not answered yet. Optional, for diagnosis. */
+  /**
+   * Addresses and nodes that do not answer, and seeds that have not answered yet. Optional, for diagnosis. While it lists a node
+   * that is up, all beats of this node take every path.
+   */
   dials?(): readonly DialState[]
   /** What this node was told to join. Optional, for diagnosis. */
   seeds?(): readonly SeedState[]

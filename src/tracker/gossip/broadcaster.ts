@@ -34,6 +34,9 @@ const ENTRIES_PER_WRITE = 20
 /** No owner waits for more writes. A beat with so many blocks each node for about 10 ms. */
 const MOST_WRITES = 2_000
 
+/** A node that the few forwarders miss gets a beat up to so much later, ms. */
+const LATE_COPY_MS = 1_000
+
 /** Only a plain beat may be left to few forwarders. */
 type BeatKind = 'plain' | 'urgent' | 'goodbye'
 
@@ -102,6 +105,11 @@ export class Broadcaster {
     return Math.min(MAX_FIRST_PERIODS, few, this.#maxHeartbeatPeriods / few)
   }
 
+  /** An answer to a roll call must not arrive after the verdict: it would bring back a node that has died meanwhile. */
+  get #answerKind(): BeatKind {
+    return PARTS.step * this.#options.downPeriodMs < LATE_COPY_MS ? 'urgent' : 'plain'
+  }
+
   /** The signed head of this node's present state. */
   head(left = false): SignedHead {
     // Rounded up, so that the promise is never shorter than meant.
@@ -128,11 +136,12 @@ export class Broadcaster {
     const longestMs = (this.#presentHeartbeatPeriods - 0.5) * broadcastPeriodMs
     this.#heartbeatDueAt = Math.min(this.#heartbeatDueAt, now + longestMs)
     if (now < this.#heartbeatDueAt) return
+    const kind = this.#calledUntil === undefined ? 'plain' : this.#answerKind
     this.#endCall(now)
     this.#heartbeatPeriods = Math.min(2 * this.#heartbeatPeriods, this.#presentHeartbeatPeriods)
     // Due half a period early. A tick may come slightly too soon, and must still send the heartbeat.
     this.#heartbeatDueAt = now + (this.#heartbeatPeriods - 0.5) * broadcastPeriodMs
-    void this.#publish(this.#takeFrame(), this.#mayHaveMissed ? 'urgent' : 'plain')
+    void this.#publish(this.#takeFrame(), this.#mayHaveMissed ? 'urgent' : kind)
   }
 
   /** The application wrote something. */
@@ -171,7 +180,7 @@ export class Broadcaster {
   called(): void {
     const { clock, downPeriodMs } = this.#options
     const few = heartbeatPeriods(this.#options)
-    if (this.#presentHeartbeatPeriods > few) this.beatSoon(PARTS.step * downPeriodMs)
+    if (this.#presentHeartbeatPeriods > few) this.beatSoon(PARTS.step * downPeriodMs, this.#answerKind)
     if (this.#maxHeartbeatPeriods > few) this.#calledUntil = clock.now() + PARTS.grace * downPeriodMs
   }
 

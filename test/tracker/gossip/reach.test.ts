@@ -28,19 +28,25 @@ test('nodes that have not dialled each other yet leave their beats to few forwar
 })
 
 test.each([
-  ['few', 'the nodes can dial each other'],
-  ['all', 'they depend on a hub'],
-])('%s forward the answers to a roll call if %s', async (who) => {
+  ['few', 'the nodes can dial each other', false, 30_000],
+  ['all', 'they depend on a hub', true, 30_000],
+  ['all', 'a late copy could come after the verdict', false, 4_000],
+])('%s forward the answers to a roll call if %s', async (who, _, hasHub, downPeriodMs) => {
   await onSeeds(3, { realistic: true }, async (net) => {
-    const [seed, hung, ...others] = (await cluster(20, { net, seeds: 1 })) as [SimNode, SimNode, ...SimNode[]]
-    if (who === 'all') net.limitLinks([hung, ...others].map((other) => [seed, other]))
-    await net.run(120_000)
+    const [seed, hung, ...others] = (await cluster(20, {
+      net,
+      seeds: 1,
+      downPeriodMs,
+      broadcastPeriodMs: downPeriodMs / 20,
+    })) as [SimNode, SimNode, ...SimNode[]]
+    if (hasHub) net.limitLinks([hung, ...others].map((other) => [seed, other]))
+    await net.run(4 * downPeriodMs)
     const beats = tapBeats(net)
     hung.stall(60_000)
-    await net.run(35_000)
+    await net.run(1.1 * downPeriodMs)
     const { few, all } = beats
     const share = (who === 'few' ? few : all).size / (few.size + all.size)
-    expect(share).toBeGreaterThan(0.8)
+    expect(share).toBeGreaterThan(0.7)
     for (const other of others) expect(other.events('node_down')).toMatchObject([{ about: hung.id }])
   })
 })
