@@ -9,8 +9,8 @@ import { IDLE_FIGURES, measureIdle, SETTLE_MS } from './idle.ts'
 import { FULL_MESH_NODES, startBuilt, STEP_TIMEOUT_MS } from './nodes.ts'
 import { quantile } from './report.ts'
 
-/** The last release, 0.2.0. */
-const RELEASE = '7a8595d'
+/** The last release, 0.3.0. */
+const RELEASE = 'd5246d0'
 const KILL_NODES = 5
 const KILLS = 7
 /** A new node opens its last connections within 2 s. */
