@@ -1,9 +1,8 @@
 // Builds `dist`. Plain JavaScript, because npm runs it when a user installs from a git URL.
 //
-// - `dist/*.js`: ES modules. Few files load faster than one for each source file. The dependencies stay outside.
-//   Noise is inlined, as the only user of `@noble/hashes` 1. That version imports itself by name, so it fails beside
-//   version 2 in the output of a tool that copies traced files, such as Nitro. Noise 17 ends this, but needs libp2p 3.
-// - `dist/cjs`: for loaders that cannot `require` an ES module, such as Jest. libp2p has no CommonJS, so it is inlined.
+// - `dist/*.js`: ES modules. libp2p and its packages are inlined: Node needs three times the CPU to find and load their
+//   many small files. The other dependencies stay outside. `package.json` pins each inlined dependency.
+// - `dist/cjs`: for loaders that cannot `require` an ES module, such as Jest. It inlines all that has no CommonJS.
 // - One set of types, in `dist/cjs`. So a project with both kinds of module sees each class once.
 import { execFileSync } from 'node:child_process'
 import { appendFile, copyFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
@@ -20,6 +19,9 @@ const OPTIONAL = {
   'prom-client': 'prom-client',
   undici: 'undici',
 }
+
+/** The dependencies that make up the libp2p node. */
+const LIBP2P = /^(?:@chainsafe\/|@libp2p\/|@multiformats\/|libp2p$|uint8array)/
 
 const { exports, bin, dependencies } = JSON.parse(await readFile('package.json', 'utf8'))
 const nameOf = (file) => file.replace(/^\.\/dist\/|\.js$/g, '')
@@ -58,7 +60,7 @@ async function buildWithLicences({ plugins, ...options }) {
 async function buildModules() {
   await buildWithLicences({
     input: inputOf([...entries, nameOf(bin.rollcall)]),
-    external: partOf(Object.keys(dependencies)),
+    external: partOf(Object.keys(dependencies).filter((name) => !LIBP2P.test(name))),
     plugins: [pagePlugin, optionalPackages('esm')],
     output: { dir: 'dist', format: 'esm', chunkFileNames: 'chunks/[name]-[hash].js', comments },
   })

@@ -3,7 +3,10 @@ import { join } from 'node:path'
 import { beforeAll, expect, test } from 'vitest'
 import { emptyFolder, projectWith, shell, writeFiles } from './project.ts'
 
-const { exports } = JSON.parse(await readFile('package.json', 'utf8')) as { exports: object }
+const { exports, dependencies } = JSON.parse(await readFile('package.json', 'utf8')) as {
+  exports: object
+  dependencies: Record<string, string>
+}
 const NAMES = Object.keys(exports)
   .filter((path) => path !== './package.json')
   .map((path) => path.replace('.', 'rollcall'))
@@ -115,4 +118,16 @@ test.each(['dist', 'dist/cjs'])('%s has the licence of what it inlines', async (
   // The file has the text of Apache-2.0 once, for all packages that have none of their own.
   const bare = text.split('\n---\n\nName: ').filter((each) => !each.includes('License Text'))
   expect(bare.filter((each) => !/^License: Apache-2\.0(?: OR MIT)?$/m.test(each))).toEqual([])
+})
+
+test.each(['dist', 'dist/cjs'])('%s inlines libp2p at the versions that an audit reports', async (folder) => {
+  const text = await readFile(
+    join(project, 'node_modules/rollcall', folder, 'THIRD-PARTY-LICENSES.txt'),
+    'utf8',
+  )
+  const pinned = Object.entries(dependencies).filter(([, version]) => !version.startsWith('^'))
+  expect(pinned.map(([name]) => name)).toEqual(
+    expect.arrayContaining(['libp2p', '@chainsafe/libp2p-gossipsub', '@libp2p/tcp', 'uint8arrays']),
+  )
+  for (const [name, version] of pinned) expect(text).toContain(`Name: ${name}\nVersion: ${version}\n`)
 })

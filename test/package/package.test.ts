@@ -11,11 +11,9 @@ test('nodes report the version of the package', () => {
   expect(LIBRARY_VERSION).toBe(version)
 })
 
-test('only the packages whose private parts we use are pinned, so that users get the fixes of the others', () => {
-  expect(Object.keys(dependencies).filter((name) => !dependencies[name]!.startsWith('^'))).toEqual([
-    '@chainsafe/libp2p-gossipsub',
-    '@chainsafe/libp2p-yamux',
-    '@libp2p/tcp',
-    'libp2p',
-  ])
+test('only the packages of libp2p are pinned, so that users get the fixes of the others', () => {
+  const pinned = Object.keys(dependencies).filter((name) => !dependencies[name]!.startsWith('^'))
+  expect(pinned).toEqual(
+    Object.keys(dependencies).filter((name) => /libp2p|multiformats|uint8array/.test(name)),
+  )
 })
