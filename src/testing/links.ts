@@ -1,4 +1,6 @@
+import { checkOption } from '../base/validation.ts'
 import type { LinkMessage } from '../transports/memory/settings.ts'
+import { Bandwidth } from './bandwidth.ts'
 import type { SeededRandom } from './random.ts'
 
 /** The faults of one direction of a link. */
@@ -15,6 +17,8 @@ export interface LinkFaults {
   readonly reorder: number
   /** Maximum additional delay of a repeated or reordered message, in ms. */
   readonly strayMs: number
+  /** What the link carries in a second. Further messages wait. Default: no limit. */
+  readonly bytesPerSecond?: number
 }
 
 /** No faults. The delays are typical within one region. `strayMs` is a few times the default period between beats. */
@@ -39,6 +43,7 @@ class Link {
   readonly #random: SeededRandom
   #gossip: SeededRandom | undefined
   #stream: SeededRandom | undefined
+  #bandwidth: Bandwidth | undefined
 
   /** @param random - the random numbers of all links */
   constructor(faults: LinkFaults, open: boolean, random: SeededRandom) {
@@ -47,15 +52,18 @@ class Link {
     this.#random = random
   }
 
-  pass({ from, to, kind, sharesPacket }: LinkMessage): readonly number[] {
+  pass(message: LinkMessage, now: number): readonly number[] {
     if (!this.open) return LOST
-    const { loss, gossipLoss, delayMs, repeat, reorder, strayMs } = this.faults
+    const { from, to, kind, sharesPacket } = message
+    const { loss, gossipLoss, delayMs, repeat, reorder, strayMs, bytesPerSecond } = this.faults
     const random =
       kind === 'gossip'
         ? (this.#gossip ??= this.#random.fork(`${keyOf(from, to)}/gossip`))
         : (this.#stream ??= this.#random.fork(`${keyOf(from, to)}/stream`))
     const lost = random.chance(kind === 'gossip' ? loss + gossipLoss : loss) && sharesPacket !== true
-    const delay = random.between(...delayMs)
+    let delay = random.between(...delayMs)
+    if (bytesPerSecond !== undefined)
+      delay += (this.#bandwidth ??= new Bandwidth()).delayMs(message, bytesPerSecond, now)
     if (kind !== 'gossip') return lost ? LOST : [delay]
     const late = random.chance(reorder) ? random.between(0, strayMs) : 0
     const first = delay + late
@@ -64,6 +72,11 @@ class Link {
     const copy = first + random.between(0, strayMs)
     return lost ? [copy] : [first, copy]
   }
+}
+
+function checkBandwidth({ bytesPerSecond = Infinity }: Partial<LinkFaults>): void {
+  const holds = typeof bytesPerSecond === 'number' && bytesPerSecond > 0
+  checkOption(holds, 'bytesPerSecond', bytesPerSecond, 'must be a number above 0')
 }
 
 const keyOf = (from: string, to: string): string => `${from} > ${to}`
@@ -85,12 +98,13 @@ export class Links {
   #allowed: Set<string> | undefined
 
   constructor(common: LinkFaults, random: SeededRandom) {
+    checkBandwidth(common)
     this.#common = common
     this.#random = random
   }
 
-  pass(message: LinkMessage): readonly number[] {
-    return this.#link(message.from, message.to).pass(message)
+  pass(message: LinkMessage, now: number): readonly number[] {
+    return this.#link(message.from, message.to).pass(message, now)
   }
 
   isOpen(from: string, to: string): boolean {
@@ -135,6 +149,7 @@ export class Links {
 
   /** Sets some faults of one direction. All others are those of the network. */
   setFaults(from: string, to: string, faults: Partial<LinkFaults>): void {
+    checkBandwidth(faults)
     this.#faults.set(keyOf(from, to), faults)
     this.#link(from, to).faults = { ...this.#common, ...faults }
   }

@@ -18,6 +18,8 @@ export interface SimulatedNetworkOptions
   readonly logLimit?: number
   /** The events that nodes record for `events()`. Default: all. Those of 1,000 nodes take gigabytes. */
   readonly record?: readonly NodeEventName[]
+  /** The part of one core that each node has at its start: see `NodeClock.limitCpu`. Default: work takes no time. */
+  readonly cpuShare?: number
 }
 
 /** A node or its address. Links belong to addresses, so they stay when a node restarts. */
@@ -60,6 +62,8 @@ export class SimulatedNetwork {
   readonly random: SeededRandom
   /** The events that nodes record. */
   readonly record: readonly NodeEventName[]
+  /** @internal */
+  readonly cpuShare: number | undefined
   readonly #network: MemoryNetwork
   readonly #links: Links
   readonly #log: EventLog
@@ -86,13 +90,16 @@ export class SimulatedNetwork {
       repeat,
       reorder,
       strayMs,
+      bytesPerSecond,
+      cpuShare,
       ...network
     } = options
     this.seed = seed
     this.random = new SeededRandom(seed)
     this.record = record
+    this.cpuShare = cpuShare
     this.#log = new EventLog(logLimit)
-    const faults = { loss, gossipLoss, delayMs, repeat, reorder, strayMs }
+    const faults = { loss, gossipLoss, delayMs, repeat, reorder, strayMs, bytesPerSecond }
     const definedFaults = Object.fromEntries(
       Object.entries(faults).filter(([, value]) => value !== undefined),
     )
@@ -265,7 +272,7 @@ export class SimulatedNetwork {
   }
 
   #pass(message: LinkMessage): readonly number[] {
-    const delaysMs = this.#links.pass(message)
+    const delaysMs = this.#links.pass(message, this.clock.now())
     const bytes = message.payload?.length ?? 0
     const total = this.#traffic[message.kind]
     total.messages += 1

@@ -170,6 +170,7 @@ export class SimNode {
     const random = net.random.fork(`${name}, life ${this.#starts}`)
     const clock = net.clock.node()
     clock.jumpWall(this.#wallOffset)
+    if (net.cpuShare !== undefined) clock.limitCpu(net.cpuShare)
     const transport = net.transport({
       id,
       address: this.address,

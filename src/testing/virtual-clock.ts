@@ -1,7 +1,9 @@
 import { toError } from '../base/errors.ts'
 import type { Clock, Timer } from '../base/time/clock.ts'
 import { withStalls } from '../base/time/deadline.ts'
+import { checkOption } from '../base/validation.ts'
 import { afterPromises } from './after-promises.ts'
+import { Cpu } from './cpu.ts'
 import { TimerHeap, VirtualTimer } from './timer-heap.ts'
 import type { TimerOwner } from './timer-heap.ts'
 
@@ -115,6 +117,7 @@ export class NodeClock implements Clock, TimerOwner {
   #wallOffset = 0
   #stalledUntil = 0
   #killed = false
+  #cpu: Cpu | undefined
 
   constructor(clock: VirtualClock) {
     this.#clock = clock
@@ -135,7 +138,34 @@ export class NodeClock implements Clock, TimerOwner {
   }
 
   setTimer(callback: () => void, ms: number): Timer {
-    return this.#clock.schedule(callback, ms, this)
+    const cpu = this.#cpu
+    if (cpu === undefined) return this.#clock.schedule(callback, ms, this)
+    let isCancelled = false
+    const timer = this.#clock.schedule(() => cpu.run(() => isCancelled || callback()), ms, this)
+    return {
+      cancel: () => {
+        isCancelled = true
+        timer.cancel()
+      },
+    }
+  }
+
+  /**
+   * Gives the process a part of one core: 0.05 is a twentieth. On a `realistic` network, each message, handshake and sync then
+   * takes time, and all else waits for it. Infinity ends the limit. Throws `ROLLCALL_INVALID_OPTION`.
+   */
+  limitCpu(share: number): void {
+    checkOption(typeof share === 'number' && share > 0, 'cpuShare', share, 'must be a number above 0')
+    this.#cpu ??= new Cpu({
+      now: () => this.now(),
+      setTimer: (callback, ms) => this.#clock.schedule(callback, ms, this),
+    })
+    this.#cpu.share = share
+  }
+
+  /** @internal The process has worked for so long. */
+  spend(cpuMs: number): void {
+    this.#cpu?.spend(cpuMs)
   }
 
   /**

@@ -32,7 +32,7 @@ export class Dialler {
    * Dials all addresses of a target at the same time. `connected` or `met` if one of them succeeds, `unknown` if
    * one of them has no answer.
    */
-  dial(addresses: readonly string[], expected: NodeId | undefined): Promise<DialOutcome> {
+  dial(addresses: readonly string[], expected: NodeId | undefined, patience = 1): Promise<DialOutcome> {
     let left = addresses.length
     let worst: FailedDial = 'refused'
     return new Promise((resolve) => {
@@ -44,7 +44,7 @@ export class Dialler {
           else if (worst !== 'unknown' && outcome !== 'refused') worst = outcome
           if (--left === 0) resolve(worst)
         }
-        const dial = this.#network.dial({ ...pending, from: this.#from, done })
+        const dial = this.#network.dial({ ...pending, from: this.#from, patience, done })
         this.#pending.set(pending, () => {
           dial.cancel()
           done('unknown')

@@ -4,6 +4,7 @@ import { RollcallError } from '../../base/errors.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import { ConnectionEnd } from './connection.ts'
 import type { Process } from './connection.ts'
+import { CPU_MS, spend } from './cpu-costs.ts'
 import { deliveryDelays, resolveSettings } from './settings.ts'
 import type { MemoryNetworkOptions, NetworkSettings } from './settings.ts'
 
@@ -38,6 +39,8 @@ export interface Dial {
   readonly address: string
   /** The node id that must answer. Undefined: any. */
   readonly expected: NodeId | undefined
+  /** Multiplies `dialTimeoutMs`. Default: 1. */
+  readonly patience?: number
   readonly done: (outcome: DialOutcome) => void
 }
 
@@ -47,6 +50,7 @@ interface DialCallbacks {
   readonly connecting: (end: ConnectionEnd) => void
   readonly accepted: (end: ConnectionEnd) => void
   readonly broken: () => void
+  readonly isGivenUp: () => boolean
 }
 
 /**
@@ -118,7 +122,7 @@ export class MemoryNetwork {
       timeout.cancel()
       dial.done(outcome)
     }
-    const timeout = from.clock.setTimer(() => finish('unknown'), dialTimeoutMs)
+    const timeout = from.clock.setTimer(() => finish('unknown'), dialTimeoutMs * (dial.patience ?? 1))
     const send = (): void => {
       if (isOver) return
       if (this.#pass(from.address, dial.address, () => this.#arrived(dial, callbacks))) return
@@ -138,6 +142,7 @@ export class MemoryNetwork {
         openingEnd = end
       },
       accepted: (end) => {
+        spend(from.clock, CPU_MS.handshake)
         if (isOver || from.state !== 'running') {
           end.close()
           return
@@ -148,6 +153,7 @@ export class MemoryNetwork {
       },
       // The answer was lost. Sending the dial again finds the process that listens there now.
       broken: send,
+      isGivenUp: () => isOver,
     }
     send()
     return {
@@ -177,10 +183,11 @@ export class MemoryNetwork {
     // A stalled process does not answer, because its clock stands still.
     target.clock.setTimer(() => {
       // The host of a stopped dialler aborts the connection before it is established.
-      if (dial.from.state === 'stopped') return
+      if (dial.from.state === 'stopped' || (this.settings.realistic && callbacks.isGivenUp())) return
       if (target.state !== 'running') callbacks.answer('refused')
       else if (dial.expected !== undefined && dial.expected !== target.id) callbacks.answer('replaced')
       else if (target.accepts(dial.from)) {
+        spend(target.clock, CPU_MS.handshake)
         callbacks.connecting(
           ConnectionEnd.accept(this.settings, dial.from, target, callbacks.accepted, callbacks.broken),
         )

@@ -1,6 +1,7 @@
 import Denque from 'denque'
 import { backoff } from '../../base/backoff.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
+import { CPU_MS, spend } from './cpu-costs.ts'
 import { deliveryDelays } from './settings.ts'
 import type { NetworkSettings } from './settings.ts'
 
@@ -12,7 +13,7 @@ const RETRANSMIT_MAX_MS = { real: 120_000, quick: 1_000 }
 
 /** The data of one TCP packet, and what gossipsub, yamux and Noise add to a message. */
 const PACKET_BYTES = 1_448
-const ENVELOPE_BYTES = 190
+export const ENVELOPE_BYTES = 190
 
 /** One end of a link. */
 export interface LinkEnd {
@@ -46,7 +47,7 @@ export class ReliableStream<P> {
   readonly #deliver: (piece: P) => void
   readonly #queue = new Denque<Queued<P>>()
   /** Every arrival delivers the first of these, so that equal arrival times cannot change the order. */
-  readonly #inFlight = new Denque<P>()
+  readonly #inFlight = new Denque<Queued<P>>()
   #retry: Timer | undefined
   #retries = 0
   #notBefore = 0
@@ -65,6 +66,7 @@ export class ReliableStream<P> {
   }
 
   send(piece: P, info?: MessageInfo): void {
+    spend(this.#from.clock, CPU_MS.message)
     this.#queue.push({ piece, info })
     if (this.#retry === undefined) this.#pump()
   }
@@ -114,7 +116,7 @@ export class ReliableStream<P> {
       }
       this.#retries = 0
       this.#queue.shift()
-      this.#inFlight.push(next.piece)
+      this.#inFlight.push(next)
       this.delayUntil(clock.now() + delay)
       const receiver = this.#to.state === 'stopped' ? clock : this.#to.clock
       receiver.setTimer(() => this.#arrive(), this.#notBefore - clock.now())
@@ -138,7 +140,9 @@ export class ReliableStream<P> {
   }
 
   #arrive(): void {
-    const piece = this.#inFlight.shift()
-    if (piece !== undefined) this.#deliver(piece)
+    const next = this.#inFlight.shift()
+    if (next === undefined) return
+    spend(this.#to.clock, CPU_MS.message + CPU_MS.byte * (next.info?.payload.length ?? 0))
+    this.#deliver(next.piece)
   }
 }

@@ -11,10 +11,11 @@ import type {
   TransportEvents,
 } from '../../tracker/ports.ts'
 import { DialScheduler } from '../shared/dial-scheduler.ts'
-import { DIAL_DEFAULTS } from '../shared/settings.ts'
+import { DIAL_DEFAULTS, seedPatience } from '../shared/settings.ts'
 import { newTarget, type Attempt, type Target } from '../shared/target.ts'
 import { copyOf } from './channel.ts'
 import type { ConnectionEnd, Process, Gossip } from './connection.ts'
+import { CPU_MS, spend } from './cpu-costs.ts'
 import { Dialler } from './dialler.ts'
 import { Forwarders } from './forwarders.ts'
 import type { DialOutcome, Listener, MemoryNetwork } from './network.ts'
@@ -327,6 +328,7 @@ export class MemoryTransport implements Transport {
     const isNew = !gossip.receivers.has(this.#listener)
     if (!isNew && !isRepeat) return
     gossip.receivers.add(this.#listener)
+    spend(this.#clock, CPU_MS.gossip)
     const mustForward = this.#events?.gossip(gossip.author, end.remote.id, gossip.payload) ?? false
     const few = this.#forAll === gossip.payload ? undefined : this.#forwarders?.mesh
     // The other neighbours already have a message that the link repeated.
@@ -363,7 +365,10 @@ export class MemoryTransport implements Transport {
     const isConnected = (): boolean =>
       kind === 'peer' ? this.#peers.has(where) : this.#ends().some(({ remote }) => remote.address === where)
     if (isConnected()) return 'settled'
-    const outcome = await (kind === 'peer' ? this.#redial(where) : this.#dialler.dial([where], undefined))
+    const isPatient = this.#network.settings.realistic && this.#peers.size === 0
+    const outcome = await (kind === 'peer'
+      ? this.#redial(where)
+      : this.#dialler.dial([where], undefined, isPatient ? seedPatience(target.failures) : 1))
     if (isConnected()) return 'settled'
     if (outcome === 'met' || outcome === 'connected') return 'later'
     target.lastFailure = outcome

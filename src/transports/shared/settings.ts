@@ -1,5 +1,7 @@
 // The settings of the real network. The simulated one reads them too.
 
+import { backoff } from '../../base/backoff.ts'
+
 /** Defaults of the options of these names. */
 export const DIAL_DEFAULTS = {
   /** A handshake takes 20–50 ms on loopback and in a data centre. Five seconds allow for two lost SYNs. */
@@ -13,6 +15,16 @@ export const DIAL_DEFAULTS = {
 
 /** The first retry comes within half a second, because most failures are a process that is still starting. */
 export const FIRST_BACKOFF_MS = 500
+
+/** No dial takes more than this many times `dialTimeoutMs`. */
+export const MAX_PATIENCE = 4
+
+/**
+ * A seed that could not be reached may only be busy: when a whole cluster starts, all its nodes dial the same seed. So each
+ * further dial may take twice as long. With a fixed limit, the seed would spend its time on connections that are given up just
+ * before they are ready.
+ */
+export const seedPatience = (failures: number): number => backoff(1, MAX_PATIENCE, failures)
 
 /**
  * How many neighbours forward gossip to a node, by the size of the cluster. Each copy costs as much CPU as the message

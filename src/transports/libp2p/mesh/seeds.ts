@@ -1,9 +1,9 @@
 import { setMaxListeners } from 'node:events'
 import { isIP } from 'node:net'
-import { backoff } from '../../../base/backoff.ts'
 import { performance } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { SeedState } from '../../../tracker/ports.ts'
+import { seedPatience } from '../../shared/settings.ts'
 import { newTarget, type Attempt, type Target } from '../../shared/target.ts'
 import { multiaddrOf } from '../addresses.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
@@ -23,13 +23,6 @@ export interface Seed extends Target {
   readonly peers: Map<string, NodeId>
   attempts: number
 }
-
-/**
- * A seed that could not be reached may only be busy: when a whole cluster starts, all its nodes dial the same seed. So
- * the next dial may take twice as long, up to this many times `dialTimeoutMs`. With a fixed limit, the seed would spend
- * its time on connections that are given up just before they are ready.
- */
-export const MAX_PATIENCE = 4
 
 /** Whether an entry always means the same host. */
 const isLiteral = (entry: JoinEntry): boolean =>
@@ -181,7 +174,7 @@ export class Seeds {
   }
 
   #patientMs(failures: number): number {
-    return backoff(1, MAX_PATIENCE, failures) * this.#options.dialTimeoutMs
+    return seedPatience(failures) * this.#options.dialTimeoutMs
   }
 
   #moveTo(seed: Seed, places: readonly Place[]): void {
