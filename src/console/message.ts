@@ -52,6 +52,8 @@ export interface TerminalInfo extends TerminalSize {
   /** False: the client reads and writes plain text, for example in a pipe. */
   readonly terminal: boolean
   readonly colours: boolean
+  /** A person types the input, so it is no script, even if the output is plain text. Older clients omit it. */
+  readonly typed?: boolean
 }
 
 type Message = ClientMessage | ConsoleMessage

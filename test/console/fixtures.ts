@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
-import { onTestFinished } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
 import { attach } from '../../src/console/client/attach.ts'
 import type { AttachEnd } from '../../src/console/client/attach.ts'
 import type { RegistryOptions } from '../../src/registry/options.ts'
@@ -10,6 +10,7 @@ import { createRegistry } from '../../src/registry/create-registry.ts'
 import type { Registry } from '../../src/registry/registry.ts'
 import { MemoryNetwork } from '../../src/transports/memory/network.ts'
 import { memoryTransport } from '../../src/transports/memory/transport.ts'
+import { waitFor } from '../support/wait-for.ts'
 
 /** Starts a single node with the name `billing-1`. It closes at the end of the test. */
 export async function startRegistry(options: Partial<RegistryOptions> = {}): Promise<Registry> {
@@ -29,16 +30,16 @@ export async function makeFolder(): Promise<string> {
 /** A session without a terminal. */
 export interface Pipe {
   type: (text: string) => void
-  endInput(): void
+  endInput: () => void
   /** Returns all output so far. */
   shown: () => string
   readonly end: Promise<AttachEnd>
 }
 
 /** Attaches to a console as a pipe does, or as a terminal. */
-export function pipe(path: string, { isTTY = false } = {}): Pipe {
+export function pipe(path: string, { isTTY = false, isOutputTTY = true } = {}): Pipe {
   const input = Object.assign(new PassThrough(), { isTTY })
-  const output = Object.assign(new PassThrough(), { isTTY })
+  const output = Object.assign(new PassThrough(), { isTTY: isTTY && isOutputTTY })
   let shown = ''
   output.setEncoding('utf8').on('data', (text: string) => (shown += text))
   return {
@@ -47,6 +48,18 @@ export function pipe(path: string, { isTTY = false } = {}): Pipe {
     shown: () => shown,
     end: attach(path, { input, output }),
   }
+}
+
+/** A session at a terminal. `enter` types keys, waits for an output, and returns all that the keys have printed. */
+export function terminal(path: string, { isOutputTTY = true } = {}) {
+  const client = pipe(path, { isTTY: true, isOutputTTY })
+  const enter = async (keys: string, expected: string | RegExp) => {
+    const from = client.shown().length
+    client.type(keys)
+    await waitFor(() => expect(client.shown().slice(from)).toMatch(expected))
+    return client.shown().slice(from)
+  }
+  return { ...client, enter }
 }
 
 /** Runs these lines in a new session and returns its output. */

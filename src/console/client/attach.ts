@@ -8,7 +8,7 @@ import { CONSOLE_SCHEMA, encodeMessage, MessageReader } from '../message.ts'
 import type { ClientMessage, ConsoleMessage, TerminalInfo, TerminalSize } from '../message.ts'
 
 export interface AttachOptions {
-  /** What the user types. A terminal is in raw mode during the session. */
+  /** What the user types. A terminal is in raw mode during the session. Any other input is a script. */
   readonly input: Readable & Partial<Pick<NodeJS.ReadStream, 'isTTY' | 'setRawMode'>>
   /** The session uses plain text unless both streams are terminals. */
   readonly output: Writable & Partial<Pick<NodeJS.WriteStream, 'isTTY' | 'columns' | 'rows' | 'hasColors'>>
@@ -27,6 +27,9 @@ export interface AttachEnd {
 /** Ctrl-\. The client handles it itself, so it works even if the process hangs. */
 const DETACH_KEY = '\x1c'
 
+/** In this mode, a terminal marks the start and the end of pasted text. */
+const BRACKETED_PASTE = { on: '\x1b[?2004h', off: '\x1b[?2004l' }
+
 const DEFAULT_SIZE: TerminalSize = { columns: 80, rows: 24 }
 
 const PROCESS_ENDED: AttachEnd = { by: 'console', text: 'the process has ended' }
@@ -44,22 +47,29 @@ export async function attach(path: string, options: AttachOptions): Promise<Atta
   checkOptions(options, ['input', 'output'])
   const { input, output } = options
   const socket = await connectTo(path)
-  const isTerminal = input.isTTY === true && output.isTTY === true
+  const typed = input.isTTY === true
+  const isTerminal = typed && output.isTTY === true
   const size = (): TerminalSize => ({
     columns: output.columns || DEFAULT_SIZE.columns,
     rows: output.rows || DEFAULT_SIZE.rows,
   })
   const info: TerminalInfo = {
     terminal: isTerminal,
+    typed,
     colours: isTerminal && output.hasColors?.() === true,
     ...size(),
   }
   const send = (message: ClientMessage): boolean => socket.writable && socket.write(encodeMessage(message))
+  const setModes = (isOn: boolean): void => {
+    if (!isTerminal) return
+    input.setRawMode?.(isOn)
+    if (output.writable) output.write(isOn ? BRACKETED_PASTE.on : BRACKETED_PASTE.off)
+  }
 
   return new Promise((resolve, reject) => {
     const stopWatching = watchForHang(socket, path)
     // Who has got a prompt decides how long to wait.
-    if (isTerminal) socket.once('data', stopWatching)
+    if (typed) socket.once('data', stopWatching)
     const decoder = new StringDecoder()
     const reader = new MessageReader<ConsoleMessage>(CONSOLE_SCHEMA)
     let end = PROCESS_ENDED
@@ -92,14 +102,14 @@ export async function attach(path: string, options: AttachOptions): Promise<Atta
     socket.once('close', () => {
       input.off('data', onInput).off('end', onInputEnd)
       output.off('resize', onResize)
-      if (isTerminal) input.setRawMode?.(false)
+      setModes(false)
       input.pause()
       if (socket.errored instanceof RollcallError) reject(socket.errored)
       else resolve(end)
     })
 
     send({ kind: 'hello', ...info })
-    if (isTerminal) input.setRawMode?.(true)
+    setModes(true)
     input.on('data', onInput).on('end', onInputEnd)
     output.on('resize', onResize)
   })

@@ -18,7 +18,7 @@ export interface ConsoleOptions {
    */
   readonly path?: string | undefined
   /**
-   * How long code that was typed at a terminal may block the process, in ms. `Infinity` sets no limit. Default: 2,000,
+   * How long a loop that was typed at a terminal may block the process, in ms. `Infinity` sets no limit. Default: 2,000,
    * or a quarter of `downPeriodMs` if that is less.
    */
   readonly maxBlockMs?: number | undefined

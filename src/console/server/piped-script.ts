@@ -1,38 +1,43 @@
 import { readFileSync } from 'node:fs'
 import type { REPLServer } from 'node:repl'
-import { clearTimeout, setTimeout } from '../../base/timers.ts'
-import { evaluate } from './code/evaluate.ts'
+import { clearTimeout, performance, setTimeout } from '../../base/timers.ts'
+import type { Outcome } from './code/evaluate.ts'
 import { splitSteps, type Step } from './code/statements.ts'
-import { readInput } from './code/syntax.ts'
+import { readInput, type Reading } from './code/syntax.ts'
 import { afterPendingInput } from './pending-input.ts'
 
 /** After this pause, the writer is taken to wait for the result of its last line. */
 const QUIET_MS = 25
+/** A writer that never pauses has its lines run so often. */
+const MAX_COLLECT_MS = 500
 
 const CUT_OFF = 'the input ends inside a statement'
 
-interface ScriptOutput {
+interface ScriptPorts {
+  evaluate(input: Reading): Outcome | Promise<Outcome>
   print(value: unknown): void
   /** Ends the session. */
   fail(error: unknown): void
 }
 
-/** Runs piped text as it arrives. Each statement waits until the previous one is done. */
+/**
+ * Runs piped text. As in a file, nothing else runs between two statements, unless the first awaits. So it collects the
+ * text until its writer ends or pauses.
+ */
 export class PipedScript {
   readonly #repl: REPLServer
-  readonly #output: ScriptOutput
+  readonly #ports: ScriptPorts
   /** Whole lines that are no step yet. */
   #lines = ''
   #openLine = ''
+  #collectsSince: number | undefined
   #done = Promise.resolve()
   #quietTimer: NodeJS.Timeout | undefined
   #isStopped = false
-  readonly #inScope: <Result>(work: () => Result) => Result
 
-  constructor(repl: REPLServer, output: ScriptOutput, inScope: <Result>(work: () => Result) => Result) {
+  constructor(repl: REPLServer, ports: ScriptPorts) {
     this.#repl = repl
-    this.#output = output
-    this.#inScope = inScope
+    this.#ports = ports
   }
 
   write(text: string): void {
@@ -41,13 +46,14 @@ export class PipedScript {
     if (end > 0) {
       this.#lines += this.#openLine + text.slice(0, end)
       this.#openLine = ''
-      this.#take('flowing')
+      this.#collectsSince ??= performance.now()
+      if (performance.now() - this.#collectsSince > MAX_COLLECT_MS) this.#take('flowing')
     }
     this.#openLine += text.slice(end)
-    const takeLast = (): void => {
-      if (this.#quietTimer === timer && this.#openLine === '') this.#take('quiet')
+    const takeAll = (): void => {
+      if (this.#quietTimer === timer) this.#take(this.#openLine === '' ? 'quiet' : 'flowing')
     }
-    const timer = setTimeout(() => afterPendingInput(takeLast), QUIET_MS).unref()
+    const timer = setTimeout(() => afterPendingInput(takeAll), QUIET_MS).unref()
     this.#quietTimer = timer
   }
 
@@ -66,13 +72,14 @@ export class PipedScript {
   #take(input: 'flowing' | 'quiet'): void {
     const { steps, rest } = splitSteps(this.#lines, input)
     this.#lines = rest
+    this.#collectsSince = undefined
     this.#enqueue(steps, readInput(rest))
   }
 
   #enqueue(steps: readonly Step[], ...heldBack: readonly Step[]): void {
     this.#done = this.#done
       .then(() => this.#run(steps, heldBack))
-      .catch((error: unknown) => this.#output.fail(error))
+      .catch((error: unknown) => this.#ports.fail(error))
   }
 
   async #run(steps: readonly Step[], heldBack: readonly Step[] = []): Promise<void> {
@@ -86,13 +93,12 @@ export class PipedScript {
           this.#repl.commands[step.name]?.action.call(this.#repl, step.argument)
         continue
       }
-      const outcome = await this.#inScope(() => evaluate(step, this.#repl.context))
+      const started = this.#ports.evaluate(step)
+      const outcome = started instanceof Promise ? await started : started
       if ('error' in outcome) throw outcome.error
       // For `.save`.
       if ('code' in step) (Reflect.get(this.#repl, 'lines') as string[]).push(step.code.trimEnd())
-      if (outcome.value !== undefined) this.#output.print(outcome.value)
-      // The node runs between statements, and a promise that was rejected is reported before the next one.
-      await new Promise<void>(afterPendingInput)
+      if (outcome.value !== undefined) this.#ports.print(outcome.value)
     }
   }
 
@@ -102,7 +108,7 @@ export class PipedScript {
     const { context } = this.#repl
     for (const node of step.program.body)
       if (node.type === 'FunctionDeclaration' && !(node.id.name in context))
-        void evaluate(readInput(step.code.slice(node.start, node.end)), context)
+        void this.#ports.evaluate(readInput(step.code.slice(node.start, node.end)))
   }
 }
 

@@ -1,16 +1,15 @@
 import { clearLine, cursorTo } from 'node:readline'
 import type { REPLEval, REPLServer } from 'node:repl'
 import { PassThrough } from 'node:stream'
-import { runInContext } from 'node:vm'
 import { currentContext, type Context } from '../../base/context.ts'
 import { guarded, setOwner, type CallbackOwner } from '../../base/owned-callbacks.ts'
 import { LOGGERS, writeLine } from '../../tracker/log/logger.ts'
 import type { TerminalInfo } from '../message.ts'
 import { printable } from '../output/table.ts'
 import { trackerOf, type Subject } from '../subject.ts'
-import { CHECKPOINTS, Checkpoints, withoutCheckpoints } from './code/checkpoints.ts'
-import { evaluate } from './code/evaluate.ts'
+import { Evaluator } from './code/evaluate.ts'
 import { readInput } from './code/syntax.ts'
+import { setStoppableInterval } from './code/time-limit.ts'
 import { completeNames } from './name-completion.ts'
 import { nodeRepl } from './node-repl.ts'
 import { PipedScript } from './piped-script.ts'
@@ -24,8 +23,8 @@ import {
   withoutPrefix,
   writerFor,
 } from './repl-errors.ts'
-import { TypedKeys } from './typed-keys.ts'
-import { UNCUT, uncutConsole, withWholeBuffers } from './uncut.ts'
+import { SECOND_BRANCH, TypedKeys } from './typed-keys.ts'
+import { ValuePrinter } from './value-printer.ts'
 
 interface Client extends TerminalInfo {
   send(text: string): void
@@ -39,6 +38,9 @@ export class Prompt implements CallbackOwner {
   hasLeft = false
   readonly #subject: Subject
   readonly #client: Client
+  readonly #isScript: boolean
+  readonly #evaluator: Evaluator
+  readonly #printer: ValuePrinter
   readonly #commands: ReplCommands
   readonly #names: readonly string[]
   readonly #repl: REPLServer
@@ -48,10 +50,13 @@ export class Prompt implements CallbackOwner {
   constructor(subject: Subject, client: Client, maxBlockMs: number) {
     this.#subject = subject
     this.#client = client
+    this.#isScript = !client.terminal && client.typed !== true
+    this.#evaluator = new Evaluator(this, this.#isScript ? Infinity : maxBlockMs)
+    this.#printer = new ValuePrinter(trackerOf(subject), this.#isScript, client.colours)
     const terminal = (this.terminal = new RemoteTerminal(client, (text) => {
       // A pasted `.filter(…)` was refused. The lines after it would act on the unfiltered list.
       if (text === 'Invalid REPL keyword\n') this.input.stop()
-      client.send(withoutPrefix(text))
+      client.send(this.#evaluator.withTypedPlaces(withoutPrefix(text)))
     }))
     this.#commands = new ReplCommands(subject, {
       get width() {
@@ -60,21 +65,25 @@ export class Prompt implements CallbackOwner {
       print: (text) => this.#print(text),
     })
     this.#names = Object.keys(this.#commands.globals)
-    const write = writerFor(this.#names, client.terminal ? { colors: client.colours } : UNCUT)
+    const write = writerFor(this.#names, (value) => this.#printer.print(value))
     const keys = new PassThrough()
     const repl = (this.#repl = this.#startRepl(keys, write))
     acceptSealedErrors(repl)
     const print = (value: unknown): void => {
       Object.assign(repl, { last: value })
-      this.#print(withWholeBuffers(() => write(value)))
+      this.#print(write(value))
     }
-    this.input = client.terminal
-      ? new TypedKeys(keys)
-      : new PipedScript(repl, { print, fail: (error) => this.report(error) }, (work) => this.run(work))
+    this.input = this.#isScript
+      ? new PipedScript(repl, {
+          evaluate: (input) => this.run(() => this.#evaluator.evaluate(input)),
+          print,
+          fail: (error) => this.report(error),
+        })
+      : new TypedKeys(keys)
     // The first evaluation reveals the scope.
     repl.eval('', repl.context, '', () => undefined)
-    this.#defineGlobals(maxBlockMs)
-    repl.on('reset', () => this.#defineGlobals(maxBlockMs))
+    this.#defineGlobals()
+    repl.on('reset', () => this.#defineGlobals())
     repl.on('exit', () => client.end({}))
     this.#offerToStopWatches()
     completeNames(repl, subject)
@@ -95,7 +104,7 @@ export class Prompt implements CallbackOwner {
     }
     Object.assign(this.#repl, { lastError: error })
     this.#print(text)
-    if (!this.#client.terminal) this.#client.end({ failed: true })
+    if (this.#isScript) this.#client.end({ failed: true })
   }
 
   /** Idempotent. */
@@ -120,8 +129,8 @@ export class Prompt implements CallbackOwner {
       eval: (code, _context, _file, done) => this.#evaluateLine(code, done),
       writer: (given: unknown) => {
         const value = unsealed(given)
-        // Only a terminal that is still there has results here. All else is an error of a timer or a promise.
-        if (!terminal || this.hasLeft) this.report(value)
+        // Only a person who is still there has results here. All else is an error of a timer or a promise.
+        if (this.#isScript || this.hasLeft) this.report(value)
         try {
           return write(value)
         } catch (error) {
@@ -138,13 +147,25 @@ export class Prompt implements CallbackOwner {
   #evaluateLine(code: string, done: Parameters<REPLEval>[3]): void {
     this.#scope ??= currentContext()
     if (code === '' || !(this.input instanceof TypedKeys)) return
+    // Tab evaluates the text before a dot, which is no whole line. Its errors are not the user's.
+    if (!code.endsWith('\n')) {
+      const outcome = this.#evaluator.evaluate(readInput(code))
+      done(null, 'value' in outcome ? outcome.value : undefined)
+      return
+    }
+    if (this.input.isContinued) {
+      done(new (nodeRepl().Recoverable)(new SyntaxError()), undefined)
+      return
+    }
+    // Its `if` has run already. The lines after it would run the other branch too.
+    if (SECOND_BRANCH.test(code)) this.input.stop()
     const input = readInput(code)
     if (input.is === 'unfinished') {
       done(openCommandError(code, this.#names) ?? new (nodeRepl().Recoverable)(input.error), undefined)
       return
     }
     this.input.run(
-      (signal) => evaluate(input, this.#repl.context, signal),
+      (signal) => this.#evaluator.evaluate(input, signal),
       (outcome) => {
         if (this.hasLeft) return
         if (outcome === undefined) this.terminal.write('Interrupted\n')
@@ -154,22 +175,15 @@ export class Prompt implements CallbackOwner {
     )
   }
 
-  #defineGlobals(maxBlockMs: number): void {
+  #defineGlobals(): void {
     const { context } = this.#repl
     const { globals } = this.#commands
-    const checkpoints = new Checkpoints(maxBlockMs, this)
-    Object.assign(context, globals, checkpoints.timers())
-    Object.defineProperty(context, CHECKPOINTS, { value: checkpoints })
-    if (!this.#client.terminal) context['console'] = uncutConsole(this.terminal)
+    this.#evaluator.enter(context)
+    Object.assign(context, globals)
+    if (this.#isScript) context['console'] = this.#printer.consoleFor(this.terminal)
+    else context['setInterval'] = setStoppableInterval
     // A `repl` does not catch the errors of microtasks.
     context['queueMicrotask'] = (callback: () => void): void => globalThis.queueMicrotask(guarded(callback))
-    // Each function that is typed in this session inherits from this prototype.
-    const prototype = runInContext('Function.prototype', context) as object
-    setOwner(prototype, this)
-    // The source may run where there are no checkpoints, for example in a worker.
-    prototype.toString = function (this: unknown): string {
-      return withoutCheckpoints(Function.prototype.toString.call(this))
-    }
     for (const each of Object.values(globals)) if (typeof each === 'function') setOwner(each, this)
   }
 

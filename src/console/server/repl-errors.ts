@@ -1,6 +1,5 @@
-import { inspect, types, type InspectOptions } from 'node:util'
+import { inspect, types } from 'node:util'
 import { printable } from '../output/table.ts'
-import { nodeRepl } from './node-repl.ts'
 
 /** Starts the text of an error, so that `withoutPrefix` finds it. Nobody prints this by accident. */
 const MARK = '\0error\0'
@@ -9,15 +8,13 @@ const MARK = '\0error\0'
 const MAX_DISTANCE = 2
 
 /**
- * Returns the `writer` of a `repl`: it prints an error as one line without its stack, and other values as Node does.
+ * Returns the `writer` of a `repl`: it prints an error as one line without its stack, and other values with `print`.
  * `commands` are the names that it suggests.
  */
 export const writerFor =
-  (commands: readonly string[], options: InspectOptions) =>
+  (commands: readonly string[], print: (value: unknown) => string) =>
   (value: unknown): string =>
-    types.isNativeError(value)
-      ? MARK + printReplError(value, commands)
-      : inspect(value, { ...nodeRepl().writer.options, ...options })
+    types.isNativeError(value) ? MARK + printReplError(value, commands) : print(value)
 
 /** Removes the mark of an error, and the word `Uncaught` that a `repl` puts before it. */
 export const withoutPrefix = (text: string): string =>

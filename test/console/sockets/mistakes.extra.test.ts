@@ -1,32 +1,23 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { LoopClock } from '../../../src/console/server/code/time-limit.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { MemoryNetwork } from '../../../src/transports/memory/network.ts'
 import { memoryTransport } from '../../../src/transports/memory/transport.ts'
 import { createPresence } from '../../../src/presence/index.ts'
 import { Monitor } from '../../../src/tracker/monitors/monitor.ts'
 import { waitFor } from '../../support/wait-for.ts'
-import { makeFolder, pipe, runLines, startRegistry } from '../fixtures.ts'
+import { makeFolder, runLines, startRegistry, terminal } from '../fixtures.ts'
 import { startConsoleProcess } from '../processes.ts'
 
 const MAIL = "void registry.register({ name: 'Mail', version: '1.0.0' })"
-
-function terminal(path: string) {
-  const client = pipe(path, { isTTY: true })
-  const enter = async (keys: string, expected: string) => {
-    const from = client.shown().length
-    client.type(keys)
-    await waitFor(() => expect(client.shown().slice(from)).toMatch(expected))
-  }
-  return { ...client, enter }
-}
 
 async function open(options = {}) {
   const logger = { debug() {}, info() {}, warn() {}, error: vi.fn() }
   const registry = await startRegistry({ logger })
   const { path } = await openConsole(registry, { path: join(await makeFolder(), 'c.sock'), ...options })
-  return { registry, logger, ...terminal(path) }
+  return { registry, logger, path, ...terminal(path) }
 }
 
 test.each([
@@ -77,10 +68,8 @@ test.each([
 
 test.each([
   "await registry.waitFor('Mail')",
-  "await registry.waitFor('Mail').then(() => registry.freeze())",
   "try { await registry.waitFor('Mail') } catch {}",
   "for await (const each of registry.watch('Mail')) if (each.instances.length) break",
-  "await (async () => { await registry.waitFor('Mail'); registry.freeze() })()",
 ])('Ctrl-C ends %s, and drops what follows', async (line) => {
   const { registry, enter } = await open()
   await enter(`console.log(600 * 7); ${line}; registry.freeze()\r`, '4200')
@@ -134,6 +123,70 @@ test.each([
   await waitFor(() => expect(registry.frozen).toBe(true))
 })
 
+test.each([
+  'await registry.withLock(async () => { console.log(300 * 3); await mail })',
+  'await registry.withLock(() => (console.log(300 * 3), mail.then(() => 1).finally(() => 2)))',
+  'await registry.withLock(async () => { console.log(300 * 3); for await (const each of [mail, mail]); })',
+  'await (async () => { try { console.log(300 * 3); await mail } finally { registry.withLock(() => 1) } })()',
+])('the function in %s runs to its end after Ctrl-C, and after the terminal has left', async (line) => {
+  for (const key of ['\x03', '\x1c']) {
+    const { registry, path, enter, end, type } = await open()
+    const release = vi.fn<(result: unknown) => void>()
+    Object.assign(registry, { withLock: async (work: () => unknown) => release(await work()) })
+    await enter(`const mail = registry.waitFor('Mail')\r${line}; registry.freeze()\r`, '900')
+    if (key === '\x03') await enter(key, 'Interrupted')
+    else {
+      type(key)
+      await end
+      // The console has seen the end of the first session when it has served another.
+      await runLines(path, '0')
+    }
+    registry.register({ name: 'Mail', version: '1.0.0' })
+    await waitFor(() => expect(release).toHaveBeenCalled())
+    await new Promise(setImmediate)
+    expect(registry.frozen).toBe(false)
+  }
+})
+
+function block(ms: number) {
+  for (const end = performance.now() + ms; performance.now() < end;);
+}
+
+const JOBS: Record<string, (typed: (work?: () => unknown) => Iterator<unknown>) => unknown> = {
+  calls: (typed) => Array.from({ length: 40 }, () => (block(10), typed())),
+  iterates: (typed) => {
+    const items = typed()
+    return Array.from({ length: 40 }, () => (block(10), items.next()))
+  },
+  awaits: (typed) => typed(() => Promise.resolve().then(() => block(10))),
+}
+
+test.each([
+  ['calls', '() => 1'],
+  ['calls', '() => { for (let n = 0; n < 1000; n++); }'],
+  ['iterates', 'function* () { for (;;) yield }'],
+  ['awaits', 'async (work) => { for (let n = 0; n < 40; n++) await work() }'],
+  [
+    'awaits',
+    'async (work) => { for await (const each of { [Symbol.asyncIterator]: () => ({ n: 0, async next() { await work(); return { done: ++this.n > 40 } } }) }); }',
+  ],
+])('a long job of the program that %s %s is not stopped', async (job, typed) => {
+  const { registry, enter } = await open({ maxBlockMs: 200 })
+  Object.assign(registry, { job: JOBS[job] })
+  await enter(`await registry.job(${typed}); 600 * 7\r`, '4200')
+})
+
+test('a function without a loop runs as it was typed, and a loop seldom reads the clock', async () => {
+  const { registry, enter } = await open({ maxBlockMs: 60_000 })
+  const typed = 'async (a) => { await a.b(a).then(a) }'
+  await enter(`registry.typed = ${typed}; 600 * 7\r`, '4200')
+  expect(Function.prototype.toString.call(registry.typed)).toBe(typed)
+  const read = vi.spyOn(LoopClock.prototype, 'read')
+  onTestFinished(() => read.mockRestore())
+  await enter('let n = 0; while (n < 1e5) for (const each of [1]) n += each; n * 7\r', '700000')
+  expect(read.mock.calls.length).toBeLessThan(1e4)
+})
+
 test('the time limit clears the interval that loops, and no other', async () => {
   const { enter } = await open({ maxBlockMs: 1000 })
   await enter(
@@ -170,7 +223,11 @@ test.each([
   'while (true);',
   'for (;;) await 0',
   'do try { for (;;); } catch {} while (true)',
-  'const slow = (n) => n && slow(n - 1) + slow(n - 1); slow(99)',
+  'await (async () => { for (;;) await 0 })()',
+  'await (async () => { for await (const each of (async function* () { for (;;) yield })()); })()',
+  'for (;;) try { (() => { for (;;); })() } catch {}',
+  'for (;;) [1].forEach(() => { for (let n = 0; n < 62; n++); })',
+  'class Slow { static { for (;;); } }',
   '[...(function* () { for (;;) yield })()]',
   `registry.once('service_up', () => { for (;;); }); ${MAIL}`,
 ])('the time limit ends %s, and the registry works on', async (line) => {
@@ -221,7 +278,10 @@ test.each([
   ['await\r300 * 3\r', '900'],
   ['queueMicrotask(() => null.x)\r', 'TypeError'],
   ['setTimeout(() => { for (;;); }), 0\r', 'blocked the process'],
-  ["import x from 'y'\r", 'SyntaxError'],
+  ["import x from 'y'\r", "const { default: x } = await import('y')"],
+  ["import x, { a as b } from 'y'\r", "const { default: x, a: b } = await import('y')"],
+  ["import * as x from 'y'\r", "const x = await import('y')"],
+  ["import 'y'\r", "import: await import('y')"],
   ['\x1a300 * 3\r', '900'],
 ])('%j shows %j, and the session continues', async (keys, expected) => {
   const { enter } = terminal((await startConsoleProcess()).path)

@@ -34,6 +34,9 @@ test.each([
   ['for (var n of [1, 2]) await n\nn', '2'],
   ['for (let n = 0; n < 2; n++) await n\ntypeof n', "'undefined'"],
   ['await null; class A {}; function b() {}\nA.name + b.name', "'Ab'"],
+  ['Promise.resolve().then(() => console.log(2)), 0\nconsole.log(1)', '0\n1\n2'],
+  ['const a = Promise.reject(1)\nconst b = [a]\n;(await Promise.allSettled(b))[0].status\n', "'rejected'"],
+  ['await undefined\nconst a = Promise.reject(1)\ntry { await a } catch (n) { console.log(n) }', '1'],
   ["new Error('a value')\n1", 'Error: a value\n1'],
 ])('the script %j prints %j', async (script, shown) => {
   expect(await runLines(await open(), script)).toBe(`${shown}\n`)
@@ -45,7 +48,7 @@ test.each([
   '.filter(Boolean)',
   'return 1',
   "JSON.parse('{')",
-  'void Promise.reject(new Error())',
+  'void Promise.reject(new Error())\nawait new Promise(setImmediate)',
   'await new Promise(() => setTimeout(() => null.x))',
   'registry.subscribe(() => null.x)',
   'registry.subscribe(registry.freeze)',
@@ -72,9 +75,60 @@ test('long and deep values are whole', async () => {
   expect((await runLines(await open(), script)).match(/END/g)).toHaveLength(2)
 })
 
+test('a rejection that the script never handles fails it', async () => {
+  const client = pipe((await startConsoleProcess()).path)
+  client.type("const lost = Promise.reject(new Error('lost'))\n")
+  client.endInput()
+  expect([await client.end, client.shown()]).toMatchObject([{ failed: true }, 'Error: lost\n'])
+})
+
+test('a writer that never pauses gets results', async () => {
+  const client = pipe(await open())
+  const writer = setInterval(() => client.type('1\n'), 1)
+  await waitFor(() => expect(client.shown()).toMatch('1')).finally(() => clearInterval(writer))
+})
+
+test.each([
+  [
+    'refer to each other',
+    'const all = Array.from({ length: 30 }, () => ({})); for (const each of all) each.all = [...all]; 0',
+  ],
+  [
+    'are in a promise',
+    'let all = [1]; for (let n = 0; n < 15; n++) all = [all, all, all, all]; all = Promise.resolve(all); 0',
+  ],
+  ['are deep', 'let all = {}; for (let n = 0; n < 50; n++) all = { all }; 0'],
+  ['are many', "const all = Array(1e6).fill({ name: 'one' })"],
+  ['are long', "const all = 'x'.repeat(1e7)"],
+  [
+    'print slowly',
+    'const all = Array(300).fill({ [util.inspect.custom]() { for (const end = Date.now() + 5; Date.now() < end; ); return 1 } })',
+  ],
+])('values that %s are cut, with a note', async (_, setUp) => {
+  const shown = await runLines(await open(), `${setUp}\nall\nconsole.log({ all })`)
+  expect(shown.match(/^\(Cut, /gm)).toHaveLength(2)
+  expect(shown.length).toBeLessThan(100_000)
+})
+
+test('the data of the node is whole, however much it is', async () => {
+  const registry = await startRegistry()
+  const metadata = { text: 'x'.repeat(2000) }
+  for (let n = 0; n < 2500; n++) registry.register({ name: `S${n}`, version: '1.0.0', metadata })
+  const { path } = await openConsole(registry, { path: join(await makeFolder(), 'c.sock') })
+  for (const line of [
+    "tracker.list('$service')",
+    'JSON.stringify(services())',
+    'console.log(services().map((s) => ({ ...s })))',
+  ])
+    expect((await runLines(path, line)).split(metadata.text)).toHaveLength(2501)
+})
+
 test('a script can load a file and import a module', async () => {
   const file = join(await makeFolder(), 'a.js')
   await writeFile(file, "const { sep } = await import('node:path')")
   const server = await startConsoleProcess()
   expect(await runLines(server.path, `.load ${file}\nsep`)).toBe("'/'\n")
+  const relative = "(await import('./package.json', { with: { type: 'json' } })).default.name"
+  expect(server.errors()).toBe('')
+  expect(await runLines(server.path, relative)).toBe("'rollcall'\n")
 })

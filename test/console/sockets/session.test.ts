@@ -42,7 +42,7 @@ test.each([
   ['nodse()', 'ReferenceError: nodse is not defined. Did you mean nodes?'],
   ['await Service()', 'ReferenceError: Service is not defined. Did you mean services?'],
   ['orders', 'ReferenceError: orders is not defined. help() lists the commands'],
-  ['services)', 'SyntaxError: Unexpected token (1:8)'],
+  ['services)', "SyntaxError: Unexpected token ')'"],
   ["lookup('')", 'ROLLCALL_INVALID_ARGUMENT: The name of the service is "": must not be empty'],
   ["require('fs').readFileSync('/absent')", "ENOENT: no such file or directory, open '/absent'"],
   ["throw new Error('one\\n  two')", 'Error: one two'],
@@ -239,6 +239,7 @@ test('a terminal is in raw mode only during the session', async () => {
   await console.close()
   await end
   expect(setRawMode.mock.calls).toEqual([[true], [false]])
+  expect(String(output.read())).toContain('\x1b[?2004l')
   expect(input.listenerCount('data') + output.listenerCount('resize')).toBe(0)
 })
 

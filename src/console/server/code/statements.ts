@@ -4,7 +4,8 @@ import { readInput, type Reading } from './syntax.ts'
 export type Step = Reading | { readonly is: 'command'; readonly name: string; readonly argument: string }
 
 const GAP = /(?:\s+|\/\/.*|^#!.*|\/\*[^]*?\*\/)*/y
-const COMMAND = /^\.(?:(break|clear|editor|exit|help|stop)(?:\s+\/\/.*)?|(load|save)\s+([^\s(].*?))\s*$/
+export const COMMAND =
+  /^\.(?:(break|clear|editor|exit|help|stop)(?:\s+\/\/.*)?|(load|save)\s+([^\s(].*?))\s*$/
 /** No statement begins so. */
 const CONTINUES = /^(?:\.(?!\d)|[?,*%&|^<>=]|!=|[-+/][\s=]|(?:else|catch|finally|in|instanceof)(?![\w$]))/
 /** These can begin a statement, or continue one. Scripts without semicolons rely on both, so the indentation decides. */

@@ -1,8 +1,7 @@
-import { parse, type AnyNode, type Program } from 'acorn'
+import { Script } from 'node:vm'
+import { parse, type AnyNode, type Options, type Program } from 'acorn'
 
-/** Throws a `SyntaxError`. */
-export const parseCode = (code: string): Program =>
-  parse(code, { ecmaVersion: 'latest', allowAwaitOutsideFunction: true, preserveParens: true })
+const OPTIONS: Options = { ecmaVersion: 'latest', allowAwaitOutsideFunction: true, preserveParens: true }
 
 export type Reading =
   | { readonly is: 'complete'; readonly code: string; readonly program: Program }
@@ -20,38 +19,61 @@ export function readInput(code: string): Reading {
 
 function read(code: string): Reading {
   try {
-    return { is: 'complete', code, program: parseCode(code) }
+    return { is: 'complete', code, program: parse(code, OPTIONS) }
   } catch (caught) {
     const { message, pos, raisedAt } = caught as SyntaxError & { pos: number; raisedAt: number }
     const isUnfinished =
       pos >= code.length ||
       /^Unterminated (?:template|comment)/.test(message) ||
       (/^(?:Unterminated string|Missing catch)/.test(message) && raisedAt >= code.length)
-    return { is: isUnfinished ? 'unfinished' : 'invalid', error: new SyntaxError(message) }
+    if (isUnfinished) return { is: 'unfinished', error: new SyntaxError(message) }
+    return { is: 'invalid', error: new SyntaxError(importHint(code, pos) ?? messageOfV8(code) ?? message) }
   }
 }
 
-export const isFunction = (node: AnyNode): node is Extract<AnyNode, { params: unknown }> => 'params' in node
+/** Unlike that of acorn, it names the token. */
+function messageOfV8(code: string): string | undefined {
+  try {
+    new Script(/\bawait\b/.test(code) ? `async () => {${code}\n}` : code)
+    return undefined
+  } catch (error) {
+    return (error as SyntaxError).message
+  }
+}
+
+/** If the fault at this position is an `import` statement, says what to write instead. */
+function importHint(code: string, at: number): string | undefined {
+  const [, names = '', source] =
+    /^import\b\s*(?:([^'"]*?)\s*from\s*)?('.*?'|".*?")/.exec(code.slice(at)) ?? []
+  if (source === undefined) return undefined
+  const pattern = names
+    .replace(
+      /^([\w$]+)(?:\s*,\s*\{(.*)\}|$)/s,
+      (_, name: string, rest: string = ' ') => `{ default: ${name}${rest.trim() && ','}${rest}}`,
+    )
+    .replace(/^.*\*\s*as\s+/s, '')
+    .replaceAll(/\s+as\s+/g, ': ')
+  return `Cannot use import statement at the console. Use a dynamic import: ${pattern && `const ${pattern} = `}await import(${source})`
+}
+
+/** Whether the code inside this node has its own scope, and may run when the line is over. */
+export const runsLater = (node: AnyNode): boolean =>
+  'params' in node || node.type === 'PropertyDefinition' || node.type === 'StaticBlock'
 
 const isNode = (value: unknown): value is AnyNode =>
   typeof value === 'object' && value !== null && 'type' in value
 
-/** In the order of the text. */
-export const childrenOf = (node: AnyNode): AnyNode[] =>
-  Object.values(node)
-    .flat()
-    .filter(isNode)
-    .sort((a, b) => a.start - b.start || b.end - a.end)
+export const childrenOf = (node: AnyNode): AnyNode[] => Object.values(node).flat().filter(isNode)
 
-/** Returns the text of a node, with the result of `replace` in the place of each child. */
-export function rewrite(code: string, node: AnyNode, replace: (child: AnyNode) => string): string {
-  let text = ''
-  let at = node.start
-  for (const child of childrenOf(node)) {
-    // The key and the value of `{ a }` share their text.
-    if (child.start < at) continue
-    text += code.slice(at, child.start) + replace(child)
-    at = child.end
+/** Yields the nodes of the line itself, each with its parent. It does not enter functions. */
+export function* nodesOfLine(parent: AnyNode): Generator<[node: AnyNode, parent: AnyNode]> {
+  for (const node of childrenOf(parent)) {
+    yield [node, parent]
+    if (!runsLater(node)) yield* nodesOfLine(node)
   }
-  return text + code.slice(at, node.end)
 }
+
+export const awaits = (node: AnyNode): boolean =>
+  node.type === 'AwaitExpression' ||
+  (node.type === 'ForOfStatement' && node.await) ||
+  (!runsLater(node) && childrenOf(node).some(awaits))
