@@ -1,50 +1,43 @@
-import { randomUUID } from 'node:crypto'
 import type { Dispatcher } from 'undici'
 import { RollcallError } from '../base/errors.ts'
-import { modernHandler } from './legacy-handler.ts'
+import { isError } from '../base/realms.ts'
+import type { Fetch } from './runtime-fetch.ts'
 
-/**
- * A request that leads nowhere if a `fetch` sends it by itself. The port is unassigned and not one that `fetch` refuses. undici
- * refuses the header before it connects.
- */
-export const PROBE_URL = 'http://127.0.0.1:4/'
-const PROBE = { method: 'HEAD', headers: { expect: '100-continue' } }
+const supporting = new WeakSet<Fetch>()
 
-const supporting = new WeakSet<typeof fetch>()
-
-/**
- * Finds out whether a `fetch` uses the option `dispatcher`. Some wrappers do not. They
- * would ask DNS for the name of a service. Returns undefined if it does. Otherwise the promise decides, and may reject with
- * `ROLLCALL_FETCH_UNSUPPORTED`.
- */
-export function checkDispatcherSupport(send: typeof fetch): Promise<void> | undefined {
-  if (supporting.has(send)) return undefined
-  const dispatch = (_: unknown, given: Dispatcher.DispatchHandler): boolean => {
-    supporting.add(send)
-    answer(modernHandler(given))
-    return true
+/** The same dispatcher, which calls back before each request. Its type is that of the option of `fetch`. */
+export function beforeDispatch(dispatcher: Dispatcher, callback: () => void): never {
+  const dispatch: Dispatcher['dispatch'] = (request, handler) => {
+    callback()
+    return dispatcher.dispatch(request, handler)
   }
-  const decide = (cause?: unknown): void => {
-    if (supporting.has(send)) return
-    throw new RollcallError(
-      'ROLLCALL_FETCH_UNSUPPORTED',
-      `The global fetch ignores the option dispatcher or refuses the probe of ${PROBE_URL}, so it cannot call a service. Use the fetch of Node, let that address pass your mock, or choose an instance with registry.acquire`,
-      cause === undefined ? undefined : { cause },
-    )
-  }
-  // A wrapper must not answer from its cache.
-  const url = `${PROBE_URL}#${randomUUID()}`
-  const probe = async () => send(url, { ...PROBE, dispatcher: { dispatch } as never })
-  const decided = probe().then(() => decide(), decide)
-  return supporting.has(send) ? undefined : decided
+  return Object.assign(Object.create(dispatcher), { dispatch }) as never
 }
 
-/** A wrapper of `fetch` would report an error, or try again. */
-function answer(handler: Dispatcher.DispatchHandler): void {
-  const ignore = (): void => undefined
-  const state = { aborted: false, paused: false, reason: null, rawHeaders: [] }
-  const controller = { ...state, abort: ignore, pause: ignore, resume: ignore }
-  handler.onRequestStart?.(controller, undefined)
-  handler.onResponseStart?.(controller, 204, {}, '')
-  handler.onResponseEnd?.(controller, {})
+/**
+ * Sends a call that needs its `dispatcher`. Rejects with `ROLLCALL_FETCH_UNSUPPORTED` if it fails in a `fetch` that has
+ * never used one. Some wrappers drop the option. One that answers without it is a mock or a cache.
+ */
+export function sendWithDispatcher(fetch: Fetch, url: string, init: RequestInit): Promise<Response> {
+  if (supporting.has(fetch)) return fetch(url, init)
+  const dispatcher = beforeDispatch(init.dispatcher as never, () => supporting.add(fetch))
+  const send = async (): Promise<Response> => fetch(url, { ...init, dispatcher })
+  return send().catch((cause: unknown) => {
+    if (supporting.has(fetch) || init.signal?.aborted === true || isInvalid(url, init, cause)) throw cause
+    throw new RollcallError(
+      'ROLLCALL_FETCH_UNSUPPORTED',
+      `The global fetch failed without using the option dispatcher, which a call to ${new URL(url).host} needs: ${isError(cause) ? cause.message : 'see the cause'}. Let its wrapper pass the call on with all options, or choose an instance with registry.acquire`,
+      { cause },
+    )
+  })
+}
+
+/** Whether every `fetch` would refuse the call with this error, such as a `GET` with a body. */
+function isInvalid(url: string, init: RequestInit, cause: unknown): boolean {
+  try {
+    new Request(url, init)
+    return false
+  } catch (error) {
+    return isError(cause) && cause.message === (error as Error).message
+  }
 }

@@ -8,9 +8,9 @@ import type { ServiceDefinition, ServiceRef } from '../registry/api/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'
 import { markOf } from './call-mark.ts'
 import { Caller } from './caller.ts'
-import { checkDispatcherSupport } from './dispatcher-support.ts'
+import { sendWithDispatcher } from './dispatcher-support.ts'
 import { ServiceDispatcher } from './dispatcher.ts'
-import { GlobalFetch, unlessAborted, urlOf } from './global-fetch.ts'
+import { GlobalFetch, urlOf } from './global-fetch.ts'
 import {
   planOf,
   resolveFetchOptions,
@@ -19,7 +19,7 @@ import {
   type RequestOptions,
 } from './options.ts'
 import { initOf, isRequest } from './request-fields.ts'
-import type { Fetch } from './runtime-fetch.ts'
+import type { Send } from './runtime-fetch.ts'
 import { ServiceOrigins } from './service-origins.ts'
 
 /** The options of `fetch`, and those of a call. */
@@ -117,25 +117,15 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   function call({ service, path }: Target, given?: ServiceRequestInit, input?: unknown): Promise<Response> {
     const { origin, mark, dispatcher } = routeOf(service, given === undefined ? plan : planOf(given, plan))
     origins.remember(origin, service)
-    return ifSupported(
-      (fetch) => sendTo(fetch, origin + path, mark, dispatcher, given, input),
-      signalOf(input, given),
-    )
+    return sendTo(toService, origin + path, mark, dispatcher, given, input)
   }
 
-  function ifSupported(
-    start: (fetch: Fetch) => Promise<Response>,
-    signal: RequestInit['signal'],
-  ): Promise<Response> {
-    return globalFetch.use((fetch) => {
-      const checked = checkDispatcherSupport(fetch)
-      return checked === undefined ? start(fetch) : unlessAborted(checked, signal).then(() => start(fetch))
-    }, signal)
-  }
+  const toHost: Send = (url, init) => globalFetch.current()(url, init)
+  const toService: Send = (url, init) => sendWithDispatcher(globalFetch.current(), url, init)
 
   /** @param input - the first argument of the caller. If it is a `Request`, `url` replaces its URL. */
   function sendTo(
-    fetch: Fetch,
+    fetch: Send,
     url: string,
     mark: string,
     dispatcher: ServiceDispatcher,
@@ -150,7 +140,7 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   }
 
   function send(
-    fetch: Fetch,
+    fetch: Send,
     url: string,
     dispatcher: ServiceDispatcher,
     given?: ServiceRequestInit,
@@ -167,21 +157,17 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
         return call({ service: first, path: checkPath(second) }, third ?? undefined)
       refuseLookalike(first)
       const given: ServiceRequestInit | undefined = second ?? undefined
+      const returned = globalFetch.sendReturned(first as Request, given)
+      if (returned !== undefined) return returned
       const url = urlOf(first)
-      if (globalFetch.isPassing(url)) return globalFetch.first(first as Request, given)
       const target = targetOf(url)
       if (target !== undefined) return call(target, given, first)
-      const signal = signalOf(first, given)
-      if (parts.domain === undefined)
-        return globalFetch.use((fetch) => fetch(first as Request, given), signal)
+      if (parts.domain === undefined) return globalFetch.current()(first as Request, given)
       const own = planOf(given ?? {}, plan)
       const dispatcher = new ServiceDispatcher(parts, fromNow(own))
       if (URL.canParse(url) && new URL(url).hostname.endsWith(`.${parts.domain}`))
-        return ifSupported(
-          (fetch) => sendTo(fetch, url, markOf(registry, '', own), dispatcher, given, first),
-          signal,
-        )
-      return globalFetch.use((fetch) => sendTo(fetch, url, '', dispatcher, given, first), signal)
+        return sendTo(toService, url, markOf(registry, '', own), dispatcher, given, first)
+      return sendTo(toHost, url, '', dispatcher, given, first)
     } catch (error) {
       return Promise.reject(toError(error))
     }
@@ -189,9 +175,6 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
 
   return Object.assign(serviceFetch, { close: () => caller.close() })
 }
-
-const signalOf = (input: unknown, given: ServiceRequestInit | undefined): RequestInit['signal'] =>
-  given?.signal === undefined && isRequest(input) ? input.signal : given?.signal
 
 /** Starts the deadline. Each redirect is a call of its own, and they share it. */
 const fromNow = (plan: CallPlan): CallPlan =>

@@ -1,38 +1,34 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { isAbortSignal } from '../base/realms.ts'
-import { setDeadline } from '../base/time/deadline.ts'
-import { systemClock } from '../base/time/system.ts'
 import { queueMicrotask } from '../base/timers.ts'
-import { checkDispatcherSupport, PROBE_URL } from './dispatcher-support.ts'
+import { HoldWatch } from './hold-watch.ts'
 import { isRequest } from './request-fields.ts'
 import { adapted, type Fetch } from './runtime-fetch.ts'
 
-/** A wrapper that holds the probe for so long is full of calls that wait for this client, ms. */
-const MAX_PROBE_MS = 5_000
+type Input = Parameters<Fetch>[0]
 
-/** The URL that a client has passed to a later `fetch`. Unused until there is one, because it slows all promises before Node 24. */
-const passedOn = new AsyncLocalStorage<string>()
-
-type Signal = RequestInit['signal']
-
-interface Later {
-  readonly global: Fetch
-  readonly send: Fetch
-  /** Set until the probe has shown whether this `fetch` leads to the client. Resolves with false if it has not in time. */
-  probe?: Promise<boolean> | undefined
+/** A call that a client has passed to a later `fetch`. */
+interface Passed {
+  readonly input: Input
+  readonly init: RequestInit | undefined
+  /** Throws if the call was sent another way meanwhile. */
+  readonly arrive: () => void
 }
+
+// A wrapper may lead a call back to a client. It keeps the options of the call, or its URL and its async context.
+const PASSED = Symbol('rollcall.passed')
+/** Unused until there is a later `fetch`, because it slows all promises before Node 24. */
+const passedOn = new AsyncLocalStorage<Passed>()
 
 /**
  * Chooses the `fetch` for each call of a client: the global one of that moment. But the program may put the client in that
- * place, perhaps inside a wrapper. Such a client stays with the `fetch` that it found, or each call would pass the wrapper twice.
+ * place, perhaps inside a wrapper. Once a call has shown that, the client stays with the `fetch` that it found.
  */
 export class GlobalFetch {
-  /** The global `fetch` when the client was made. */
-  readonly first: Fetch = adapted(globalThis.fetch)
   readonly #found = globalThis.fetch
+  readonly #first = adapted(this.#found)
   readonly #client: unknown
   #isInstalled = false
-  #later: Later | undefined
+  #later: { readonly global: Fetch; readonly send: Fetch } | undefined
 
   constructor(client: unknown) {
     this.#client = client
@@ -40,59 +36,51 @@ export class GlobalFetch {
     queueMicrotask(() => (this.#isInstalled ||= globalThis.fetch === client))
   }
 
-  /** Starts a request with the right `fetch`. If the program has removed the global one, that is the first. */
-  use(start: (fetch: Fetch) => Promise<Response>, signal: Signal): Promise<Response> {
+  /** The `fetch` for a call that starts now. If the program has removed the global one, that is the first. */
+  current(): Fetch {
     const global = typeof globalThis.fetch === 'function' ? globalThis.fetch : this.#found
     this.#isInstalled = global !== this.#found && (this.#isInstalled || global === this.#client)
-    if (global === this.#found || this.#isInstalled || passedOn.getStore() !== undefined)
-      return start(this.first)
-    const { send, probe } = this.#later?.global === global ? this.#later : this.#meet(global)
-    if (probe === undefined) return start(send)
-    return unlessAborted(probe, signal).then((isDone) =>
-      start(isDone && !this.#isInstalled ? send : this.first),
-    )
+    if (global === this.#found || this.#isInstalled || passedOn.getStore() !== undefined) return this.#first
+    if (this.#later?.global !== global) this.#later = { global, send: this.#through(global) }
+    return this.#later.send
   }
 
-  /** Whether a client has passed this request to the global `fetch`, which has led it here. It must go on unchanged. */
-  isPassing(url: string): boolean {
-    const passed = passedOn.getStore()
-    const isProbe = this.#later !== undefined && url.startsWith(PROBE_URL)
-    if (!isProbe && (passed === undefined || normal(passed) !== normal(url))) return false
-    return (this.#isInstalled = true)
+  /** Sends a call that a client has passed to the global `fetch`, which has led it here. Undefined for any other call. */
+  sendReturned(input: Input, init: RequestInit | undefined): Promise<Response> | undefined {
+    const marked = (init as { readonly [PASSED]?: Passed } | undefined)?.[PASSED]
+    const passed = marked ?? passedOn.getStore()
+    if (passed === undefined || (marked === undefined && normal(passed.input) !== normal(input)))
+      return undefined
+    this.#isInstalled = true
+    marked?.arrive()
+    // The wrapper has changed the call twice by now.
+    const isOriginal = marked !== undefined && !(isRequest(marked.input) && marked.input.bodyUsed)
+    return isOriginal ? this.#first(marked.input, marked.init) : this.#first(input, init)
   }
 
-  #meet(global: Fetch): Later {
-    const own = adapted(global)
-    const later: Later = { global, send: (input, init) => passedOn.run(urlOf(input), own, input, init) }
-    this.#later = later
-    // The mock function of a test runner counts its calls, and the probe would use up a prepared answer.
-    const checked = 'mock' in global ? undefined : checkDispatcherSupport(later.send)
-    later.probe = new Promise((resolve) => {
-      const timer = setDeadline(systemClock, () => resolve(false), MAX_PROBE_MS)
-      const end = (): void => {
-        timer.cancel()
-        later.probe = undefined
-        resolve(true)
-      }
-      void Promise.resolve(checked).then(end, end)
-    })
-    return later
+  #through(global: Fetch): Fetch {
+    const send = adapted(global)
+    // The mock function of a test runner compares its arguments, and may answer as late as it likes.
+    if (Reflect.get(global, 'mock') !== undefined)
+      return async (input, init) => passedOn.run({ input, init, arrive: () => undefined }, send, input, init)
+    const watch = new HoldWatch(this.#first, () => passedOn.getStore() !== undefined)
+    return (input, given) =>
+      watch.send(input, given, async (init, arrive) => {
+        const passed = { input, init, arrive }
+        return passedOn.run(
+          passed,
+          send,
+          input,
+          isRequest(init) ? init : ({ ...init, [PASSED]: passed } as RequestInit),
+        )
+      })
   }
-}
-
-/** A call that waits for a probe ends with its signal, as it would inside `fetch`. */
-export async function unlessAborted<T>(probe: Promise<T>, signal: Signal): Promise<T> {
-  if (!isAbortSignal(signal)) return probe
-  let onAbort = (): void => undefined
-  const aborted = new Promise<void>((resolve) => (onAbort = resolve))
-  if (signal.aborted) onAbort()
-  signal.addEventListener('abort', onAbort)
-  await Promise.race([probe, aborted]).finally(() => signal.removeEventListener('abort', onAbort))
-  if (signal.aborted) throw signal.reason
-  return probe
 }
 
 export const urlOf = (input: unknown): string =>
   typeof input === 'string' ? input : isRequest(input) ? input.url : String(input)
 
-const normal = (url: string): string => (URL.canParse(url) ? new URL(url).href : url)
+function normal(input: Input): string {
+  const url = urlOf(input)
+  return URL.canParse(url) ? new URL(url).href : url
+}

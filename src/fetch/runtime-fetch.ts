@@ -3,7 +3,7 @@ import { isError } from '../base/realms.ts'
 import { modernHandler } from './legacy-handler.ts'
 
 export type Fetch = typeof globalThis.fetch
-type Send = (url: string, init: RequestInit) => Promise<Response>
+export type Send = (url: string, init: RequestInit) => Promise<Response>
 
 /** A global `fetch`, adapted where it does not treat the option `dispatcher` as that of Node does. */
 export function adapted(fetch: Fetch): Fetch {

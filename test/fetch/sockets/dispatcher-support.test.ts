@@ -1,4 +1,3 @@
-import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { setImmediate } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createFetch } from '../../../src/fetch/index.ts'
@@ -14,24 +13,42 @@ async function setUp(global: typeof fetch) {
   return { fetch: createFetch(registry, { domain: 'svc' }), direct: `http://${handle.instance.address}` }
 }
 
-test('with a fetch that ignores a dispatcher, a call fails before anything is sent', async () => {
-  const hosts: string[] = []
+test('a call that fails without its dispatcher says so, and keeps the cause', async () => {
+  const cause = new Error('this would go to DNS')
   const { fetch, direct } = await setUp((input, init) => {
-    const { hostname } = new URL(input)
-    hosts.push(hostname)
-    if (hostname !== '127.0.0.1') return Promise.reject(new Error('this would go to DNS'))
+    if (new URL(input).hostname !== '127.0.0.1') throw cause
     return real(input, { ...init, dispatcher: undefined as never })
   })
-  const onConnect = vi.fn<() => void>()
-  subscribe('undici:client:beforeConnect', onConnect)
-  onTestFinished(() => void unsubscribe('undici:client:beforeConnect', onConnect))
   for (const url of ['service://Web', 'service://Web', 'http://web.svc'])
-    await expect(fetch(url)).rejects.toMatchObject({ code: 'ROLLCALL_FETCH_UNSUPPORTED' })
-  expect([new Set(hosts), onConnect.mock.calls]).toEqual([new Set(['127.0.0.1']), []])
+    await expect(fetch(url)).rejects.toMatchObject({ code: 'ROLLCALL_FETCH_UNSUPPORTED', cause })
   expect(await (await fetch(direct)).text()).toBe('fine')
 })
 
-test('a wrapper that passes the dispatcher on works, and sees one request more and no error', async () => {
+test.each([
+  [{ body: 'a' }, 'TypeError'],
+  [{ headers: { 'a b': 'c' } }, 'TypeError'],
+  [{ signal: AbortSignal.abort() }, 'AbortError'],
+])('a first call with %o gets the error of fetch', async (init, name) => {
+  const { fetch } = await setUp((...args) => real(...args))
+  await expect(fetch('service://Web', init)).rejects.toMatchObject({ name })
+})
+
+test('a wrapper that has used the dispatcher keeps its own errors', async () => {
+  const refusal = new Error('not on the list')
+  const { fetch } = await setUp((url, init) =>
+    (url as string).includes('web') ? real(url, init) : Promise.reject(refusal),
+  )
+  expect(await (await fetch('service://Web')).text()).toBe('fine')
+  await expect(fetch('service://Mail')).rejects.toBe(refusal)
+})
+
+test('a mock has all its prepared answers for the calls', async () => {
+  const answers = ['one', 'two']
+  const { fetch } = await setUp(() => Promise.resolve(new Response(answers.shift())))
+  for (const text of ['one', 'two']) expect(await (await fetch('service://Web')).text()).toBe(text)
+})
+
+test('a wrapper that passes the dispatcher on works, and sees only the calls', async () => {
   const statuses: number[] = []
   const { fetch } = await setUp(async (input, init) => {
     await setImmediate()
@@ -40,5 +57,5 @@ test('a wrapper that passes the dispatcher on works, and sees one request more a
     return response
   })
   for (const url of ['service://Web', 'http://web.svc']) expect(await (await fetch(url)).text()).toBe('fine')
-  expect(statuses).toEqual([204, 200, 200])
+  expect(statuses).toEqual([200, 200])
 })

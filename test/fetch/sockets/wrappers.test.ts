@@ -92,7 +92,7 @@ const answersOf = (send: typeof fetch, urls: string[]) => Promise.all(urls.map((
 test('a call uses the fetch of that moment', async () => {
   const { client, urls, requests } = await clientOfWeb()
   replaceFetch(() => Promise.resolve(new Response('mocked')))
-  expect(await answersOf(client, urls)).toEqual(['ROLLCALL_FETCH_UNSUPPORTED', 'mocked'])
+  expect(await answersOf(client, urls)).toEqual(['mocked', 'mocked'])
   expect(requests).toEqual([])
   replaceFetch(real)
   expect(await answersOf(client, urls)).toEqual(['real', 'real'])
@@ -168,7 +168,55 @@ test.each([
   expect(requests.map(({ url }) => url)).toEqual(['/a?a', '/a?a'])
 })
 
-test('a mock function sees no probe for an ordinary URL, also after the client was the global fetch', async () => {
+test.each([
+  ['a service', 0, 'POST'],
+  ['an ordinary URL', 1, 'GET'],
+])('calls to %s that fill a queue around their client are each sent once', async (_, at, method) => {
+  const { client, urls, requests } = await clientOfWeb()
+  const queue = oneByOne((url, init) => client(url, { ...init }))
+  replaceFetch(queue)
+  const calls = Array.from({ length: 10 }, () => answerOf(fetch(urls[at]!, { method })))
+  expect(await Promise.all(calls)).toEqual(Array(10).fill('real'))
+  expect(await answerOf(fetch(urls[at]!))).toBe('real')
+  expect(requests).toHaveLength(11)
+})
+
+test('a wrapper that holds its first call for long does not send it again, and gets the later calls', async () => {
+  const { client, requests } = await clientOfWeb()
+  let open = () => {}
+  const gate = new Promise<void>((resolve) => (open = resolve))
+  const copies: Promise<Response>[] = []
+  replaceFetch((url, init) => copies[copies.push(gate.then(() => real(url, init))) - 1]!)
+  expect(await answerOf(client('service://Web/a', { method: 'POST' }))).toBe('real')
+  open()
+  await expect(copies[0]).rejects.toThrow('fetch failed')
+  expect(await answerOf(client('service://Web/b'))).toBe('real')
+  expect([requests.map(({ url }) => url), copies.length]).toEqual([['/a', '/b'], 2])
+})
+
+test('a slow server behind a new wrapper gets each call once', async () => {
+  const registry = await localRegistry()
+  const { handle, requests } = await addServer(registry, (_, response) =>
+    setTimeout(() => response.end('slow'), 1300),
+  )
+  const clients = [createFetch(registry), createFetch(registry)]
+  replaceFetch((url, init) => real(url, init))
+  const calls = [clients[0]!('service://Web'), clients[1]!(`http://${handle.instance.address}`)]
+  expect([await Promise.all(calls.map(answerOf)), requests.length]).toEqual([['slow', 'slow'], 2])
+})
+
+test.each(['beside', 'around'])('an allow-list %s the client sees no other host', async (place) => {
+  const { client } = await clientOfWeb()
+  const hosts = new Set<string>()
+  replaceFetch((url, init) => {
+    hosts.add(new URL(url).hostname.toLowerCase().replace('.rollcall', ''))
+    return (place === 'beside' ? real : client)(url, init)
+  })
+  expect(await answerOf((place === 'beside' ? client : fetch)('service://Web'))).toBe('real')
+  expect([...hosts]).toEqual(['web'])
+})
+
+test('a mock function sees only the call, also after the client was the global fetch', async () => {
   const { client, urls } = await clientOfWeb()
   for (const global of [client, real]) {
     replaceFetch(global)
@@ -181,13 +229,15 @@ test('a mock function sees no probe for an ordinary URL, also after the client w
 })
 
 test.each(['before', 'after'])(
-  'a call that waits for a probe ends with its signal, if fetch was replaced %s the client was made',
+  'a call that a wrapper holds ends with its signal, if fetch was replaced %s the client was made',
   async (when) => {
     const { registry, urls, requests, client: earlier } = await clientOfWeb()
     replaceFetch(
-      (_, init) =>
+      (input, init) =>
         new Promise((_resolve, reject) => {
-          init?.signal?.addEventListener('abort', () => reject(init.signal?.reason as Error))
+          init?.signal?.throwIfAborted()
+          const signal = init?.signal ?? (input as Request).signal
+          signal.addEventListener('abort', () => reject(signal.reason as Error))
         }),
     )
     const client = when === 'before' ? createFetch(registry) : earlier
