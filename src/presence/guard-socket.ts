@@ -81,10 +81,17 @@ export function guardSocket(
   }
 }
 
+/**
+ * Whether `send` is that of the package `ws` itself. A wrapper, a subclass or an imitation, such as that of Bun, may treat each
+ * part as a message. The socket may come from any copy of `ws`, so only the source of the method shows it.
+ */
+const takesParts = (socket: GuardedSocket): boolean =>
+  /^send\(\w+, ?\w+, ?\w+\)[^]*\bfin: ?(?:true|!0)[^]*\bthis\._sender\.send\(/.test(
+    Function.prototype.toString.call(Reflect.get(socket, 'send')),
+  )
+
 /** Returns a function that sends a text, with pings between its parts. */
 function senderOf(socket: GuardedSocket): (text: string) => void {
-  // The `ws` of Bun and other imitations would send each part as a message.
-  const hasParts = 'binaryType' in socket && process.versions['bun'] === undefined
   let sincePing = 0
   const count = (bytes: number): void => {
     sincePing += bytes
@@ -93,7 +100,7 @@ function senderOf(socket: GuardedSocket): (text: string) => void {
     socket.ping()
   }
   return (text) => {
-    if (text.length <= BYTES_PER_PING || !hasParts) {
+    if (text.length <= BYTES_PER_PING || !takesParts(socket)) {
       socket.send(text)
       count(text.length)
       return

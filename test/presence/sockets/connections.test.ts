@@ -132,6 +132,27 @@ test.each([
   await once(socket, 'close')
 })
 
+test.each(['the socket', 'a subclass', 'its class'])(
+  'a wrapper of send on %s gets a long message as one text',
+  async (place) => {
+    const { client, socket } = await webSockets()
+    const guarded = guardSocket(socket)
+    const send = Reflect.get(WebSocket.prototype, 'send')
+    const texts: unknown[] = []
+    if (place === 'a subclass') Object.setPrototypeOf(socket, class extends WebSocket {}.prototype)
+    const target = place === 'the socket' ? socket : (Object.getPrototypeOf(socket) as WebSocket)
+    target.send = function (text: string) {
+      texts.push(text)
+      send.call(this, text, {})
+    }
+    onTestFinished(() => void (WebSocket.prototype.send = send))
+    const json = 'ä'.repeat(100_000)
+    guarded({ json })
+    const [data, isBinary] = (await once(client, 'message')) as [Buffer, boolean]
+    expect([texts.length, texts[0] === json, String(data) === json, isBinary]).toEqual([1, true, true, false])
+  },
+)
+
 test('guardSocket sends heartbeats only on request', async () => {
   const [asked, plain] = [await webSockets(), await webSockets()]
   const [first, second] = [asked, plain].map(({ client }) => {
