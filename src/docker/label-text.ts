@@ -53,6 +53,7 @@ function readValue(field: string, written: string): string {
     .trim()
     .replace(/^(["'])(.*)\1$/s, '$2')
     .trim()
+  if (field === 'name' || field === 'zone') return value.normalize('NFC')
   if (field === 'version') return value.replace(/^v(?=\d)/i, '')
   if (field === 'probe') return value.replace(/^tcp$/i, 'tcp')
   if (field === 'port') return value.replace(/(?<=\d)\/tcp$/i, '')

@@ -77,6 +77,7 @@ const textOf = (env: Env, name: string): string | undefined => unquote(env[name]
 
 function parse(option: string, name: string, text: string): string | readonly string[] {
   if (['listen', 'advertise', 'join'].includes(option)) return splitList(text)
+  if (option === 'name' || option === 'zone') return text.normalize('NFC')
   if (option !== 'profile') return text
   if (Object.hasOwn(PROFILES, text.toLowerCase())) return text.toLowerCase()
   const rule = `must be one of ${Object.keys(PROFILES).join(', ')}, not ${printValue(text)}`

@@ -1,6 +1,6 @@
 import { parse, type ValueNode } from '@humanwhocodes/momoa'
 import { printValue } from '../base/validation.ts'
-import { withNumbers } from './numbers.ts'
+import { normalizeOptions } from './normalize-options.ts'
 import { fileSource, readText, sourceError, splitLines, type Source, type Warn } from './text-file.ts'
 
 /** A string, or something outside of strings that JSON does not have: `Infinity`, or a space of another kind. */
@@ -37,7 +37,7 @@ export function readJsonFile(path: string, warn: Warn, bytes?: Buffer): unknown 
     throw sourceError(source, 'must contain valid JSON: a text has a tab, or lacks its last quote', open + 1)
   try {
     warnOfRepeats(parseTree(text, source), source, warn)
-    return withNumbers(JSON.parse(text))
+    return normalizeOptions(JSON.parse(text))
   } catch (error) {
     throw error instanceof RangeError ? sourceError(source, 'has too many levels of brackets') : error
   }

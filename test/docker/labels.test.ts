@@ -198,3 +198,13 @@ test.each([
   )
   expect([read.services.map(({ definition }) => definition.name), read.faults]).toEqual([names, faults])
 })
+
+test('a name and a zone get composed accents', () => {
+  const text = 'Zürich'.normalize('NFD')
+  const { services } = readServices(
+    containerWith({ ...WEB, ...prefixed({ name: text, zone: text }) }),
+    false,
+    {},
+  )
+  expect(services).toMatchObject([{ definition: { name: 'Zürich', zone: 'Zürich' } }])
+})

@@ -106,3 +106,9 @@ test.each([
 ])('the list %s of a Go template gives its addresses', (ROLLCALL_JOIN, join) => {
   expect(optionsFromEnv({ ROLLCALL_JOIN })).toEqual({ join })
 })
+
+test('a name and a zone get composed accents', () => {
+  const text = 'Zürich'.normalize('NFD')
+  const env = { ROLLCALL_NAME: text, ROLLCALL_ZONE: text, ROLLCALL_STATE_FILE: text }
+  expect(optionsFromEnv(env)).toEqual({ name: 'Zürich', zone: 'Zürich', stateFile: text })
+})

@@ -28,6 +28,23 @@ test.each(['Infinity', '"Infinity"', '1e999'])('a limit can be %s', (text) => {
     expect(read(`{"${name}":${text},"name":"Infinity"}`)).toEqual([{ [name]: Infinity, name: 'Infinity' }])
 })
 
+test('names get composed accents, and secrets, paths and metadata stay as written', () => {
+  const config = (name: string, other: string) => ({
+    name,
+    zone: name,
+    secret: other,
+    stateFile: other,
+    proxy: {
+      routes: [
+        { service: name, node: name, function: name, capability: name, metadata: { name: other } },
+        { service: { name } },
+      ],
+    },
+  })
+  const decomposed = 'Zürich'.normalize('NFD')
+  expect(read(JSON.stringify(config(decomposed, decomposed)))).toEqual([config('Zürich', decomposed)])
+})
+
 test('a whole number can be a text', () => {
   expect(read('{ "port": "8080", "heartbeatMs": "1.000", "zone": "1" }')).toEqual([
     { port: 8080, heartbeatMs: '1.000', zone: '1' },

@@ -8,6 +8,7 @@ import {
   SECRET_VARIABLES,
   VARIABLES,
 } from '../../settings/environment.ts'
+import { normalizeOptions } from '../../settings/normalize-options.ts'
 import { readSecretFile } from '../../settings/secrets.ts'
 import { fileSource, readBytes, sourceError, warnProcess, type Warn } from '../../settings/text-file.ts'
 import { readTokenFile, readTokenVariable } from '../../settings/tokens.ts'
@@ -133,7 +134,7 @@ function registryOptionsOf(flags: AgentFlags, env: NodeJS.ProcessEnv, file: Opti
   const variables = Object.fromEntries(Object.entries(env).filter(([name]) => !replaced.includes(name)))
   const given = {
     ...readVariables(variables, warn),
-    ...inFlags,
+    ...(normalizeOptions(inFlags) as Options),
     ...(secretFile !== undefined && readSecretFile(secretFile, warn, warn)),
   }
   const inFile = Object.entries(file)

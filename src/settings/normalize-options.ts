@@ -7,15 +7,22 @@ const SECTIONS = new Set(['http', 'proxy', 'docker', 'routes', 'service', 'retry
 const NUMERIC =
   /^(?:port|limit|retryBudget|flapLimit|fullMeshNodes|largeDegree)$|^(?:max|min)[A-Z]|[a-z](?:Ms|PerSecond|Errors)$/
 
-/** Converts the options that are numbers. Templates and strict JSON write them as texts: "8080", "Infinity". */
-export function withNumbers(options: unknown): unknown {
-  if (Array.isArray(options)) return options.map(withNumbers)
+/** The options that are names in the cluster, which must be in Unicode form NFC. A secret or a path stays as it is. */
+const NAMES = new Set(['name', 'zone', 'service', 'node', 'function', 'capability'])
+
+/**
+ * Converts options from the form in which files have them. Templates and strict JSON write numbers as texts: "8080",
+ * "Infinity". Some editors write an accent as a character of its own.
+ */
+export function normalizeOptions(options: unknown): unknown {
+  if (Array.isArray(options)) return options.map(normalizeOptions)
   if (!isRecord(options)) return options
   return Object.fromEntries(Object.entries(options).map(([name, value]) => [name, convert(name, value)]))
 }
 
 function convert(name: string, value: unknown): unknown {
-  if (SECTIONS.has(name)) return withNumbers(value)
+  if (NAMES.has(name) && typeof value === 'string') return value.normalize('NFC')
+  if (SECTIONS.has(name)) return normalizeOptions(value)
   // "1.000" stays a text, because it is a thousand in many countries.
   const isNumber = typeof value === 'string' && NUMERIC.test(name) && /^(?:Infinity|(?:0\.)?\d+)$/.test(value)
   return isNumber ? Number(value) : value
