@@ -35,6 +35,11 @@ export class Printer {
     if (!this.#streams.output.write(text)) await once(this.#streams.output, 'drain')
   }
 
+  /** Replaces the usual handling of an output that fails, which ends the process. */
+  onOutputError(listener: (error: Error) => void): void {
+    this.#streams.output.removeAllListeners('error').on('error', listener)
+  }
+
   /** Prints a table. On a terminal with colours, its first line is bold. */
   writeTable(table: string): Promise<void> {
     return this.write(`${this.hasColours ? table.replace(/^(.+)(?=\n)/, '\x1b[1m$1\x1b[22m') : table}\n`)

@@ -60,14 +60,21 @@ async function serve(
   const closed = new Promise<void>((resolve) => registry.tracker.once('close', resolve))
   // Loaded on demand, because no other command needs it. The HTTP server and the console close with the registry.
   const { serveHttp } = await import('../../http/server.ts')
+  const { markStopping } = await import('../../http/routes/health-routes.ts')
   const httpOptions = config.http && { metrics: await metricsOf(registry), ...config.http }
   const console = config.console && (await openConsole(registry, config.console))
   const role = config.role && (await startRole(config.role, registry, log))
   // It starts last, because `/readyz` speaks for the whole process.
   const http = httpOptions && (await serveHttp(registry, httpOptions))
-  await printReady(registry, { url: http?.url, console: console?.path, ...role?.places }, printer)
+  printer.onOutputError(({ message }) =>
+    log.warn(`The line "ready" was not printed, but the node runs: ${message}`),
+  )
+  printReady(registry, { url: http?.url, console: console?.path, ...role?.places }, printer).catch(
+    () => undefined,
+  )
   logJoin(registry, log)
   const error = await Promise.race([stopped, fatalError, closed])
+  markStopping(registry)
   await role?.stop()
   if (error !== undefined) throw error
   // Calls do not pass through this process, so there is nothing to wait for: other nodes only have to see `draining`.

@@ -4,11 +4,16 @@ import type { Routes } from './route.ts'
 
 /**
  * Why a node is not ready to answer lookups:
- * - `closed`: the registry is closed or closing
+ * - `closed`: the registry is closed or closing, or its standalone node stops
  * - `joining`: it tries to reach other nodes, or has heard of some, but has met none yet. It knows only its own services
  * - `isolated`: more than half of the known nodes fell silent together
  */
 export type UnreadyReason = 'closed' | 'joining' | 'isolated'
+
+const stopping = new WeakSet<Registry>()
+
+/** Makes a node unready for good. For a process that finishes other work before it closes its registry. */
+export const markStopping = (registry: Registry): void => void stopping.add(registry)
 
 /** Tells whether a node is ready to answer lookups. */
 export class Readiness {
@@ -25,7 +30,7 @@ export class Readiness {
   /** Undefined: the node is ready. */
   get unreadyReason(): UnreadyReason | undefined {
     const { closed, tracker } = this.#registry
-    if (closed) return 'closed'
+    if (closed || stopping.has(this.#registry)) return 'closed'
     if (tracker.isolated) return 'isolated'
     if (this.#hasMetNode) return undefined
     const { dials, nodes } = this.#registry.diagnostics()

@@ -7,7 +7,7 @@ import { EXIT } from '../../../src/cli/exit.ts'
 import { createRegistry } from '../../../src/index.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { makeFolder } from '../../console/fixtures.ts'
-import { spawnCommand } from '../../console/processes.ts'
+import { COMMAND, spawnCommand, start } from '../../console/processes.ts'
 import { addServer } from '../../fetch/servers.ts'
 import { freePort } from '../../support/free-port.ts'
 import { waitFor } from '../../support/wait-for.ts'
@@ -67,10 +67,36 @@ test('the proxy serves its routes and metrics, reads the routes again at SIGHUP,
 
   const slow = statusOf('/b/slow')
   await expect.poll(() => held.length).toBe(1)
+  const health = () =>
+    Promise.all(['/readyz', '/healthz'].map(async (path) => (await fetch(url + path)).status))
+  expect(await health()).toEqual([200, 200])
   run.child.kill('SIGTERM')
   await expect.poll(() => statusOf('/b').catch(() => 'refused')).toBe('refused')
+  expect(await health()).toEqual([503, 200])
   held[0]?.end()
   expect([await slow, await run.code]).toEqual([200, EXIT.ok])
+})
+
+test.each([
+  ['is on a full disk', 'exec "$@" >/dev/full', 'ENOSPC'],
+  ['is closed', 'exec "$@"', 'EPIPE'],
+])('an agent whose output %s warns, and runs', async (_, shell, code) => {
+  const port = await freePort()
+  const run = start('sh', [
+    '-c',
+    shell,
+    'sh',
+    process.execPath,
+    ...COMMAND,
+    'agent',
+    '--http-port',
+    String(port),
+  ])
+  run.child.stdout?.destroy()
+  await waitFor(() => expect(run.errors()).toMatch(new RegExp(`warn .*"ready".*${code}`)))
+  expect(await statusAt(port, '/readyz')).toBe(200)
+  run.child.kill('SIGTERM')
+  expect(await run.code).toBe(EXIT.ok)
 })
 
 test('when /readyz first answers, the proxy and the console are open', async () => {
