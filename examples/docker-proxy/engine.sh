@@ -6,6 +6,7 @@
 #
 # Needs root, and Debian's packages docker.io, busybox-static and iproute2. With ENGINE=podman it needs podman too.
 # The socket is FOLDER/engine.sock. An engine that ends is started again, and its containers keep running meanwhile.
+# Swarm needs LIVE_RESTORE=false, with which they do not.
 set -euo pipefail
 folder=$1
 shift
@@ -32,7 +33,7 @@ if [ "${ENGINE:-docker}" = podman ]; then
 else
   echo '{}' >"$folder/daemon.json"
   engine=(dockerd --config-file "$folder/daemon.json" --host "$DOCKER_HOST" --data-root "$folder/data"
-    --storage-driver "${STORAGE_DRIVER:-vfs}" --live-restore --iptables=false --log-level warn)
+    --storage-driver "${STORAGE_DRIVER:-vfs}" --live-restore="${LIVE_RESTORE:-true}" --iptables=false --log-level warn)
 fi
 
 while true; do

@@ -1,14 +1,16 @@
 import { isIPv6 } from 'node:net'
-import type { Container } from './engine.ts'
+import { isSwarmTask, type Container } from './engine.ts'
 
 /** Those of Docker and Podman. */
 const DEFAULT_NETWORKS = ['bridge', 'podman']
-/** It carries only the routing mesh of Swarm. Other containers cannot call an address in it. */
-export const INGRESS = 'ingress'
+/** The default name of the network for the routing mesh of Swarm. Other containers cannot call an address in it. */
+const INGRESS = 'ingress'
 
-/** The engine does not tell the kind of a container's network. But only a task can be in the `ingress` of Swarm. */
-export const isSwarmTask = ({ Config }: Container): boolean =>
-  Config?.Labels?.['com.docker.swarm.task.id'] !== undefined
+/** The name of the ingress network, if the container is a task of Swarm in it. */
+export function ingressOf(container: Container): string | undefined {
+  const networks = isSwarmTask(container) ? Object.entries(container.NetworkSettings?.Networks ?? {}) : []
+  return networks.find(([name, network]) => network?.Ingress ?? name === INGRESS)?.[0]
+}
 
 /** Who can call a published port, the best first. */
 const REACHES = ['published-host', 'own-address', 'other-family', 'loopback', 'unknown'] as const
@@ -31,7 +33,8 @@ export function rankedNetworks(container: Container): string[] {
   const mode = HostConfig?.NetworkMode || 'default'
   const byId = names.filter((name) => networks[name]?.NetworkID?.startsWith(mode) === true)
   const ranked = [mode, ...byId, ...DEFAULT_NETWORKS, ...names].filter((name) => name !== INGRESS)
-  return isSwarmTask(container) ? ranked : [...ranked, INGRESS]
+  const ingress = ingressOf(container)
+  return [...ranked, INGRESS].filter((name) => name !== ingress)
 }
 
 /** By reach, then IPv4 before IPv6, then the lowest port. Undefined if the port is not published. */

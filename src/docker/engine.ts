@@ -30,6 +30,8 @@ export interface Container {
         string,
         {
           readonly NetworkID?: string
+          /** From the description of the network. Only for a task of Swarm, and only if the engine tells. */
+          readonly Ingress?: boolean | undefined
           readonly IPAddress?: string | null
           readonly GlobalIPv6Address?: string | null
         } | null
@@ -40,6 +42,9 @@ export interface Container {
     > | null
   }
 }
+
+export const isSwarmTask = ({ Config }: Container): boolean =>
+  Config?.Labels?.['com.docker.swarm.task.id'] !== undefined
 
 export interface Connection {
   /** The host name of the engine's machine. '' if a filter before the engine forbids the request. */
@@ -76,12 +81,14 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
 
 const filter = (filters: object): string => `filters=${encodeURIComponent(JSON.stringify(filters))}`
 
-/** The API of Docker or Podman. It sends only GET requests, to the five paths below. All methods reject when `signal` aborts. */
+/** The API of Docker or Podman. It sends only GET requests, to the six paths below. All methods reject when `signal` aborts. */
 export class Engine {
   readonly #address: EngineAddress
   readonly #timeoutMs: number
   /** The start of each path, such as `/v1.44`. */
   #version = ''
+  /** By the id of a network. It never changes. */
+  readonly #isIngress = new Map<string, boolean>()
 
   constructor(address: EngineAddress, timeoutMs = REQUEST_TIMEOUT_MS) {
     this.#address = address
@@ -125,8 +132,24 @@ export class Engine {
   async inspect(id: string, signal: AbortSignal): Promise<Container | undefined> {
     const container = await this.#read(`/containers/${encodeURIComponent(id)}/json`, signal, [404])
     if (container === undefined) return undefined
-    if (isRecord(container) && typeof container['Id'] === 'string') return container as unknown as Container
-    throw new Error('its description of a container is invalid')
+    if (!isRecord(container) || typeof container['Id'] !== 'string')
+      throw new Error('its description of a container is invalid')
+    const described = container as unknown as Container
+    for (const network of isSwarmTask(described)
+      ? Object.values(described.NetworkSettings?.Networks ?? {})
+      : [])
+      if (network?.NetworkID)
+        Object.assign(network, { Ingress: await this.#askIngress(network.NetworkID, signal) })
+    return described
+  }
+
+  /** Undefined if the engine does not tell, for example because a filter forbids the path. */
+  async #askIngress(id: string, signal: AbortSignal): Promise<boolean | undefined> {
+    if (!this.#isIngress.has(id)) {
+      const network = await this.#read(`/networks/${encodeURIComponent(id)}`, signal).catch(() => undefined)
+      if (isRecord(network)) this.#isIngress.set(id, network['Ingress'] === true)
+    }
+    return this.#isIngress.get(id)
   }
 
   /**

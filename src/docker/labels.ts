@@ -2,7 +2,7 @@ import { RollcallError } from '../base/errors.ts'
 import { argumentError } from '../registry/api/check.ts'
 import { defineService } from '../registry/definition/definition.ts'
 import type { ServiceDefinition } from '../registry/api/types.ts'
-import { bestBinding, INGRESS, isInHostNetwork, isSwarmTask, rankedNetworks } from './addresses.ts'
+import { bestBinding, ingressOf, isInHostNetwork, rankedNetworks } from './addresses.ts'
 import type { Container } from './engine.ts'
 import { isOwnLabel, LABEL_PREFIX, METADATA_PREFIX, nameOf, readLabels, type Label } from './label-text.ts'
 import { joinHostPort, type RegistrarOptions } from './options.ts'
@@ -223,10 +223,9 @@ function networkAddress(group: LabelGroup, container: Container, settings: Setti
   const host = choice.map(hostIn).find((address) => address !== '')
   if (host !== undefined) return joinHostPort(host, group.need('port'))
   const names = [...networks.keys()].sort()
+  const ingress = ingressOf(container)
   const except =
-    networks.has(INGRESS) && isSwarmTask(container)
-      ? ` but ${INGRESS}, which counts only if rollcall.network names it`
-      : ''
+    ingress === undefined ? '' : ` but ${ingress}, which counts only if rollcall.network names it`
   const where = named === undefined ? `any network${except}` : `the network ${named}`
   throw new RollcallError(
     'ROLLCALL_DOCKER_LABEL',

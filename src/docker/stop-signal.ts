@@ -1,4 +1,4 @@
-import type { Container, ContainerEvent } from './engine.ts'
+import { isSwarmTask, type Container, type ContainerEvent } from './engine.ts'
 
 /** The signals of Linux, from number 1 on. `os.constants` has those of this machine, which may not be that of the engine. */
 const NAMES = (
@@ -29,7 +29,8 @@ function numberOf(text: string): number {
 const STOP_MARGIN_MS = 120_000
 
 /** A container that still runs so long after its stop signal is not being stopped: it has ignored a `docker kill`. */
-export function maxStoppingMs({ Config }: Container): number {
-  const seconds = Config?.StopTimeout ?? 0
+export function maxStoppingMs(container: Container): number {
+  // Only a manager of Swarm knows the grace period of a task.
+  const seconds = container.Config?.StopTimeout ?? (isSwarmTask(container) ? -1 : 0)
   return seconds < 0 ? Infinity : seconds * 1_000 + STOP_MARGIN_MS
 }

@@ -35,6 +35,18 @@ test.each([
   ['ingress', { ingress, shop }, {}, '10.0.1.5:80'],
   ['default', { ingress, shop }, { 'rollcall.network': 'ingress' }, '10.0.0.5:80'],
   ['default', { ingress }, { 'com.docker.swarm.task.id': 'a1' }, 'any network but ingress'],
+  [
+    'default',
+    { mesh: { ...ingress, Ingress: true }, shop },
+    { 'com.docker.swarm.task.id': 'a1' },
+    '10.0.1.5:80',
+  ],
+  [
+    'default',
+    { ingress: { ...ingress, Ingress: false } },
+    { 'com.docker.swarm.task.id': 'a1' },
+    '10.0.0.5:80',
+  ],
   ['ingress', { ingress }, {}, '10.0.0.5:80'],
   ['abc1', { bridge: { IPAddress: '172.17.0.2' }, shop }, {}, '10.0.1.5:80'],
   ['', { a: null, b: { IPAddress: null, GlobalIPv6Address: null }, shop }, {}, '10.0.1.5:80'],

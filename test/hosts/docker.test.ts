@@ -7,9 +7,13 @@ import { followContainers, Watcher } from '../docker/container-life.ts'
 import { RealEngine, whyNoEngine, type EngineKind } from '../docker/real-engine.ts'
 import { mustSkip } from '../support/programs.ts'
 
-async function startEngine(kind: EngineKind, skip: (condition: boolean) => void): Promise<RealEngine> {
+async function startEngine(
+  kind: EngineKind,
+  skip: (condition: boolean) => void,
+  env = process.env,
+): Promise<RealEngine> {
   skip(mustSkip(`a test with ${kind} is skipped`, whyNoEngine(kind)))
-  const engine = await RealEngine.start(kind)
+  const engine = await RealEngine.start(kind, env)
   onTestFinished(() => engine[Symbol.asyncDispose]())
   return engine
 }
@@ -117,4 +121,24 @@ test('the rules for addresses, one-offs and stop timeouts fit the answers of Doc
   await engine.startWeb('task', '--network $(docker network create ingress)')
   await engine.run('docker network connect shop task')
   expect(await addresses('task')).toEqual(['10.9.0.3:80'])
+})
+
+test('a task of Swarm drains until it ends, and has no address in a renamed ingress network', async ({
+  skip,
+  signal,
+}) => {
+  const engine = await startEngine('docker', skip, { ...process.env, LIVE_RESTORE: 'false' })
+  await engine.run('docker swarm init --advertise-addr 127.0.0.1; echo y | docker network rm ingress')
+  await engine.run('until docker network create -d overlay --ingress mesh; do sleep 0.2; done')
+  await engine.run('docker network create -d overlay --subnet 10.9.0.0/24 shop')
+  const labels = ['name=web', 'version=1.0.0', 'port=80'].map(
+    (label) => `--container-label rollcall.${label}`,
+  )
+  const flags = '--detach --no-resolve-image --stop-grace-period 5m --network shop -p 8080:80'
+  await engine.run(`docker service create ${flags} ${labels.join(' ')} busybox httpd -f`)
+  const id = await engine.run('until docker ps --quiet --no-trunc | grep .; do sleep 0.2; done')
+  const api = new Engine(readEngineAddress({ engine: engine.address, env: {} }), 60_000)
+  const task = (await api.inspect(id, signal))!
+  expect(readServices(task, false, {}).services[0]?.definition.address).toMatch(/^10\.9\.0\./)
+  expect(maxStoppingMs(task)).toBe(Infinity)
 })
