@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { createServer, type AddressInfo } from 'node:net'
+import { connect, createServer, type AddressInfo } from 'node:net'
 import {
   Client,
   credentials,
@@ -15,6 +15,7 @@ import { CHANNEL_OPTIONS, registerResolver } from '../../../src/grpc/index.ts'
 import { createRegistry, type Registry, type ServiceSpec } from '../../../src/index.ts'
 import { bundled } from '../../support/bundled.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
+import { readPage } from '../../docs/pages.ts'
 import { addServer as addHttpServer, localRegistry, says } from '../../fetch/servers.ts'
 import { freePort } from '../../support/free-port.ts'
 import { Fleet } from '../../processes/fleet.ts'
@@ -311,4 +312,40 @@ test('an instance that is ready again gets the next call, in spite of the back-o
   onTestFinished(() => server.forceShutdown())
   handle.update({ state: 'ready' })
   expect(await call()).toBe('back')
+})
+
+test('with the keep-alive options of the manual, an idle connection sends pings, and one that is forgotten is replaced', async () => {
+  const { server, address } = await listen((_, respond) => respond(null, 'fine'))
+  onTestFinished(() => server.forceShutdown())
+  const links: { packets: number; isForgotten: boolean }[] = []
+  const nat = createServer((near) => {
+    const link = { packets: 0, isForgotten: false }
+    links.push(link)
+    const far = connect(Number(address.split(':')[1]), '127.0.0.1')
+    near.on('data', (chunk) => link.isForgotten || (link.packets++, far.write(chunk)))
+    far.on('data', (chunk) => link.isForgotten || near.write(chunk))
+    for (const end of [near, far]) end.on('error', () => undefined)
+    near.on('close', () => far.destroy())
+  })
+  await once(nat.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void nat.close())
+  const registry = await openRegistry()
+  registry.register({
+    name: 'Echo',
+    version: '2.0.0',
+    address: `127.0.0.1:${(nat.address() as AddressInfo).port}`,
+  })
+  const options = [...readPage('docs/grpc.md').text.matchAll(/^ {2}'(grpc\.keepalive\w+)': ([\d_]+)/gm)].map(
+    ([, name = '', text = '']) => [name, Number(text.replaceAll('_', ''))] as const,
+  )
+  const faster = { 'grpc.keepalive_time_ms': 50, 'grpc.keepalive_timeout_ms': 1_000 }
+  expect(options.map(([name]) => name)).toEqual(expect.arrayContaining(Object.keys(faster)))
+  const { call } = clientOf(registry, 'rollcall:///Echo', { ...Object.fromEntries(options), ...faster })
+  expect(await call()).toBe('fine')
+  const link = links.at(-1)!
+  const { packets } = link
+  await expect.poll(() => link.packets).toBeGreaterThan(packets + 5)
+  link.isForgotten = true
+  await expect.poll(() => links.at(-1) !== link).toBe(true)
+  expect(await call()).toBe('fine')
 })
