@@ -21,6 +21,15 @@ test('the process with the id 1 drains and ends, although a timer runs', async (
   expect(await stopOneOfTwo(machine, 'unshare --pid --fork node billing.mjs', 'kill -TERM -$pid')).toBe(143)
 })
 
+test('a service with the auto-instrumentation of OpenTelemetry drains and ends, although a timer runs', async () => {
+  const code = BILLING.replace(/^await registry\.shutdown.*/m, recipe('auto-instrumentation'))
+  const machine = await startMachine({ 'billing.mjs': `setInterval(() => {}, 1_000)\n${code}` })
+  const offline = ['NODE_RESOURCE_DETECTORS', 'TRACES_EXPORTER', 'METRICS_EXPORTER', 'LOGS_EXPORTER']
+  const node = 'node --require @opentelemetry/auto-instrumentations-node/register billing.mjs'
+  const command = `${offline.map((name) => `OTEL_${name}=none`).join(' ')} ${node}`
+  expect(await stopOneOfTwo(machine, command, 'kill -TERM $pid')).toBe(0)
+})
+
 test.each([1, 2])('pm2 reloads %i workers without a lost call', async (workers) => {
   const machine = await startMachine({
     'worker.mjs': slowed(recipe('// worker.mjs')),
