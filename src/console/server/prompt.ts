@@ -69,6 +69,8 @@ export class Prompt implements CallbackOwner {
     const keys = new PassThrough()
     const repl = (this.#repl = this.#startRepl(keys, write))
     acceptSealedErrors(repl)
+    // Plain text has no prompt, also not inside a statement.
+    if (!client.terminal) repl.displayPrompt = () => undefined
     const print = (value: unknown): void => {
       Object.assign(repl, { last: value })
       this.#print(write(value))

@@ -62,12 +62,8 @@ const INPUTS = [
   ['return 1', 'SyntaxError: Illegal return statement'],
 ] as const
 
-/** Without prompts, and without what Node prints around the message of an error. */
-const essence = (shown: string) =>
-  shown
-    .replaceAll(/^(?:\.\.\. |\| )+/gm, '')
-    .replaceAll(/^.*\n *\^+\n\n|^ {4}at .*\n|^Uncaught:?\s/gm, '')
-    .trim()
+/** Without what Node prints around the message of an error. */
+const essence = (shown: string) => shown.replaceAll(/^.*\n *\^+\n\n|^ {4}at .*\n|^Uncaught:?\s/gm, '').trim()
 
 async function answerOfNode(lines: string) {
   const [input, output] = [new PassThrough(), new PassThrough()]
@@ -80,7 +76,7 @@ async function answerOfNode(lines: string) {
     input.write(`${line}\n`)
     await waitFor(() => expect(shown.slice(from)).toMatch(/(?:\0|\.\.\. |\| )$/), { interval: 1 })
   }
-  return shown.replaceAll('\0', '')
+  return shown.replaceAll('\0', '').replaceAll(/^(?:\.\.\. |\| )+/gm, '')
 }
 
 test.each(INPUTS)('%j prints %j, as in the REPL of Node', async (lines, expected) => {

@@ -239,7 +239,7 @@ test('a terminal is in raw mode only during the session', async () => {
   await console.close()
   await end
   expect(setRawMode.mock.calls).toEqual([[true], [false]])
-  expect(String(output.read())).toContain('\x1b[?2004l')
+  await waitFor(() => expect(String(output.read())).toContain('\x1b[?2004l'))
   expect(input.listenerCount('data') + output.listenerCount('resize')).toBe(0)
 })
 
