@@ -93,7 +93,7 @@ module.exports = {
       '^src/tracker/(tracker|types|log/logger)\\.ts$',
       '^src/metrics/collect\\.ts$',
       '^node_modules/(acorn|prom-client)/',
-      '^(node:)?(async_hooks|buffer|console|events|fs/promises|fs|net|os|path|readline|repl|stream|string_decoder|util|vm|worker_threads)$',
+      '^(node:)?(async_hooks|console|events|fs/promises|fs|module|net|os|path|readline|repl|stream|string_decoder|util|vm|worker_threads)$',
     ]),
     only('settings', [
       '^src/(create-options|profiles)\\.ts$',

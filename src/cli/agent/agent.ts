@@ -59,8 +59,7 @@ async function serve(
   // For example by a command in its console. After an identity conflict, `error` comes first.
   const closed = new Promise<void>((resolve) => registry.tracker.once('close', resolve))
   // Loaded on demand, because no other command needs it. The HTTP server and the console close with the registry.
-  const { serveHttp } = await import('../../http/server.ts')
-  const { markStopping } = await import('../../http/routes/health-routes.ts')
+  const { markStopping, serveHttp } = await import('../../http/server.ts')
   const httpOptions = config.http && { metrics: await metricsOf(registry), ...config.http }
   const console = config.console && (await openConsole(registry, config.console))
   const role = config.role && (await startRole(config.role, registry, log))
