@@ -35,6 +35,7 @@ const INPUTS = [
   ['for (const n of [1, 2]) n * 2', '4'],
   ['let n = 0; do n++; while (n < 3)', '2'],
   ['a: for (const n of [1, 2]) for (;;) { console.log(n); continue a }', '1\n2'],
+  ['for (let n = 0; n < 3; n++);', ''],
   ['if (false) for (;;); else 2', '2'],
   ['function* g() { for (let n = 0; ; ) n += yield n }\nconst i = g(); i.next(); i.next(5).value', '5'],
   ['[...(function* () { for (const n of [1]) { yield; yield* [n] } })()]', '[ undefined, 1 ]'],

@@ -35,6 +35,7 @@ export class Evaluator {
     this.#isTaken = new Map()
     const clock = new LoopClock()
     const helpers = {
+      clock,
       timeLoop: () => new LoopTimer(clock, this.#maxBlockMs),
       declareConstants: (values: object) => this.#declareConstants(values),
       import: (...args: unknown[]) => (this.#import ??= importFrom(resolve('console')))(...args),

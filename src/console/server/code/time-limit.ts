@@ -3,7 +3,7 @@ import type { AnyNode } from 'acorn'
 import { RollcallError } from '../../../base/errors.ts'
 import { performance, setImmediate } from '../../../base/timers.ts'
 import { HELPERS, type Edits } from './edits.ts'
-import { childrenOf, runsLater } from './syntax.ts'
+import { childrenOf, nodesOfLine, runsLater } from './syntax.ts'
 
 // A typed loop stops itself. The `timeout` of `node:vm` misses a loop in a callback or after an `await`. It would also
 // stop the registry in the middle of a change, without its `finally` blocks.
@@ -30,13 +30,26 @@ const isLoop = (node: AnyNode): node is Extract<AnyNode, { type: `${'For' | 'Whi
 const startsLoop = (node: AnyNode): boolean =>
   node.type === 'LabeledStatement' ? startsLoop(node.body) : isLoop(node)
 
+const suspends = (node: AnyNode): boolean =>
+  node.type === 'AwaitExpression' ||
+  node.type === 'YieldExpression' ||
+  (node.type === 'ForOfStatement' && node.await)
+
+const CLOCK = `${HELPERS}.clock`
+const NEW_TIMER = `${HELPERS}.timeLoop()`
+/** V8 inlines no call into another context. So most steps make none: only those after a new reading of the clock do. */
+const STEP = `if (--${CLOCK}.stepsLeft <= 0 || ${CLOCK}.readings !== __seen) void (__seen = (__loop ??= ${NEW_TIMER}).step());`
+
 /** Gives each run of a loop a `LoopTimer`, which its inner loops share. Code outside of loops stays as it is. */
 export function addLoopTimers(edits: Edits, node: AnyNode, isInFunction = false, hasTimer = false): void {
   const isTimed = hasTimer || startsLoop(node)
-  if (isTimed && !hasTimer) edits.wrap(node, `{const __loop = ${HELPERS}.timeLoop();`, '}')
-  if (node.type === 'ForOfStatement' && node.await && isInFunction)
-    edits.wrap(node.body, '{__loop.resume();__loop.step();try {', `} finally {__loop.pause(${MAX_WAIT_MS})}}`)
-  else if (isLoop(node)) edits.wrap(node.body, '{__loop.step();', '}')
+  if (isTimed && !hasTimer) {
+    const pauses = suspends(node) || [...nodesOfLine(node)].some(([each]) => suspends(each))
+    edits.wrap(node, `{let __seen = ${CLOCK}.readings, __loop = ${pauses ? NEW_TIMER : null};`, '}')
+  }
+  if (isLoop(node) && suspends(node) && isInFunction)
+    edits.wrap(node.body, `{__loop.resume();${STEP}try {`, `} finally {__loop.pause(${MAX_WAIT_MS})}}`)
+  else if (isLoop(node)) edits.wrap(node.body, `{${STEP}`, '}')
   else if (isTimed && isInFunction && (node.type === 'AwaitExpression' || node.type === 'YieldExpression')) {
     edits.wrap(node, '__loop.resume(', node.argument ? ')' : ' __loop.pause(0))')
     const maxMs = node.type === 'AwaitExpression' ? MAX_WAIT_MS : 0
@@ -50,6 +63,7 @@ export function addLoopTimers(edits: Edits, node: AnyNode, isInFunction = false,
 export class LoopClock {
   /** The last reading. */
   now = 0
+  readings = 0
   /** Changes when the event loop has turned. */
   turn = 0
   stepsLeft = 0
@@ -65,6 +79,7 @@ export class LoopClock {
     const now = performance.now()
     this.stepsLeft = this.#stride = now - this.now < 1 ? Math.min(2 * this.#stride + 1, MAX_STRIDE) : 1
     this.now = now
+    this.readings += 1
   }
 }
 
@@ -72,8 +87,8 @@ export class LoopClock {
 export class LoopTimer {
   readonly #clock: LoopClock
   readonly #maxBlockMs: number
-  /** The last reading that this loop has seen. The first may be old, so the time begins with the next. */
-  #seen: number
+  /** The last reading that this loop has seen. */
+  #seen = 0
   #turn = -1
   #spentMs = 0
   #maxGapMs = Infinity
@@ -81,14 +96,14 @@ export class LoopTimer {
   constructor(clock: LoopClock, maxBlockMs: number) {
     this.#clock = clock
     this.#maxBlockMs = maxBlockMs
-    this.#seen = clock.now
   }
 
-  /** Past the limit it throws at each step, so a `catch` cannot keep a loop alive. */
-  step(): void {
-    if (--this.#clock.stepsLeft <= 0) this.#clock.read()
-    if (this.#clock.now !== this.#seen) this.#count()
+  /** Returns the number of readings. Past the limit it throws at each step, so a `catch` cannot keep a loop alive. */
+  step(): number {
+    if (this.#clock.stepsLeft <= 0) this.#clock.read()
+    this.#count()
     if (this.#spentMs > this.#maxBlockMs) this.#stop()
+    return this.#clock.readings
   }
 
   /** Other code runs until `resume`. Of that time, at most `maxMs` counts. */
