@@ -17,7 +17,7 @@ export interface Transition extends Step {
 
 /** The table of members, and of those that are gone. `step` decides about each, and the caller runs the effects. */
 export class Membership {
-  readonly counts: Counts = { all: 0, up: 0, rare: 0, silent: 0, asked: 0, searched: 0 }
+  readonly counts: Counts = { all: 0, joining: 0, up: 0, rare: 0, silent: 0, asked: 0, searched: 0 }
   readonly #limits: MembershipLimits
   readonly #members = new Map<NodeId, Member>()
   readonly #retired: RetiredTable
@@ -167,6 +167,7 @@ export class Membership {
   #count(member: Member, change: 1 | -1): void {
     const { search } = member.doubt
     this.counts.all += change
+    if (member.life.is === 'joining') this.counts.joining += change
     if (member.status === 'up' && beatsRarely(member, this.#limits)) this.counts.rare += change
     if (member.status === 'up') this.counts.up += change
     else if (reasonOf(member) === 'silent') this.counts.silent += change

@@ -10,6 +10,7 @@ import { TrafficCounter } from './traffic-counter.ts'
 import { FailureDetector } from './failure-detector.ts'
 import { Broadcaster } from './gossip/broadcaster.ts'
 import { GossipReceiver } from './gossip/receiver.ts'
+import { RepairQueue } from './gossip/repair-queue.ts'
 import { KnownNodes } from './membership/known-nodes.ts'
 import type { Members } from './membership/members.ts'
 import { OwnNode } from './membership/own-node.ts'
@@ -21,6 +22,7 @@ import { Excerpts } from './sync/excerpts.ts'
 import { Reconciler } from './sync/reconciler.ts'
 import { Syncer } from './sync/syncer.ts'
 import { Thaw } from './sync/thaw.ts'
+import { MeasuredLoad, type Load } from '../base/time/load.ts'
 import { Ticker } from '../base/time/ticker.ts'
 import { OwnHead } from './trust/own-head.ts'
 import { OwnLimits } from './trust/own-limits.ts'
@@ -78,6 +80,8 @@ export class Engine {
   readonly #detector: FailureDetector
   readonly #broadcaster: Broadcaster
   readonly #ticker: Ticker
+  readonly #load: Load
+  readonly #repairs: RepairQueue
   /** A broadcast period, or a part of it if verdicts cannot wait so long. */
   readonly #tickMs: number
   #periodAt = 0
@@ -95,13 +99,17 @@ export class Engine {
     this.limits = new OwnLimits(options, known, report)
     this.#self = new OwnNode(options, known.replica)
     const ownHead = new OwnHead(transport, known.replica, this.#self.writer)
-    this.#broadcaster = new Broadcaster(
-      options,
-      this.#self.writer,
+    const [load, queue] = [new MeasuredLoad(options), new RepairQueue(options)]
+    this.#load = load
+    this.#repairs = queue
+    this.#broadcaster = new Broadcaster(options, {
+      writer: this.#self.writer,
       ownHead,
-      this.#gossipTraffic,
-      known.membership,
-    )
+      traffic: this.#gossipTraffic,
+      membership: known.membership,
+      load,
+      queue,
+    })
     const behind = (owner: NodeId, via: NodeId) => this.#syncer.behind(owner, via)
     const { broadcastPeriodMs, downPeriodMs } = options
     this.#tickMs = broadcastPeriodMs / Math.ceil(broadcastPeriodMs / (PARTS.step * downPeriodMs))
@@ -109,6 +117,8 @@ export class Engine {
     this.#detector = new FailureDetector(options, known, {
       report,
       behind,
+      load,
+      queue,
       ticker: this.#ticker,
       broadcaster: this.#broadcaster,
       incarnation: () => this.#self.writer.incarnation,
@@ -120,7 +130,16 @@ export class Engine {
       refute: (incarnation) => this.#refute(incarnation),
     })
     this.#excerpts = new Excerpts(options, known, this.#broadcaster)
-    this.#syncer = new Syncer(options, known, this.#reconciler, this.#excerpts, report)
+    const heard = (peer: NodeId): void => this.#detector.prober.heard(peer)
+    this.#syncer = new Syncer(options, {
+      known,
+      reconciler: this.#reconciler,
+      excerpts: this.#excerpts,
+      load,
+      heard,
+      joined: () => this.#broadcaster.introduce(),
+      report,
+    })
     this.catchingUp = new CatchingUp(options, {
       known,
       syncer: this.#syncer,
@@ -133,7 +152,7 @@ export class Engine {
       syncer: this.#syncer,
     })
     const handlers = {
-      heard: (author: NodeId) => this.#detector.prober.heard(author),
+      heard,
       beat: this.#receiveBeat.bind(this),
       hint: (author: NodeId, hint: Hint) => this.#detector.receiveHint(author, hint),
       beatRequest: () => this.#detector.rollCall.receiveRequest(),
@@ -181,6 +200,7 @@ export class Engine {
     this.#state = 'stopped'
     this.#ticker.stop()
     this.#broadcaster.stop()
+    this.#repairs.close()
     this.views.close()
     this.catchingUp.close()
     this.thaw.close()
@@ -279,14 +299,14 @@ export class Engine {
         if (running() && (await this.#detector.prober.hasTwin(peer))) this.#reportIdentityConflict()
       },
       problem: (where, error) => this.#report('problem', { where, error }),
+      load: this.#load,
     }
   }
 
   #connected(peer: NodeId): void {
     this.#detector.connected(peer)
     this.#syncer.connected(peer)
-    // Nobody heard this node until now. Its neighbour forwards the beat to the others before they connect to this node.
-    if (this.#options.transport.neighbours().length === 1) this.#broadcaster.beatSoon(0)
+    if (this.#options.transport.neighbours().length === 1) this.#broadcaster.connected()
   }
 
   #receiveBeat(author: NodeId, via: NodeId, beat: ReceivedBeat): void {
@@ -296,6 +316,7 @@ export class Engine {
 
   #tick(now: number): void {
     const { broadcastPeriodMs } = this.#options
+    this.#load.observe(this.#ticker.lateness.lastMs)
     this.thaw.tick(now)
     this.#members.judge(now)
     if (this.#tickMs < broadcastPeriodMs && now < this.#periodAt - this.#tickMs / 2) return

@@ -1,3 +1,4 @@
+import type { MeasuredLoad } from '../base/time/load.ts'
 import type { Ticker } from '../base/time/ticker.ts'
 import type { NodeId } from '../core/frame.ts'
 import { PARTS } from '../core/life/silence.ts'
@@ -5,6 +6,8 @@ import type { Membership } from '../core/membership.ts'
 import type { Hint } from '../wire/gossip.ts'
 import type { Broadcaster } from './gossip/broadcaster.ts'
 import { reachOf } from './gossip/reach.ts'
+import type { RepairQueue } from './gossip/repair-queue.ts'
+import { isYoung } from './membership/identity.ts'
 import type { KnownNodes } from './membership/known-nodes.ts'
 import { Members, type MembersPorts } from './membership/members.ts'
 import type { ResolvedTrackerOptions } from './options.ts'
@@ -16,6 +19,8 @@ import { RollCall } from './failure-detection/roll-call.ts'
 
 export interface FailureDetectorPorts extends Pick<MembersPorts, 'report' | 'behind'> {
   readonly ticker: Ticker
+  readonly load: MeasuredLoad
+  readonly queue: RepairQueue
   readonly broadcaster: Broadcaster
   readonly incarnation: () => number
 }
@@ -33,7 +38,7 @@ export class FailureDetector {
 
   constructor(options: ResolvedTrackerOptions, known: KnownNodes, ports: FailureDetectorPorts) {
     const { membership } = known
-    const { ticker, broadcaster, report } = ports
+    const { ticker, load, queue, broadcaster, report } = ports
     const tell: Members['tell'] = (node, evidence) => this.members.tell(node, evidence)
     const publish = (message: Uint8Array): void => void broadcaster.send(message)
     this.#options = options
@@ -41,13 +46,18 @@ export class FailureDetector {
     this.#membership = membership
     this.#alarms = new Alarms(options, membership, ticker, (peer) => this.#alarm(peer))
     this.rollCall = new RollCall(options, membership, {
+      load,
+      queue,
       tell,
       publish,
       isUnanswered: () => this.members.hasOpenCall,
       broadcaster,
     })
     this.#hints = new Hints(options, membership, {
+      load,
+      queue,
       publish,
+      requests: this.rollCall,
       silenceOf: (node) => this.#alarms.silenceOf(node),
       call: (silentMs, node) => {
         this.rollCall.receive(silentMs)
@@ -56,6 +66,7 @@ export class FailureDetector {
       },
     })
     this.prober = new Prober(options, {
+      load,
       alive: (peer) => {
         this.#alarms.heard(peer)
         tell(peer, { is: 'touched' })
@@ -80,6 +91,9 @@ export class FailureDetector {
       rollCall: this.rollCall,
       runTime: ticker.runTime,
       cameUp: (node) => this.#alarms.update(node),
+      started: (incarnation) => {
+        if (isYoung(incarnation, options.clock.wallNow())) load.observeStart()
+      },
     })
   }
 
@@ -104,6 +118,7 @@ export class FailureDetector {
   }
 
   receiveHint(author: NodeId, hint: Hint): void {
+    this.#ports.queue.heard()
     if (hint.node !== this.#options.transport.id) {
       if (author === hint.node && hint.challenge !== undefined) {
         if (this.#hints.isAnswer(hint)) this.members.tell(author, { is: 'answered' })
@@ -117,7 +132,7 @@ export class FailureDetector {
   }
 
   close(): void {
-    for (const part of [this.prober, this.#alarms, this.#hints, this.rollCall, this.members]) part.close()
+    for (const part of [this.prober, this.#alarms, this.members]) part.close()
   }
 
   #alarm(peer: NodeId): void {

@@ -1,5 +1,6 @@
 import type { NodeId } from '../core/frame.ts'
 import type { RollcallError } from '../base/errors.ts'
+import type { Load } from '../base/time/load.ts'
 
 // What the tracker needs from a network.
 
@@ -39,6 +40,8 @@ export interface DialState {
   readonly nextInMs: number
   /** Why the last dial failed, for people. */
   readonly lastFailure: string | undefined
+  /** @internal Its host accepted the last dial, which then timed out. So the way is open, and the process is only slow. */
+  readonly isSlow?: true
 }
 
 /** An entry of the option `join`. */
@@ -94,6 +97,8 @@ export interface TransportEvents {
   notSubscribed(peer: NodeId): Promise<void>
   /** For reports only: something failed with a peer, a seed or a file. `where` is a node id, an address or a path. */
   problem(where: string, error: RollcallError): void
+  /** @internal The transport stretches its time-outs by it, and tells it how long handshakes take. */
+  readonly load?: Load
 }
 
 /** A text or bytes, at least 16 bytes long. */

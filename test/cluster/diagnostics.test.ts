@@ -63,8 +63,8 @@ test('gossip: sent hints count as messages', async () => {
     const said = [a, b].map(
       (node) => diagnosticsOf(node).traffic.gossip.sent.messages - diagnosticsOf(node).self.beat,
     )
-    // One node sent a hint with its third probe, and one with its suspicion. The other node received both, and sent none.
-    expect(said.sort()).toEqual([0, 2])
+    // One hint came with the third probe, and one with the suspicion. Neither was repeated by the other node.
+    expect(said[0]! + said[1]!).toBe(2)
   })
 })
 
@@ -265,13 +265,13 @@ describe('probes', () => {
     })
   })
 
-  test('if a neighbour answers too late, the round trip is measured, but the probes count as unanswered', async () => {
+  test('if a neighbour answers too late, the round trip is measured, and the node waits longer', async () => {
     await onTwo(async (net, a, b) => {
       await net.run(5_000)
       net.setFaults(a, b, { delayMs: [600, 600] })
       await net.run(60_000)
-      expect(of(a, b).probes).toMatchObject({ roundTripMs: 1_200 })
-      expect(of(a, b).probes!.unanswered).toBeGreaterThan(0)
+      expect(of(a, b).probes).toMatchObject({ roundTripMs: 1_200, unanswered: 0 })
+      expect(diagnosticsOf(a).awareness).toBeGreaterThan(1)
     })
   })
 
@@ -324,7 +324,7 @@ describe('syncs', () => {
     })
   })
 
-  test('a sync without progress fails and is listed with its cause, and another one follows', async () => {
+  test('a sync without progress fails and is listed with its cause, and its peer is the one to repeat it', async () => {
     await onTwo(
       async (net, a, b) => {
         expect(diagnosticsOf(a).syncFailures).toEqual([])
@@ -343,7 +343,7 @@ describe('syncs', () => {
         ])
         await net.run(2 * PERIOD_MS)
         const { syncs, syncFailures } = diagnosticsOf(a)
-        expect(syncs.retry).toEqual({ begun: 1, failed: 0, frames: 0 })
+        expect(syncs.retry.begun).toBe(0)
         expect(syncs.incoming.begun).toBe(before.incoming.begun + 1)
         expect(syncFailures[0]!.agoMs).toBeGreaterThanOrEqual(net.clock.now() - at)
         expect(syncFailures[0]!.agoMs).toBeLessThan(net.clock.now() - at + 2)

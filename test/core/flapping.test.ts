@@ -1,6 +1,5 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { nextAwareness, MAX_AWARENESS, requiredFailures } from '../../src/core/awareness.ts'
 import {
   scoreAt,
   decayFlapping,
@@ -78,13 +77,4 @@ test('the history is bounded and is dropped in the end', () => {
       expect(recovered && decayFlapping(recovered, LIMITS, at + 2.1 * LIMITS.flapWindowMs)).toBeUndefined()
     }),
   )
-})
-
-test('the awareness score changes by 1 between 0 and 8, and multiplies the required failures', () => {
-  expect(nextAwareness(0, 'answered')).toBe(0)
-  expect(nextAwareness(0, 'late')).toBe(1)
-  expect(nextAwareness(3, 'unanswered')).toBe(4)
-  expect(nextAwareness(3, 'answered')).toBe(2)
-  expect(nextAwareness(MAX_AWARENESS, 'late')).toBe(8)
-  expect([0, 1, 8].map((score) => requiredFailures(3, score))).toEqual([3, 6, 27])
 })

@@ -52,6 +52,7 @@ export class Observer {
       rollCall: { isOpen: false, lastAt: -Infinity, request: () => undefined },
       runTime: (at) => at,
       cameUp: () => undefined,
+      started: () => undefined,
       report,
       behind,
       prober: { check: () => undefined, pingIndirectly: () => Promise.resolve(false) },

@@ -1,26 +1,13 @@
-import type { Clock, Random, Timer } from './clock.ts'
-
-/** A random delay, so that not all nodes act at once. It is at most `perNodeMs` for each node, and `maxMs`. */
-export interface Delay {
-  readonly perNodeMs: number
-  readonly maxMs: number
-}
+import type { Clock, Timer } from './clock.ts'
 
 /** Waits that all end with `close`. */
 export class Delays {
   readonly #clock: Clock
-  readonly #random: Random
   readonly #timers = new Set<Timer>()
   #closed = false
 
-  constructor({ clock, random }: { readonly clock: Clock; readonly random: Random }) {
+  constructor({ clock }: { readonly clock: Clock }) {
     this.#clock = clock
-    this.#random = random
-  }
-
-  /** Returns a random delay for a cluster of so many nodes, ms. */
-  draw({ perNodeMs, maxMs }: Delay, nodes: number): number {
-    return Math.min(maxMs, perNodeMs * nodes) * this.#random.next()
   }
 
   /** Never resolves after `close`. */

@@ -72,7 +72,7 @@ export type Effect =
   | ({ readonly do: 'emit' } & Change)
 
 /** Numbers of members. `rare`: up, with rare heartbeats. `asked`: in the first round of a search after a hint. `searched`: in a later round. */
-export type Counts = Record<'all' | 'up' | 'rare' | 'silent' | 'asked' | 'searched', number>
+export type Counts = Record<'all' | 'joining' | 'up' | 'rare' | 'silent' | 'asked' | 'searched', number>
 
 /** What a step may read besides its member. Reading changes nothing. */
 export interface Surroundings {

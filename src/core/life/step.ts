@@ -294,6 +294,9 @@ function followDial(
   }
   if (verdict === 'alive') return trust(endSearch(member))
   if (typeof purpose === 'object') return continueSearch(member, purpose, now, around)
+  // It was heard while the dial ran. The hint of a search would make the others dial and search again, without end.
+  const hintedAt = purpose === 'trial' ? undefined : member.doubt.checkedAt?.[purpose]
+  if (member.lastBeat.heardAt > (hintedAt ?? Infinity) + around.limits.probeTimeoutMs) return to(member)
   return beginSearch(member, purpose === 'late' ? 'late' : 'silent', now, around)
 }
 

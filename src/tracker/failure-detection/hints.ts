@@ -4,14 +4,21 @@ import type { HintOrder } from '../../core/life/evidence.ts'
 import type { Member } from '../../core/life/member.ts'
 import { PARTS } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
-import { TokenBucket } from '../../base/token-bucket.ts'
 import { encodeHint, type Hint } from '../../wire/gossip.ts'
-import type { ResolvedTrackerOptions } from '../options.ts'
-import { Delays, type Delay } from '../../base/time/delays.ts'
+import { FEW_NODES, type ResolvedTrackerOptions } from '../options.ts'
+import type { Load } from '../../base/time/load.ts'
+import type { RepairQueue } from '../gossip/repair-queue.ts'
 import { addHint, NO_HINTS, type LastHints } from './last-hints.ts'
+import type { RollCall } from './roll-call.ts'
 
 /** What a hint says besides its node. */
 type Content = Omit<Hint, 'node' | 'incarnation'>
+
+/** A random delay, so that not all nodes act at once. It is at most `perNodeMs` for each node, and `maxMs`. */
+interface Delay {
+  readonly perNodeMs: number
+  readonly maxMs: number
+}
 
 /** Before a hint. It is not sent if another node sends one first. */
 const HINT_DELAY: Delay = { perNodeMs: 2, maxMs: 100 }
@@ -22,14 +29,15 @@ const HINT_DELAY: Delay = { perNodeMs: 2, maxMs: 100 }
 const CONFIRMATION_DELAY: Delay = { perNodeMs: 20, maxMs: 5_000 }
 /** A hint is not repeated within this time, ms. */
 const HINT_INTERVAL_MS = 5_000
-const MAX_ASKS_PER_SECOND = 16
-const MAX_ANSWERS_PER_SECOND = 16
 /** So many hints without a roll call within `downPeriodMs` show a network that loses packets. */
 const FREQUENT_ASKS = 16
 /** Hints that are remembered in addition to one for each member. Every node would repeat a hint that it has forgotten. */
 const SPARE_HINTS = 256
 
 export interface HintPorts {
+  readonly load: Load
+  readonly queue: RepairQueue
+  readonly requests: Pick<RollCall, 'request' | 'areAnswersDue'>
   readonly publish: (message: Uint8Array) => void
   /** A hint calls the roll. `node` is undefined unless the hint is about an incarnation that is up here. */
   readonly call: (silentMs: number | undefined, node: NodeId | undefined) => void
@@ -42,20 +50,16 @@ export class Hints {
   readonly #options: ResolvedTrackerOptions
   readonly #membership: Membership
   readonly #ports: HintPorts
-  readonly #delays: Delays
   /** The last hints about each incarnation. Oldest first. */
   readonly #last = new BoundedMap<string, LastHints>(() => this.#membership.size + SPARE_HINTS)
-  /** Hints without a roll call. A peer can tell of any number of silent nodes in one sync. */
-  readonly #asks = new TokenBucket(MAX_ASKS_PER_SECOND, 5)
-  readonly #answers = new TokenBucket(MAX_ANSWERS_PER_SECOND, 1)
   /** When the last `FREQUENT_ASKS` hints without a roll call were sent or received. Oldest first. */
   readonly #askedAt = new Array<number>(FREQUENT_ASKS).fill(-Infinity)
+  #asks = { count: 0, until: -Infinity }
 
   constructor(options: ResolvedTrackerOptions, membership: Membership, ports: HintPorts) {
     this.#options = options
     this.#membership = membership
     this.#ports = ports
-    this.#delays = new Delays(options)
   }
 
   get #now(): number {
@@ -64,7 +68,7 @@ export class Hints {
 
   /** Most time from a hint until the answer of its node, ms. */
   get answerMs(): number {
-    return HINT_DELAY.maxMs + this.#options.probeTimeoutMs
+    return HINT_DELAY.maxMs + this.#options.probeTimeoutMs * this.#ports.load.stretch
   }
 
   /** True if many nodes answer late. Then one late answer says little, and hints about each would flood the cluster. */
@@ -91,7 +95,7 @@ export class Hints {
    */
   #dead(node: NodeId, wasHinted: boolean): void {
     const since = this.#now
-    this.#sendSoon(node, wasHinted ? CONFIRMATION_DELAY : HINT_DELAY, ({ lossAt }, { life }) =>
+    this.#sendSoon(node, 'lost', wasHinted ? CONFIRMATION_DELAY : HINT_DELAY, ({ lossAt }, { life }) =>
       lossAt > since || life.is !== 'dead' ? undefined : { rollCall: true, challenge: this.#drawChallenge() },
     )
   }
@@ -99,7 +103,7 @@ export class Hints {
   /** A node was heard after the proof of its death. Only its answer to a challenge shows that this was no old message. */
   #challenge(node: NodeId): void {
     const since = this.#now - this.#options.probeTimeoutMs
-    this.#sendSoon(node, HINT_DELAY, ({ challengeAt }, { life, doubt: { lostAt = since } }) =>
+    this.#sendSoon(node, 'challenge', HINT_DELAY, ({ challengeAt }, { life, doubt: { lostAt = since } }) =>
       life.is !== 'dead' || (challengeAt > since && challengeAt >= lostAt)
         ? undefined
         : { rollCall: false, challenge: this.#drawChallenge() },
@@ -108,8 +112,12 @@ export class Hints {
 
   /** Answers a hint about this node, if it has a challenge. */
   answer({ node, incarnation, challenge }: Hint): void {
-    if (challenge !== undefined && this.#answers.take(1, this.#now))
+    if (challenge === undefined) return
+    const send = (): boolean => {
       this.#ports.publish(encodeHint({ node, incarnation, rollCall: false, challenge }))
+      return true
+    }
+    this.#ports.queue.add({ kind: 'answer', subject: 'answer', send })
   }
 
   /** Whether a hint of a node about itself answers a challenge that is not older than the loss of the node. */
@@ -127,8 +135,11 @@ export class Hints {
    */
   suspected(node: NodeId, since = this.#unansweredSince(node)): void {
     const isLarge = this.#membership.counts.rare > 0
+    // The hint may wait for its turn. An earlier beat may have been on its way.
+    const answeredAt = this.#now + this.#options.probeTimeoutMs
     const linkHeardAt = this.#now - (this.#ports.silenceOf(node) ?? Infinity)
-    this.#sendSoon(node, HINT_DELAY, ({ at, rollCallAt, silentSince }, { lastBeat }) => {
+    this.#sendSoon(node, 'silent', HINT_DELAY, ({ at, rollCallAt, silentSince }, { lastBeat }) => {
+      if (lastBeat.heardAt > answeredAt) return undefined
       // Where beats are rare, only a neighbour knows when the silence began.
       if (isLarge && linkHeardAt === -Infinity) return at > since ? undefined : { rollCall: false }
       const heardAt = isLarge ? linkHeardAt : lastBeat.heardAt
@@ -145,7 +156,20 @@ export class Hints {
    */
   ask(node: NodeId, pauseMs = HINT_INTERVAL_MS): void {
     const since = this.#now - pauseMs
-    this.#sendSoon(node, HINT_DELAY, ({ at }) => (at > since ? undefined : { rollCall: false }))
+    const askedAt = this.#now
+    // Suspected nodes are probably cut off. A request for them would be in vain, and would block the one after the split.
+    const isTrusted = this.#membership.get(node)?.life.is === 'up'
+    if (isTrusted && this.#countAsk() > FEW_NODES) this.#ports.requests.request()
+    this.#sendSoon(node, 'late', HINT_DELAY, ({ at }, { status, lastBeat }) => {
+      const isAnswered = status === 'up' && lastBeat.heardAt > askedAt
+      return at > since || isAnswered || this.#ports.requests.areAnswersDue ? undefined : { rollCall: false }
+    })
+  }
+
+  /** Returns how many nodes this one has wanted to ask at about this time. One beat request can replace all these hints. */
+  #countAsk(): number {
+    if (this.#now > this.#asks.until) this.#asks = { count: 0, until: this.#now + HINT_DELAY.maxMs }
+    return ++this.#asks.count
   }
 
   /** A hint was sent or received. Returns true if it is about an incarnation that is up here. */
@@ -157,28 +181,27 @@ export class Hints {
     return isUp
   }
 
-  close(): void {
-    this.#delays.close()
-  }
-
-  /** @param write - called after the delay. Returns undefined if the hint is no longer needed */
+  /** @param write - called when the hint has its turn. Returns undefined if the hint is no longer needed */
   #sendSoon(
     node: NodeId,
+    kind: HintOrder['kind'],
     delay: Delay,
     write: (last: LastHints, member: Member) => Content | undefined,
   ): void {
     const incarnation = this.#membership.get(node)?.lastBeat.incarnation
     if (incarnation === undefined) return
     const maxMs = Math.min(delay.maxMs, (PARTS.step * this.#options.downPeriodMs) / 2)
-    void this.#delays.wait(this.#delays.draw({ ...delay, maxMs }, this.#membership.upCount)).then(() => {
+    const delayMs = Math.min(maxMs, delay.perNodeMs * this.#membership.upCount) * this.#options.random.next()
+    const send = (): boolean => {
       const member = this.#membership.get(node)
-      if (member?.lastBeat.incarnation !== incarnation) return
-      const content = write(this.#lastAbout(node), member)
-      if (content === undefined || (!content.rollCall && !this.#asks.take(1, this.#now))) return
+      const content = member?.lastBeat.incarnation === incarnation && write(this.#lastAbout(node), member)
+      if (content === undefined || content === false) return false
       const hint = { node, incarnation, ...content }
       this.#ports.publish(encodeHint(hint))
       this.receive(hint)
-    })
+      return true
+    }
+    this.#ports.queue.add({ kind, subject: keyOf(node, incarnation), delayMs, send })
   }
 
   /** A hint since this time shows that the node does not answer. It need not answer one that closely follows its beat. */

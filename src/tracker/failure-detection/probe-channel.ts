@@ -1,4 +1,3 @@
-import { BoundedMap } from '../../base/bounded-map.ts'
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { decodeProbeMessage, encodeProbeMessage, type ProbeMessage } from '../../wire/probe-message.ts'
@@ -11,8 +10,8 @@ export interface ProbeChannelPorts {
   readonly open: (signal: AbortSignal) => Promise<Channel>
   /** The peer sent a message. Also called for an answer that is too late. */
   readonly heard: () => void
-  /** A timer fired late because this node's own event loop was blocked. */
-  readonly late: () => void
+  /** An answer took so long, or a timer was so late. */
+  readonly delayed: (ms: number) => void
   /** The peer sent an invalid message. */
   readonly rejected: (error: RollcallError) => void
 }
@@ -67,53 +66,6 @@ interface PendingProbe {
   readonly settle: (answer: ProbeMessage | undefined) => void
 }
 
-/** Unanswered pings whose times are kept, to measure late answers too. */
-const MAX_PING_TIMES = 8
-
-interface Estimate {
-  readonly smoothedMs: number
-  readonly variationMs: number
-}
-
-function refine(estimate: Estimate | undefined, ms: number): Estimate {
-  if (estimate === undefined) return { smoothedMs: ms, variationMs: ms / 2 }
-  const { smoothedMs, variationMs } = estimate
-  return {
-    smoothedMs: 0.875 * smoothedMs + 0.125 * ms,
-    variationMs: 0.75 * variationMs + 0.25 * Math.abs(smoothedMs - ms),
-  }
-}
-
-/**
- * Estimates how long a peer usually takes to answer, as TCP does for its retransmissions (RFC 6298, section 2). A peer that
- * hung answers all its pings at once. Only the last of these answers counts, because the others show how long it hung.
- */
-class RoundTrips {
-  #estimate: Estimate | undefined
-  /** The estimate when the last ping was sent. */
-  #before: Estimate | undefined
-  #lastMs: number | undefined
-
-  get lastMs(): number | undefined {
-    return this.#lastMs
-  }
-
-  /** A later answer is unusual, ms. Undefined before the first measurement. */
-  get usualMs(): number | undefined {
-    return this.#estimate && this.#estimate.smoothedMs + 4 * this.#estimate.variationMs
-  }
-
-  /** A ping is sent. */
-  begin(): void {
-    this.#before = this.#estimate
-  }
-
-  add(ms: number): void {
-    this.#lastMs = ms
-    this.#estimate = refine(this.#before, ms)
-  }
-}
-
 /** Sends probes to one peer. The channel is opened for the first probe, and again after it broke. */
 export class ProbeChannel {
   readonly #clock: Clock
@@ -125,9 +77,9 @@ export class ProbeChannel {
   #lastNumber = 0
   #pings = 0
   #unanswered = 0
-  readonly #roundTrips = new RoundTrips()
-  /** When each unanswered ping was sent. Oldest first. */
-  readonly #pingedAt = new BoundedMap<number, number>(MAX_PING_TIMES)
+  #roundTripMs: number | undefined
+  /** The ping on the open channel that has no answer yet. `sentAt` is undefined while the channel opens. */
+  #openPing: { sentAt?: number } | undefined
 
   constructor(clock: Clock, ports: ProbeChannelPorts) {
     this.#clock = clock
@@ -135,15 +87,15 @@ export class ProbeChannel {
   }
 
   get counts(): ProbeCounts {
-    return { asked: this.#pings, unanswered: this.#unanswered, roundTripMs: this.#roundTrips.lastMs }
+    return { asked: this.#pings, unanswered: this.#unanswered, roundTripMs: this.#roundTripMs }
   }
 
-  /** An answer to a ping that takes longer than this is unusual for the peer, ms. Undefined if nothing is known. */
-  get usualMs(): number | undefined {
-    return this.#roundTrips.usualMs
-  }
-
-  /** Resolves with true if the peer answers in time. Never rejects. */
+  /**
+   * Resolves with true if the peer answers in time. Never rejects.
+   *
+   * The peer answers in order. So while a ping is on its way, this waits for that answer, and sends nothing. Otherwise the
+   * probes of all its neighbours would pile up at a slow node.
+   */
   async ping(timeoutMs: number): Promise<boolean> {
     this.#pings++
     const pong = await this.#probe((number) => ({ kind: 'ping', number }), 'pong', timeoutMs)
@@ -193,7 +145,7 @@ export class ProbeChannel {
         timer = this.#clock.setTimer(() => {
           if (this.#clock.now() - dueAt > NORMAL_DELAY_MS) {
             // This process was blocked, and the answer may have arrived meanwhile. So the peer gets more time.
-            this.#ports.late()
+            this.#ports.delayed(this.#clock.now() - dueAt)
             wait()
           } else {
             // One more turn of the event loop, to read an answer that has already arrived.
@@ -207,13 +159,16 @@ export class ProbeChannel {
   }
 
   async #send(message: ProbeMessage): Promise<void> {
+    if (message.kind === 'ping' && this.#openPing !== undefined) return
+    if (message.kind === 'ping') this.#openPing = {}
     try {
       const channel = await this.#open()
       // The time to open the channel does not count.
-      if (message.kind === 'ping') this.#rememberPing(message.number)
+      if (message.kind === 'ping') this.#openPing = { sentAt: this.#clock.now() }
       await channel.send(encodeProbeMessage(message))
     } catch {
       // The probe stays unanswered and times out.
+      this.#openPing = undefined
     }
   }
 
@@ -224,27 +179,24 @@ export class ProbeChannel {
     void channel
       .then((open) => readProbes(open, (message) => this.#receive(message), this.#ports.rejected))
       .catch(() => undefined)
-      .finally(() => (this.#channel = undefined))
+      .finally(() => (this.#channel = this.#openPing = undefined))
     return channel
-  }
-
-  #rememberPing(number: number): void {
-    this.#roundTrips.begin()
-    this.#pingedAt.set(number, this.#clock.now())
-  }
-
-  /** Measures an answer, in time or late. The peer answers in order, so earlier pings stay unanswered. */
-  #measure(number: number): void {
-    const sentAt = this.#pingedAt.get(number)
-    if (sentAt === undefined) return
-    this.#roundTrips.add(this.#clock.now() - sentAt)
-    for (const earlier of this.#pingedAt.keys()) if (earlier <= number) this.#pingedAt.delete(earlier)
   }
 
   #receive(message: ProbeMessage): void {
     this.#ports.heard()
-    if (message.kind === 'pong') this.#measure(message.number)
     const probe = this.#pending.get(message.number)
-    if (probe?.answer === message.kind) probe.settle(message)
+    if (message.kind === 'pong') this.#receivePong(message)
+    else if (probe?.answer === message.kind) probe.settle(message)
+  }
+
+  /** Measures the answer, in time or late. */
+  #receivePong(pong: ProbeMessage): void {
+    const sentAt = this.#openPing?.sentAt
+    if (sentAt === undefined) return
+    this.#openPing = undefined
+    this.#roundTripMs = this.#clock.now() - sentAt
+    this.#ports.delayed(this.#roundTripMs)
+    for (const { answer, settle } of this.#pending.values()) if (answer === 'pong') settle(pong)
   }
 }

@@ -1,9 +1,9 @@
-import { nextAwareness, requiredFailures, type SelfObservation } from '../../core/awareness.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { RollcallError } from '../../base/errors.ts'
 import { encodeProbeMessage, type ProbeMessage } from '../../wire/probe-message.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../../base/time/clock.ts'
+import type { Load } from '../../base/time/load.ts'
 import type { Channel } from '../ports.ts'
 import { NORMAL_DELAY_MS } from '../../base/time/ticker.ts'
 import type { Report } from '../types.ts'
@@ -52,6 +52,7 @@ interface Neighbour {
 }
 
 export interface ProberPorts {
+  readonly load: Load
   /** The peer sent something over a connection with this node. */
   readonly alive: (peer: NodeId) => void
   /** The peer does not answer this node, but another one. */
@@ -74,7 +75,7 @@ export interface ProberPorts {
  *
  * Each node closely watches the neighbour whose id follows its own. If all nodes are connected, every node is watched by
  * exactly one other, so the cost of a node does not grow with the cluster. As soon as one neighbour does not answer, all
- * are probed: they may have become unreachable together.
+ * are probed: they may have become unreachable together. Under load, the periods and the time-outs are longer.
  */
 export class Prober {
   readonly #options: ResolvedTrackerOptions
@@ -83,7 +84,6 @@ export class Prober {
   readonly #twins: TwinSearch
   /** The neighbour that this node watches closely. */
   #watched: NodeId | undefined
-  #awareness = 0
 
   constructor(options: ResolvedTrackerOptions, ports: ProberPorts) {
     this.#options = options
@@ -93,16 +93,21 @@ export class Prober {
 
   /** How likely it is that this node itself is at fault: 0 to 8. */
   get awareness(): number {
-    return this.#awareness
+    return Math.max(Math.round(this.#ports.load.stretch) - 1, Number(this.#areMostSilent))
   }
 
   get #now(): number {
     return this.#options.clock.now()
   }
 
-  /** Unanswered probes in a row after which a node is suspected. More if this node itself may be at fault. */
-  get #suspectAfter(): number {
-    return requiredFailures(SUSPECT_AFTER, this.#awareness)
+  get #timeoutMs(): number {
+    return this.#options.probeTimeoutMs * this.#ports.load.stretch
+  }
+
+  /** If most neighbours do not answer, this node itself may be cut off. A single neighbour proves nothing. */
+  get #areMostSilent(): boolean {
+    const failing = [...this.#neighbours.values()].filter(({ failures }) => failures > 0).length
+    return failing > 1 && failing > this.#neighbours.size / 2
   }
 
   connected(peer: NodeId): void {
@@ -201,11 +206,10 @@ export class Prober {
       const [next] = candidates.splice(Math.floor(this.#options.random.next() * candidates.length), 1)
       if (next !== undefined) chosen.push(next[1].probes)
     }
-    const { probeTimeoutMs } = this.#options
     return new Promise((resolve) => {
       // The first positive answer is enough, so the others are not awaited.
       const requests = chosen.map(async (probes) => {
-        if (await probes.requestPing(node, probeTimeoutMs)) resolve(true)
+        if (await probes.requestPing(node, this.#timeoutMs)) resolve(true)
       })
       void Promise.all(requests).then(() => resolve(false))
     })
@@ -225,38 +229,32 @@ export class Prober {
     if (next !== undefined && neighbour?.timer !== undefined) this.#reschedule(next, neighbour)
   }
 
-  /** An unhealthy node probes all neighbours closely, so that their answers soon show that it is healthy again. */
-  #observe(observation: SelfObservation): void {
-    const wasHealthy = this.#awareness === 0
-    this.#awareness = nextAwareness(this.#awareness, observation)
-    if (!wasHealthy || this.#awareness === 0) return
-    for (const [peer, neighbour] of this.#neighbours)
-      if (neighbour.timer !== undefined) this.#reschedule(peer, neighbour)
-  }
-
   /** Silence after which a neighbour is probed, ms. */
   #periodOf(peer: NodeId, { failures, isHinted }: Neighbour): number {
     const { probePeriodMs, downPeriodMs } = this.#options
-    const isClose = peer === this.#watched || failures > 0 || isHinted || this.#awareness > 0
-    const periodMs = isClose ? probePeriodMs : Math.max(probePeriodMs, OTHERS_PERIOD * downPeriodMs)
+    const isClose = peer === this.#watched || failures > 0 || isHinted
+    // No load makes it longer than this, because the probes keep a quiet neighbour up.
+    const longestMs = Math.max(probePeriodMs, OTHERS_PERIOD * downPeriodMs)
+    const periodMs = isClose ? Math.min(longestMs, probePeriodMs * this.#ports.load.stretch) : longestMs
     return Math.min(periodMs, OTHERS_PERIOD * this.#ports.alarmPeriodOf(peer))
   }
 
-  /** The watched neighbour is asked once at the beginning, to learn how soon it usually answers. */
-  #isNew(peer: NodeId, { probes }: Neighbour): boolean {
-    return peer === this.#watched && probes.counts.asked === 0
+  /** The watched neighbour is asked even if it is heard, once at the beginning and while there is load. That measures the load. */
+  #isMeasured(peer: NodeId, { probes, failures }: Neighbour): boolean {
+    if (peer !== this.#watched || failures > 0) return false
+    return probes.counts.asked === 0 || this.#ports.load.stretch > 1
   }
 
   #scheduleProbe(peer: NodeId, neighbour: Neighbour): void {
     const { clock, random } = this.#options
     const part = PROBE_AFTER.min + (PROBE_AFTER.max - PROBE_AFTER.min) * random.next()
-    const since = this.#isNew(peer, neighbour) ? this.#now : neighbour.heardAt
+    const since = this.#isMeasured(peer, neighbour) ? this.#now : neighbour.heardAt
     const dueAt = since + part * this.#periodOf(peer, neighbour)
     neighbour.timer = clock.setTimer(
       () => {
         const silentMs = this.#now - neighbour.heardAt
         const isHeard = silentMs < PROBE_AFTER.min * this.#periodOf(peer, neighbour)
-        if (isHeard && !this.#isNew(peer, neighbour)) this.#scheduleProbe(peer, neighbour)
+        if (isHeard && !this.#isMeasured(peer, neighbour)) this.#scheduleProbe(peer, neighbour)
         else void this.#probe(peer, neighbour)
       },
       Math.max(0, dueAt - this.#now),
@@ -265,7 +263,7 @@ export class Prober {
 
   /** Whether the neighbour was not heard lately. */
   #isSilent({ heardAt }: Neighbour): boolean {
-    return this.#now - heardAt >= PROBE_AFTER.min * this.#options.probePeriodMs
+    return this.#now - heardAt >= PROBE_AFTER.min * this.#options.probePeriodMs * this.#ports.load.stretch
   }
 
   /** Probes all neighbours that were not heard lately. */
@@ -275,68 +273,47 @@ export class Prober {
   }
 
   /**
-   * The neighbour has not answered after half of its time, and later than it usually does. The nodes that do not watch it
-   * closely should probe it, too, unless this node itself is slow.
+   * The neighbour has not answered after half of its time. The nodes that do not watch it closely should probe it, too, unless
+   * this node itself is late.
    */
   #warn(peer: NodeId, neighbour: Neighbour, askedAt: number, dueAt: number): void {
     if (this.#neighbours.get(peer) !== neighbour || neighbour.failures > 0 || neighbour.heardAt >= askedAt)
       return
-    if (this.#awareness > 0 || this.#now - dueAt > NORMAL_DELAY_MS) return
+    if (this.#areMostSilent || this.#now - dueAt > NORMAL_DELAY_MS) return
+    // The first probe also opens the channel. Its time says something only if other neighbours are known to be fast.
+    const hasAnswered = ({ probes }: Neighbour): boolean => probes.counts.roundTripMs !== undefined
+    const areOthersFast = this.#ports.load.stretch === 1 && [...this.#neighbours.values()].some(hasAnswered)
+    if (!hasAnswered(neighbour) && !areOthersFast) return
     this.#ports.late(peer)
     this.#checkAll()
   }
 
-  /**
-   * Where all nodes answer late, warnings would only keep them busy. So there is none before it is known how soon the
-   * neighbour usually answers. A new neighbour gets as much time as the slowest other one.
-   */
-  #scheduleWarning(peer: NodeId, neighbour: Neighbour): Timer | undefined {
-    const { clock, probeTimeoutMs } = this.#options
-    const usualMs = neighbour.probes.usualMs ?? this.#slowestUsualMs()
-    if (usualMs === undefined) return undefined
-    const [askedAt, waitMs] = [this.#now, Math.max(probeTimeoutMs / 2, usualMs)]
-    return clock.setTimer(() => this.#warn(peer, neighbour, askedAt, askedAt + waitMs), waitMs)
-  }
-
-  #slowestUsualMs(): number | undefined {
-    const known = [...this.#neighbours.values()].flatMap(({ probes }) => probes.usualMs ?? [])
-    return known.length === 0 ? undefined : Math.max(...known)
-  }
-
   async #probe(peer: NodeId, neighbour: Neighbour): Promise<void> {
+    const { clock, probePeriodMs, probeTimeoutMs } = this.#options
     neighbour.timer = undefined
-    const askedAt = this.#now
+    const [askedAt, timeoutMs] = [this.#now, this.#timeoutMs]
     // If this probe stays unanswered, the node is suspected, unless another node reaches it.
-    const isLast = neighbour.failures >= this.#suspectAfter - 1
-    if (isLast) this.#ports.lastProbe(peer, this.#firstProbeAt(askedAt))
-    const warning = this.#scheduleWarning(peer, neighbour)
+    const isLast = neighbour.failures >= SUSPECT_AFTER - 1 && !this.#areMostSilent
+    // Whatever was heard since the first of the probes that count is a sign of life.
+    const firstAt = askedAt - (SUSPECT_AFTER - 1) * timeoutMs
+    if (isLast) this.#ports.lastProbe(peer, firstAt)
+    const warnMs = timeoutMs / 2
+    const warning = clock.setTimer(() => this.#warn(peer, neighbour, askedAt, askedAt + warnMs), warnMs)
     const [answered, answersOthers] = await Promise.all([
-      neighbour.probes.ping(this.#options.probeTimeoutMs),
+      neighbour.probes.ping(timeoutMs),
       isLast ? this.pingIndirectly(peer) : false,
     ])
-    warning?.cancel()
+    warning.cancel()
     if (this.#neighbours.get(peer) !== neighbour) return
-    if (answered || neighbour.heardAt >= askedAt) this.#observe('answered')
-    else this.#recordFailure(peer, neighbour, askedAt, isLast && !answersOthers)
+    if (!answered && neighbour.heardAt < askedAt) {
+      neighbour.failures++
+      neighbour.failingSince = Math.min(neighbour.failingSince, askedAt)
+      if (isLast && !answersOthers && !this.#areMostSilent) this.#ports.unanswered(peer, firstAt)
+      const maxSilentMs = HANG_UP_PROBES * Math.max(probePeriodMs, probeTimeoutMs) * this.#ports.load.stretch
+      if (this.#now - neighbour.failingSince >= maxSilentMs) this.#ports.hangUp(peer)
+    }
     if (answersOthers) this.#ports.answersOthers(peer)
     this.#scheduleProbe(peer, neighbour)
-  }
-
-  /** When the first of the probes that count was sent. Whatever was heard since then is a sign of life. */
-  #firstProbeAt(lastProbeAt: number): number {
-    return lastProbeAt - (SUSPECT_AFTER - 1) * this.#options.probeTimeoutMs
-  }
-
-  #recordFailure(peer: NodeId, neighbour: Neighbour, askedAt: number, isHung: boolean): void {
-    neighbour.failures++
-    neighbour.failingSince = Math.min(neighbour.failingSince, askedAt)
-    const failing = [...this.#neighbours.values()].filter(({ failures }) => failures > 0).length
-    // If most neighbours do not answer, this node itself may be at fault. A single neighbour proves nothing.
-    if (failing > 1 && failing > this.#neighbours.size / 2) this.#observe('unanswered')
-    if (isHung) this.#ports.unanswered(peer, this.#firstProbeAt(askedAt))
-    const { probePeriodMs, probeTimeoutMs } = this.#options
-    const maxSilentMs = HANG_UP_PROBES * Math.max(probePeriodMs, probeTimeoutMs)
-    if (this.#now - neighbour.failingSince >= maxSilentMs) this.#ports.hangUp(peer)
   }
 
   #channelTo(peer: NodeId): ProbeChannel {
@@ -344,7 +321,7 @@ export class Prober {
     return new ProbeChannel(clock, {
       open: (signal) => transport.open(peer, 'probe', signal),
       heard: () => this.heard(peer),
-      late: () => this.#observe('late'),
+      delayed: (ms) => this.#ports.load.observe(ms),
       rejected: (error) => this.#reject(peer, error),
     })
   }
@@ -366,7 +343,7 @@ export class Prober {
   /** Pings a node for a peer. True for this node itself. */
   async #reaches(node: NodeId): Promise<boolean> {
     if (node === this.#options.transport.id) return true
-    const answered = (await this.#neighbours.get(node)?.probes.ping(this.#options.probeTimeoutMs)) ?? false
+    const answered = (await this.#neighbours.get(node)?.probes.ping(this.#timeoutMs)) ?? false
     if (!answered) this.check(node)
     return answered
   }

@@ -1,9 +1,10 @@
-import type { Timer } from '../../base/time/clock.ts'
+import { SLOW, type Load } from '../../base/time/load.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Called } from '../../core/life/evidence.ts'
 import { PARTS } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
 import { encodeBeatRequest, encodeHint } from '../../wire/gossip.ts'
+import type { RepairQueue } from '../gossip/repair-queue.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 
 /** A beat request is open for this part of `downPeriodMs`. So a member cannot make the others send more and more beats. */
@@ -14,10 +15,12 @@ const ANSWER_MS_PER_NODE = 2
 const NOBODY = 1
 
 export interface RollCallPorts {
+  readonly load: Load
+  readonly queue: RepairQueue
   readonly tell: (node: NodeId, called: Called) => void
   /** Whether a member that beats rarely has not answered yet. */
   readonly isUnanswered: () => boolean
-  readonly broadcaster: { called(): void; beatSoon(withinMs: number, kind: 'urgent'): void }
+  readonly broadcaster: { called(): void; beatSoon(withinMs: number, kind: 'plain' | 'urgent'): void }
   readonly publish: (message: Uint8Array) => void
 }
 
@@ -33,8 +36,9 @@ export class RollCall {
   #told = { at: -Infinity, since: Infinity }
   /** No call has gone out since `callSoon`. */
   #isOwed = false
+  #calledAt = -Infinity
   #openUntil = -Infinity
-  #repeat: Timer | undefined
+  #requestedAt = -Infinity
 
   constructor(options: ResolvedTrackerOptions, membership: Membership, ports: RollCallPorts) {
     this.#options = options
@@ -59,9 +63,15 @@ export class RollCall {
     return this.#now < this.#openUntil
   }
 
+  /** Whether a beat request is about to be sent, or its answers are on their way. */
+  get areAnswersDue(): boolean {
+    return this.#now < this.#requestedAt + this.#stepMs
+  }
+
   /** A call was sent or received. */
   receive(silentMs?: number): void {
     this.#isOwed = false
+    this.#calledAt = this.#now
     this.#ports.broadcaster.called()
     this.expect(silentMs)
   }
@@ -80,40 +90,49 @@ export class RollCall {
   /** A beat request asks all nodes for a beat at once, and takes none down. */
   receiveRequest(): void {
     if (this.isOpen) return
+    this.#requestedAt = this.#now
     this.#openUntil = this.#now + OPEN_FOR * this.#options.downPeriodMs
-    this.#ports.broadcaster.beatSoon(
-      Math.min(this.#stepMs, ANSWER_MS_PER_NODE * this.#membership.size),
-      'urgent',
-    )
+    const { stretch } = this.#ports.load
+    const withinMs = Math.min(this.#stepMs, ANSWER_MS_PER_NODE * this.#membership.size * stretch)
+    // The beats of all nodes on all paths would keep a slow cluster slow.
+    this.#ports.broadcaster.beatSoon(withinMs, stretch < SLOW ? 'urgent' : 'plain')
   }
 
   request(): void {
+    const send = (): boolean => {
+      if (this.isOpen) return false
+      this.receiveRequest()
+      this.#ports.publish(encodeBeatRequest())
+      return true
+    }
     if (this.isOpen) return
-    this.receiveRequest()
-    this.#ports.publish(encodeBeatRequest())
+    this.#requestedAt = this.#now
+    this.#ports.queue.add({ kind: 'request', subject: 'request', send })
   }
 
   /** Calls the roll soon, unless another node does. */
-  callSoon(withinMs = this.#stepMs): void {
-    const { clock, random, transport } = this.#options
+  callSoon(withinMs: number, afterMs = 0): void {
+    const { random, transport } = this.#options
     this.#isOwed = true
-    this.#repeat ??= clock.setTimer(
-      () => {
-        this.#repeat = undefined
-        if (!this.#isOwed) return
-        this.receive()
-        this.#ports.publish(encodeHint({ node: transport.id, incarnation: NOBODY, rollCall: true }))
-      },
-      (random.next() * withinMs) / 2,
-    )
+    const send = (): boolean => {
+      if (!this.#isOwed) return false
+      this.receive()
+      this.#ports.publish(encodeHint({ node: transport.id, incarnation: NOBODY, rollCall: true }))
+      return true
+    }
+    this.#ports.queue.add({
+      kind: 'call',
+      subject: 'call',
+      delayMs: afterMs + (random.next() * withinMs) / 2,
+      send,
+    })
   }
 
   /** This node has a new neighbour. One of both may have missed a call. */
   connected(): void {
-    if (this.#membership.counts.rare > 0 && this.#ports.isUnanswered()) this.callSoon()
-  }
-
-  close(): void {
-    this.#repeat?.cancel()
+    if (this.#membership.counts.rare === 0 || !this.#ports.isUnanswered()) return
+    // Many nodes may be connecting, and each call keeps all of them beating.
+    const pauseMs = this.#calledAt + PARTS.answer * this.#options.downPeriodMs - this.#now
+    this.callSoon(this.#stepMs, Math.max(0, pauseMs))
   }
 }

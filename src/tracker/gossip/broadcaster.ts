@@ -8,13 +8,14 @@ import type { Writer } from '../../core/writer.ts'
 import { encodeBeat } from '../../wire/gossip.ts'
 import type { TrafficCounter } from '../traffic-counter.ts'
 import { heartbeatPeriods, type ResolvedTrackerOptions } from '../options.ts'
-import type { Timer } from '../../base/time/clock.ts'
+import { SLOW, type Load } from '../../base/time/load.ts'
 import type { OwnHead } from '../trust/own-head.ts'
 import { FlushSchedule } from './flush-schedule.ts'
 import { reachOf } from './reach.ts'
+import type { RepairQueue } from './repair-queue.ts'
 
 /**
- * The first beats of a node are snapshots, if it has few entries. Most other nodes do not know it yet. Otherwise each of
+ * The first beats after a node has started, and after it has joined, are snapshots if it has few entries. Most other nodes do not know it yet. Otherwise each of
  * them would have to sync for it, and a cluster that starts at once would be busy with that.
  */
 const FIRST_BEATS = 6
@@ -40,12 +41,21 @@ const LATE_COPY_MS = 1_000
 /** Only a plain beat may be left to few forwarders. */
 type BeatKind = 'plain' | 'urgent' | 'goodbye'
 
+export interface BroadcasterParts {
+  readonly writer: Writer<Json>
+  readonly ownHead: OwnHead
+  readonly traffic: TrafficCounter
+  readonly membership: Membership
+  readonly load: Load
+  readonly queue: RepairQueue
+}
+
 /**
  * Publishes the beats of this node.
  *
  * - Writes go out with the next tick (`flush: 'period'`) or when `FlushSchedule` says (`flush: 'eager'`, or many writes).
  * - Without writes there are heartbeats, first after 1 period, then after 2, 4, … up to `heartbeatPeriods`. So other
- *   nodes notice a lost beat soon, and an idle node sends little. In a large cluster all these times are longer.
+ *   nodes notice a lost beat soon, and an idle node sends little. In a large cluster and under load, these times are longer.
  */
 export class Broadcaster {
   readonly #options: ResolvedTrackerOptions
@@ -53,8 +63,12 @@ export class Broadcaster {
   readonly #ownHead: OwnHead
   readonly #traffic: TrafficCounter
   readonly #membership: Membership
+  readonly #load: Load
+  readonly #queue: RepairQueue
   readonly #schedule: FlushSchedule
   #beat = 0
+  /** Number of the last beat that may be a snapshot. */
+  #lastFirstBeat = FIRST_BEATS
   /** The frame of the last beat. The goodbye repeats it. */
   #lastFrame: Frame<Json> | undefined
   /**
@@ -64,9 +78,12 @@ export class Broadcaster {
   #heartbeatDueAt = -Infinity
   /** Periods between the last two heartbeats. */
   #heartbeatPeriods = 1
-  #answerTimer: Timer | undefined
+  /** What the answer in the queue must do, for all that have asked. */
+  #owed: { readonly kind: BeatKind; readonly restartsHeartbeats: boolean } | undefined
   /** When the last beat was sent that every node forwards to all. */
   #floodedAt = -Infinity
+  /** Since when every beat has had writes. */
+  #writingSince = Infinity
   /** The last beat had writes, and may have missed some nodes. */
   #mayHaveMissed = false
   /** Heartbeats are as frequent as in a small cluster, until one is sent after this time. */
@@ -77,32 +94,33 @@ export class Broadcaster {
 
   constructor(
     options: ResolvedTrackerOptions,
-    writer: Writer<Json>,
-    ownHead: OwnHead,
-    traffic: TrafficCounter,
-    membership: Membership,
+    { writer, ownHead, traffic, membership, load, queue }: BroadcasterParts,
   ) {
     this.#options = options
     this.#writer = writer
     this.#ownHead = ownHead
     this.#traffic = traffic
     this.#membership = membership
+    this.#load = load
+    this.#queue = queue
     this.#schedule = new FlushSchedule(options, () => this.flush())
   }
 
   /** Longest time between two heartbeats, in broadcast periods. */
   get #maxHeartbeatPeriods(): number {
-    return heartbeatPeriods(this.#options, this.#membership.upCount + 1)
+    const { up, joining } = this.#membership.counts
+    return heartbeatPeriods(this.#options, up + joining + 1)
   }
 
   get #presentHeartbeatPeriods(): number {
     return this.#calledUntil === undefined ? this.#maxHeartbeatPeriods : heartbeatPeriods(this.#options)
   }
 
-  /** Time between a beat with writes and the first heartbeat, in broadcast periods. It grows with the cluster. */
+  /** Time between a beat with writes and the first heartbeat, in broadcast periods. It grows with the cluster and the load. */
   get #minHeartbeatPeriods(): number {
     const few = heartbeatPeriods(this.#options)
-    return Math.min(MAX_FIRST_PERIODS, few, this.#maxHeartbeatPeriods / few)
+    const periods = Math.min(MAX_FIRST_PERIODS, few, this.#maxHeartbeatPeriods / few)
+    return Math.min(periods * Math.floor(this.#load.stretch), this.#presentHeartbeatPeriods)
   }
 
   /** An answer to a roll call must not arrive after the verdict: it would bring back a node that has died meanwhile. */
@@ -126,6 +144,7 @@ export class Broadcaster {
   tick(): void {
     // A listener of the same tick may have closed the tracker. Nothing may follow the goodbye.
     if (this.#stopped) return
+    if (this.#needsShortBeat()) this.#answer(undefined, 'urgent', false)
     if (this.#writer.pending > 0) {
       if (!this.#schedule.replacesTick) this.#flush()
       return
@@ -138,10 +157,20 @@ export class Broadcaster {
     if (now < this.#heartbeatDueAt) return
     const kind = this.#calledUntil === undefined ? 'plain' : this.#answerKind
     this.#endCall(now)
-    this.#heartbeatPeriods = Math.min(2 * this.#heartbeatPeriods, this.#presentHeartbeatPeriods)
+    this.#heartbeatPeriods = Math.min(
+      2 * Math.max(this.#heartbeatPeriods, this.#minHeartbeatPeriods),
+      this.#presentHeartbeatPeriods,
+    )
     // Due half a period early. A tick may come slightly too soon, and must still send the heartbeat.
     this.#heartbeatDueAt = now + (this.#heartbeatPeriods - 0.5) * broadcastPeriodMs
     void this.#publish(this.#takeFrame(), this.#mayHaveMissed ? 'urgent' : kind)
+  }
+
+  /** A full link drops long beats. So under load, a node that keeps writing also sends heartbeats, which are never dropped. */
+  #needsShortBeat(): boolean {
+    const { clock, broadcastPeriodMs } = this.#options
+    const distanceMs = (this.#presentHeartbeatPeriods / 2 - 0.5) * broadcastPeriodMs
+    return this.#load.stretch >= SLOW && clock.now() - this.#writingSince >= distanceMs
   }
 
   /** The application wrote something. */
@@ -172,8 +201,7 @@ export class Broadcaster {
     const { clock, probeTimeoutMs, downPeriodMs } = this.#options
     if (this.#stopped || clock.now() - this.#floodedAt < Math.min(probeTimeoutMs, PARTS.step * downPeriodMs))
       return
-    if (isCalled || this.#writer.pending > 0) this.#flush('urgent')
-    else void this.#publish(this.#takeFrame(), 'urgent')
+    this.#answer(undefined, 'urgent', isCalled)
   }
 
   /** The roll is called. */
@@ -198,16 +226,48 @@ export class Broadcaster {
    * Other nodes wait for a sign of life of this one. Sends a beat after at most `withinMs`, and then heartbeats as after a
    * write.
    */
-  beatSoon(withinMs: number, kind: BeatKind = 'plain'): void {
-    const { clock, random } = this.#options
-    if (this.#stopped) return
-    this.#answerTimer?.cancel()
-    this.#answerTimer = clock.setTimer(() => this.#flush(kind), random.next() * withinMs)
+  beatSoon(withinMs: number, kind: BeatKind): void {
+    this.#answer(this.#options.random.next() * withinMs, kind, true)
+  }
+
+  /** This node had no neighbour until now, so nobody has heard its last beats. */
+  connected(): void {
+    if (!this.#load.knowsCluster) this.#lastFirstBeat = this.#beat + FIRST_BEATS
+    this.beatSoon(0, 'plain')
+  }
+
+  /**
+   * The first sync has told who is in the cluster, so the next beat can promise the rare heartbeats of a large one. It takes every
+   * path: a seed to which all nodes connect at once would pass it on to only a few, and each of the others would need another sync.
+   */
+  introduce(): void {
+    this.#lastFirstBeat = this.#beat + FIRST_BEATS
+    this.beatSoon(0, 'urgent')
+  }
+
+  /** One beat answers all who have asked. */
+  #answer(delayMs: number | undefined, kind: BeatKind, restartsHeartbeats: boolean): void {
+    const owed = {
+      kind: this.#owed?.kind === 'urgent' ? 'urgent' : kind,
+      restartsHeartbeats: restartsHeartbeats || this.#owed?.restartsHeartbeats === true,
+    }
+    const send = (): boolean => {
+      this.#owed = undefined
+      if (this.#stopped) return false
+      // Under load the writes go first, so that the answer is short.
+      if (this.#load.stretch >= SLOW) this.flush()
+      if (owed.restartsHeartbeats || this.#writer.pending > 0) this.#flush(owed.kind)
+      else void this.#publish(this.#takeFrame(), owed.kind)
+      return true
+    }
+    this.#owed = owed
+    this.#queue.add({ kind: 'beat', subject: 'beat', delayMs, send })
   }
 
   /** This node has a new incarnation. Its beats count from 1. */
   newIncarnation(): void {
     this.#beat = 0
+    this.#lastFirstBeat = FIRST_BEATS
     this.#flush()
   }
 
@@ -226,7 +286,6 @@ export class Broadcaster {
   stop(): void {
     this.#stopped = true
     this.#schedule.cancel()
-    this.#answerTimer?.cancel()
   }
 
   #hasManyWrites(): boolean {
@@ -238,7 +297,7 @@ export class Broadcaster {
   }
 
   #takeFrame(): Frame<Json> {
-    return this.#writer.takeFrame(this.#beat < FIRST_BEATS ? FEW_ENTRIES : 0)
+    return this.#writer.takeFrame(this.#beat < this.#lastFirstBeat ? FEW_ENTRIES : 0)
   }
 
   #flush(kind: BeatKind = 'plain'): void {
@@ -255,7 +314,9 @@ export class Broadcaster {
     this.#beat++
     const reach = kind === 'plain' ? reachOf(this.#options, this.#membership) : 'some'
     if (reach === 'some') this.#floodedAt = this.#options.clock.now()
-    this.#mayHaveMissed = reach === 'any' && frame.from > 0 && frame.writes.length > 0
+    const isDelta = frame.from > 0 && frame.writes.length > 0
+    this.#mayHaveMissed = reach === 'any' && isDelta
+    this.#writingSince = isDelta ? Math.min(this.#writingSince, this.#options.clock.now()) : Infinity
     this.#lastFrame = frame
     const beat = { ...frame, head: this.head(kind === 'goodbye'), fewForwarders: reach !== 'some' }
     // A frame that is too large for gossip is replaced by its head. The other nodes see the gap and fetch the frame

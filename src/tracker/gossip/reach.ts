@@ -3,12 +3,20 @@ import type { ResolvedTrackerOptions } from '../options.ts'
 
 /**
  * How well this node reaches the others. `all`: each is a neighbour. `any`: it needs only some, and can dial whom it likes.
- * `some`: it depends on certain nodes, such as a hub or the gateway of a site.
+ * `some`: it depends on certain nodes, such as a hub or the gateway of a site. A firewall shows that by refusing or
+ * dropping dials. A dial that is accepted and then times out shows only load, which more gossip would make worse.
  */
 export type Reach = 'all' | 'any' | 'some'
 
+/** A node with fewer neighbours is still joining, and so are those that started with it. The few forwarders miss most of them. */
+const ENOUGH_NEIGHBOURS = 3
+
 export function reachOf({ transport }: ResolvedTrackerOptions, membership: Membership): Reach {
   const isUp = (node: string): boolean => membership.get(node)?.status === 'up'
-  if (transport.neighbours().filter(isUp).length === membership.upCount) return 'all'
-  return transport.dials?.().some(({ where }) => isUp(where)) === true ? 'some' : 'any'
+  const neighbours = transport.neighbours().filter(isUp).length
+  if (neighbours === membership.upCount) return 'all'
+  if (neighbours < ENOUGH_NEIGHBOURS) return 'some'
+  return transport.dials?.().some(({ where, isSlow }) => isUp(where) && isSlow !== true) === true
+    ? 'some'
+    : 'any'
 }

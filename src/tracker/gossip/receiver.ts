@@ -6,8 +6,8 @@ import { wireLimits, type ResolvedTrackerOptions } from '../options.ts'
 import type { Report } from '../types.ts'
 
 export interface GossipHandlers {
-  /** The author itself delivered a message, so the connection to it works. */
-  readonly heard: (author: NodeId) => void
+  /** The neighbour delivered a message, so the connection to it works. */
+  readonly heard: (via: NodeId) => void
   readonly beat: (author: NodeId, via: NodeId, beat: ReceivedBeat) => void
   readonly hint: (author: NodeId, hint: Hint) => void
   readonly beatRequest: () => void
@@ -40,7 +40,7 @@ export class GossipReceiver {
     this.#traffic.receive(message)
     try {
       const gossip = decodeGossip(message, this.#limits)
-      if (author === via) this.#handlers.heard(via)
+      this.#handlers.heard(via)
       if (gossip.kind === 'beat') this.#handlers.beat(author, via, gossip)
       else if (gossip.kind === 'hint') this.#handlers.hint(author, gossip)
       else this.#handlers.beatRequest()

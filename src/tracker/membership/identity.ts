@@ -45,3 +45,7 @@ export class Identity {
     return this.#reactionsAt.length > MAX_REACTIONS || !Number.isSafeInteger(next) ? undefined : next
   }
 }
+
+/** Whether a process with this incarnation has probably started in the last minute. A wrong clock makes it false. */
+export const isYoung = (incarnation: number, wallNow: number): boolean =>
+  Math.abs(wallNow - incarnation / BASE) < 60_000

@@ -31,6 +31,8 @@ export interface MembersPorts {
   readonly rollCall: Pick<RollCall, 'isOpen' | 'lastAt' | 'request'>
   readonly runTime: Surroundings['runTime']
   readonly cameUp: (node: NodeId) => void
+  /** This node hears of an incarnation for the first time. */
+  readonly started: (incarnation: number) => void
 }
 
 /** The driver of `step`. It passes evidence in, runs the effects, and passes their results in again. */
@@ -99,9 +101,11 @@ export class Members {
   }
 
   receiveSign(owner: NodeId, sign: SignOfLife): 'accepted' | 'outdated' | 'full' {
+    const known = this.#known.membership.get(owner)?.lastBeat.incarnation
     const result = this.#known.membership.accept(owner, sign, this.#options.clock.now())
     if (result === 'full' && this.#dropDown()) return this.receiveSign(owner, sign)
     if (result === 'outdated' || result === 'full') return result
+    if (sign.incarnation !== known) this.#ports.started(sign.incarnation)
     if (result === 'new') this.#purged.delete(owner)
     else this.tell(owner, { is: 'beat', sign })
     return 'accepted'

@@ -1,5 +1,6 @@
 import { backoff } from '../../base/backoff.ts'
 import { BoundedMap } from '../../base/bounded-map.ts'
+import { NO_LOAD, type Load } from '../../base/time/load.ts'
 import type { Head, NodeId } from '../../core/frame.ts'
 import { NO_HEAD } from '../../core/owner-state.ts'
 import type { OfferedHead, Want } from '../../wire/sync-message.ts'
@@ -32,10 +33,14 @@ export class Fetch {
   /** A peer that offered later writes of one of the owners meanwhile. */
   successor: NodeId | undefined
 
-  constructor(peer: NodeId, channel: TimedChannel) {
+  /** @param received - called whenever bytes have arrived */
+  constructor(peer: NodeId, channel: TimedChannel, received?: () => void) {
     this.peer = peer
     this.channel = channel
-    channel.onReceived = () => this.#judgeRivals()
+    channel.onReceived = () => {
+      received?.()
+      this.#judgeRivals()
+    }
   }
 
   addRival(rival: Fetch): void {
@@ -70,11 +75,17 @@ interface Claim {
 export class Fetches {
   readonly #options: ResolvedTrackerOptions
   readonly #missingSince: (owner: NodeId) => number | undefined
+  readonly #load: Load
   readonly #claims = new Map<NodeId, Claim>()
   /** When a sync with each peer last ended without a frame that the peer had offered. */
   readonly #failedAt: BoundedMap<NodeId, number>
 
-  constructor(options: ResolvedTrackerOptions, missingSince: (owner: NodeId) => number | undefined) {
+  constructor(
+    options: ResolvedTrackerOptions,
+    missingSince: (owner: NodeId) => number | undefined,
+    load: Load = NO_LOAD,
+  ) {
+    this.#load = load
     this.#options = options
     this.#missingSince = missingSince
     this.#failedAt = new BoundedMap(options.maxNodes)
@@ -94,7 +105,7 @@ export class Fetches {
 
   /** A sync has stalled after this time without a byte: when a probe counts as late, unless its link is known to be slower. */
   patienceMs({ channel }: Fetch): number {
-    return Math.max(this.#options.probeTimeoutMs / 2, 2 * channel.longestPauseMs)
+    return Math.max((this.#options.probeTimeoutMs * this.#load.stretch) / 2, 2 * channel.longestPauseMs)
   }
 
   /**

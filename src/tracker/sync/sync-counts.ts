@@ -6,7 +6,7 @@ import { TrafficCounter } from '../traffic-counter.ts'
 /**
  * Why a sync ran.
  *
- * - `connect`: two nodes connected, or many nodes joined through this one
+ * - `connect`: two nodes connected
  * - `gap`: writes were missing here, or `announced` asked whether a neighbour misses some
  * - `periodic`: `syncPeriodMs` passed
  * - `retry`: another sync failed

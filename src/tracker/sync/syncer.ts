@@ -6,15 +6,16 @@ import { RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
 import type { KnownNodes } from '../membership/known-nodes.ts'
 import { FEW_NODES, periodicSyncMs, wireLimits, type ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../../base/time/clock.ts'
+import type { MeasuredLoad } from '../../base/time/load.ts'
 import type { Channel } from '../ports.ts'
 import { sleep } from '../../base/time/sleep.ts'
 import type { Report } from '../types.ts'
 import type { Excerpts } from './excerpts.ts'
 import { Fetch, Fetches } from './fetches.ts'
 import { Gaps } from './gaps.ts'
-import { Newcomers } from './newcomers.ts'
 import type { Reconciler } from './reconciler.ts'
 import { SyncCounts, type SyncCause } from './sync-counts.ts'
+import { SyncLoop } from './sync-loop.ts'
 import { SyncSession, type SyncSource } from './sync-session.ts'
 import { TimedChannel } from './timed-channel.ts'
 
@@ -23,10 +24,8 @@ import { TimedChannel } from './timed-channel.ts'
  * this time, ms.
  */
 const CONNECT_TIMEOUT_MS = 1_000
-/** Part of the pause between two periodic syncs that is random. */
-const SYNC_JITTER = 0.1
-/** Pause after a sync that told of unknown nodes, for each ms that the peer needed to tell of them. */
-const PAUSE_PER_MS = 10
+/** Longest delay before the first sync for a gap, ms. It is random, because many nodes see the same gap at once. */
+const MAX_GAP_DELAY_MS = 50
 /** Syncs of peers that may wait for others to end. Further ones are aborted, and the peers try again later. */
 const MAX_WAITING = 256
 /** Accepted syncs of one peer. A peer starts one at a time, but may have lost the connection of the last one. */
@@ -35,12 +34,19 @@ const MAX_PER_PEER = 2
 /** Errors of a peer that broke the protocol. They are reported as `rejected`, and all others as `problem`. */
 const PEER_FAULTS: readonly RollcallErrorCode[] = ['ROLLCALL_FRAME_INVALID', 'ROLLCALL_FRAME_LIMIT']
 
-/**
- * Starts syncs and accepts those of peers. `SyncCause` lists when a sync is started.
- *
- * This node starts at most one sync per peer at a time, and at most `maxConcurrentSyncs` in total. Accepted syncs have
- * the same limit, counted separately.
- */
+export interface SyncerParts {
+  readonly known: KnownNodes
+  readonly reconciler: Reconciler
+  readonly excerpts: Excerpts
+  readonly load: MeasuredLoad
+  /** The peer sent something, so its connection works. */
+  readonly heard: (peer: NodeId) => void
+  /** The first sync has told who is in the cluster. */
+  readonly joined: () => void
+  readonly report: Report
+}
+
+/** Runs the syncs that `SyncLoop` starts, and those of peers. Of these, it runs `maxConcurrentSyncs` at a time. */
 export class Syncer {
   readonly counts = new SyncCounts()
   /** When the first sync had brought all that its peer offered. */
@@ -53,33 +59,22 @@ export class Syncer {
   readonly #excerpts: Excerpts
   readonly #gaps: Gaps
   readonly #fetches: Fetches
-  readonly #newcomers: Newcomers
+  readonly #loop: SyncLoop
+  readonly #load: MeasuredLoad
+  readonly #joined: () => void
+  readonly #heard: SyncerParts['heard']
   readonly #abort = new AbortController()
-  /** Peers to sync with as soon as fewer than `maxConcurrentSyncs` run. */
-  readonly #queued = new Map<NodeId, SyncCause>()
-  /** Peers with a running sync that this node started. */
-  readonly #outgoing = new Set<NodeId>()
   readonly #incoming: PQueue
   /** Number of syncs accepted from each peer, waiting ones included. */
   readonly #accepted = new Map<NodeId, number>()
   readonly #connectTimers = new Map<NodeId, Timer>()
-  #retryTimer: Timer | undefined
   #lastTurn = Promise.resolve()
-  /**
-   * The pause after the next periodic sync. It is short at first, and doubles up to `periodicSyncMs`: while a cluster forms,
-   * gossip does not reach every node, and the neighbours do not know all yet.
-   */
-  #pauseMs: number
-  #nextSyncAt: number
   /** The latest start of a sync that has succeeded. */
   #syncedFrom = -Infinity
 
   constructor(
     options: ResolvedTrackerOptions,
-    known: KnownNodes,
-    reconciler: Reconciler,
-    excerpts: Excerpts,
-    report: Report,
+    { known, reconciler, excerpts, load, heard, joined, report }: SyncerParts,
   ) {
     this.#options = options
     this.#reconciler = reconciler
@@ -87,6 +82,9 @@ export class Syncer {
     this.#membership = known.membership
     this.#report = report
     this.#excerpts = excerpts
+    this.#load = load
+    this.#heard = heard
+    this.#joined = joined
     this.#incoming = new PQueue({ concurrency: options.maxConcurrentSyncs })
     this.#gaps = new Gaps(options, {
       isBehind: (owner) => known.isBehind(owner) || known.holdings.wanted.has(owner),
@@ -98,13 +96,15 @@ export class Syncer {
       askByGossip: (owner) => {
         if (!this.#fetches.isArriving(owner)) excerpts.ask(owner)
       },
-      randomNeighbour: () => this.#randomNeighbour(),
-      sync: (peer) => this.#enqueue(peer, 'gap'),
+      syncWith: (owner) => this.syncWith(owner),
     })
-    this.#fetches = new Fetches(options, (owner) => this.#gaps.since(owner))
-    this.#newcomers = new Newcomers(options.clock, (peer) => this.#enqueue(peer, 'connect'))
-    this.#pauseMs = options.broadcastPeriodMs
-    this.#nextSyncAt = this.#now + this.#pauseMs * (0.5 + options.random.next())
+    this.#fetches = new Fetches(options, (owner) => this.#gaps.since(owner), load)
+    this.#loop = new SyncLoop(options, {
+      load,
+      gaps: this.#gaps,
+      periodMs: () => periodicSyncMs(options, known.membership.upCount),
+      sync: (peer, cause) => this.#sync(peer, cause),
+    })
   }
 
   get #now(): number {
@@ -113,31 +113,35 @@ export class Syncer {
 
   /** Syncs with a new neighbour, so that a new node has all entries at once, and not only after a heartbeat. */
   connected(peer: NodeId): void {
-    if (this.#membership.get(peer) === undefined) this.#newcomers.add(peer)
-    if (this.#options.transport.id < peer) this.#enqueue(peer, 'connect')
+    if (this.#options.transport.id < peer) this.#loop.add(peer, 'connect')
     else {
       const timer = this.#options.clock.setTimer(() => {
         this.#connectTimers.delete(peer)
-        this.#enqueue(peer, 'connect')
-      }, CONNECT_TIMEOUT_MS)
+        this.#loop.add(peer, 'connect')
+      }, CONNECT_TIMEOUT_MS * this.#load.stretch)
       this.#connectTimers.set(peer, timer)
     }
   }
 
   disconnected(peer: NodeId): void {
-    this.#newcomers.delete(peer)
-    this.#queued.delete(peer)
+    this.#loop.delete(peer)
     this.#cancelConnectTimer(peer)
   }
 
   /** Writes of `owner` are missing here, and `via` has them. */
   behind(owner: NodeId, via: NodeId): void {
     this.#gaps.add(owner, via)
+    this.#loop.wake(this.#options.random.next() * MAX_GAP_DELAY_MS)
+  }
+
+  /** Writes may be missing here, and any neighbour may have them. */
+  catchUp(): void {
+    this.#loop.hurry('gap')
   }
 
   /** The peer may miss writes of this node. */
   syncWith(peer: NodeId): void {
-    this.#enqueue(peer, 'gap')
+    this.#loop.add(peer, 'gap')
   }
 
   /** Whether a sync that began at this time or later has brought all that its peer offered. */
@@ -150,29 +154,9 @@ export class Syncer {
     return this.#gaps.since(owner)
   }
 
-  /** Starts the periodic sync when it is due. */
   tick(): void {
-    this.#gaps.tick()
     for (const owner of this.#known.holdings.wanted.keys()) this.#gaps.refer(owner, owner)
-    const longestMs = periodicSyncMs(this.#options, this.#membership.upCount)
-    // The cluster may have shrunk since the last sync.
-    this.#nextSyncAt = Math.min(this.#nextSyncAt, this.#now + longestMs)
-    if (this.#now < this.#nextSyncAt) return
-    this.#pauseMs = Math.min(2 * this.#pauseMs, longestMs)
-    // Nodes that started together must not always sync together.
-    this.#nextSyncAt = this.#now + this.#pauseMs * (1 - SYNC_JITTER * this.#options.random.next())
-    const peer = this.#randomNeighbour()
-    if (peer !== undefined) this.#enqueue(peer, 'periodic')
-  }
-
-  /**
-   * A sync told of unknown nodes. The peer may be new as well, so the next periodic syncs come soon.
-   *
-   * @param tookMs - until the peer told of them. If that is long, the peer is busy, perhaps with syncs of many new nodes
-   */
-  #syncSoon(tookMs: number): void {
-    this.#pauseMs = Math.max(this.#options.broadcastPeriodMs, PAUSE_PER_MS * tookMs)
-    this.#nextSyncAt = Math.min(this.#nextSyncAt, this.#now + this.#pauseMs)
+    this.#loop.look()
   }
 
   /** Runs a sync that a peer started. */
@@ -185,7 +169,7 @@ export class Syncer {
     this.#accepted.set(peer, ofPeer + 1)
     // Both sides of a sync do the same, so this node need not start one for the connection.
     this.#cancelConnectTimer(peer)
-    if (this.#queued.get(peer) === 'connect') this.#queued.delete(peer)
+    this.#loop.delete(peer, 'connect')
     await this.#incoming.add(() => {
       this.counts.byCause.incoming.begun++
       return this.#run(peer, channel, 'incoming')
@@ -197,39 +181,22 @@ export class Syncer {
 
   close(): void {
     this.#abort.abort(closing())
-    for (const timer of [this.#retryTimer, ...this.#connectTimers.values()]) timer?.cancel()
-    this.#queued.clear()
-    this.#gaps.close()
-    this.#newcomers.close()
-  }
-
-  #enqueue(peer: NodeId, cause: SyncCause): void {
-    if (!this.#queued.has(peer)) this.#queued.set(peer, cause)
-    this.#startQueued()
-  }
-
-  #startQueued(): void {
-    if (this.#abort.signal.aborted) return
-    for (const [peer, cause] of this.#queued) {
-      if (this.#outgoing.size >= this.#options.maxConcurrentSyncs) return
-      if (this.#outgoing.has(peer)) continue
-      this.#queued.delete(peer)
-      this.#cancelConnectTimer(peer)
-      void this.#sync(peer, cause)
-    }
+    for (const timer of this.#connectTimers.values()) timer.cancel()
+    this.#loop.close()
   }
 
   async #sync(peer: NodeId, cause: SyncCause): Promise<void> {
-    this.#outgoing.add(peer)
+    const startedAt = this.#now
+    this.#cancelConnectTimer(peer)
     this.counts.byCause[cause].begun++
     try {
       const channel = await this.#open(peer)
+      this.#load.observe(this.#now - startedAt)
       await this.#run(peer, channel, cause)
     } catch (error) {
       this.#failed(peer, cause, error)
+      this.#loop.ended(startedAt, true)
     }
-    this.#outgoing.delete(peer)
-    this.#startQueued()
   }
 
   /**
@@ -237,7 +204,8 @@ export class Syncer {
    * broken.
    */
   async #open(peer: NodeId): Promise<Channel> {
-    const { clock, transport, syncTimeoutMs } = this.#options
+    const { clock, transport } = this.#options
+    const syncTimeoutMs = Math.round(this.#options.syncTimeoutMs * this.#load.stretch)
     const { signal } = this.#abort
     const opening = new AbortController()
     const abort = (): void => opening.abort(signal.reason)
@@ -262,9 +230,10 @@ export class Syncer {
       return
     }
     this.#cancelConnectTimer(peer)
-    const { clock, transport, syncTimeoutMs, maxNodes } = this.#options
+    const { clock, syncTimeoutMs, maxNodes } = this.#options
     const timed = new TimedChannel(channel, clock, syncTimeoutMs, signal, this.counts.traffic)
-    const fetch = new Fetch(peer, timed)
+    timed.load = this.#load
+    const fetch = new Fetch(peer, timed, () => this.#heard(peer))
     const source = this.#source(fetch, cause)
     // A peer may know `maxNodes` others, and offers itself as well.
     const session = new SyncSession(timed, source, wireLimits(this.#options), maxNodes + 1)
@@ -274,13 +243,16 @@ export class Syncer {
       this.#syncedFrom = Math.max(this.#syncedFrom, startedAt)
       this.#fetches.release(fetch)
       if (this.#fetches.isEmpty) this.firstSyncAt ??= this.#now
+      this.#loop.ended(startedAt, false)
     } catch (error) {
       if (!fetch.isNeedless) this.#failed(peer, cause, error)
+      // A peer repeats its own sync. This node does so too only if it was waiting for frames.
+      if (!fetch.isNeedless && (cause !== 'incoming' || fetch.owners.size > 0))
+        this.#loop.ended(startedAt, true)
     }
     timed.stop()
     this.#fetches.release(fetch)
-    const { successor } = fetch
-    if (successor !== undefined && transport.neighbours().includes(successor)) this.#enqueue(successor, 'gap')
+    if (fetch.successor !== undefined) this.#loop.hurry('gap', fetch.successor)
   }
 
   /** Connects a sync to the reconciler. */
@@ -289,18 +261,28 @@ export class Syncer {
     const reconciler = this.#reconciler
     const startedAt = this.#now
     let hasOverflowed = false
+    let uncompared = 0
     return {
       checkPending: () => reconciler.checkPending(),
       heads: () => reconciler.heads(),
-      headsArrived: (heads) => reconciler.headsArrived(peer, heads),
+      headsArrived: (heads) => {
+        uncompared = heads.length
+        this.#load.observe(this.#now - startedAt)
+        reconciler.headsArrived(peer, heads)
+      },
       compareHeads: (heads) => {
         // The peer itself may be unknown, too. That says nothing about others.
         const known = this.#membership.size + (this.#membership.get(peer) === undefined ? 1 : 0)
         const { wants, later } = reconciler.compareHeads(peer, heads)
-        if (this.#membership.size > known) this.#syncSoon(this.#now - startedAt)
+        if (this.#membership.size > known) this.#loop.heardNews()
         for (const { owner, referral } of heads) if (referral !== undefined) this.#gaps.refer(owner, peer)
         const claimed = this.#fetches.claim(fetch, wants, heads)
         if (claimed.length > 0) this.#hedge(fetch, this.#fetches.patienceMs(fetch))
+        uncompared -= heads.length
+        if (uncompared === 0 && !this.#load.knowsCluster) {
+          this.#load.knowsCluster = true
+          this.#joined()
+        }
         return { wants: claimed, later }
       },
       receiveLater: (later) => reconciler.receiveLater(later),
@@ -349,9 +331,11 @@ export class Syncer {
     const { peer, channel } = fetch
     channel.onIdle(idleMs, () => {
       if (fetch.owners.size === 0) return
-      const other = this.#randomNeighbour(peer)
-      const isOnlySync = [...this.#outgoing].every((each) => each === peer)
-      if (isOnlySync && other !== undefined && other !== peer) this.#enqueue(other, 'hedge')
+      const { transport, random } = this.#options
+      const others = transport.neighbours().filter((each) => each !== peer)
+      const other = others[Math.floor(random.next() * others.length)]
+      const isOnlySync = [...this.#loop.running].every((each) => each === peer)
+      if (isOnlySync && other !== undefined) this.#loop.hurry('hedge', other)
       this.#hedge(fetch, 2 * idleMs)
     })
   }
@@ -369,20 +353,6 @@ export class Syncer {
         error: new RollcallError('ROLLCALL_SYNC_FAILED', message, { cause: error }),
       })
     }
-    // The frames of the failed sync are still missing, and the next beats of their owners may come late.
-    this.#retryTimer ??= this.#options.clock.setTimer(() => {
-      this.#retryTimer = undefined
-      const other = this.#randomNeighbour()
-      if (other !== undefined) this.#enqueue(other, 'retry')
-    }, this.#options.broadcastPeriodMs)
-  }
-
-  /** Prefers neighbours that this node is not syncing with, and that are not `except`. */
-  #randomNeighbour(except?: NodeId): NodeId | undefined {
-    const neighbours = this.#options.transport.neighbours()
-    const free = neighbours.filter((peer) => peer !== except && !this.#outgoing.has(peer))
-    const choice = free.length > 0 ? free : neighbours
-    return choice[Math.floor(this.#options.random.next() * choice.length)]
   }
 
   #cancelConnectTimer(peer: NodeId): void {

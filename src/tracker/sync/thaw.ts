@@ -87,11 +87,10 @@ export class Thaw {
       this.#end()
       return
     }
-    const isDue = !isSynced && elapsedMs >= ASK_AGAIN_MS * (2 ** asks - 1)
-    const neighbours = isDue ? transport.neighbours() : []
-    const peer = neighbours[asks % neighbours.length]
-    this.#timer = clock.setTimer(() => this.#poll(thawedAt, peer === undefined ? asks : asks + 1), POLL_MS)
-    if (peer !== undefined) syncer.syncWith(peer)
+    const isDue =
+      !isSynced && elapsedMs >= ASK_AGAIN_MS * (2 ** asks - 1) && transport.neighbours().length > 0
+    this.#timer = clock.setTimer(() => this.#poll(thawedAt, asks + Number(isDue)), POLL_MS)
+    if (isDue) syncer.catchUp()
   }
 
   #isOver(isSynced: boolean, elapsedMs: number): boolean {

@@ -2,6 +2,7 @@ import { RollcallError, toError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Channel } from '../ports.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
+import { NO_LOAD, type Load } from '../../base/time/load.ts'
 import type { TrafficCounter } from '../traffic-counter.ts'
 
 /**
@@ -29,6 +30,8 @@ export class TimedChannel implements Channel {
   /** The longest time without progress, among those that have ended. */
   longestPauseMs = 0
   receivedBytes = 0
+  /** Stretches the time-out. */
+  load: Load = NO_LOAD
   /** Called after `receivedBytes` has grown. */
   onReceived: (() => void) | undefined
   /** When the channel is aborted, if no further bytes come. Each byte moves it back. */
@@ -115,6 +118,10 @@ export class TimedChannel implements Channel {
     this.onReceived?.()
   }
 
+  get #extraMs(): number {
+    return (this.load.stretch - 1) * this.#timeoutMs
+  }
+
   /** Progress only moves the deadline back. So the timer is set again when it fires, and not for each message. */
   #startTimeout(): void {
     const { lastProgressAt } = this
@@ -123,12 +130,13 @@ export class TimedChannel implements Channel {
     const what =
       dueAt < idleAt ? `less than ${MIN_RATE} bytes per ms` : `no progress for ${this.#timeoutMs} ms`
     const now = this.#clock.now()
-    const endsAt = Math.max(now, Math.min(dueAt, idleAt))
+    const extraMs = this.#extraMs
+    const endsAt = Math.max(now, Math.min(dueAt, idleAt) + extraMs)
     const onExpiry = (): void => {
       const hasProgress = this.lastProgressAt > lastProgressAt || this.#dueAt > dueAt
       // A stall of this process must not lower the rate of the peer.
       this.#dueAt += Math.max(0, this.#clock.now() - endsAt)
-      if (hasProgress) this.#startTimeout()
+      if (hasProgress || this.#extraMs > extraMs + 1) this.#startTimeout()
       else this.abort(new RollcallError('ROLLCALL_SYNC_FAILED', what))
     }
     this.#timeoutTimer = setDeadline(this.#clock, onExpiry, endsAt - now)

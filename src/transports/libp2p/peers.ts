@@ -1,3 +1,4 @@
+import { NO_LOAD, type Load } from '../../base/time/load.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Liveness, TransportEvents } from '../../tracker/ports.ts'
 import { mayDial } from './dialling/address-kind.ts'
@@ -46,6 +47,8 @@ export class Peers {
   /** Neighbours on which the watchdog hangs up. That is no sign of their death. */
   readonly #reconnecting = new Set<NodeId>()
 
+  readonly load = (): Load => this.#events()?.load ?? NO_LOAD
+
   constructor(stack: CheckedStack, options: ResolvedMesh, parts: PeersParts) {
     this.#id = stack.node.peerId.toString()
     this.#stack = stack
@@ -55,7 +58,12 @@ export class Peers {
     this.#syncProtocol = parts.syncProtocol
     this.#reports = parts.reports
     this.#events = parts.events
-    this.connections = new Connections(stack, this.#book, (address) => this.#admitsStranger(address))
+    this.connections = new Connections(
+      stack,
+      this.#book,
+      (address) => this.#admitsStranger(address),
+      this.load,
+    )
     this.neighbours = this.#createNeighbours(parts.gossip)
     this.#forgotten = new ForgottenPeers(this.connections, this.#book, parts.isOwn)
     this.mesh = this.#createMesh()
@@ -68,6 +76,7 @@ export class Peers {
         cluster: this.#options.cluster,
         syncProtocol: this.#syncProtocol,
         graceMs: this.#options.memberGraceMs,
+        load: this.load,
         isSubscribed: (peer) => gossip.isSubscribed(peer),
         canReach: (peer) => gossip.canReach(peer),
       },
@@ -85,6 +94,7 @@ export class Peers {
     return new Mesh(
       {
         id: this.#id,
+        load: this.load,
         dial: (addresses, timeoutMs) => this.connections.dial(addresses, timeoutMs),
         isConnected: (peer) => this.neighbours.isConnected(peer),
         hasNeighbours: () => this.neighbours.list().length > 0,
@@ -274,7 +284,8 @@ export class Peers {
     // On a bad network, identify requests and gossip streams get lost, and libp2p does not retry them.
     if (missing === 'no-gossip') await this.#events()?.notSubscribed(peer)
     // A busy peer needs time. It should answer before the next call of this method.
-    else if (await this.connections.identify(peer, this.#options.memberGraceMs / 2)) return
+    else if (await this.connections.identify(peer, (this.#options.memberGraceMs * this.load().stretch) / 2))
+      return
     const isRelevant = this.#isOwnNode || isSeed || this.#book.isLearned(peer)
     if (this.neighbours.has(peer) || !isRelevant) return
     this.connections.hangUp(

@@ -21,6 +21,7 @@ import { Peers } from './peers.ts'
 import { ProblemReports, type RefusalListener } from './problem-reports.ts'
 import type { Access } from './stack/access.ts'
 import { fingerprintsOf } from './stack/fingerprints.ts'
+import { limitBacklog } from './stack/internals/gossip-backlog.ts'
 import { isFlooding, missingLimits } from './stack/internals/gossip-settings.ts'
 import { spareHeartbeat } from './stack/internals/heartbeat.ts'
 import { Keys } from './stack/keys.ts'
@@ -56,6 +57,7 @@ export class Libp2pTransport implements Transport {
   readonly #gossip: Gossip
   readonly #peers: Peers
   readonly #watchdog: Watchdog
+  readonly #sendBacklog: (() => void) | undefined
   #events: TransportEvents | undefined
   #starting: Promise<void> | undefined
   #stopping: Promise<void> | undefined
@@ -89,6 +91,7 @@ export class Libp2pTransport implements Transport {
       events: () => this.#events,
     })
     this.#watchdog = this.#createWatchdog()
+    if (isOwn) this.#sendBacklog = limitBacklog(stack.pubsub, (peer) => this.#askReceipt(peer))
   }
 
   #createGossip(): Gossip {
@@ -107,6 +110,7 @@ export class Libp2pTransport implements Transport {
     const beatIfOverdue = this.#isOwnNode ? spareHeartbeat(this.#stack.pubsub) : undefined
     return new Watchdog({
       periodMs: this.#options.watchdogPeriodMs,
+      load: this.#peers.load,
       isFlooding: isFlooding(this.#stack.pubsub),
       neighbours: () => this.neighbours(),
       isHealthy: (peer) => this.#gossip.isHealthy(peer),
@@ -159,9 +163,16 @@ export class Libp2pTransport implements Transport {
    * Call it before `stop`: a peer that writes to a closed connection gets an error, and loses what it has not read yet.
    */
   async flush(): Promise<void> {
+    this.#sendBacklog?.()
     await this.#gossip.flush()
-    const connections = this.neighbours().flatMap((peer) => this.#peers.connections.openTo(peer))
-    await Promise.all(connections.map((connection) => this.#channels.flush(connection)))
+    await Promise.all(this.neighbours().map((peer) => this.#askReceipt(peer)))
+  }
+
+  /** Resolves when the peer has read all that was sent to it. Never rejects. */
+  async #askReceipt(peer: NodeId): Promise<void> {
+    await Promise.all(
+      this.#peers.connections.openTo(peer).map((connection) => this.#channels.flush(connection)),
+    )
   }
 
   async open(peer: NodeId, purpose: ChannelPurpose, signal: AbortSignal): Promise<Channel> {

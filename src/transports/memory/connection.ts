@@ -1,6 +1,7 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import type { Channel, ChannelPurpose } from '../../tracker/ports.ts'
+import { GossipWindow } from '../shared/gossip-window.ts'
 import { ChannelTable } from './channel-table.ts'
 import type { ChannelSignal } from './channel-table.ts'
 import { ReliableStream } from './reliable-stream.ts'
@@ -63,6 +64,7 @@ export class ConnectionEnd {
   #dialled: { accepted(): void; broken?(): void } | undefined
   /** Gossip that overtook the acceptance. */
   #early: (() => void)[] = []
+  #window: GossipWindow | undefined
   #heardAt = 0
   #keepAlive: Timer | undefined
   #pings: ((answered: boolean) => void)[] = []
@@ -120,7 +122,11 @@ export class ConnectionEnd {
   gossip(gossip: Gossip): void {
     const { clock, realistic } = this.#settings
     if (realistic) {
-      this.#send({ kind: 'gossip', gossip }, { kind: 'gossip', payload: gossip.payload })
+      const { payload } = gossip
+      this.#window ??= new GossipWindow(this.local.clock, () => this.ping())
+      this.#window.add(payload.length, () =>
+        this.#send({ kind: 'gossip', gossip }, { kind: 'gossip', payload }),
+      )
       return
     }
     const copies = deliveryDelays(this.#settings, {
@@ -139,6 +145,11 @@ export class ConnectionEnd {
       const receiver = this.remote.state === 'stopped' ? clock : this.remote.clock
       receiver.setTimer(() => this.#other?.receiveGossip(gossip, isRepeat), delay)
     }
+  }
+
+  /** Sends the gossip that waits for room. */
+  flush(): void {
+    this.#window?.flush()
   }
 
   receiveGossip(gossip: Gossip, isRepeat: boolean): void {

@@ -1,4 +1,6 @@
+import type { Load } from '../../base/time/load.ts'
 import type { NodeId } from '../../core/frame.ts'
+import { dialStretch } from '../shared/settings.ts'
 import type { DialOutcome, FailedDial, Listener, MemoryNetwork } from './network.ts'
 
 interface PendingDial {
@@ -12,8 +14,12 @@ export class Dialler {
   readonly #network: MemoryNetwork
   readonly #from: Listener
   readonly #pending = new Map<PendingDial, () => void>()
+  readonly #load: () => Load
+  /** Addresses whose host accepted the last dial, which then timed out. */
+  readonly #slow = new Set<string>()
 
-  constructor(network: MemoryNetwork, from: Listener) {
+  constructor(network: MemoryNetwork, from: Listener, load: () => Load) {
+    this.#load = load
     this.#network = network
     this.#from = from
   }
@@ -38,19 +44,31 @@ export class Dialler {
     return new Promise((resolve) => {
       for (const address of addresses) {
         const pending = { address, expected }
-        const done = (outcome: DialOutcome): void => {
+        const done = (outcome: DialOutcome, acceptedAt?: number): void => {
+          if (outcome === 'connected') this.#load().observe(this.#from.clock.now() - (acceptedAt ?? Infinity))
+          if (outcome === 'unknown' && acceptedAt !== undefined) this.#slow.add(address)
+          else this.#slow.delete(address)
           this.#pending.delete(pending)
           if (outcome === 'connected' || outcome === 'met') resolve(outcome)
           else if (worst !== 'unknown' && outcome !== 'refused') worst = outcome
           if (--left === 0) resolve(worst)
         }
-        const dial = this.#network.dial({ ...pending, from: this.#from, patience, done })
+        const dial = this.#network.dial({
+          ...pending,
+          from: this.#from,
+          patience: () => dialStretch(patience, this.#load()),
+          done,
+        })
         this.#pending.set(pending, () => {
           dial.cancel()
           done('unknown')
         })
       }
     })
+  }
+
+  wasAccepted(addresses: readonly string[]): boolean {
+    return addresses.some((address) => this.#slow.has(address))
   }
 
   stop(): void {

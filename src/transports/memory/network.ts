@@ -2,6 +2,7 @@ import { backoff } from '../../base/backoff.ts'
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { Timer } from '../../base/time/clock.ts'
+import { TurnLimiter } from '../../base/time/turn-limiter.ts'
 import { ConnectionEnd } from './connection.ts'
 import type { Process } from './connection.ts'
 import { CPU_MS, spend } from './cpu-costs.ts'
@@ -40,8 +41,9 @@ export interface Dial {
   /** The node id that must answer. Undefined: any. */
   readonly expected: NodeId | undefined
   /** Multiplies `dialTimeoutMs`. Default: 1. */
-  readonly patience?: number
-  readonly done: (outcome: DialOutcome) => void
+  readonly patience?: () => number
+  /** @param acceptedAt - when the dial reached a host at which a process listens */
+  readonly done: (outcome: DialOutcome, acceptedAt?: number) => void
 }
 
 /** What happens to a dial after it arrived at its address. */
@@ -50,6 +52,7 @@ interface DialCallbacks {
   readonly connecting: (end: ConnectionEnd) => void
   readonly accepted: (end: ConnectionEnd) => void
   readonly broken: () => void
+  readonly reached: () => void
   readonly isGivenUp: () => boolean
 }
 
@@ -68,6 +71,8 @@ export class MemoryNetwork {
   /** Internal: used by the transports of this network. */
   readonly settings: NetworkSettings
   readonly #listeners = new Map<string, Listener>()
+  /** A real node begins one handshake in each turn of its event loop, so its neighbours do not wait for all of them. */
+  readonly #gates = new WeakMap<Listener, TurnLimiter>()
   #lastName = 0
 
   constructor(options: MemoryNetworkOptions = {}) {
@@ -103,6 +108,7 @@ export class MemoryNetwork {
       throw new RollcallError('ROLLCALL_START_FAILED', `${listener.address} is in use`)
     }
     this.#listeners.set(listener.address, listener)
+    if (this.settings.realistic) this.#gates.set(listener, new TurnLimiter(listener.clock, 1))
   }
 
   unlisten(listener: Listener): void {
@@ -116,13 +122,14 @@ export class MemoryNetwork {
     let isOver = false
     let openingEnd: ConnectionEnd | undefined
     let losses = 0
+    let acceptedAt: number | undefined
     const finish = (outcome: DialOutcome): void => {
       if (isOver) return
       isOver = true
       timeout.cancel()
-      dial.done(outcome)
+      dial.done(outcome, acceptedAt)
     }
-    const timeout = from.clock.setTimer(() => finish('unknown'), dialTimeoutMs * (dial.patience ?? 1))
+    const timeout = from.clock.setTimer(() => finish('unknown'), dialTimeoutMs * (dial.patience?.() ?? 1))
     const send = (): void => {
       if (isOver) return
       if (this.#pass(from.address, dial.address, () => this.#arrived(dial, callbacks))) return
@@ -153,6 +160,7 @@ export class MemoryNetwork {
       },
       // The answer was lost. Sending the dial again finds the process that listens there now.
       broken: send,
+      reached: () => void (acceptedAt = clock.now()),
       isGivenUp: () => isOver,
     }
     send()
@@ -180,8 +188,8 @@ export class MemoryNetwork {
       callbacks.answer('refused')
       return
     }
-    // A stalled process does not answer, because its clock stands still.
-    target.clock.setTimer(() => {
+    callbacks.reached()
+    const answer = (): void => {
       // The host of a stopped dialler aborts the connection before it is established.
       if (dial.from.state === 'stopped' || (this.settings.realistic && callbacks.isGivenUp())) return
       if (target.state !== 'running') callbacks.answer('refused')
@@ -192,6 +200,9 @@ export class MemoryNetwork {
           ConnectionEnd.accept(this.settings, dial.from, target, callbacks.accepted, callbacks.broken),
         )
       } else callbacks.answer('met')
-    }, 0)
+    }
+    const gate = this.#gates.get(target)
+    // A stalled process does not answer, because its clock stands still.
+    target.clock.setTimer(() => (gate === undefined ? answer() : gate.run(answer)), 0)
   }
 }

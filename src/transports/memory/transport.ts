@@ -1,6 +1,7 @@
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { Clock, Random, Timer } from '../../base/time/clock.ts'
+import { NO_LOAD, type Load } from '../../base/time/load.ts'
 import type {
   Channel,
   ChannelPurpose,
@@ -104,7 +105,7 @@ export class MemoryTransport implements Transport {
     this.#clock = options.clock ?? settings.clock
     this.#random = options.random ?? settings.random
     this.#listener = this.#listen()
-    this.#dialler = new Dialler(network, this.#listener)
+    this.#dialler = new Dialler(network, this.#listener, () => this.#load)
     this.#scheduler = new DialScheduler({
       id: this.id,
       clock: this.#clock,
@@ -114,6 +115,7 @@ export class MemoryTransport implements Transport {
       fullMeshNodes: settings.realistic ? DIAL_DEFAULTS.fullMeshNodes : settings.degree + 1,
       largeDegree: settings.degree,
       isFree: !settings.realistic,
+      load: () => this.#load,
       isConnected: (peer) => this.#peers.has(peer),
       wasConnected: (peer) => this.#met.has(peer),
       hasNeighbours: () => this.#peers.size > 0,
@@ -122,6 +124,10 @@ export class MemoryTransport implements Transport {
         if (this.#forwarders !== undefined) this.#forwarders.isLarge = isLarge
       },
     })
+  }
+
+  get #load(): Load {
+    return this.#events?.load ?? NO_LOAD
   }
 
   async start(events: TransportEvents): Promise<void> {
@@ -148,6 +154,7 @@ export class MemoryTransport implements Transport {
 
   /** A connection of this transport delivers everything before it closes. */
   flush(): Promise<void> {
+    for (const end of this.#ends()) end.flush()
     return Promise.resolve()
   }
 
@@ -372,6 +379,7 @@ export class MemoryTransport implements Transport {
     if (isConnected()) return 'settled'
     if (outcome === 'met' || outcome === 'connected') return 'later'
     target.lastFailure = outcome
+    target.isSlow = outcome === 'unknown' && this.#dialler.wasAccepted(this.#known.get(where) ?? [])
     // If the node at a seed address is known, only the node is reported.
     const isNews = kind === 'peer' ? outcome === 'unknown' : ![...this.#known.values()].flat().includes(where)
     if (target.failures === 0 && isNews) {

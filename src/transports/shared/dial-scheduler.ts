@@ -1,5 +1,6 @@
 import { backoff, jittered } from '../../base/backoff.ts'
 import type { Clock, Random, Timer } from '../../base/time/clock.ts'
+import type { Load } from '../../base/time/load.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { DialState } from '../../tracker/ports.ts'
 import { choosePeers } from './peer-choice.ts'
@@ -14,8 +15,8 @@ const JITTER_MS = 250
  * no hurry. A new connection costs a young process up to 200 ms of CPU, which others need for their first connection.
  */
 const MAX_LEISURE_MS = 15_000
-/** The same for each ms that dials took lately, if that is longer. They take seconds while all CPUs are busy. */
-const BUSY_LEISURE = { small: { perMs: 4, maxMs: 5_000 }, large: { perMs: 12, maxMs: 60_000 } }
+/** Further neighbours wait for the first sync, but not longer than this. Its peer may never finish it. */
+const FIRST_SYNC_MS = 5_000
 /** A peer that fails this many dials in a row loses its place to another one. */
 const MAX_FAILURES = 3
 /**
@@ -42,6 +43,7 @@ export interface DialRules {
   readonly largeDegree: number
   /** Dials cost nothing. So they are neither spread out nor limited. */
   readonly isFree?: boolean
+  readonly load: () => Load
   readonly isConnected: (peer: NodeId) => boolean
   readonly wasConnected: (peer: NodeId) => boolean
   readonly hasNeighbours: () => boolean
@@ -62,8 +64,8 @@ export class DialScheduler {
   #timer: Timer | undefined
   #isStopped = false
   #isLarge = false
-  /** How long successful dials took lately. */
-  #dialMs = 0
+  /** When this node last got a neighbour, or dialled a further one. */
+  #grewAt = -Infinity
 
   constructor(rules: DialRules) {
     this.#rules = rules
@@ -123,6 +125,7 @@ export class DialScheduler {
    * @param isFirst - it is the only one. This node was cut off, so earlier failures say nothing about the other targets
    */
   connected(targets: readonly Target[], isFirst: boolean): void {
+    this.#grewAt = this.#now
     for (const target of targets) {
       if (this.#isFailing(target)) this.#chooseSoon()
       target.failures = 0
@@ -154,11 +157,12 @@ export class DialScheduler {
   dials(hasNotAnswered: (target: Target) => boolean): readonly DialState[] {
     return [...new Set([...this.#standing, ...this.#peers.values()])]
       .filter((target) => target.isOwn !== true && (target.failures > 0 || hasNotAnswered(target)))
-      .map(({ where, failures, nextAt, lastFailure }) => ({
+      .map(({ where, failures, nextAt, lastFailure, isSlow }) => ({
         where,
         failures,
         nextInMs: nextAt - this.#now,
         lastFailure,
+        ...(isSlow === true && { isSlow }),
       }))
   }
 
@@ -193,12 +197,29 @@ export class DialScheduler {
 
   #dialSoon(peer: Target): void {
     if (peer.failures > 0 || this.#rules.isConnected(peer.where)) return
-    const { perMs, maxMs } = BUSY_LEISURE[this.#isLarge ? 'large' : 'small']
-    const forSizeMs = Math.min(MAX_LEISURE_MS, JITTER_MS * (this.#isLarge ? this.#peers.size : 1))
-    const leisureMs = Math.max(forSizeMs, Math.min(maxMs, perMs * this.#dialMs))
+    const spreadMs = Math.min(MAX_LEISURE_MS, JITTER_MS * (this.#isLarge ? this.#peers.size : 1))
     peer.nextAt = this.#rules.hasNeighbours()
-      ? this.#after(this.#yieldMs(peer) + Math.max(0, (peer.notBefore ?? 0) - this.#now), leisureMs)
+      ? this.#after(this.#yieldMs(peer) + Math.max(0, (peer.notBefore ?? 0) - this.#now), spreadMs)
       : this.#after(this.#yieldMs(peer), JITTER_MS)
+  }
+
+  /**
+   * Under load, a node that has a neighbour adds the others one at a time. The pause grows with the load and the cluster: among 50
+   * nodes with a `stretch` of 3, it is 12 s. Returns true if the dial must wait.
+   */
+  #postpone(target: Target): boolean {
+    if (laneOf(target) !== 'peer' || !this.#rules.hasNeighbours() || this.#rules.isFree === true) return false
+    const stepMs = Math.min(MAX_LEISURE_MS, JITTER_MS * this.#peers.size) / 2
+    const { stretch, knowsCluster } = this.#rules.load()
+    const leftMs =
+      this.#grewAt + Math.max((stretch - 1) * stepMs, knowsCluster ? 0 : FIRST_SYNC_MS) - this.#now
+    if (leftMs <= 0) {
+      this.#grewAt = this.#now
+      return false
+    }
+    // The load may end sooner.
+    target.nextAt = this.#after(Math.min(leftMs, stepMs), JITTER_MS)
+    return true
   }
 
   readonly #isFailing = ({ failures }: Target): boolean =>
@@ -253,12 +274,12 @@ export class DialScheduler {
     const now = Math.max(dueAt, this.#now)
     const due = this.#targets().filter(({ nextAt }) => nextAt <= now)
     due.sort((a, b) => a.failures - b.failures || a.nextAt - b.nextAt)
-    for (const target of due) if (this.#canDial(target)) void this.#attempt(target)
+    for (const target of due) if (this.#canDial(target) && !this.#postpone(target)) void this.#attempt(target)
     this.#schedule()
   }
 
   async #attempt(target: Target): Promise<void> {
-    const [lane, startedAt] = [laneOf(target), this.#now]
+    const lane = laneOf(target)
     this.#running[lane]++
     target.isBusy = true
     target.nextAt = Infinity
@@ -266,10 +287,9 @@ export class DialScheduler {
     target.isBusy = false
     this.#running[lane]--
     target.isOwn = outcome === 'own'
-    if (outcome === 'settled') this.#dialMs = Math.max(this.#now - startedAt, this.#dialMs / 2)
-    else if (outcome === 'later') target.nextAt = this.#now + this.#backoffMs(0)
+    if (outcome === 'later') target.nextAt = this.#now + this.#backoffMs(0)
     else if (outcome === 'again') target.nextAt = this.#now + this.#backoffMs(Infinity)
-    else this.#failed(target)
+    else if (outcome !== 'settled') this.#failed(target)
     // Saved peers share one budget. They wait together, so that each has its turn.
     for (const other of outcome === 'later' && target.kind === 'saved' ? this.#standing : [])
       if (other.kind === 'saved') other.nextAt = Math.max(other.nextAt, target.nextAt)

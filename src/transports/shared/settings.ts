@@ -1,6 +1,7 @@
 // The settings of the real network. The simulated one reads them too.
 
 import { backoff } from '../../base/backoff.ts'
+import type { Load } from '../../base/time/load.ts'
 
 /** Defaults of the options of these names. */
 export const DIAL_DEFAULTS = {
@@ -25,6 +26,10 @@ export const MAX_PATIENCE = 4
  * before they are ready.
  */
 export const seedPatience = (failures: number): number => backoff(1, MAX_PATIENCE, failures)
+
+/** The factor for the time-out of a dial: the larger of what its failures and the load of this node ask for. */
+export const dialStretch = (patience: number, { stretch }: Load): number =>
+  Math.min(MAX_PATIENCE, Math.max(patience, stretch))
 
 /**
  * How many neighbours forward gossip to a node, by the size of the cluster. Each copy costs as much CPU as the message

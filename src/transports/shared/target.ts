@@ -19,6 +19,8 @@ export interface Target {
   isBusy: boolean
   /** Until this time, a dial would slow down the first sync of one of both nodes. */
   notBefore?: number
+  /** Whether its host accepted the last dial, which then timed out. */
+  isSlow?: boolean
   /** Whether the last attempt led to this node itself. */
   isOwn?: boolean
   lastFailure?: string

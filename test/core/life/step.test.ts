@@ -134,7 +134,7 @@ test('after any evidence, the events are in order, silence ends the node in time
     expect(['up', ...run.events.map(({ event }) => event)].join(' '), `seed ${seed}`).toMatch(
       /^(up (suspected recovered )*(suspected )?down (dead )?)+purged$/,
     )
-    expect(Object.values(run.table.counts), `seed ${seed}`).toEqual([0, 0, 0, 0, 0, 0])
+    expect(Object.values(run.table.counts), `seed ${seed}`).toEqual([0, 0, 0, 0, 0, 0, 0])
     for (const state of run.states) states.add(state)
   }
   expect([...states].sort().join(' ')).toBe(

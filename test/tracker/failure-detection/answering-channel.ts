@@ -1,9 +1,10 @@
 import type { Channel } from '../../../src/tracker/ports.ts'
 import { decodeProbeMessage, encodeProbeMessage, type ProbeMessage } from '../../../src/wire/probe-message.ts'
 
-/** A probe channel to a peer that answers pings immediately, while `answers` is true. */
+/** A probe channel to a peer that answers pings immediately, while `answers` is true. It answers the others when it is true again. */
 export class AnsweringChannel implements Channel {
-  answers = true
+  #answers = true
+  readonly #unanswered: number[] = []
   readonly #sent: (message: ProbeMessage) => void
   #inbox: Uint8Array[] = []
   #wake: () => void = () => undefined
@@ -14,8 +15,18 @@ export class AnsweringChannel implements Channel {
     this.#sent =
       sent ??
       (({ kind, number }) => {
-        if (this.answers && kind === 'ping') this.answer(number)
+        if (kind === 'ping') this.#unanswered.push(number)
+        this.answers = this.#answers
       })
+  }
+
+  set answers(answers: boolean) {
+    this.#answers = answers
+    if (answers) for (const number of this.#unanswered.splice(0)) this.answer(number)
+  }
+
+  get unanswered(): number {
+    return this.#unanswered.length
   }
 
   send(message: Uint8Array): Promise<void> {

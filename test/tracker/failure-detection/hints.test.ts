@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
+import { NO_LOAD } from '../../../src/base/time/load.ts'
 import type { Member } from '../../../src/core/life/member.ts'
 import type { Membership } from '../../../src/core/membership.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import { Hints } from '../../../src/tracker/failure-detection/hints.ts'
+import { RepairQueue } from '../../../src/tracker/gossip/repair-queue.ts'
 import { resolveTrackerOptions } from '../../../src/tracker/options.ts'
 import { StubTransport } from '../stub-transport.ts'
 
@@ -12,12 +14,22 @@ const NODES = Array.from({ length: 5_000 }, (_, n) => `n${n}`)
 function setUp() {
   const clock = new VirtualClock()
   const transport = new StubTransport('a')
-  const get: Membership['get'] = () => ({ status: 'down', lastBeat: { incarnation: 1 } }) as Member
+  const get: Membership['get'] = () =>
+    ({ status: 'down', life: { is: 'down' }, lastBeat: { incarnation: 1 } }) as Member
   const stub: Partial<Membership> = { size: NODES.length, upCount: 1, get, counts: { rare: 0 } as never }
   const membership = stub as Membership
   const options = resolveTrackerOptions({ transport, clock })
   const publish = (message: Uint8Array) => void transport.publish(message)
-  const hints = new Hints(options, membership, { publish, call: () => undefined, silenceOf: () => 1 })
+  const queue = new RepairQueue(options)
+  const requests = { request: () => undefined, areAnswersDue: false }
+  const hints = new Hints(options, membership, {
+    load: NO_LOAD,
+    queue,
+    requests,
+    publish,
+    call: () => undefined,
+    silenceOf: () => 1,
+  })
   return { clock, transport, hints }
 }
 

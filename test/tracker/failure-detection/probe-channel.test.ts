@@ -18,7 +18,7 @@ test('the channel stays open between probes, and is opened again if it broke or 
       return Promise.resolve(channel)
     },
     heard: () => undefined,
-    late: () => undefined,
+    delayed: () => undefined,
     rejected: () => undefined,
   })
   const first = probes.ping(1_000)
@@ -43,18 +43,18 @@ test('if this node itself was blocked, it waits once more before a probe counts 
   const clock = world.node()
   const channel = new AnsweringChannel()
   channel.answers = false
-  let late = 0
+  const delays: number[] = []
   const probes = new ProbeChannel(clock, {
     open: () => Promise.resolve(channel),
     heard: () => undefined,
-    late: () => late++,
+    delayed: (ms) => delays.push(ms),
     rejected: () => undefined,
   })
   const first = probes.ping(1_000)
   await nextTurn()
   clock.stall(5_000)
   await world.advance(5_500)
-  expect(late).toBe(1)
+  expect(delays).toEqual([4_000])
   channel.answer(1)
   await nextTurn()
   expect(await first).toBe(true)
@@ -64,7 +64,7 @@ test('if this node itself was blocked, it waits once more before a probe counts 
   clock.stall(2_000)
   await world.advance(3_100)
   expect(await second).toBe(false)
-  expect(late).toBe(2)
+  expect(delays).toEqual([4_000, 5_500, 1_000])
 })
 
 test('the round trip does not include the time to open the channel', async () => {
@@ -72,33 +72,12 @@ test('the round trip does not include the time to open the channel', async () =>
   const probes = new ProbeChannel(clock, {
     open: () => new Promise((resolve) => clock.setTimer(() => resolve(new AnsweringChannel()), 600)),
     heard: () => undefined,
-    late: () => undefined,
+    delayed: () => undefined,
     rejected: () => undefined,
   })
-  expect(probes.usualMs).toBeUndefined()
+  expect(probes.counts.roundTripMs).toBeUndefined()
   const first = probes.ping(1_000)
   await clock.advance(600)
   expect(await first).toBe(true)
-  expect(probes.usualMs).toBe(0)
-})
-
-test('after a peer hung, only the last of its late answers counts for its usual round trip', async () => {
-  const clock = new VirtualClock()
-  const channel = new AnsweringChannel()
-  const probes = new ProbeChannel(clock, {
-    open: () => Promise.resolve(channel),
-    heard: () => undefined,
-    late: () => undefined,
-    rejected: () => undefined,
-  })
-  expect(await probes.ping(1_000)).toBe(true)
-  channel.answers = false
-  for (let n = 0; n < 4; n++) {
-    void probes.ping(1_000)
-    await clock.advance(1_000)
-  }
-  for (let number = 2; number <= 5; number++) channel.answer(number)
-  await clock.advance(1)
-  // The last ping was answered after 1 s.
-  expect(probes.usualMs).toBe(0.125 * 1_000 + 4 * 0.25 * 1_000)
+  expect(probes.counts.roundTripMs).toBe(0)
 })

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { MeasuredLoad } from '../../../src/base/time/load.ts'
 import { SeededRandom } from '../../../src/testing/random.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import { resolveTrackerOptions } from '../../../src/tracker/options.ts'
@@ -16,7 +17,10 @@ function createProber(...peers: string[]) {
   })
   const calls: string[] = []
   const late: string[] = []
-  const prober = new Prober(resolveTrackerOptions({ transport, clock, random: new SeededRandom(1) }), {
+  const options = resolveTrackerOptions({ transport, clock, random: new SeededRandom(1) })
+  const load = new MeasuredLoad(options)
+  const prober = new Prober(options, {
+    load,
     alive: () => undefined,
     answersOthers: (peer) => calls.push(`answers others ${peer}`),
     late: (peer) => late.push(peer),
@@ -27,7 +31,7 @@ function createProber(...peers: string[]) {
     report: () => undefined,
   })
   for (const peer of peers) prober.connected(peer)
-  return { clock, channels, calls, late, prober }
+  return { clock, channels, calls, late, load, prober }
 }
 
 test('a node is suspected after three unanswered probes in a row, but not if it answers every third one', async () => {
@@ -40,6 +44,8 @@ test('a node is suspected after three unanswered probes in a row, but not if it 
     await clock.advance(1_200)
   }
   expect(calls).toEqual([])
+  // The late answers have stretched the time-outs.
+  await clock.advance(32_000)
   b.answers = false
   await clock.advance(4_000)
   expect(calls).toEqual(['unanswered b'])
@@ -54,16 +60,32 @@ test('while all neighbours are heard, only the watched one is probed, and only o
   expect(['b', 'c'].map((peer) => prober.countsOf(peer)?.asked)).toEqual([1, 0])
 })
 
-test('an unhealthy node probes all neighbours every probePeriodMs until it is healthy again', async () => {
-  const { clock, prober, channels } = createProber('b', 'c', 'd', 'e')
-  await clock.advance(8_000)
-  // No neighbour answers any more, so this node itself may be at fault.
-  for (const channel of channels.values()) channel.answers = false
-  await clock.advance(8_000)
-  expect(prober.awareness).toBe(8)
-  for (const channel of channels.values()) channel.answers = true
-  await clock.advance(3_500)
-  expect(prober.awareness).toBe(0)
+test('under load a node probes less often, and waits longer before it suspects and hangs up', async () => {
+  const { clock, prober, channels, calls, load } = createProber('b', 'c')
+  const underLoad = async (seconds: number) => {
+    for (let second = 0; second < seconds; second++) {
+      load.observe(1_000)
+      await clock.advance(1_000)
+    }
+  }
+  await underLoad(5)
+  expect(prober.awareness).toBe(3)
+  const before = prober.countsOf('b')!.asked
+  await underLoad(60)
+  expect(prober.countsOf('b')!.asked - before).toBeLessThan(25)
+  channels.get('b')!.answers = false
+  await underLoad(11)
+  expect(calls).toEqual([])
+  await underLoad(20)
+  expect(new Set(calls)).toEqual(new Set(['unanswered b', 'hang up b']))
+})
+
+test('pings do not pile up at a neighbour that does not answer', async () => {
+  const { clock, channels, prober } = createProber('b')
+  channels.get('b')!.answers = false
+  await clock.advance(5_500)
+  expect(prober.countsOf('b')!.unanswered).toBe(4)
+  expect(channels.get('b')!.unanswered).toBe(1)
 })
 
 test('a neighbour that did not answer a ping for another node is probed every probePeriodMs', async () => {

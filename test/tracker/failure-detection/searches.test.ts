@@ -35,6 +35,7 @@ test.each([
 test('a beat ends the search', async () => {
   const { transport, clock, checkAlive } = await searching(40, 1)
   await clock.advance(1_000)
+  checkAlive.mockClear()
   transport.events.gossip('n0', 'relay', heartbeatOf('n0', { beat: 2 }))
   await clock.advance(10_000)
   expect(checkAlive).not.toHaveBeenCalled()

@@ -17,13 +17,39 @@ function tapBeats(net: SimulatedNetwork) {
   return beats
 }
 
-test('nodes that have not dialled each other yet leave their beats to few forwarders', async () => {
+test('nodes that have dialled each other leave their beats to few forwarders', async () => {
   await onSeeds(5, { realistic: true }, async (net) => {
-    const beats = tapBeats(net)
     await cluster(6, { net, seeds: 1 })
-    await net.run(5_000)
+    await net.run(3_000)
+    const beats = tapBeats(net)
+    await net.run(10_000)
     expect(beats.few.size).toBeGreaterThan(6)
     expect(beats.all.size).toBe(0)
+  })
+})
+
+test('a write reaches all nodes that have only their seed as a neighbour, without a sync', async () => {
+  await onSeeds(3, { realistic: true }, async (net) => {
+    const nodes = await cluster(30, { net, seeds: 1 })
+    const writer = nodes.findLast(({ transport }) => transport.neighbours().length === 1)!
+    writer.registry.register({ name: 'Late', version: '1.0.0' })
+    writer.tracker.flush()
+    await net.run(50)
+    expect(nodes.filter(({ registry }) => !registry.lookup('Late').ok)).toEqual([])
+  })
+})
+
+test('a dial that is accepted and then times out is no reason to take every path', async () => {
+  await onSeeds(3, { realistic: true }, async (net) => {
+    const nodes = await cluster(6, { net, seeds: 1, downPeriodMs: 120_000 })
+    await net.run(30_000)
+    const [slow, writer] = nodes.slice(-2) as [SimNode, SimNode]
+    slow.stall(60_000)
+    await net.until('a dial has failed', 30_000, () => writer.transport.dials().length > 0)
+    const beats = tapBeats(net)
+    writer.registry.register({ name: 'S', version: '1.0.0' })
+    writer.tracker.flush()
+    expect([beats.few.size, beats.all.size]).toEqual([1, 0])
   })
 })
 

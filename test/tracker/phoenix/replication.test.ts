@@ -38,21 +38,25 @@ test('unlike Phoenix: a node without peers still sends a heartbeat every maxSile
 })
 
 describe('a node that was cut off', () => {
-  scenario('unlike Phoenix: gets the missed entries by one sync', async (net) => {
-    const [primary] = await startNodes(net, 1)
-    net.isolate(primary)
-    const node1 = await startNode(net, 'node1')
-    track(node1, 'node1')
-    await net.run(500)
-    expect(list(primary)).toEqual([])
-    const frames = recordFrames(net)
-    net.heal()
-    await net.until('the primary lists the entry of node1', 5_000, () => list(primary).length === 1)
-    expect(frames.filter((frame) => frame === `${node1.id} to ${primary.address}`)).toHaveLength(1)
-    await net.until('a heartbeat reaches both', 1_000, () => infoOf(node1, primary.id)?.status === 'up')
-    expectSame(primary, node1)
-    expect(changes(primary)).toEqual(['+node1'])
-  })
+  scenario(
+    'unlike Phoenix: gets the missed entries with the first beat, and needs no transfer',
+    async (net) => {
+      const [primary] = await startNodes(net, 1)
+      net.isolate(primary)
+      const node1 = await startNode(net, 'node1')
+      track(node1, 'node1')
+      await net.run(500)
+      expect(list(primary)).toEqual([])
+      const frames = recordFrames(net)
+      net.heal()
+      await net.until('the primary lists the entry of node1', 5_000, () => list(primary).length === 1)
+      await net.run(100)
+      expect(frames.filter((frame) => frame === `${node1.id} to ${primary.address}`)).toHaveLength(0)
+      await net.until('a heartbeat reaches both', 1_000, () => infoOf(node1, primary.id)?.status === 'up')
+      expectSame(primary, node1)
+      expect(changes(primary)).toEqual(['+node1'])
+    },
+  )
 
   scenario('unlike Phoenix: fetches the missed entries of each owner once', async (net) => {
     const [primary, node1, node2] = await startNodes(net, 3)

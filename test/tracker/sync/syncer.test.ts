@@ -90,32 +90,3 @@ test('a sync is repeated soon after the peer has broken the protocol, because it
   expect(tracker.diagnostics().syncs.retry.begun).toBe(1)
   await tracker.close()
 })
-
-/** Lets unknown nodes connect, one after each pause. Returns the number of syncs beyond the first one with each. */
-async function furtherSyncs(
-  count: number,
-  pauseMs: number,
-  leaving: readonly NodeId[] = [],
-): Promise<number> {
-  const transport = Object.assign(new BreakingTransport('a'), { neighbours: () => [] })
-  const clock = new VirtualClock()
-  await using tracker = await createTracker({ transport, clock, random: new SeededRandom(1) })
-  for (let n = 0; n < count; n++) {
-    transport.events?.connected(`n${n}`)
-    await clock.advance(pauseMs)
-  }
-  for (const peer of leaving) transport.events?.disconnected(peer)
-  await clock.advance(1_000)
-  return tracker.diagnostics().syncs.connect.begun - count
-}
-
-test('after many nodes have joined at once, their seed syncs once more with all that are still there', async () => {
-  expect(await furtherSyncs(20, 100)).toBe(20)
-  expect(await furtherSyncs(20, 100, ['n3'])).toBe(19)
-})
-
-test('nodes that are few, or that join slowly, cause few further syncs', async () => {
-  expect(await furtherSyncs(11, 100)).toBe(0)
-  expect(await furtherSyncs(40, 2_000)).toBe(0)
-  expect(await furtherSyncs(40, 600)).toBeLessThan(40)
-})

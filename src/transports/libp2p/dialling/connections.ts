@@ -6,6 +6,7 @@ import { performance, setTimeout } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { Liveness } from '../../../tracker/ports.ts'
 import { setDeadline } from '../../../base/time/deadline.ts'
+import { NO_LOAD, type Load } from '../../../base/time/load.ts'
 import { systemClock } from '../../../base/time/system.ts'
 import { mayDialName } from './address-kind.ts'
 import { isLoopback } from '../../../base/this-host.ts'
@@ -32,6 +33,14 @@ const MAX_PER_PEER = 8
 /** Protocols that libp2p itself uses. A connection that carries only these is unused. */
 const LIBP2P_PROTOCOLS = /^\/(?:ipfs|libp2p)\//
 
+/** Those of the secret, of Noise, and of the choice of the protocols. */
+const HANDSHAKE_ROUND_TRIPS = 4
+
+interface Handshake {
+  /** When a host accepted the TCP connection of this dial. */
+  beganAt?: number
+}
+
 class TimeoutError extends Error {
   override readonly name = 'TimeoutError'
 
@@ -47,6 +56,7 @@ export class Connections {
   readonly #book: PeerBook
   readonly #self: NodeId
   readonly #admitsStranger: (address: string) => boolean
+  readonly #load: () => Load
   readonly #pending = new Set<AbortController>()
   #isStopped = false
 
@@ -55,12 +65,18 @@ export class Connections {
     stack: CheckedStack,
     book: PeerBook,
     admitsStranger: (address: string) => boolean = () => true,
+    load: () => Load = () => NO_LOAD,
   ) {
+    this.#load = load
     this.#admitsStranger = admitsStranger
     this.#stack = stack
     this.#book = book
     this.own = new OwnAddresses(stack.node)
     this.#self = stack.node.peerId.toString()
+  }
+
+  get #checkMs(): number {
+    return CHECK_TIMEOUT_MS * this.#load().stretch
   }
 
   stop(): void {
@@ -77,8 +93,10 @@ export class Connections {
 
   /** Dials multiaddrs in order. Either all of them end with the same node id, or none has one. Never rejects. */
   async dial(addresses: readonly string[], timeoutMs: number): Promise<DialResult> {
+    const handshake: Handshake = {}
     try {
-      const connection = await this.#dialEach(addresses, timeoutMs)
+      const connection = await this.#dialEach(addresses, timeoutMs, handshake)
+      this.#load().observe((performance.now() - (handshake.beganAt ?? Infinity)) / HANDSHAKE_ROUND_TRIPS)
       const peer = connection.remotePeer.toString()
       const expected = peerIdOf(addresses[0] ?? '') ?? peer
       // libp2p 2 does not compare the ids.
@@ -88,7 +106,9 @@ export class Connections {
         connection.abort(new Error('another node was dialled'))
       return { ok: false, failure: 'other-identity', message: `node ${peer} answered` }
     } catch (error) {
-      return { ok: false, failure: dialFailure(error), message: dialMessage(error) }
+      const failure = dialFailure(error)
+      const isSlow = failure === 'unreachable' && handshake.beganAt !== undefined
+      return { ok: false, failure, message: dialMessage(error), ...(isSlow && { isSlow }) }
     }
   }
 
@@ -96,7 +116,11 @@ export class Connections {
    * Dials one address after the other. Each has a part of the time to answer. Otherwise the first one that does not would
    * use up the time of the others (fixed in libp2p 3.2.1). The first is the most likely one, and has half of the time.
    */
-  async #dialEach(addresses: readonly string[], timeoutMs: number): Promise<ConnectionLike> {
+  async #dialEach(
+    addresses: readonly string[],
+    timeoutMs: number,
+    handshake: Handshake,
+  ): Promise<ConnectionLike> {
     const until = performance.now() + timeoutMs
     const errors: unknown[] = []
     for (const [index, address] of addresses.entries()) {
@@ -104,7 +128,7 @@ export class Connections {
       const leftMs = Math.max((timeoutMs / 2) * (1 - index / addresses.length), until - performance.now())
       const parts = index === 0 ? Math.min(2, addresses.length) : addresses.length - index
       try {
-        return await this.#dialInTime(address, leftMs / parts, leftMs)
+        return await this.#dialInTime(address, leftMs / parts, leftMs, handshake)
       } catch (error) {
         errors.push(error)
       }
@@ -113,11 +137,18 @@ export class Connections {
   }
 
   /** An address that has answered within `answerMs` may finish its handshake, which takes several round trips. */
-  async #dialInTime(address: string, answerMs: number, totalMs: number): Promise<ConnectionLike> {
+  async #dialInTime(
+    address: string,
+    answerMs: number,
+    totalMs: number,
+    handshake: Handshake,
+  ): Promise<ConnectionLike> {
     return this.#withTimeout(totalMs, (signal, abort) => {
       const timer = setDeadline(systemClock, () => abort(new TimeoutError(answerMs)), answerMs)
       const onProgress: DialOptions['onProgress'] = ({ type }) => {
-        if (type.startsWith('upgrader:')) timer.cancel()
+        if (!type.startsWith('upgrader:')) return
+        timer.cancel()
+        handshake.beganAt ??= performance.now()
       }
       return this.#dialAddress(address, { signal, onProgress }).finally(() => timer.cancel())
     })
@@ -151,7 +182,7 @@ export class Connections {
    *
    * @returns whether the peer answered in time, which proves that it lives
    */
-  async identify(peer: NodeId, timeoutMs = CHECK_TIMEOUT_MS): Promise<boolean> {
+  async identify(peer: NodeId, timeoutMs = this.#checkMs): Promise<boolean> {
     const [connection] = this.openTo(peer)
     if (connection === undefined) return false
     try {
@@ -173,7 +204,7 @@ export class Connections {
     const endpoints = this.#book
       .conclusiveEndpoints(peer, onlyLoopback)
       .filter((endpoint) => !this.own.has(endpoint))
-    const timeoutMs = CHECK_TIMEOUT_MS + (process.platform === 'win32' ? WINDOWS_REFUSAL_MS : 0)
+    const timeoutMs = this.#checkMs + (process.platform === 'win32' ? WINDOWS_REFUSAL_MS : 0)
     const until = performance.now() + timeoutMs
     return this.#withTimeout(timeoutMs, (signal) =>
       checkProcess({

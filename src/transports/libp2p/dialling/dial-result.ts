@@ -16,7 +16,8 @@ export type DialFailure =
 
 export type DialResult =
   | { readonly ok: true; readonly peer: NodeId }
-  | { readonly ok: false; readonly failure: DialFailure; readonly message: string }
+  /** `isSlow`: a host accepted the connection, and the handshake timed out. */
+  | { readonly ok: false; readonly failure: DialFailure; readonly message: string; readonly isSlow?: true }
 
 const UNREACHABLE_CODES = new Set([
   'ECONNREFUSED',

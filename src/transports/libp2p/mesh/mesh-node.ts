@@ -1,3 +1,4 @@
+import type { Load } from '../../../base/time/load.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { Target } from '../../shared/target.ts'
 import type { DialFailure, DialResult } from '../dialling/dial-result.ts'
@@ -6,6 +7,7 @@ import type { SeedNode } from './seed-node.ts'
 /** What the mesh needs from the rest of the transport. */
 export interface MeshNode extends SeedNode {
   readonly id: NodeId
+  readonly load: () => Load
   /** Tries the addresses in order until one answers. Never rejects. */
   dial(addresses: readonly string[], timeoutMs: number): Promise<DialResult>
   isConnected(peer: NodeId): boolean

@@ -2,7 +2,7 @@ import { backgroundClock, systemClock, systemRandom } from '../../../base/time/s
 import type { NodeId } from '../../../core/frame.ts'
 import type { DialState } from '../../../tracker/ports.ts'
 import { DialScheduler } from '../../shared/dial-scheduler.ts'
-import { FIRST_BACKOFF_MS } from '../../shared/settings.ts'
+import { dialStretch, FIRST_BACKOFF_MS } from '../../shared/settings.ts'
 import type { Attempt, Target } from '../../shared/target.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
 import type { ResolvedMesh } from '../options.ts'
@@ -31,6 +31,7 @@ export class Mesh {
       },
       random: systemRandom,
       firstBackoffMs: FIRST_BACKOFF_MS,
+      load: node.load,
       isConnected: (peer) => node.isConnected(peer),
       wasConnected: (peer) => book.wasConnected(peer),
       hasNeighbours: () => node.hasNeighbours(),
@@ -111,7 +112,11 @@ export class Mesh {
     // A seed dial has no node id, so libp2p would not notice that both dials go to the same node.
     if (this.seeds.isDialling(known)) return 'failed'
     const addresses = known.map((address) => `${address}/p2p/${id}`)
-    const result = await this.#node.dial(addresses, this.#options.dialTimeoutMs)
+    const result = await this.#node.dial(
+      addresses,
+      this.#options.dialTimeoutMs * dialStretch(1, this.#node.load()),
+    )
+    peer.isSlow = !result.ok && result.isSlow === true
     if (result.ok || this.#node.isConnected(id)) return 'settled'
     reportFailure(this.#node, peer, id, result.failure, result.message)
     this.#node.peerUnreachable(id)

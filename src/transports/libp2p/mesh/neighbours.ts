@@ -1,4 +1,5 @@
 import { backoff } from '../../../base/backoff.ts'
+import type { Load } from '../../../base/time/load.ts'
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import { clustersOf } from '../protocols.ts'
@@ -14,7 +15,7 @@ export type MissingPart = 'unidentified' | 'no-gossip' | 'other-version' | 'not-
 export interface NeighbourEvents {
   connected(peer: NodeId): void
   disconnected(peer: NodeId): void
-  /** The peer is connected, but is still not a neighbour. Repeated every `graceMs`. */
+  /** The peer is connected, but is still not a neighbour. Repeated every `graceMs`, which load stretches. */
   graceExpired(peer: NodeId, missing: MissingPart): void
   /**
    * The peer is a member of these other clusters, and not of this one. Comes some time after it identified itself,
@@ -29,6 +30,7 @@ export interface NeighbourRules {
   readonly cluster: string
   readonly syncProtocol: string
   readonly graceMs: number
+  readonly load: () => Load
   isSubscribed(peer: NodeId): boolean
   /** Whether gossip reaches the peer. */
   canReach(peer: NodeId): boolean
@@ -177,10 +179,12 @@ export class Neighbours {
 
   /** Repeated, because the transport may leave the connection open and the state may change later. */
   #startGrace(peer: NodeId): NodeJS.Timeout {
-    return setInterval(
-      () => this.#events.graceExpired(peer, this.#missingPart(peer)),
-      this.#rules.graceMs,
-    ).unref()
+    let rounds = 0
+    return setInterval(() => {
+      if (++rounds < Math.round(this.#rules.load().stretch)) return
+      rounds = 0
+      this.#events.graceExpired(peer, this.#missingPart(peer))
+    }, this.#rules.graceMs).unref()
   }
 
   #missingPart(peer: NodeId): MissingPart {

@@ -3,7 +3,7 @@ import { isIP } from 'node:net'
 import { performance } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { SeedState } from '../../../tracker/ports.ts'
-import { seedPatience } from '../../shared/settings.ts'
+import { dialStretch, seedPatience } from '../../shared/settings.ts'
 import { newTarget, type Attempt, type Target } from '../../shared/target.ts'
 import { multiaddrOf } from '../addresses.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
@@ -174,7 +174,7 @@ export class Seeds {
   }
 
   #patientMs(failures: number): number {
-    return seedPatience(failures) * this.#options.dialTimeoutMs
+    return dialStretch(seedPatience(failures), this.#node.load()) * this.#options.dialTimeoutMs
   }
 
   #moveTo(seed: Seed, places: readonly Place[]): void {
@@ -236,8 +236,7 @@ export class Seeds {
     batches: readonly Place[][],
     dial: (place: Place, timeoutMs: number) => Promise<Answer>,
   ): Promise<Answer[]> {
-    const { dialTimeoutMs } = this.#options
-    const timeoutMs = this.#node.hasNeighbours() ? dialTimeoutMs : this.#patientMs(seed.failures)
+    const timeoutMs = this.#patientMs(this.#node.hasNeighbours() ? 0 : seed.failures)
     // Then names are resolved again. One batch that gets no answer must not end the attempt: the next may have the other IP version.
     const endsAt = performance.now() + 1.5 * timeoutMs
     const answers: Answer[] = []

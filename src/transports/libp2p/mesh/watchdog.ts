@@ -1,3 +1,4 @@
+import type { Load } from '../../../base/time/load.ts'
 import { clearInterval, setInterval } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 
@@ -23,6 +24,7 @@ interface Watched {
 
 export interface WatchdogRules {
   readonly periodMs: number
+  readonly load: () => Load
   neighbours(): readonly NodeId[]
   /** Whether gossip flows both ways. */
   isHealthy(peer: NodeId): boolean
@@ -58,9 +60,9 @@ export class Watchdog {
 
   /** A gossip message arrived from neighbour `via`. */
   heard(author: NodeId, via: NodeId): void {
-    const watched = this.#watched.get(author)
-    if (watched !== undefined && watched.route !== 'direct')
-      watched.route = via === author ? 'direct' : 'indirect'
+    const [ofAuthor, ofVia] = [this.#watched.get(author), this.#watched.get(via)]
+    if (ofAuthor !== undefined) ofAuthor.route ??= 'indirect'
+    if (ofVia !== undefined) ofVia.route = 'direct'
   }
 
   #check(): void {
@@ -81,7 +83,10 @@ export class Watchdog {
       if (watched.failedChecks >= MAX_FAILED_CHECKS) {
         watched.failedChecks = 0
         this.#rules.reconnect(peer, 'its gossip stream is not open in both directions')
-      } else if (this.#rules.isFlooding && watched.indirectChecks >= watched.maxIndirect) {
+      } else if (
+        this.#rules.isFlooding &&
+        watched.indirectChecks >= watched.maxIndirect * this.#rules.load().stretch
+      ) {
         watched.indirectChecks = 0
         watched.maxIndirect = Math.min(LAST_MAX_INDIRECT, 2 * watched.maxIndirect)
         this.#rules.reconnect(peer, 'its gossip arrives only through other nodes')

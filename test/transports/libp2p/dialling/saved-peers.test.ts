@@ -2,6 +2,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { NO_LOAD } from '../../../../src/base/time/load.ts'
 import type { NodeId } from '../../../../src/core/frame.ts'
 import type { DialResult } from '../../../../src/transports/libp2p/dialling/dial-result.ts'
 import { mayDial } from '../../../../src/transports/libp2p/dialling/address-kind.ts'
@@ -60,6 +61,7 @@ class FakeNode {
       isConnected: (peer) => this.neighbours.includes(peer),
       wasConnected: () => false,
       hasNeighbours: () => this.neighbours.length > 0,
+      load: () => NO_LOAD,
       dialPeer: () => Promise.resolve('settled'),
       resized: () => undefined,
     })

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net'
 import { afterEach, describe, expect, test, vi } from 'vitest'
+import { NO_LOAD } from '../../../../src/base/time/load.ts'
 import { backoff, jittered } from '../../../../src/base/backoff.ts'
 import type { DialResult } from '../../../../src/transports/libp2p/dialling/dial-result.ts'
 import { PeerBook } from '../../../../src/transports/libp2p/dialling/peer-book.ts'
@@ -41,6 +42,7 @@ function mesh(
   const timeouts: number[] = []
   const failures: string[] = []
   const sizes: string[] = []
+  const load = { ...NO_LOAD }
   let isMember = false
   let dialling = 0
   let maxDialling = 0
@@ -62,6 +64,7 @@ function mesh(
     },
     isConnected: (peer) => connected.has(peer),
     hasNeighbours: () => isMember,
+    load: () => load,
     resized: (isLarge) => sizes.push(isLarge ? 'large' : 'small'),
     dialFailed: (where) => failures.push(where),
     peerUnreachable: () => undefined,
@@ -86,6 +89,7 @@ function mesh(
   const join = (): void => void (isMember = true)
   const leave = (): void => void (isMember = false)
   return {
+    load,
     made,
     book,
     learn,
@@ -206,22 +210,18 @@ describe('mesh', () => {
     expect(connected.size).toBe(4)
   })
 
-  test('dials even more slowly when each dial takes seconds', async () => {
+  test('under load it adds one neighbour at a time, and waits longer for each dial', async () => {
     useVirtualTime()
-    const { made, learn, join, connected, dials } = mesh({}, peerOf, 8_000)
-    for (const peer of peers(12)) learn(peer)
-    await vi.advanceTimersByTimeAsync(10_000)
-    expect(connected.size).toBe(4)
+    const { learn, join, load, dials, timeouts } = mesh({}, peerOf)
+    load.stretch = 5
     join()
-    for (const peer of [...connected]) {
-      connected.delete(peer)
-      made.disconnected(peer, true)
-    }
-    // The dials start after half a minute, as the random number is 0.5. After fast dials it is half of 3 s.
-    await vi.advanceTimersByTimeAsync(29_000)
-    expect(dials).toHaveLength(4)
+    for (const peer of peers(12)) learn(peer)
+    // Each further neighbour waits for 4 × 1.5 s.
+    await vi.advanceTimersByTimeAsync(9_000)
+    expect(timeouts).toEqual([20_000])
+    load.stretch = 1
     await vi.advanceTimersByTimeAsync(2_000)
-    expect(dials).toHaveLength(8)
+    expect(dials).toHaveLength(4)
   })
 
   test('dials quickly when it has lost its last neighbour', async () => {

@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
+import { NO_LOAD } from '../../../../src/base/time/load.ts'
 import { Neighbours } from '../../../../src/transports/libp2p/mesh/neighbours.ts'
 import { until } from '../harness.ts'
 
@@ -16,6 +17,7 @@ describe('neighbours', () => {
         cluster: 'mine',
         syncProtocol: '/sync/1',
         graceMs,
+        load: () => NO_LOAD,
         isSubscribed: () => state.subscribed,
         canReach: () => state.reaches,
       },

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net'
 import { onTestFinished, vi } from 'vitest'
+import { NO_LOAD } from '../../../../src/base/time/load.ts'
 import { endpointOf } from '../../../../src/transports/libp2p/addresses.ts'
 import type { DialResult } from '../../../../src/transports/libp2p/dialling/dial-result.ts'
 import { PeerBook } from '../../../../src/transports/libp2p/dialling/peer-book.ts'
@@ -47,6 +48,7 @@ export class SeedNetwork {
       isConnected: (peer) => this.#connected.has(peer),
       isNeighbour: (peer) => this.neighbours.has(peer),
       hasNeighbours: () => this.neighbours.size > 0,
+      load: () => NO_LOAD,
       resolveHost: (host) => {
         const found = isIP(host) === 0 ? this.names.get(host) : [host]
         return found === undefined ? Promise.reject(new Error(`ENOTFOUND ${host}`)) : Promise.resolve(found)

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { NO_LOAD } from '../../../../src/base/time/load.ts'
 import { Watchdog } from '../../../../src/transports/libp2p/mesh/watchdog.ts'
 
 const cleanups: (() => void)[] = []
@@ -15,6 +16,7 @@ function startWatchdog(isFlooding: boolean, isHealthy = (): boolean => true) {
   const reconnects: string[] = []
   const watchdog = new Watchdog({
     periodMs: PERIOD_MS,
+    load: () => NO_LOAD,
     isFlooding,
     neighbours: () => ['peer'],
     isHealthy,

@@ -1,0 +1,88 @@
+import type { Clock } from './clock.ts'
+
+/** memberlist stops at the same factor. */
+const MAX_STRETCH = 9
+/** A delay of this part of `probeTimeoutMs` is normal. So a stretched probe may take four times the recent delay. */
+const NORMAL_DELAY = 1 / 4
+/** Without new delays, `stretch` falls by 1 in so many probe periods. */
+const FALL_PERIODS = 4
+
+/** So many nodes may start together without any effect. Every four more add 1 to `stretch`. */
+const FEW_STARTS = 12
+const STARTS_PER_STEP = 4
+/** A node that has started counts half after this time, ms. */
+const START_HALF_LIFE_MS = 10_000
+
+/** From this `stretch` on, a node counts as slow. */
+export const SLOW = 2
+
+/** How slow a node and its peers are at present. */
+export interface Load {
+  /** The factor by which the node lengthens its waits: from 1 on a healthy node up to 9. */
+  readonly stretch: number
+  /** Whether a neighbour has told this node who is in the cluster. Until then, it cannot know how many nodes are starting. */
+  readonly knowsCluster: boolean
+  /** A timer was so late, or a round trip took so long. */
+  observe(delayMs: number): void
+}
+
+/** For a transport that runs without a tracker. */
+export const NO_LOAD: Load = { stretch: 1, knowsCluster: true, observe: () => undefined }
+
+interface Times {
+  readonly clock: Pick<Clock, 'now'>
+  readonly probePeriodMs: number
+  readonly probeTimeoutMs: number
+}
+
+/**
+ * The one measure of load of a node. Each probe, dial and sync that is given up and repeated makes a slow cluster slower. So a
+ * node that sees delays waits longer, and starts less. This is the local health multiplier of Lifeguard (Dadgar, Phillips,
+ * Currey 2017), but it follows measured delays instead of counting failures.
+ *
+ * Only what arrives late counts. What never arrives does not, so a dead peer or a network split does not slow down the repair.
+ */
+export class MeasuredLoad implements Load {
+  knowsCluster = false
+  readonly #times: Times
+  #peak = { stretch: 1, at: -Infinity }
+  #limit = { stretch: 1, until: -Infinity }
+  #starts = { count: 0, at: -Infinity }
+
+  constructor(times: Times) {
+    this.#times = times
+  }
+
+  get stretch(): number {
+    const forStarts = 1 + (this.#recentStarts - FEW_STARTS) / STARTS_PER_STEP
+    return Math.min(MAX_STRETCH, Math.max(this.#forDelays, forStarts))
+  }
+
+  get #forDelays(): number {
+    const { clock, probePeriodMs } = this.#times
+    const { stretch, at } = this.#peak
+    return Math.max(1, stretch - Math.max(0, clock.now() - at) / (FALL_PERIODS * probePeriodMs))
+  }
+
+  get #recentStarts(): number {
+    const { count, at } = this.#starts
+    return count / 2 ** (Math.max(0, this.#times.clock.now() - at) / START_HALF_LIFE_MS)
+  }
+
+  /**
+   * This node has heard of one that has just started. When many do, only their seed is slow. The others see few delays, but on shared
+   * machines their work takes its CPU time.
+   */
+  observeStart(): void {
+    this.#starts = { count: this.#recentStarts + 1, at: this.#times.clock.now() }
+  }
+
+  observe(delayMs: number): void {
+    const { clock, probeTimeoutMs } = this.#times
+    const [needed, present, now] = [delayMs / (NORMAL_DELAY * probeTimeoutMs), this.#forDelays, clock.now()]
+    if (needed <= present) return
+    // One pause makes many things late at the same moment. Together they may only double the factor.
+    if (now >= this.#limit.until) this.#limit = { stretch: 2 * present, until: now + probeTimeoutMs / 2 }
+    this.#peak = { stretch: Math.min(needed, this.#limit.stretch, MAX_STRETCH), at: now }
+  }
+}

@@ -1,0 +1,174 @@
+import { backoff, jittered } from '../../base/backoff.ts'
+import type { Timer } from '../../base/time/clock.ts'
+import type { Load } from '../../base/time/load.ts'
+import type { NodeId } from '../../core/frame.ts'
+import type { ResolvedTrackerOptions } from '../options.ts'
+import type { Gaps } from './gaps.ts'
+import type { SyncCause } from './sync-counts.ts'
+
+/** Shortest time between two turns, ms. While a cluster forms there are gaps of many owners, and one sync fills all of them. */
+export const MIN_PAUSE_MS = 250
+/** Longest time between two turns while writes are missing or syncs fail, ms. */
+const MAX_RETRY_MS = 30_000
+/** Part of a pause that is random, so that nodes which started together do not always sync together. */
+const JITTER = 0.1
+
+export interface SyncLoopPorts {
+  readonly load: Load
+  readonly gaps: Pick<Gaps, 'need' | 'nextPeer'>
+  /** The present time between two periodic syncs, ms. */
+  readonly periodMs: () => number
+  /** Runs a sync, and tells the loop of its result. Never rejects. */
+  readonly sync: (peer: NodeId, cause: SyncCause) => Promise<void>
+}
+
+/**
+ * Decides when this node starts a sync, and with whom. One sync repairs whatever is missing, so all reasons share one loop, which
+ * takes a turn and then pauses:
+ *
+ * - While nothing is missing, the pause is `syncPeriodMs`. This is the anti-entropy of the cluster.
+ * - When something is found missing, the next turn comes after `MIN_PAUSE_MS`.
+ * - If a turn does not help or fails, the pause begins at one broadcast period, and doubles. While syncs fail, nothing shortens it.
+ *
+ * Load stretches the pauses. Only `add` starts a sync between two turns. At most `maxConcurrentSyncs` run, one with each peer.
+ */
+export class SyncLoop {
+  readonly #options: ResolvedTrackerOptions
+  readonly #ports: SyncLoopPorts
+  readonly #queued = new Map<NodeId, SyncCause>()
+  readonly #running = new Set<NodeId>()
+  #hurry: { readonly cause: SyncCause; readonly peer: NodeId | undefined } | undefined
+  /** Failed syncs in a row, and the end of the last one. */
+  #failures = { count: 0, at: -Infinity }
+  #turnAt = -Infinity
+  #periodicAt: number
+  /** When this node started, or last heard of unknown nodes in a sync. */
+  #newsAt: number
+  #chance: number
+  #next: { readonly at: number; readonly timer: Timer } | undefined
+  #isClosed = false
+
+  constructor(options: ResolvedTrackerOptions, ports: SyncLoopPorts) {
+    this.#options = options
+    this.#ports = ports
+    this.#periodicAt = this.#newsAt = this.#now
+    this.#chance = options.random.next()
+  }
+
+  get #now(): number {
+    return this.#options.clock.now()
+  }
+
+  /** The peers of the running syncs that this node has started. */
+  get running(): ReadonlySet<NodeId> {
+    return this.#running
+  }
+
+  /** Syncs with this very peer as soon as there is room. */
+  add(peer: NodeId, cause: SyncCause): void {
+    if (!this.#queued.has(peer)) this.#queued.set(peer, cause)
+    this.#startQueued()
+  }
+
+  /** The peer needs no sync for this cause any more, or for none at all. */
+  delete(peer: NodeId, cause = this.#queued.get(peer)): void {
+    if (this.#queued.get(peer) === cause) this.#queued.delete(peer)
+  }
+
+  /** Takes the next turn soon: with this peer, or else with a random neighbour. */
+  hurry(cause: SyncCause, peer?: NodeId): void {
+    this.#hurry ??= { cause, peer }
+    this.wake(0)
+  }
+
+  /** A sync told of unknown nodes. Its peer may be new as well and not know all yet, so the pauses begin short again. */
+  heardNews(): void {
+    this.#newsAt = this.#now
+  }
+
+  /** A sync has ended, whoever started it. Syncs that ran at the same time count as one. */
+  ended(startedAt: number, hasFailed: boolean): void {
+    const { count, at } = this.#failures
+    if (startedAt > at) this.#failures = hasFailed ? { count: count + 1, at: this.#now } : { count: 0, at }
+    this.wake(0)
+  }
+
+  /** Looks after this time whether a turn is due. Call it once in each broadcast period, and when the gaps change. */
+  wake(ms: number): void {
+    const at = this.#now + ms
+    if (this.#isClosed || at >= (this.#next?.at ?? Infinity)) return
+    this.#next?.timer.cancel()
+    this.#next = { at, timer: this.#options.clock.setTimer(() => this.look(), ms) }
+  }
+
+  look(): void {
+    this.#next?.timer.cancel()
+    this.#next = undefined
+    const { at, cause } = this.#nextTurn()
+    const waitMs = at - this.#now
+    if (waitMs < 1) this.#turn(cause)
+    else if (waitMs < this.#options.broadcastPeriodMs) this.wake(waitMs)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#next?.timer.cancel()
+    this.#queued.clear()
+  }
+
+  #nextTurn(): { readonly at: number; readonly cause: SyncCause } {
+    const { load, gaps, periodMs } = this.#ports
+    const firstMs = this.#options.broadcastPeriodMs * load.stretch
+    const need = gaps.need()
+    const urgent = this.#hurry?.cause ?? (need?.isUrgent === true ? 'gap' : undefined)
+    const earliestAt = this.#turnAt + MIN_PAUSE_MS * load.stretch
+    const { count, at: failedAt } = this.#failures
+    // One failure is no sign of load: its peer may have died.
+    if (count > (urgent === undefined ? 0 : 1)) {
+      const pauseMs = backoff(firstMs, Math.max(firstMs, MAX_RETRY_MS), count - 1)
+      return { at: Math.max(this.#turnAt, failedAt) + jittered(pauseMs, this.#chance), cause: 'retry' }
+    }
+    // To wait for as long as the reason has lasted doubles the pause with each turn.
+    const after = (lastAt: number, since: number, mostMs: number): number =>
+      lastAt + Math.min(mostMs, Math.max(firstMs, lastAt - since)) * (1 - JITTER * this.#chance)
+    const periodicAt = Math.min(
+      after(this.#periodicAt, -Infinity, Math.max(this.#options.broadcastPeriodMs, periodMs())),
+      after(Math.max(this.#turnAt, this.#newsAt), this.#newsAt - firstMs, Infinity),
+    )
+    if (urgent !== undefined) return { at: earliestAt, cause: urgent }
+    const gapAt = need === undefined ? Infinity : after(this.#turnAt, need.since, MAX_RETRY_MS)
+    return gapAt < periodicAt ? { at: gapAt, cause: 'gap' } : { at: periodicAt, cause: 'periodic' }
+  }
+
+  #turn(cause: SyncCause): void {
+    const { transport, random, maxConcurrentSyncs } = this.#options
+    const neighbours = transport.neighbours()
+    const free = neighbours.filter((peer) => !this.#running.has(peer))
+    // The end of a sync brings the next look.
+    if (this.#isClosed || free.length === 0 || this.#running.size >= maxConcurrentSyncs) return
+    const hurry = this.#hurry
+    const chosen =
+      cause === 'periodic' ? undefined : hurry ? hurry.peer : this.#ports.gaps.nextPeer(neighbours)
+    const peer = neighbours.find((each) => each === chosen) ?? free[Math.floor(random.next() * free.length)]
+    this.#hurry = undefined
+    this.#turnAt = this.#now
+    this.#chance = random.next()
+    if (cause === 'periodic') this.#periodicAt = this.#now
+    if (peer !== undefined) this.add(peer, cause)
+    this.wake(MIN_PAUSE_MS)
+  }
+
+  #startQueued(): void {
+    for (const [peer, cause] of this.#queued) {
+      if (this.#isClosed || this.#running.size >= this.#options.maxConcurrentSyncs) return
+      if (this.#running.has(peer)) continue
+      this.#queued.delete(peer)
+      this.#running.add(peer)
+      void this.#ports.sync(peer, cause).then(() => {
+        this.#running.delete(peer)
+        this.#startQueued()
+        this.wake(0)
+      })
+    }
+  }
+}

@@ -1,0 +1,54 @@
+import { expect, test } from 'vitest'
+import { MeasuredLoad } from '../../src/base/time/load.ts'
+
+function setUp() {
+  const time = { ms: 0 }
+  return {
+    time,
+    load: new MeasuredLoad({ clock: { now: () => time.ms }, probePeriodMs: 1_000, probeTimeoutMs: 1_000 }),
+  }
+}
+
+test('delays up to a quarter of probeTimeoutMs are no load', () => {
+  const { load } = setUp()
+  load.observe(250)
+  expect(load.stretch).toBe(1)
+})
+
+test('one pause at most doubles the factor, however many things it delays', () => {
+  const { time, load } = setUp()
+  for (let n = 0; n < 20; n++) load.observe(60_000)
+  expect(load.stretch).toBe(2)
+  time.ms += 4_000
+  expect(load.stretch).toBe(1)
+})
+
+test.each([
+  [1_000, 4],
+  [60_000, 9],
+])(
+  'lasting delays of %i ms give the factor %i, which is gone 32 probe periods after them',
+  (delayMs, stretch) => {
+    const { time, load } = setUp()
+    for (let n = 0; n < 10; n++) {
+      time.ms += 1_000
+      load.observe(delayMs)
+    }
+    expect(load.stretch).toBe(stretch)
+    time.ms += 32_000
+    expect(load.stretch).toBe(1)
+  },
+)
+
+test('nodes that start together are a load, but not those of a rolling restart', () => {
+  const { time, load } = setUp()
+  for (let n = 0; n < 100; n++) {
+    time.ms += 2_000
+    load.observeStart()
+    expect(load.stretch).toBe(1)
+  }
+  for (let n = 0; n < 50; n++) load.observeStart()
+  expect(load.stretch).toBe(9)
+  time.ms += 30_000
+  expect(load.stretch).toBe(1)
+})
