@@ -17,7 +17,7 @@ interface Belief {
   isPurged?: boolean
 }
 
-/** Compares what programs see with the truth. The promises P1 to P5 are those of PROTOCOL.md. */
+/** Compares what programs see with the truth. The promises are those of PROTOCOL.md. */
 export class Checker {
   readonly #truth: Truth
   readonly #slackMs: number
@@ -42,6 +42,7 @@ export class Checker {
   receive(observer: Life, report: Report, at: number): void {
     if (at >= observer.diedAt) return
     if (report.is === 'disagreement') throw new BrokenPromise('P4', at, `${observer.name} ${report.text}`)
+    if (report.is === 'excess') throw new BrokenPromise('P7', at, `${observer.name} ${report.text}`)
     if ('names' in report) {
       if (report.is === 'services') this.#services.set(observer, report.names)
       else observer.neighbours.push({ at, names: report.names })
@@ -61,6 +62,10 @@ export class Checker {
       this.#livingStays(observer, other, report.reason!, at)
       belief.downAt = at
     } else belief.isPurged = true
+  }
+
+  lists(observer: Life, service: string): boolean {
+    return this.#services.get(observer)?.includes(service) === true
   }
 
   /** P5: the first list that differs from the truth. */
@@ -94,7 +99,7 @@ export class Checker {
     // A hint tells when a neighbour heard it, and both messages take their time.
     const hintsMs = 2 * this.#truth.slownessMs({ from: dead.diedAt, to: at })
     const hintAt = this.#truth.story.size > 8 ? this.#truth.heldHintAt(dead, at) : -Infinity
-    const lastAt = Math.max(hintAt, this.#truth.lastMessageAt(dead, observer))
+    const lastAt = Math.max(hintAt, this.#truth.lastMessageAt(dead, observer), this.#truth.overloadEnd(at))
     if (!hasRun(boundMs + extraMs + hintsMs, lastAt)) return
     const text = `${observer.name} still ${downAt === undefined ? 'shows' : 'knows'} ${dead.name}, which died at ${Math.round(dead.diedAt)} ms`
     throw new BrokenPromise(upAt > dead.diedAt ? 'P3' : 'P1', at, text)
@@ -127,7 +132,10 @@ export class Checker {
   /** P3: an observer that had heard all of its life never shows it again. */
   #deadStaysDown(observer: Life, dead: Life, { downAt = at }: Belief, at: number): void {
     if (dead.diedAt > downAt || !this.#reached(observer, dead, dead.diedAt)) return
-    if (this.#truth.lastMessageAt(dead, observer) < Math.max(downAt, dead.diedAt + 1_001))
+    const overloadEnd = this.#truth.overloadEnd(at)
+    if (
+      Math.max(this.#truth.lastMessageAt(dead, observer), overloadEnd) < Math.max(downAt, dead.diedAt + 1_001)
+    )
       throw new BrokenPromise(
         'P3',
         at,

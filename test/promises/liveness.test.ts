@@ -2,13 +2,20 @@ import { expect, test } from 'vitest'
 import { effort } from '../support/effort.ts'
 import { failureOf } from './shorten.ts'
 import { LONG_STORIES, STORIES } from './stories.ts'
-import { drawStory } from './story.ts'
+import { drawHealthyStory, drawStory } from './story.ts'
 
 const SEEDS = Array.from({ length: effort(60, 4) }, (_, index) => 47 + index)
 
 test.each(SEEDS)('the promises of liveness hold in the world of seed %i', async (seed) => {
   expect(await failureOf(drawStory(seed))).toBeUndefined()
 })
+
+test.each(SEEDS.slice(0, effort(30, 3)))(
+  'changes show in time in the healthy world of seed %i',
+  async (seed) => {
+    expect(await failureOf(drawHealthyStory(seed))).toBeUndefined()
+  },
+)
 
 test.each(Object.entries({ ...STORIES, ...LONG_STORIES }))('they hold when %s', async (_, story) => {
   expect(await failureOf(story)).toBeUndefined()

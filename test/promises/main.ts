@@ -2,7 +2,7 @@ import { parseArgs } from 'node:util'
 import { play } from './play.ts'
 import { REAL, realStage } from './real-stage.ts'
 import { failureOf } from './shorten.ts'
-import { drawStory, tell } from './story.ts'
+import { drawHealthyStory, drawStory, tell } from './story.ts'
 
 // Plays new seeds for `--minutes`, or only the one of `--seed`. `--real` uses processes in network namespaces.
 const { values } = parseArgs({
@@ -18,9 +18,12 @@ async function realFailureOf(seed: number): Promise<string | undefined> {
   return broken && `seed ${seed} breaks ${broken.message}\n${tell(story)}`
 }
 
+const simulatedFailureOf = async (seed: number): Promise<string | undefined> =>
+  (await failureOf(drawStory(seed))) ?? (seed % 3 === 0 ? failureOf(drawHealthyStory(seed)) : undefined)
+
 let [seed, failures] = [first, 0]
 do {
-  const failure = await (values.real === true ? realFailureOf(seed) : failureOf(drawStory(seed)))
+  const failure = await (values.real === true ? realFailureOf(seed) : simulatedFailureOf(seed))
   if (failure !== undefined) process.stdout.write(`${++failures}. ${failure}\n`)
   seed++
 } while (performance.now() < minutes * 60_000)

@@ -6,6 +6,7 @@ import { drawStory, SIMULATED, type Story } from './story.ts'
 
 const SCALE = {
   ...SIMULATED,
+  hasOverload: false,
   sizes: [
     [2, 5],
     [6, 8],

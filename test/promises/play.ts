@@ -1,11 +1,16 @@
+import type { Registry } from '../../src/index.ts'
+import { checkFreshness, checkIdleTraffic } from './calm.ts'
 import { BrokenPromise, Checker } from './checker.ts'
 import { seedsOf } from './layout.ts'
 import type { Report } from './program.ts'
 import { periodsOf, type Action, type Options, type Story } from './story.ts'
-import { Life, Truth, type LinkFault } from './truth.ts'
+import type { RepairTraffic } from './traffic.ts'
+import { isOverload, Life, Truth, type LinkFault } from './truth.ts'
 
-interface Process {
-  offer(service: string): void
+export interface Process {
+  /** Only in the simulation. */
+  readonly inside?: { readonly registry: Registry; readonly traffic: RepairTraffic }
+  offer(service: string, bytes?: number): void
   look(): void
   pause(ms: number): void
   kill(): Promise<void> | void
@@ -16,6 +21,8 @@ interface Process {
 export interface Stage {
   readonly slackMs: number
   now(): number
+  /** When the slow links have delivered all that they hold. */
+  drainedAt?(): number
   run(ms: number): Promise<void>
   /** Processes with the same `identity` have the same node id. */
   start(life: Life, identity: string, report: (report: Report, at: number) => void): Promise<Process>
@@ -65,12 +72,28 @@ class World {
     for (const seed of new Set(story.options.flatMap((_, host) => seedsOf(story, host))))
       if (this.#hosts[seed]!.life.diedAt < Infinity) await this.#start(seed, story.options[seed]!, false)
     await this.#settle()
-    this.#after(1.5 * this.#truth.longest('downPeriodMs'), () => undefined)
-    while (this.#agenda.length > 0) await this.#step()
+    await this.#run(1.5 * this.#truth.longest('downPeriodMs'))
+    const world = {
+      story,
+      truth: this.#truth,
+      checker: this.#checker,
+      hosts: this.#hosts,
+      now: () => this.#stage.now(),
+      run: (ms: number) => this.#run(ms),
+      act: (action: Action) => this.#act(action),
+    }
+    if (this.#truth.linkFaults.some(isOverload)) await checkIdleTraffic(world)
+    if (story.triesFreshness === true) await checkFreshness(world)
+  }
+
+  async #run(ms: number): Promise<void> {
+    const end = { isReached: false }
+    this.#after(ms, () => (end.isReached = true))
+    while (!end.isReached) await this.#step()
   }
 
   async #settle(): Promise<void> {
-    const dueAt = this.#stage.now() + this.#checker.settlingMs
+    const dueAt = Math.max(this.#stage.now(), this.#stage.drainedAt?.() ?? 0) + this.#checker.settlingMs
     for (;;) {
       await this.#step()
       const difference = this.#checker.difference()
@@ -126,12 +149,12 @@ class World {
           (host.outage = { kind: 'split', side: [action.host], from: now, to: Infinity }),
         )
       await end('kill')
-    } else if (this.#runs(life)) this.#write(life, process)
+    } else if (this.#runs(life)) this.#write(life, process, action.bytes)
   }
 
-  #write(life: Life, process: Process): void {
+  #write(life: Life, process: Process, bytes?: number): void {
     life.service = `${life.name}-${++this.#writes}`
-    process.offer(life.service)
+    process.offer(life.service, bytes)
   }
 
   async #start(host: number, options: Options, keepsId: boolean): Promise<void> {
@@ -155,6 +178,6 @@ class World {
   async #endFault(fault: LinkFault): Promise<void> {
     this.#activeFaults.delete(fault)
     await this.#stage.setLinks([...this.#activeFaults])
-    fault.to = this.#stage.now()
+    fault.to = Math.max(this.#stage.now(), fault.kind === 'slowLink' ? this.#stage.drainedAt!() : 0)
   }
 }

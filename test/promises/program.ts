@@ -5,6 +5,7 @@ export type Report =
   | { is: 'up' | 'down' | 'purged'; about: string; reason?: string }
   | { is: 'neighbours' | 'services'; names: string[] }
   | { is: 'disagreement'; text: string }
+  | { is: 'excess'; text: string }
 
 /** The program of each process, simulated or real. It uses only the public API. */
 export class Program {
@@ -34,9 +35,13 @@ export class Program {
   }
 
   /** Replaces the service of this process. */
-  offer(name: string): void {
+  offer(name: string, bytes = 0): void {
     this.#registration?.unregister()
-    this.#registration = this.#registry.register({ name, version: '1.0.0' })
+    this.#registration = this.#registry.register({
+      name,
+      version: '1.0.0',
+      ...(bytes > 0 && { metadata: { text: 'x'.repeat(bytes) } }),
+    })
   }
 
   /** Reads the lists, and reports them. */

@@ -1,9 +1,17 @@
 import { createRegistry, type Registry } from '../../src/index.ts'
-import { MemoryNetwork, memoryTransport, SeededRandom, VirtualClock } from '../../src/testing/index.ts'
+import { Bandwidth } from '../../src/testing/bandwidth.ts'
+import {
+  MemoryNetwork,
+  memoryTransport,
+  SeededRandom,
+  VirtualClock,
+  type NodeClock,
+} from '../../src/testing/index.ts'
 import { addressOf, route, seedsOf } from './layout.ts'
 import type { Stage } from './play.ts'
 import { Program } from './program.ts'
 import type { Story } from './story.ts'
+import { RepairTraffic } from './traffic.ts'
 import { crosses, LOSS, type LinkFault } from './truth.ts'
 
 /** Nothing listens at the address of a firewall. */
@@ -15,11 +23,20 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
   const random = new SeededRandom(story.seed).fork('stage')
   const kills: (() => void)[] = []
   let faults: readonly LinkFault[] = []
+  const hosts = new Map<number, { clock: NodeClock; traffic: RepairTraffic }>()
+  const links = new Map<string, Bandwidth>()
+  let drainedAt = 0
+  const limitCpu = (host: number) => {
+    if (!story.steps.some((step) => step.do === 'slowCpu')) return
+    const shares = faults.map(({ side, share = Infinity }) => (side.includes(host) ? share : Infinity))
+    hosts.get(host)!.clock.limitCpu(Math.min(...shares))
+  }
   const network = new MemoryNetwork({
     clock,
     realistic: true,
     redialMaxMs: story.maxBackoffMs,
-    policy: ({ from, to }) => {
+    policy: (message) => {
+      const { from, to } = message
       if (story.wall === 'drops' && to.endsWith(WALL)) return []
       let delayMs = random.between(1, 5)
       for (const fault of faults) {
@@ -28,20 +45,44 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
         if (kind === 'split' || (kind === 'cutOneWay' && side.includes(hostAt(from)))) return []
         if (kind === 'loss' && random.chance(LOSS)) return []
         delayMs += fault.delayMs ?? 0
+        if (fault.bytesPerSecond === undefined) continue
+        const link = links.get(from + to) ?? new Bandwidth()
+        links.set(from + to, link)
+        delayMs += link.delayMs(message, fault.bytesPerSecond, clock.now())
+        drainedAt = Math.max(drainedAt, clock.now() + delayMs)
       }
       return [delayMs]
     },
   })
+  const dial = network.dial.bind(network)
+  network.dial = (attempt) => {
+    hosts.get(hostAt(attempt.from.address))!.traffic.count('dials')
+    return dial(attempt)
+  }
   return {
     slackMs: 20,
+    drainedAt: () => drainedAt,
     now: () => clock.now(),
     run: (ms) => clock.advance(ms),
-    setLinks: (active) => void (faults = active),
+    setLinks: (active) => {
+      faults = active
+      for (const host of hosts.keys()) limitCpu(host)
+    },
     end: () => kills.forEach((kill) => kill()),
-    async start({ name, host, options }, id, report) {
+    async start(life, id, report) {
+      const { name, host, options } = life
       const own = { clock: clock.node(), random: random.fork(name) }
       const join = seedsOf(story, host).map((seed) => `/memory/${seed}`)
       const transport = memoryTransport(network, { ...own, id, address: `/memory/${host}`, join })
+      const traffic = new RepairTraffic(
+        life,
+        story.size,
+        () => clock.now(),
+        (text) => report({ is: 'excess', text }, clock.now()),
+      )
+      traffic.watch(transport)
+      hosts.set(host, { clock: own.clock, traffic })
+      limitCpu(host)
       const learn = transport.learn.bind(transport)
       const leadsTo = (address: string) =>
         `/memory/${route(story, host, addressOf(story, hostAt(address))) ?? `${hostAt(address)}${WALL}`}`
@@ -58,7 +99,8 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
       onStart?.(registry)
       return {
         kill,
-        offer: (service) => program.offer(service),
+        inside: { registry, traffic },
+        offer: (service, bytes) => program.offer(service, bytes),
         look: () => program.look(),
         pause: (ms) => own.clock.stall(ms),
         close: async () => {

@@ -5,6 +5,7 @@ import { drawStory, SIMULATED } from './story.ts'
 
 const SCALE = {
   ...SIMULATED,
+  hasOverload: false,
   sizes: [
     [2, 3],
     [3, 5],

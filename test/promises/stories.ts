@@ -42,6 +42,18 @@ export const STORIES: Record<string, Story> = {
 
 /** These take minutes. */
 export const LONG_STORIES: Record<string, Story> = {
+  'a gateway leaves a large cluster': story(24, [], { reach: 'chain of sites', triesFreshness: true }),
+  'a small cluster loses a beat': story(4, [], { triesFreshness: true }),
+  'all nodes of a large cluster lack CPU time, and one is killed': story(24, [
+    {
+      atMs: 20_000,
+      do: 'slowCpu',
+      side: Array.from({ length: 24 }, (_, host) => host),
+      ms: 30_000,
+      share: 0.01,
+    },
+    { atMs: 25_000, do: 'kill', host: 23 },
+  ]),
   'nodes are killed during a change of the profile': story(
     14,
     [12, 13].map((host, n) => ({ atMs: 20_000 + 10_000 * n, do: 'kill', host })),

@@ -7,11 +7,14 @@ type Hosts = readonly number[]
 
 /** Each action ends by itself, so a story without some of them is still a story. */
 export type Action =
-  | { do: 'write' | 'kill' | 'loseHost'; host: number }
+  | { do: 'write' | 'kill' | 'loseHost'; host: number; bytes?: number }
   | { do: 'pause' | 'hangAndKill'; host: number; ms: number }
   | { do: 'restart' | 'replace'; host: number; keepsId: boolean; options: Options }
   | { do: 'split' | 'cutOneWay' | 'loss'; side: Hosts; ms: number }
   | { do: 'delay'; side: Hosts; ms: number; delayMs: number }
+  /** The processes of `side` get a share of a CPU, or their links to the others a bandwidth. */
+  | { do: 'slowCpu'; side: Hosts; ms: number; share: number }
+  | { do: 'slowLink'; side: Hosts; ms: number; bytesPerSecond: number }
 
 export type Step = Action & { atMs: number }
 
@@ -21,15 +24,19 @@ export interface Story extends Layout {
   /** Of the first process on each host. */
   readonly options: readonly Options[]
   readonly steps: readonly Step[]
+  /** After the steps, the times of the manual are tried on the calm cluster. */
+  readonly triesFreshness?: boolean
 }
 
 /** What a stage can afford. */
 export interface Scale {
   readonly sizes: readonly (readonly [least: number, most: number])[]
   readonly profiles: readonly (readonly Profile[])[]
+  readonly hasOverload?: boolean
 }
 
 export const SIMULATED: Scale = {
+  hasOverload: true,
   sizes: [
     [2, 4],
     [3, 8],
@@ -113,7 +120,7 @@ export function drawStory(seed: number, scale = SIMULATED): Story {
     steps.push({ atMs: atMs + time(0.01, 1), do: 'write', host: random.pick(hosts) })
     if (switchedOn.length > 0) steps.push(...random.pick(switchedOn)(atMs, random.pick(hosts)))
   }
-  return {
+  const world = {
     seed,
     size,
     reach: random.pick(REACHES),
@@ -121,9 +128,33 @@ export function drawStory(seed: number, scale = SIMULATED): Story {
     wall: random.pick(['drops', 'rejects'] as const),
     maxBackoffMs: PROFILES[random.pick(profiles)].maxBackoffMs,
     options: hosts.map(options),
-    steps: steps.sort((a, b) => a.atMs - b.atMs),
   }
+  const overload = (): Step[] => {
+    const [atMs, ms, host] = [time(0.5, 4), time(1, 4), random.pick(hosts)]
+    const slow = random.chance(0.4) ? hosts : side(host)
+    if (random.chance(0.6))
+      return [{ atMs, ms, do: 'slowCpu', side: slow, share: 0.002 * 50 ** random.next() }]
+    const writes = Array.from({ length: 20 }, (_, n): Step => ({
+      atMs: atMs + (n * ms) / 20,
+      do: 'write',
+      host,
+      bytes: 12_000,
+    }))
+    return [
+      { atMs, ms, do: 'slowLink', side: side(host), bytesPerSecond: 1_000 * 30 ** random.next() },
+      ...writes,
+    ]
+  }
+  if (scale.hasOverload === true && random.chance(0.35)) steps.push(...overload())
+  return { ...world, steps: steps.sort((a, b) => a.atMs - b.atMs) }
 }
+
+/** The world of a seed, without its faults. */
+export const drawHealthyStory = (seed: number): Story => ({
+  ...drawStory(seed),
+  steps: [],
+  triesFreshness: true,
+})
 
 export function tell({ options, steps, ...world }: Story): string {
   const lines = [world, ...options.map((each, host) => ({ host, ...each })), ...steps]

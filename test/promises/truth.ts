@@ -8,9 +8,11 @@ export interface Span {
 
 /** A fault of the links between `side` and all other hosts. */
 export interface LinkFault extends Span {
-  readonly kind: 'split' | 'cutOneWay' | 'loss' | 'delay'
+  readonly kind: 'split' | 'cutOneWay' | 'loss' | 'delay' | 'slowCpu' | 'slowLink'
   readonly side: readonly number[]
   readonly delayMs?: number
+  readonly share?: number
+  readonly bytesPerSecond?: number
 }
 
 export const LOSS = 0.02
@@ -18,10 +20,12 @@ export const LOSS = 0.02
 const LOSS_DELAY_MS = 1_400
 const LINK_MS = 5
 /** Gossipsub announces a message to other nodes than its forwarders once a second. */
-const GOSSIP_MS = 1_000
+export const GOSSIP_MS = 1_000
 
 const overlap = (a: Span, b: Span) => Math.max(0, Math.min(a.to, b.to) - Math.max(a.from, b.from))
-export const crosses = ({ side }: LinkFault, a: number, b: number) => side.includes(a) !== side.includes(b)
+export const crosses = ({ kind, side }: LinkFault, a: number, b: number) =>
+  kind === 'slowCpu' ? side.includes(a) || side.includes(b) : side.includes(a) !== side.includes(b)
+export const isOverload = ({ kind }: LinkFault) => kind === 'slowCpu' || kind === 'slowLink'
 
 /** TCP doubles its pauses, so it can hold a message for twice as long as a link was cut. */
 const withAftermath = ({ kind, from, to, delayMs }: LinkFault): Span => ({
@@ -78,7 +82,15 @@ export class Truth {
     return [...this.lives.values()].filter(({ diedAt }) => diedAt === Infinity)
   }
 
-  longest(period: 'downPeriodMs' | 'broadcastPeriodMs' | 'dialTimeoutMs' | 'syncPeriodMs'): number {
+  longest(
+    period:
+      | 'downPeriodMs'
+      | 'broadcastPeriodMs'
+      | 'dialTimeoutMs'
+      | 'syncPeriodMs'
+      | 'probePeriodMs'
+      | 'permdownPeriodMs',
+  ): number {
     return Math.max(...[...this.lives.values()].map(({ periods }) => periods[period]))
   }
 
@@ -92,6 +104,12 @@ export class Truth {
         (ms, { kind, delayMs }) => ms + (delayMs ?? (kind === 'loss' ? LOSS_DELAY_MS : Infinity)),
         LINK_MS,
       )
+  }
+
+  /** The end of the last overload that has begun at `at`. Until then, it may hold back any message. */
+  overloadEnd(at: number): number {
+    const begun = this.linkFaults.filter((fault) => isOverload(fault) && fault.from <= at)
+    return Math.max(-Infinity, ...begun.map(({ to }) => to + GOSSIP_MS))
   }
 
   /** What all slow and lossy links together can add to the way of a message. */
