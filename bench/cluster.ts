@@ -1,12 +1,17 @@
-import { forming } from './cluster/forming.ts'
+import { forming, formingOnce, idleBeside } from './cluster/forming.ts'
 import { idle } from './cluster/idle.ts'
 import { compareWithRelease } from './cluster/release.ts'
 import { printTable } from './cluster/report.ts'
+import { work } from './cluster/work.ts'
+import { publish } from './record/publish.ts'
 
 /** Measures clusters of processes on loopback with default options. A wrong result fails the benchmark. */
 const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   idle: async () => printTable('cluster idle', await idle()),
-  'forming 50': async () => printTable('cluster forming 50', await forming(50)),
+  'idle 24': async () => publish('cluster idle 24', await idleBeside(24)),
+  'forming 50': async () => publish('cluster forming 50', await forming(50)),
+  'forming 100': async () => publish('cluster forming 100', await formingOnce(100)),
+  work: async () => printTable('cluster work', await work()),
   release: compareWithRelease,
 }
 

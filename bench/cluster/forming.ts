@@ -1,105 +1,121 @@
 import { setTimeout } from 'node:timers/promises'
-import { projectWithPackage } from '../../test/support/bundled.ts'
+import { markdownTable } from '../markdown.ts'
 import { cpuSecondsOf } from './cpu.ts'
-import { LARGE_DEGREE, newFleet, startBuilt } from './nodes.ts'
-import type { PlainLibp2pCommands } from './plain-libp2p.ts'
-import { quantile, type Row } from './report.ts'
+import { SETTLE_MS } from './idle.ts'
+import { buildEntry, startBuilt, startMoleculer } from './nodes.ts'
+import { quantile } from './report.ts'
 
-/** The processes overload a small machine, so single runs differ widely. */
-const RUNS = 5
-const DEADLINE_MS = 120_000
+/** The processes overload a small machine, so single runs differ. */
+const RUNS = 3
+const DEADLINE_MS = 150_000
 /** Each question costs CPU that the nodes need. */
 const POLL_MS = 250
+const IDLE_MS = 60_000
+const SECRET = { secret: 'the secret of this benchmark' }
+
+interface Cluster {
+  readonly fleet: { end(): Promise<void> }
+  readonly startedAt: number
+  readonly children: readonly {
+    readonly pid: number
+    ask(name: 'result'): Promise<{ readonly filledAt: number | undefined; readonly downs: number }>
+  }[]
+}
 
 interface Run {
   /** Infinity if the cluster did not form before the deadline. */
   readonly seconds: number
   readonly cpuSeconds: number
-  /** Services that a node reported as down. Plain libp2p has none. */
-  readonly downs?: number
+  readonly downs: number
 }
 
-/** Starts rollcall and plain libp2p in turns. */
-export async function forming(nodes: number): Promise<Row[]> {
-  const project = await projectWithPackage()
-  const [own, plain]: [Run[], Run[]] = [[], []]
+/** Starts rollcall and Moleculer in turns. */
+export async function forming(nodes: number): Promise<string> {
+  const entry = buildEntry()
+  const [own, other]: [Run[], Run[]] = [[], []]
   for (let run = 0; run < RUNS; run++) {
-    own.push(await formCluster(project, nodes))
-    plain.push(await formPlainNodes(nodes))
+    own.push(await measureForming(await startBuilt(entry, nodes, SECRET)))
+    other.push(await measureForming(await startMoleculer(nodes)))
   }
-  const { seconds } = medianOf(own)
-  return [
-    {
-      what: `${nodes} processes started together: last one up → all see all`,
-      figure: figureOf(own, seconds),
-    },
-    { what: '… plain libp2p: last one up → all connected', figure: figureOf(plain, seconds) },
-  ]
+  const row = (what: string, of: (run: Run) => number): string[] => {
+    const [ours, theirs] = [own.map(of), other.map(of)]
+    return [what, spreadOf(ours), spreadOf(theirs), (quantile(ours, 0.5) / quantile(theirs, 0.5)).toFixed(2)]
+  }
+  const downsOf = (runs: readonly Run[]): string => String(runs.reduce((sum, { downs }) => sum + downs, 0))
+  return markdownTable(
+    [`${nodes} processes, median of ${RUNS}`, 'rollcall', 'Moleculer', 'ratio'],
+    [
+      row('start → all see all', ({ seconds }) => seconds),
+      row('CPU of all until then', ({ cpuSeconds }) => cpuSeconds),
+      ['false downs in all runs', downsOf(own), downsOf(other), ''],
+    ],
+  )
 }
 
-/** Measures how long it takes after the last process is up until every process has the services of all others. */
-async function formCluster(project: string, nodes: number): Promise<Run> {
-  const { fleet, children, upAts } = await startBuilt(project, nodes)
+/** One run of rollcall alone, which goes on for a minute while the nodes add their neighbours. */
+export async function formingOnce(nodes: number): Promise<string> {
+  const { seconds, cpuSeconds, downs } = await measureForming(
+    await startBuilt(buildEntry(), nodes, SECRET),
+    IDLE_MS,
+  )
+  return markdownTable(
+    [`${nodes} processes, one run`, 'rollcall'],
+    [
+      ['start → all see all', format(seconds)],
+      ['CPU of all until then', format(cpuSeconds)],
+      ['false downs, until a minute later', String(downs)],
+    ],
+  )
+}
+
+/** Both clusters run at the same time. */
+export async function idleBeside(nodes: number): Promise<string> {
+  const clusters = [await startBuilt(buildEntry(), nodes, SECRET), await startMoleculer(nodes)]
+  for (const cluster of clusters) await untilFormed(cluster)
+  await setTimeout(2 * SETTLE_MS)
+  const [own = NaN, other = NaN] = await Promise.all(
+    clusters.map(async (cluster) => {
+      const before = await totalCpuOf(cluster)
+      await setTimeout(IDLE_MS)
+      return (100_000 * ((await totalCpuOf(cluster)) - before)) / IDLE_MS / nodes
+    }),
+  )
+  for (const { fleet } of clusters) await fleet.end()
+  return markdownTable(
+    [`idle node of ${nodes}`, 'rollcall', 'Moleculer', 'ratio'],
+    [['CPU, of one core', `${own.toFixed(2)} %`, `${other.toFixed(2)} %`, (own / other).toFixed(2)]],
+  )
+}
+
+async function untilFormed({ children }: Cluster): Promise<void> {
   const endsAt = performance.now() + DEADLINE_MS
   for (const child of children)
     while ((await child.ask('result')).filledAt === undefined && performance.now() < endsAt)
       await setTimeout(POLL_MS)
-  const cpuSeconds = await totalCpuOf(children)
-  const results = await Promise.all(children.map((child) => child.ask('result')))
-  await fleet.end()
+}
+
+/** @param watchMs - how long it goes on counting false downs */
+async function measureForming(cluster: Cluster, watchMs = 0): Promise<Run> {
+  await untilFormed(cluster)
+  const cpuSeconds = await totalCpuOf(cluster)
+  await setTimeout(watchMs)
+  const results = await Promise.all(cluster.children.map((child) => child.ask('result')))
+  await cluster.fleet.end()
   const lastAt = Math.max(...results.map(({ filledAt }) => filledAt ?? Infinity))
   return {
-    seconds: Math.max(0, lastAt - Math.max(...upAts)) / 1_000,
+    seconds: (lastAt - cluster.startedAt) / 1_000,
     cpuSeconds,
     downs: results.reduce((sum, { downs }) => sum + downs, 0),
-  }
-}
-
-/** Starts plain libp2p nodes together. Each dials the first one, and as many others as a rollcall node. */
-async function formPlainNodes(count: number): Promise<Run> {
-  const fleet = await newFleet<PlainLibp2pCommands>('plain-libp2p')
-  const children = Array.from({ length: count }, () => fleet.spawn())
-  const opened = await Promise.all(children.map((child) => child.ask('open')))
-  const upAt = performance.now()
-  await Promise.all(
-    children.map(async (child, index) => {
-      const others = Array.from({ length: LARGE_DEGREE }, (_, step) => (index + 1 + step) % count)
-      for (const other of new Set([0, ...others]))
-        if (other !== index) await child.ask('dial', opened[other]?.address ?? '')
-    }),
-  )
-  const seconds = (performance.now() - upAt) / 1_000
-  const cpuSeconds = await totalCpuOf(children)
-  await fleet.end()
-  return { seconds, cpuSeconds }
-}
-
-function medianOf(runs: readonly Run[]): Run {
-  const middle = (values: readonly number[]): number => quantile(values, 0.5)
-  return {
-    seconds: middle(runs.map(({ seconds }) => seconds)),
-    cpuSeconds: middle(runs.map(({ cpuSeconds }) => cpuSeconds)),
   }
 }
 
 const format = (seconds: number): string =>
   Number.isFinite(seconds) ? `${seconds.toFixed(1)} s` : `over ${DEADLINE_MS / 1_000} s`
 
-/** @param ownSeconds - the median of rollcall */
-function figureOf(runs: readonly Run[], ownSeconds: number): string {
-  const { seconds, cpuSeconds } = medianOf(runs)
-  const times = runs.map((run) => run.seconds)
-  const downs = runs.flatMap((run) => run.downs ?? [])
-  const ratio = seconds / ownSeconds
-  return [
-    `${format(seconds)} (${format(Math.min(...times))} to ${format(Math.max(...times))})`,
-    ...(ratio > 0 && Number.isFinite(ratio) ? [`${ratio.toFixed(2)} ×`] : []),
-    `${format(cpuSeconds)} of CPU`,
-    ...(downs.length === 0 ? [] : [`${downs.reduce((sum, each) => sum + each)} false downs`]),
-  ].join(', ')
-}
+const spreadOf = (seconds: readonly number[]): string =>
+  `${format(quantile(seconds, 0.5))} (${format(Math.min(...seconds))} to ${format(Math.max(...seconds))})`
 
-async function totalCpuOf(children: readonly { readonly pid: number }[]): Promise<number> {
+async function totalCpuOf({ children }: Cluster): Promise<number> {
   const seconds = await Promise.all(children.map(({ pid }) => cpuSecondsOf(pid)))
   return seconds.reduce((sum, each) => sum + each, 0)
 }

@@ -1,17 +1,19 @@
-import { join } from 'node:path'
+import { execFileSync } from 'node:child_process'
+import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { bundled } from '../../test/support/bundled.ts'
 import { freePort } from '../../test/support/free-port.ts'
-import type { Commands } from '../../test/processes/child-protocol.ts'
+import type { CreateRegistryOptions } from '../../src/index.ts'
+import { monotonicNow, type Commands } from '../../test/processes/child-protocol.ts'
 import { Fleet } from '../../test/processes/fleet.ts'
 import type { BuiltCommands } from './built-node.ts'
+import type { MoleculerCommands } from './moleculer-node.ts'
 
 /** Longer than every step takes. The slowest step is to start many processes. */
 export const STEP_TIMEOUT_MS = 60_000
 
-/** A larger cluster keeps only some connections for each node: the defaults of `fullMeshNodes` and `largeDegree`. */
+/** A larger cluster keeps only some connections for each node: the default of `fullMeshNodes`. */
 export const FULL_MESH_NODES = 8
-export const LARGE_DEGREE = 4
 
 /**
  * Creates a fleet that runs a script of this folder. Bundles it first, so that no TypeScript loader affects the
@@ -21,20 +23,36 @@ export async function newFleet<C extends Commands>(script: string): Promise<Flee
   return new Fleet<C>(await bundled(new URL(`./${script}.ts`, import.meta.url)), ['--expose-gc'])
 }
 
-/**
- * Starts processes together, each with one service and the address of the first.
- *
- * @param project - a folder in which the package is installed
- */
-export async function startBuilt(project: string, nodes: number) {
-  const entry = pathToFileURL(join(project, 'node_modules/rollcall/dist/index.js')).href
+/** The main file of the package that is installed in a folder. */
+export const entryIn = (project: string): string =>
+  pathToFileURL(join(project, 'node_modules/rollcall/dist/index.js')).href
+
+/** Builds the package as it is published, and returns its main file. */
+export function buildEntry(): string {
+  execFileSync(process.execPath, ['scripts/build.mjs'], { stdio: 'inherit' })
+  return pathToFileURL(resolve('dist/index.js')).href
+}
+
+/** Starts processes together, each with one service and the address of the first. `startedAt` is in monotonic ms. */
+export async function startBuilt(entry: string, nodes: number, options: CreateRegistryOptions = {}) {
   const fleet = await newFleet<BuiltCommands>('built-node')
   const seed = `127.0.0.1:${await freePort()}`
+  const startedAt = monotonicNow()
   const children = Array.from({ length: nodes }, () => fleet.spawn())
-  const upAts = await Promise.all(
+  await Promise.all(
     children.map((child, at) =>
-      child.ask('open', entry, at === 0 ? { listen: seed } : { join: seed }, nodes),
+      child.ask('open', entry, { ...options, ...(at === 0 ? { listen: seed } : { join: seed }) }, nodes),
     ),
   )
-  return { fleet, children, upAts }
+  return { fleet, children, startedAt, seed }
+}
+
+/** The same with Moleculer. */
+export async function startMoleculer(nodes: number) {
+  const fleet = await newFleet<MoleculerCommands>('moleculer-node')
+  const port = await freePort()
+  const startedAt = monotonicNow()
+  const children = Array.from({ length: nodes }, () => fleet.spawn())
+  await Promise.all(children.map((child, at) => child.ask('open', port, at === 0, nodes)))
+  return { fleet, children, startedAt }
 }

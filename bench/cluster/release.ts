@@ -6,7 +6,7 @@ import { markdownTable } from '../markdown.ts'
 import { inTurns } from '../runs.ts'
 import { expectEqual } from '../services.ts'
 import { IDLE_FIGURES, measureIdle, SETTLE_MS } from './idle.ts'
-import { FULL_MESH_NODES, startBuilt, STEP_TIMEOUT_MS } from './nodes.ts'
+import { entryIn, FULL_MESH_NODES, startBuilt, STEP_TIMEOUT_MS } from './nodes.ts'
 import { quantile } from './report.ts'
 
 /** The last release, 0.3.0. */
@@ -42,7 +42,7 @@ const rowOf = (what: string, [own = NaN, released = NaN]: readonly number[], dig
 ]
 
 async function form(project: string, nodes: number) {
-  const cluster = await startBuilt(project, nodes)
+  const cluster = await startBuilt(entryIn(project), nodes)
   for (const child of cluster.children) {
     const isFilled = async (): Promise<boolean> => (await child.ask('result')).filledAt !== undefined
     await until(isFilled, { what: 'all see all', deadlineMs: STEP_TIMEOUT_MS })
