@@ -233,7 +233,8 @@ export class Broadcaster {
   /** This node had no neighbour until now, so nobody has heard its last beats. */
   connected(): void {
     if (!this.#load.knowsCluster) this.#lastFirstBeat = this.#beat + FIRST_BEATS
-    this.beatSoon(0, 'plain')
+    // A newcomer needs no early heartbeats, because `introduce` follows.
+    this.#answer(0, 'plain', this.#load.knowsCluster)
   }
 
   /**

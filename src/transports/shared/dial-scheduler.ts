@@ -16,7 +16,7 @@ const JITTER_MS = 250
  */
 const MAX_LEISURE_MS = 15_000
 /** Further neighbours wait for the first sync, but not longer than this. Its peer may never finish it. */
-const FIRST_SYNC_MS = 5_000
+const FIRST_SYNC_MS = 10_000
 /** A peer that fails this many dials in a row loses its place to another one. */
 const MAX_FAILURES = 3
 /**
@@ -212,7 +212,7 @@ export class DialScheduler {
     const stepMs = Math.min(MAX_LEISURE_MS, JITTER_MS * this.#peers.size) / 2
     const { stretch, knowsCluster } = this.#rules.load()
     const leftMs =
-      this.#grewAt + Math.max((stretch - 1) * stepMs, knowsCluster ? 0 : FIRST_SYNC_MS) - this.#now
+      this.#grewAt + Math.max((stretch - 1) * stepMs, knowsCluster ? 0 : FIRST_SYNC_MS * stretch) - this.#now
     if (leftMs <= 0) {
       this.#grewAt = this.#now
       return false

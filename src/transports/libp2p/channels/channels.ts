@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import { isError } from '../../../base/realms.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import { RollcallError } from '../../../base/errors.ts'
@@ -30,6 +31,8 @@ export class Channels {
     this.#adapter = new StreamAdapter(major)
     this.#cluster = cluster
     this.#limits = limits
+    // One for each receipt that is on its way. Node warns above ten.
+    setMaxListeners(0, this.#stopped.signal)
   }
 
   /** The libp2p protocol of a purpose. */
