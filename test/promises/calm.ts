@@ -98,10 +98,12 @@ export async function checkFreshness(world: World): Promise<void> {
   await world.run(2 * silentMs)
 
   if (story.reach === 'chain of sites') {
+    // A goodbye causes a roll call only at a node that has failed to dial others. After a restart, it tries any of them.
+    await world.act({ do: 'restart', host: 0, keepsId: true, options: story.options[0]! })
+    await world.run(checker.settlingMs)
+    const { dials } = hosts[0]!.process.inside!.registry.diagnostics()
+    if (!truth.living.some(({ name }) => dials.some(({ where }) => where === name))) return
     const gateway = hosts.findLastIndex((_, host) => seedsOf(story, host).includes(0))
-    // A goodbye causes a roll call only at a node that cannot dial all others.
-    if (hosts[0]!.process.inside!.registry.diagnostics().dials.every(({ where }) => where === life.name))
-      return
     const beyond = living(world).filter((each) => each.life.host > gateway)
     hosts[gateway]!.life.diedAt = world.now()
     await hosts[gateway]!.process.close()

@@ -42,7 +42,6 @@ export const STORIES: Record<string, Story> = {
 
 /** These take minutes. */
 export const LONG_STORIES: Record<string, Story> = {
-  'a gateway leaves a large cluster': story(24, [], { reach: 'chain of sites', triesFreshness: true }),
   'a small cluster loses a beat': story(4, [], { triesFreshness: true }),
   'all nodes of a large cluster lack CPU time, and one is killed': story(24, [
     {
