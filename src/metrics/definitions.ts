@@ -63,7 +63,7 @@ export const METRICS = {
   },
   awareness: {
     type: 'gauge',
-    help: 'Local health score, 0 (healthy) to 8. High: this node itself probably causes the failures that it sees.',
+    help: 'Local health score, 0 (healthy) to 8. High: this node or its peers are slow, so it waits longer for answers.',
     labels: [],
   },
   tick_lateness_seconds: {

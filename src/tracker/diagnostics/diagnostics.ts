@@ -142,8 +142,8 @@ export interface TrackerDiagnostics {
   /** How many times a node became suspected, and flapping, since the start. */
   readonly suspicions: { readonly suspected: number; readonly flapping: number }
   /**
-   * How likely it is that this node itself is at fault: 0 to 8. With n, it takes n + 1 times as many unanswered
-   * probes before a node is suspected.
+   * How likely it is that this node itself is at fault: 0 to 8. It rises under load, and then n means that the time-outs of
+   * probes and syncs are about n + 1 times as long. It is at least 1 while most neighbours do not answer.
    */
   readonly awareness: number
   /**
