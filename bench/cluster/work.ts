@@ -13,6 +13,8 @@ const QUIET = {
   downPeriodMs: 600_000,
 } as const
 const JOINS = 8
+/** Time for the first sync and the first beats of a newcomer. */
+const SYNC_MS = 500
 const BEATS = 200
 const REPEAT_MS = 3_000
 
@@ -21,8 +23,8 @@ export async function work(): Promise<Row[]> {
   const { fleet, children, seed } = await startBuilt(buildEntry(), 1, QUIET)
   const pid = children[0]?.pid ?? NaN
   const join = async (options: CreateRegistryOptions = {}): Promise<Registry> => {
-    const registry = await createRegistry({ ...QUIET, join: seed, ...options })
-    await registry.announced()
+    const registry = await createRegistry({ ...QUIET, join: seed, joinTimeoutMs: 10_000, ...options })
+    await setTimeout(SYNC_MS)
     return registry
   }
   /** @param act - returns how many times it did the work */

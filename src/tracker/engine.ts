@@ -155,7 +155,7 @@ export class Engine {
       heard,
       beat: this.#receiveBeat.bind(this),
       hint: (author: NodeId, hint: Hint) => this.#detector.receiveHint(author, hint),
-      beatRequest: () => this.#detector.rollCall.receiveRequest(),
+      beatRequest: (author: NodeId) => this.#detector.rollCall.receiveRequest(author),
       forwardToAll: (message: Uint8Array) => transport.forwardToAll?.(message),
     }
     this.#receiver = new GossipReceiver(options, this.#gossipTraffic, handlers, report)

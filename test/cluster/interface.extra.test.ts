@@ -55,10 +55,11 @@ describe('a node registers 100 services, then closes at once', () => {
       const left = net.clock.now()
       await net.run(60_000)
       for (const node of [b, c]) {
+        // The goodbye may come through the third node.
         const afterwards = node
           .events('service_up')
           .filter(from(a))
-          .filter(({ atMs }) => atMs > left + ROUGH.delayMs[1])
+          .filter(({ atMs }) => atMs > left + 2 * ROUGH.delayMs[1])
         expect(afterwards).toEqual([])
         expect(node.registry.services()).toEqual([])
         expect(node.tracker.nodes().find(({ id }) => id === a.id)?.status).not.toBe('up')

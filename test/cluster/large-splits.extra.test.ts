@@ -44,7 +44,7 @@ describe('a network split of a large cluster', () => {
   })
 
   test('costs few probes, and takes nobody down if it ends in time', async () => {
-    await onSeeds(1, LARGE, async (net) => {
+    await onSeeds(2, LARGE, async (net) => {
       const nodes = await split(net)
       await net.run(15_000)
       expect(mean(nodes, suspects)).toBeGreaterThan(0.9 * (NODES / 2))

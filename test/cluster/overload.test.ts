@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Monitor } from '../../src/index.ts'
 import { cluster, differences, simulate, type SimNode } from '../../src/testing/index.ts'
 import { effort } from '../support/effort.ts'
-import { onSeeds } from './scenario.ts'
+import { onSeeds, type Three } from './scenario.ts'
 
 const sum = (nodes: readonly SimNode[], of: (node: SimNode) => number) =>
   nodes.reduce((total, node) => total + of(node), 0)
@@ -40,7 +40,7 @@ test('on links that cannot carry the writes, nobody goes down, and the lists agr
         tracker.update(monitor, 'room', name, { text: `${n} `.repeat(300) })
       await net.run(100)
     }
-    await net.until('the lists agree', 20_000, () => differences(nodes).length === 0, 500)
+    await net.until('the lists agree', 20_000, () => differences(...nodes).length === 0, 500)
     expect(nodes.flatMap((node) => node.events('node_down'))).toEqual([])
   })
 })
@@ -61,6 +61,33 @@ test('work takes time only at a node with a share of a CPU', async () => {
 
 test.each(['cpuShare', 'bytesPerSecond'])('%s must be above 0', async (option) => {
   const start = async () =>
-    simulate({ seed: 1, [option]: 0 }, async (net) => void (await cluster(1, { net })))
+    simulate({ seed: 1, [option]: 0 }, async (net) => {
+      await cluster(1, { net })
+    })
   await expect(start()).rejects.toThrow(new RegExp(`${option}.*must be a number above 0`))
+})
+
+test('one slow node does not make a healthy one slower to avoid a third that hangs', async () => {
+  await onSeeds(effort(10, 4), {}, async (net) => {
+    const [healthy, slow, hung] = (await cluster(3, { net })) as Three
+    await net.run(60_000)
+    for (let n = 0; n < 8; n++) {
+      slow.stall(1_500)
+      await net.run(3_000)
+    }
+    hung.stall(60_000)
+    const isAvoided = () => healthy.tracker.nodes().some(({ id, suspicion }) => id === hung.id && suspicion)
+    await net.until('it is avoided', 4_100, isAvoided, 50)
+  })
+})
+
+test('nodes that have just started together find each other soon when their only seed dies', async () => {
+  await onSeeds(3, { realistic: true }, async (net) => {
+    const [seed, ...others] = await cluster(20, { net, seeds: 1, profile: 'lan' })
+    await net.run(2_000)
+    seed!.crash()
+    for (const { registry } of others) registry.register({ name: 'Late', version: '1.0.0' })
+    const haveAll = () => others.every(({ registry }) => registry.services('Late').length === others.length)
+    await net.until('all see all', 2_500, haveAll, 50)
+  })
 })

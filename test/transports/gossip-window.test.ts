@@ -3,7 +3,7 @@ import { Bandwidth } from '../../src/testing/bandwidth.ts'
 import { VirtualClock } from '../../src/testing/index.ts'
 import { GossipWindow } from '../../src/transports/shared/gossip-window.ts'
 
-function setUp(bytesPerSecond: number) {
+function setUp(bytesPerSecond: number, roundTripMs = 20) {
   const clock = new VirtualClock()
   const bandwidth = new Bandwidth()
   const link = { bytesPerSecond, pausedUntil: 0, receipts: 0, sent: [] as number[], worstMs: 0 }
@@ -14,7 +14,7 @@ function setUp(bytesPerSecond: number) {
     )
   const window = new GossipWindow(clock, () => {
     link.receipts++
-    return new Promise<void>((resolve) => clock.setTimer(resolve, 20 + carry(0)))
+    return new Promise<void>((resolve) => clock.setTimer(resolve, roundTripMs + carry(0)))
   })
   let count = 0
   /** Adds so many messages, one in each `everyMs`. */
@@ -73,4 +73,11 @@ test('flush sends what waits', async () => {
   expect(link.sent).toEqual([0, 1])
   window.flush()
   expect(link.sent).toEqual(upTo(5))
+})
+
+test('a fast link with a round trip of 1.2 s is not taken for a full one', async () => {
+  const { clock, link, write } = setUp(100e6, 1_200)
+  await write(600, 2_000, 50)
+  await clock.advance(2_000)
+  expect(link.sent).toEqual(upTo(600))
 })

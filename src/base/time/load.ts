@@ -22,12 +22,14 @@ export interface Load {
   readonly stretch: number
   /** Whether a neighbour has told this node who is in the cluster. Until then, it cannot know how many nodes are starting. */
   readonly knowsCluster: boolean
-  /** A timer was so late, or a round trip took so long. */
-  observe(delayMs: number): void
+  /** A timer was so late, or a round trip to this peer took so long. */
+  observe(delayMs: number, peer?: string): void
+  /** The same as `stretch`, but without the delays if they are all those of one other peer. */
+  stretchFor(peer: string): number
 }
 
 /** For a transport that runs without a tracker. */
-export const NO_LOAD: Load = { stretch: 1, knowsCluster: true, observe: () => undefined }
+export const NO_LOAD: Load = { stretch: 1, knowsCluster: true, observe: () => undefined, stretchFor: () => 1 }
 
 interface Times {
   readonly clock: Pick<Clock, 'now'>
@@ -47,6 +49,8 @@ export class MeasuredLoad implements Load {
   readonly #times: Times
   #peak = { stretch: 1, at: -Infinity }
   #limit = { stretch: 1, until: -Infinity }
+  /** The peer that has caused all present delays. Undefined if there are several, or if this node itself is late. */
+  #slowPeer: string | undefined
   #starts = { count: 0, at: -Infinity }
 
   constructor(times: Times) {
@@ -54,8 +58,15 @@ export class MeasuredLoad implements Load {
   }
 
   get stretch(): number {
-    const forStarts = 1 + (this.#recentStarts - FEW_STARTS) / STARTS_PER_STEP
-    return Math.min(MAX_STRETCH, Math.max(this.#forDelays, forStarts))
+    return Math.max(this.#forDelays, this.#forStarts)
+  }
+
+  stretchFor(peer: string): number {
+    return (this.#slowPeer ?? peer) === peer ? this.stretch : this.#forStarts
+  }
+
+  get #forStarts(): number {
+    return Math.min(MAX_STRETCH, 1 + Math.max(0, this.#recentStarts - FEW_STARTS) / STARTS_PER_STEP)
   }
 
   get #forDelays(): number {
@@ -77,9 +88,10 @@ export class MeasuredLoad implements Load {
     this.#starts = { count: this.#recentStarts + 1, at: this.#times.clock.now() }
   }
 
-  observe(delayMs: number): void {
+  observe(delayMs: number, peer?: string): void {
     const { clock, probeTimeoutMs } = this.#times
     const [needed, present, now] = [delayMs / (NORMAL_DELAY * probeTimeoutMs), this.#forDelays, clock.now()]
+    if (needed > 1) this.#slowPeer = present === 1 || peer === this.#slowPeer ? peer : undefined
     if (needed <= present) return
     // One pause makes many things late at the same moment. Together they may only double the factor.
     if (now >= this.#limit.until) this.#limit = { stretch: 2 * present, until: now + probeTimeoutMs / 2 }

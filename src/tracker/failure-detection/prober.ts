@@ -93,19 +93,19 @@ export class Prober {
 
   /** How likely it is that this node itself is at fault: 0 to 8. */
   get awareness(): number {
-    return Math.max(Math.round(this.#ports.load.stretch) - 1, Number(this.#areMostSilent))
+    return Math.max(Math.round(this.#ports.load.stretch) - 1, Number(this.#areMostSilent()))
   }
 
   get #now(): number {
     return this.#options.clock.now()
   }
 
-  get #timeoutMs(): number {
-    return this.#options.probeTimeoutMs * this.#ports.load.stretch
+  #timeoutOf(peer: NodeId): number {
+    return this.#options.probeTimeoutMs * this.#ports.load.stretchFor(peer)
   }
 
   /** If most neighbours do not answer, this node itself may be cut off. A single neighbour proves nothing. */
-  get #areMostSilent(): boolean {
+  #areMostSilent(): boolean {
     const failing = [...this.#neighbours.values()].filter(({ failures }) => failures > 0).length
     return failing > 1 && failing > this.#neighbours.size / 2
   }
@@ -140,7 +140,7 @@ export class Prober {
     const neighbour = this.#neighbours.get(peer)
     if (neighbour?.timer === undefined) return
     neighbour.isHinted = true
-    if (this.#isSilent(neighbour)) {
+    if (this.#isSilent(peer, neighbour)) {
       neighbour.failures = Math.max(1, neighbour.failures)
       this.#probeNow(peer, neighbour)
     } else this.#reschedule(peer, neighbour)
@@ -209,7 +209,7 @@ export class Prober {
     return new Promise((resolve) => {
       // The first positive answer is enough, so the others are not awaited.
       const requests = chosen.map(async (probes) => {
-        if (await probes.requestPing(node, this.#timeoutMs)) resolve(true)
+        if (await probes.requestPing(node, this.#timeoutOf(node))) resolve(true)
       })
       void Promise.all(requests).then(() => resolve(false))
     })
@@ -235,7 +235,9 @@ export class Prober {
     const isClose = peer === this.#watched || failures > 0 || isHinted
     // No load makes it longer than this, because the probes keep a quiet neighbour up.
     const longestMs = Math.max(probePeriodMs, OTHERS_PERIOD * downPeriodMs)
-    const periodMs = isClose ? Math.min(longestMs, probePeriodMs * this.#ports.load.stretch) : longestMs
+    const periodMs = isClose
+      ? Math.min(longestMs, probePeriodMs * this.#ports.load.stretchFor(peer))
+      : longestMs
     return Math.min(periodMs, OTHERS_PERIOD * this.#ports.alarmPeriodOf(peer))
   }
 
@@ -262,14 +264,16 @@ export class Prober {
   }
 
   /** Whether the neighbour was not heard lately. */
-  #isSilent({ heardAt }: Neighbour): boolean {
-    return this.#now - heardAt >= PROBE_AFTER.min * this.#options.probePeriodMs * this.#ports.load.stretch
+  #isSilent(peer: NodeId, { heardAt }: Neighbour): boolean {
+    return (
+      this.#now - heardAt >= PROBE_AFTER.min * this.#options.probePeriodMs * this.#ports.load.stretchFor(peer)
+    )
   }
 
   /** Probes all neighbours that were not heard lately. */
   #checkAll(): void {
     for (const [peer, neighbour] of this.#neighbours)
-      if (neighbour.timer !== undefined && this.#isSilent(neighbour)) this.#probeNow(peer, neighbour)
+      if (neighbour.timer !== undefined && this.#isSilent(peer, neighbour)) this.#probeNow(peer, neighbour)
   }
 
   /**
@@ -279,7 +283,7 @@ export class Prober {
   #warn(peer: NodeId, neighbour: Neighbour, askedAt: number, dueAt: number): void {
     if (this.#neighbours.get(peer) !== neighbour || neighbour.failures > 0 || neighbour.heardAt >= askedAt)
       return
-    if (this.#areMostSilent || this.#now - dueAt > NORMAL_DELAY_MS) return
+    if (this.#areMostSilent() || this.#now - dueAt > NORMAL_DELAY_MS) return
     // The first probe also opens the channel. Its time says something only if other neighbours are known to be fast.
     const hasAnswered = ({ probes }: Neighbour): boolean => probes.counts.roundTripMs !== undefined
     const areOthersFast = this.#ports.load.stretch === 1 && [...this.#neighbours.values()].some(hasAnswered)
@@ -291,9 +295,9 @@ export class Prober {
   async #probe(peer: NodeId, neighbour: Neighbour): Promise<void> {
     const { clock, probePeriodMs, probeTimeoutMs } = this.#options
     neighbour.timer = undefined
-    const [askedAt, timeoutMs] = [this.#now, this.#timeoutMs]
+    const [askedAt, timeoutMs] = [this.#now, this.#timeoutOf(peer)]
     // If this probe stays unanswered, the node is suspected, unless another node reaches it.
-    const isLast = neighbour.failures >= SUSPECT_AFTER - 1 && !this.#areMostSilent
+    const isLast = neighbour.failures >= SUSPECT_AFTER - 1 && !this.#areMostSilent()
     // Whatever was heard since the first of the probes that count is a sign of life.
     const firstAt = askedAt - (SUSPECT_AFTER - 1) * timeoutMs
     if (isLast) this.#ports.lastProbe(peer, firstAt)
@@ -308,8 +312,9 @@ export class Prober {
     if (!answered && neighbour.heardAt < askedAt) {
       neighbour.failures++
       neighbour.failingSince = Math.min(neighbour.failingSince, askedAt)
-      if (isLast && !answersOthers && !this.#areMostSilent) this.#ports.unanswered(peer, firstAt)
-      const maxSilentMs = HANG_UP_PROBES * Math.max(probePeriodMs, probeTimeoutMs) * this.#ports.load.stretch
+      if (isLast && !answersOthers && !this.#areMostSilent()) this.#ports.unanswered(peer, firstAt)
+      const maxSilentMs =
+        HANG_UP_PROBES * Math.max(probePeriodMs, probeTimeoutMs) * this.#ports.load.stretchFor(peer)
       if (this.#now - neighbour.failingSince >= maxSilentMs) this.#ports.hangUp(peer)
     }
     if (answersOthers) this.#ports.answersOthers(peer)
@@ -321,7 +326,7 @@ export class Prober {
     return new ProbeChannel(clock, {
       open: (signal) => transport.open(peer, 'probe', signal),
       heard: () => this.heard(peer),
-      delayed: (ms) => this.#ports.load.observe(ms),
+      delayed: (ms) => this.#ports.load.observe(ms, peer),
       rejected: (error) => this.#reject(peer, error),
     })
   }
@@ -343,7 +348,7 @@ export class Prober {
   /** Pings a node for a peer. True for this node itself. */
   async #reaches(node: NodeId): Promise<boolean> {
     if (node === this.#options.transport.id) return true
-    const answered = (await this.#neighbours.get(node)?.probes.ping(this.#timeoutMs)) ?? false
+    const answered = (await this.#neighbours.get(node)?.probes.ping(this.#timeoutOf(node))) ?? false
     if (!answered) this.check(node)
     return answered
   }

@@ -88,8 +88,13 @@ export class RollCall {
   }
 
   /** A beat request asks all nodes for a beat at once, and takes none down. */
-  receiveRequest(): void {
-    if (this.isOpen) return
+  receiveRequest(author: NodeId): void {
+    // A member that has not answered the open request was cut off. So it has missed the answers too.
+    const wasCutOff = (this.#membership.get(author)?.lastBeat.heardAt ?? Infinity) < this.#requestedAt
+    if (!this.isOpen || (wasCutOff && !this.areAnswersDue)) this.#answerRequest()
+  }
+
+  #answerRequest(): void {
     this.#requestedAt = this.#now
     this.#openUntil = this.#now + OPEN_FOR * this.#options.downPeriodMs
     const { stretch } = this.#ports.load
@@ -101,7 +106,7 @@ export class RollCall {
   request(): void {
     const send = (): boolean => {
       if (this.isOpen) return false
-      this.receiveRequest()
+      this.#answerRequest()
       this.#ports.publish(encodeBeatRequest())
       return true
     }

@@ -10,7 +10,7 @@ export interface GossipHandlers {
   readonly heard: (via: NodeId) => void
   readonly beat: (author: NodeId, via: NodeId, beat: ReceivedBeat) => void
   readonly hint: (author: NodeId, hint: Hint) => void
-  readonly beatRequest: () => void
+  readonly beatRequest: (author: NodeId) => void
   readonly forwardToAll: (message: Uint8Array) => void
 }
 
@@ -43,7 +43,7 @@ export class GossipReceiver {
       this.#handlers.heard(via)
       if (gossip.kind === 'beat') this.#handlers.beat(author, via, gossip)
       else if (gossip.kind === 'hint') this.#handlers.hint(author, gossip)
-      else this.#handlers.beatRequest()
+      else this.#handlers.beatRequest(author)
       if (gossip.kind !== 'beat' || gossip.fewForwarders !== true) this.#handlers.forwardToAll(message)
       return true
     } catch (error) {

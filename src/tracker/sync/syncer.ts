@@ -191,7 +191,7 @@ export class Syncer {
     this.counts.byCause[cause].begun++
     try {
       const channel = await this.#open(peer)
-      this.#load.observe(this.#now - startedAt)
+      this.#load.observe(this.#now - startedAt, peer)
       await this.#run(peer, channel, cause)
     } catch (error) {
       this.#failed(peer, cause, error)
@@ -267,7 +267,7 @@ export class Syncer {
       heads: () => reconciler.heads(),
       headsArrived: (heads) => {
         uncompared = heads.length
-        this.#load.observe(this.#now - startedAt)
+        this.#load.observe(this.#now - startedAt, peer)
         reconciler.headsArrived(peer, heads)
       },
       compareHeads: (heads) => {

@@ -45,7 +45,8 @@ export class Dialler {
       for (const address of addresses) {
         const pending = { address, expected }
         const done = (outcome: DialOutcome, acceptedAt?: number): void => {
-          if (outcome === 'connected') this.#load().observe(this.#from.clock.now() - (acceptedAt ?? Infinity))
+          if (outcome === 'connected')
+            this.#load().observe(this.#from.clock.now() - (acceptedAt ?? Infinity), expected)
           if (outcome === 'unknown' && acceptedAt !== undefined) this.#slow.add(address)
           else this.#slow.delete(address)
           this.#pending.delete(pending)

@@ -17,6 +17,8 @@ const JITTER_MS = 250
 const MAX_LEISURE_MS = 15_000
 /** Further neighbours wait for the first sync, but not longer than this. Its peer may never finish it. */
 const FIRST_SYNC_MS = 10_000
+/** If each node replaced a dead seed by one neighbour only, the cluster would fall into small groups. */
+const DIALS_AFTER_LOSS = 3
 /** A peer that fails this many dials in a row loses its place to another one. */
 const MAX_FAILURES = 3
 /**
@@ -66,6 +68,8 @@ export class DialScheduler {
   #isLarge = false
   /** When this node last got a neighbour, or dialled a further one. */
   #grewAt = -Infinity
+  /** Dials that need not wait for load to end, because a neighbour was lost. */
+  #urgentDials = 0
 
   constructor(rules: DialRules) {
     this.#rules = rules
@@ -141,6 +145,7 @@ export class DialScheduler {
 
   /** The last connection closed to the node to which these targets led. */
   disconnected(targets: readonly Target[], wasNeighbour: boolean): void {
+    if (wasNeighbour) this.#urgentDials = DIALS_AFTER_LOSS
     // A chosen peer is dialled as a peer, by the node with the lower id. The seed is only the fallback.
     const seedMs = JITTER_MS + (targets.some((target) => this.#chosen.has(target)) ? YIELD_MS.peer : 0)
     for (const target of targets) {
@@ -213,7 +218,8 @@ export class DialScheduler {
     const { stretch, knowsCluster } = this.#rules.load()
     const leftMs =
       this.#grewAt + Math.max((stretch - 1) * stepMs, knowsCluster ? 0 : FIRST_SYNC_MS * stretch) - this.#now
-    if (leftMs <= 0) {
+    if (leftMs <= 0 || this.#urgentDials > 0) {
+      this.#urgentDials = Math.max(0, this.#urgentDials - 1)
       this.#grewAt = this.#now
       return false
     }

@@ -1,9 +1,9 @@
 import Denque from 'denque'
-import type { Clock, Timer } from '../../base/time/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 
 /** The bytes that may be on their way. Most nodes never fill the first window, and the smallest is half a second at 128 kbit/s. */
 const WINDOW_BYTES = { first: 64 * 1024, least: 8 * 1024, most: 1024 * 1024 }
-/** The window holds what the link delivers in this time. While a receipt takes longer, the window is closed. */
+/** The window holds what the link delivers in this time and one round trip. While a receipt takes longer, the window is closed. */
 const DELIVERY_MS = 1_000
 /** A link may let a short burst pass at once. So one receipt raises the window by this factor at most. */
 const MAX_GROWTH = 4
@@ -33,15 +33,21 @@ export class GossipWindow {
   /** Bytes that were sent, and that no receipt has covered yet. */
   #openBytes = 0
   #askedAt = -Infinity
+  /** The quickest receipt so far. It has a limit, because the link may have been full from the start. */
+  #roundTripMs = DELIVERY_MS
   #isAsking = false
   #wasSlow = false
   #closedUntil = -Infinity
-  #timer: Timer | undefined
+  #isWakeDue = false
 
   /** @param askReceipt - resolves when the neighbour has read all that was sent before, or cannot be asked. Never rejects */
   constructor(clock: Clock, askReceipt: () => Promise<unknown>) {
     this.#clock = clock
     this.#askReceipt = askReceipt
+  }
+
+  get #deliveryMs(): number {
+    return DELIVERY_MS + this.#roundTripMs
   }
 
   /** Calls `send` now, later or never. The order of the messages stays. */
@@ -58,10 +64,11 @@ export class GossipWindow {
   #sendWaiting(): void {
     const now = this.#clock.now()
     for (let next = this.#waiting.peekFront(); next !== undefined; next = this.#waiting.peekFront()) {
-      const isClosed = now < this.#closedUntil || (this.#isAsking && now - this.#askedAt > DELIVERY_MS)
+      const isClosed = now < this.#closedUntil || (this.#isAsking && now - this.#askedAt > this.#deliveryMs)
       const maySend = next.bytes <= SMALL_BYTES || (this.#openBytes < this.#windowBytes && !isClosed)
       if (!maySend && Math.max(now, this.#closedUntil) < next.until) {
-        this.#timer ??= this.#clock.setTimer(this.#wake, Math.ceil(next.until - now))
+        if (!this.#isWakeDue) this.#clock.setTimer(this.#wake, Math.ceil(next.until - now))
+        this.#isWakeDue = true
         break
       }
       this.#waiting.shift()
@@ -74,7 +81,7 @@ export class GossipWindow {
   }
 
   readonly #wake = (): void => {
-    this.#timer = undefined
+    this.#isWakeDue = false
     this.#sendWaiting()
   }
 
@@ -84,14 +91,15 @@ export class GossipWindow {
     this.#askedAt = this.#clock.now()
     await this.#askReceipt()
     const tookMs = Math.max(1, this.#clock.now() - this.#askedAt)
-    const isSlow = tookMs > DELIVERY_MS
+    this.#roundTripMs = Math.min(this.#roundTripMs, tookMs)
+    const isSlow = tookMs > this.#deliveryMs
     // One late receipt may be a pause of the peer. Two show a full link, on which TCP loses packets and stalls for seconds.
     if (isSlow && this.#wasSlow) this.#closedUntil = this.#clock.now() + Math.min(MAX_REST_MS, 4 * tookMs)
     this.#wasSlow = isSlow
     // A quick receipt for a few bytes does not show how much more the link could carry.
     const least = isSlow ? WINDOW_BYTES.least : this.#windowBytes
     const fitting = Math.min(
-      (bytes / tookMs) * DELIVERY_MS,
+      (bytes / tookMs) * this.#deliveryMs,
       MAX_GROWTH * this.#windowBytes,
       WINDOW_BYTES.most,
     )

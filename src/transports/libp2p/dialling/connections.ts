@@ -96,8 +96,9 @@ export class Connections {
     const handshake: Handshake = {}
     try {
       const connection = await this.#dialEach(addresses, timeoutMs, handshake)
-      this.#load().observe((performance.now() - (handshake.beganAt ?? Infinity)) / HANDSHAKE_ROUND_TRIPS)
       const peer = connection.remotePeer.toString()
+      const handshakeMs = performance.now() - (handshake.beganAt ?? Infinity)
+      this.#load().observe(handshakeMs / HANDSHAKE_ROUND_TRIPS, peer)
       const expected = peerIdOf(addresses[0] ?? '') ?? peer
       // libp2p 2 does not compare the ids.
       if (peer === expected) return { ok: true, peer }
