@@ -87,8 +87,8 @@ export class Engine {
   readonly #timeoutMs: number
   /** The start of each path, such as `/v1.44`. */
   #version = ''
-  /** By the id of a network. It never changes. */
-  readonly #isIngress = new Map<string, boolean>()
+  /** By the id of a network. Each is asked once for each connection, so an engine that does not answer delays only the first task. */
+  readonly #isIngress = new Map<string, Promise<boolean | undefined>>()
 
   constructor(address: EngineAddress, timeoutMs = REQUEST_TIMEOUT_MS) {
     this.#address = address
@@ -98,6 +98,7 @@ export class Engine {
   /** Agrees on a version of the API. Resolves when the engine has begun to record events. */
   async connect(signal: AbortSignal): Promise<Connection> {
     let status: number | undefined
+    this.#isIngress.clear()
     for (const version of await this.#versions(signal)) {
       this.#version = version
       const info = await this.#read('/info', signal, PATH_REFUSED)
@@ -135,21 +136,26 @@ export class Engine {
     if (!isRecord(container) || typeof container['Id'] !== 'string')
       throw new Error('its description of a container is invalid')
     const described = container as unknown as Container
-    for (const network of isSwarmTask(described)
-      ? Object.values(described.NetworkSettings?.Networks ?? {})
-      : [])
-      if (network?.NetworkID)
-        Object.assign(network, { Ingress: await this.#askIngress(network.NetworkID, signal) })
+    const networks = isSwarmTask(described) ? Object.values(described.NetworkSettings?.Networks ?? {}) : []
+    await Promise.all(
+      networks.map(async (network) => {
+        if (network?.NetworkID)
+          Object.assign(network, { Ingress: await this.#askIngress(network.NetworkID, signal) })
+      }),
+    )
     return described
   }
 
   /** Undefined if the engine does not tell, for example because a filter forbids the path. */
-  async #askIngress(id: string, signal: AbortSignal): Promise<boolean | undefined> {
-    if (!this.#isIngress.has(id)) {
-      const network = await this.#read(`/networks/${encodeURIComponent(id)}`, signal).catch(() => undefined)
-      if (isRecord(network)) this.#isIngress.set(id, network['Ingress'] === true)
-    }
-    return this.#isIngress.get(id)
+  #askIngress(id: string, signal: AbortSignal): Promise<boolean | undefined> {
+    const answer =
+      this.#isIngress.get(id) ??
+      this.#read(`/networks/${encodeURIComponent(id)}`, signal).then(
+        (network) => (isRecord(network) ? network['Ingress'] === true : undefined),
+        () => undefined,
+      )
+    this.#isIngress.set(id, answer)
+    return answer
   }
 
   /**

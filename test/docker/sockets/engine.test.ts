@@ -67,3 +67,16 @@ test('a stall of this process does not count against the engine', async () => {
   stall(600)
   expect(await inspection).toMatchObject({ Id: 'c1' })
 })
+
+test('an engine that refuses to describe a network is asked once for each connection', async () => {
+  const { fake, engine, signal } = await setUp()
+  const task = containerWith({ ...WEB, 'com.docker.swarm.task.id': 'a1' })
+  fake.set({ ...task, NetworkSettings: { Networks: { shop: { NetworkID: 'n1' } } } })
+  fake.refusalOf = (path) => (path.includes('/networks/') ? 403 : undefined)
+  for (const asked of [1, 2]) {
+    await engine.connect(signal)
+    await engine.inspect('c1', signal)
+    await engine.inspect('c1', signal)
+    expect(fake.requests.filter((request) => request.includes('/networks/'))).toHaveLength(asked)
+  }
+})
