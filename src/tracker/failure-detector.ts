@@ -91,8 +91,10 @@ export class FailureDetector {
       rollCall: this.rollCall,
       runTime: ticker.runTime,
       cameUp: (node) => this.#alarms.update(node),
-      started: (incarnation) => {
-        if (isYoung(incarnation, options.clock.wallNow())) load.observeStart()
+      started: (incarnation, earlier = -Infinity) => {
+        const wallNow = options.clock.wallNow()
+        // A node in a crash loop counts once.
+        if (isYoung(incarnation, wallNow) && !isYoung(earlier, wallNow)) load.observeStart()
       },
     })
   }

@@ -91,3 +91,14 @@ test('nodes that have just started together find each other soon when their only
     await net.until('all see all', 2_500, haveAll, 50)
   })
 })
+
+test('one node that restarts again and again is no load for the others', async () => {
+  await onSeeds(1, {}, async (net) => {
+    const [observer, , looping] = (await cluster(3, { net })) as Three
+    for (let n = 0; n < 60; n++) {
+      await looping.restart()
+      await net.run(300)
+    }
+    expect(observer.registry.diagnostics().awareness).toBe(0)
+  })
+})

@@ -32,7 +32,7 @@ export interface MembersPorts {
   readonly runTime: Surroundings['runTime']
   readonly cameUp: (node: NodeId) => void
   /** This node hears of an incarnation for the first time. */
-  readonly started: (incarnation: number) => void
+  readonly started: (incarnation: number, earlier: number | undefined) => void
 }
 
 /** The driver of `step`. It passes evidence in, runs the effects, and passes their results in again. */
@@ -105,7 +105,7 @@ export class Members {
     const result = this.#known.membership.accept(owner, sign, this.#options.clock.now())
     if (result === 'full' && this.#dropDown()) return this.receiveSign(owner, sign)
     if (result === 'outdated' || result === 'full') return result
-    if (sign.incarnation !== known) this.#ports.started(sign.incarnation)
+    if (sign.incarnation !== known) this.#ports.started(sign.incarnation, known)
     if (result === 'new') this.#purged.delete(owner)
     else this.tell(owner, { is: 'beat', sign })
     return 'accepted'
