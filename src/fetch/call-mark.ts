@@ -22,6 +22,8 @@ export function markOf(registry: object, service: ServiceRef, plan: CallPlan): s
   return `#${createHash('sha256').update(textOf(facts)).digest('base64url').slice(0, 22)}`
 }
 
+export const hasMark = (url: string): boolean => /#[\w-]{22}$/.test(url)
+
 function textOf(facts: unknown): string {
   try {
     return JSON.stringify(facts)

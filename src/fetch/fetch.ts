@@ -8,7 +8,7 @@ import type { ServiceDefinition, ServiceRef } from '../registry/api/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'
 import { markOf } from './call-mark.ts'
 import { Caller } from './caller.ts'
-import { sendWithDispatcher } from './dispatcher-support.ts'
+import { explained } from './dispatcher-support.ts'
 import { ServiceDispatcher } from './dispatcher.ts'
 import { GlobalFetch, urlOf } from './global-fetch.ts'
 import {
@@ -120,8 +120,11 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
     return sendTo(toService, origin + path, mark, dispatcher, given, input)
   }
 
-  const toHost: Send = (url, init) => globalFetch.current()(url, init)
-  const toService: Send = (url, init) => sendWithDispatcher(globalFetch.current(), url, init)
+  const toHost: Send = (url, init) => globalFetch.send(url, init)
+  const toService: Send = (url, init) =>
+    Promise.resolve(globalFetch.send(url, init)).catch((error: unknown) => {
+      throw explained(error, url)
+    })
 
   /** @param input - the first argument of the caller. If it is a `Request`, `url` replaces its URL. */
   function sendTo(
@@ -162,7 +165,7 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
       const url = urlOf(first)
       const target = targetOf(url)
       if (target !== undefined) return call(target, given, first)
-      if (parts.domain === undefined) return globalFetch.current()(first as Request, given)
+      if (parts.domain === undefined) return globalFetch.send(first as Request, given)
       const own = planOf(given ?? {}, plan)
       const dispatcher = new ServiceDispatcher(parts, fromNow(own))
       if (URL.canParse(url) && new URL(url).hostname.endsWith(`.${parts.domain}`))

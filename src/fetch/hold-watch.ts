@@ -1,70 +1,89 @@
+import { AsyncResource, createHook } from 'node:async_hooks'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { setDeadline } from '../base/time/deadline.ts'
-import { systemClock } from '../base/time/system.ts'
-import { beforeDispatch } from './dispatcher-support.ts'
-import { ServiceDispatcher } from './dispatcher.ts'
-import { isRequest } from './request-fields.ts'
-import type { Fetch } from './runtime-fetch.ts'
+import * as timers from 'node:timers'
 
-const MAX_HOLD_MS = 1_000
-/** The `fetch` of Node reports here that it sends a request. */
+/** The real ones, because a test may move its fake clock to let a mock answer. */
+const { clearInterval, setInterval } = timers
+
+/** A wrapper may be idle for 2 s. That is counted in steps, so that a stall of the process uses up only one. */
+const STEP_MS = 200
+const MAX_IDLE_STEPS = 10
+/** The `fetch` of Node reports here that it sends a request. On an open connection, it starts no timer or I/O of its own. */
 const SENDS = 'undici:request:create'
-
-/** Gives a call to the wrapper. `arrive` must be called if the call comes back to the client. */
-type Pass = (init: RequestInit | undefined, arrive: () => void) => Promise<Response>
 
 /**
  * Prevents one deadlock. A new global `fetch` may be a queue in front of the client. If it is full of calls that wait for
- * the client, it never takes the client's call. Only time tells it from a wrapper that leads elsewhere. So until a wrapper
- * has let its first call through, calls that it holds for too long go past it.
+ * the client, it never takes the client's call. Such a queue does nothing with the call, while a wrapper that is only slow
+ * has a timer or I/O running. So until a wrapper has let a call through, calls go past it if it is idle for too long.
  */
 export class HoldWatch {
-  readonly #direct: Fetch
   readonly #isInWrapper: () => boolean
-  #wrapper: 'unknown' | 'holding' | 'flowing' = 'unknown'
+  /** For each call in the wrapper, what sends it another way. */
+  readonly #held = new Set<() => void>()
+  #stop: (() => void) | undefined
+  #state: 'unknown' | 'holding' | 'flowing'
 
   /** @param isInWrapper - whether the running code works on a call that was passed to the wrapper */
-  constructor(direct: Fetch, isInWrapper: () => boolean) {
-    this.#direct = direct
+  constructor(isInWrapper: () => boolean) {
     this.#isInWrapper = isInWrapper
+    // These do not report timers and I/O, so each slow wrapper would look idle.
+    this.#state = 'bun' in process.versions || 'deno' in process.versions ? 'flowing' : 'unknown'
   }
 
-  send(input: Parameters<Fetch>[0], init: RequestInit | undefined, pass: Pass): Promise<Response> {
-    if (this.#wrapper === 'holding') return this.#direct(input, init)
-    if (this.#wrapper === 'flowing') return pass(init, () => undefined)
-    let hasGonePast = false
-    const arrive = (): void => {
-      this.#wrapper = 'flowing'
-      if (hasGonePast) throw new DOMException('rollcall has sent this call already', 'AbortError')
+  get state(): 'unknown' | 'holding' | 'flowing' {
+    return this.#state
+  }
+
+  /** The wrapper has let a call through. */
+  trust(): void {
+    this.#state = 'flowing'
+    this.#end()
+  }
+
+  /** Watches a call that is about to enter the wrapper. Returns the function to call when it has left. */
+  watch(goPast: () => void): () => void {
+    this.#held.add(goPast)
+    this.#stop ??= this.#start()
+    return () => {
+      this.#held.delete(goPast)
+      if (this.#held.size > 0) return
+      this.#end()
+      if (this.#state === 'holding') this.#state = 'unknown'
     }
-    const onSend = (): void => {
-      if (this.#isInWrapper()) this.#wrapper = 'flowing'
-    }
-    const dispatcher: unknown = init?.dispatcher
-    const isOwn = dispatcher instanceof ServiceDispatcher
-    // The wrapper keeps its copy of the call. Only our dispatcher can refuse that, so other calls must be safe to repeat.
-    const mayGoPast =
-      isOwn || /^(?:GET|HEAD)$/i.test(init?.method ?? (isRequest(input) ? input.method : 'GET'))
-    return new Promise((resolve, reject) => {
-      const goPast = (): void => {
-        unsubscribe(SENDS, onSend)
-        if (this.#wrapper === 'flowing' || !mayGoPast) return
-        this.#wrapper = 'holding'
-        hasGonePast = true
-        resolve((async () => this.#direct(input, init))())
-      }
-      const timer = setDeadline(systemClock, goPast, MAX_HOLD_MS)
-      subscribe(SENDS, onSend)
-      void pass(isOwn ? { ...init, dispatcher: beforeDispatch(dispatcher, arrive) } : init, arrive)
-        .then((response) => {
-          this.#wrapper = 'flowing'
-          resolve(response)
-        }, reject)
-        .finally(() => {
-          timer.cancel()
-          unsubscribe(SENDS, onSend)
-          if (this.#wrapper === 'holding') this.#wrapper = 'unknown'
-        })
+  }
+
+  #start(): () => void {
+    const running = new Set<number>()
+    let idleSteps = 0
+    const hook = createHook({
+      init: (id, type, _, resource) => {
+        const isWork = type !== 'PROMISE' && type !== 'TickObject' && !(resource instanceof AsyncResource)
+        if (isWork && this.#isInWrapper()) running.add(id)
+      },
+      destroy: (id) => {
+        if (running.delete(id)) idleSteps = 0
+      },
     })
+    const onSend = (): void => {
+      if (this.#isInWrapper()) this.trust()
+    }
+    const timer = setInterval(() => {
+      if (running.size > 0 || ++idleSteps < MAX_IDLE_STEPS) return
+      this.#state = 'holding'
+      this.#end()
+      for (const goPast of this.#held) goPast()
+    }, STEP_MS)
+    hook.enable()
+    subscribe(SENDS, onSend)
+    return () => {
+      clearInterval(timer)
+      hook.disable()
+      unsubscribe(SENDS, onSend)
+    }
+  }
+
+  #end(): void {
+    this.#stop?.()
+    this.#stop = undefined
   }
 }

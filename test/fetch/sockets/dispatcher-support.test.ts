@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
+import { Agent, fetch as undiciFetch } from 'undici'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createFetch } from '../../../src/fetch/index.ts'
 import { addServer, localRegistry, says } from '../servers.ts'
@@ -14,14 +15,31 @@ async function setUp(global: typeof fetch) {
 }
 
 test('a call that fails without its dispatcher says so, and keeps the cause', async () => {
-  const cause = new Error('this would go to DNS')
-  const { fetch, direct } = await setUp((input, init) => {
-    if (new URL(input).hostname !== '127.0.0.1') throw cause
-    return real(input, { ...init, dispatcher: undefined as never })
+  const withoutDns = new Agent({
+    connect: {
+      lookup: (hostname, _, answer) => answer(new Error(`getaddrinfo ENOTFOUND ${hostname}`), []),
+    },
   })
+  onTestFinished(() => withoutDns.destroy())
+  const { fetch, direct } = await setUp(
+    async (input) =>
+      new Response(await (await undiciFetch(input as string, { dispatcher: withoutDns })).text()),
+  )
   for (const url of ['service://Web', 'service://Web', 'http://web.svc'])
-    await expect(fetch(url)).rejects.toMatchObject({ code: 'ROLLCALL_FETCH_UNSUPPORTED', cause })
+    await expect(fetch(url)).rejects.toMatchObject({
+      code: 'ROLLCALL_FETCH_UNSUPPORTED',
+      cause: { message: 'fetch failed' },
+    })
   expect(await (await fetch(direct)).text()).toBe('fine')
+})
+
+test.each([
+  new Error('the breaker is open for web.rollcall'),
+  new TypeError('fetch failed', { cause: new Error('getaddrinfo ENOTFOUND tokens.test') }),
+  new DOMException('too slow', 'AbortError'),
+])('a first call gets the error of its wrapper: %s', async (error) => {
+  const { fetch } = await setUp(() => Promise.reject(error))
+  await expect(fetch('service://Web')).rejects.toBe(error)
 })
 
 test.each([

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { Socket } from 'node:net'
-import { setImmediate } from 'node:timers/promises'
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { Request as UndiciRequest } from 'undici'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createFetch, type CallError, type ServiceFetch } from '../../../src/fetch/index.ts'
@@ -145,40 +145,158 @@ test.each([{}, { connections: 1 }])(
   },
 )
 
-/** Lets one call in at a time, and starts it without the context of its caller. */
+/** Lets one call in at a time. */
 function oneByOne(send: typeof fetch): typeof fetch {
   let last: Promise<unknown> = Promise.resolve()
-  const inRoot = AsyncLocalStorage.snapshot()
   return (input, init) => {
-    const answer = last.then(() => inRoot(send, input, init))
+    const answer = last.then(() => send(input, init))
     last = answer.catch(() => undefined)
     return answer
   }
 }
 
-test.each([
-  ['changes each request', (send: typeof fetch) => send, {}],
-  ['changes each request, with a domain', (send: typeof fetch) => send, { domain: 'rollcall' }],
-  ['lets one call in at a time', oneByOne, {}],
-])('a call passes a wrapper around its client once, if that %s', async (_, wrap, options) => {
-  const { registry, urls, requests } = await clientOfWeb()
-  const client = createFetch(registry, options)
-  replaceFetch(wrap((url, init) => client((url as string).replace(/(?=#|$)/, '?a'), init)))
-  expect(await answersOf(fetch, urls)).toEqual(['real', 'real'])
-  expect(requests.map(({ url }) => url)).toEqual(['/a?a', '/a?a'])
-})
+/** Starts each call without the context of its caller. */
+function withoutContext(send: typeof fetch): typeof fetch {
+  const inRoot = AsyncLocalStorage.snapshot()
+  return (input, init) => inRoot(send, input, init)
+}
+
+const WRAPPERS: Record<string, (send: typeof fetch) => typeof fetch> = {
+  'passes calls on': (send) => send,
+  'builds a Request': (send) => (input, init) => send(new Request(input, init)),
+  'loses the context': withoutContext,
+  'is a queue': oneByOne,
+  'is a queue with a timer': (send) => {
+    const queue = oneByOne(send)
+    return (input, init) => sleep(1).then(() => queue(input, init))
+  },
+}
+
+test.each(Object.keys(WRAPPERS).flatMap((name) => [0, 1].map((at) => [name, at] as const)))(
+  'a wrapper around the client changes a call once, if it %s (URL %i)',
+  async (name, at) => {
+    const { client, urls, requests } = await clientOfWeb()
+    const send = WRAPPERS[name]!(client)
+    replaceFetch((url, init) => {
+      const headers = new Headers(init?.headers)
+      headers.append('via', 'w')
+      return send(url, { ...init, headers })
+    })
+    for (const _ of [1, 2]) expect(await answerOf(fetch(urls[at]!))).toBe('real')
+    const vias = requests.map(({ headers }) => headers.via)
+    // Without the context, only the second round shows that a call to an ordinary URL has come back.
+    expect(vias).toEqual([name === 'loses the context' && at === 1 ? 'w, w' : 'w', 'w'])
+  },
+)
+
+test.each([{}, { domain: 'rollcall' }])(
+  'a wrapper around the client that adds to the query sees later calls once, with %j',
+  async (options) => {
+    const { registry, urls, requests } = await clientOfWeb()
+    const client = createFetch(registry, options)
+    replaceFetch((url, init) => client((url as string).replace(/(?=#|$)/, '?a'), init))
+    for (const url of [...urls, ...urls]) expect(await answerOf(fetch(url))).toBe('real')
+    expect(requests.slice(1).map(({ url }) => url)).toEqual(['/a?a', '/a?a', '/a?a'])
+  },
+)
 
 test.each([
-  ['a service', 0, 'POST'],
-  ['an ordinary URL', 1, 'GET'],
-])('calls to %s that fill a queue around their client are each sent once', async (_, at, method) => {
+  ['a service', 0, 'POST', withoutContext, 11],
+  ['an ordinary URL', 1, 'GET', (send: typeof fetch) => send, 11],
+  ['an ordinary URL without their context', 1, 'GET', withoutContext, 12],
+])('calls to %s that fill a queue around their client are answered', async (_, at, method, wrap, sent) => {
   const { client, urls, requests } = await clientOfWeb()
-  const queue = oneByOne((url, init) => client(url, { ...init }))
-  replaceFetch(queue)
+  replaceFetch(oneByOne(wrap((url, init) => client(url, { ...init }))))
   const calls = Array.from({ length: 10 }, () => answerOf(fetch(urls[at]!, { method })))
   expect(await Promise.all(calls)).toEqual(Array(10).fill('real'))
+  await sleep(100)
   expect(await answerOf(fetch(urls[at]!))).toBe('real')
-  expect(requests).toHaveLength(11)
+  expect(await answerOf(fetch(urls[at]!, { method: 'POST' }))).toBe('real')
+  expect(requests).toHaveLength(sent + 1)
+})
+
+test('a call to a service is sent once by a queue that keeps only a Request', async () => {
+  const { client, requests } = await clientOfWeb()
+  replaceFetch(oneByOne(withoutContext((url, init) => client(new Request(url, init)))))
+  for (const url of ['service://Web/a', 'service://Web/b'])
+    expect(await answerOf(fetch(url, { method: 'POST' }))).toBe('real')
+  expect(requests.map(({ url }) => url)).toEqual(['/a', '/b'])
+})
+
+test('options keep what they inherit, also in a wrapper that loses the context', async () => {
+  const { client, urls, requests } = await clientOfWeb()
+  let rounds = 0
+  const send = withoutContext(client)
+  replaceFetch((url, init) => (++rounds > 9 ? Promise.reject(new Error('circle')) : send(url, init)))
+  await fetch(urls[1]!, Object.create({ method: 'DELETE' }) as RequestInit)
+  expect(requests.map(({ method }) => method)).toEqual(['DELETE'])
+})
+
+test('a client does not call itself through a cache that loses the context', async () => {
+  const { client, urls, requests } = await clientOfWeb()
+  const send = withoutContext(client)
+  replaceFetch(async (url, init) => (url === 'http://cached.test' ? new Response('cached') : send(url, init)))
+  expect(await answerOf(client('http://cached.test'))).toBe('cached')
+  expect([await answerOf(fetch(urls[1]!)), requests.length]).toEqual(['real', 1])
+})
+
+test.each([0, 1])(
+  'a call that a wrapper makes with the options of another is sent as given (URL %i)',
+  async (at) => {
+    const { registry, client, urls, requests } = await clientOfWeb()
+    for (const audit of [client, createFetch(registry)]) {
+      replaceFetch(async (url, init) => {
+        await answerOf(audit('service://Web/audit', { ...init, method: 'PUT' }))
+        return real(url, init)
+      })
+      for (const _ of [1, 2]) await answerOf(client(urls[at]!, { method: 'POST' }))
+      const sent = requests.splice(0).map(({ method, url }) => `${method} ${url}`)
+      expect(sent).toEqual(['PUT /audit', 'POST /a', 'PUT /audit', 'POST /a'])
+    }
+  },
+)
+
+test('a wrapper can lead calls to another URL of the client', async () => {
+  const { client, urls, requests } = await clientOfWeb()
+  replaceFetch((_, init) => client('service://Web/new', init))
+  for (const _ of [1, 2]) await answerOf(client(urls[1]!))
+  expect(requests.map(({ url }) => url)).toEqual(['/new', '/new'])
+})
+
+test('a wrapper around another client changes each call', async () => {
+  const { registry, client, urls, requests } = await clientOfWeb()
+  const other = createFetch(registry)
+  replaceFetch((url, init) => other(url, { ...init, headers: { authorization: 'T' } }))
+  for (const url of [...urls, ...urls]) await answerOf(client(url))
+  expect(requests.map(({ headers }) => headers.authorization)).toEqual(['T', 'T', 'T', 'T'])
+})
+
+test('a slow wrapper gets its first calls, also those that only wait for the work of another', async () => {
+  const { client, urls, requests } = await clientOfWeb()
+  let ready: Promise<void> | undefined
+  replaceFetch(() => (ready ??= sleep(2500)).then(() => new Response('mocked')))
+  expect([await answersOf(client, urls), requests]).toEqual([['mocked', 'mocked'], []])
+})
+
+test('a slow mock on a fake clock gets its first call', async () => {
+  const { client, requests } = await clientOfWeb()
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  replaceFetch(() => new Promise((resolve) => setTimeout(() => resolve(new Response('mocked')), 4000)))
+  const answer = answerOf(client('service://Web'))
+  await vi.advanceTimersByTimeAsync(4000)
+  vi.useRealTimers()
+  expect([await answer, requests]).toEqual(['mocked', []])
+})
+
+test('a wrapper gets the very arguments of a call to an ordinary URL', async () => {
+  const { client, urls } = await clientOfWeb()
+  const seen: unknown[] = []
+  replaceFetch((_, init) => Promise.resolve(new Response(String(seen.push(init)))))
+  const init = Object.freeze({ method: 'PUT' })
+  await Promise.all([client(urls[1]!, init), client(`${urls[1]}/b`)])
+  expect(seen[0]).toBe(init)
+  expect(seen[1]).toBeUndefined()
 })
 
 test('a wrapper that holds its first call for long does not send it again, and gets the later calls', async () => {
@@ -197,7 +315,7 @@ test('a wrapper that holds its first call for long does not send it again, and g
 test('a slow server behind a new wrapper gets each call once', async () => {
   const registry = await localRegistry()
   const { handle, requests } = await addServer(registry, (_, response) =>
-    setTimeout(() => response.end('slow'), 1300),
+    setTimeout(() => response.end('slow'), 2500),
   )
   const clients = [createFetch(registry), createFetch(registry)]
   replaceFetch((url, init) => real(url, init))
