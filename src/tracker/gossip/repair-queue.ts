@@ -3,7 +3,7 @@ import { TokenBucket } from '../../base/token-bucket.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 
 /** A node may send so many repair messages at once, and as many again in each `downPeriodMs`. */
-export const REPAIR_BUDGET = 64
+const REPAIR_BUDGET = 64
 
 /** The kinds of repair messages, the most urgent first, and how much of the budget each must leave for those before it. */
 const RESERVES = {

@@ -7,7 +7,7 @@ import type { Gaps } from './gaps.ts'
 import type { SyncCause } from './sync-counts.ts'
 
 /** Shortest time between two turns, ms. While a cluster forms there are gaps of many owners, and one sync fills all of them. */
-export const MIN_PAUSE_MS = 250
+const MIN_PAUSE_MS = 250
 /** Longest time between two turns while writes are missing or syncs fail, ms. */
 const MAX_RETRY_MS = 30_000
 /** Part of a pause that is random, so that nodes which started together do not always sync together. */
