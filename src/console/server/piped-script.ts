@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs'
 import type { REPLServer } from 'node:repl'
-import { clearTimeout, performance, setTimeout } from '../../base/timers.ts'
+import { clearTimeout, performance, setImmediate, setTimeout } from '../../base/timers.ts'
 import type { Outcome } from './code/evaluate.ts'
-import { splitSteps, type Step } from './code/statements.ts'
+import { Pauses } from './code/pauses.ts'
+import { functionsToHoist, splitSteps, type Step } from './code/statements.ts'
 import { readInput, type Reading } from './code/syntax.ts'
 import { afterPendingInput } from './pending-input.ts'
 
@@ -10,6 +11,8 @@ import { afterPendingInput } from './pending-input.ts'
 const QUIET_MS = 25
 /** A writer that never pauses has its lines run so often. */
 const MAX_COLLECT_MS = 500
+/** Statements that have blocked the process for so long get a pause, even if they hold a promise. */
+const MAX_BUSY_MS = 1_000
 
 const CUT_OFF = 'the input ends inside a statement'
 
@@ -20,17 +23,17 @@ interface ScriptPorts {
   fail(error: unknown): void
 }
 
-/**
- * Runs piped text. As in a file, nothing else runs between two statements, unless the first awaits. So it collects the
- * text until its writer ends or pauses.
- */
+/** Runs piped text. It collects the text until its writer ends or pauses, because its `Pauses` depend on later lines. */
 export class PipedScript {
   readonly #repl: REPLServer
   readonly #ports: ScriptPorts
+  readonly #pauses = new Pauses()
   /** Whole lines that are no step yet. */
   #lines = ''
   #openLine = ''
   #collectsSince: number | undefined
+  /** When the first statement of this turn of the event loop began. */
+  #busySince: number | undefined
   #done = Promise.resolve()
   #quietTimer: NodeJS.Timeout | undefined
   #isStopped = false
@@ -82,9 +85,18 @@ export class PipedScript {
       .catch((error: unknown) => this.#ports.fail(error))
   }
 
+  #busyMs(): number {
+    if (this.#busySince === undefined) setImmediate(() => (this.#busySince = undefined))
+    this.#busySince ??= performance.now()
+    return performance.now() - this.#busySince
+  }
+
   async #run(steps: readonly Step[], heldBack: readonly Step[] = []): Promise<void> {
-    for (const step of [...steps, ...heldBack]) this.#hoistFunctions(step)
-    for (const step of steps) {
+    for (const each of functionsToHoist([...steps, ...heldBack], this.#repl.context))
+      void this.#ports.evaluate(each)
+    const pauses = this.#pauses.before(steps)
+    for (const [index, step] of steps.entries()) {
+      if (pauses[index] === true || this.#busyMs() > MAX_BUSY_MS) await new Promise<void>(afterPendingInput)
       if (this.#isStopped) return
       if (step.is === 'command') {
         if (step.name === 'exit') this.stop()
@@ -100,15 +112,6 @@ export class PipedScript {
       if ('code' in step) (Reflect.get(this.#repl, 'lines') as string[]).push(step.code.trimEnd())
       if (outcome.value !== undefined) this.#ports.print(outcome.value)
     }
-  }
-
-  /** A script may call a function above its declaration. */
-  #hoistFunctions(step: Step): void {
-    if (step.is !== 'complete') return
-    const { context } = this.#repl
-    for (const node of step.program.body)
-      if (node.type === 'FunctionDeclaration' && !(node.id.name in context))
-        void this.#ports.evaluate(readInput(step.code.slice(node.start, node.end)))
   }
 }
 

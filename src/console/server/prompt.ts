@@ -7,8 +7,9 @@ import { LOGGERS, writeLine } from '../../tracker/log/logger.ts'
 import type { TerminalInfo } from '../message.ts'
 import { printable } from '../output/table.ts'
 import { trackerOf, type Subject } from '../subject.ts'
-import { Evaluator } from './code/evaluate.ts'
-import { readInput } from './code/syntax.ts'
+import { Evaluator, type Outcome } from './code/evaluate.ts'
+import { functionsToHoist, splitPaste } from './code/statements.ts'
+import { readInput, type Reading } from './code/syntax.ts'
 import { setStoppableInterval } from './code/time-limit.ts'
 import { completeNames } from './name-completion.ts'
 import { nodeRepl } from './node-repl.ts'
@@ -46,6 +47,8 @@ export class Prompt implements CallbackOwner {
   readonly #repl: REPLServer
   /** In it, the `repl` catches the errors of timers and promises, and gives them to its writer. */
   #scope: Context | undefined
+  /** The first lines of a paste, while the `repl` collects the others. */
+  #pasted: string | undefined
 
   constructor(subject: Subject, client: Client, maxBlockMs: number) {
     this.#subject = subject
@@ -128,7 +131,8 @@ export class Prompt implements CallbackOwner {
       output: this.terminal,
       terminal,
       useColors: colours,
-      eval: (code, _context, _file, done) => this.#evaluateLine(code, done),
+      // Newer versions of Node join the lines of an input with a carriage return.
+      eval: (code, _context, _file, done) => this.#evaluateLine(code.replaceAll(/\r\n?/g, '\n'), done),
       writer: (given: unknown) => {
         const value = unsealed(given)
         // Only a person who is still there has results here. All else is an error of a timer or a promise.
@@ -156,18 +160,25 @@ export class Prompt implements CallbackOwner {
       return
     }
     if (this.input.isContinued) {
+      this.#pasted = code
       done(new (nodeRepl().Recoverable)(new SyntaxError()), undefined)
       return
     }
     // Its `if` has run already. The lines after it would run the other branch too.
     if (SECOND_BRANCH.test(code)) this.input.stop()
-    const input = readInput(code)
+    const isPaste = this.#pasted !== undefined && code.startsWith(this.#pasted)
+    const inputs = isPaste ? splitPaste(code) : []
+    const [input = readInput(code)] = inputs
     if (input.is === 'unfinished') {
       done(openCommandError(code, this.#names) ?? new (nodeRepl().Recoverable)(input.error), undefined)
       return
     }
+    this.#pasted = undefined
+    // Otherwise, output would be followed by the prompt of an unfinished statement.
+    this.#repl.clearBufferedCommand()
     this.input.run(
-      (signal) => this.#evaluator.evaluate(input, signal),
+      (signal) =>
+        inputs.length > 1 ? this.#evaluateAll(inputs, signal) : this.#evaluator.evaluate(input, signal),
       (outcome) => {
         if (this.hasLeft) return
         if (outcome === undefined) this.terminal.write('Interrupted\n')
@@ -175,6 +186,22 @@ export class Prompt implements CallbackOwner {
         done(null, outcome !== undefined && 'value' in outcome ? outcome.value : undefined)
       },
     )
+  }
+
+  /** Runs the statements of a paste up to the first error. Prints each result but the last, which it returns. */
+  async #evaluateAll(inputs: readonly Reading[], signal: AbortSignal): Promise<Outcome> {
+    for (const each of functionsToHoist(inputs, this.#repl.context)) void this.#evaluator.evaluate(each)
+    let outcome: Outcome = { value: undefined }
+    for (const input of inputs) {
+      if ('error' in outcome || signal.aborted) break
+      if (outcome.value !== undefined) {
+        Object.assign(this.#repl, { last: outcome.value })
+        this.terminal.write(`${this.#repl.writer(outcome.value)}\n`)
+      }
+      const started = this.#evaluator.evaluate(input, signal)
+      outcome = started instanceof Promise ? await started : started
+    }
+    return outcome
   }
 
   #defineGlobals(): void {

@@ -10,6 +10,8 @@ const MAX_SIZE = 4_000_000
 const MAX_MS = 1_000
 /** Data is seldom deeper. Objects that refer to each other, such as sockets, reach it at once. */
 const MAX_DEPTH = 20
+/** The first characters of a value may be deeper, so that a small tree is whole. */
+const SMALL = { size: 64_000, depth: 100 }
 /** `inspect` prints an entry, or an instance, in at most so many times the length of its JSON. */
 const SIZE_PER_JSON = 6
 
@@ -22,7 +24,7 @@ interface Attempt {
 }
 
 const whole = (maxSize: number): Attempt => ({
-  options: { depth: MAX_DEPTH, maxArrayLength: maxSize / 4, maxStringLength: maxSize },
+  options: { depth: SMALL.depth, maxArrayLength: maxSize / 4, maxStringLength: maxSize },
   maxSize,
 })
 
@@ -94,10 +96,11 @@ export class ValuePrinter {
 function fits({ options, maxSize }: Attempt, print: (options: InspectOptions) => void): boolean {
   const deadline = performance.now() + (MAX_MS * maxSize) / MAX_SIZE
   let size = 0
-  function stylize(this: { readonly indentationLvl?: number } | undefined, text: string): string {
+  function stylize(this: { readonly indentationLvl?: number } | undefined, text: unknown): unknown {
     const indentation = this?.indentationLvl ?? 0
-    size += indentation + text.length + 2
-    if (indentation > 2 * MAX_DEPTH || performance.now() > deadline) size = Infinity
+    size += indentation + String(text).length + 2
+    const maxDepth = size > SMALL.size ? MAX_DEPTH : SMALL.depth
+    if (indentation > 2 * maxDepth || performance.now() > deadline) size = Infinity
     if (size > maxSize) throw new RangeError('The value is too large to print')
     return text
   }
@@ -109,11 +112,16 @@ function fits({ options, maxSize }: Attempt, print: (options: InspectOptions) =>
   return size <= maxSize
 }
 
-/** A `Buffer` ignores the options of `inspect`, and shows 50 bytes. */
+const WHOLE_BUFFER: unknown = Object.create(Buffer.prototype as object, {
+  [inspect.custom]: {
+    value(this: Buffer): string {
+      return `<Buffer${this.toString('hex').replaceAll(/../g, ' $&')}>`
+    },
+  },
+})
+
+/** A `Buffer` ignores the options of `inspect`, and shows 50 bytes. So a view of its bytes is printed in its place. */
 const withAllBytes = (value: unknown): unknown =>
   Buffer.isBuffer(value) && value.length > 50 && 3 * value.length < MAX_SIZE
-    ? {
-        [inspect.custom]: () => `<Buffer${value.toString('hex').replaceAll(/../g, ' $&')}>`,
-        toString: () => value.toString(),
-      }
+    ? Object.setPrototypeOf(value.subarray(), WHOLE_BUFFER as object)
     : value

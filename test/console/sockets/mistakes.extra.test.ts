@@ -26,6 +26,7 @@ test.each([
   "registry.on('service_up', (e) => setTimeout(() => e.a.b))",
   "registry.on('service_up', (e) => { Promise.resolve().then(() => e.a.b) })",
   "registry.on('service_up', registry.freeze.bind(null))",
+  "const log = registry.freeze.bind(null); ['service_up'].forEach((name) => registry.on(name, log))",
   "registry.once('service_up', tracker.topics)",
   "registry.waitFor('Mail').then((e) => e.a.b)",
   "registry.watch('Mail').subscribe((e) => e.instances[0]?.a.b)",

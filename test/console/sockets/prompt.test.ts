@@ -41,6 +41,31 @@ test('the terminal is asked to mark pastes, and an error ends the rest of one', 
   expect([registry.frozen, shown().startsWith('\x1b[?2004h')]).toEqual([false, true])
 })
 
+test.each([
+  ['const a = 1\r[a, 2].length\r', ['2']],
+  ['const a = 1\r(await 5)\r`${a}`\r{ a, b: 2 }\r', ['5', "'1'", '{ a: 1, b: 2 }']],
+  ['20 + 1\r_ * 2\rconst a = 1\r', ['21', '42']],
+  ['[7]\r  [0]\r', ['7']],
+  ['late()\rfunction late() { return 1 }\r', ['1']],
+  ['const a = Promise.reject(1)\rawait a.catch(String)\r', ["'1'"]],
+  ['1\r2 +* 3\r[\r', ['1', "SyntaxError: Unexpected token '*'"]],
+  ['1\rthrow 2\r3\r', ['1', 'Uncaught 2']],
+])('the paste %j shows %j, and then the normal prompt', async (text, results) => {
+  const { enter } = await open()
+  const shown = stripVTControlCharacters(await enter(`${pasted(text)}600 * 7\r`, '4200'))
+  const lines = shown.split(/\r*\n/).filter((line) => !/^(?:billing-1>|\.\.\.|\|) /.test(line))
+  expect(lines).toEqual([...results, '4200'])
+  expect(shown).toMatch(/^(?:billing-1> )+600/m)
+})
+
+test('Ctrl-C drops the rest of a paste', async () => {
+  const { registry, enter } = await open()
+  await enter(pasted("300 * 3\rawait registry.waitFor('Mail')\rregistry.freeze()\r"), '900')
+  await enter('\x03', 'Interrupted')
+  await enter("void registry.register({ name: 'Mail', version: '1.0.0' })\r600 * 7\r", '4200')
+  expect(registry.frozen).toBe(false)
+})
+
 test('an else that comes too late drops its branch', async () => {
   const { registry, enter } = await open()
   await enter('if (true) 300 * 3\r', '900')
@@ -58,6 +83,7 @@ test.each([
   'const found = lookpu()',
   'let found = lookpu()',
   'const other = 1, { found } = lookpu()',
+  'const found = 1, other = lookpu()',
   'lookpu(); const found = 1',
   'const found = await lookpu()',
   'class found extends lookpu() {}',

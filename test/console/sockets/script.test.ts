@@ -34,7 +34,24 @@ test.each([
   ['for (var n of [1, 2]) await n\nn', '2'],
   ['for (let n = 0; n < 2; n++) await n\ntypeof n', "'undefined'"],
   ['await null; class A {}; function b() {}\nA.name + b.name', "'Ab'"],
-  ['Promise.resolve().then(() => console.log(2)), 0\nconsole.log(1)', '0\n1\n2'],
+  ['Promise.resolve().then(() => console.log(2)), 0\nconsole.log(1)', '0\n2\n1'],
+  ['let r\nPromise.resolve(3).then((v) => { r = v }); 0\nr', '0\n3'],
+  ["const a = Promise.reject(1)\nconsole.log('on')\nawait undefined\nawait a.catch(String)", "on\n'1'"],
+  ['const all = []\nall.push(Promise.reject(1))\n2\n(await Promise.allSettled(all)).length', '1\n2\n1'],
+  ['let a\nfunction start() { a = Promise.reject(1) }\nstart()\nvoid a.catch(console.log)', '1'],
+  [
+    'const a = Promise.reject(1)\nvoid end()\nasync function end() { console.log(await a.catch(String)) }',
+    '1',
+  ],
+  ['const end = (a) => a.catch(console.log)\nconst a = Promise.reject(1)\nvoid end(a)', '1'],
+  ['const get = () => cfg.port\nconst cfg = { port: 1 }, port = get()\nport', '1'],
+  ['function a() { return b() }; function b() { return 1 }; await 0\nfunction b() { return 2 }\na()', '0\n2'],
+  ['function f() { return 1 }; await 0; f = () => 2; 0\nf()', '0\n2'],
+  ['1; let a = 2\n3; const b = 4\n5; class C {}', '1\n3\n5'],
+  ["import('node:os') instanceof Promise", 'true'],
+  ["console.log('%j', Buffer.alloc(60))", JSON.stringify(Buffer.alloc(60))],
+  ["console.log('%s', Buffer.alloc(60, 'a'))", 'a'.repeat(60)],
+  ["({ [util.inspect.custom]: (_, { stylize }) => stylize(5, 'number') })", '5'],
   ['const a = Promise.reject(1)\nconst b = [a]\n;(await Promise.allSettled(b))[0].status\n', "'rejected'"],
   ['await undefined\nconst a = Promise.reject(1)\ntry { await a } catch (n) { console.log(n) }', '1'],
   ["new Error('a value')\n1", 'Error: a value\n1'],
@@ -48,6 +65,11 @@ test.each([
   '.filter(Boolean)',
   'return 1',
   "JSON.parse('{')",
+  'void Promise.reject(new Error())',
+  'void Promise.reject(new Error())\n.exit',
+  'const a = Promise.reject(new Error())\n.exit\nawait a',
+  'const check = async () => { throw new Error() }\ncheck()\nawait registry.freeze()',
+  'process.nextTick(() => null.x)',
   'void Promise.reject(new Error())\nawait new Promise(setImmediate)',
   'await new Promise(() => setTimeout(() => null.x))',
   'registry.subscribe(() => null.x)',
@@ -59,6 +81,27 @@ test.each([
   expect(await run.code).toBe(1)
   expect(run.out()).toMatch(/Error|Uncaught/)
   expect(await runLines(path, 'registry.frozen')).toBe('false\n')
+})
+
+test.each(['.stop', '.exit', '.stop\nawait 0'])('a watch prints before %j', async (end) => {
+  const script = `watch('Mail')\nconst mail = registry.register({ name: 'Mail', version: '1.0.0' })\n${end}`
+  expect(await runLines(await open(), script)).toMatch(/no instances\n.*1\.0\.0 on billing-1/)
+})
+
+test('a long script that holds a promise lets the process run', async () => {
+  const work = 'for (const end = Date.now() + 100; Date.now() < end; );\n'.repeat(12)
+  const script = `let hasRun = false\nconst held = new Promise(setImmediate)\nvoid setImmediate(() => (hasRun = true))\n${work}hasRun\nvoid (await held)`
+  expect(await runLines(await open(), script)).toBe('true\n')
+})
+
+test('a constant whose name is taken does not compute its value', async () => {
+  const shown = await runLines(await open(), 'var a = 1\nconst a = console.log(2)')
+  expect(shown).toBe("SyntaxError: Identifier 'a' has already been declared\n")
+})
+
+test('a small value is whole, also if it is deep', async () => {
+  const script = "let tree = 'leaf'; for (let n = 0; n < 30; n++) tree = { children: [tree] }"
+  expect(await runLines(await open(), script)).toMatch(/'leaf'[^(]*$/)
 })
 
 test('a continuation that comes after its statement has run stops the script', async () => {
@@ -97,7 +140,8 @@ test.each([
     'are in a promise',
     'let all = [1]; for (let n = 0; n < 15; n++) all = [all, all, all, all]; all = Promise.resolve(all); 0',
   ],
-  ['are deep', 'let all = {}; for (let n = 0; n < 50; n++) all = { all }; 0'],
+  ['are deep', 'let all = {}; for (let n = 0; n < 500; n++) all = { all }; 0'],
+  ['are deep lists', 'let all = []; for (let n = 0; n < 500; n++) all = [all]; 0'],
   ['are many', "const all = Array(1e6).fill({ name: 'one' })"],
   ['are long', "const all = 'x'.repeat(1e7)"],
   [

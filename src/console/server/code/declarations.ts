@@ -1,9 +1,12 @@
 import type { AnyNode, Program } from 'acorn'
 import { HELPERS, type Edits } from './edits.ts'
-import { childrenOf, nodesOfLine } from './syntax.ts'
+import { blanked, childrenOf, nodesOfLine } from './syntax.ts'
 
 /** The global names that an input declares. Its caller declares the first two kinds, and the edited input assigns them. */
 export type Declared = Readonly<Record<'var' | 'let' | 'const', string[]>>
+
+/** Like a declaration, a statement that begins so leaves the result of the input as it is. */
+const NO_RESULT = 'var {} = '
 
 /**
  * Separates the global declarations of an input from their values. If the value of a plain `const` or `let` fails, V8
@@ -18,35 +21,54 @@ export function separateDeclarations(
   isVariable: (name: string) => boolean,
 ): Declared {
   const declared: Declared = { var: [], let: [], const: [] }
-  const first = program.body.find((each) => !('directive' in each)) ?? program
   for (const [node, parent] of nodesOfLine(program)) {
     const isTop = parent === program
     if (node.type === 'FunctionDeclaration' && node.id && isInFunction) {
-      const publish = `;globalThis.${node.id.name} = ${node.id.name};`
       declared.var.push(node.id.name)
-      if (isTop) edits.wrap({ start: first.start, end: program.end }, publish)
-      else edits.wrap(node, '', publish)
+      edits.wrap(node, '', `;globalThis.${node.id.name} = ${node.id.name};`)
     } else if (node.type === 'ClassDeclaration' && node.id && isTop) {
       declared.let.push(node.id.name)
-      edits.wrap(node, `void (${node.id.name} = `, ');')
+      edits.wrap(node, `${NO_RESULT}[${node.id.name} = `, '];')
     } else if (node.type === 'VariableDeclaration') {
       const { kind, start, declarations } = node
       if (kind === 'var' ? !isInFunction : !isTop || kind.endsWith('using')) continue
       const names = declarations.flatMap(({ id }) => namesIn(id))
-      if (kind === 'const' && !isInFunction && !names.some(isVariable)) {
+      // Constants become global at the end of their declaration. That is too late for a function that it calls.
+      if (
+        kind === 'const' &&
+        !isInFunction &&
+        !names.some(isVariable) &&
+        !declarations.slice(1).some(calls)
+      ) {
         declared.const.push(...names)
-        edits.wrap(node, '{', `;${HELPERS}.declareConstants({ ${names.join()} })}`)
+        edits.wrap(node, '{', `;${NO_RESULT}[${HELPERS}.declareConstants({ ${names.join()} })]}`)
         continue
       }
       declared[kind === 'var' ? 'var' : 'let'].push(...names)
       edits.blank(start, kind)
       if (('left' in parent && parent.left === node) || ('init' in parent && parent.init === node)) continue
       const end = declarations.at(-1)?.end ?? node.end
-      edits.wrap({ start, end }, 'void (', end === node.end ? ');' : ')')
+      edits.wrap({ start, end }, `${NO_RESULT}[`, end === node.end ? '];' : ']')
     }
   }
   return declared
 }
+
+/** Splits an input into its global functions and its other statements. Each keeps its line and column. */
+export function separateFunctions(code: string, program: Program): { functions: string; rest: string } {
+  let [functions, rest] = ['', '']
+  for (const node of program.body) {
+    const gap = blanked(code.slice(rest.length, node.start))
+    const text = code.slice(node.start, node.end)
+    const empty = `;${blanked(text.slice(1))}`
+    functions += gap + (node.type === 'FunctionDeclaration' || 'directive' in node ? text : empty)
+    rest += gap + (node.type === 'FunctionDeclaration' ? empty : text)
+  }
+  return { functions, rest }
+}
+
+const calls = (node: AnyNode): boolean =>
+  [...nodesOfLine(node)].some(([{ type }]) => /^(?:Call|New|TaggedTemplate)Expression$/.test(type))
 
 function namesIn(pattern: AnyNode): string[] {
   if (pattern.type === 'Identifier') return [pattern.name]

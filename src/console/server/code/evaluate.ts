@@ -3,10 +3,10 @@ import { resolve } from 'node:path'
 import { constants as vmConstants, runInContext, Script, type Context } from 'node:vm'
 import type { AnyNode, Program } from 'acorn'
 import { handOver, setOwner, type CallbackOwner } from '../../../base/owned-callbacks.ts'
-import { separateDeclarations, type Declared } from './declarations.ts'
+import { separateDeclarations, separateFunctions, type Declared } from './declarations.ts'
 import { Edits, HELPERS, withoutInsertions } from './edits.ts'
 import { addInterruption, Interruption, LINE } from './interruption.ts'
-import { awaits, childrenOf, nodesOfLine, type Reading } from './syntax.ts'
+import { awaits, childrenOf, nodesOfLine, readInput, type Reading } from './syntax.ts'
 import { addLoopTimers, LoopClock, LoopTimer } from './time-limit.ts'
 
 export type Outcome = { readonly value: unknown } | { readonly error: unknown }
@@ -34,11 +34,18 @@ export class Evaluator {
     this.#context = context
     this.#isTaken = new Map()
     const clock = new LoopClock()
+    const promises = runInContext('Promise', context) as PromiseConstructor
     const helpers = {
       clock,
       timeLoop: () => new LoopTimer(clock, this.#maxBlockMs),
       declareConstants: (values: object) => this.#declareConstants(values),
-      import: (...args: unknown[]) => (this.#import ??= importFrom(resolve('console')))(...args),
+      import: (...args: unknown[]) =>
+        promises.resolve((this.#import ??= importFrom(resolve('console')))(...args)),
+      own: (value: unknown) => {
+        if (typeof value === 'function' && value.name.startsWith('bound ') && Object.isExtensible(value))
+          setOwner(value, this.#owner)
+        return value
+      },
       pass: (argument: unknown) => (handOver(argument, this.#owner), argument),
     }
     // A constant is much faster than a property of the context.
@@ -62,6 +69,12 @@ export class Evaluator {
     let constants: readonly string[] = []
     try {
       const isAsync = awaits(input.program)
+      // An input that awaits runs in a function. Its own functions must be global, so that later inputs can replace them.
+      if (isAsync && input.program.body.some(({ type }) => type === 'FunctionDeclaration')) {
+        const { functions, rest } = separateFunctions(input.code, input.program)
+        const outcome = this.evaluate(readInput(functions))
+        return 'error' in outcome ? outcome : this.evaluate(readInput(rest), signal)
+      }
       const { code, declared } = this.#edit(input.code, input.program, isAsync, signal !== undefined)
       const script = new Script(code, {
         filename: code === input.code ? 'console' : `console#${this.#edited.push(code) - 1}`,
@@ -124,14 +137,22 @@ export class Evaluator {
   }
 
   #declareVariables(declared: Declared): void {
-    const taken = declared.const.find((name) => this.#isTaken.has(name))
-    if (taken !== undefined) throw new SyntaxError(`Identifier '${taken}' has already been declared`)
+    for (const name of declared.const) this.#checkIsFree(name)
     const fresh = declared.let.filter((name) => this.#isTaken.get(name) !== false)
     const code = [...fresh.map((name) => `let ${name};`), ...declared.var.map((name) => `var ${name};`)].join(
       '',
     )
     if (code !== '') runInContext(code, this.#context, { displayErrors: false })
     for (const name of fresh) this.#isTaken.set(name, false)
+  }
+
+  /** V8 names the first name that is taken. That of the helpers always is, so nothing gets declared. */
+  #checkIsFree(name: string): void {
+    try {
+      runInContext(`let ${name}, ${HELPERS}`, this.#context, { displayErrors: false })
+    } catch (error) {
+      if ((error as SyntaxError).message.includes(`'${name}'`)) throw error
+    }
   }
 
   #declareConstants(values: object): void {
@@ -152,8 +173,17 @@ function addHandovers(edits: Edits, program: Program): void {
     const isArgument = parent.type === 'CallExpression' && node !== parent.callee
     if (isArgument && !/Literal|Function|Object|Array|Spread/.test(node.type))
       edits.wrap(node, `${HELPERS}.pass(`, ')')
+    // What the line binds and stores is its own function, whoever passes it on.
+    if (binds(node) && /^(?:VariableDeclarator|AssignmentExpression|Property)$/.test(parent.type))
+      edits.wrap(node, `${HELPERS}.own(`, ')')
   }
 }
+
+const binds = (node: AnyNode): boolean =>
+  node.type === 'CallExpression' &&
+  node.callee.type === 'MemberExpression' &&
+  node.callee.property.type === 'Identifier' &&
+  node.callee.property.name === 'bind'
 
 /** An `import()` in a script of `node:vm` would write a warning to the stderr of the process. */
 function redirectImports(edits: Edits, node: AnyNode): void {

@@ -1,4 +1,4 @@
-import { readInput, type Reading } from './syntax.ts'
+import { blanked, readInput, type Reading } from './syntax.ts'
 
 /** Statements that end at the end of a line, or a command such as `.exit`. */
 export type Step = Reading | { readonly is: 'command'; readonly name: string; readonly argument: string }
@@ -15,8 +15,13 @@ const MAY_CONTINUE = /^[-+/([`]/
  * Splits the whole lines of a script into steps, and returns the text that must wait for more.
  *
  * @param input - `flowing` holds the last statement back, because the next line may continue it
+ * @param read - reads the statements in this range of the text
  */
-export function splitSteps(text: string, input: 'flowing' | 'quiet'): { steps: Step[]; rest: string } {
+export function splitSteps(
+  text: string,
+  input: 'flowing' | 'quiet',
+  read = (start: number, end: number): Reading => readInput(text.slice(start, end)),
+): { steps: Step[]; rest: string } {
   const steps: Step[] = []
   const tokenAfter = (at: number): number => {
     GAP.lastIndex = at
@@ -45,12 +50,31 @@ export function splitSteps(text: string, input: 'flowing' | 'quiet'): { steps: S
     // Such a line ends no statement. To parse a long list again after each item would block the process.
     const isOpen = end < text.length && /[,{[(]$/.test(line.trimEnd()) && !line.includes('//')
     if (name === undefined && (isOpen || mayGoOn(first, tokenAfter(end)))) continue
-    const step: Step =
-      name === undefined ? readInput(text.slice(first, end)) : { is: 'command', name, argument }
+    const step: Step = name === undefined ? read(first, end) : { is: 'command', name, argument }
     if (step.is === 'unfinished') continue
     steps.push(step)
     start = end
     end = first = tokenAfter(end)
   }
   return { steps, rest: first < text.length ? text.slice(start) : '' }
+}
+
+/** Splits pasted lines as a script. Each statement keeps its line and column. */
+export function splitPaste(text: string): readonly Reading[] {
+  const { steps, rest } = splitSteps(text, 'quiet', (start, end) => {
+    const lines = text.slice(0, start).split('\n')
+    return readInput('\n'.repeat(lines.length - 1) + blanked(lines.at(-1) ?? '') + text.slice(start, end))
+  })
+  const inputs = steps.filter((step) => step.is !== 'command')
+  return rest === '' || inputs.some(({ is }) => is === 'invalid') ? inputs : [readInput(rest)]
+}
+
+/** A script may call a function above its declaration. Yields the declarations whose names are free. */
+export function* functionsToHoist(steps: readonly Step[], context: object): Generator<Reading> {
+  for (const step of steps) {
+    if (step.is !== 'complete') continue
+    for (const node of step.program.body)
+      if (node.type === 'FunctionDeclaration' && !(node.id.name in context))
+        yield readInput(step.code.slice(node.start, node.end))
+  }
 }

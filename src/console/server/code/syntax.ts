@@ -56,6 +56,9 @@ function importHint(code: string, at: number): string | undefined {
   return `Cannot use import statement at the console. Use a dynamic import: ${pattern && `const ${pattern} = `}await import(${source})`
 }
 
+/** Spaces in place of the code, so that the code after it keeps its line and column. */
+export const blanked = (code: string): string => code.replaceAll(/./g, ' ')
+
 /** Whether the code inside this node has its own scope, and may run when the line is over. */
 export const runsLater = (node: AnyNode): boolean =>
   'params' in node || node.type === 'PropertyDefinition' || node.type === 'StaticBlock'
