@@ -124,7 +124,7 @@ module.exports = {
       '^src/tracker/ports\\.ts$',
       '^src/registry/(definition/definition|lookup/query|versions/generation-cache)\\.ts$',
       '^node_modules/undici/',
-      '^(node:)?(crypto|async_hooks|diagnostics_channel|net|perf_hooks|stream)$',
+      '^(node:)?(crypto|async_hooks|diagnostics_channel|net|perf_hooks|stream|timers)$',
     ]),
     only('proxy', [
       REGISTRY_API,

@@ -52,3 +52,14 @@ test('nodes that start together are a load, but not those of a rolling restart',
   time.ms += 30_000
   expect(load.stretch).toBe(1)
 })
+
+test('the delays of one peer lengthen the waits for others only when a second peer or the node itself is late', () => {
+  for (const second of ['b', undefined]) {
+    const { load } = setUp()
+    load.observe(500, 'a')
+    load.observe(10, 'b')
+    expect([load.stretch, load.stretchFor('a'), load.stretchFor('c')]).toEqual([2, 2, 1])
+    load.observe(300, second)
+    expect(load.stretchFor('c')).toBe(2)
+  }
+})

@@ -67,20 +67,6 @@ test.each(['cpuShare', 'bytesPerSecond'])('%s must be above 0', async (option) =
   await expect(start()).rejects.toThrow(new RegExp(`${option}.*must be a number above 0`))
 })
 
-test('one slow node does not make a healthy one slower to avoid a third that hangs', async () => {
-  await onSeeds(effort(10, 4), {}, async (net) => {
-    const [healthy, slow, hung] = (await cluster(3, { net })) as Three
-    await net.run(60_000)
-    for (let n = 0; n < 8; n++) {
-      slow.stall(1_500)
-      await net.run(3_000)
-    }
-    hung.stall(60_000)
-    const isAvoided = () => healthy.tracker.nodes().some(({ id, suspicion }) => id === hung.id && suspicion)
-    await net.until('it is avoided', 4_100, isAvoided, 50)
-  })
-})
-
 test('nodes that have just started together find each other soon when their only seed dies', async () => {
   await onSeeds(3, { realistic: true }, async (net) => {
     const [seed, ...others] = await cluster(20, { net, seeds: 1, profile: 'lan' })

@@ -70,8 +70,10 @@ test('a lever ends although nobody confirms its successor', async () => {
     const first = pull(admin, OUT)
     await net.run(TOLD_MS)
     pull(admin, OUT)
+    // The release must not overtake the order.
+    await net.run(6)
     admin.registry.levers.release(first)
-    await net.run(30)
+    await net.run(24)
     admin.crash()
     await net.run(CHALLENGE_MS + TOLD_MS)
     expect([leverIds(caller), caller.events('lever_pulled').length]).toEqual([[], 1])

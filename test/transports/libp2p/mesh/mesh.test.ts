@@ -216,8 +216,9 @@ describe('mesh', () => {
     load.stretch = 5
     join()
     for (const peer of peers(12)) learn(peer)
+    while (timeouts.length === 0) await vi.advanceTimersByTimeAsync(100)
     // Each further neighbour waits for 4 × 1.5 s.
-    await vi.advanceTimersByTimeAsync(9_000)
+    await vi.advanceTimersByTimeAsync(5_800)
     expect(timeouts).toEqual([20_000])
     load.stretch = 1
     await vi.advanceTimersByTimeAsync(2_000)
