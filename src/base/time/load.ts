@@ -65,6 +65,10 @@ export class MeasuredLoad implements Load {
     return (this.#slowPeer ?? peer) === peer ? this.stretch : this.#forStarts
   }
 
+  get areManyStarting(): boolean {
+    return this.#forStarts > 1
+  }
+
   get #forStarts(): number {
     return Math.min(MAX_STRETCH, 1 + Math.max(0, this.#recentStarts - FEW_STARTS) / STARTS_PER_STEP)
   }

@@ -8,10 +8,10 @@ import type { Writer } from '../../core/writer.ts'
 import { encodeBeat } from '../../wire/gossip.ts'
 import type { TrafficCounter } from '../traffic-counter.ts'
 import { heartbeatPeriods, type ResolvedTrackerOptions } from '../options.ts'
-import { SLOW, type Load } from '../../base/time/load.ts'
+import { SLOW, type MeasuredLoad } from '../../base/time/load.ts'
 import type { OwnHead } from '../trust/own-head.ts'
 import { FlushSchedule } from './flush-schedule.ts'
-import { reachOf } from './reach.ts'
+import { reachOf, type Reach } from './reach.ts'
 import type { RepairQueue } from './repair-queue.ts'
 
 /**
@@ -46,7 +46,7 @@ export interface BroadcasterParts {
   readonly ownHead: OwnHead
   readonly traffic: TrafficCounter
   readonly membership: Membership
-  readonly load: Load
+  readonly load: MeasuredLoad
   readonly queue: RepairQueue
 }
 
@@ -63,7 +63,7 @@ export class Broadcaster {
   readonly #ownHead: OwnHead
   readonly #traffic: TrafficCounter
   readonly #membership: Membership
-  readonly #load: Load
+  readonly #load: MeasuredLoad
   readonly #queue: RepairQueue
   readonly #schedule: FlushSchedule
   #beat = 0
@@ -297,6 +297,13 @@ export class Broadcaster {
     )
   }
 
+  /** While many nodes start, most have only a seed as neighbour. So a write takes every path, unless this node keeps writing. */
+  #reachFor({ to }: Frame<Json>): Reach {
+    const reach = reachOf(this.#options, this.#membership)
+    const isSingleWrite = to !== this.#lastFrame?.to && this.#writingSince === Infinity
+    return reach === 'any' && isSingleWrite && this.#load.areManyStarting ? 'some' : reach
+  }
+
   #takeFrame(): Frame<Json> {
     return this.#writer.takeFrame(this.#beat < this.#lastFirstBeat ? FEW_ENTRIES : 0)
   }
@@ -313,7 +320,7 @@ export class Broadcaster {
 
   async #publish(frame: Frame<Json>, kind: BeatKind): Promise<void> {
     this.#beat++
-    const reach = kind === 'plain' ? reachOf(this.#options, this.#membership) : 'some'
+    const reach = kind === 'plain' ? this.#reachFor(frame) : 'some'
     if (reach === 'some') this.#floodedAt = this.#options.clock.now()
     const isDelta = frame.from > 0 && frame.writes.length > 0
     this.#mayHaveMissed = reach === 'any' && isDelta
