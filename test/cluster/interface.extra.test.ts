@@ -133,6 +133,12 @@ test(`in ${RESTARTS} fast restarts, the old instance always goes down before the
       await net.until('a sees the new life', 60_000, () =>
         a.registry.lookupAll('S').some((each) => each.id === id),
       )
+      // A dial proves a death only after a connection has closed.
+      await net.until(
+        'they are neighbours',
+        60_000,
+        () => a.transport.neighbours().includes(b.id) && b.transport.neighbours().includes(a.id),
+      )
     }
     await net.run(10_000)
     const seen: string[] = []
