@@ -1,4 +1,4 @@
-import { forming, formingOnce, idleBeside } from './cluster/forming.ts'
+import { forming, idleBeside } from './cluster/forming.ts'
 import { idle } from './cluster/idle.ts'
 import { compareWithRelease } from './cluster/release.ts'
 import { printTable } from './cluster/report.ts'
@@ -10,7 +10,6 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   idle: async () => printTable('cluster idle', await idle()),
   'idle 24': async () => publish('cluster idle 24', await idleBeside(24)),
   'forming 50': async () => publish('cluster forming 50', await forming(50)),
-  'forming 100': async () => publish('cluster forming 100', await formingOnce(100)),
   work: async () => printTable('cluster work', await work()),
   release: compareWithRelease,
 }

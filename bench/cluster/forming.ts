@@ -52,22 +52,6 @@ export async function forming(nodes: number): Promise<string> {
   )
 }
 
-/** One run of rollcall alone, which goes on for a minute while the nodes add their neighbours. */
-export async function formingOnce(nodes: number): Promise<string> {
-  const { seconds, cpuSeconds, downs } = await measureForming(
-    await startBuilt(buildEntry(), nodes, SECRET),
-    IDLE_MS,
-  )
-  return markdownTable(
-    [`${nodes} processes, one run`, 'rollcall'],
-    [
-      ['start → all see all', format(seconds)],
-      ['CPU of all until then', format(cpuSeconds)],
-      ['false downs, until a minute later', String(downs)],
-    ],
-  )
-}
-
 /** Both clusters run at the same time. */
 export async function idleBeside(nodes: number): Promise<string> {
   const clusters = [await startBuilt(buildEntry(), nodes, SECRET), await startMoleculer(nodes)]
@@ -94,11 +78,9 @@ async function untilFormed({ children }: Cluster): Promise<void> {
       await setTimeout(POLL_MS)
 }
 
-/** @param watchMs - how long it goes on counting false downs */
-async function measureForming(cluster: Cluster, watchMs = 0): Promise<Run> {
+async function measureForming(cluster: Cluster): Promise<Run> {
   await untilFormed(cluster)
   const cpuSeconds = await totalCpuOf(cluster)
-  await setTimeout(watchMs)
   const results = await Promise.all(cluster.children.map((child) => child.ask('result')))
   await cluster.fleet.end()
   const lastAt = Math.max(...results.map(({ filledAt }) => filledAt ?? Infinity))

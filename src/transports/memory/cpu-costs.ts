@@ -2,7 +2,8 @@ import type { Clock } from '../../base/time/clock.ts'
 
 /**
  * What the work of a real node costs, in ms of CPU time. The figures are for a process in its first minute, whose code is not
- * optimised yet. `npm run bench -- cluster work` measures them, except the cost of a byte, which is that of a sync of 600 kB.
+ * optimised yet. `npm run bench -- cluster work` measures single messages at an idle process, which cost about twice as much.
+ * The cost of a byte is that of a sync of 600 kB.
  */
 export const CPU_MS = {
   /** One side of a new connection. */
