@@ -67,6 +67,13 @@ describeFaults('suspicion', () => {
     const all = await cluster()
     const e = all[4]
     const others = all.slice(0, 4)
+    // Slow handshakes count as load, which lengthens the probes. A rest that `awareness` rounds to 0 ends within two periods.
+    for (const { name, child } of others)
+      await until(async () => (await child.ask('diagnostics')).awareness === 0, {
+        what: `${name} has no load`,
+        deadlineMs: 40_000,
+      })
+    await wait(2 * PROBE_MS)
     const elapsedMs = startStopwatch()
     freeze(e)
     // One host loses its connection now, so it asks the others and dials the frozen host.
