@@ -67,7 +67,7 @@ describeFaults('suspicion', () => {
     const all = await cluster()
     const e = all[4]
     const others = all.slice(0, 4)
-    // Slow handshakes count as load, which lengthens the probes. A rest that `awareness` rounds to 0 ends within two periods.
+    // Slow handshakes count as load, which lengthens the probes. `awareness` is rounded, so wait two more periods at 0.
     for (const { name, child } of others)
       await until(async () => (await child.ask('diagnostics')).awareness === 0, {
         what: `${name} has no load`,
