@@ -24,10 +24,12 @@ export class Notes {
   }
 
   /** Returns the ref of the note, or undefined if there is no room for it. */
-  tellOf({ topic, key, ref, meta }: Entry<Json>): number | undefined {
+  tellOf({ topic, key, ref, meta }: Entry<Json>, more: JsonObject = {}): number | undefined {
     if (!this.#tracker.progress.hasRoomForNote()) return undefined
     // The longest meta does not fit into another one.
-    return this.write({ topic, key, ref, meta }) ?? this.write({ topic, key, ref, meta: {} })
+    return (
+      this.write({ topic, key, ref, meta, ...more }) ?? this.write({ topic, key, ref, meta: {}, ...more })
+    )
   }
 
   /** Returns undefined if a limit refuses the note. */

@@ -107,6 +107,14 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   }
 
   /**
+   * Whether a table of users may be corrected from `online` now. True only on the node that reports `status`, and only while
+   * it knows all users: it is not behind, cut off or full, and has listened for `downPeriodMs` plus `graceMs`.
+   */
+  get authoritative(): boolean {
+    return !this.closed && this.#reporter?.isAuthoritative === true
+  }
+
+  /**
    * Adds a meta of a key to a topic. Returns false and does nothing if the connection has ended, for example while you
    * checked its token.
    *
@@ -304,8 +312,8 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   /** Also after `close` was called, because these reports count as made. */
   readonly #reportStatuses = (statuses: readonly Status[]): void => {
     this.#events.push(() => {
-      for (const { entry, online, at } of statuses)
-        this.dispatch('status', { topic: entry.topic, ...this.#state.metas.rowOf(entry), online, at })
+      for (const { entry, online, since, at } of statuses)
+        this.dispatch('status', { topic: entry.topic, ...this.#state.metas.rowOf(entry), online, since, at })
     })
   }
 

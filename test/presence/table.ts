@@ -4,6 +4,7 @@ import type { StatusEvent } from '../../src/presence/index.ts'
 export class Table {
   /** Such as `ada online`. */
   readonly writes: string[] = []
+  readonly statuses: StatusEvent[] = []
   readonly #byOrder = new Map<string, StatusEvent>()
   readonly #byTime = new Map<string, StatusEvent>()
 
@@ -14,6 +15,7 @@ export class Table {
   readonly write = (status: StatusEvent): void => {
     const { key, online, at } = status
     this.writes.push(`${key} ${online ? 'online' : 'offline'}`)
+    this.statuses.push(status)
     this.#byOrder.set(key, status)
     if (at >= (this.#byTime.get(key)?.at ?? 0)) this.#byTime.set(key, status)
   }

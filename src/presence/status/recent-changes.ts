@@ -3,10 +3,16 @@ import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import { idOf } from '../notes.ts'
 
-/** The last change of a key. */
-export interface Change {
+/** What a report says of a key. */
+export interface KeyState {
   entry: Entry<Json>
   online: boolean
+  /** When it came or left, ms since the epoch. */
+  since: number
+}
+
+/** The last change of a key. */
+export interface Change extends KeyState {
   /** The run time of this node. */
   notedAt: number
   /** A fault was near. So another node may have reported something else, or the reporter may not know of it. */
@@ -14,7 +20,7 @@ export interface Change {
   /** This node had the connection or an office, so it makes sure that the reporter knows. */
   isMine: boolean
   /** The key came and went before it was reported as online. */
-  visit?: Entry<Json> | undefined
+  visit?: KeyState | undefined
   /** The `at` of its last report. */
   reportedAt: number
 }
@@ -33,20 +39,30 @@ export class RecentChanges {
   }
 
   /** Returns the change of the key. A doubt about the one before it stays. */
-  note(entry: Entry<Json>, online: boolean, notedAt: number): Change {
+  note({ entry, online, since }: KeyState, notedAt: number): Change {
     const id = idOf(entry)
     const change = this.#all.get(id)
-    if (change !== undefined) return Object.assign(change, { entry, online, notedAt })
-    const first = { entry, online, notedAt, isDoubted: false, isMine: false, reportedAt: 0 }
+    if (change !== undefined) {
+      // Of two times for a leave, the later one counts. It may also be the end of a visit that this node has missed.
+      const latest = online || change.online ? since : Math.max(since, change.since)
+      return Object.assign(change, { entry, online, since: latest, notedAt })
+    }
+    const first = { entry, online, since, notedAt, isDoubted: false, isMine: false, reportedAt: 0 }
     this.#all.set(id, first)
     return first
   }
 
-  /** The entry by which the key is online, if that is not reported yet. */
-  unreportedJoin(entry: Entry<Json>): Entry<Json> | undefined {
+  /** The join by which the key is online, if that is not reported yet. */
+  unreportedJoin(entry: Entry<Json>): KeyState | undefined {
     const change = this.#all.get(idOf(entry))
     if (change === undefined || !this.#due.has(change)) return undefined
-    return change.online ? change.entry : change.visit
+    return change.online ? { entry: change.entry, online: true, since: change.since } : change.visit
+  }
+
+  /** Undefined unless the last change of the key was a leave. */
+  leftAt(entry: Entry<Json>): number | undefined {
+    const change = this.#all.get(idOf(entry))
+    return change?.online === false ? change.since : undefined
   }
 
   isDue(change: Change): boolean {

@@ -1,14 +1,16 @@
 import type { Timer } from '../../base/time/clock.ts'
 import type { Entry, NodeId } from '../../core/frame.ts'
-import type { Json } from '../../core/json.ts'
+import type { Json, JsonObject } from '../../core/json.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { CLAIM_TOPICS, NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
 import type { CloseHook, Diff, NodeInfo } from '../../tracker/types.ts'
 import { isUserTopic } from '../arguments.ts'
 import { Notes, readNote } from '../notes.ts'
 import type { OnlineKeys } from '../online-keys.ts'
+import { Completeness } from './completeness.ts'
+import { KeyTimes } from './key-times.ts'
 import { Office, type Roles } from './office.ts'
-import { RecentChanges, type Change } from './recent-changes.ts'
+import { RecentChanges, type Change, type KeyState } from './recent-changes.ts'
 
 const TICK_MS = 250
 /** The claims of nodes that began to listen together with this one may be on their way for so long. */
@@ -18,9 +20,7 @@ const MAX_REPORTS_PER_TURN = 1_000
 /** Each tells what became of a node that was silent. */
 const OUTCOMES = ['node_up', 'node_dead', 'node_purged'] as const
 
-export interface Status {
-  readonly entry: Entry<Json>
-  readonly online: boolean
+export interface Status extends Readonly<KeyState> {
   readonly at: number
 }
 
@@ -31,6 +31,8 @@ export class StatusReporter {
   readonly #report: (statuses: readonly Status[]) => void
   readonly #office: Office
   readonly #reminders: Notes
+  readonly #times: KeyTimes
+  readonly #completeness: Completeness
   readonly #recent = new RecentChanges()
   /** Another node reports the users of a lost one after this time. A change is remembered for as long. */
   readonly #settleMs: number
@@ -44,9 +46,7 @@ export class StatusReporter {
   #inOfficeAt = -Infinity
   #lastAt = 0
   /** What it knew when it gave up its claim. It gets no events from then on. */
-  #leaving:
-    | { readonly online: Entry<Json>[]; readonly at: number; readonly wasReporting: boolean }
-    | undefined
+  #leaving: { readonly leaves: KeyState[]; readonly at: number; readonly wasReporting: boolean } | undefined
   #tick: Timer
   #turn: Timer | undefined
   #isClosed = false
@@ -61,6 +61,8 @@ export class StatusReporter {
     this.#keys = keys
     this.#report = report
     this.#settleMs = tracker.options.downPeriodMs + graceMs
+    this.#times = new KeyTimes(tracker)
+    this.#completeness = new Completeness(tracker, this.#settleMs)
     this.#office = new Office(tracker)
     this.#reminders = new Notes(tracker, NOTE_TOPICS.reminders, this.#settleMs)
     this.#tick = tracker.clock.setTimer(this.#onTick, TICK_MS)
@@ -71,13 +73,15 @@ export class StatusReporter {
     this.#schedule()
   }
 
+  get isAuthoritative(): boolean {
+    return this.#state === 'reporting' && this.#completeness.isComplete
+  }
+
   /** A key went online or offline on this node. */
   changed(entry: Entry<Json>, online: boolean): void {
-    const visit = online || !this.#isFirst ? undefined : this.#recent.unreportedJoin(entry)
-    const change = this.#note(entry, online)
-    change.visit = visit
-    this.#recent.setDue(change, true)
-    this.#schedule()
+    if (online) this.#times.came(entry)
+    this.#queue(online ? this.#joinOf(entry) : { entry, online, since: this.#times.leftAt(entry) })
+    if (!online) this.#times.forget(entry)
   }
 
   /** Gives up the claim. The others may do that at the same moment, so this one may still turn out to be the last (S6). */
@@ -94,9 +98,22 @@ export class StatusReporter {
     return this.#leaving?.wasReporting ?? this.#state !== 'following'
   }
 
-  #note(entry: Entry<Json>, online: boolean): Change {
-    const change = this.#recent.note(entry, online, this.#runTime)
-    change.isMine ||= entry.node === this.#tracker.id || this.#runTime < this.#inOfficeAt + this.#settleMs
+  #joinOf(entry: Entry<Json>): KeyState {
+    return { entry, online: true, since: this.#times.cameAt(entry) }
+  }
+
+  #queue(state: KeyState): void {
+    const visit = state.online || !this.#isFirst ? undefined : this.#recent.unreportedJoin(state.entry)
+    const change = this.#note(state)
+    change.visit = visit
+    this.#recent.setDue(change, true)
+    this.#schedule()
+  }
+
+  #note(state: KeyState): Change {
+    const change = this.#recent.note(state, this.#runTime)
+    change.isMine ||=
+      state.entry.node === this.#tracker.id || this.#runTime < this.#inOfficeAt + this.#settleMs
     return change
   }
 
@@ -104,12 +121,14 @@ export class StatusReporter {
     if (!this.#isClosed) this.#turn ??= this.#tracker.clock.setTimer(this.#onTurn, 0)
   }
 
-  readonly #onDiff = ({ node, joins, leaves, reason }: Diff): void => {
+  readonly #onDiff = (diff: Diff): void => {
+    const { node, joins, leaves, reason } = diff
+    this.#times.apply(diff)
     const isOwn = node === this.#tracker.id
     for (const entry of joins) {
       // A reporter that got the writes of two nodes in another order has seen this key offline.
-      if (isUserTopic(entry.topic)) this.#note(entry, true)
-      else if (entry.topic === NOTE_TOPICS.reminders && !isOwn) this.#onReminder(readNote(entry))
+      if (isUserTopic(entry.topic)) this.#note(this.#joinOf(entry))
+      else if (entry.topic === NOTE_TOPICS.reminders && !isOwn) this.#onReminder(entry)
     }
     if (!isOwn && reason !== undefined && leaves.some(({ topic }) => topic === CLAIM_TOPICS.status)) {
       if (reason === 'silent') this.#lost.add(node)
@@ -118,9 +137,17 @@ export class StatusReporter {
     this.#schedule()
   }
 
-  #onReminder(entry: Entry<Json> | undefined): void {
+  #onReminder(note: Entry<Json>): void {
+    const entry = readNote(note)
     if (entry === undefined) this.#doubtAll()
-    else if (!this.#keys.has(entry)) this.#recent.setDue(this.#recent.note(entry, false, this.#runTime), true)
+    else if (!this.#keys.has(entry)) {
+      const { now } = this.#times
+      const told = (note.meta as JsonObject)['since']
+      // A reminder of 0.3.0 has no time. And the clock of the other node may be ahead.
+      const since =
+        typeof told === 'number' ? Math.min(Math.max(0, told), now) : (this.#recent.leftAt(entry) ?? now)
+      this.#recent.setDue(this.#recent.note({ entry, online: false, since }, this.#runTime), true)
+    }
   }
 
   readonly #onOutcome = ({ node }: { readonly node: NodeInfo }): void => {
@@ -134,8 +161,8 @@ export class StatusReporter {
 
   /** S4. */
   #doubtAll(): void {
-    for (const { entry, online } of this.#recent.all) this.#recent.note(entry, online, this.#runTime)
-    for (const entry of this.#keys.all()) this.#note(entry, true)
+    for (const change of this.#recent.all) change.notedAt = this.#runTime
+    for (const entry of this.#keys.all()) this.#note(this.#joinOf(entry))
     this.#doubtRecent()
   }
 
@@ -159,7 +186,7 @@ export class StatusReporter {
         break
       }
       // S2. If this node were killed now, nobody would report that the user has left.
-      const join = change.online ? change.entry : change.visit
+      const join = change.online ? change.entry : change.visit?.entry
       if (join?.node === this.#tracker.id && join.ref > this.#roles.witnessed) continue
       statuses.push(...this.#statusesOf(change))
     }
@@ -167,15 +194,15 @@ export class StatusReporter {
   }
 
   #statusesOf(change: Change): Status[] {
-    const { entry, online, visit } = change
+    const { entry, online, since, visit } = change
     const stamp = (): number => {
-      this.#lastAt = Math.max(this.#lastAt, Math.floor(this.#tracker.clock.wallNow()))
+      this.#lastAt = Math.max(this.#lastAt, this.#times.now)
       return (change.reportedAt = Math.max(this.#lastAt, change.reportedAt + 1))
     }
     this.#recent.setDue(change, false)
     change.visit = undefined
-    const before = visit === undefined || online ? [] : [{ entry: visit, online: true, at: stamp() }]
-    return [...before, { entry, online, at: stamp() }]
+    const before = visit === undefined || online ? [] : [{ ...visit, at: stamp() }]
+    return [...before, { entry, online, since, at: stamp() }]
   }
 
   #review(): void {
@@ -208,7 +235,7 @@ export class StatusReporter {
 
   /** A new node does not know the keys that are in their grace. */
   #remindOfHeld(): void {
-    for (const entry of this.#keys.held()) this.#reminders.tellOf(entry)
+    for (const entry of this.#keys.held()) this.#reminders.tellOf(entry, { since: this.#times.leftAt(entry) })
     this.#tracker.flush()
   }
 
@@ -216,6 +243,8 @@ export class StatusReporter {
     const tracker = this.#tracker
     if (tracker.closed) return
     this.#runTime += TICK_MS
+    this.#times.tick()
+    this.#completeness.tick(TICK_MS)
     this.#tick = tracker.clock.setTimer(this.#onTick, TICK_MS)
     this.#schedule()
     if (this.#leaving !== undefined && this.#runTime > this.#leaving.at + SPREAD_MS)
@@ -237,8 +266,8 @@ export class StatusReporter {
   }
 
   /** Reminds the reporter of a key that it may never have seen. Returns false if there is no room for that now. */
-  #tell({ entry, online, isDoubted, isMine }: Change): boolean {
-    return online || !isDoubted || !isMine || this.#reminders.tellOf(entry) !== undefined
+  #tell({ entry, online, since, isDoubted, isMine }: Change): boolean {
+    return online || !isDoubted || !isMine || this.#reminders.tellOf(entry, { since }) !== undefined
   }
 
   /** Tells at once what only this node may know, because it may end before the settling time does. */
@@ -249,7 +278,11 @@ export class StatusReporter {
 
   #handOver(): void {
     if (this.#state === 'leaving') return
-    this.#leaving = { online: this.#keys.all(), at: this.#runTime, wasReporting: this.#state === 'reporting' }
+    const leaves = this.#keys.all().map((entry) => {
+      const isConnected = this.#tracker.has(entry.topic, entry.key)
+      return { entry, online: false, since: isConnected ? this.#times.now : this.#times.leftAt(entry) }
+    })
+    this.#leaving = { leaves, at: this.#runTime, wasReporting: this.#state === 'reporting' }
     this.#tracker.off('diff', this.#onDiff).off('node_recovered', this.#onRecovered)
     for (const event of OUTCOMES) this.#tracker.off(event, this.#onOutcome)
     this.#office.leave()
@@ -278,8 +311,8 @@ export class StatusReporter {
     if (!hasSuccessor) this.#reminders.write({})
     this.#reminders.close()
     if (hasSuccessor || this.#leaving === undefined) return
-    const { online, wasReporting } = this.#leaving
-    for (const entry of online) this.changed(entry, false)
+    const { leaves, wasReporting } = this.#leaving
+    for (const leave of leaves) this.#queue(leave)
     const isOwed = (change: Change): boolean =>
       !wasReporting || change.isDoubted || this.#recent.isDue(change)
     this.#report(this.#recent.all.filter(isOwed).flatMap((change) => this.#statusesOf(change)))
