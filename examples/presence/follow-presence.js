@@ -32,3 +32,14 @@ export function followPresence(url, show) {
   })
   return socket
 }
+
+/** Returns a function that sends the page's own state. The last state is sent again after each reconnect. */
+export function shareState(socket) {
+  let text
+  const send = () => text !== undefined && socket.readyState === socket.OPEN && socket.send(text)
+  socket.addEventListener('open', send)
+  return (state) => {
+    text = JSON.stringify(state)
+    send()
+  }
+}

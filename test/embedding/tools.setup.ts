@@ -4,7 +4,7 @@ const TOOLS = [
   'next@16.5.3 react@19.3.1 react-dom@19.3.1',
   'pm2@7.0.4 jest@30.5.2 msw@3.0.13 bun@1.5.0 deno@2.9.6',
   '@opentelemetry/api@1 @opentelemetry/auto-instrumentations-node@0.81.2',
-  'ws@8 fastify@5 @fastify/websocket@11 hono@4 @hono/node-server@2',
+  'ws@8 fastify@5 @fastify/websocket@11 hono@4 @hono/node-server@2 partysocket@1.3.0 phoenix@1.8.17',
   '@nestjs/common@11 @nestjs/core@11 @nestjs/platform-express@11 typescript@5.9 @types/node@20',
 ]
 

@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { setTimeout } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { recipe } from '../../embedding/recipes.ts'
@@ -6,12 +7,15 @@ import { mustSkip } from '../../support/programs.ts'
 import { missingPostgres, startPostgres } from './postgres.ts'
 import { createSite, type Server } from './site.ts'
 
+/** A server compares only after `downPeriodMs`. */
+const PERIODS = { broadcastPeriodMs: 250, downPeriodMs: 6_000 }
+
 test.skipIf(mustSkip('last seen', missingPostgres))(
-  'the table of the guide is right after a deployment, a kill, a stop of all, and a sweep',
+  'the table of the guide is right after a deployment, a kill, a stop of all, and a kill of all',
   async () => {
     const { database, pool } = await startPostgres()
     await pool.query(recipe('CREATE TABLE last_seen'))
-    const site = await createSite({ database, graceMs: 500 })
+    const site = await createSite({ database, graceMs: 500, periods: PERIODS })
     const servers: Server[] = []
     for (let count = 0; count < 3; count++) servers.push(await site.start(servers))
     const sockets = new Map<string, WebSocket>()
@@ -60,9 +64,49 @@ test.skipIf(mustSkip('last seen', missingPostgres))(
     await lone.end('SIGKILL')
     const next = await site.start([])
     await enter(next, 'next')
-    await expect.poll(async () => (await pool.query('SELECT FROM last_seen WHERE online')).rowCount).toBe(12)
-    await pool.query("UPDATE last_seen SET at = at - interval '1 minute'")
-    next.child.send('sweep')
     await expectTruth()
+  },
+)
+
+test.skipIf(mustSkip('last seen', missingPostgres))(
+  'the table of the guide is right after an outage of the database, during which the reporter is killed',
+  async () => {
+    const postgres = await startPostgres()
+    const { database, pool } = postgres
+    await pool.query(recipe('CREATE TABLE last_seen'))
+    const site = await createSite({ database, graceMs: 500, periods: PERIODS })
+    const servers: Server[] = []
+    for (let count = 0; count < 3; count++) servers.push(await site.start(servers))
+    const connect = async (server: Server, key: string) => {
+      const socket = new WebSocket(`ws://127.0.0.1:${server.port}/${key}`).on('error', () => undefined)
+      onTestFinished(() => socket.terminate())
+      await once(socket, 'message')
+      return socket
+    }
+    const rows = async () =>
+      (
+        await pool.query<{ key: string; online: boolean; since: Date }>(
+          'SELECT * FROM last_seen ORDER BY key',
+        )
+      ).rows
+    const states = async () => (await rows()).map(({ key, online }) => `${key} ${online}`)
+    const [early, late] = [await connect(servers[1], 'early'), await connect(servers[2], 'late')]
+    await connect(servers[0], 'killed')
+    await expect.poll(states).toEqual(['early true', 'killed true', 'late true'])
+
+    await postgres.stop()
+    early.close()
+    await connect(servers[1], 'came')
+    // The other servers must forget the leave, so that no repeat has it.
+    await setTimeout(PERIODS.downPeriodMs + 5_000)
+    const killedAt = Date.now()
+    late.close()
+    await servers[0].end('SIGKILL')
+    await postgres.start()
+
+    await expect.poll(states).toEqual(['came true', 'early false', 'killed false', 'late false'])
+    const [, lost, ...known] = (await rows()).map(({ since }) => since.getTime() - killedAt)
+    expect(lost).toBeLessThan(-PERIODS.downPeriodMs)
+    for (const ms of known) expect(ms).toSatisfy((each) => each >= 0 && each < 5_000)
   },
 )

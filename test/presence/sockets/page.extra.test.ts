@@ -11,14 +11,14 @@ const APP = `import { memo, StrictMode } from 'react'
 import { createRoot } from 'react-dom/client'
 import { usePresence } from './use-presence.js'
 
-const Row = memo(({ id, user }) => <li>{id} {user.metas.length} {user.name}</li>)
-function Room({ url }) {
-  const { isLive, rooms } = usePresence(url)
+const Row = memo(({ id, user }) => <li>{id} {user.metas.length} {user.name} {user.metas[0].status}</li>)
+function Room({ url, status }) {
+  const { isLive, rooms } = usePresence(url, status)
   const users = Object.entries(rooms.room ?? {}).sort()
   return <ul>{isLive ? users.map(([id, user]) => <Row key={id} id={id} user={user} />) : <li>lost</li>}</ul>
 }
 const root = createRoot(document.body.appendChild(document.createElement('div')))
-window.render = (url) => root.render(<StrictMode>{url && <Room url={url} />}</StrictMode>)
+window.render = (url, status) => root.render(<StrictMode>{url && <Room url={url} status={status} />}</StrictMode>)
 `
 
 test('the demo uses the recipe of the guide', () => {
@@ -28,7 +28,7 @@ test('the demo uses the recipe of the guide', () => {
 })
 
 test.skipIf(skipReason !== undefined)(
-  'the page of the guide stays true while its server is killed, hangs and is replaced',
+  'the page of the guide stays true, and keeps its user away, while its server is killed, hangs and is replaced',
   async () => {
     const site = await createSite()
     const other = await site.start([])
@@ -48,7 +48,9 @@ test.skipIf(skipReason !== undefined)(
     await page.addScriptTag({ content: outputFiles[0].text })
     const expectRows = (...rows: string[]) =>
       expect
-        .poll(async () => (await page.locator('li').allTextContents()).map((row) => row.trim()))
+        .poll(async () =>
+          (await page.locator('li').allTextContents()).map((row) => row.trim().replace(/ +/g, ' ')),
+        )
         .toEqual(rows)
 
     await page.evaluate(`render('ws://127.0.0.1:${port}/ada')`)
@@ -58,20 +60,23 @@ test.skipIf(skipReason !== undefined)(
     tab.close()
     await expectRows('ada 1', 'grace 1', 'linus 1')
 
+    await page.evaluate(`render('ws://127.0.0.1:${port}/ada', 'away')`)
+    await expectRows('ada 1 away', 'grace 1', 'linus 1')
+
     await server.end('SIGKILL')
     await expectRows('lost')
     server = await site.start([other], { port, name: 'new' })
-    await expectRows('ada 1 new', 'grace 1 new', 'linus 1 new')
+    await expectRows('ada 1 new away', 'grace 1 new', 'linus 1 new')
 
     server.child.kill('SIGSTOP')
     await expectRows('lost')
     linus.close()
     await server.end('SIGKILL')
     await site.start([other], { port, name: 'third' })
-    await expectRows('ada 1 third', 'grace 1 third')
+    await expectRows('ada 1 third away', 'grace 1 third')
 
-    await page.evaluate(`render('ws://127.0.0.1:${other.port}/bob')`)
-    await expectRows('bob 1', 'grace 1')
+    await page.evaluate(`render('ws://127.0.0.1:${other.port}/bob', 'away')`)
+    await expectRows('bob 1 away', 'grace 1')
     expect(errors).toEqual([])
   },
 )

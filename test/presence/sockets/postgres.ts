@@ -25,14 +25,19 @@ export async function startPostgres() {
   execFileSync(join(BIN!, 'initdb'), ['-D', folder, '-U', 'test', '-A', 'trust', '--no-sync'], options)
   const database = { host: '127.0.0.1', port: await freePort(), user: 'test', database: 'postgres' }
   const words = ['-D', folder, '-h', database.host, '-p', `${database.port}`, '-k', folder, '-F']
-  const server = spawn(join(BIN!, 'postgres'), words, options)
-  const [ended, pool] = [once(server, 'exit'), new pg.Pool(database).on('error', () => undefined)]
+  const pool = new pg.Pool(database).on('error', () => undefined)
+  let stop: () => Promise<unknown>
+  const start = async () => {
+    const server = spawn(join(BIN!, 'postgres'), words, options)
+    const ended = once(server, 'exit')
+    stop = () => (server.kill('SIGINT'), ended)
+    await expect.poll(() => pool.query('SELECT 1')).toBeDefined()
+  }
   onTestFinished(async () => {
     await pool.end()
-    server.kill('SIGINT')
-    await ended
+    await stop()
     rmSync(folder, { recursive: true })
   })
-  await expect.poll(() => pool.query('SELECT 1')).toBeDefined()
-  return { database, pool }
+  await start()
+  return { database, pool, start, stop: () => stop() }
 }

@@ -6,6 +6,7 @@ import { onTestFinished } from 'vitest'
 import { recipeFiles } from '../../embedding/recipes.ts'
 import { projectWithPackage } from '../../support/bundled.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
+import { writerWith } from './writer.ts'
 
 /** A server as the guide says. With a database, it records the last seen. With `name`, it adds that to each user. */
 const SERVER = `import { once } from 'node:events'
@@ -13,21 +14,22 @@ import pg from 'pg'
 import { createTracker } from 'rollcall'
 import { createPresence, guardSocket } from 'rollcall/presence'
 import { WebSocketServer } from 'ws'
-import { recordLastSeen, sweep } from './last-seen.mjs'
+import { recordLastSeen } from './last-seen.mjs'
 
-const { node, database, name, port = 0, graceMs } = JSON.parse(process.argv[2])
-const tracker = await createTracker(node)
+const { node, periods, database, name, port = 0, graceMs } = JSON.parse(process.argv[2])
+const tracker = await createTracker({ ...node, ...periods })
 const fetch = name && ((_, users) => new Map(Object.keys(users).map((key) => [key, { name }])))
 const presence = createPresence(tracker, { fetch, graceMs })
-const pool = database && new pg.Pool(database)
+const pool = database && new pg.Pool(database).on('error', () => {})
 const written = pool && recordLastSeen(presence, pool)
 const server = new WebSocketServer({ host: '127.0.0.1', port }).on('connection', (socket, { url }) => {
   const send = guardSocket(socket, { heartbeat: true, pingPeriodMs: 1_500 })
   presence.set(socket, 'room', url.slice(1))
   presence.subscribe('room', send, { until: socket })
+  socket.on('message', (data) => presence.set(socket, 'room', url.slice(1), JSON.parse(data)))
 })
 await once(server, 'listening')
-process.on('disconnect', () => process.exit()).on('message', () => sweep(presence, pool))
+process.on('disconnect', () => process.exit())
 process.send({ port: server.address().port, addresses: tracker.addresses })
 await once(process, 'SIGTERM')
 server.close()
@@ -35,7 +37,7 @@ for (const socket of server.clients) socket.terminate()
 await tracker.close()
 await written?.()
 await pool?.end()
-process.exit()
+process.channel.unref() // so it ends only if no timer is left
 `
 
 export interface Server {
@@ -49,7 +51,8 @@ export interface Server {
 export async function createSite(shared: object = {}) {
   const folder = await mkdtemp(join(await projectWithPackage(), 'site-'))
   const files = {
-    ...recipeFiles('last-seen.mjs', 'follow-presence.js', 'use-presence.js'),
+    ...recipeFiles('follow-presence.js', 'use-presence.js'),
+    'last-seen.mjs': writerWith({ COMPARE_EVERY_MS: 1_000 }),
     'server.mjs': SERVER,
   }
   for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text)
