@@ -21,6 +21,8 @@ export interface Demand {
   readonly isStranger: boolean
   /** Where its entries of the application are. */
   readonly entries: 'held' | 'arrived' | 'missing'
+  /** They were dropped lately, so they must fit into `WITH_SPARE_ROOM` of the room. */
+  readonly needsSpareRoom?: boolean
 }
 
 /** How far entries of the application may fill the room. Owners hear of each other late, so together they overshoot. */
@@ -29,6 +31,7 @@ const OVERSHOOT = 1.25
 const SERVICES = { written: 1.325, ofStrangers: 1.35, held: 1.4 }
 /** The same for the share of one owner. */
 const SERVICES_OF_ONE = { written: 1.125, held: 1.25 }
+const WITH_SPARE_ROOM = 7 / 8
 /** Enough for the `$node` entries of 10,000 nodes, however low the limit is. */
 const LEAST_LIBRARY_BYTES = 8 * 1024 * 1024
 
@@ -61,7 +64,8 @@ export function holdingsOf<Owner extends Demand>(
   for (const owner of owners.toSorted(byPrecedence)) {
     const bytes = owner.size.application
     const room = owner.status === 'living' ? forLiving : all - services
-    const fits = bytes === 0 || (bytes <= share && used + bytes <= room)
+    const part = owner.needsSpareRoom === true ? WITH_SPARE_ROOM : 1
+    const fits = bytes === 0 || (bytes <= part * share && used + bytes <= part * room)
     if (fits) used += bytes
     holdings.set(owner, fits ? 'whole' : 'services')
   }

@@ -23,6 +23,12 @@ import type { Source, Verified, VerifiedReplica } from '../trust/verified-replic
 /** For the `LaterWrites` of all owners together: about 30,000 writes. */
 const LATER_BYTES = 16 * 1024 * 1024
 
+/**
+ * For this time after its entries were dropped, an owner is fetched again only if it fits with room to spare, ms. Otherwise a copy
+ * that grows and shrinks around the limit would be dropped and fetched with each change.
+ */
+const SPARE_ROOM_MS = 600_000
+
 interface Copy {
   readonly usage: Usage
   readonly holding: Holding
@@ -58,6 +64,8 @@ export class Holdings {
   readonly #known: Known
   readonly #report: Report
   readonly #copies = new Map<NodeId, Copy>()
+  /** When the entries of an owner were last dropped because it had outgrown its room. */
+  readonly #droppedAt = new Map<NodeId, number>()
   #wanted = new Map<NodeId, LaterWrites>()
   #partialCount = 0
   #peers: (Peers & { readonly upCount: number }) | undefined
@@ -74,8 +82,12 @@ export class Holdings {
 
   /** Whether entries of an owner that is up are missing here. */
   get isFull(): boolean {
-    const isMissed = (node: NodeId): boolean => this.isPartial(node) && this.#known.replica.isVisible(node)
-    return this.#partialCount > 0 && [...this.#copies.keys()].some(isMissed)
+    return this.#partialCount > 0 && [...this.#copies.keys()].some((node) => this.isMissed(node))
+  }
+
+  /** Whether the owner is up, and entries of it are missing here. */
+  isMissed(node: NodeId): boolean {
+    return this.isPartial(node) && this.#known.replica.isVisible(node)
   }
 
   /** Number of the owner's entries that are missing here. Undefined for a whole copy. */
@@ -141,6 +153,7 @@ export class Holdings {
   forget(node: NodeId): void {
     this.#record(node, NO_COPY)
     this.#copies.delete(node)
+    this.#droppedAt.delete(node)
     this.#known.verified.forget(node)
   }
 
@@ -235,6 +248,13 @@ export class Holdings {
     const { verified, replica, budget } = this.#known
     this.#record(node, { ...this.#copyOf(node), holding: 'services' })
     const dropped = verified.drop(node, isOfApplication)
+    if (
+      why === undefined &&
+      dropped?.kind === 'applied' &&
+      dropped.change.leaves.length > 0 &&
+      replica.isVisible(node)
+    )
+      this.#droppedAt.set(node, this.#options.clock.now())
     if (dropped?.kind === 'applied' && replica.isVisible(node)) reportDiff(this.#report, node, dropped.change)
     const message = `${why ?? budget.tooLarge}. This node holds only its services and levers until there is room`
     if (this.#statusOf(node) === 'living')
@@ -269,6 +289,9 @@ export class Holdings {
       entries,
       status: this.#statusOf(node),
       isStranger: !this.#known.acquaintances.hasMet(node),
+      needsSpareRoom:
+        entries !== 'held' &&
+        this.#options.clock.now() < (this.#droppedAt.get(node) ?? -Infinity) + SPARE_ROOM_MS,
     }
   }
 
