@@ -95,7 +95,13 @@ export class Membership {
     if (this.#members.size >= this.#limits.maxNodes) return 'full'
     this.#retired.delete(node)
     const lastBeat = updateLastBeat(undefined, sign, now)
-    this.#set(newMember(node, lastBeat, retired?.incarnation === sign.incarnation ? retired.version : 0))
+    // A node that was purged must answer a question like any other that is down.
+    const life = { is: 'down', reason: 'silent', since: lastBeat.heardAt } as const
+    this.#set(
+      retired?.incarnation === sign.incarnation
+        ? { ...newMember(node, lastBeat, retired.version), life }
+        : newMember(node, lastBeat),
+    )
     this.#dueAt = -Infinity
     return 'new'
   }

@@ -4,7 +4,7 @@ import { PARTS } from '../core/life/silence.ts'
 import { NO_HEAD } from '../core/owner-state.ts'
 import type { Draft } from '../core/writer.ts'
 import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
-import type { Hint, ReceivedBeat } from '../wire/gossip.ts'
+import type { ReceivedBeat } from '../wire/gossip.ts'
 import { diagnose, type TrackerDiagnostics } from './diagnostics/diagnostics.ts'
 import { TrafficCounter } from './traffic-counter.ts'
 import { FailureDetector } from './failure-detector.ts'
@@ -43,6 +43,8 @@ export interface Progress {
   readonly isUnsent: (version: number) => boolean
   /** Whether this node leaves out entries of one that is up. */
   readonly isFull: () => boolean
+  /** The same for one node. */
+  readonly lacksEntriesOf: (node: NodeId) => boolean
   readonly hasRoomForNote: () => boolean
 }
 
@@ -61,6 +63,7 @@ export class Engine {
     headOf: (node) => this.known.replica.head(node) ?? NO_HEAD,
     isUnsent: (version) => version > this.#self.writer.version - this.#self.writer.pending,
     isFull: () => this.known.holdings.isFull,
+    lacksEntriesOf: (node) => this.known.holdings.isMissed(node),
     hasRoomForNote: () => this.limits.hasRoomForNote,
   }
   /** Number of dropped messages of peers, by error code. */
@@ -127,6 +130,7 @@ export class Engine {
     this.#entries = new OwnerEntries(options, known, this.#members, { report, behind })
     this.#reconciler = new Reconciler(options, known, this.#members, this.#entries, {
       head: () => this.#broadcaster.head(),
+      isBehind: () => this.thaw.isBehind,
       refute: (incarnation) => this.#refute(incarnation),
     })
     this.#excerpts = new Excerpts(options, known, this.#broadcaster)
@@ -137,6 +141,7 @@ export class Engine {
       excerpts: this.#excerpts,
       load,
       heard,
+      synced: (peer, startedAt, isPeerBehind) => this.thaw.synced(peer, startedAt, isPeerBehind),
       joined: () => this.#broadcaster.introduce(),
       report,
     })
@@ -154,8 +159,8 @@ export class Engine {
     const handlers = {
       heard,
       beat: this.#receiveBeat.bind(this),
-      hint: (author: NodeId, hint: Hint) => this.#detector.receiveHint(author, hint),
-      beatRequest: (author: NodeId) => this.#detector.rollCall.receiveRequest(author),
+      hint: this.#detector.receiveHint.bind(this.#detector),
+      beatRequest: this.#detector.receiveRequest.bind(this.#detector),
       forwardToAll: (message: Uint8Array) => transport.forwardToAll?.(message),
     }
     this.#receiver = new GossipReceiver(options, this.#gossipTraffic, handlers, report)
@@ -289,6 +294,9 @@ export class Engine {
         this.#detector.disconnected(peer, hasTimedOut)
         this.views.disconnected(peer)
       },
+      connectedAgain: (peer) => {
+        if (running()) this.#detector.prober.connectedAgain(peer)
+      },
       dead: (peer, reason) => {
         if (running()) this.#members.redialled(peer, reason)
       },
@@ -311,6 +319,7 @@ export class Engine {
 
   #receiveBeat(author: NodeId, via: NodeId, beat: ReceivedBeat): void {
     this.#entries.receiveBeat(author, via, beat, this.#excerpts.receive(author, beat))
+    this.#detector.receiveBeat(author, beat)
     if (this.known.membership.get(author) !== undefined) this.#broadcaster.heard(author, beat)
   }
 

@@ -80,6 +80,8 @@ export interface TransportEvents {
    * @param hasTimedOut - the transport closed it, because the neighbour was silent. That is no sign of its death
    */
   disconnected(peer: NodeId, hasTimedOut?: boolean): void
+  /** @internal A neighbour has opened a further connection. */
+  connectedAgain?(peer: NodeId): void
   /**
    * The peer seems dead: there is no connection to it, and a dial to each known address found nobody or another node. The
    * tracker decides what that proves.
@@ -180,6 +182,8 @@ export interface Transport {
    * is `unknown` if something listens at its addresses. For a neighbour it may be `refused`, which shows a firewall.
    */
   checkAlive(peer: NodeId, isCheap?: boolean): Promise<Liveness>
+  /** @internal Opens a further connection to a neighbour, and closes it again. Resolves with true if it answered. Never rejects. */
+  dialAgain?(peer: NodeId): Promise<boolean>
   /** Closes all connections to a neighbour that no longer answers. The transport then dials it again. */
   hangUp(peer: NodeId, why: string): void
   /**

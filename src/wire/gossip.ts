@@ -9,7 +9,9 @@ import type { WireLimits } from './limits.ts'
 import { decodeHead, encodeHead } from './signed-head.ts'
 import { decodeWrites, prepareWrite, WriteBatch, type HashedFrame } from './writes.ts'
 
-interface Forwarding {
+interface Extras {
+  /** The challenges that the beat answers. */
+  readonly answers?: readonly number[]
   /** A receiver may forward the beat to only some neighbours. */
   readonly fewForwarders?: boolean
 }
@@ -20,7 +22,7 @@ interface Forwarding {
  * @param maxMetaUnits - longest text of all metas. The message can be much shorter, because it has equal parts only once
  */
 export function encodeBeat(
-  beat: Beat<Json> & Forwarding,
+  beat: Beat<Json> & Extras,
   maxBytes: number,
   maxMetaUnits = maxBytes,
 ): Uint8Array | undefined {
@@ -39,6 +41,7 @@ export function encodeBeat(
     fewForwarders: beat.fewForwarders === true,
     wantedExcerpts: [],
     excerpt: undefined,
+    answers: [...(beat.answers ?? [])],
   }
   const bytes = encodeBytes((writer) => Gossip.encode({ kind: { $case: 'beat', value } }, writer))
   return bytes.length > maxBytes ? undefined : bytes
@@ -50,7 +53,7 @@ export function encodeHeartbeat(
   addition: Pick<WireBeat, 'wantedExcerpts'> | Pick<WireBeat, 'excerpt'>,
 ): Uint8Array {
   const plain = { head: encodeHead(head), from: head.version, writes: [], fewForwarders: false }
-  const value = { ...plain, wantedExcerpts: [], excerpt: undefined, ...addition }
+  const value = { ...plain, wantedExcerpts: [], excerpt: undefined, answers: [], ...addition }
   return encodeBytes((writer) => Gossip.encode({ kind: { $case: 'beat', value } }, writer))
 }
 
@@ -62,7 +65,7 @@ export interface Hint {
   readonly rollCall: boolean
   /** With `rollCall`: how long the sender has not heard the node. Absent if the node is lost, and not only silent. */
   readonly silentMs?: number
-  /** A dial said that the node is dead. If it lives, it repeats this number in a hint about itself. */
+  /** The node is down at the sender. If it lives, it repeats this number in a beat, and in a hint about itself. */
   readonly challenge?: number
 }
 
@@ -71,18 +74,18 @@ export function encodeHint(hint: Hint): Uint8Array {
   return encodeBytes((writer) => Gossip.encode({ kind: { $case: 'hint', value } }, writer))
 }
 
-export const encodeBeatRequest = (): Uint8Array =>
-  encodeBytes((writer) => Gossip.encode({ kind: { $case: 'beatRequest', value: {} } }, writer))
+export const encodeBeatRequest = (challenge = 0): Uint8Array =>
+  encodeBytes((writer) => Gossip.encode({ kind: { $case: 'beatRequest', value: { challenge } } }, writer))
 
 /** A beat as it is received, with the hashes of its writes. */
 export type ReceivedBeat = Beat<Json> &
   HashedFrame &
-  Forwarding & { readonly wantedExcerpts?: readonly NodeId[]; readonly excerpt?: ExcerptPart }
+  Extras & { readonly wantedExcerpts?: readonly NodeId[]; readonly excerpt?: ExcerptPart }
 
 export type GossipMessage =
   | ({ readonly kind: 'beat' } & ReceivedBeat)
   | ({ readonly kind: 'hint' } & Hint)
-  | { readonly kind: 'beatRequest' }
+  | { readonly kind: 'beatRequest'; readonly challenge?: number }
 
 /**
  * Decodes and checks a gossip message. The metas of a beat are deep-frozen.
@@ -92,7 +95,8 @@ export type GossipMessage =
 export function decodeGossip(bytes: Uint8Array, limits: WireLimits): GossipMessage {
   const { kind } = decodeBytes(bytes, limits.maxFrameBytes, (reader) => Gossip.decode(reader))
   if (kind === undefined) throw unknownKind('unknown kind of gossip message')
-  if (kind.$case === 'beatRequest') return { kind: 'beatRequest' }
+  if (kind.$case === 'beatRequest')
+    return { kind: 'beatRequest', ...(kind.value.challenge !== 0 && kind.value) }
   return kind.$case === 'hint' ? readHint(kind.value, limits) : readBeat(kind.value, limits)
 }
 
@@ -126,6 +130,7 @@ function readBeat(wire: WireBeat, limits: WireLimits): GossipMessage {
     from,
     to,
     ...(wire.fewForwarders && { fewForwarders: true }),
+    ...(wire.answers.length > 0 && { answers: wire.answers }),
     ...(wantedExcerpts.length > 0 && { wantedExcerpts }),
     ...(excerpt !== undefined && { excerpt: decodeExcerpt(excerpt, to, limits) }),
     ...decodeWrites(wire.writes, from, to, limits),

@@ -12,7 +12,8 @@ import { textOf } from './signed-head.ts'
  * `proofRequest` asks for a signature of another node, which only a living process can give.
  */
 export type ProbeMessage =
-  | { readonly kind: 'ping' | 'pong'; readonly number: number }
+  /** `watchMs`: the sender asks the receiver to watch it, and sends its next ping within this time. */
+  | { readonly kind: 'ping' | 'pong'; readonly number: number; readonly watchMs?: number }
   | { readonly kind: 'pingRequest'; readonly number: number; readonly node: NodeId }
   | { readonly kind: 'pingResult'; readonly number: number; readonly alive: boolean }
   | { readonly kind: 'proofRequest'; readonly number: number; readonly node: NodeId; readonly nonce: string }
@@ -27,7 +28,8 @@ const MAX_NONCE_BYTES = 64
 export const proofText = (nonce: string): string => `proof\n${nonce}`
 
 export function encodeProbeMessage(message: ProbeMessage): Uint8Array {
-  return encodeBytes((writer) => WireProbeMessage.encode({ kind: toWire(message) }, writer))
+  const watchMs = 'watchMs' in message ? Math.ceil(message.watchMs) : 0
+  return encodeBytes((writer) => WireProbeMessage.encode({ kind: toWire(message), watchMs }, writer))
 }
 
 function toWire(message: ProbeMessage): NonNullable<WireProbeMessage['kind']> {
@@ -55,14 +57,16 @@ function toWire(message: ProbeMessage): NonNullable<WireProbeMessage['kind']> {
  * Throws `RollcallError` only: `ROLLCALL_FRAME_INVALID`, `ROLLCALL_FRAME_LIMIT` or `ROLLCALL_MESSAGE_UNKNOWN`.
  */
 export function decodeProbeMessage(bytes: Uint8Array): ProbeMessage {
-  const { kind } = decodeBytes(bytes, MAX_PROBE_BYTES, (reader) => WireProbeMessage.decode(reader))
+  const { kind, watchMs } = decodeBytes(bytes, MAX_PROBE_BYTES, (reader) => WireProbeMessage.decode(reader))
   if (kind === undefined) throw unknownKind('unknown kind of probe message')
   const message = fromWire(kind)
   checkCount('number', message.number, 1)
   if (message.kind === 'pingRequest' || message.kind === 'proofRequest')
     checkWireName('node', message.node, WIRE_LIMITS.maxOwnerBytes)
   if (message.kind === 'proofRequest') checkWireName('nonce', message.nonce, MAX_NONCE_BYTES)
-  return message
+  return watchMs > 0 && (message.kind === 'ping' || message.kind === 'pong')
+    ? { ...message, watchMs }
+    : message
 }
 
 function fromWire(kind: NonNullable<WireProbeMessage['kind']>): ProbeMessage {

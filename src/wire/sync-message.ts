@@ -16,6 +16,8 @@ export interface OfferedHead extends OwnedHead {
   readonly silentMs: number
   /** Addresses of the owner, if the sender has only a partial copy. It then sends no frame of that owner. */
   readonly referral?: readonly string[] | undefined
+  /** Only in the sender's own head: it was paused, and has not caught up yet. */
+  readonly isBehind?: boolean
 }
 
 /** Asks for the owner's writes after this head. 0 and 0: the sender holds nothing. */
@@ -73,7 +75,8 @@ export type OutgoingSyncMessage = HeadsMessage | WantsMessage | Chunk | DoneMess
 export function encodeSyncMessage(message: OutgoingSyncMessage): Uint8Array {
   switch (message.kind) {
     case 'heads': {
-      const heads = message.heads.map(({ owner, head, silentMs, referral }) => ({
+      const heads = message.heads.map(({ owner, head, silentMs, referral, isBehind = false }) => ({
+        behind: isBehind,
         owner,
         head: encodeHead(head),
         silentMs: Math.ceil(silentMs),
@@ -131,10 +134,10 @@ export function decodeSyncMessage(bytes: Uint8Array, limits: WireLimits, recent?
 }
 
 function decodeHeads({ heads, more }: WireHeads, limits: WireLimits): HeadsMessage {
-  const decoded = heads.map(({ owner, head, silentMs, referral }) => {
+  const decoded = heads.map(({ owner, head, silentMs, referral, behind }) => {
     checkWireName('owner', owner, limits.maxOwnerBytes)
     checkCount('silent_ms', silentMs, 0)
-    const offered = { owner, head: decodeHead(head, limits), silentMs }
+    const offered = { owner, head: decodeHead(head, limits), silentMs, ...(behind && { isBehind: true }) }
     return referral === undefined ? offered : { ...offered, referral: decodeReferral(referral) }
   })
   return { kind: 'heads', heads: decoded, more }

@@ -85,12 +85,22 @@ describe('addresses that exist on many hosts', () => {
     transport.checkAlive = (node) => Promise.resolve(node === 'b' ? 'replaced' : 'alive')
     await hear('e', '/memory/bridge', '/memory/b')
     await hear('f', '/memory/a')
-    // It may live on another host with the same addresses, so it has time to answer.
+    // Nobody has lost a connection to b. It may live on another host with the same addresses, so it has time to answer.
     await clock.advance(5_000)
     expect(told.slice(3).filter((each) => !each.includes('suspected'))).toEqual([
       'node_up e',
       'node_down b replaced',
     ])
+  })
+
+  test('a node whose connection was lost goes down before the node that has taken its place comes up', async () => {
+    const { transport, clock, told } = await observer()
+    transport.events.gossip('old', 'x', at('old', '/memory/place'))
+    transport.events.disconnected('old')
+    transport.checkAlive = (node) => Promise.resolve(node === 'old' ? 'replaced' : 'alive')
+    transport.events.gossip('new', 'x', at('new', '/memory/place'))
+    await clock.advance(100)
+    expect(told).toEqual(['node_up old', 'node_down old replaced', 'node_up new'])
   })
 
   test('if two nodes have the same addresses, only the living one stays up, whichever is heard first', async () => {

@@ -6,7 +6,7 @@ import { decodeGossip, encodeHint } from '../../src/wire/gossip.ts'
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'
 import { onSeeds, PERIOD_MS, ROUGH, service, told } from './scenario.ts'
 import type { Three } from './scenario.ts'
-import { beatOf, observer } from './scripted.ts'
+import { beatOf, heartbeatOf, observer } from './scripted.ts'
 
 const DOWN_MS = 30_000
 const MAX_GAP_MS = 2_000
@@ -144,8 +144,8 @@ test('late beats of a killed node do not end the proof of its death', async () =
   })
 })
 
-test('only the answer of the node itself to a challenge since the loss ends the proof of its death', async () => {
-  const { transport, clock, told: said } = await observer()
+test('only the answer of the node itself to a challenge of this observer ends the proof of its death', async () => {
+  const { transport, clock, registry, told: said } = await observer()
   const hear = (author: string, challenge: number): void =>
     void transport.events.gossip(
       author,
@@ -153,17 +153,19 @@ test('only the answer of the node itself to a challenge since the loss ends the 
       encodeHint({ node: 'b', incarnation: 1_000, rollCall: false, challenge }),
     )
   transport.events.gossip('b', 'b', beatOf('b'))
-  hear('c', 1)
-  await clock.advance(100)
   transport.events.disconnected('b')
   transport.events.dead('b', 'refused')
-  hear('b', 1)
   await clock.advance(100)
+  const [own] = transport.challenges as [number]
   hear('c', 2)
-  hear('d', 2)
-  hear('b', 1)
-  expect(said.at(-1)).toBe('node_down b refused')
   hear('b', 2)
+  hear('d', own)
+  expect(said.at(-1)).toBe('node_down b refused')
+  expect(registry.diagnostics().nodes).toMatchObject([{ behind: false }])
+  // A node before 0.4.0 answers by a hint. That does not tell its head, so a sync must follow.
+  hear('b', own)
+  expect(registry.diagnostics().nodes).toMatchObject([{ behind: true }])
+  transport.events.gossip('b', 'c', heartbeatOf('b', { beat: 2, answers: [own] }))
   expect(said.slice(-2)).toEqual(['node_up b', 'service_up s'])
 })
 

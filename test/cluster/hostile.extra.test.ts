@@ -4,7 +4,7 @@ import { effort } from '../support/effort.ts'
 import { Liar } from './liar.ts'
 import { OPTIONS, World } from './world.ts'
 
-const SEEDS = effort(60, 20)
+const SEEDS = effort(300, 20)
 const STEPS = 30
 const NAMES = ['a', 'b', 'c', 'd']
 /** Within this time the honest nodes agree about each other, although the lies go on, ms. */

@@ -118,7 +118,7 @@ function ordersOf(steps: readonly string[]): string[][] {
 }
 
 describe('a third node relays an old frame of a purged node', () => {
-  test('only a newer beat of the purged node brings it back', async () => {
+  test('only an answer of the purged node brings it back', async () => {
     const node = await observer(PURGE)
     const { events } = node.transport
     events.gossip('b', 'b', beatOf('b'))
@@ -129,7 +129,11 @@ describe('a third node relays an old frame of a purged node', () => {
     await node.clock.advance(PERIOD_MS)
     expect(node.told).toEqual([])
     expect(node.registry.nodes()).toHaveLength(1)
+    expect(node.transport.challenges).toEqual([])
     events.gossip('b', 'c', beatOf('b', { beat: 3 }))
+    await node.clock.advance(100)
+    expect(node.told).toEqual([])
+    events.gossip('b', 'c', heartbeatOf('b', { beat: 4, answers: node.transport.challenges }))
     expect(node.told).toEqual(['node_up b', 'service_up s'])
     await node.registry.close()
   })

@@ -85,7 +85,10 @@ describe('a probe channel', () => {
       await say(Uint8Array.of(0x7a, 0))
       await say(encodeProbeMessage({ kind: 'ping', number: 7 }))
       const answer = await net.settle(answers.next())
-      expect(answer.done === true || decodeProbeMessage(answer.value)).toEqual({ kind: 'pong', number: 7 })
+      expect(answer.done === true || decodeProbeMessage(answer.value)).toMatchObject({
+        kind: 'pong',
+        number: 7,
+      })
       expect(a.tracker.rejected).toEqual({ ROLLCALL_MESSAGE_UNKNOWN: 1 })
       await say(Uint8Array.of(0xff))
       await expect(net.settle(answers.next())).rejects.toThrow('aborted')

@@ -147,12 +147,10 @@ test('an old beat does not bring up a node whose address now belongs to a neighb
   transport.events.gossip('old', 'c', beatOf('old', { to: 1, writes }))
   await clock.advance(2 * PERIOD_MS)
   expect(said).toEqual(['node_up new'])
-  // If the old node is still heard after `downPeriodMs`, it runs on another host with the same address.
-  for (let beat = 2; beat <= 30; beat++) {
-    transport.events.gossip('new', 'new', heartbeatOf('new', { beat, from: 1, to: 1 }, writes))
-    transport.events.gossip('old', 'c', heartbeatOf('old', { beat, from: 1, to: 1 }, writes))
-    await clock.advance(PERIOD_MS)
-  }
+  // If the old node answers, it runs on another host with the same address.
+  const answer = { beat: 2, from: 1, to: 1, answers: transport.challenges }
+  transport.events.gossip('old', 'c', heartbeatOf('old', answer, writes))
+  await clock.advance(PERIOD_MS)
   expect(said).toEqual(['node_up new', 'node_up old'])
 })
 

@@ -6,7 +6,7 @@ import type { RegistryOptions } from '../../src/registry/options.ts'
 import { SeededRandom, VirtualClock } from '../../src/testing/index.ts'
 import type { Channel, Transport, TransportEvents } from '../../src/tracker/ports.ts'
 import { MemoryNetwork } from '../../src/transports/memory/network.ts'
-import { encodeBeat } from '../../src/wire/gossip.ts'
+import { decodeGossip, encodeBeat } from '../../src/wire/gossip.ts'
 import { Leaves } from '../../src/tracker/trust/leaves.ts'
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'
 import { headText } from '../../src/wire/signed-head.ts'
@@ -33,6 +33,14 @@ class ScriptedTransport implements Transport {
   get events(): TransportEvents {
     if (this.#events === undefined) throw new Error('not started')
     return this.#events
+  }
+
+  /** The numbers of all challenges that the node has sent. */
+  get challenges(): number[] {
+    return this.published.flatMap((bytes) => {
+      const message = decodeGossip(bytes, WIRE_LIMITS)
+      return message.kind === 'beat' ? [] : (message.challenge ?? [])
+    })
   }
 
   start(events: TransportEvents): Promise<void> {
@@ -124,7 +132,8 @@ export async function observer(options: Omit<RegistryOptions, 'transport'> = {})
   return { transport, clock, registry, told }
 }
 
-type Facts = Partial<Omit<SignedHead, 'digest' | 'signature' | 'version'>> & Partial<Frame<Json>>
+type Facts = Partial<Omit<SignedHead, 'digest' | 'signature' | 'version'>> &
+  Partial<Frame<Json>> & { answers?: number[] }
 
 /**
  * A head that the owner signed. Default: the first beat, after the two writes of `beatOf`.
@@ -161,7 +170,10 @@ const writesOf = (owner: NodeId): Write<Json>[] => [
 export function beatOf(owner: NodeId, facts: Facts = {}, live?: readonly Write<Json>[]): Uint8Array {
   const { incarnation = 1_000, from = 0, to = 2, writes = writesOf(owner) } = facts
   const head = headOf(owner, facts, live ?? (from === 0 ? writes : writesOf(owner)))
-  const bytes = encodeBeat({ head, incarnation, from, to, writes }, WIRE_LIMITS.maxFrameBytes)
+  const bytes = encodeBeat(
+    { head, incarnation, from, to, writes, answers: facts.answers ?? [] },
+    WIRE_LIMITS.maxFrameBytes,
+  )
   if (bytes === undefined) throw new Error('too long')
   return bytes
 }

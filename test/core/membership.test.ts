@@ -128,8 +128,7 @@ const STEPS: Record<string, (membership: Table, node: string, now: number, beat:
   call: (membership, node, now) => membership.tell(node, { is: 'called' }, now),
   name: (membership, node, now) => membership.tell(node, { is: 'called', silentMs: 5, isNamed: true }, now),
   refuse: (membership, node, now) => membership.markDead(node, 'refused', now),
-  credible: (membership, node) =>
-    membership.tell(node, { is: 'dialled', found: 'unknown', purpose: 'revival' }, 12),
+  answer: (membership, node, now) => membership.answer(node, now),
   forget: (membership, node) => membership.tell(node, { is: 'removed', reason: 'silent' }, 0),
 }
 
@@ -157,7 +156,7 @@ test('judge finds the same nodes as a visit of all members, and the counts are r
         const members = [...membership.all()]
         expect([membership.upCount, membership.counts.silent]).toEqual([
           members.filter(({ status }) => status === 'up').length,
-          members.filter((member) => member.status === 'down' && reasonOf(member) === 'silent').length,
+          members.filter((member) => member.status !== 'up' && reasonOf(member) === 'silent').length,
         ])
       }
     }),
@@ -195,15 +194,15 @@ describe('markUp', () => {
 })
 
 describe('after proof of death', () => {
-  test('only a beat heard later than downPeriodMs after the proof brings a node back', () => {
+  test('no beat brings a node back, however late and direct it is', () => {
     const membership = withMember()
     expect(membership.markDead('b', 'refused', 10)).toBe(true)
     expect(membership.markDead('b', 'refused', 10)).toBe(false)
     expect(membership.get('b')).toMatchObject({ status: 'down', life: { reason: 'refused' } })
-    membership.receiveSign('b', sign(2, 40), 40)
-    expect(membership.markUp('b', HEAD, 40)).toBe(false)
-    membership.receiveSign('b', sign(3, 40.1), 40.1)
-    expect(membership.markUp('b', HEAD, 40.1)).toBe(true)
+    membership.receiveSign('b', sign(2, 80, { direct: true }), 80)
+    expect(membership.markUp('b', HEAD, 80)).toBe(false)
+    membership.answer('b', 80)
+    expect(membership.markUp('b', HEAD, 80)).toBe(true)
     expect(membership.get('b')).toMatchObject({ status: 'up', life: { is: 'up' } })
   })
 
@@ -219,23 +218,6 @@ describe('after proof of death', () => {
       membership.markDead('b', 'replaced', 41)
       expect(reasonOf(membership.get('b')!)).toBe(reason)
     }
-  })
-
-  test('a dial that is not refused makes the node credible', () => {
-    const membership = withMember()
-    membership.markDead('b', 'refused', 10)
-    membership.receiveSign('b', sign(2, 12), 12)
-    membership.tell('b', { is: 'dialled', found: 'unknown', purpose: 'revival' }, 12)
-    expect(membership.markUp('b', HEAD, 12)).toBe(true)
-    membership.markDead('b', 'refused', 13)
-    expect(membership.markUp('b', HEAD, 13)).toBe(false)
-  })
-
-  test('a beat over a connection makes the node credible at once', () => {
-    const membership = withMember()
-    membership.markDead('b', 'refused', 10)
-    membership.receiveSign('b', sign(1, 11, { direct: true }), 11)
-    expect(membership.markUp('b', HEAD, 11)).toBe(true)
   })
 
   test('a new incarnation can come up at once', () => {
@@ -305,6 +287,7 @@ describe('J4: old incarnations do not come back', () => {
     membership.noteVersion('b', 1, 7)
     membership.verdicts(200)
     membership.receiveSign('b', sign(6, 199), 200)
+    membership.answer('b', 200)
     expect(membership.markUp('b', { incarnation: 1, version: 6 }, 200)).toBe(false)
     expect(membership.markUp('b', { incarnation: 1, version: 7 }, 200)).toBe(true)
   })
@@ -349,6 +332,7 @@ test('countSilent counts the nodes that fell silent lately', () => {
   expect(membership.countSilent(61)).toEqual({ known: 0, silent: 0 })
   expect(membership.countSilent(31, (node) => node === 'b')).toEqual({ known: 1, silent: 1 })
   membership.receiveSign('c', sign(2, 62), 62)
+  membership.answer('c', 62)
   membership.markUp('c', HEAD, 62)
   expect(membership.countSilent(31).silent).toBe(1)
 })

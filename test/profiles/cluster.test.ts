@@ -13,7 +13,7 @@ const NETWORKS: Readonly<Record<Profile, Omit<SimulatedNetworkOptions, 'seed'>>>
   wan: { delayMs: [50, 150], loss: 0.05 },
 }
 
-/** Time after which all other nodes must see a hung node as down, ms. */
+/** Silence after which all other nodes must see a hung node as down, ms. */
 const GONE_MS: Readonly<Record<Profile, number>> = { default: 31_500, local: 900, lan: 4_500, wan: 42_000 }
 
 const NAMES = Object.keys(PROFILES) as Profile[]
@@ -38,11 +38,13 @@ describe.each(NAMES)('%s', (profile) => {
         await net.run(PROFILES[profile].downPeriodMs * (1 + net.random.next()))
         const before = net.clock.now()
         victim.stall(3 * PROFILES[profile].downPeriodMs)
-        await net.run(GONE_MS[profile])
+        // A message that was lost before the stall is sent again, so it can arrive during the stall.
+        await net.run(GONE_MS[profile] + PROFILES[profile].probeTimeoutMs)
         for (const other of others) {
           const [down, ...more] = other.events('node_down')
           expect(more).toEqual([])
           expect(down?.payload[0].reason).toBe('silent')
+          expect(down?.payload[0].node.silentMs).toBeLessThanOrEqual(GONE_MS[profile])
           // It must not go down much too early. Silence counts from the last sign of life before the stall.
           expect(down!.atMs - before).toBeGreaterThan(PROFILES[profile].downPeriodMs / 2)
           expect(other.registry.lookup('s')).toMatchObject({ ok: false })

@@ -40,6 +40,8 @@ export async function checkIdleTraffic(world: World): Promise<void> {
   )
   const before = living(world).map(({ process }) => ({ ...process.inside!.traffic.counts }))
   await world.run(spanMs)
+  // Either end of a watched link may send its probes, so only their sum is bounded.
+  const probes = { sent: 0, most: 0 }
   for (const [index, { life, process }] of living(world).entries()) {
     const { registry, traffic } = process.inside!
     const { probePeriodMs, syncPeriodMs, heartbeatMs } = life.periods
@@ -47,11 +49,12 @@ export async function checkIdleTraffic(world: World): Promise<void> {
     const { nodes, awareness } = registry.diagnostics()
     const neighbours = nodes.filter(({ neighbour }) => neighbour).length
     const every = (ms: number) => Math.ceil(spanMs / ms)
+    probes.sent += sent('probes')
+    probes.most += every(0.7 * probePeriodMs) + neighbours * every((0.7 * shortestMs) / 4)
     const idle = {
       hints: mustAsk ? Infinity : 0,
       beats: mustAsk ? Infinity : every(heartbeatMs) + 1,
       syncs: every(0.9 * syncPeriodMs) + 1 + sent('connections'),
-      probes: every(0.7 * probePeriodMs) + neighbours * every((0.7 * shortestMs) / 4),
       // Dead nodes and firewalls are dialled at the longest back-off, and firewalls are checked once in a down period.
       dials: truth.lives.size * (every(story.maxBackoffMs / 2) + every(life.periods.downPeriodMs)),
     }
@@ -64,6 +67,12 @@ export async function checkIdleTraffic(world: World): Promise<void> {
         )
     if (awareness > 0) throw new BrokenPromise('P7', world.now(), `${life.name} still counts as slow`)
   }
+  if (probes.sent > probes.most)
+    throw new BrokenPromise(
+      'P7',
+      world.now(),
+      `the nodes still send ${probes.sent} probes, not ${probes.most}`,
+    )
 }
 
 /** P8: a write, a lost beat, a kill and a hang show within the times of `docs/reference/faults.md`. */
@@ -126,7 +135,10 @@ export async function checkFreshness(world: World): Promise<void> {
   const { id } = hung.process.inside!.registry.tracker
   const isAvoided = ({ process: { inside } }: typeof hung) =>
     !inside!.registry.nodes().some((node) => node.id === id && node.status === 'up' && !node.suspicion)
-  if (isFullMesh) await within(avoidedMs, 'a hang', (observer) => observer === hung || isAvoided(observer))
+  const isFirstToAvoid = (observer: typeof hung) => observer !== hung && isAvoided(observer)
+  await within(avoidedMs, 'a hang', (observer) =>
+    isFullMesh ? observer === hung || isAvoided(observer) : living(world).some(isFirstToAvoid),
+  )
   await within(
     Math.max(0, hungAt + silentMs - world.now()),
     'a silent node go down',

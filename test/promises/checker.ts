@@ -1,3 +1,4 @@
+import { addressOf, route } from './layout.ts'
 import type { Report } from './program.ts'
 import type { Life, Truth } from './truth.ts'
 
@@ -116,26 +117,31 @@ export class Checker {
   /** P2. */
   #livingStays(observer: Life, other: Life, reason: string, at: number): void {
     if (other.diedAt <= at) return
-    // An unreachable node whose address another one announces cannot be told from a replaced one.
-    const isFalseProof = reason !== 'silent' && this.#truth.story.reach !== 'equal addresses'
-    if (isFalseProof || this.#reached(observer, other, at))
+    if (reason === 'replaced' && this.#looksReplaced(observer, other, at)) return
+    if (reason !== 'silent' || this.#reached(observer, other, at))
       throw new BrokenPromise('P2', at, `${observer.name} took the living ${other.name} down as ${reason}`)
+  }
+
+  /** The exception of P2: the node cannot answer a search, and a dial to its address reaches another node. */
+  #looksReplaced(observer: Life, other: Life, at: number): boolean {
+    const { story } = this.#truth
+    const { probeTimeoutMs } = observer.periods
+    const answering = route(story, observer.host, addressOf(story, other.host)) ?? other.host
+    const delays = this.#truth.delaysFrom(observer, observer.lastRun(3 * probeTimeoutMs, at))
+    return answering !== other.host && (delays.get(other) ?? Infinity) > probeTimeoutMs / 2
   }
 
   #reached(observer: Life, other: Life, at: number): boolean {
     const { downPeriodMs, permdownPeriodMs } = observer.periods
     const allowanceMs = Math.min(permdownPeriodMs, Math.max(downPeriodMs, 2 * other.periods.heartbeatMs))
-    const delays = this.#truth.delaysFrom(observer, observer.lastRun(allowanceMs, at))
-    return (delays.get(other) ?? Infinity) < allowanceMs / 8
+    const span = observer.lastRun(allowanceMs, at)
+    if (this.#truth.couldReconnect(observer, other, { from: span.from - allowanceMs, to: at })) return true
+    return (this.#truth.delaysFrom(observer, span).get(other) ?? Infinity) < allowanceMs / 8
   }
 
-  /** P3: an observer that had heard all of its life never shows it again. */
+  /** P3: a process that was dead when the observer took it down never returns. */
   #deadStaysDown(observer: Life, dead: Life, { downAt = at }: Belief, at: number): void {
-    if (dead.diedAt > downAt || !this.#reached(observer, dead, dead.diedAt)) return
-    const overloadEnd = this.#truth.overloadEnd(at)
-    if (
-      Math.max(this.#truth.lastMessageAt(dead, observer), overloadEnd) < Math.max(downAt, dead.diedAt + 1_001)
-    )
+    if (dead.diedAt + this.#slackMs < downAt)
       throw new BrokenPromise(
         'P3',
         at,

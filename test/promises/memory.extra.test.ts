@@ -6,7 +6,7 @@ import { drawStory, SIMULATED, type Story } from './story.ts'
 
 const SCALE = {
   ...SIMULATED,
-  hasOverload: false,
+  hasSimulatedFaults: false,
   sizes: [
     [2, 5],
     [6, 8],

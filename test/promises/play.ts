@@ -27,6 +27,7 @@ export interface Stage {
   /** Processes with the same `identity` have the same node id. */
   start(life: Life, identity: string, report: (report: Report, at: number) => void): Promise<Process>
   setLinks(faults: readonly LinkFault[]): Promise<void> | void
+  restartNat?(host: number): void
   end(): Promise<void> | void
 }
 
@@ -129,6 +130,11 @@ class World {
     }
     const host = this.#hosts[action.host]!
     const { life, process } = host
+    if (action.do === 'restartNat') {
+      life.natRestarts.push(now)
+      this.#stage.restartNat!(action.host)
+      return
+    }
     const end = async (how: 'kill' | 'close') => {
       if (life.diedAt < Infinity) return
       life.diedAt = this.#stage.now()
@@ -160,7 +166,7 @@ class World {
   async #start(host: number, options: Options, keepsId: boolean): Promise<void> {
     const before = this.#hosts[host]
     if (before?.outage !== undefined) await this.#endFault(before.outage)
-    const life = new Life(`h${host}p${this.#truth.lives.size}`, host, options)
+    const life = new Life(`h${host}p${this.#truth.lives.size}`, host, options, this.#stage.now())
     this.#truth.lives.set(life.name, life)
     const identity = keepsId ? before!.identity : life.name
     const process = await this.#stage.start(life, identity, (report, at) =>

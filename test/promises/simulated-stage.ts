@@ -7,6 +7,7 @@ import {
   VirtualClock,
   type NodeClock,
 } from '../../src/testing/index.ts'
+import type { ConnectionEnd } from '../../src/transports/memory/connection.ts'
 import { addressOf, route, seedsOf } from './layout.ts'
 import type { Stage } from './play.ts'
 import { Program } from './program.ts'
@@ -59,8 +60,22 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
     hosts.get(hostAt(attempt.from.address))!.traffic.count('dials')
     return dial(attempt)
   }
+  const ends = new Set<ConnectionEnd>()
+  const listen = network.listen.bind(network)
+  network.listen = (listener) => {
+    const opened = listener.opened.bind(listener)
+    listener.opened = (end) => {
+      ends.add(end)
+      opened(end)
+    }
+    listen(listener)
+  }
   return {
     slackMs: 20,
+    restartNat: (host) => {
+      for (const end of ends)
+        if ([end.local, end.remote].some(({ address }) => hostAt(address) === host)) end.receive = () => {}
+    },
     drainedAt: () => drainedAt,
     now: () => clock.now(),
     run: (ms) => clock.advance(ms),

@@ -6,6 +6,7 @@ import { Table } from '../presence/table.ts'
 import { play, type Stage } from './play.ts'
 import { simulatedStage } from './simulated-stage.ts'
 import { periodsOf, type Story } from './story.ts'
+import { crosses, type LinkFault } from './truth.ts'
 
 /** These users come again and again, also to several servers at once. All others come once. */
 const REGULARS = 6
@@ -18,6 +19,7 @@ interface Server {
 }
 
 const isAlive = ({ endedAt }: Server) => endedAt === Infinity
+const hostOf = ({ tracker }: Server) => parseInt(tracker.name.slice(1))
 
 /** Plays a story with users and a listener of `status` on each process. Checks P6 of PROTOCOL.md. */
 export class StatusWorld {
@@ -30,6 +32,7 @@ export class StatusWorld {
   readonly #sides = new Map<string, Server[]>()
   readonly #leftAt = new Map<string, number>()
   readonly #periods: Record<'downMs' | 'purgeMs' | 'graceMs', number>
+  #faults: readonly LinkFault[] = []
   #users = 0
   #isBusy = true
 
@@ -53,7 +56,8 @@ export class StatusWorld {
     const settleMs = 2 * (downMs + graceMs) + 2_000
     try {
       // A closing server lives on while it hands over.
-      const stage = { ...this.#stage, slackMs: 3_000, start: this.#start, end: () => undefined }
+      const setLinks: Stage['setLinks'] = (faults) => this.#stage.setLinks((this.#faults = faults))
+      const stage = { ...this.#stage, slackMs: 3_000, start: this.#start, setLinks, end: () => undefined }
       const broken = await play(this.#story, stage)
       if (broken !== undefined) throw broken
       this.#isBusy = false
@@ -94,7 +98,9 @@ export class StatusWorld {
       const reached = new Set(tracker.nodes().flatMap(({ name, status }) => (status === 'up' ? name : [])))
       this.#sides.set(
         status.key,
-        this.#servers.filter((each) => isAlive(each) && reached.has(each.tracker.name)),
+        this.#servers.filter(
+          (each) => isAlive(each) && reached.has(each.tracker.name) && !this.#isSplit(server, each),
+        ),
       )
     })
     const arrive = () => {
@@ -114,6 +120,10 @@ export class StatusWorld {
       clock.setTimer(arrive, (random.next() * downMs * this.#story.size) / 10)
     }
     clock.setTimer(arrive, 0)
+  }
+
+  #isSplit(a: Server, b: Server): boolean {
+    return this.#faults.some((fault) => fault.kind === 'split' && crosses(fault, hostOf(a), hostOf(b)))
   }
 
   #wrong(): string[] {

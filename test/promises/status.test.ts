@@ -5,7 +5,7 @@ import { drawStory, SIMULATED } from './story.ts'
 
 const SCALE = {
   ...SIMULATED,
-  hasOverload: false,
+  hasSimulatedFaults: false,
   sizes: [
     [2, 3],
     [3, 5],

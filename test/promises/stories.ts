@@ -40,8 +40,34 @@ export const STORIES: Record<string, Story> = {
   ),
 }
 
-/** These take minutes. */
+const inProfile = (size: number, profile: Options['profile']): Partial<Story> => ({
+  options: Array.from({ length: size }, () => ({ profile })),
+})
+
+/** These take minutes, or need a simulation. */
 export const LONG_STORIES: Record<string, Story> = {
+  'a worker dies while the only relay is paused': story(
+    3,
+    [
+      { atMs: 5_000, do: 'pause', host: 0, ms: 4_700 },
+      { atMs: 7_400, do: 'loseHost', host: 2 },
+    ],
+    { reach: 'outbound only' },
+  ),
+  'a far host dies while the link between two sites stalls': story(3, [
+    { atMs: 5_000, do: 'split', side: [1, 2], ms: 4_500 },
+    { atMs: 7_400, do: 'loseHost', host: 2 },
+  ]),
+  ...Object.fromEntries(
+    (['local', 'lan', 'default', 'wan'] as const).map((profile) => [
+      `a NAT restarts, with the profile ${profile}`,
+      story(3, [{ atMs: 90_000, do: 'restartNat', host: 2 }], {
+        reach: 'outbound only',
+        hubs: 2,
+        ...inProfile(3, profile),
+      }),
+    ]),
+  ),
   'a small cluster loses a beat': story(4, [], { triesFreshness: true }),
   'all nodes of a large cluster lack CPU time, and one is killed': story(24, [
     {

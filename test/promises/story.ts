@@ -8,6 +8,8 @@ type Hosts = readonly number[]
 /** Each action ends by itself, so a story without some of them is still a story. */
 export type Action =
   | { do: 'write' | 'kill' | 'loseHost'; host: number; bytes?: number }
+  /** The open connections of the host go silent for good, and new ones work. */
+  | { do: 'restartNat'; host: number }
   | { do: 'pause' | 'hangAndKill'; host: number; ms: number }
   | { do: 'restart' | 'replace'; host: number; keepsId: boolean; options: Options }
   | { do: 'split' | 'cutOneWay' | 'loss'; side: Hosts; ms: number }
@@ -32,11 +34,12 @@ export interface Story extends Layout {
 export interface Scale {
   readonly sizes: readonly (readonly [least: number, most: number])[]
   readonly profiles: readonly (readonly Profile[])[]
-  readonly hasOverload?: boolean
+  /** Overload and the restart of a NAT. */
+  readonly hasSimulatedFaults?: boolean
 }
 
 export const SIMULATED: Scale = {
-  hasOverload: true,
+  hasSimulatedFaults: true,
   sizes: [
     [2, 4],
     [3, 8],
@@ -145,7 +148,17 @@ export function drawStory(seed: number, scale = SIMULATED): Story {
       ...writes,
     ]
   }
-  if (scale.hasOverload === true && random.chance(0.35)) steps.push(...overload())
+  const deathInStall = (): Step[] => {
+    const [atMs, ms, host] = [time(0.5, 4), time(0.8, 1.6), random.pick(hosts)]
+    return [
+      { atMs, ms, do: 'split', side: [host, ...side(random.pick(hosts))] },
+      { atMs: atMs + 0.6 * ms, do: 'loseHost', host },
+    ]
+  }
+  if (scale.hasSimulatedFaults === true && random.chance(0.35)) steps.push(...overload())
+  if (scale.hasSimulatedFaults === true && random.chance(0.25))
+    steps.push({ atMs: time(0.5, 8), do: 'restartNat', host: random.pick(hosts) })
+  if (random.chance(0.25)) steps.push(...deathInStall())
   return { ...world, steps: steps.sort((a, b) => a.atMs - b.atMs) }
 }
 

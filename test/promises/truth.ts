@@ -1,4 +1,4 @@
-import { canDial } from './layout.ts'
+import { canDial, seedsOf } from './layout.ts'
 import { periodsOf, type Options, type Story } from './story.ts'
 
 export interface Span {
@@ -39,12 +39,15 @@ export class Life {
   readonly host: number
   readonly options: Options
   readonly periods: ReturnType<typeof periodsOf>
+  readonly bornAt: number
   diedAt = Infinity
   service = ''
   readonly pauses: Span[] = []
+  readonly natRestarts: number[] = []
   readonly neighbours: { at: number; names: readonly string[] }[] = []
 
-  constructor(name: string, host: number, options: Options) {
+  constructor(name: string, host: number, options: Options, bornAt: number) {
+    this.bornAt = bornAt
     this.name = name
     this.host = host
     this.options = options
@@ -68,7 +71,7 @@ export class Life {
   }
 }
 
-/** What really happened. It knows nothing of what nodes believe, except their connections. */
+/** What really happened. It knows nothing of what nodes believe, except their connections. Those never excuse a node that is down. */
 export class Truth {
   readonly lives = new Map<string, Life>()
   readonly linkFaults: LinkFault[] = []
@@ -94,16 +97,72 @@ export class Truth {
     return Math.max(...[...this.lives.values()].map(({ periods }) => periods[period]))
   }
 
-  /** The longest delay on the connection of two processes. Infinity unless it stood during the whole span. */
+  /** The longest delay between two processes. Infinity unless they had, or should have had, a connection during the whole span. */
   linkMs(a: Life, b: Life, span: Span): number {
-    if (!a.wasConnected(b, span.from) || !b.wasConnected(a, span.from)) return Infinity
     if (Math.min(a.diedAt, b.diedAt) < span.to) return Infinity
+    if (!this.#stayConnected(a, b, span) && !this.#shouldConnect(a, b, span)) return Infinity
+    // A neighbour hangs up on a paused process, which must then be able to dial.
+    if (a.pausedMs(span) > 0 && !canDial(this.story, a.host, b.host) && !this.#stayConnected(a, b, span))
+      return Infinity
+    if ([a, b].some((life) => this.#isBehindNewNat(life, span))) return Infinity
+    return this.#faultsMs(a, b, span)
+  }
+
+  #faultsMs(a: Life, b: Life, span: Span): number {
     return this.linkFaults
       .filter((fault) => crosses(fault, a.host, b.host) && overlap(withAftermath(fault), span) > 0)
       .reduce(
         (ms, { kind, delayMs }) => ms + (delayMs ?? (kind === 'loss' ? LOSS_DELAY_MS : Infinity)),
         LINK_MS,
       )
+  }
+
+  #isBehindNewNat({ natRestarts }: Life, { from, to }: Span): boolean {
+    return natRestarts.some((at) => at < to && at + this.longest('downPeriodMs') > from)
+  }
+
+  #stayConnected(a: Life, b: Life, { from, to }: Span): boolean {
+    const keeps = (near: Life, far: Life) =>
+      near.wasConnected(far, from) &&
+      near.neighbours.every(({ at, names }) => at <= from || at > to || names.includes(far.name))
+    return keeps(a, b) && keeps(b, a)
+  }
+
+  /**
+   * Whether the world has let one of them dial the other for long enough. A node keeps connections to its seeds, and to all others
+   * in a small cluster. In a large one, any of them will do while no link is faulty and no process is paused.
+   */
+  #shouldConnect(a: Life, b: Life, span: Span): boolean {
+    const { story } = this
+    const dialMs = 2 * (story.maxBackoffMs + this.longest('dialTimeoutMs'))
+    const before = { from: span.from - dialMs, to: span.from }
+    const whole = { from: before.from, to: span.to }
+    if ([a, b].some((life) => life.bornAt > before.from || life.pausedMs(before) > 0)) return false
+    if (this.#faultsMs(a, b, before) === Infinity) return false
+    const isCalm = () =>
+      story.reach === 'all to all' &&
+      this.linkFaults.every((fault) => overlap(withAftermath(fault), whole) === 0) &&
+      [...this.lives.values()].every(
+        (life) => life.pausedMs(whole) === 0 && !this.#isBehindNewNat(life, whole),
+      )
+    const dials = (near: Life, far: Life) =>
+      canDial(story, near.host, far.host) &&
+      (story.size <= 8 || seedsOf(story, near.host).includes(far.host) || isCalm())
+    return dials(a, b) || dials(b, a)
+  }
+
+  /** Whether the two were neighbours when a NAT restarted, and nothing else kept them from a new connection. */
+  couldReconnect(a: Life, b: Life, span: Span): boolean {
+    const [at, ...more] = [...a.natRestarts, ...b.natRestarts].filter(
+      (each) => each > span.from && each < span.to,
+    )
+    if (at === undefined || more.length > 0 || this.overloadEnd(span.to) > 0) return false
+    return (
+      this.#stayConnected(a, b, { from: span.from, to: at }) &&
+      this.#faultsMs(a, b, span) === LINK_MS &&
+      a.pausedMs(span) + b.pausedMs(span) === 0 &&
+      (canDial(this.story, a.host, b.host) || canDial(this.story, b.host, a.host))
+    )
   }
 
   /** The end of the last overload that has begun at `at`. Until then, it may hold back any message. */
@@ -125,11 +184,6 @@ export class Truth {
     const open = [observer]
     for (const near of open) {
       for (const far of this.lives.values()) {
-        // A neighbour hangs up on a paused observer, which must then be able to dial.
-        const isLost = near.neighbours.some(
-          ({ at, names }) => at > span.from && at <= span.to && !names.includes(far.name),
-        )
-        if (isLost && !(near === observer && canDial(this.story, near.host, far.host))) continue
         const ms = delays.get(near)! + this.linkMs(near, far, span) + far.pausedMs(span)
         if (ms >= (delays.get(far) ?? Infinity)) continue
         delays.set(far, ms)

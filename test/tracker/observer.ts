@@ -35,6 +35,7 @@ export class Observer {
   readonly behind: [owner: NodeId, via: NodeId][] = []
   /** Nodes that this one asked for a beat. */
   readonly asked: NodeId[] = []
+  readonly answersPings = new Set<NodeId>()
   /** Later incarnations of this node that peers have proven. */
   readonly refuted: number[] = []
 
@@ -55,19 +56,26 @@ export class Observer {
       started: () => undefined,
       report,
       behind,
-      prober: { check: () => undefined, pingIndirectly: () => Promise.resolve(false) },
+      prober: {
+        check: () => undefined,
+        pingIndirectly: () => Promise.resolve(false),
+        pingThrough: (_, node) => Promise.resolve(this.answersPings.has(node)),
+      },
+      challenges: { send: (node) => this.asked.push(node) },
+      isOfEarlierRelease: () => false,
       hints: {
         answerMs: resolved.probeTimeoutMs,
         areAsksFrequent: false,
         lastAt: () => -Infinity,
         send: (node, { kind }) => {
-          if (kind === 'late' || kind === 'challenge') this.asked.push(node)
+          if (kind === 'late') this.asked.push(node)
         },
       },
     })
     this.entries = new OwnerEntries(resolved, known, this.members, { report, behind })
     this.reconciler = new Reconciler(resolved, known, this.members, this.entries, {
       head: () => new RemoteNode(id, 1).head(0).head,
+      isBehind: () => false,
       refute: (incarnation) => this.refuted.push(incarnation),
     })
   }
@@ -76,6 +84,13 @@ export class Observer {
   lose(node: NodeId, found: 'refused' | 'replaced'): void {
     this.members.tell(node, { is: 'disconnected', hasTimedOut: false })
     this.members.redialled(node, found)
+  }
+
+  /** The node itself offers its head in a sync, and answers the ping that follows. */
+  async meet(node: RemoteNode): Promise<void> {
+    this.answersPings.add(node.id)
+    this.reconciler.compareHeads(node.id, [node.head(0)])
+    await this.clock.advance(0)
   }
 
   /** Does what a sync does with a complete frame. */

@@ -35,7 +35,7 @@ const code = (beat: Beat<Json>): string => codeOf(() => decode(encoded(beat)))
 function raw(writes: readonly WireWrite[], over: Over = {}): Uint8Array {
   const { from, head } = beatOf([], { to: 100, ...over })
   return Gossip.encode({
-    kind: { $case: 'beat', value: { head: encodeHead(head), from, writes, wantedExcerpts: [] } },
+    kind: { $case: 'beat', value: { head: encodeHead(head), from, writes, wantedExcerpts: [], answers: [] } },
   }).finish()
 }
 
@@ -240,7 +240,7 @@ describe('rules', () => {
   test('a head has a digest of 32 bytes and a signature of 64 bytes', () => {
     const headCode = (over: Partial<WireHead>): string => {
       const head = { ...encodeHead(headOf({ incarnation: 1, to: 0 })), ...over }
-      const value = { head, from: 0, writes: [], wantedExcerpts: [] }
+      const value = { head, from: 0, writes: [], wantedExcerpts: [], answers: [] }
       return codeOf(() => decode(Gossip.encode({ kind: { $case: 'beat', value } }).finish()))
     }
     expect(headCode({})).toBe('nothing')
@@ -254,7 +254,10 @@ describe('rules', () => {
       expect(headCode({ [field]: new Uint8Array() })).toBe('ROLLCALL_FRAME_INVALID')
     }
     const withoutHead = Gossip.encode({
-      kind: { $case: 'beat', value: { head: undefined, from: 0, writes: [], wantedExcerpts: [] } },
+      kind: {
+        $case: 'beat',
+        value: { head: undefined, from: 0, writes: [], wantedExcerpts: [], answers: [] },
+      },
     })
     expect(codeOf(() => decode(withoutHead.finish()))).toBe('ROLLCALL_FRAME_INVALID')
   })

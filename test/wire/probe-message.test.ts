@@ -42,9 +42,12 @@ test('every message is decoded as it was encoded', () => {
 })
 
 test('invalid fields, unknown kinds and long messages have different codes', () => {
-  const zero = Wire.encode({ kind: { $case: 'ping', value: 0 } }).finish()
+  const zero = Wire.encode({ kind: { $case: 'ping', value: 0 }, watchMs: 0 }).finish()
   expect(codeOf(() => decodeProbeMessage(zero))).toBe('ROLLCALL_FRAME_INVALID')
-  const noNode = Wire.encode({ kind: { $case: 'pingRequest', value: { number: 1, node: '' } } }).finish()
+  const noNode = Wire.encode({
+    kind: { $case: 'pingRequest', value: { number: 1, node: '' } },
+    watchMs: 0,
+  }).finish()
   expect(codeOf(() => decodeProbeMessage(noNode))).toBe('ROLLCALL_FRAME_INVALID')
   const proofCode = (node: string, nonce: string): string =>
     codeOf(() => decodeProbeMessage(encodeProbeMessage({ kind: 'proofRequest', number: 1, node, nonce })))

@@ -69,6 +69,11 @@ export class MeasuredLoad implements Load {
     return this.#forStarts > 1
   }
 
+  /** Whether the node is slow by its measured delays alone. */
+  get hasLongDelays(): boolean {
+    return this.#forDelays >= SLOW
+  }
+
   get #forStarts(): number {
     return Math.min(MAX_STRETCH, 1 + Math.max(0, this.#recentStarts - FEW_STARTS) / STARTS_PER_STEP)
   }

@@ -4,10 +4,21 @@ import type { LivenessLimits, SignOfLife } from '../liveness.ts'
 import type { DownReason, HintKind, Member, Search, SuspicionReason } from './member.ts'
 
 /**
- * Why a node is dialled: for a hint, a search, a beat after its death, an offer in a sync, or a conflict of names or
- * places. `transport`: the transport dialled by itself. `trial`: to learn what a dial finds while the node lives.
+ * Why a node is dialled: for a hint, for a search, or for a conflict of names or places.
+ *
+ * - `return`: it is down, but may live
+ * - `transport`: the transport dialled by itself
+ * - `firewall`: to learn whether dials to a living neighbour are refused
  */
-export type Purpose = HintKind | Search | 'revival' | 'offer' | 'conflict' | 'transport' | 'trial'
+export type Purpose = HintKind | Search | 'return' | 'conflict' | 'transport' | 'firewall'
+
+/** The node has answered a ping, a dial or a challenge that this node sent at `askedAt`. */
+export interface Answered {
+  readonly is: 'answered'
+  readonly askedAt: number
+  /** The neighbour to ask for its present head. Undefined if the node itself has just told it. */
+  readonly syncWith: NodeId | undefined
+}
 
 /** A roll call. `silentMs`: how long a neighbour has not heard this node if `isNamed`, and otherwise another one. */
 export interface Called {
@@ -19,10 +30,13 @@ export interface Called {
 /** All that this node can learn about the life of another one. */
 export type Evidence =
   | Called
+  | Answered
   | { readonly is: 'time' }
   | { readonly is: 'beat'; readonly sign: SignOfLife }
-  /** It sent something over a connection, it answered a neighbour, it answered a challenge. */
-  | { readonly is: 'touched' | 'reached' | 'answered' }
+  /** It sent something over a connection, it answered a neighbour, it contradicted a hint about its death. */
+  | { readonly is: 'touched' | 'reached' | 'contradicted' }
+  /** The ping of an `ask` has no answer. */
+  | { readonly is: 'notReached' }
   /** The replica has taken a beat that `via` delivered, or what `via` offered in a sync. */
   | { readonly is: 'delivered' | 'offered'; readonly via: NodeId }
   /** The nodes with its name or place have been dialled. */
@@ -34,7 +48,7 @@ export type Evidence =
   | { readonly is: 'hinted'; readonly kind: HintKind }
   | { readonly is: 'checkDue'; readonly kind: HintKind; readonly unlessHeardAfter: number }
   | { readonly is: 'dialled'; readonly found: Finding; readonly purpose: Purpose }
-  | { readonly is: 'pinged'; readonly isReached: boolean; readonly purpose: Search | 'revival' }
+  | { readonly is: 'pinged'; readonly isReached: boolean; readonly purpose: Search }
   | { readonly is: 'waited'; readonly search: Search }
   /** Probes since `askedAt` have no answer. `lastProbe`: one is still open. */
   | { readonly is: 'lastProbe' | 'unanswered'; readonly askedAt: number }
@@ -48,7 +62,6 @@ export type HintOrder =
   | { readonly kind: 'late'; readonly pauseMs: number }
   | { readonly kind: 'silent'; readonly since?: number }
   | { readonly kind: 'lost'; readonly wasHinted: boolean }
-  | { readonly kind: 'challenge' }
 
 export type Change =
   | { readonly event: 'up' | 'recovered' | 'restarted' }
@@ -59,15 +72,17 @@ export type Change =
 /** `port` only asks whether anything listens. `queued` connects like `now`, but waits while many dials run. */
 export type DialMode = 'port' | 'now' | 'queued'
 
-/** What the driver must do. The results of `dial`, `ping`, `wait` and `admit` come back as evidence. */
+/** What the driver must do. The results of `dial`, `ping`, `ask`, `challenge`, `wait` and `admit` come back as evidence. */
 export type Effect =
   | { readonly do: 'dial'; readonly mode: DialMode; readonly purpose: Purpose }
   /** Asks neighbours to probe it. */
-  | { readonly do: 'ping'; readonly purpose: Search | 'revival' }
+  | { readonly do: 'ping'; readonly purpose: Search }
+  /** Pings it through `via`, which may be the node itself. */
+  | { readonly do: 'ask'; readonly via: NodeId; readonly answer: Answered }
   /** Waits for `ms`, and a random part of `spreadMs`. */
   | { readonly do: 'wait'; readonly ms: number; readonly spreadMs: number; readonly next: Evidence }
   | { readonly do: 'sync'; readonly via: NodeId }
-  | { readonly do: 'probe' | 'admit' | 'requestBeats' }
+  | { readonly do: 'probe' | 'admit' | 'requestBeats' | 'challenge' }
   | ({ readonly do: 'hint' } & HintOrder)
   | ({ readonly do: 'emit' } & Change)
 
@@ -81,6 +96,8 @@ export interface Surroundings {
   readonly fewNodes: number
   readonly counts: Readonly<Counts>
   readonly isNeighbour: (node: NodeId) => boolean
+  /** Whether it runs a release before 0.4.0, which does not answer every challenge. */
+  readonly isOfEarlierRelease: (node: NodeId) => boolean
   /** The head of the node in the replica. */
   readonly held: (node: NodeId) => Head | undefined
   readonly hints: {

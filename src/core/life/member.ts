@@ -29,12 +29,12 @@ export type HintKind = 'late' | 'silent' | 'lost'
 
 /** The states of an incarnation. Section 6 of PROTOCOL.md has their transitions. */
 export type Life =
-  /** It has not been up yet. `reason`: a proof of its death was wrong. */
-  | { readonly is: 'joining'; readonly reason?: Absence }
+  /** It has not been up yet. */
+  | { readonly is: 'joining' }
   | { readonly is: 'up'; readonly upAt: number }
   | { readonly is: 'suspected'; readonly upAt: number; readonly since: number; readonly why: SuspicionReason }
-  /** It may live. `returning`: it was heard again, and a sync must confirm that. */
-  | { readonly is: 'down' | 'returning'; readonly reason: 'silent' | Absence }
+  /** It may live. `returning`: it has answered a question, and waits until the replica has its present entries. */
+  | { readonly is: 'down' | 'returning'; readonly reason: 'silent' | Absence; readonly since: number }
   | { readonly is: 'dead'; readonly reason: Absence; readonly since: number }
   | { readonly is: 'gone'; readonly reason: DownReason }
 
@@ -60,6 +60,16 @@ export interface Call {
   readonly until: number
   /** A hint has named this node. Then the silence of another node says nothing about it. */
   readonly isNamed: boolean
+}
+
+/** The questions to a node that is down or dead, whether it lives. */
+export interface Questions {
+  readonly firstAt: number
+  readonly lastAt: number
+  /** The run time until which the answer to the last one may take. */
+  readonly openUntil: number
+  /** The last one was only asked because the one before had no answer. */
+  readonly isRepeat: boolean
 }
 
 /** An incarnation of a node as seen from here. Times are ms on this node's monotonic clock. */
@@ -89,8 +99,8 @@ export interface Doubt {
   readonly absence?: { readonly found: Absence; readonly since: number } | undefined
   /** The run time at which it was last asked for a beat, because its time was nearly over. */
   readonly askedAt?: number
-  /** Set while trial dials are refused: when the last one was made. */
-  readonly walledAt?: number | undefined
+  /** Set while a firewall refuses the dials to this neighbour: when that was last checked. */
+  readonly firewallCheckedAt?: number | undefined
   /** When a dial was last neither accepted nor refused. */
   readonly timedOutAt?: number
   /** `closing`: this node hangs up. `closed`: the node was a neighbour. */
@@ -98,6 +108,7 @@ export interface Doubt {
   /** When it was last dialled because of what others say, or will be. By kind, since a node is often late before it dies. */
   readonly checkedAt?: Readonly<Partial<Record<HintKind | 'claim', number>>>
   readonly search?: Search | undefined
+  readonly questions?: Questions | undefined
 }
 
 const NEW = {
@@ -128,8 +139,18 @@ export const withDoubt = (member: Member, doubt: Doubt): Member => ({
   doubt: { ...member.doubt, ...doubt },
 })
 
-export function become(member: Member, life: Life): Member {
+export function become(was: Member, life: Life): Member {
+  const member = was.doubt.questions === undefined ? was : withDoubt(was, { questions: undefined })
   if (life.is === 'up' || life.is === 'suspected') return { ...member, life, status: 'up' }
   if (member.status !== 'up') return { ...member, life }
   return { ...withDoubt(member, { search: undefined }), life, status: 'down' }
 }
+
+/** The node lived on after a dial found this at its addresses. So the same finding proves nothing any more. */
+export function outlive(member: Member, found = member.doubt.absence?.found): Member {
+  if (found === undefined || member.outlived.includes(found)) return member
+  return { ...withDoubt(member, { absence: undefined }), outlived: [...member.outlived, found] }
+}
+
+/** The node gave a sign of life that it made after all that suggests its death. */
+export const survive = (member: Member): Member => withDoubt(outlive(member), { lostAt: undefined })

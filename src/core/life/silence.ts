@@ -52,11 +52,19 @@ export function deadlines(member: Member, timing: Timing): Record<'askAt' | 'dow
   return { askAt, downAt, purgeAt: heardAt + limits.permdownPeriodMs }
 }
 
+/** A question is repeated once if the node was heard while it was down, and again if it is heard after that. */
+export function repeatQuestionAt({ life, lastBeat, doubt: { questions } }: Member): number {
+  if (questions === undefined || !('since' in life)) return Infinity
+  return lastBeat.heardAt > (questions.isRepeat ? questions.lastAt : life.since)
+    ? questions.openUntil
+    : Infinity
+}
+
 /** Until then, time alone does not change the member. */
 export function dueAt(member: Member, timing: Timing): number {
   const { askAt, downAt, purgeAt } = deadlines(member, timing)
   if (member.status === 'up') return Math.min(askAt, downAt)
-  return member.life.is === 'returning' ? downAt : purgeAt
+  return member.life.is === 'returning' ? downAt : Math.min(purgeAt, repeatQuestionAt(member))
 }
 
 /** The earliest silence that a call tells counts for all. For the node that hints name, the latest one counts. */

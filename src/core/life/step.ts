@@ -1,5 +1,4 @@
 import { judgeDial, type Absence, type Finding } from '../dial-verdict.ts'
-import type { NodeId } from '../frame.ts'
 import { updateLastBeat, type SignOfLife } from '../liveness.ts'
 import {
   chain,
@@ -10,7 +9,9 @@ import {
   type Step,
   type Surroundings,
 } from './evidence.ts'
-import { become, newMember, reasonOf, withDoubt, type DownReason, type Member } from './member.ts'
+import { become, newMember, outlive, reasonOf, survive, withDoubt } from './member.ts'
+import type { DownReason, Member } from './member.ts'
+import { canComeUp, challenge, considerBeat, considerDial, considerOffer, takeAnswer } from './return.ts'
 import {
   areManyLost,
   beginSearch,
@@ -22,7 +23,7 @@ import {
   suspect,
   trust,
 } from './search.ts'
-import { call, deadlines, PARTS } from './silence.ts'
+import { call, deadlines, PARTS, repeatQuestionAt } from './silence.ts'
 
 /** The only place in which the life of a member changes. It has no clock, socket or promise. */
 export function step(member: Member, evidence: Evidence, now: number, around: Surroundings): Step {
@@ -38,19 +39,23 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
       return touch(member, now, around)
     case 'reached':
       return trust(member)
-    case 'answered':
-      return life.is === 'dead' ? to(survive(member), { do: 'admit' }) : to(survive(member))
+    case 'contradicted':
+      return life.is === 'dead' ? to(member) : to(survive(member))
     case 'delivered':
-      return confirm(member, evidence.via, now, around)
+      return considerBeat(member, evidence.via, now, around)
     case 'offered':
-      return considerOffer(member, evidence.via, around)
+      return considerOffer(member, evidence.via, now, around)
+    case 'notReached':
+      return challenge(member, false, now, around)
+    case 'answered':
+      return takeAnswer(member, evidence, now, around)
     case 'admitted':
       return canComeUp(member, now, around) ? comeUp(member, evidence.downPeriodMs, now, around) : to(member)
     case 'connected': {
       const found = touch(withDoubt(member, { link: undefined, search: undefined }), now, around)
       // The other lost nodes may be back too.
       const request: Effect[] = doubt.search && areManyLost(around) ? [{ do: 'requestBeats' }] : []
-      return to(found.member, ...found.effects, ...request, ...trial(member, around))
+      return to(found.member, ...found.effects, ...request, ...checkFirewall(member, around))
     }
     case 'hangingUp':
       return to(withDoubt(member, { link: 'closing' }))
@@ -83,8 +88,6 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
       return weighDial(member, evidence.found, evidence.purpose, now, around)
     case 'pinged': {
       const { isReached, purpose } = evidence
-      if (purpose === 'revival')
-        return isReached ? confirm(survive(member), member.node, now, around) : to(member)
       return isReached && purpose === doubt.search
         ? trust(endSearch(member))
         : continueSearch(member, purpose, now, around)
@@ -113,15 +116,7 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
   }
 }
 
-/** True if a node that is not up was heard lately, may live, and the replica has all its known writes. */
-export function canComeUp(member: Member, now: number, around: Surroundings): boolean {
-  if (member.status === 'up' || member.life.is === 'dead') return false
-  const head = around.held(member.node)
-  const isComplete = head?.incarnation === member.lastBeat.incarnation && head.version >= member.latest
-  return isComplete && around.runTime(now) <= deadlines(member, around).downAt
-}
-
-const TRIAL: Effect = { do: 'dial', mode: 'port', purpose: 'trial' }
+const FIREWALL_CHECK: Effect = { do: 'dial', mode: 'port', purpose: 'firewall' }
 const dial = (purpose: Purpose): Effect => ({ do: 'dial', mode: 'queued', purpose })
 const ask = (pauseMs: number): Effect => ({ do: 'hint', kind: 'late', pauseMs })
 const down = (reason: DownReason): Effect => ({ do: 'emit', event: 'down', reason })
@@ -129,8 +124,8 @@ const isUnheard = ({ life }: Member): boolean => life.is === 'suspected' && life
 const isDisplaced = ({ doubt, lastBeat }: Member): boolean =>
   (doubt.displacedAt ?? -Infinity) >= lastBeat.heardAt
 /** A firewall may refuse all dials of a neighbour. That must be known before its connection closes. */
-const trial = ({ node, status, outlived }: Member, around: Surroundings): Effect[] =>
-  status === 'up' && around.isNeighbour(node) && !outlived.includes('refused') ? [TRIAL] : []
+const checkFirewall = ({ node, status, outlived }: Member, around: Surroundings): Effect[] =>
+  status === 'up' && around.isNeighbour(node) && !outlived.includes('refused') ? [FIREWALL_CHECK] : []
 const isRecent = (at: number | undefined, now: number): boolean =>
   at !== undefined && now - at < CHECK_INTERVAL_MS
 
@@ -139,10 +134,12 @@ function passTime(member: Member, now: number, around: Surroundings): Step {
   const { askAt, downAt, purgeAt } = deadlines(member, around)
   const ranTo = around.runTime(now)
   if (ranTo > purgeAt) return purge(member, reasonOf(member) ?? 'silent')
-  if (life.is === 'returning' && ranTo > downAt) return to(become(member, { ...life, is: 'down' }))
-  if (status !== 'up') return to(member)
-  if (ranTo > downAt) return to(become(member, { is: 'down', reason: 'silent' }), down('silent'))
-  // A deadline binds only a node that knows it.
+  if (life.is === 'returning' && ranTo > downAt)
+    return to(become(member, { ...life, is: 'down', since: now }))
+  if (status !== 'up')
+    return ranTo >= repeatQuestionAt(member) ? challenge(member, true, now, around) : to(member)
+  if (ranTo > downAt) return to(become(member, { is: 'down', reason: 'silent', since: now }), down('silent'))
+  // The node may have a longer `downPeriodMs`, or its last beat may be lost. So it is asked for a beat before it goes down.
   if (ranTo > askAt) return to(withDoubt(member, { askedAt: ranTo }), ask((downAt - ranTo) / 4))
   return to(member)
 }
@@ -156,11 +153,11 @@ function purge(member: Member, reason: DownReason): Step {
 function touch(member: Member, now: number, around: Surroundings): Step {
   if (member.status !== 'up') return to(member)
   const heard = { ...member, lastBeat: { ...member.lastBeat, heardAt: now } }
-  const { absence, walledAt = now } = member.doubt
+  const { absence, firewallCheckedAt = now } = member.doubt
   const trusted = trust(endLoss(absence && around.isNeighbour(member.node) ? outlive(heard) : heard, around))
-  if (now - walledAt < around.limits.downPeriodMs) return trusted
+  if (now - firewallCheckedAt < around.limits.downPeriodMs) return trusted
   // The firewall may be gone.
-  return chain(trusted, (next) => to(withDoubt(next, { walledAt: now }), TRIAL))
+  return chain(trusted, (next) => to(withDoubt(next, { firewallCheckedAt: now }), FIREWALL_CHECK))
 }
 
 function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundings): Step {
@@ -174,11 +171,9 @@ function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundin
   // No message is on its way for so long.
   const madeAfter = lastBeat.heardAt - around.limits.downPeriodMs
   if (doubt.absence && madeAfter > doubt.absence.since) member = outlive(member)
-  if (life.is === 'dead' && (sign.direct || madeAfter > life.since)) member = dropProof(member)
   // Without a connection, the message may have waited here since before the node died.
   if (sign.direct && (doubt.absence ?? doubt.lostAt) !== undefined && around.isNeighbour(node))
     member = survive(member)
-  if (member.life.is === 'dead') return to(member, dial('revival'))
   member = endLoss(member, around)
   // A forwarded beat may be from before the node stopped answering.
   const isAnswer = life.is === 'suspected' && sign.heardAt > life.since + around.limits.probeTimeoutMs
@@ -192,20 +187,6 @@ function endLoss(member: Member, { limits }: Surroundings): Member {
   return isOver ? withDoubt(member, { lostAt: undefined }) : member
 }
 
-function outlive(member: Member, found = member.doubt.absence?.found): Member {
-  if (found === undefined || member.outlived.includes(found)) return member
-  return { ...withDoubt(member, { absence: undefined }), outlived: [...member.outlived, found] }
-}
-
-function dropProof(member: Member): Member {
-  const { life, status } = member
-  if (life.is !== 'dead') return member
-  return become(member, { is: status === 'joining' ? 'joining' : 'down', reason: life.reason })
-}
-
-/** The node gave a sign of life that it made after all that suggests its death. */
-const survive = (member: Member): Member => withDoubt(dropProof(outlive(member)), { lostAt: undefined })
-
 function comeUp(was: Member, downPeriodMs: number | undefined, now: number, around: Surroundings): Step {
   let member: Member = { ...was, downPeriodMs }
   if (reasonOf(was) === 'replaced') member = outlive(member, 'replaced')
@@ -213,43 +194,25 @@ function comeUp(was: Member, downPeriodMs: number | undefined, now: number, arou
   if (was.lastBeat.heardAt < answeredAt) member = call(member, { is: 'called' }, now, around)
   if (was.status === 'down') member = withDoubt(member, { link: undefined })
   member = become(member, { is: 'up', upAt: now })
-  return to(member, { do: 'emit', event: 'up' }, ...trial(member, around))
+  return to(member, { do: 'emit', event: 'up' }, ...checkFirewall(member, around))
 }
 
-/** Gossip delivers missed messages some seconds late. So a node that is down needs a sync after its beat. */
-function confirm(member: Member, via: NodeId, now: number, around: Surroundings): Step {
-  const { life } = member
-  if (life.is === 'joining') return to(member, { do: 'admit' })
-  if ((life.is !== 'down' && life.is !== 'returning') || !canComeUp(member, now, around)) return to(member)
-  return to(become(member, { ...life, is: 'returning' }), { do: 'sync', via })
-}
-
-/** Only the node itself can end its silence: by a beat, over a connection, or by accepting a dial. */
-function considerOffer(member: Member, via: NodeId, around: Surroundings): Step {
-  const { node, life, status } = member
-  if (status === 'up') return to(member)
-  if (status === 'joining' || life.is === 'returning' || via === node) return to(member, { do: 'admit' })
-  if (life.is === 'dead') return to(member, ask(around.limits.downPeriodMs))
-  const areMany = around.counts.silent > around.fewNodes || around.rollCall.isOpen
-  return to(member, areMany && !around.isNeighbour(node) ? { do: 'requestBeats' } : dial('offer'))
-}
-
-function weighTrial(member: Member, found: Finding, now: number): Member {
+function weighFirewallCheck(member: Member, found: Finding, now: number): Member {
   const { doubt, outlived } = member
   if (found === 'refused') {
     const absence = outlived.includes(found) ? doubt.absence : { found, since: now }
-    return withDoubt(member, { absence, walledAt: now })
+    return withDoubt(member, { absence, firewallCheckedAt: now })
   }
-  if (doubt.walledAt === undefined) return member
+  if (doubt.firewallCheckedAt === undefined) return member
   return {
-    ...withDoubt(member, { walledAt: undefined }),
+    ...withDoubt(member, { firewallCheckedAt: undefined }),
     outlived: outlived.filter((each) => each !== 'refused'),
   }
 }
 
 function weighDial(was: Member, found: Finding, purpose: Purpose, now: number, around: Surroundings): Step {
   const { node, life, doubt, outlived } = was
-  if (purpose === 'trial') return to(weighTrial(was, found, now))
+  if (purpose === 'firewall') return to(weighFirewallCheck(was, found, now))
   const hasTimedOut = doubt.timedOutAt !== undefined && doubt.timedOutAt >= was.lastBeat.heardAt
   // A silence backs a finding that is new, but not one on a path that has always led nowhere.
   const isSilent = was.status !== 'up' || isUnheard(was)
@@ -263,7 +226,7 @@ function weighDial(was: Member, found: Finding, purpose: Purpose, now: number, a
   let member = isNews ? withDoubt(was, { absence: { found, since: now } }) : was
   if (found === 'unknown') member = withDoubt(member, { timedOutAt: now })
   if (verdict === 'refused' || verdict === 'replaced')
-    return chain(die(member, verdict, now), (dead) => followDial(dead, verdict, purpose, now, around))
+    return chain(die(member, verdict, now, around), (dead) => followDial(dead, verdict, purpose, now, around))
   if (verdict === 'alive' || (purpose !== 'transport' && purpose !== 'conflict'))
     return followDial(member, verdict, purpose, now, around)
   if (doubt.link !== 'closed') return isNews ? beginSearch(member, 'late', now, around) : to(member)
@@ -280,34 +243,23 @@ function followDial(
   around: Surroundings,
 ): Step {
   if (purpose === 'transport' || purpose === 'conflict') return to(member)
-  if (purpose === 'revival') {
-    if (verdict === 'alive' || verdict === 'unknown')
-      return confirm(dropProof(member), member.node, now, around)
-    // A node of an earlier release answers no challenge, but it answers the pings of its neighbours.
-    return to(member, { do: 'hint', kind: 'challenge' }, { do: 'ping', purpose })
-  }
-  if (purpose === 'offer') {
-    // The process that answers may be a later one with the same id, so the node itself is asked for its head.
-    if (verdict === 'alive') return confirm(member, member.node, now, around)
-    // Either the peer has missed the death, or the node lives and this one cannot dial it.
-    return member.status === 'down' ? to(member, ask(around.limits.downPeriodMs)) : to(member)
-  }
+  if (purpose === 'return') return considerDial(member, verdict === 'alive', now, around)
   if (verdict === 'alive') return trust(endSearch(member))
   if (typeof purpose === 'object') return continueSearch(member, purpose, now, around)
   // It was heard while the dial ran. The hint of a search would make the others dial and search again, without end.
-  const hintedAt = purpose === 'trial' ? undefined : member.doubt.checkedAt?.[purpose]
+  const hintedAt = purpose === 'firewall' ? undefined : member.doubt.checkedAt?.[purpose]
   if (member.lastBeat.heardAt > (hintedAt ?? Infinity) + around.limits.probeTimeoutMs) return to(member)
   return beginSearch(member, purpose === 'late' ? 'late' : 'silent', now, around)
 }
 
-function die(member: Member, found: Absence, now: number): Step {
+function die(member: Member, found: Absence, now: number, around: Surroundings): Step {
   const { life, status, doubt } = member
   if (life.is === 'dead') return to(member)
   // A beat on its way may be later than the first refusal of a firewall. It must be later than the proof.
   const proven = withDoubt(member, { absence: { found, since: now } })
   const dead = become(proven, { is: 'dead', reason: found, since: now })
   // It may live on another host with the same address.
-  if (status === 'joining') return to(dead, { do: 'hint', kind: 'challenge' })
+  if (status === 'joining') return challenge(dead, false, now, around)
   if (status !== 'up') return to(dead, ...reportDeath(member, found))
   const wasHinted = (['late', 'silent', 'lost'] as const).some((kind) =>
     isRecent(doubt.checkedAt?.[kind], now),

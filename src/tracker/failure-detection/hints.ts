@@ -38,6 +38,7 @@ export interface HintPorts {
   readonly load: Load
   readonly queue: RepairQueue
   readonly requests: Pick<RollCall, 'request' | 'areAnswersDue'>
+  readonly drawChallenge: () => number
   readonly publish: (message: Uint8Array) => void
   /** A hint calls the roll. `node` is undefined unless the hint is about an incarnation that is up here. */
   readonly call: (silentMs: number | undefined, node: NodeId | undefined) => void
@@ -84,8 +85,7 @@ export class Hints {
   send(node: NodeId, order: HintOrder): void {
     if (order.kind === 'late') this.ask(node, order.pauseMs)
     else if (order.kind === 'silent') this.suspected(node, order.since)
-    else if (order.kind === 'lost') this.#dead(node, order.wasHinted)
-    else this.#challenge(node)
+    else this.#dead(node, order.wasHinted)
   }
 
   /**
@@ -96,31 +96,13 @@ export class Hints {
   #dead(node: NodeId, wasHinted: boolean): void {
     const since = this.#now
     this.#sendSoon(node, 'lost', wasHinted ? CONFIRMATION_DELAY : HINT_DELAY, ({ lossAt }, { life }) =>
-      lossAt > since || life.is !== 'dead' ? undefined : { rollCall: true, challenge: this.#drawChallenge() },
-    )
-  }
-
-  /** A node was heard after the proof of its death. Only its answer to a challenge shows that this was no old message. */
-  #challenge(node: NodeId): void {
-    const since = this.#now - this.#options.probeTimeoutMs
-    this.#sendSoon(node, 'challenge', HINT_DELAY, ({ challengeAt }, { life, doubt: { lostAt = since } }) =>
-      life.is !== 'dead' || (challengeAt > since && challengeAt >= lostAt)
+      lossAt > since || life.is !== 'dead'
         ? undefined
-        : { rollCall: false, challenge: this.#drawChallenge() },
+        : { rollCall: true, challenge: this.#ports.drawChallenge() },
     )
   }
 
-  /** Answers a hint about this node, if it has a challenge. */
-  answer({ node, incarnation, challenge }: Hint): void {
-    if (challenge === undefined) return
-    const send = (): boolean => {
-      this.#ports.publish(encodeHint({ node, incarnation, rollCall: false, challenge }))
-      return true
-    }
-    this.#ports.queue.add({ kind: 'answer', subject: 'answer', send })
-  }
-
-  /** Whether a hint of a node about itself answers a challenge that is not older than the loss of the node. */
+  /** Whether a hint of a node about itself answers a hint about its death that is not older than the loss of the node. */
   isAnswer(hint: Hint): boolean {
     const member = this.#membership.get(hint.node)
     if (hint.challenge === undefined || member?.lastBeat.incarnation !== hint.incarnation) return false
@@ -208,10 +190,6 @@ export class Hints {
   #unansweredSince(node: NodeId): number {
     const heardAt = this.#membership.get(node)?.lastBeat.heardAt ?? -Infinity
     return Math.max(this.#now - HINT_INTERVAL_MS, heardAt + this.#options.probeTimeoutMs)
-  }
-
-  #drawChallenge(): number {
-    return 1 + Math.floor(this.#options.random.next() * 2 ** 48)
   }
 
   /** The last hints about the present incarnation of the node. */

@@ -10,6 +10,10 @@ export interface ProbeChannelPorts {
   readonly open: (signal: AbortSignal) => Promise<Channel>
   /** The peer sent a message. Also called for an answer that is too late. */
   readonly heard: () => void
+  /** The `watchMs` of the next ping. */
+  readonly watchMs: () => number
+  /** The `watchMs` of a pong. */
+  readonly askedToWatch: (watchMs: number | undefined) => void
   /** An answer took so long, or a timer was so late. */
   readonly delayed: (ms: number) => void
   /** The peer sent an invalid message. */
@@ -104,6 +108,11 @@ export class ProbeChannel {
     return answered
   }
 
+  /** Like `ping`, but shows that the peer lives after this call. The answer to a ping on its way may be much older. */
+  async pingAnew(timeoutMs: number): Promise<boolean> {
+    return (this.#openPing === undefined || (await this.ping(timeoutMs))) && this.ping(timeoutMs)
+  }
+
   /** Asks the peer to ping `node`. Resolves with true if the peer reports an answer in time. Never rejects. */
   async requestPing(node: NodeId, timeoutMs: number): Promise<boolean> {
     const request = (number: number): ProbeMessage => ({ kind: 'pingRequest', number, node })
@@ -165,7 +174,8 @@ export class ProbeChannel {
       const channel = await this.#open()
       // The time to open the channel does not count.
       if (message.kind === 'ping') this.#openPing = { sentAt: this.#clock.now() }
-      await channel.send(encodeProbeMessage(message))
+      const sent = message.kind === 'ping' ? { ...message, watchMs: this.#ports.watchMs() } : message
+      await channel.send(encodeProbeMessage(sent))
     } catch {
       // The probe stays unanswered and times out.
       this.#openPing = undefined
@@ -186,8 +196,10 @@ export class ProbeChannel {
   #receive(message: ProbeMessage): void {
     this.#ports.heard()
     const probe = this.#pending.get(message.number)
-    if (message.kind === 'pong') this.#receivePong(message)
-    else if (probe?.answer === message.kind) probe.settle(message)
+    if (message.kind === 'pong') {
+      this.#ports.askedToWatch(message.watchMs)
+      this.#receivePong(message)
+    } else if (probe?.answer === message.kind) probe.settle(message)
   }
 
   /** Measures the answer, in time or late. */

@@ -3,20 +3,23 @@ import type { RollcallError } from '../../base/errors.ts'
 import { encodeProbeMessage, type ProbeMessage } from '../../wire/probe-message.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../../base/time/clock.ts'
-import type { Load } from '../../base/time/load.ts'
 import type { Channel } from '../ports.ts'
 import { NORMAL_DELAY_MS } from '../../base/time/ticker.ts'
 import type { Report } from '../types.ts'
 import { ProbeChannel, readProbes, type ProbeCounts } from './probe-channel.ts'
+import { Redials, type RedialPorts } from './redials.ts'
 import { TwinSearch } from './twin-search.ts'
+import { Watchers } from './watchers.ts'
 
 /**
  * A neighbour is probed when it was silent for this part of its period. The part is random, so that one of two
  * neighbours probes first. Its probe also shows the other one that it is alive.
  */
 const PROBE_AFTER = { min: 0.7, max: 0.9 }
+/** The same for a neighbour that has asked to be watched. As long as it runs, its own probe comes first. */
+const ASKED_PROBE_AFTER = 0.95
 /**
- * Each node watches one neighbour closely, with a period of `probePeriodMs`. The period of the others is this part of
+ * A watched neighbour has a period of `probePeriodMs`. The period of the others is this part of
  * `downPeriodMs`. So a node that is blocked for half of `downPeriodMs` does not go down on any node.
  */
 const OTHERS_PERIOD = 1 / 4
@@ -51,8 +54,7 @@ interface Neighbour {
   timer: Timer | undefined
 }
 
-export interface ProberPorts {
-  readonly load: Load
+export interface ProberPorts extends Pick<RedialPorts, 'load' | 'downPeriodOf'> {
   /** The peer sent something over a connection with this node. */
   readonly alive: (peer: NodeId) => void
   /** The peer does not answer this node, but another one. */
@@ -73,22 +75,28 @@ export interface ProberPorts {
 /**
  * Probes neighbours that were silent for too long, and reports those that do not answer.
  *
- * Each node closely watches the neighbour whose id follows its own. If all nodes are connected, every node is watched by
- * exactly one other, so the cost of a node does not grow with the cluster. As soon as one neighbour does not answer, all
- * are probed: they may have become unreachable together. Under load, the periods and the time-outs are longer.
+ * Only the links that `Watchers` names are probed in every period, so the cost of a node does not grow with the cluster. As soon as
+ * one neighbour does not answer, all are probed: they may have become unreachable together. Under load, the periods and the time-outs
+ * are longer.
  */
 export class Prober {
   readonly #options: ResolvedTrackerOptions
   readonly #ports: ProberPorts
   readonly #neighbours = new Map<NodeId, Neighbour>()
   readonly #twins: TwinSearch
-  /** The neighbour that this node watches closely. */
-  #watched: NodeId | undefined
+  readonly #watchers: Watchers
+  readonly #redials: Redials
 
   constructor(options: ResolvedTrackerOptions, ports: ProberPorts) {
     this.#options = options
     this.#ports = ports
     this.#twins = new TwinSearch(options)
+    this.#watchers = new Watchers(options.transport.id)
+    this.#redials = new Redials(options, {
+      ...ports,
+      heardAt: (peer) => this.#neighbours.get(peer)?.heardAt,
+      broken: (peer) => this.#replaceConnection(peer),
+    })
   }
 
   /** How likely it is that this node itself is at fault: 0 to 8. */
@@ -122,14 +130,21 @@ export class Prober {
     }
     this.#neighbours.set(peer, neighbour)
     this.#scheduleProbe(peer, neighbour)
-    this.#chooseWatched()
+    this.#chooseWatcher()
+  }
+
+  /** A neighbour has opened a further connection. If it does not answer on the first one, that one is broken. */
+  connectedAgain(peer: NodeId): void {
+    const { failures = 0, heardAt = Infinity } = this.#neighbours.get(peer) ?? {}
+    if (failures > 0 || this.#now - heardAt > this.#longestPeriodMs) this.#replaceConnection(peer)
   }
 
   disconnected(peer: NodeId): void {
     this.#neighbours.get(peer)?.timer?.cancel()
     this.#neighbours.get(peer)?.probes.stop()
     this.#neighbours.delete(peer)
-    this.#chooseWatched()
+    this.#watchers.setPeriod(peer, undefined)
+    this.#chooseWatcher()
   }
 
   /**
@@ -143,12 +158,14 @@ export class Prober {
     if (this.#isSilent(peer, neighbour)) {
       neighbour.failures = Math.max(1, neighbour.failures)
       this.#probeNow(peer, neighbour)
-    } else this.#reschedule(peer, neighbour)
+    } else this.#reschedule(peer)
   }
 
   /** Its next probe may be planned for much later. */
-  #reschedule(peer: NodeId, neighbour: Neighbour): void {
-    neighbour.timer?.cancel()
+  #reschedule(peer: NodeId): void {
+    const neighbour = this.#neighbours.get(peer)
+    if (neighbour?.timer === undefined) return
+    neighbour.timer.cancel()
     this.#scheduleProbe(peer, neighbour)
   }
 
@@ -186,9 +203,12 @@ export class Prober {
     }
     const receive = async (message: ProbeMessage): Promise<void> => {
       this.heard(peer)
-      const { kind, number } = message
-      if (kind === 'ping') await channel.send(encodeProbeMessage({ kind: 'pong', number }))
-      else void answerFor(message)
+      if (message.kind === 'ping') {
+        this.#askedToWatch(peer, message.watchMs)
+        await channel.send(
+          encodeProbeMessage({ kind: 'pong', number: message.number, watchMs: this.#askToWatch(peer) }),
+        )
+      } else void answerFor(message)
     }
     await readProbes(channel, receive, (error) => this.#reject(peer, error))
   }
@@ -215,47 +235,74 @@ export class Prober {
     })
   }
 
+  /** Pings a node through one neighbour, which may be the node itself. Resolves with true if it answers. Never rejects. */
+  async pingThrough(via: NodeId, node: NodeId): Promise<boolean> {
+    const [probes, timeoutMs] = [this.#neighbours.get(via)?.probes, this.#timeoutOf(node)]
+    return (
+      (await (via === node ? probes?.pingAnew(timeoutMs) : probes?.requestPing(node, timeoutMs))) ?? false
+    )
+  }
+
   close(): void {
     for (const peer of [...this.#neighbours.keys()]) this.disconnected(peer)
   }
 
-  #chooseWatched(): void {
-    const { id } = this.#options.transport
-    const peers = [...this.#neighbours.keys()].sort()
-    const next = peers.find((peer) => peer > id) ?? peers[0]
-    if (next === this.#watched) return
-    this.#watched = next
-    const neighbour = next === undefined ? undefined : this.#neighbours.get(next)
-    if (next !== undefined && neighbour?.timer !== undefined) this.#reschedule(next, neighbour)
+  #chooseWatcher(): void {
+    const next = this.#watchers.choose([...this.#neighbours.keys()])
+    if (next !== undefined) this.#reschedule(next)
+  }
+
+  /** Returns the `watchMs` of the ping or pong that is sent now. */
+  #askToWatch(peer: NodeId): number {
+    const neighbour = this.#neighbours.get(peer)
+    return neighbour !== undefined && this.#watchers.tell(peer) ? this.#periodOf(peer, neighbour) : 0
+  }
+
+  #askedToWatch(peer: NodeId, watchMs: number | undefined): void {
+    const beforeMs = this.#watchers.periodOf(peer)
+    if (this.#neighbours.has(peer)) this.#watchers.setPeriod(peer, watchMs)
+    if (this.#watchers.periodOf(peer) < beforeMs) this.#reschedule(peer)
+  }
+
+  /** No load makes a period longer than this, because the probes keep a quiet neighbour up. */
+  get #longestPeriodMs(): number {
+    return Math.max(this.#options.probePeriodMs, OTHERS_PERIOD * this.#options.downPeriodMs)
   }
 
   /** Silence after which a neighbour is probed, ms. */
-  #periodOf(peer: NodeId, { failures, isHinted }: Neighbour): number {
-    const { probePeriodMs, downPeriodMs } = this.#options
-    const isClose = peer === this.#watched || failures > 0 || isHinted
-    // No load makes it longer than this, because the probes keep a quiet neighbour up.
-    const longestMs = Math.max(probePeriodMs, OTHERS_PERIOD * downPeriodMs)
-    const periodMs = isClose
-      ? Math.min(longestMs, probePeriodMs * this.#ports.load.stretchFor(peer))
-      : longestMs
-    return Math.min(periodMs, OTHERS_PERIOD * this.#ports.alarmPeriodOf(peer))
+  #periodOf(peer: NodeId, neighbour: Neighbour): number {
+    const closeMs = this.#options.probePeriodMs * this.#ports.load.stretchFor(peer)
+    const periodMs = this.#isClose(peer, neighbour)
+      ? closeMs
+      : Math.max(closeMs, this.#watchers.periodOf(peer))
+    return Math.min(periodMs, this.#longestPeriodMs, OTHERS_PERIOD * this.#ports.alarmPeriodOf(peer))
   }
 
-  /** The watched neighbour is asked even if it is heard, once at the beginning and while there is load. That measures the load. */
-  #isMeasured(peer: NodeId, { probes, failures }: Neighbour): boolean {
-    if (peer !== this.#watched || failures > 0) return false
-    return probes.counts.asked === 0 || this.#ports.load.stretch > 1
+  /** Whether this node has a reason of its own to probe the neighbour often. */
+  #isClose(peer: NodeId, { failures, isHinted }: Neighbour): boolean {
+    return peer === this.#watchers.chosen || failures > 0 || isHinted
+  }
+
+  /** The watcher is probed even if it is heard: once, to tell it of its task, and while there is load, to measure that. */
+  #isMeasured(peer: NodeId, { failures }: Neighbour): boolean {
+    return (
+      peer === this.#watchers.chosen &&
+      failures === 0 &&
+      (!this.#watchers.isTold || this.#ports.load.stretch > 1)
+    )
   }
 
   #scheduleProbe(peer: NodeId, neighbour: Neighbour): void {
     const { clock, random } = this.#options
-    const part = PROBE_AFTER.min + (PROBE_AFTER.max - PROBE_AFTER.min) * random.next()
+    const drawn = PROBE_AFTER.min + (PROBE_AFTER.max - PROBE_AFTER.min) * random.next()
+    const isSecond = this.#watchers.periodOf(peer) < Infinity && !this.#isClose(peer, neighbour)
+    const [part, least] = isSecond ? [ASKED_PROBE_AFTER, PROBE_AFTER.max] : [drawn, PROBE_AFTER.min]
     const since = this.#isMeasured(peer, neighbour) ? this.#now : neighbour.heardAt
     const dueAt = since + part * this.#periodOf(peer, neighbour)
     neighbour.timer = clock.setTimer(
       () => {
         const silentMs = this.#now - neighbour.heardAt
-        const isHeard = silentMs < PROBE_AFTER.min * this.#periodOf(peer, neighbour)
+        const isHeard = silentMs < least * this.#periodOf(peer, neighbour)
         if (isHeard && !this.#isMeasured(peer, neighbour)) this.#scheduleProbe(peer, neighbour)
         else void this.#probe(peer, neighbour)
       },
@@ -303,11 +350,13 @@ export class Prober {
     if (isLast) this.#ports.lastProbe(peer, firstAt)
     const warnMs = timeoutMs / 2
     const warning = clock.setTimer(() => this.#warn(peer, neighbour, askedAt, askedAt + warnMs), warnMs)
+    const redial = this.#redials.plan(peer, timeoutMs)
     const [answered, answersOthers] = await Promise.all([
       neighbour.probes.ping(timeoutMs),
       isLast ? this.pingIndirectly(peer) : false,
     ])
     warning.cancel()
+    redial?.cancel()
     if (this.#neighbours.get(peer) !== neighbour) return
     if (!answered && neighbour.heardAt < askedAt) {
       neighbour.failures++
@@ -321,11 +370,19 @@ export class Prober {
     this.#scheduleProbe(peer, neighbour)
   }
 
+  /** The peer answers on a new connection only. Gossip does not move to that one, so both nodes close all and connect anew. */
+  #replaceConnection(peer: NodeId): void {
+    this.#ports.alive(peer)
+    this.#ports.hangUp(peer)
+  }
+
   #channelTo(peer: NodeId): ProbeChannel {
     const { clock, transport } = this.#options
     return new ProbeChannel(clock, {
       open: (signal) => transport.open(peer, 'probe', signal),
       heard: () => this.heard(peer),
+      watchMs: () => this.#askToWatch(peer),
+      askedToWatch: (watchMs) => this.#askedToWatch(peer, watchMs),
       delayed: (ms) => this.#ports.load.observe(ms, peer),
       rejected: (error) => this.#reject(peer, error),
     })
@@ -348,7 +405,7 @@ export class Prober {
   /** Pings a node for a peer. True for this node itself. */
   async #reaches(node: NodeId): Promise<boolean> {
     if (node === this.#options.transport.id) return true
-    const answered = (await this.#neighbours.get(node)?.probes.ping(this.#timeoutOf(node))) ?? false
+    const answered = await this.pingThrough(node, node)
     if (!answered) this.check(node)
     return answered
   }

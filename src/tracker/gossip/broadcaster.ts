@@ -35,8 +35,8 @@ const ENTRIES_PER_WRITE = 20
 /** No owner waits for more writes. A beat with so many blocks each node for about 10 ms. */
 const MOST_WRITES = 2_000
 
-/** A node that the few forwarders miss gets a beat up to so much later, ms. */
-const LATE_COPY_MS = 1_000
+/** Most challenges that one beat answers. Each takes 4 bytes. */
+const MAX_ANSWERS = 512
 
 /** Only a plain beat may be left to few forwarders. */
 type BeatKind = 'plain' | 'urgent' | 'goodbye'
@@ -80,6 +80,8 @@ export class Broadcaster {
   #heartbeatPeriods = 1
   /** What the answer in the queue must do, for all that have asked. */
   #owed: { readonly kind: BeatKind; readonly restartsHeartbeats: boolean } | undefined
+  /** The challenges that the answer in the queue will repeat. */
+  readonly #challenges = new Set<number>()
   /** When the last beat was sent that every node forwards to all. */
   #floodedAt = -Infinity
   /** Since when every beat has had writes. */
@@ -123,11 +125,6 @@ export class Broadcaster {
     return Math.min(periods * Math.floor(this.#load.stretch), this.#presentHeartbeatPeriods)
   }
 
-  /** An answer to a roll call must not arrive after the verdict: it would bring back a node that has died meanwhile. */
-  get #answerKind(): BeatKind {
-    return PARTS.step * this.#options.downPeriodMs < LATE_COPY_MS ? 'urgent' : 'plain'
-  }
-
   /** The signed head of this node's present state. */
   head(left = false): SignedHead {
     // Rounded up, so that the promise is never shorter than meant.
@@ -155,7 +152,6 @@ export class Broadcaster {
     const longestMs = (this.#presentHeartbeatPeriods - 0.5) * broadcastPeriodMs
     this.#heartbeatDueAt = Math.min(this.#heartbeatDueAt, now + longestMs)
     if (now < this.#heartbeatDueAt) return
-    const kind = this.#calledUntil === undefined ? 'plain' : this.#answerKind
     this.#endCall(now)
     this.#heartbeatPeriods = Math.min(
       2 * Math.max(this.#heartbeatPeriods, this.#minHeartbeatPeriods),
@@ -163,7 +159,7 @@ export class Broadcaster {
     )
     // Due half a period early. A tick may come slightly too soon, and must still send the heartbeat.
     this.#heartbeatDueAt = now + (this.#heartbeatPeriods - 0.5) * broadcastPeriodMs
-    void this.#publish(this.#takeFrame(), this.#mayHaveMissed ? 'urgent' : kind)
+    void this.#publish(this.#takeFrame(), this.#mayHaveMissed ? 'urgent' : 'plain')
   }
 
   /** A full link drops long beats. So under load, a node that keeps writing also sends heartbeats, which are never dropped. */
@@ -204,11 +200,18 @@ export class Broadcaster {
     this.#answer(undefined, 'urgent', isCalled)
   }
 
+  /** Repeats the number in a beat, after this time at the latest. */
+  answerChallenge(challenge: number, delayMs: number, kind: BeatKind): void {
+    if (this.#challenges.size < Math.min(MAX_ANSWERS, this.#options.maxFrameBytes / 8))
+      this.#challenges.add(challenge)
+    this.#answer(delayMs, kind, false)
+  }
+
   /** The roll is called. */
   called(): void {
     const { clock, downPeriodMs } = this.#options
     const few = heartbeatPeriods(this.#options)
-    if (this.#presentHeartbeatPeriods > few) this.beatSoon(PARTS.step * downPeriodMs, this.#answerKind)
+    if (this.#presentHeartbeatPeriods > few) this.beatSoon(PARTS.step * downPeriodMs, 'plain')
     if (this.#maxHeartbeatPeriods > few) this.#calledUntil = clock.now() + PARTS.grace * downPeriodMs
   }
 
@@ -257,8 +260,10 @@ export class Broadcaster {
       if (this.#stopped) return false
       // Under load the writes go first, so that the answer is short.
       if (this.#load.stretch >= SLOW) this.flush()
-      if (owed.restartsHeartbeats || this.#writer.pending > 0) this.#flush(owed.kind)
-      else void this.#publish(this.#takeFrame(), owed.kind)
+      const answers = [...this.#challenges]
+      this.#challenges.clear()
+      if (owed.restartsHeartbeats || this.#writer.pending > 0) this.#flush(owed.kind, answers)
+      else void this.#publish(this.#takeFrame(), owed.kind, answers)
       return true
     }
     this.#owed = owed
@@ -308,17 +313,17 @@ export class Broadcaster {
     return this.#writer.takeFrame(this.#beat < this.#lastFirstBeat ? FEW_ENTRIES : 0)
   }
 
-  #flush(kind: BeatKind = 'plain'): void {
+  #flush(kind: BeatKind = 'plain', answers: readonly number[] = []): void {
     const now = this.#options.clock.now()
     this.#endCall(now)
     this.#schedule.flushed(now)
     this.#heartbeatPeriods = this.#minHeartbeatPeriods
     // Due with the next tick in a small cluster.
     this.#heartbeatDueAt = now + (this.#heartbeatPeriods - 1) * this.#options.broadcastPeriodMs
-    void this.#publish(this.#takeFrame(), kind)
+    void this.#publish(this.#takeFrame(), kind, answers)
   }
 
-  async #publish(frame: Frame<Json>, kind: BeatKind): Promise<void> {
+  async #publish(frame: Frame<Json>, kind: BeatKind, answers: readonly number[] = []): Promise<void> {
     this.#beat++
     const reach = kind === 'plain' ? this.#reachFor(frame) : 'some'
     if (reach === 'some') this.#floodedAt = this.#options.clock.now()
@@ -326,7 +331,7 @@ export class Broadcaster {
     this.#mayHaveMissed = reach === 'any' && isDelta
     this.#writingSince = isDelta ? Math.min(this.#writingSince, this.#options.clock.now()) : Infinity
     this.#lastFrame = frame
-    const beat = { ...frame, head: this.head(kind === 'goodbye'), fewForwarders: reach !== 'some' }
+    const beat = { ...frame, head: this.head(kind === 'goodbye'), fewForwarders: reach !== 'some', answers }
     // A frame that is too large for gossip is replaced by its head. The other nodes see the gap and fetch the frame
     // by a sync.
     const { maxFrameBytes, maxSyncChunkBytes } = this.#options

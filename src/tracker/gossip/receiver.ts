@@ -9,8 +9,8 @@ export interface GossipHandlers {
   /** The neighbour delivered a message, so the connection to it works. */
   readonly heard: (via: NodeId) => void
   readonly beat: (author: NodeId, via: NodeId, beat: ReceivedBeat) => void
-  readonly hint: (author: NodeId, hint: Hint) => void
-  readonly beatRequest: (author: NodeId) => void
+  readonly hint: (author: NodeId, via: NodeId, hint: Hint) => void
+  readonly beatRequest: (author: NodeId, challenge: number | undefined) => void
   readonly forwardToAll: (message: Uint8Array) => void
 }
 
@@ -42,8 +42,8 @@ export class GossipReceiver {
       const gossip = decodeGossip(message, this.#limits)
       this.#handlers.heard(via)
       if (gossip.kind === 'beat') this.#handlers.beat(author, via, gossip)
-      else if (gossip.kind === 'hint') this.#handlers.hint(author, gossip)
-      else this.#handlers.beatRequest(author)
+      else if (gossip.kind === 'hint') this.#handlers.hint(author, via, gossip)
+      else this.#handlers.beatRequest(author, gossip.challenge)
       if (gossip.kind !== 'beat' || gossip.fewForwarders !== true) this.#handlers.forwardToAll(message)
       return true
     } catch (error) {

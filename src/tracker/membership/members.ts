@@ -2,9 +2,10 @@ import type { Finding } from '../../core/dial-verdict.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Change, DialMode, Effect, Evidence, Purpose, Surroundings } from '../../core/life/evidence.ts'
 import { reasonOf, wasFoundDead, type Member } from '../../core/life/member.ts'
+import { canComeUp } from '../../core/life/return.ts'
 import { beatsRarely, openCall } from '../../core/life/silence.ts'
-import { canComeUp } from '../../core/life/step.ts'
 import type { SignOfLife } from '../../core/liveness.ts'
+import type { Challenges } from '../failure-detection/challenges.ts'
 import type { Hints } from '../failure-detection/hints.ts'
 import type { Prober } from '../failure-detection/prober.ts'
 import type { RollCall } from '../failure-detection/roll-call.ts'
@@ -27,7 +28,9 @@ export interface MembersPorts {
   /** Writes of `owner` are missing here, and `via` has them. */
   readonly behind: (owner: NodeId, via: NodeId) => void
   readonly hints: Surroundings['hints'] & Pick<Hints, 'send'>
-  readonly prober: Pick<Prober, 'check' | 'pingIndirectly'>
+  readonly prober: Pick<Prober, 'check' | 'pingIndirectly' | 'pingThrough'>
+  readonly challenges: Pick<Challenges, 'send'>
+  readonly isOfEarlierRelease: Surroundings['isOfEarlierRelease']
   readonly rollCall: Pick<RollCall, 'isOpen' | 'lastAt' | 'request'>
   readonly runTime: Surroundings['runTime']
   readonly cameUp: (node: NodeId) => void
@@ -70,6 +73,7 @@ export class Members {
       fewNodes: FEW_NODES,
       counts: known.membership.counts,
       isNeighbour: (node) => this.#conflicts.isNeighbour(node),
+      isOfEarlierRelease: ports.isOfEarlierRelease,
       held: (node) => known.replica.head(node),
       hints: ports.hints,
       rollCall: ports.rollCall,
@@ -191,9 +195,14 @@ export class Members {
   /** @param isOutnumbered - this node has lost at least half of the cluster */
   #run(was: Member, effect: Effect, isOutnumbered: boolean): void {
     const { node } = was
-    const { hints, prober, rollCall, behind } = this.#ports
+    const { hints, challenges, prober, rollCall, behind } = this.#ports
     if (effect.do === 'emit') this.#emit(was, effect, isOutnumbered)
     else if (effect.do === 'hint') hints.send(node, effect)
+    else if (effect.do === 'challenge') challenges.send(node)
+    else if (effect.do === 'ask')
+      void prober
+        .pingThrough(effect.via, node)
+        .then((isReached) => this.#tellResult(was, isReached ? effect.answer : { is: 'notReached' }))
     else if (effect.do === 'probe') prober.check(node)
     else if (effect.do === 'sync') behind(node, effect.via)
     else if (effect.do === 'admit') this.#admit(node)

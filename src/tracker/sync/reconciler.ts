@@ -14,6 +14,8 @@ import { OWNERS_PER_TURN } from './sync-session.ts'
 export interface OwnNodePorts {
   /** The signed head of this node's present state. */
   readonly head: () => SignedHead
+  /** Whether this node was paused, and has not caught up yet. */
+  readonly isBehind: () => boolean
   /** This node's key signed a later head than the present one. */
   readonly refute: (incarnation: number) => void
 }
@@ -87,7 +89,9 @@ export class Reconciler {
    */
   heads(): OfferedHead[] {
     const { holdings, directory } = this.#known
-    const heads: OfferedHead[] = [{ owner: this.#selfId, head: this.#self.head(), silentMs: 0 }]
+    const heads: OfferedHead[] = [
+      { owner: this.#selfId, head: this.#self.head(), silentMs: 0, isBehind: this.#self.isBehind() },
+    ]
     for (const { owner, head, heardAt } of this.#complete()) {
       if (!this.#isProven({ owner, head })) continue
       const offered = { owner, head, silentMs: this.#now - heardAt }

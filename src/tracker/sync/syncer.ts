@@ -41,6 +41,8 @@ export interface SyncerParts {
   readonly load: MeasuredLoad
   /** The peer sent something, so its connection works. */
   readonly heard: (peer: NodeId) => void
+  /** A sync that began at this time has succeeded. */
+  readonly synced: (peer: NodeId, startedAt: number, isPeerBehind: boolean) => void
   /** The first sync has told who is in the cluster. */
   readonly joined: () => void
   readonly report: Report
@@ -63,18 +65,17 @@ export class Syncer {
   readonly #load: MeasuredLoad
   readonly #joined: () => void
   readonly #heard: SyncerParts['heard']
+  readonly #synced: SyncerParts['synced']
   readonly #abort = new AbortController()
   readonly #incoming: PQueue
   /** Number of syncs accepted from each peer, waiting ones included. */
   readonly #accepted = new Map<NodeId, number>()
   readonly #connectTimers = new Map<NodeId, Timer>()
   #lastTurn = Promise.resolve()
-  /** The latest start of a sync that has succeeded. */
-  #syncedFrom = -Infinity
 
   constructor(
     options: ResolvedTrackerOptions,
-    { known, reconciler, excerpts, load, heard, joined, report }: SyncerParts,
+    { known, reconciler, excerpts, load, heard, synced, joined, report }: SyncerParts,
   ) {
     this.#options = options
     this.#reconciler = reconciler
@@ -84,6 +85,7 @@ export class Syncer {
     this.#excerpts = excerpts
     this.#load = load
     this.#heard = heard
+    this.#synced = synced
     this.#joined = joined
     this.#incoming = new PQueue({ concurrency: options.maxConcurrentSyncs })
     this.#gaps = new Gaps(options, {
@@ -134,9 +136,9 @@ export class Syncer {
     this.#loop.wake(this.#options.random.next() * MAX_GAP_DELAY_MS)
   }
 
-  /** Writes may be missing here, and any neighbour may have them. */
-  catchUp(): void {
-    this.#loop.hurry('gap')
+  /** Writes may be missing here. Without a peer, a random neighbour is asked for them. */
+  catchUp(peer?: NodeId): void {
+    this.#loop.hurry('gap', peer)
   }
 
   /** The peer may miss writes of this node. */
@@ -144,9 +146,9 @@ export class Syncer {
     this.#loop.add(peer, 'gap')
   }
 
-  /** Whether a sync that began at this time or later has brought all that its peer offered. */
-  hasSyncedSince(at: number): boolean {
-    return this.#syncedFrom >= at && this.#fetches.isEmpty
+  /** Whether a running sync is still to bring frames. */
+  get isFetching(): boolean {
+    return !this.#fetches.isEmpty
   }
 
   /** Since when writes of the owner are missing here. Undefined if none are. */
@@ -240,7 +242,7 @@ export class Syncer {
     const startedAt = this.#now
     try {
       await session.run()
-      this.#syncedFrom = Math.max(this.#syncedFrom, startedAt)
+      this.#synced(peer, startedAt, fetch.isPeerBehind)
       this.#fetches.release(fetch)
       if (this.#fetches.isEmpty) this.firstSyncAt ??= this.#now
       this.#loop.ended(startedAt, false)
@@ -267,6 +269,7 @@ export class Syncer {
       heads: () => reconciler.heads(),
       headsArrived: (heads) => {
         uncompared = heads.length
+        fetch.isPeerBehind = heads.some(({ owner, isBehind }) => owner === peer && isBehind === true)
         this.#load.observe(this.#now - startedAt, peer)
         reconciler.headsArrived(peer, heads)
       },

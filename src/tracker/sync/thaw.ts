@@ -1,6 +1,7 @@
 import type { Timer } from '../../base/time/clock.ts'
 import type { Ticker } from '../../base/time/ticker.ts'
 import { queueMicrotask } from '../../base/timers.ts'
+import type { NodeId } from '../../core/frame.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import { MAX_WAIT_MS, POLL_MS } from './catching-up.ts'
@@ -17,7 +18,15 @@ export interface ThawParts {
   readonly syncer: Syncer
 }
 
-/** A process that was frozen or blocked has missed writes. Its node is behind until a sync that began after the pause. */
+/** What the syncs since the end of a pause have shown. */
+interface CatchUp {
+  readonly thawedAt: number
+  /** Peers that were behind themselves, like the other workers of a frozen container. They have missed the same writes. */
+  readonly stalePeers: Set<NodeId>
+  hasFreshPeer: boolean
+}
+
+/** A process that was frozen or blocked has missed writes. Its node is behind until it has synced with a node that is not. */
 export class Thaw {
   /** Called from a timer, when the node is found behind and when that ends. */
   onChange: (isBehind: boolean) => void = () => undefined
@@ -27,6 +36,7 @@ export class Thaw {
   #pauses = 0
   /** Set while the node catches up. */
   #timer: Timer | undefined
+  #catchUp: CatchUp | undefined
   #isClosed = false
 
   constructor(options: ResolvedTrackerOptions, parts: ThawParts) {
@@ -54,8 +64,15 @@ export class Thaw {
     if (!this.#isPause(this.#parts.ticker.lateness.lastMs)) return
     this.#pauses++
     this.#timer?.cancel()
-    this.#poll(now, 0)
+    this.#catchUp = { thawedAt: now, stalePeers: new Set(), hasFreshPeer: false }
+    this.#poll(this.#catchUp, 0)
     if (this.#timer !== undefined) this.onChange(true)
+  }
+
+  synced(peer: NodeId, startedAt: number, isPeerBehind: boolean): void {
+    if (this.#catchUp === undefined || startedAt < this.#catchUp.thawedAt) return
+    if (isPeerBehind) this.#catchUp.stalePeers.add(peer)
+    else this.#catchUp.hasFreshPeer = true
   }
 
   close(): void {
@@ -76,28 +93,41 @@ export class Thaw {
     return this.#parts.membership.upCount > 0 || seeds.some(({ isOwn }) => !isOwn)
   }
 
-  /** @param asks - number of syncs that it has started since `thawedAt` */
-  #poll(thawedAt: number, asks: number): void {
-    const { clock, transport } = this.#options
-    const { syncer } = this.#parts
-    const elapsedMs = clock.now() - thawedAt
-    const isSynced = syncer.hasSyncedSince(thawedAt)
+  /** @param asks - number of syncs that it has started since the pause */
+  #poll(catchUp: CatchUp, asks: number): void {
+    const { clock, random, transport } = this.#options
+    const elapsedMs = clock.now() - catchUp.thawedAt
+    const isSynced = this.#isSynced(catchUp)
     // After a further pause, the tick begins again.
-    if (!this.#isOverdue && this.#isOver(isSynced, elapsedMs)) {
+    if (!this.#isOverdue && this.#isOver(catchUp, isSynced, elapsedMs)) {
       this.#end()
       return
     }
-    const isDue =
-      !isSynced && elapsedMs >= ASK_AGAIN_MS * (2 ** asks - 1) && transport.neighbours().length > 0
-    this.#timer = clock.setTimer(() => this.#poll(thawedAt, asks + Number(isDue)), POLL_MS)
-    if (isDue) syncer.catchUp()
+    const neighbours = transport.neighbours()
+    const isDue = !isSynced && elapsedMs >= ASK_AGAIN_MS * (2 ** asks - 1) && neighbours.length > 0
+    this.#timer = clock.setTimer(() => this.#poll(catchUp, asks + Number(isDue)), POLL_MS)
+    if (!isDue) return
+    const others =
+      catchUp.stalePeers.size === 0 ? [] : neighbours.filter((peer) => !catchUp.stalePeers.has(peer))
+    this.#parts.syncer.catchUp(others[Math.floor(random.next() * others.length)])
   }
 
-  #isOver(isSynced: boolean, elapsedMs: number): boolean {
-    const { membership } = this.#parts
-    // After a down period, a node that reaches nobody is isolated instead.
-    if (elapsedMs >= MAX_WAIT_MS)
-      return isSynced || membership.upCount === 0 || elapsedMs >= this.#options.downPeriodMs
+  /** If all nodes were paused, as on a laptop that slept, none of them knows more than all of them together. */
+  #isSynced({ hasFreshPeer, stalePeers }: CatchUp): boolean {
+    const { membership, syncer } = this.#parts
+    const areAllStale = (): boolean =>
+      stalePeers.size > 0 &&
+      [...membership.all()].every(({ node, status }) => status !== 'up' || stalePeers.has(node))
+    return !syncer.isFetching && (hasFreshPeer || areAllStale())
+  }
+
+  #isOver({ stalePeers }: CatchUp, isSynced: boolean, elapsedMs: number): boolean {
+    const { membership, syncer } = this.#parts
+    if (elapsedMs >= MAX_WAIT_MS) {
+      const hasReachedOne = isSynced || (stalePeers.size > 0 && !syncer.isFetching)
+      // After a down period, a node that reaches nobody is isolated instead.
+      return hasReachedOne || membership.upCount === 0 || elapsedMs >= this.#options.downPeriodMs
+    }
     if (!isSynced) return !this.#hasPeers
     // A node that replaces another one comes up only after a dial.
     return ![...membership.all()].some(({ life }) => life.is === 'joining' || life.is === 'returning')
@@ -105,7 +135,7 @@ export class Thaw {
 
   #end(): void {
     this.#timer?.cancel()
-    this.#timer = undefined
+    this.#timer = this.#catchUp = undefined
     if (!this.#isClosed) this.onChange(false)
     // Not within a tick, or within `close`.
     for (const listener of this.#waiting) queueMicrotask(() => this.#waiting.delete(listener) && listener())

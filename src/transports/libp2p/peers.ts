@@ -146,6 +146,9 @@ export class Peers {
       opened: (connection) => {
         this.#book.addConnection(connection)
         if (this.#isOwnNode) this.connections.limit(connection)
+        const peer = connection.remotePeer.toString()
+        if (connection.direction === 'inbound' && this.neighbours.has(peer))
+          this.#events()?.connectedAgain?.(peer)
       },
       connected: (peer) => this.neighbours.opened(peer),
       disconnected: (peer) => this.#disconnected(peer),

@@ -227,6 +227,11 @@ export class Libp2pTransport implements Transport {
     return this.#peers.checkAlive(peer, isCheap)
   }
 
+  /** @internal */
+  dialAgain(peer: NodeId): Promise<boolean> {
+    return this.#peers.connections.dialAgain(peer, this.#options.dialTimeoutMs)
+  }
+
   dials(): readonly DialState[] {
     return this.#peers.mesh.dials()
   }

@@ -217,6 +217,12 @@ export class MemoryTransport implements Transport {
     return outcome === 'connected' || outcome === 'met' ? 'alive' : outcome
   }
 
+  /** @internal */
+  async dialAgain(peer: NodeId): Promise<boolean> {
+    const outcome = await this.#dial(peer, peer)
+    return outcome === 'met' || outcome === 'connected'
+  }
+
   dials(): readonly DialState[] {
     return this.#scheduler.dials(({ kind, where }) => kind === 'seed' && !this.#met.has(where))
   }
@@ -280,7 +286,10 @@ export class MemoryTransport implements Transport {
 
   /** When two nodes dial each other at the same time, only the dial of the lower address is accepted. */
   #accepts({ address, id }: Process): boolean {
-    if (this.#endsAt(id, address).some((end) => end.isIntact)) return false
+    if (this.#endsAt(id, address).some((end) => end.isIntact)) {
+      this.#events?.connectedAgain?.(id)
+      return false
+    }
     return !this.#dialler.isDialling(address, id) || address < this.address
   }
 
@@ -306,7 +315,10 @@ export class MemoryTransport implements Transport {
     const peer = end.remote.id
     const ends = this.#peers.get(peer)
     if (ends !== undefined) {
+      // The peer has given these up. Otherwise it would not have connected again.
+      for (const old of this.#endsAt(peer, end.remote.address)) if (!old.isIntact) old.sever()
       ends.push(end)
+      if (!end.isOutbound) this.#events?.connectedAgain?.(peer)
       return
     }
     this.#peers.set(peer, [end])

@@ -47,7 +47,11 @@ export interface Beat {
   readonly fewForwarders: boolean;
   /** These owners should publish an excerpt. */
   readonly wantedExcerpts: readonly string[];
-  readonly excerpt: Excerpt | undefined;
+  readonly excerpt:
+    | Excerpt
+    | undefined;
+  /** The challenges that the owner has received since its last answer, each modulo 2^32. */
+  readonly answers: readonly number[];
 }
 
 /** A part of the owner's services and entries of the library, at the head of the beat. */
@@ -67,12 +71,14 @@ export interface Hint {
   readonly rollCall: boolean;
   /** With roll_call: how long the sender has not heard the node. 0: the node is lost, and not only silent. */
   readonly silentMs: number;
-  /** Not 0: a dial said that the node is dead. If it lives, it repeats this number in a hint about itself. */
+  /** Not 0: the node is down at the sender. If it lives, it repeats this number in a beat, and in a hint about itself. */
   readonly challenge: number;
 }
 
 /** All nodes should send a beat soon. The sender misses many nodes that seem to be reachable again. */
 export interface BeatRequest {
+  /** Not 0: each node repeats this number in its beat. */
+  readonly challenge: number;
 }
 
 export interface Write {
@@ -128,7 +134,11 @@ export interface OfferedHead {
   /** Time since the sender last heard the owner, on the sender's clock. */
   readonly silentMs: number;
   /** Present if the sender had no room for all entries of the owner. It then sends no frame of that owner. */
-  readonly referral: Referral | undefined;
+  readonly referral:
+    | Referral
+    | undefined;
+  /** Only in the sender's own head: the sender was paused, and has not caught up yet. */
+  readonly behind: boolean;
 }
 
 /** Where the owner itself can be asked. It is not signed. */
@@ -185,6 +195,11 @@ export interface ProbeMessage {
     | { readonly $case: "proofRequest"; readonly value: ProofRequest }
     | { readonly $case: "proof"; readonly value: Proof }
     | undefined;
+  /**
+   * Only in a ping or a pong, of which the latest counts. Not 0: the sender asks the receiver to watch it, and sends its next
+   * ping within this time.
+   */
+  readonly watchMs: number;
 }
 
 /** "Ping this node for me." The result repeats the number. */
@@ -427,7 +442,15 @@ export const Head: MessageFns<Head> = {
 };
 
 function createBaseBeat(): Beat {
-  return { head: undefined, from: 0, writes: [], fewForwarders: false, wantedExcerpts: [], excerpt: undefined };
+  return {
+    head: undefined,
+    from: 0,
+    writes: [],
+    fewForwarders: false,
+    wantedExcerpts: [],
+    excerpt: undefined,
+    answers: [],
+  };
 }
 
 export const Beat: MessageFns<Beat> = {
@@ -449,6 +472,13 @@ export const Beat: MessageFns<Beat> = {
     }
     if (message.excerpt !== undefined) {
       Excerpt.encode(message.excerpt, writer.uint32(50).fork()).join();
+    }
+    if (message.answers.length !== 0) {
+      writer.uint32(58).fork();
+      for (const v of message.answers) {
+        writer.fixed32(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -513,6 +543,24 @@ export const Beat: MessageFns<Beat> = {
 
             message.excerpt = Excerpt.decode(reader, reader.uint32());
             continue;
+          }
+          case 7: {
+            if (tag === 61) {
+              message.answers.push(reader.fixed32());
+
+              continue;
+            }
+
+            if (tag === 58) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.answers.push(reader.fixed32());
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {
@@ -686,11 +734,14 @@ export const Hint: MessageFns<Hint> = {
 };
 
 function createBaseBeatRequest(): BeatRequest {
-  return {};
+  return { challenge: 0 };
 }
 
 export const BeatRequest: MessageFns<BeatRequest> = {
-  encode(_: BeatRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+  encode(message: BeatRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.challenge !== 0) {
+      writer.uint32(13).fixed32(message.challenge);
+    }
     return writer;
   },
 
@@ -707,6 +758,14 @@ export const BeatRequest: MessageFns<BeatRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 13) {
+              break;
+            }
+
+            message.challenge = reader.fixed32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1087,7 +1146,7 @@ export const Heads: MessageFns<Heads> = {
 };
 
 function createBaseOfferedHead(): OfferedHead {
-  return { owner: "", head: undefined, silentMs: 0, referral: undefined };
+  return { owner: "", head: undefined, silentMs: 0, referral: undefined, behind: false };
 }
 
 export const OfferedHead: MessageFns<OfferedHead> = {
@@ -1103,6 +1162,9 @@ export const OfferedHead: MessageFns<OfferedHead> = {
     }
     if (message.referral !== undefined) {
       Referral.encode(message.referral, writer.uint32(34).fork()).join();
+    }
+    if (message.behind !== false) {
+      writer.uint32(40).bool(message.behind);
     }
     return writer;
   },
@@ -1150,6 +1212,14 @@ export const OfferedHead: MessageFns<OfferedHead> = {
             }
 
             message.referral = Referral.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.behind = reader.bool();
             continue;
           }
         }
@@ -1541,7 +1611,7 @@ export const Done: MessageFns<Done> = {
 };
 
 function createBaseProbeMessage(): ProbeMessage {
-  return { kind: undefined };
+  return { kind: undefined, watchMs: 0 };
 }
 
 export const ProbeMessage: MessageFns<ProbeMessage> = {
@@ -1565,6 +1635,9 @@ export const ProbeMessage: MessageFns<ProbeMessage> = {
       case "proof":
         Proof.encode(message.kind.value, writer.uint32(50).fork()).join();
         break;
+    }
+    if (message.watchMs !== 0) {
+      writer.uint32(56).uint32(message.watchMs);
     }
     return writer;
   },
@@ -1628,6 +1701,14 @@ export const ProbeMessage: MessageFns<ProbeMessage> = {
             }
 
             message.kind = { $case: "proof", value: Proof.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.watchMs = reader.uint32();
             continue;
           }
         }

@@ -5,6 +5,7 @@ import { step } from '../../../src/core/life/step.ts'
 export const NOW = 100_000
 export const [PROBE_MS, TIMEOUT_MS, DOWN_MS, PURGE_MS] = [1_000, 500, 12_000, 60_000]
 export const HEARD_AT = NOW - 2_000
+export const DOWN_AT = NOW - 1_000
 
 export const AROUND: Surroundings = {
   limits: {
@@ -16,6 +17,7 @@ export const AROUND: Surroundings = {
   fewNodes: 8,
   counts: { all: 4, up: 4, rare: 0, silent: 0, asked: 0, searched: 0 },
   isNeighbour: () => false,
+  isOfEarlierRelease: () => false,
   held: () => ({ incarnation: 1, version: 0 }),
   hints: { answerMs: 700, areAsksFrequent: false, lastAt: () => -Infinity },
   rollCall: { isOpen: false, lastAt: -Infinity },
@@ -33,9 +35,9 @@ export const JOINING = inState('joining', { is: 'joining' })
 export const UP = inState('up', { is: 'up', upAt: 0 })
 export const SUSPECTED = inState('up', { is: 'suspected', upAt: 0, since: HEARD_AT, why: 'unanswered' })
 export const FLOODING = inState('up', { is: 'suspected', upAt: 0, since: HEARD_AT, why: 'flooding' })
-export const DOWN = inState('down', { is: 'down', reason: 'silent' })
-export const RETURNING = inState('down', { is: 'returning', reason: 'silent' })
-export const DEAD = inState('down', { is: 'dead', reason: 'refused', since: HEARD_AT })
+export const DOWN = inState('down', { is: 'down', reason: 'silent', since: DOWN_AT })
+export const RETURNING = inState('down', { is: 'returning', reason: 'silent', since: DOWN_AT })
+export const DEAD = inState('down', { is: 'dead', reason: 'refused', since: DOWN_AT })
 
 export const doubted = (member: Member, doubt: Doubt): Member => ({ ...member, doubt })
 export const heard = (member: Member, heardAt: number): Member => ({

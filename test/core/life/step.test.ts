@@ -13,11 +13,11 @@ const SIGN = { incarnation: 1, beat: 1, promiseMs: 1_000, heardAt: 0, direct: fa
 const noise = (now: number): Evidence[] => [
   ...FINDINGS.map((found) => ({ is: 'dialled', found, purpose: 'transport' }) as const),
   ...FINDINGS.map((found) => ({ is: 'dialled', found, purpose: 'conflict' }) as const),
-  ...(['called', 'reached', 'answered', 'admitted', 'hangingUp', 'flooding', 'withinLimits'] as const).map(
-    (is) => ({ is }),
-  ),
+  ...(
+    ['called', 'reached', 'contradicted', 'admitted', 'hangingUp', 'flooding', 'withinLimits'] as const
+  ).map((is) => ({ is })),
   { is: 'called', silentMs: now, isNamed: true },
-  { is: 'dialled', found: 'refused', purpose: 'trial' },
+  { is: 'dialled', found: 'refused', purpose: 'firewall' },
   { is: 'hinted', kind: 'late' },
   { is: 'hinted', kind: 'silent' },
   { is: 'lastProbe', askedAt: now },
@@ -93,10 +93,11 @@ class Run {
   }
 
   #resultOf(effect: Effect): Evidence | undefined {
-    if (effect.do === 'dial' && effect.purpose !== 'trial')
+    if (effect.do === 'dial' && effect.purpose !== 'firewall')
       return { is: 'dialled', found: FINDINGS[this.#below(4)]!, purpose: effect.purpose }
     if (effect.do === 'ping')
       return { is: 'pinged', isReached: this.#below(3) === 0, purpose: effect.purpose }
+    if (effect.do === 'ask') return this.#below(2) === 0 ? effect.answer : { is: 'notReached' }
     if (effect.do === 'wait') return effect.next
     return effect.do === 'admit' ? { is: 'admitted' } : undefined
   }

@@ -19,6 +19,7 @@ export class Table extends Membership {
       fewNodes: 8,
       counts: this.counts,
       isNeighbour: () => false,
+      isOfEarlierRelease: () => false,
       held: () => undefined,
       hints: { answerMs: 1, areAsksFrequent: false, lastAt: () => -Infinity },
       rollCall: { isOpen: false, lastAt: -Infinity },
@@ -36,6 +37,10 @@ export class Table extends Membership {
     const step = this.tell(node, { is: 'beat', sign }, now)!
     if (eventsOf(step).includes('restarted')) return { kind: 'restarted', was: step.was }
     return { kind: step.member === step.was ? 'unchanged' : 'newer' }
+  }
+
+  answer(node: string, now: number) {
+    this.tell(node, { is: 'answered', askedAt: now, syncWith: undefined }, now)
   }
 
   /** Returns true if it came up. */

@@ -16,30 +16,32 @@ const LOST = doubted(UP, { lostAt: NOW })
 test.each([
   [{ is: 'reached' }, 'joining: | up: | up: recovered | down: | returning: | dead:'],
   [{ is: 'touched' }, 'joining: | up: | up: recovered | down: | returning: | dead:'],
-  [{ is: 'answered' }, 'joining: | up: | suspected: | down: | returning: | down: admit'],
-  [{ is: 'admitted' }, 'up: up | up: | suspected: | up: up | up: up | dead:'],
+  [{ is: 'contradicted' }, 'joining: | up: | suspected: | down: | returning: | dead:'],
+  [{ is: 'notReached' }, 'joining: | up: | suspected: | down: challenge | returning: | dead: challenge'],
   [
-    { is: 'delivered', via: 'c' },
-    'joining: admit | up: | suspected: | returning: sync | returning: sync | dead:',
+    { is: 'answered', askedAt: NOW, syncWith: undefined },
+    'joining: | up: | suspected: | returning: admit | returning: admit | returning: admit',
   ],
+  [{ is: 'admitted' }, 'up: up | up: | suspected: | down: | up: up | dead:'],
+  [{ is: 'delivered', via: 'c' }, 'joining: admit | up: | suspected: | down: | returning: sync | dead:'],
   [
     { is: 'offered', via: 'c' },
     'joining: admit | up: | suspected: | down: dial | returning: admit | dead: hint',
   ],
   [
     { is: 'offered', via: 'b' },
-    'joining: admit | up: | suspected: | down: admit | returning: admit | dead: admit',
+    'joining: admit | up: | suspected: | down: ask | returning: admit | dead: ask',
   ],
   [{ is: 'hinted', kind: 'silent' }, 'joining: | up: wait | suspected: wait | down: | returning: | dead:'],
   [{ is: 'flooding' }, 'joining: | suspected: suspected | suspected: | down: | returning: | dead:'],
   [{ is: 'lastProbe', askedAt: NOW }, 'joining: | up: hint | suspected: | down: | returning: | dead:'],
-  [beat(true), 'joining: | up: | up: recovered | down: | returning: | down:'],
-  [beat(false), 'joining: | up: | up: recovered | down: | returning: | dead: dial'],
+  [beat(true), 'joining: | up: | up: recovered | down: | returning: | dead:'],
+  [beat(false), 'joining: | up: | up: recovered | down: | returning: | dead:'],
   [
-    dialled('alive', 'offer'),
-    'joining: admit | up: | suspected: | returning: sync | returning: sync | dead:',
+    dialled('alive', 'return'),
+    'joining: | up: | suspected: | returning: sync | returning: sync | returning: sync',
   ],
-  [dialled('unknown', 'offer'), 'joining: | up: | suspected: | down: hint | returning: hint | dead: hint'],
+  [dialled('unknown', 'return'), 'joining: | up: | suspected: | down: hint | returning: hint | dead: hint'],
   [dialled('alive', 'silent'), 'joining: | up: | up: recovered | down: | returning: | dead:'],
   [dialled('alive', 'transport'), 'joining: | up: | suspected: | down: | returning: | dead:'],
   [dialled('alive', 'conflict'), 'joining: | up: | suspected: | down: | returning: | dead:'],
@@ -66,15 +68,6 @@ describe('a sign of life', () => {
   test('outlives it also by gossip, after more than downPeriodMs', () => {
     const after = (ms: number) => tell(doubted(UP, refusedSince(NOW - ms)), beat(false)).member.outlived
     expect([after(DOWN_MS), after(DOWN_MS + 1)]).toEqual([[], ['refused']])
-  })
-
-  test('does not end a proof of death because a firewall refused long before', () => {
-    const { member } = tell(
-      doubted(UP, { lostAt: NOW, ...refusedSince(NOW - 2 * DOWN_MS) }),
-      dialled('refused'),
-    )
-    const late = tell(member, beat(false)).member
-    expect(tell(late, dialled('refused', 'revival')).outcome).toBe('dead: hint ping')
   })
 
   test('ends a loss and a suspicion by gossip, after more than probeTimeoutMs', () => {
@@ -134,26 +127,30 @@ describe('a connection', () => {
   })
 
   test('makes this node try once what a dial finds while the node lives', () => {
-    const trial = { do: 'dial', mode: 'port', purpose: 'trial' }
-    expect(tell(UP, { is: 'connected' }, CONNECTED).effects).toEqual([trial])
-    expect(tell(JOINING, { is: 'admitted' }, CONNECTED).effects).toContainEqual(trial)
+    const check = { do: 'dial', mode: 'port', purpose: 'firewall' }
+    expect(tell(UP, { is: 'connected' }, CONNECTED).effects).toEqual([check])
+    expect(tell(JOINING, { is: 'admitted' }, CONNECTED).effects).toContainEqual(check)
     expect(tell(DOWN, { is: 'connected' }, CONNECTED).effects).toEqual([])
-    expect(tell(UP, dialled('unknown', 'trial')).doubt).toEqual({})
-    const refused = tell(UP, dialled('refused', 'trial'), CONNECTED)
-    expect(refused.doubt).toEqual({ ...refusedSince(NOW), walledAt: NOW })
+    expect(tell(UP, dialled('unknown', 'firewall')).doubt).toEqual({})
+    const refused = tell(UP, dialled('refused', 'firewall'), CONNECTED)
+    expect(refused.doubt).toEqual({ ...refusedSince(NOW), firewallCheckedAt: NOW })
     const { member } = tell(refused.member, { is: 'touched' }, CONNECTED)
     expect(tell(member, { is: 'connected' }, CONNECTED).effects).toEqual([])
   })
 
   test('behind a firewall is tried again after downPeriodMs, and a refusal counts again when it has opened', () => {
     const walled = (ms: number): Member => ({
-      ...doubted(UP, { walledAt: NOW - ms }),
+      ...doubted(UP, { firewallCheckedAt: NOW - ms }),
       outlived: ['replaced', 'refused'],
     })
     const [soon, later] = [DOWN_MS - 1, DOWN_MS].map((ms) => tell(walled(ms), { is: 'touched' }, CONNECTED))
-    expect([soon.outcome, later.outcome, later.doubt]).toEqual(['up:', 'up: dial', { walledAt: NOW }])
-    expect(tell(walled(1), dialled('refused', 'trial')).doubt).toEqual({ walledAt: NOW })
-    const { member, doubt } = tell(walled(1), dialled('unknown', 'trial'))
+    expect([soon.outcome, later.outcome, later.doubt]).toEqual([
+      'up:',
+      'up: dial',
+      { firewallCheckedAt: NOW },
+    ])
+    expect(tell(walled(1), dialled('refused', 'firewall')).doubt).toEqual({ firewallCheckedAt: NOW })
+    const { member, doubt } = tell(walled(1), dialled('unknown', 'firewall'))
     expect([member.outlived, doubt]).toEqual([['replaced'], {}])
   })
 })
@@ -213,27 +210,11 @@ describe('a dial', () => {
 
   test('that proves the death of a node that never was up challenges it, and shows nothing', () => {
     const { member, effects } = tell(doubted(JOINING, { lostAt: NOW }), dialled('refused'))
-    expect([member.status, effects]).toEqual(['joining', [{ do: 'hint', kind: 'challenge' }]])
-    expect(tell(member, { is: 'answered' }).outcome).toBe('joining: admit')
+    expect([member.status, effects]).toEqual(['joining', [{ do: 'challenge' }]])
+    expect(tell(member, { is: 'answered', askedAt: NOW, syncWith: undefined }).outcome).toBe(
+      'returning: admit',
+    )
   })
-
-  test('after the beat of a dead node brings it back, or asks the others', () => {
-    expect(tell(DEAD, beat(false)).effects).toEqual([{ do: 'dial', mode: 'queued', purpose: 'revival' }])
-    for (const found of ['alive', 'unknown'] as const)
-      expect(tell(DEAD, dialled(found, 'revival')).outcome).toBe('returning: sync')
-    expect(tell(DEAD, dialled('refused', 'revival')).effects).toEqual([
-      { do: 'hint', kind: 'challenge' },
-      { do: 'ping', purpose: 'revival' },
-    ])
-    const pinged = (isReached: boolean) => tell(DEAD, { is: 'pinged', isReached, purpose: 'revival' }).outcome
-    expect([pinged(true), pinged(false)]).toEqual(['returning: sync', 'dead:'])
-  })
-})
-
-test('a node that is down stays down if it is not complete, or was not heard lately', () => {
-  const delivered = { is: 'delivered', via: 'c' } as const
-  expect(tell({ ...DOWN, latest: 1 }, delivered).outcome).toBe('down:')
-  expect(tell(heard(DOWN, NOW - DOWN_MS - 1), delivered).outcome).toBe('down:')
 })
 
 test('a claim of its place marks a node as displaced', () => {
@@ -244,7 +225,7 @@ test('a claim of its place marks a node as displaced', () => {
 
 test('if many nodes may be back, one request for beats replaces the dials', () => {
   const offer = (around: object) => tell(DOWN, { is: 'offered', via: 'c' }, around)
-  expect(offer(counts({ silent: 8 })).effects).toEqual([{ do: 'dial', mode: 'queued', purpose: 'offer' }])
+  expect(offer(counts({ silent: 8 })).effects).toEqual([{ do: 'dial', mode: 'queued', purpose: 'return' }])
   expect(offer(counts({ silent: 9 })).outcome).toBe('down: requestBeats')
   expect(offer({ rollCall: { isOpen: true } }).outcome).toBe('down: requestBeats')
   expect(offer({ ...counts({ silent: 9 }), ...CONNECTED }).outcome).toBe('down: dial')
@@ -254,13 +235,14 @@ test('a node that comes up has outlived a replacement, is no former neighbour, a
   const admit = (member: Member, calledAt = -Infinity) =>
     tell(member, { is: 'admitted', downPeriodMs: 4_000 }, { rollCall: { isOpen: true, lastAt: calledAt } })
       .member
-  expect(admit({ ...DOWN, life: { is: 'down', reason: 'replaced' } }).outlived).toEqual(['replaced'])
-  expect(admit(DOWN)).toMatchObject({ outlived: [], downPeriodMs: 4_000 })
-  expect([DOWN, JOINING].map((member) => admit(doubted(member, { link: 'closed' })).doubt.link)).toEqual([
-    undefined,
-    'closed',
+  expect(admit({ ...DOWN, life: { is: 'returning', reason: 'replaced', since: 0 } }).outlived).toEqual([
+    'replaced',
   ])
-  expect([1_000, 999].map((ms) => admit(DOWN, HEARD_AT - ms).call?.at)).toEqual([undefined, NOW])
+  expect(admit(RETURNING)).toMatchObject({ outlived: [], downPeriodMs: 4_000 })
+  expect([RETURNING, JOINING].map((member) => admit(doubted(member, { link: 'closed' })).doubt.link)).toEqual(
+    [undefined, 'closed'],
+  )
+  expect([1_000, 999].map((ms) => admit(RETURNING, HEARD_AT - ms).call?.at)).toEqual([undefined, NOW])
 })
 
 test('a goodbye and a removal give their reason', () => {

@@ -18,6 +18,8 @@ test('the channel stays open between probes, and is opened again if it broke or 
       return Promise.resolve(channel)
     },
     heard: () => undefined,
+    watchMs: () => 0,
+    askedToWatch: () => undefined,
     delayed: () => undefined,
     rejected: () => undefined,
   })
@@ -47,6 +49,8 @@ test('if this node itself was blocked, it waits once more before a probe counts 
   const probes = new ProbeChannel(clock, {
     open: () => Promise.resolve(channel),
     heard: () => undefined,
+    watchMs: () => 0,
+    askedToWatch: () => undefined,
     delayed: (ms) => delays.push(ms),
     rejected: () => undefined,
   })
@@ -72,6 +76,8 @@ test('the round trip does not include the time to open the channel', async () =>
   const probes = new ProbeChannel(clock, {
     open: () => new Promise((resolve) => clock.setTimer(() => resolve(new AnsweringChannel()), 600)),
     heard: () => undefined,
+    watchMs: () => 0,
+    askedToWatch: () => undefined,
     delayed: () => undefined,
     rejected: () => undefined,
   })

@@ -26,6 +26,7 @@ function createProber(...peers: string[]) {
     late: (peer) => late.push(peer),
     lastProbe: () => undefined,
     alarmPeriodOf: () => Infinity,
+    downPeriodOf: () => options.downPeriodMs,
     unanswered: (peer) => calls.push(`unanswered ${peer}`),
     hangUp: transport.hangUp,
     report: () => undefined,

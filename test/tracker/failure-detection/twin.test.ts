@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { NO_LOAD } from '../../../src/base/time/load.ts'
+import { MeasuredLoad } from '../../../src/base/time/load.ts'
 import type { NodeId } from '../../../src/core/frame.ts'
 import { SeededRandom } from '../../../src/testing/random.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
@@ -22,11 +22,12 @@ function startProcess(clock: VirtualClock, id: NodeId, open: (peer: NodeId) => C
   const options = { transport, clock, random: new SeededRandom(1), probeTimeoutMs: PROBE_TIMEOUT_MS }
   const ignore = (): undefined => undefined
   return new Prober(resolveTrackerOptions(options), {
-    load: NO_LOAD,
+    load: new MeasuredLoad(resolveTrackerOptions(options)),
     alive: ignore,
     answersOthers: ignore,
     late: ignore,
     lastProbe: ignore,
+    downPeriodOf: () => 30_000,
     alarmPeriodOf: () => Infinity,
     unanswered: ignore,
     hangUp: ignore,

@@ -56,7 +56,7 @@ test('a dial that is accepted and then times out is no reason to take every path
 test.each([
   ['few', 'the nodes can dial each other', false, 30_000],
   ['all', 'they depend on a hub', true, 30_000],
-  ['all', 'a late copy could come after the verdict', false, 4_000],
+  ['few', 'the down period is short', false, 4_000],
 ])('%s forward the answers to a roll call if %s', async (who, _, hasHub, downPeriodMs) => {
   await onSeeds(3, { realistic: true }, async (net) => {
     const [seed, hung, ...others] = (await cluster(20, {

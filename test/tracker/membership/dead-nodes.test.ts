@@ -42,7 +42,7 @@ test('isolation ends when at most half of the nodes are silent', async () => {
     a.members.judge(a.clock.now())
     expect(a.reported()).toEqual([])
     if (end === 'dead') for (const node of ['b', 'c']) a.lose(node, 'refused')
-    else a.reconciler.compareHeads('b', [b.head(0)])
+    else await a.meet(b)
     a.reported()
     expect(a.members.isolated).toBe(true)
     a.members.judge(a.clock.now())
@@ -66,10 +66,12 @@ test('an old goodbye of a purged node does not end the dials to its later incarn
   expect(a.transport.calls).toContain('forget b')
 })
 
-test('a node that sent one more beat after a silence, and then nothing, is not behind for ever', async () => {
+test('a node that answered once after a silence, and then nothing, is not behind for ever', async () => {
   for (const end of ['silent', 'dead'] as const) {
     const { a, b } = await withSilentNodes('b')
+    a.answersPings.add('b')
     a.entries.receiveBeat('b', 'b', b.beat())
+    await a.clock.advance(0)
     expect(a.known.isBehind('b')).toBe(true)
     if (end === 'dead') a.lose('b', 'refused')
     else {

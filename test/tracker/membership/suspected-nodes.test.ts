@@ -57,6 +57,6 @@ test('only a node that is up can be suspected', async () => {
   expect(a.reported()).toEqual(['node_recovered b', 'node_down b silent', 'isolated'])
   expect(a.members.tell('b', { is: 'unanswered', askedAt: Infinity })).toBe(false)
   expect(a.members.tell('nobody', { is: 'unanswered', askedAt: Infinity })).toBe(false)
-  a.reconciler.compareHeads('b', [b.head(0)])
+  await a.meet(b)
   expect(a.reported()).toEqual(['node_up b'])
 })

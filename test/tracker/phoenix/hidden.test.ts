@@ -30,7 +30,7 @@ describe('a node that is down', () => {
     expect(c.reported()).toEqual([])
     expect(c.list()).toEqual([])
     expect(c.known.replica.state('a')?.entries.size).toBe(2)
-    c.reconciler.compareHeads('a', [a.head(0)])
+    await c.meet(a)
     expect(c.reported()).toEqual(['node_up a', '+alice', '+bob'])
     expect(c.list()).toEqual(['alice', 'bob'])
   })
@@ -43,7 +43,7 @@ describe('a node that is down', () => {
     c.reconciler.compareHeads('b', [a.head(DOWN_AFTER_MS)])
     c.receiveFrame('b', a.sent(1))
     expect(c.reported()).toEqual([])
-    c.reconciler.compareHeads('a', [a.head(0)])
+    await c.meet(a)
     expect(c.reported()).toEqual(['node_up a', '+bob'])
   })
 
@@ -83,7 +83,7 @@ describe('a node that is down', () => {
     expect(c.reconciler.heads().map(({ owner }) => owner)).toEqual(['c'])
     expect(c.reconciler.frameFor(want)).toBeUndefined()
     expect(c.reconciler.frameFor({ ...want, owner: 'nobody' })).toBeUndefined()
-    c.reconciler.compareHeads('a', [a.head(0)])
+    await c.meet(a)
     expect(c.reconciler.heads().map(({ owner }) => owner)).toEqual(['c', 'a'])
     expect(c.reconciler.frameFor(want)).toMatchObject({
       owner: 'a',
@@ -93,13 +93,15 @@ describe('a node that is down', () => {
   })
 
   test.each(['a', 'b'])(
-    'a beat that %s delivered does not bring it up before a sync, because gossip may deliver old beats',
+    'a beat that %s delivered does not bring it up before an answer and a sync, because gossip may deliver old beats',
     async (via) => {
       const { c, a, alice } = await downAtC()
       const replayed = a.beat()
       a.leave(alice)
       a.join('bob')
+      c.answersPings.add('a')
       c.entries.receiveBeat('a', via, replayed)
+      await c.clock.advance(0)
       expect(c.reported()).toEqual([])
       expect(c.behind).toEqual([['a', via]])
       expect(c.known.isBehind('a')).toBe(true)
@@ -116,9 +118,10 @@ describe('a node that is down', () => {
     a.join('bob')
     c.entries.receiveBeat('a', 'a', a.beat())
     expect(c.behind).toEqual([['a', 'a']])
+    await c.meet(a)
     expect(c.reported()).toEqual([])
-    c.reconciler.compareHeads('a', [a.head(0)])
     c.receiveFrame('a', a.sent(1))
+    await c.clock.advance(0)
     expect(c.reported()).toEqual(['node_up a', '+bob'])
   })
 })

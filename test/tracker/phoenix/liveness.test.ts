@@ -63,7 +63,7 @@ describe('incarnations', () => {
 })
 
 describe('a node', () => {
-  test('comes up again after a heartbeat, and keeps its incarnation', () => {
+  test('comes up again after a heartbeat and an answer, and keeps its incarnation', () => {
     const membership = withPeer()
     const was = membership.get('b')
     membership.receiveSign('b', sign(2, 3), 3)
@@ -71,6 +71,7 @@ describe('a node', () => {
     expect(membership.verdicts(9).down).toEqual(['b'])
     expect(membership.get('b')?.status).toBe('down')
     membership.receiveSign('b', sign(3, 9), 9)
+    membership.answer('b', 9)
     expect(membership.markUp('b', { incarnation: 1, version: 0 }, 9)).toBe(true)
     expect(membership.get('b')).toEqual({
       ...was,

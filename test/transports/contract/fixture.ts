@@ -42,6 +42,8 @@ export class Recorder implements TransportEvents {
   /** Connected and disconnected neighbours in order: '+id' and '-id'. */
   readonly links: string[] = []
   readonly deaths: NodeId[] = []
+  /** Neighbours that opened a further connection. */
+  readonly again: NodeId[] = []
   readonly problems: { readonly where: string; readonly error: RollcallError }[] = []
   /** Number of calls of any method. */
   calls = 0
@@ -67,6 +69,11 @@ export class Recorder implements TransportEvents {
   connected(peer: NodeId): void {
     this.calls += 1
     this.links.push(`+${peer}`)
+  }
+
+  connectedAgain(peer: NodeId): void {
+    this.calls += 1
+    this.again.push(peer)
   }
 
   disconnected(peer: NodeId): void {

@@ -51,6 +51,29 @@ export function livenessTests(fixture: Fixture): void {
       expect(a.events.linksOf(b.id)).toBe('+')
     })
 
+    test('a cheap check of a neighbour that has dialled in finds out whether its own addresses refuse dials', async () => {
+      const [a, b] = await pair()
+      const gone = await start()
+      const closed = gone.transport.addresses()
+      await crash(gone.transport)
+      a.transport.learn(b.id, closed)
+      expect(await a.transport.checkAlive(b.id, true)).toBe('refused')
+      expect(await b.transport.checkAlive(a.id, true)).toBe('alive')
+      expect(a.events.linksOf(b.id)).toBe('+')
+    })
+
+    test('dialAgain reaches a neighbour on a new connection, and leaves the first one working', async () => {
+      const [a, b] = await pair()
+      b.transport.learn(a.id, a.transport.addresses())
+      expect(await b.transport.dialAgain?.(a.id)).toBe(true)
+      await wait('a has seen the new connection', () => a.events.again.includes(b.id))
+      await publishUntil(a, 'x', 'b receives a message from a', () => countOf(b, 'x') > 0)
+      await publishUntil(b, 'y', 'a receives a message from b', () => countOf(a, 'y') > 0)
+      expect([a.events.linksOf(b.id), b.events.linksOf(a.id)]).toEqual(['+', '+'])
+      await crash(a.transport)
+      expect(await b.transport.dialAgain?.(a.id)).toBe(false)
+    })
+
     test('checkAlive distinguishes live, dead and unknown nodes', async () => {
       const [a, b] = await pair()
       const dead = await start()

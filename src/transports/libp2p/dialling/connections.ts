@@ -37,6 +37,8 @@ const LIBP2P_PROTOCOLS = /^\/(?:ipfs|libp2p)\//
 const HANDSHAKE_ROUND_TRIPS = 4
 
 interface Handshake {
+  /** It opens a new connection even if there is one. */
+  readonly force?: boolean
   /** When a host accepted the TCP connection of this dial. */
   beganAt?: number
 }
@@ -113,6 +115,21 @@ export class Connections {
     }
   }
 
+  /** Opens a further connection to a neighbour, and closes it again. Resolves with true if the neighbour answered. */
+  async dialAgain(peer: NodeId, timeoutMs: number): Promise<boolean> {
+    const addresses = (this.#book.takeAddresses(peer) ?? []).map((address) => `${address}/p2p/${peer}`)
+    const before = this.openTo(peer)
+    const connection = await this.#dialEach(addresses, timeoutMs, { force: true }).catch(() => undefined)
+    if (connection === undefined || before.includes(connection)) return false
+    const isPeer = connection.remotePeer.toString() === peer
+    // One more round trip, so that the neighbour has seen the connection before it closes.
+    if (isPeer) await this.#identifyOn(connection, this.#checkMs)
+    // The first connection may have closed meanwhile, and then this one has taken its place.
+    if (!isPeer || before.some(({ status }) => status === 'open'))
+      connection.abort(new Error('it was only a test'))
+    return isPeer
+  }
+
   /**
    * Dials one address after the other. Each has a part of the time to answer. Otherwise the first one that does not would
    * use up the time of the others (fixed in libp2p 3.2.1). The first is the most likely one, and has half of the time.
@@ -151,7 +168,9 @@ export class Connections {
         timer.cancel()
         handshake.beganAt ??= performance.now()
       }
-      return this.#dialAddress(address, { signal, onProgress }).finally(() => timer.cancel())
+      return this.#dialAddress(address, { signal, onProgress, force: handshake.force === true }).finally(() =>
+        timer.cancel(),
+      )
     })
   }
 
@@ -185,7 +204,10 @@ export class Connections {
    */
   async identify(peer: NodeId, timeoutMs = this.#checkMs): Promise<boolean> {
     const [connection] = this.openTo(peer)
-    if (connection === undefined) return false
+    return connection !== undefined && this.#identifyOn(connection, timeoutMs)
+  }
+
+  async #identifyOn(connection: ConnectionLike, timeoutMs: number): Promise<boolean> {
     try {
       await this.#withTimeout(timeoutMs, (signal) => this.#stack.identify.identify(connection, { signal }))
       return true

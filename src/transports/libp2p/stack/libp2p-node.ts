@@ -57,6 +57,8 @@ export interface ConnectionLike {
 
 export interface DialOptions {
   readonly signal: AbortSignal
+  /** Opens a connection even if there is one. */
+  readonly force?: boolean
   readonly onProgress?: (event: { readonly type: string }) => void
 }
 

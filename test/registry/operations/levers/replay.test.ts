@@ -56,7 +56,7 @@ async function start() {
   expect(deliver(PULL)).toBe(0)
   await clock.advance(10)
   const nonce = registry.tracker.list(CHALLENGE_TOPIC)[0]!.key
-  return { registry, clock, deliver, events, nonce }
+  return { transport, registry, clock, deliver, events, nonce }
 }
 
 test.each([
@@ -76,11 +76,14 @@ test.each([
 })
 
 test('L4: a signed order that is sent again after its time, and after a purge, moves nothing', async () => {
-  const { deliver, clock, registry, nonce } = await start()
+  const { deliver, clock, registry, nonce, transport } = await start()
   expect(deliver(answerOf('b', nonce))).toBe(1)
   await clock.advance(30 * MINUTE_MS)
   expect(registry.nodes()).toHaveLength(1)
-  deliver(beatOf('b', { beat: 3, to: 3, writes: [NODE, ORDER, answerWrite(nonce)] }))
+  const again = { to: 3, writes: [NODE, ORDER, answerWrite(nonce)] }
+  deliver(beatOf('b', { ...again, beat: 3 }))
+  await clock.advance(100)
+  deliver(beatOf('b', { ...again, beat: 4, answers: transport.challenges }))
   await clock.advance(10)
   expect(registry.nodes()).toMatchObject([{}, { status: 'up' }])
   expect([registry.levers.list(), registry.tracker.list(CHALLENGE_TOPIC)]).toEqual([[], []])

@@ -1,0 +1,119 @@
+import type { NodeId } from '../frame.ts'
+import { chain, to, type Answered, type Effect, type Step, type Surroundings } from './evidence.ts'
+import { become, survive, withDoubt, type Member } from './member.ts'
+import { deadlines } from './silence.ts'
+
+// How a node that is down or dead comes back (P3).
+//
+// A stalled link or a paused relay can deliver the beats of a node long after its death, and nothing shows their age. So a beat,
+// or an offer in a sync, is only a reason to ask. The node returns when it answers something that this node sent after it went
+// down. The cheapest question comes first: a ping through the neighbour that delivered the news. If that neighbour has no
+// connection to the node, a challenge follows, which every node of the cluster has to forward.
+
+const DIAL: Effect = { do: 'dial', mode: 'queued', purpose: 'return' }
+
+/** True if the node may be shown as soon as the replica has all its known writes. */
+const isAwaited = ({ life }: Member): boolean => life.is === 'joining' || life.is === 'returning'
+
+const isHeardLately = (member: Member, now: number, around: Surroundings): boolean =>
+  around.runTime(now) <= deadlines(member, around).downAt
+
+/** True if the node is new or has answered, was heard lately, and the replica has all its known writes. */
+export function canComeUp(member: Member, now: number, around: Surroundings): boolean {
+  if (!isAwaited(member)) return false
+  const head = around.held(member.node)
+  const isComplete = head?.incarnation === member.lastBeat.incarnation && head.version >= member.latest
+  return isComplete && isHeardLately(member, now, around)
+}
+
+/** `via` has delivered a beat of the node. */
+export function considerBeat(member: Member, via: NodeId, now: number, around: Surroundings): Step {
+  const { life } = member
+  if (life.is === 'joining') return to(member, { do: 'admit' })
+  if (life.is === 'returning')
+    return canComeUp(member, now, around) ? to(member, { do: 'sync', via }) : to(member)
+  return isWorthAsking(member, now, around) ? ping(member, via, via, now, around) : to(member)
+}
+
+/** `via` has offered the node in a sync, so it is up there. */
+export function considerOffer(member: Member, via: NodeId, now: number, around: Surroundings): Step {
+  const { node, life, status } = member
+  if (status === 'up') return to(member)
+  if (isAwaited(member)) return to(member, { do: 'admit' })
+  if (via === node) return ping(member, node, undefined, now, around)
+  const asked = isWorthAsking(member, now, around) ? ping(member, via, via, now, around) : undefined
+  if (life.is === 'dead') return asked ?? to(member, askForBeat(around))
+  // After a split, each node would otherwise connect to each node of the other side.
+  const areMany = around.counts.silent > around.fewNodes || around.rollCall.isOpen
+  if (areMany && !around.isNeighbour(node)) return asked ?? to(member, { do: 'requestBeats' })
+  return chain(asked ?? to(member), (next) => to(next, DIAL))
+}
+
+/** A dial with the purpose `return` has ended. */
+export function considerDial(member: Member, isAccepted: boolean, now: number, around: Surroundings): Step {
+  // The process that accepts may be a later one with the same id, so the node itself is asked for its head.
+  if (isAccepted)
+    return takeAnswer(member, { is: 'answered', askedAt: now, syncWith: member.node }, now, around)
+  // Either the peer that offered it has missed the death, or the node lives and this one cannot dial it.
+  return member.status === 'down' ? to(member, askForBeat(around)) : to(member)
+}
+
+export function takeAnswer(
+  member: Member,
+  { askedAt, syncWith }: Answered,
+  now: number,
+  around: Surroundings,
+): Step {
+  const { life } = member
+  if (life.is !== 'down' && life.is !== 'dead' && life.is !== 'returning') return to(member)
+  if (askedAt < life.since || !isHeardLately(member, now, around)) return to(member)
+  const returning = become(survive(member), { ...life, is: 'returning' })
+  return to(returning, syncWith === undefined ? { do: 'admit' } : { do: 'sync', via: syncWith })
+}
+
+/** Asks the node by gossip. */
+export function challenge(was: Member, isRepeat: boolean, now: number, around: Surroundings): Step {
+  const { node, life, lastBeat } = was
+  if (life.is !== 'down' && life.is !== 'dead') return to(was)
+  const member = noteQuestion(was, isRepeat, now, around)
+  if (!around.isOfEarlierRelease(node)) return to(member, { do: 'challenge' })
+  // It may be unable to answer. Then it must keep beating for a whole down period, while held-back beats arrive all at once.
+  return lastBeat.heardAt > (was.doubt.questions?.firstAt ?? now) + around.limits.downPeriodMs
+    ? takeAnswer(was, { is: 'answered', askedAt: now, syncWith: node }, now, around)
+    : to(member, { do: 'challenge' }, DIAL)
+}
+
+/** True if the node has been heard since it went down and since the last question, and no answer is on its way. */
+function isWorthAsking(
+  { life, lastBeat, doubt: { questions } }: Member,
+  now: number,
+  around: Surroundings,
+): boolean {
+  if (life.is !== 'down' && life.is !== 'dead') return false
+  if (questions === undefined) return lastBeat.heardAt >= life.since
+  return lastBeat.heardAt > questions.lastAt && around.runTime(now) >= questions.openUntil
+}
+
+function ping(
+  member: Member,
+  via: NodeId,
+  syncWith: NodeId | undefined,
+  now: number,
+  around: Surroundings,
+): Step {
+  const answer: Answered = { is: 'answered', askedAt: now, syncWith }
+  return to(noteQuestion(member, false, now, around), { do: 'ask', via, answer })
+}
+
+function noteQuestion(member: Member, isRepeat: boolean, now: number, around: Surroundings): Member {
+  const firstAt = member.doubt.questions?.firstAt ?? now
+  const openUntil = around.runTime(now) + around.hints.answerMs
+  return withDoubt(member, { questions: { firstAt, lastAt: now, openUntil, isRepeat } })
+}
+
+/** One such hint serves all observers, so it is left out if another node has sent one within a down period. */
+const askForBeat = ({ limits }: Surroundings): Effect => ({
+  do: 'hint',
+  kind: 'late',
+  pauseMs: limits.downPeriodMs,
+})

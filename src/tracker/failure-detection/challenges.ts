@@ -1,0 +1,135 @@
+import { BoundedMap } from '../../base/bounded-map.ts'
+import { SLOW, type Load } from '../../base/time/load.ts'
+import { TokenBucket } from '../../base/token-bucket.ts'
+import type { NodeId } from '../../core/frame.ts'
+import type { Member } from '../../core/life/member.ts'
+import { PARTS } from '../../core/life/silence.ts'
+import type { Membership } from '../../core/membership.ts'
+import { encodeBeatRequest, encodeHint, type Hint } from '../../wire/gossip.ts'
+import type { Broadcaster } from '../gossip/broadcaster.ts'
+import type { RepairQueue } from '../gossip/repair-queue.ts'
+import type { ResolvedTrackerOptions } from '../options.ts'
+
+/** A beat repeats only so many different numbers, which keeps it short. */
+const NUMBERS = 2 ** 32
+/** Own challenges whose answers still count. The repair queue sends no more than this in one down period. */
+const REMEMBERED = 128
+/** Up to so many nodes get a challenge each. For more, one beat request costs less. */
+const FEW_CHALLENGES = 2
+/** A challenge and an answer wait for about this time for each known node, so that one message serves many, ms. */
+const COLLECT_MS_PER_NODE = 2
+/** Answers that a node sends in a row. Further ones are an eighth of `downPeriodMs` apart. */
+const ANSWERS_AT_ONCE = 3
+
+export interface ChallengePorts {
+  readonly load: Load
+  readonly queue: RepairQueue
+  readonly broadcaster: Pick<Broadcaster, 'send' | 'answerChallenge'>
+  readonly isOfEarlierRelease: (node: NodeId) => boolean
+  /** This node has sent a beat request. */
+  readonly requested: () => void
+}
+
+/**
+ * A challenge is a random number that a node has to repeat. The answer proves that the node lived after the number was drawn.
+ * Only the node that drew it knows when that was, so each observer sends its own, and one beat answers them all.
+ */
+export class Challenges {
+  readonly #options: ResolvedTrackerOptions
+  readonly #membership: Membership
+  readonly #ports: ChallengePorts
+  readonly #drawnAt = new BoundedMap<number, number>(REMEMBERED)
+  /** The nodes whose challenges wait in the queue, and that would answer a beat request. */
+  readonly #waiting = new Set<NodeId>()
+  readonly #answers: TokenBucket
+  #requestedAt = -Infinity
+  #answerAt = -Infinity
+
+  constructor(options: ResolvedTrackerOptions, membership: Membership, ports: ChallengePorts) {
+    const stepSeconds = (PARTS.step * options.downPeriodMs) / 1_000
+    this.#options = options
+    this.#membership = membership
+    this.#ports = ports
+    this.#answers = new TokenBucket(1 / stepSeconds, ANSWERS_AT_ONCE * stepSeconds)
+  }
+
+  get #now(): number {
+    return this.#options.clock.now()
+  }
+
+  /** A new number, for a message that is sent now. */
+  draw(): number {
+    const number = 1 + Math.floor(this.#options.random.next() * (NUMBERS - 1))
+    this.#drawnAt.set(number, this.#now)
+    return number
+  }
+
+  /** When this node sent the latest of these challenges. Undefined if none of them is its own. */
+  sentAt(numbers: readonly number[]): number | undefined {
+    let latest: number | undefined
+    for (const number of numbers) {
+      const at = this.#drawnAt.get(number)
+      if (at !== undefined) latest = Math.max(at, latest ?? at)
+    }
+    return latest
+  }
+
+  /** Challenges a node that is down, unless it returns first. */
+  send(node: NodeId): void {
+    const { queue, broadcaster, isOfEarlierRelease, requested } = this.#ports
+    if (!isOfEarlierRelease(node)) this.#waiting.add(node)
+    const send = (): boolean => {
+      const isOneOfMany = this.#waiting.delete(node) && this.#waiting.size >= FEW_CHALLENGES
+      const member = this.#membership.get(node)
+      if (member === undefined || !this.#needsChallenge(member)) return false
+      const challenge = this.draw()
+      if (isOneOfMany) {
+        this.#requestedAt = this.#now
+        requested()
+      }
+      const hint = { node, incarnation: member.lastBeat.incarnation, rollCall: false, challenge }
+      void broadcaster.send(isOneOfMany ? encodeBeatRequest(challenge) : encodeHint(hint))
+      return true
+    }
+    queue.add({ kind: 'challenge', subject: `challenge ${node}`, delayMs: this.#collectMs(), send })
+  }
+
+  /** Another node has challenged this one, or all nodes. */
+  answer(challenge: number): void {
+    const { load, broadcaster } = this.#ports
+    if (this.#now >= this.#answerAt) {
+      this.#answerAt = this.#now + Math.max(this.#collectMs(), this.#answers.waitMs(1, this.#now))
+      this.#answers.take(1, this.#answerAt)
+    }
+    // The beats of all nodes on all paths would keep a slow cluster slow.
+    const kind = load.stretch < SLOW ? 'urgent' : 'plain'
+    broadcaster.answerChallenge(challenge % NUMBERS, this.#answerAt - this.#now, kind)
+  }
+
+  /**
+   * A hint about this node has a challenge. The answer is also sent as a hint, for two kinds of readers: nodes before 0.4.0, and
+   * nodes that were told of its death. The latter are about to dial it, so they get the answer at once.
+   */
+  answerHint({ node, incarnation, rollCall }: Hint, challenge: number): void {
+    this.answer(challenge)
+    const send = (): boolean => {
+      void this.#ports.broadcaster.send(encodeHint({ node, incarnation, rollCall: false, challenge }))
+      return true
+    }
+    const delayMs = rollCall ? undefined : this.#answerAt - this.#now
+    this.#ports.queue.add({ kind: 'answer', subject: 'answer', delayMs, send })
+  }
+
+  /** False if the node has returned, or if its answer to the last beat request would count and may still come. */
+  #needsChallenge({ node, life }: Member): boolean {
+    if (life.is !== 'down' && life.is !== 'dead') return false
+    const isOpen = this.#now < this.#requestedAt + this.#options.probeTimeoutMs * this.#ports.load.stretch
+    return !isOpen || this.#requestedAt < life.since || this.#ports.isOfEarlierRelease(node)
+  }
+
+  #collectMs(): number {
+    const { random, downPeriodMs } = this.#options
+    const ms = COLLECT_MS_PER_NODE * this.#membership.size * this.#ports.load.stretch
+    return Math.min(ms, (PARTS.step * downPeriodMs) / 2) * (1 + random.next())
+  }
+}

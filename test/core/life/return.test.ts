@@ -1,0 +1,64 @@
+import { describe, expect, test } from 'vitest'
+import type { Member } from '../../../src/core/life/member.ts'
+import { dueAt } from '../../../src/core/life/silence.ts'
+import { AROUND, DEAD, doubted, DOWN, DOWN_AT, DOWN_MS, heard, NOW, RETURNING, tell } from './cases.ts'
+
+const DELIVERED = { is: 'delivered', via: 'c' } as const
+const answer = (askedAt: number) => ({ is: 'answered', askedAt, syncWith: 'c' }) as const
+const asked = (member: Member, lastAt: number, more = {}) =>
+  doubted(member, {
+    questions: { firstAt: lastAt, lastAt, openUntil: lastAt + 700, isRepeat: false, ...more },
+  })
+
+describe.each([
+  ['down', DOWN],
+  ['dead', DEAD],
+])('a node that is %s', (state, member) => {
+  const beating = heard(member, NOW)
+
+  test('is pinged through the neighbour that delivers its beat, and stays hidden', () => {
+    const { outcome, effects } = tell(beating, DELIVERED)
+    expect([outcome, effects]).toEqual([`${state}: ask`, [{ do: 'ask', via: 'c', answer: answer(NOW) }]])
+  })
+
+  test('returns only by an answer to a question from after it went down', () => {
+    expect([DOWN_AT - 1, DOWN_AT].map((at) => tell(beating, answer(at)).outcome)).toEqual([
+      `${state}:`,
+      'returning: sync',
+    ])
+  })
+
+  test('is not asked again while an answer may be on its way, unless it syncs itself', () => {
+    const after = (ms: number) => tell(asked(beating, NOW - ms), DELIVERED).outcome
+    expect([after(699), after(700)]).toEqual([`${state}:`, `${state}: ask`])
+    expect(tell(asked(beating, NOW), { is: 'offered', via: 'b' }).effects).toMatchObject([
+      { via: 'b', answer: { syncWith: undefined } },
+    ])
+  })
+
+  test('is challenged a second time, and a third time only after another beat', () => {
+    const first = asked(heard(member, NOW - 700), NOW - 700)
+    expect(dueAt(first, AROUND)).toBe(NOW)
+    const second = tell(first, { is: 'time' })
+    expect(second.outcome).toBe(`${state}: challenge`)
+    expect(dueAt(second.member, AROUND)).toBeGreaterThan(NOW + DOWN_MS)
+    expect(dueAt(heard(second.member, NOW + 1), AROUND)).toBe(NOW + 700)
+  })
+
+  test('and of an earlier release is also dialled, and returns when it has kept beating for a down period', () => {
+    const after = (ms: number) =>
+      tell(asked(beating, NOW - ms), { is: 'notReached' }, { isOfEarlierRelease: () => true }).outcome
+    expect([after(DOWN_MS), after(DOWN_MS + 1)]).toEqual([`${state}: challenge dial`, 'returning: sync'])
+    expect(tell(asked(beating, 0), { is: 'notReached' }).outcome).toBe(`${state}: challenge`)
+  })
+})
+
+test('a node that has answered stays hidden if it is not complete, or was not heard lately', () => {
+  expect(tell({ ...RETURNING, latest: 1 }, { is: 'admitted' }).outcome).toBe('returning:')
+  expect(tell(heard(DOWN, NOW - DOWN_MS - 1), answer(NOW)).outcome).toBe('down:')
+})
+
+test('a node that falls silent again after its answer must answer anew', () => {
+  const { member } = tell(heard(RETURNING, NOW - DOWN_MS - 1), { is: 'time' })
+  expect(tell(heard(member, NOW), answer(NOW - 1)).outcome).toBe('down:')
+})
