@@ -4,8 +4,12 @@ import type { Json } from '../core/json.ts'
 import type { Timer } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
 import type { Tracker } from '../tracker/tracker.ts'
+import { DroppedKeys } from './dropped-keys.ts'
 
 type Entries = readonly Entry<Json>[]
+
+/** `wasHeld`: the leave of the entry was held back until now. */
+type OnOffline = (last: Entry<Json>, wasHeld: boolean) => void
 
 /** The last leave of a key. An entry can leave twice, so it cannot stand for its leave. */
 interface Leave {
@@ -27,21 +31,26 @@ interface Wave {
   timer: Timer
 }
 
-/** The keys that are online: they have an entry, or had one less than `graceMs` ago. */
+/** The keys that are online: they have an entry, had one less than `graceMs` ago, or had one that a full node has dropped. */
 export class OnlineKeys {
   readonly #tracker: Tracker
   readonly #graceMs: number
-  readonly #onOffline: (last: Entry<Json>) => void
+  readonly #onOffline: OnOffline
   readonly #topics = new ChurnMap<string, ChurnMap<string, true>>()
   /** By topic and key, for the online keys without an entry. */
   readonly #held = new ChurnMap<string, ChurnMap<string, Leave>>()
   readonly #waves = new Set<Wave>()
+  readonly #dropped: DroppedKeys
   #waveOfTurn: Wave | undefined
 
-  constructor(tracker: Tracker, graceMs: number, onOffline: (last: Entry<Json>) => void) {
+  constructor(tracker: Tracker, graceMs: number, onOffline: OnOffline) {
     this.#tracker = tracker
     this.#graceMs = graceMs
     this.#onOffline = onOffline
+    this.#dropped = new DroppedKeys(tracker, graceMs, (entry) => {
+      const isHeld = this.heldIn(entry.topic)?.get(entry.key) !== undefined
+      if (!tracker.closed && !isHeld && this.#hasNoEntry(entry)) this.#goOffline(entry, false)
+    })
   }
 
   of(topic: string): string[] {
@@ -69,12 +78,12 @@ export class OnlineKeys {
   apply(joins: Entries, leaves: Entries): Seen {
     const seen: Seen = { joins: [], leaves: [], firsts: [] }
     for (const entry of leaves) {
-      const { topic, key } = entry
-      const isLast = this.#topics.get(topic)?.has(key) === true && !this.#tracker.has(topic, key)
-      const gone = isLast ? this.#hold(entry) : entry
+      this.#dropped.noteLeave(entry)
+      const gone = this.#hasNoEntry(entry) ? this.#hold(entry) : entry
       if (gone !== undefined) seen.leaves.push(gone)
     }
     for (const entry of joins) {
+      this.#dropped.noteJoin(entry)
       const keys = this.#topics.get(entry.topic) ?? new ChurnMap<string, true>()
       if (!keys.has(entry.key)) seen.firsts.push(entry)
       this.#topics.set(entry.topic, keys.set(entry.key, true))
@@ -98,8 +107,14 @@ export class OnlineKeys {
   close(): void {
     for (const { timer } of this.#waves) timer.cancel()
     this.#waves.clear()
+    this.#dropped.close()
     this.#topics.clear()
     this.#held.clear()
+  }
+
+  /** True for an online key that neither the tracker nor the dropped entries have. */
+  #hasNoEntry(entry: Entry<Json>): boolean {
+    return this.has(entry) && !this.#tracker.has(entry.topic, entry.key) && !this.#dropped.has(entry)
   }
 
   #lastEntries(isWanted: (entries: Entries) => boolean): Entry<Json>[] {
@@ -156,9 +171,13 @@ export class OnlineKeys {
       const { topic, key } = leave.entry
       if (this.heldIn(topic)?.get(key) !== leave) continue
       this.#release(leave.entry)
-      const keys = this.#topics.get(topic)
-      if (keys?.delete(key) === true && keys.size === 0) this.#topics.delete(topic)
-      this.#onOffline(leave.entry)
+      this.#goOffline(leave.entry, true)
     }
+  }
+
+  #goOffline(last: Entry<Json>, wasHeld: boolean): void {
+    const keys = this.#topics.get(last.topic)
+    if (keys?.delete(last.key) === true && keys.size === 0) this.#topics.delete(last.topic)
+    this.#onOffline(last, wasHeld)
   }
 }

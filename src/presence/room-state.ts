@@ -41,8 +41,8 @@ export class RoomState {
     })
     this.subscriptions = new Subscriptions(sourceOf(false), tracker.clock)
     this.graceSubscriptions = new Subscriptions(sourceOf(true), tracker.clock)
-    this.onlineKeys = new OnlineKeys(tracker, graceMs, (last) => {
-      this.graceSubscriptions.publish({ joins: [], updates: [], leaves: [last] }, this.metas)
+    this.onlineKeys = new OnlineKeys(tracker, graceMs, (last, wasHeld) => {
+      if (wasHeld) this.graceSubscriptions.publish({ joins: [], updates: [], leaves: [last] }, this.metas)
       report('offline', [last])
     })
     for (const topic of this.topics()) this.onlineKeys.apply(tracker.list(topic), [])
