@@ -83,6 +83,8 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('the writer of the guide
       tab.close()
       await expect.poll(() => count).toBe(2 * round * 2_500)
     }
+    const before = log()
+    await expect.poll(log, { message: 'a batch with final states has failed' }).not.toBe(before)
     await postgres.start()
     await saved()
     expect(await sql('SELECT online, count(*)::int FROM last_seen GROUP BY 1')).toEqual([
@@ -127,17 +129,18 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('the writer of the guide
     await expect.poll(count).toBe(4)
   })
 
-  test('gives up a statement that hangs, and tries again', async () => {
-    const { postgres, record, enter, states, log } = await setUp()
-    const saved = await record({ ...NEVER, QUERY_TIMEOUT_MS: 300 })
+  test('gives up a statement that hangs, and tries again with the newer status', async () => {
+    const { postgres, record, enter, states, log, statements } = await setUp()
+    const saved = await record({ ...NEVER, QUERY_TIMEOUT_MS: 1_000 })
     const locker = await postgres.pool.connect()
     await locker.query('BEGIN; LOCK last_seen')
     const tab = enter('ada')
+    await expect.poll(() => statements.length).toBe(1)
+    tab.close()
     await expect
       .poll(log)
       .toContain('timeout')
       .finally(() => locker.release(true))
-    tab.close()
     await expect.poll(states).toEqual(['ada false'])
     await saved()
   })
