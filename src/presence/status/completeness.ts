@@ -1,5 +1,6 @@
-import type { NodeDiagnostics } from '../../tracker/diagnostics/diagnostics.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
+
+type NodeDiagnostics = ReturnType<Tracker['diagnostics']>['nodes'][number]
 
 /** Knows whether this node has all users of the cluster, so that a key which it lacks is really offline. */
 export class Completeness {
