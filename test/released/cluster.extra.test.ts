@@ -1,5 +1,6 @@
 import { expect } from 'vitest'
 import { projectWithPackage } from '../support/bundled.ts'
+import { freePort } from '../support/free-port.ts'
 import { startNode, type NodeProcess } from './nodes.ts'
 import { testWithRelease } from './release.ts'
 
@@ -46,3 +47,24 @@ for (const actor of ['released', 'present'] as const) {
     },
   )
 }
+
+testWithRelease(
+  'a released node returns on a present one that can neither dial nor ping it',
+  async (released) => {
+    const present = await projectWithPackage()
+    const chain: NodeProcess[] = []
+    let join: string[] = []
+    for (const project of [present, present, present, released]) {
+      const [listen, advertise] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`]
+      chain.push(await startNode(project, { profile: 'lan', maxBackoffMs: 500, listen, advertise, join }))
+      join = [listen]
+    }
+    const far = chain.at(-1)!
+    await far.ask('register', 'Far')
+    await allFind(chain, ['Far'])
+    far.signal('SIGSTOP')
+    await allFind(chain.slice(0, -1), [])
+    far.signal('SIGCONT')
+    await allFind(chain, ['Far'])
+  },
+)

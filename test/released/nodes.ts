@@ -13,6 +13,7 @@ export interface NodeProcess {
   /** Runs a command of `node.mjs`. */
   ask<Result = unknown>(command: string, argument?: unknown): Promise<Result>
   kill(): void
+  signal(signal: NodeJS.Signals): void
 }
 
 /** Starts `node.mjs` on the package that is installed in `project`. It ends with the test. */
@@ -32,5 +33,10 @@ export async function startNode(project: string, options: CreateRegistryOptions)
     return result
   }
   await once(child, 'message', ended)
-  return { ...(await ask<Pick<NodeProcess, 'id' | 'addresses'>>('self')), ask, kill }
+  return {
+    ...(await ask<Pick<NodeProcess, 'id' | 'addresses'>>('self')),
+    ask,
+    kill,
+    signal: (signal) => void child.kill(signal),
+  }
 }
