@@ -10,11 +10,11 @@ export interface DialFacts {
   /** Something besides dials suggests its death, and it has not shown since that it lives. */
   readonly isLost: boolean
   /** It lived on after these findings: a firewall rejects the dials, or its addresses exist on several hosts. */
-  readonly outlived: readonly Absence[]
+  readonly ignoredFindings: readonly Absence[]
 }
 
 /** What a dial proves. `refused` and `replaced` prove a death. With `unknown`, silence decides. */
-export function judgeDial(found: Finding, { isConnected, isLost, outlived }: DialFacts): Finding {
+export function judgeDial(found: Finding, { isConnected, isLost, ignoredFindings }: DialFacts): Finding {
   if (found === 'alive' || isConnected) return 'alive'
-  return found !== 'unknown' && isLost && !outlived.includes(found) ? found : 'unknown'
+  return found !== 'unknown' && isLost && !ignoredFindings.includes(found) ? found : 'unknown'
 }

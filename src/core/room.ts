@@ -41,8 +41,14 @@ export const noSize = (): Size => ({ application: 0, service: 0, library: 0 })
 export const limitedBytes = ({ application, service }: Size): number => application + service
 
 /**
- * Decides what a node holds of each owner (PROTOCOL.md, M1–M3). Services always stay. Entries of the application get the
- * rest of the room, owner by owner.
+ * Decides what a node holds of each owner. Services always stay. Entries of the application get the rest of the room, owner by
+ * owner. `test/promises` checks these rules:
+ *
+ * - M1: Holding less takes no owner down or up. A partial copy has the owner's head, its services and its entries of the library.
+ * - M2: Entries of the library have their own room: a quarter of the limit, and at least 8 MiB.
+ * - M3: Living owners get room first, then silent ones, then dead ones. `byPrecedence` has the order among equals.
+ * - M4: An owner refuses a write above its share, or if any node would then hold more than the limit (`excessOf`).
+ * - M5: A node reports each copy that becomes partial, and lists it in its diagnostics and its view.
  *
  * @param taken - by owners that are not in the list
  */
@@ -74,6 +80,10 @@ export function holdingsOf<Owner extends Demand>(
 
 const STATUS_ORDER = { living: 0, silent: 1, dead: 2 }
 
+/**
+ * Entries that are in memory come before missing ones, so that copies do not take turns. Owners that this node has met come before
+ * strangers, who may be invented. Small owners come before large ones, so that as many as possible are whole.
+ */
 const byPrecedence = (a: Demand, b: Demand): number =>
   STATUS_ORDER[a.status] - STATUS_ORDER[b.status] ||
   Number(a.entries === 'missing') - Number(b.entries === 'missing') ||

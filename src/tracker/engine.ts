@@ -1,6 +1,6 @@
 import type { Entry, Head, NodeId } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
-import { PARTS } from '../core/life/silence.ts'
+import { OF_DOWN_PERIOD } from '../core/life/silence.ts'
 import { NO_HEAD } from '../core/owner-state.ts'
 import type { Draft } from '../core/writer.ts'
 import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
@@ -115,7 +115,7 @@ export class Engine {
     })
     const behind = (owner: NodeId, via: NodeId) => this.#syncer.behind(owner, via)
     const { broadcastPeriodMs, downPeriodMs } = options
-    this.#tickMs = broadcastPeriodMs / Math.ceil(broadcastPeriodMs / (PARTS.step * downPeriodMs))
+    this.#tickMs = broadcastPeriodMs / Math.ceil(broadcastPeriodMs / (OF_DOWN_PERIOD.step * downPeriodMs))
     this.#ticker = new Ticker(clock, this.#tickMs, (now) => this.#tick(now))
     this.#detector = new FailureDetector(options, known, {
       report,

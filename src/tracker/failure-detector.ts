@@ -1,7 +1,7 @@
 import type { MeasuredLoad } from '../base/time/load.ts'
 import type { Ticker } from '../base/time/ticker.ts'
 import type { NodeId } from '../core/frame.ts'
-import { PARTS } from '../core/life/silence.ts'
+import { OF_DOWN_PERIOD } from '../core/life/silence.ts'
 import type { Membership } from '../core/membership.ts'
 import type { Hint, ReceivedBeat } from '../wire/gossip.ts'
 import type { Broadcaster } from './gossip/broadcaster.ts'
@@ -81,7 +81,7 @@ export class FailureDetector {
       load,
       alive: (peer) => {
         this.#alarms.heard(peer)
-        tell(peer, { is: 'touched' })
+        tell(peer, { is: 'heardDirectly' })
       },
       answersOthers: (peer) => tell(peer, { is: 'reached' }),
       lastProbe: (peer, askedAt) => tell(peer, { is: 'lastProbe', askedAt }),
@@ -181,7 +181,7 @@ export class FailureDetector {
   }
 
   #alarm(peer: NodeId): void {
-    const stepMs = PARTS.step * this.#alarms.periodOf(peer)
+    const stepMs = OF_DOWN_PERIOD.step * this.#alarms.periodOf(peer)
     this.#rollCall.expect()
     if (this.#membership.get(peer)?.status === 'up')
       this.#hints.suspected(peer, this.#options.clock.now() - stepMs)

@@ -4,7 +4,7 @@ import { judgeDial, type DialFacts, type Finding } from '../../src/core/dial-ver
 const NOTHING: DialFacts = {
   isConnected: false,
   isLost: false,
-  outlived: [],
+  ignoredFindings: [],
 }
 
 test.each<[Finding, Partial<DialFacts>, Finding]>([
@@ -13,11 +13,11 @@ test.each<[Finding, Partial<DialFacts>, Finding]>([
   ['refused', {}, 'unknown'],
   ['replaced', {}, 'unknown'],
   ['refused', { isLost: true }, 'refused'],
-  ['refused', { isLost: true, outlived: ['replaced'] }, 'refused'],
-  ['refused', { isLost: true, outlived: ['refused'] }, 'unknown'],
+  ['refused', { isLost: true, ignoredFindings: ['replaced'] }, 'refused'],
+  ['refused', { isLost: true, ignoredFindings: ['refused'] }, 'unknown'],
   ['refused', { isLost: true, isConnected: true }, 'alive'],
-  ['replaced', { isLost: true, outlived: ['refused'] }, 'replaced'],
-  ['replaced', { isLost: true, outlived: ['replaced'] }, 'unknown'],
+  ['replaced', { isLost: true, ignoredFindings: ['refused'] }, 'replaced'],
+  ['replaced', { isLost: true, ignoredFindings: ['replaced'] }, 'unknown'],
 ])('a dial that finds %s with %o proves %s', (found, facts, verdict) => {
   expect(judgeDial(found, { ...NOTHING, ...facts })).toBe(verdict)
 })

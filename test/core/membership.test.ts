@@ -73,12 +73,12 @@ test('heardAt never goes back and is never in the future', () => {
 
 test('a probe message keeps a node up, but does not bring it back and is not a beat', () => {
   const membership = withMember()
-  membership.tell('b', { is: 'touched' }, 25)
+  membership.tell('b', { is: 'heardDirectly' }, 25)
   expect(membership.get('b')?.lastBeat).toMatchObject({ beat: 1, heardAt: 25 })
   expect(membership.verdicts(55).down).toEqual([])
   expect(membership.verdicts(55.1).down).toEqual(['b'])
-  membership.tell('b', { is: 'touched' }, 60)
-  membership.tell('nobody', { is: 'touched' }, 60)
+  membership.tell('b', { is: 'heardDirectly' }, 60)
+  membership.tell('nobody', { is: 'heardDirectly' }, 60)
   expect(membership.markUp('b', HEAD, 60)).toBe(false)
   expect(membership.get('b')).toMatchObject({ status: 'down', lastBeat: { heardAt: 25 } })
   expect(membership.size).toBe(1)
@@ -124,7 +124,7 @@ const STEPS: Record<string, (membership: Table, node: string, now: number, beat:
     const incarnation = membership.get(node)?.lastBeat.incarnation ?? 0
     membership.markUp(node, { incarnation, version: 0 }, now)
   },
-  touch: (membership, node, now) => membership.tell(node, { is: 'touched' }, now),
+  touch: (membership, node, now) => membership.tell(node, { is: 'heardDirectly' }, now),
   call: (membership, node, now) => membership.tell(node, { is: 'called' }, now),
   name: (membership, node, now) => membership.tell(node, { is: 'called', silentMs: 5, isNamed: true }, now),
   refuse: (membership, node, now) => membership.markDead(node, 'refused', now),

@@ -42,6 +42,10 @@ interface Times {
  * node that sees delays waits longer, and starts less. This is the local health multiplier of Lifeguard (Dadgar, Phillips,
  * Currey 2017), but it follows measured delays instead of counting failures.
  *
+ * The measure is one factor, the stretch. A delay is a late timer, the round trip of a ping, the time to open a sync, or a quarter of a
+ * handshake. With the default `probeTimeoutMs` of 1 s, a delay of 250 ms is normal, and one of 1 s leads to a stretch of 4. The stretch
+ * multiplies the periods and time-outs of probes, syncs and dials. It never changes `downPeriodMs` or `permdownPeriodMs`.
+ *
  * Only what arrives late counts. What never arrives does not, so a dead peer or a network split does not slow down the repair.
  */
 export class MeasuredLoad implements Load {

@@ -34,7 +34,7 @@ export type Evidence =
   | { readonly is: 'time' }
   | { readonly is: 'beat'; readonly sign: SignOfLife }
   /** It sent something over a connection, it answered a neighbour, it contradicted a hint about its death. */
-  | { readonly is: 'touched' | 'reached' | 'contradicted' }
+  | { readonly is: 'heardDirectly' | 'reached' | 'contradicted' }
   /** The ping of an `ask` has no answer. */
   | { readonly is: 'notReached' }
   /** The replica has taken a beat that `via` delivered, or what `via` offered in a sync. */
@@ -44,7 +44,7 @@ export type Evidence =
   | { readonly is: 'connected' | 'hangingUp' }
   | { readonly is: 'disconnected'; readonly hasTimedOut: boolean }
   /** All its addresses are now those of a new node, or of one that has moved. */
-  | { readonly is: 'placeTaken' | 'placeClaimed' }
+  | { readonly is: 'addressTaken' | 'addressClaimed' }
   | { readonly is: 'hinted'; readonly kind: HintKind }
   | { readonly is: 'checkDue'; readonly kind: HintKind; readonly unlessHeardAfter: number }
   | { readonly is: 'dialled'; readonly found: Finding; readonly purpose: Purpose }

@@ -27,7 +27,24 @@ export type SuspicionReason = 'unanswered' | 'unreachable' | 'flooding'
 /** `late`: the node should send a beat. `silent`: it does not answer. `lost`: a dial proved its death. */
 export type HintKind = 'late' | 'silent' | 'lost'
 
-/** The states of an incarnation. Section 6 of PROTOCOL.md has their transitions. */
+/**
+ * The states of one incarnation of another node. Readers see its entries only while it is `up` or `suspected`.
+ *
+ * | from                | to          | when                                                                      |
+ * | ------------------- | ----------- | ------------------------------------------------------------------------- |
+ * | unknown             | `joining`   | it is heard for the first time                                            |
+ * | `joining`           | `up`        | the replica has all its writes, and nodes with its name have been dialled |
+ * | `up`                | `suspected` | probes or a search get no answer, or it exceeds a limit                   |
+ * | `suspected`         | `up`        | it answers, or is within the limits again                                 |
+ * | `up`, `suspected`   | `down`      | it is silent for too long                                                 |
+ * | any                 | `dead`      | a dial proves its death                                                   |
+ * | `down`, `dead`      | `returning` | it answers a ping, a dial or a challenge (`return.ts`)                    |
+ * | `returning`         | `up`        | the replica has all its writes                                            |
+ * | `returning`         | `down`      | it is silent again                                                        |
+ * | any                 | `joining`   | a higher incarnation is heard                                             |
+ * | any                 | `gone`      | it says goodbye, is silent for `permdownPeriodMs`, or is not allowed      |
+ * | `gone` after silence | `down`     | it is heard again                                                         |
+ */
 export type Life =
   /** It has not been up yet. */
   | { readonly is: 'joining' }
@@ -43,7 +60,7 @@ export interface Search {
   /** It waits for: the answer to a hint of anybody, the pings of neighbours, the answer to its own hint, a timer, a dial. */
   readonly is: 'listening' | 'pinging' | 'calling' | 'pausing' | 'dialling'
   /** A hint, the end of its connection, or a hint while too many others are searched for. */
-  readonly cause: 'late' | 'silent' | 'disconnected' | 'crowd'
+  readonly cause: 'late' | 'silent' | 'disconnected' | 'manyLost'
   /** A sign of life since this time ends the search. */
   readonly since: number
   /** Number of pauses so far. */
@@ -85,16 +102,16 @@ export interface Member {
   readonly downPeriodMs: number | undefined
   readonly call: Call | undefined
   readonly doubt: Doubt
-  /** What dials found although the node lived on. Such a finding proves nothing any more. */
-  readonly outlived: readonly Absence[]
+  /** What dials found although the node lived on, for example because a firewall refused them. Such a finding proves nothing any more. */
+  readonly ignoredFindings: readonly Absence[]
 }
 
 /** What suggests the death of a node, and what this one does about it. Empty for most members. */
 export interface Doubt {
   /** When somebody lost a connection to it. */
   readonly lostAt?: number | undefined
-  /** When another node announced its place. */
-  readonly displacedAt?: number
+  /** When another node announced exactly its addresses. */
+  readonly addressTakenAt?: number
   /** What dials find at its addresses, and since when. */
   readonly absence?: { readonly found: Absence; readonly since: number } | undefined
   /** The run time at which it was last asked for a beat, because its time was nearly over. */
@@ -117,7 +134,7 @@ const NEW = {
   downPeriodMs: undefined,
   call: undefined,
   doubt: {},
-  outlived: [],
+  ignoredFindings: [],
 } as const
 
 export const newMember = (node: NodeId, lastBeat: LastBeat, latest = 0): Member => ({
@@ -147,10 +164,10 @@ export function become(was: Member, life: Life): Member {
 }
 
 /** The node lived on after a dial found this at its addresses. So the same finding proves nothing any more. */
-export function outlive(member: Member, found = member.doubt.absence?.found): Member {
-  if (found === undefined || member.outlived.includes(found)) return member
-  return { ...withDoubt(member, { absence: undefined }), outlived: [...member.outlived, found] }
+export function ignoreFinding(member: Member, found = member.doubt.absence?.found): Member {
+  if (found === undefined || member.ignoredFindings.includes(found)) return member
+  return { ...withDoubt(member, { absence: undefined }), ignoredFindings: [...member.ignoredFindings, found] }
 }
 
 /** The node gave a sign of life that it made after all that suggests its death. */
-export const survive = (member: Member): Member => withDoubt(outlive(member), { lostAt: undefined })
+export const clearLoss = (member: Member): Member => withDoubt(ignoreFinding(member), { lostAt: undefined })

@@ -1,6 +1,6 @@
 import type { NodeId } from '../frame.ts'
 import { chain, to, type Answered, type Effect, type Step, type Surroundings } from './evidence.ts'
-import { become, survive, withDoubt, type Member } from './member.ts'
+import { become, clearLoss, withDoubt, type Member } from './member.ts'
 import { deadlines } from './silence.ts'
 
 // How a node that is down or dead comes back (P3).
@@ -67,7 +67,7 @@ export function takeAnswer(
   const { life } = member
   if (life.is !== 'down' && life.is !== 'dead' && life.is !== 'returning') return to(member)
   if (askedAt < life.since || !isHeardLately(member, now, around)) return to(member)
-  const returning = become(survive(member), { ...life, is: 'returning' })
+  const returning = become(clearLoss(member), { ...life, is: 'returning' })
   return to(returning, syncWith === undefined ? { do: 'admit' } : { do: 'sync', via: syncWith })
 }
 

@@ -2,6 +2,15 @@ import { backoff } from '../../base/backoff.ts'
 import { chain, to, type Effect, type HintOrder, type Step, type Surroundings } from './evidence.ts'
 import { become, withDoubt, type HintKind, type Member, type Search, type SuspicionReason } from './member.ts'
 
+// The search for a node that is up, but is no neighbour, so that this node cannot probe it.
+//
+// It begins when the connection to the node was lost, or a hint has named it, and a dial has proved nothing. This node then waits for
+// the node's answer to the hint, asks up to three neighbours to ping it, and sends a hint of its own. If nothing answers, the node is
+// suspected as `unreachable`. The search then repeats with a back-off, until the node is heard or is down.
+//
+// After a network split, each node misses many others. To ask about each of them would cost the square of their number. So with more
+// than `fewNodes` searches, they send no pings and no hints, and dial only former neighbours.
+
 /** What others say causes one dial of each kind in this time, ms. Anybody can say it. */
 export const CHECK_INTERVAL_MS = 5_000
 /** The dials after a hint are spread over this time for each node that is up, ms. */
@@ -56,7 +65,7 @@ export function beginSearch(member: Member, cause: Search['cause'], now: number,
   const search: Search = { is: 'pinging', cause, since: now, round: 0 }
   if (cause === 'disconnected') return ping(member, search)
   if (around.counts.asked < MAX_ASKED && !areManyLost(around)) return listen(member, search, now, around)
-  return cause === 'late' ? to(member) : listen(member, { ...search, cause: 'crowd' }, now, around)
+  return cause === 'late' ? to(member) : listen(member, { ...search, cause: 'manyLost' }, now, around)
 }
 
 /** What the present stage waited for is over, and has not found the node. */
@@ -104,7 +113,7 @@ function listen(member: Member, search: Search, now: number, around: Surrounding
 }
 
 const askOthers = (member: Member, search: Search, around: Surroundings): Step =>
-  search.cause === 'crowd' ? pause(member, search, around) : ping(member, { ...search, is: 'pinging' })
+  search.cause === 'manyLost' ? pause(member, search, around) : ping(member, { ...search, is: 'pinging' })
 
 function endRound(member: Member, search: Search, now: number, around: Surroundings): Step {
   const { heardAt } = member.lastBeat

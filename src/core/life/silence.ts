@@ -4,8 +4,15 @@ import type { Call, Member } from './member.ts'
 
 // All times here are run times of this node, so its own pauses are no silence of others.
 
-/** Parts of a down period. PROTOCOL.md shows how they add up. */
-export const PARTS = {
+/**
+ * The times of a roll call, as parts of the down period D.
+ *
+ * In a large cluster, heartbeats can be minutes apart, so only the neighbours of a node notice its silence in time. They call the roll
+ * after 2/5 D. Every observer then gives each node at least 1/2 D to answer. Together that is 9/10 D, which leaves a tenth for the
+ * hint to travel, so a dead node is still down after D (P1). With the default of 30 s, the call comes after 12 s, and living nodes
+ * answer within 3.75 s. One whose answer is lost is asked again from 20 s on, and a node that stays silent is down at 30 s.
+ */
+export const OF_DOWN_PERIOD = {
   /** Longest time between two verdicts, two asks or two answers. */
   step: 1 / 8,
   /** The neighbours of a node call the roll after this silence. */
@@ -47,8 +54,8 @@ export function deadlines(member: Member, timing: Timing): Record<'askAt' | 'dow
   const periodMs = Math.min(allowedMs, downPeriodOf(member, timing))
   const calledAt = Math.max(heardAt, openCall(member, timing)?.since ?? Infinity)
   const downAt = Math.min(heardAt + allowedMs, calledAt + periodMs)
-  const againAt = (member.doubt.askedAt ?? -Infinity) + (PARTS.step * periodMs) / 2
-  const askAt = Math.max(downAt - PARTS.ask * periodMs, againAt)
+  const againAt = (member.doubt.askedAt ?? -Infinity) + (OF_DOWN_PERIOD.step * periodMs) / 2
+  const askAt = Math.max(downAt - OF_DOWN_PERIOD.ask * periodMs, againAt)
   return { askAt, downAt, purgeAt: heardAt + limits.permdownPeriodMs }
 }
 
@@ -78,8 +85,11 @@ export function call(
   const ranTo = timing.runTime(now)
   const open = openCall(member, timing)
   const at = open?.at ?? ranTo
-  const until = ranTo + PARTS.answer * (member.downPeriodMs ?? periodMs)
-  const told = Math.max(at - (1 - PARTS.grace) * periodMs, ranTo - (silentMs ?? PARTS.alarm * periodMs))
+  const until = ranTo + OF_DOWN_PERIOD.answer * (member.downPeriodMs ?? periodMs)
+  const told = Math.max(
+    at - (1 - OF_DOWN_PERIOD.grace) * periodMs,
+    ranTo - (silentMs ?? OF_DOWN_PERIOD.alarm * periodMs),
+  )
   if (open?.isNamed === true)
     return { ...member, call: { ...open, until, since: isNamed ? Math.max(open.since, told) : open.since } }
   return {

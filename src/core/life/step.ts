@@ -9,7 +9,7 @@ import {
   type Step,
   type Surroundings,
 } from './evidence.ts'
-import { become, newMember, outlive, reasonOf, survive, withDoubt } from './member.ts'
+import { become, newMember, ignoreFinding, reasonOf, clearLoss, withDoubt } from './member.ts'
 import type { DownReason, Member } from './member.ts'
 import { canComeUp, challenge, considerBeat, considerDial, considerOffer, takeAnswer } from './return.ts'
 import {
@@ -23,7 +23,7 @@ import {
   suspect,
   trust,
 } from './search.ts'
-import { call, deadlines, PARTS, repeatQuestionAt } from './silence.ts'
+import { call, deadlines, OF_DOWN_PERIOD, repeatQuestionAt } from './silence.ts'
 
 /** The only place in which the life of a member changes. It has no clock, socket or promise. */
 export function step(member: Member, evidence: Evidence, now: number, around: Surroundings): Step {
@@ -35,12 +35,12 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
       return passTime(member, now, around)
     case 'beat':
       return hearBeat(member, evidence.sign, now, around)
-    case 'touched':
-      return touch(member, now, around)
+    case 'heardDirectly':
+      return hearDirectly(member, now, around)
     case 'reached':
       return trust(member)
     case 'contradicted':
-      return life.is === 'dead' ? to(member) : to(survive(member))
+      return life.is === 'dead' ? to(member) : to(clearLoss(member))
     case 'delivered':
       return considerBeat(member, evidence.via, now, around)
     case 'offered':
@@ -52,7 +52,7 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
     case 'admitted':
       return canComeUp(member, now, around) ? comeUp(member, evidence.downPeriodMs, now, around) : to(member)
     case 'connected': {
-      const found = touch(withDoubt(member, { link: undefined, search: undefined }), now, around)
+      const found = hearDirectly(withDoubt(member, { link: undefined, search: undefined }), now, around)
       // The other lost nodes may be back too.
       const request: Effect[] = doubt.search && areManyLost(around) ? [{ do: 'requestBeats' }] : []
       return to(found.member, ...found.effects, ...request, ...checkFirewall(member, around))
@@ -64,12 +64,12 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
       return to(withDoubt(member, { link: 'closed', lostAt: isLoss ? now : doubt.lostAt }))
     }
     // An address is no identity. So a node that is up is first asked whether it lives.
-    case 'placeTaken':
-      return to(withDoubt(member, { displacedAt: now }))
-    case 'placeClaimed':
+    case 'addressTaken':
+      return to(withDoubt(member, { addressTakenAt: now }))
+    case 'addressClaimed':
       if (isRecent(doubt.checkedAt?.claim, now)) return to(member)
       return to(
-        withDoubt(member, { displacedAt: now, checkedAt: { ...doubt.checkedAt, claim: now } }),
+        withDoubt(member, { addressTakenAt: now, checkedAt: { ...doubt.checkedAt, claim: now } }),
         dial('conflict'),
       )
     case 'hinted':
@@ -94,7 +94,7 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
     }
     case 'waited':
       return chain(continueSearch(member, evidence.search, now, around), (next) =>
-        life.is === 'up' && isUnheard(next) && isDisplaced(next) ? to(next, dial('conflict')) : to(next),
+        life.is === 'up' && isUnheard(next) && isAddressTaken(next) ? to(next, dial('conflict')) : to(next),
       )
     case 'lastProbe':
     case 'unanswered':
@@ -121,11 +121,14 @@ const dial = (purpose: Purpose): Effect => ({ do: 'dial', mode: 'queued', purpos
 const ask = (pauseMs: number): Effect => ({ do: 'hint', kind: 'late', pauseMs })
 const down = (reason: DownReason): Effect => ({ do: 'emit', event: 'down', reason })
 const isUnheard = ({ life }: Member): boolean => life.is === 'suspected' && life.why !== 'flooding'
-const isDisplaced = ({ doubt, lastBeat }: Member): boolean =>
-  (doubt.displacedAt ?? -Infinity) >= lastBeat.heardAt
-/** A firewall may refuse all dials of a neighbour. That must be known before its connection closes. */
-const checkFirewall = ({ node, status, outlived }: Member, around: Surroundings): Effect[] =>
-  status === 'up' && around.isNeighbour(node) && !outlived.includes('refused') ? [FIREWALL_CHECK] : []
+const isAddressTaken = ({ doubt, lastBeat }: Member): boolean =>
+  (doubt.addressTakenAt ?? -Infinity) >= lastBeat.heardAt
+/**
+ * A firewall may refuse all dials to a neighbour that has dialled this node. When their connection closes, that would look like a kill.
+ * So this node tries the addresses of each new neighbour, and after a refusal once more in each down period.
+ */
+const checkFirewall = ({ node, status, ignoredFindings }: Member, around: Surroundings): Effect[] =>
+  status === 'up' && around.isNeighbour(node) && !ignoredFindings.includes('refused') ? [FIREWALL_CHECK] : []
 const isRecent = (at: number | undefined, now: number): boolean =>
   at !== undefined && now - at < CHECK_INTERVAL_MS
 
@@ -150,11 +153,13 @@ function purge(member: Member, reason: DownReason): Step {
 }
 
 /** A message over a connection keeps a node up, but does not bring it back. */
-function touch(member: Member, now: number, around: Surroundings): Step {
+function hearDirectly(member: Member, now: number, around: Surroundings): Step {
   if (member.status !== 'up') return to(member)
   const heard = { ...member, lastBeat: { ...member.lastBeat, heardAt: now } }
   const { absence, firewallCheckedAt = now } = member.doubt
-  const trusted = trust(endLoss(absence && around.isNeighbour(member.node) ? outlive(heard) : heard, around))
+  const trusted = trust(
+    endLoss(absence && around.isNeighbour(member.node) ? ignoreFinding(heard) : heard, around),
+  )
   if (now - firewallCheckedAt < around.limits.downPeriodMs) return trusted
   // The firewall may be gone.
   return chain(trusted, (next) => to(withDoubt(next, { firewallCheckedAt: now }), FIREWALL_CHECK))
@@ -170,10 +175,10 @@ function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundin
   let member: Member = { ...was, lastBeat }
   // No message is on its way for so long.
   const madeAfter = lastBeat.heardAt - around.limits.downPeriodMs
-  if (doubt.absence && madeAfter > doubt.absence.since) member = outlive(member)
+  if (doubt.absence && madeAfter > doubt.absence.since) member = ignoreFinding(member)
   // Without a connection, the message may have waited here since before the node died.
   if (sign.direct && (doubt.absence ?? doubt.lostAt) !== undefined && around.isNeighbour(node))
-    member = survive(member)
+    member = clearLoss(member)
   member = endLoss(member, around)
   // A forwarded beat may be from before the node stopped answering.
   const isAnswer = life.is === 'suspected' && sign.heardAt > life.since + around.limits.probeTimeoutMs
@@ -189,8 +194,9 @@ function endLoss(member: Member, { limits }: Surroundings): Member {
 
 function comeUp(was: Member, downPeriodMs: number | undefined, now: number, around: Surroundings): Step {
   let member: Member = { ...was, downPeriodMs }
-  if (reasonOf(was) === 'replaced') member = outlive(member, 'replaced')
-  const answeredAt = around.rollCall.lastAt + PARTS.answer * (downPeriodMs ?? around.limits.downPeriodMs)
+  if (reasonOf(was) === 'replaced') member = ignoreFinding(member, 'replaced')
+  const answeredAt =
+    around.rollCall.lastAt + OF_DOWN_PERIOD.answer * (downPeriodMs ?? around.limits.downPeriodMs)
   if (was.lastBeat.heardAt < answeredAt) member = call(member, { is: 'called' }, now, around)
   if (was.status === 'down') member = withDoubt(member, { link: undefined })
   member = become(member, { is: 'up', upAt: now })
@@ -198,31 +204,40 @@ function comeUp(was: Member, downPeriodMs: number | undefined, now: number, arou
 }
 
 function weighFirewallCheck(member: Member, found: Finding, now: number): Member {
-  const { doubt, outlived } = member
+  const { doubt, ignoredFindings } = member
   if (found === 'refused') {
-    const absence = outlived.includes(found) ? doubt.absence : { found, since: now }
+    const absence = ignoredFindings.includes(found) ? doubt.absence : { found, since: now }
     return withDoubt(member, { absence, firewallCheckedAt: now })
   }
   if (doubt.firewallCheckedAt === undefined) return member
   return {
     ...withDoubt(member, { firewallCheckedAt: undefined }),
-    outlived: outlived.filter((each) => each !== 'refused'),
+    ignoredFindings: ignoredFindings.filter((each) => each !== 'refused'),
   }
 }
 
+/**
+ * A refused dial, or another node at the address, proves a death only if the node is also lost. Otherwise a firewall, or a private
+ * address that exists on two hosts, would take living nodes down. A node is lost in these cases:
+ *
+ * - Its last connection has closed, here or at the sender of a hint. That does not count if this node hung up itself.
+ * - It answers nobody, and another node has announced its addresses since it was last heard.
+ * - It answers nobody, and dials that used to time out are now refused. So a process that hangs and is then killed is found dead.
+ * - It is down already, and another node answers in its place.
+ */
 function weighDial(was: Member, found: Finding, purpose: Purpose, now: number, around: Surroundings): Step {
-  const { node, life, doubt, outlived } = was
+  const { node, life, doubt, ignoredFindings } = was
   if (purpose === 'firewall') return to(weighFirewallCheck(was, found, now))
   const hasTimedOut = doubt.timedOutAt !== undefined && doubt.timedOutAt >= was.lastBeat.heardAt
   // A silence backs a finding that is new, but not one on a path that has always led nowhere.
   const isSilent = was.status !== 'up' || isUnheard(was)
   const isNew =
     life.is === 'down' ? found === 'replaced' || hasTimedOut : doubt.link === 'closed' && hasTimedOut
-  const isBacked = isSilent && (isNew || isDisplaced(was))
-  const isLost = doubt.lostAt !== undefined || life.is === 'dead' || isBacked
-  const verdict = judgeDial(found, { isConnected: around.isNeighbour(node), isLost, outlived })
+  const isConfirmedBySilence = isSilent && (isNew || isAddressTaken(was))
+  const isLost = doubt.lostAt !== undefined || life.is === 'dead' || isConfirmedBySilence
+  const verdict = judgeDial(found, { isConnected: around.isNeighbour(node), isLost, ignoredFindings })
   const isAbsent = verdict !== 'alive' && (found === 'refused' || found === 'replaced')
-  const isNews = isAbsent && doubt.absence?.found !== found && !outlived.includes(found)
+  const isNews = isAbsent && doubt.absence?.found !== found && !ignoredFindings.includes(found)
   let member = isNews ? withDoubt(was, { absence: { found, since: now } }) : was
   if (found === 'unknown') member = withDoubt(member, { timedOutAt: now })
   if (verdict === 'refused' || verdict === 'replaced')

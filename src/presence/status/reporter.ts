@@ -24,7 +24,7 @@ export interface Status extends Readonly<KeyState> {
   readonly at: number
 }
 
-/** Keeps the promise of the event `status` while a presence listens to it. PROTOCOL.md has the rules S1 to S6. */
+/** Keeps the promise of the event `status` while a presence listens to it. PROTOCOL.md has the rules S1 to S7. */
 export class StatusReporter {
   readonly #tracker: Tracker
   readonly #keys: OnlineKeys

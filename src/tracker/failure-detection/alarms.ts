@@ -1,7 +1,7 @@
 import type { Timer } from '../../base/time/clock.ts'
 import type { Ticker } from '../../base/time/ticker.ts'
 import type { NodeId } from '../../core/frame.ts'
-import { PARTS } from '../../core/life/silence.ts'
+import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 
@@ -86,7 +86,7 @@ export class Alarms {
   #check(peer: NodeId, link: Link): void {
     const { clock } = this.#options
     const { runTime } = this.#ticker
-    const leftMs = runTime(link.heardAt) + PARTS.alarm * this.periodOf(peer) - runTime(clock.now())
+    const leftMs = runTime(link.heardAt) + OF_DOWN_PERIOD.alarm * this.periodOf(peer) - runTime(clock.now())
     link.timer?.cancel()
     link.timer =
       leftMs >= 1 && leftMs < Infinity ? clock.setTimer(() => this.#check(peer, link), leftMs) : undefined

@@ -3,7 +3,7 @@ import { SLOW, type Load } from '../../base/time/load.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Member } from '../../core/life/member.ts'
-import { PARTS } from '../../core/life/silence.ts'
+import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
 import { encodeBeatRequest, encodeHint, type Hint } from '../../wire/gossip.ts'
 import type { Broadcaster } from '../gossip/broadcaster.ts'
@@ -46,7 +46,7 @@ export class Challenges {
   #answerAt = -Infinity
 
   constructor(options: ResolvedTrackerOptions, membership: Membership, ports: ChallengePorts) {
-    const stepSeconds = (PARTS.step * options.downPeriodMs) / 1_000
+    const stepSeconds = (OF_DOWN_PERIOD.step * options.downPeriodMs) / 1_000
     this.#options = options
     this.#membership = membership
     this.#ports = ports
@@ -130,6 +130,6 @@ export class Challenges {
   #collectMs(): number {
     const { random, downPeriodMs } = this.#options
     const ms = COLLECT_MS_PER_NODE * this.#membership.size * this.#ports.load.stretch
-    return Math.min(ms, (PARTS.step * downPeriodMs) / 2) * (1 + random.next())
+    return Math.min(ms, (OF_DOWN_PERIOD.step * downPeriodMs) / 2) * (1 + random.next())
   }
 }

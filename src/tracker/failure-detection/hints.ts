@@ -2,7 +2,7 @@ import { BoundedMap } from '../../base/bounded-map.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { HintOrder } from '../../core/life/evidence.ts'
 import type { Member } from '../../core/life/member.ts'
-import { PARTS } from '../../core/life/silence.ts'
+import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
 import { encodeHint, type Hint } from '../../wire/gossip.ts'
 import { FEW_NODES, type ResolvedTrackerOptions } from '../options.ts'
@@ -46,7 +46,10 @@ export interface HintPorts {
   readonly silenceOf: (node: NodeId) => number | undefined
 }
 
-/** Sends and receives hints: "this node may be dead, check for yourself". Leaves out those that another node has sent. */
+/**
+ * Sends and receives hints: "this node may be dead, check for yourself". Many nodes notice a failure at the same moment, and every
+ * hint floods the cluster. So each node waits for a short random time, and leaves its hint out if another node was quicker.
+ */
 export class Hints {
   readonly #options: ResolvedTrackerOptions
   readonly #membership: Membership
@@ -172,7 +175,7 @@ export class Hints {
   ): void {
     const incarnation = this.#membership.get(node)?.lastBeat.incarnation
     if (incarnation === undefined) return
-    const maxMs = Math.min(delay.maxMs, (PARTS.step * this.#options.downPeriodMs) / 2)
+    const maxMs = Math.min(delay.maxMs, (OF_DOWN_PERIOD.step * this.#options.downPeriodMs) / 2)
     const delayMs = Math.min(maxMs, delay.perNodeMs * this.#membership.upCount) * this.#options.random.next()
     const send = (): boolean => {
       const member = this.#membership.get(node)

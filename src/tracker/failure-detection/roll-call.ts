@@ -1,7 +1,7 @@
 import { SLOW, type Load } from '../../base/time/load.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Called } from '../../core/life/evidence.ts'
-import { PARTS } from '../../core/life/silence.ts'
+import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
 import { encodeBeatRequest, encodeHint } from '../../wire/gossip.ts'
 import type { RepairQueue } from '../gossip/repair-queue.ts'
@@ -51,7 +51,7 @@ export class RollCall {
   }
 
   get #stepMs(): number {
-    return PARTS.step * this.#options.downPeriodMs
+    return OF_DOWN_PERIOD.step * this.#options.downPeriodMs
   }
 
   get lastAt(): number {
@@ -79,7 +79,7 @@ export class RollCall {
   /** Expects a sign of life of every member. Those that do not hear of the call are asked before their time is over. */
   expect(silentMs?: number): void {
     const at = this.#now
-    const since = at - (silentMs ?? PARTS.alarm * this.#options.downPeriodMs)
+    const since = at - (silentMs ?? OF_DOWN_PERIOD.alarm * this.#options.downPeriodMs)
     // After a split there is a hint about each lost node. To visit all members for each would cost their square.
     if (at - this.#told.at < this.#stepMs / 2 && since >= this.#told.since) return
     this.#told = { at, since }
@@ -137,7 +137,7 @@ export class RollCall {
   connected(): void {
     if (this.#membership.counts.rare === 0 || !this.#ports.isUnanswered()) return
     // Many nodes may be connecting, and each call keeps all of them beating.
-    const pauseMs = this.#calledAt + PARTS.answer * this.#options.downPeriodMs - this.#now
+    const pauseMs = this.#calledAt + OF_DOWN_PERIOD.answer * this.#options.downPeriodMs - this.#now
     this.callSoon(this.#stepMs, Math.max(0, pauseMs))
   }
 }

@@ -1,7 +1,7 @@
 import type { Frame, NodeId, SignedHead } from '../../core/frame.ts'
 import { metaSizeOf } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
-import { PARTS } from '../../core/life/silence.ts'
+import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { Change } from '../../core/owner-state.ts'
 import type { Writer } from '../../core/writer.ts'
@@ -56,6 +56,9 @@ export interface BroadcasterParts {
  * - Writes go out with the next tick (`flush: 'period'`) or when `FlushSchedule` says (`flush: 'eager'`, or many writes).
  * - Without writes there are heartbeats, first after 1 period, then after 2, 4, … up to `heartbeatPeriods`. So other
  *   nodes notice a lost beat soon, and an idle node sends little. In a large cluster and under load, these times are longer.
+ * - Most beats are left to few forwarders, because each copy costs its receiver as much CPU as the message itself. That includes the
+ *   answers to a roll call: flooding them would cost a hub the square of the number of nodes, and an observer that misses one
+ *   asks for it before its deadline.
  */
 export class Broadcaster {
   readonly #options: ResolvedTrackerOptions
@@ -195,7 +198,10 @@ export class Broadcaster {
    */
   beatNow(isCalled: boolean): void {
     const { clock, probeTimeoutMs, downPeriodMs } = this.#options
-    if (this.#stopped || clock.now() - this.#floodedAt < Math.min(probeTimeoutMs, PARTS.step * downPeriodMs))
+    if (
+      this.#stopped ||
+      clock.now() - this.#floodedAt < Math.min(probeTimeoutMs, OF_DOWN_PERIOD.step * downPeriodMs)
+    )
       return
     this.#answer(undefined, 'urgent', isCalled)
   }
@@ -211,8 +217,8 @@ export class Broadcaster {
   called(): void {
     const { clock, downPeriodMs } = this.#options
     const few = heartbeatPeriods(this.#options)
-    if (this.#presentHeartbeatPeriods > few) this.beatSoon(PARTS.step * downPeriodMs, 'plain')
-    if (this.#maxHeartbeatPeriods > few) this.#calledUntil = clock.now() + PARTS.grace * downPeriodMs
+    if (this.#presentHeartbeatPeriods > few) this.beatSoon(OF_DOWN_PERIOD.step * downPeriodMs, 'plain')
+    if (this.#maxHeartbeatPeriods > few) this.#calledUntil = clock.now() + OF_DOWN_PERIOD.grace * downPeriodMs
   }
 
   #endCall(now: number): void {

@@ -65,7 +65,7 @@ export class Members {
     this.#isolation = new Isolation(known.membership, known.acquaintances.hasMet, ports.report)
     this.#conflicts = new Conflicts(transport, known.replica, known.membership, known.directory)
     this.#admission = new Admission(clock, (node, newcomer) => {
-      if (this.#conflicts.haveOnePlace(node, newcomer)) this.tell(node, { is: 'placeTaken' })
+      if (this.#conflicts.haveOnePlace(node, newcomer)) this.tell(node, { is: 'addressTaken' })
       return this.#dial(node, 'queued', 'conflict')
     })
     this.#around = {
@@ -128,7 +128,7 @@ export class Members {
   /** The owner announced new addresses while it is up. */
   claimPlace(owner: NodeId): void {
     for (const node of this.#conflicts.of(owner))
-      if (this.#conflicts.haveOnePlace(node, owner)) this.tell(node, { is: 'placeClaimed' })
+      if (this.#conflicts.haveOnePlace(node, owner)) this.tell(node, { is: 'addressClaimed' })
     this.#known.directory.claimPlace(owner)
   }
 
@@ -240,7 +240,7 @@ export class Members {
     const { membership } = this.#known
     if (membership.get(node)?.status === 'up') return
     if (!wasFoundDead(membership.get(node)) && this.#conflicts.isAtOurPlace(node)) {
-      this.tell(node, { is: 'placeTaken' })
+      this.tell(node, { is: 'addressTaken' })
       this.tell(node, { is: 'dialled', found: 'replaced', purpose: 'conflict' })
     }
     const member = membership.get(node)

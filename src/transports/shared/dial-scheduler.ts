@@ -14,7 +14,7 @@ const JITTER_MS = 250
  * In a large cluster, a node with a neighbour takes `JITTER_MS` for each node, up to this. It has all entries, so there is
  * no hurry. A new connection costs a young process up to 200 ms of CPU, which others need for their first connection.
  */
-const MAX_LEISURE_MS = 15_000
+const MAX_SPREAD_MS = 15_000
 /** Further neighbours wait for the first sync, but not longer than this. Its peer may never finish it. */
 const FIRST_SYNC_MS = 10_000
 /** If each node replaced a dead seed by one neighbour only, the cluster would fall into small groups. */
@@ -202,7 +202,7 @@ export class DialScheduler {
 
   #dialSoon(peer: Target): void {
     if (peer.failures > 0 || this.#rules.isConnected(peer.where)) return
-    const spreadMs = Math.min(MAX_LEISURE_MS, JITTER_MS * (this.#isLarge ? this.#peers.size : 1))
+    const spreadMs = Math.min(MAX_SPREAD_MS, JITTER_MS * (this.#isLarge ? this.#peers.size : 1))
     peer.nextAt = this.#rules.hasNeighbours()
       ? this.#after(this.#yieldMs(peer) + Math.max(0, (peer.notBefore ?? 0) - this.#now), spreadMs)
       : this.#after(this.#yieldMs(peer), JITTER_MS)
@@ -214,7 +214,7 @@ export class DialScheduler {
    */
   #postpone(target: Target): boolean {
     if (laneOf(target) !== 'peer' || !this.#rules.hasNeighbours() || this.#rules.isFree === true) return false
-    const stepMs = Math.min(MAX_LEISURE_MS, JITTER_MS * this.#peers.size) / 2
+    const stepMs = Math.min(MAX_SPREAD_MS, JITTER_MS * this.#peers.size) / 2
     const { stretch, knowsCluster } = this.#rules.load()
     const leftMs =
       this.#grewAt + Math.max((stretch - 1) * stepMs, knowsCluster ? 0 : FIRST_SYNC_MS * stretch) - this.#now

@@ -162,7 +162,7 @@ describe('a search', () => {
 
   test('dials a displaced node when it becomes suspected', () => {
     const after = (member: Member, hintAt = NOW) =>
-      waited(searched(doubted(member, { displacedAt: NOW }), 'calling'), hintedAt(hintAt)).effects.at(-1)
+      waited(searched(doubted(member, { addressTakenAt: NOW }), 'calling'), hintedAt(hintAt)).effects.at(-1)
     expect(after(UP)).toEqual({ do: 'dial', mode: 'queued', purpose: 'conflict' })
     expect([after(SUSPECTED)?.do, after(UP, 0)?.do]).toEqual(['wait', 'wait'])
   })

@@ -27,7 +27,7 @@ const noise = (now: number): Evidence[] => [
   { is: 'beat', sign: { ...SIGN, beat: 0, heardAt: now } },
 ]
 const signs = (now: number): Evidence[] => [
-  { is: 'touched' },
+  { is: 'heardDirectly' },
   { is: 'connected' },
   ...[true, false].map(
     (direct) => ({ is: 'beat', sign: { ...SIGN, beat: now, heardAt: now, direct } }) as const,
@@ -37,8 +37,8 @@ const LOSSES: Evidence[] = [
   { is: 'disconnected', hasTimedOut: false },
   { is: 'disconnected', hasTimedOut: true },
   { is: 'hinted', kind: 'lost' },
-  { is: 'placeTaken' },
-  { is: 'placeClaimed' },
+  { is: 'addressTaken' },
+  { is: 'addressClaimed' },
 ]
 
 /** Members that get random evidence. Their effects have any result, in any order and after any time. */
@@ -160,6 +160,6 @@ test('isolation counts the nodes that may still live, however many crashed or va
 
 test('claims about the place of a node dial it once in 5 s', () => {
   const { table } = new Run(1)
-  const effects = [0, 4_999, 5_000].map((now) => table.tell('b', { is: 'placeClaimed' }, now)?.effects)
+  const effects = [0, 4_999, 5_000].map((now) => table.tell('b', { is: 'addressClaimed' }, now)?.effects)
   expect(effects).toMatchObject([[{ do: 'dial' }], [], [{ do: 'dial' }]])
 })

@@ -15,7 +15,7 @@ const LOST = doubted(UP, { lostAt: NOW })
 
 test.each([
   [{ is: 'reached' }, 'joining: | up: | up: recovered | down: | returning: | dead:'],
-  [{ is: 'touched' }, 'joining: | up: | up: recovered | down: | returning: | dead:'],
+  [{ is: 'heardDirectly' }, 'joining: | up: | up: recovered | down: | returning: | dead:'],
   [{ is: 'contradicted' }, 'joining: | up: | suspected: | down: | returning: | dead:'],
   [{ is: 'notReached' }, 'joining: | up: | suspected: | down: challenge | returning: | dead: challenge'],
   [
@@ -53,20 +53,21 @@ test.each([
 describe('a sign of life', () => {
   test('outlives a refusal only if it comes over a connection that is still open', () => {
     const member = doubted(UP, { lostAt: NOW, ...refusedSince(NOW) })
-    for (const sign of [beat(true), { is: 'touched' }] as const) {
-      expect(tell(member, sign, CONNECTED).member.outlived).toEqual(['refused'])
-      expect(tell(member, sign).member).toMatchObject({ outlived: [], doubt: member.doubt })
+    for (const sign of [beat(true), { is: 'heardDirectly' }] as const) {
+      expect(tell(member, sign, CONNECTED).member.ignoredFindings).toEqual(['refused'])
+      expect(tell(member, sign).member).toMatchObject({ ignoredFindings: [], doubt: member.doubt })
     }
     expect(tell(member, beat(false), CONNECTED).doubt).toEqual(member.doubt)
     expect(tell(member, beat(true), CONNECTED).doubt).toEqual({})
     expect(tell(LOST, beat(true), CONNECTED).member).toMatchObject({
-      outlived: [],
+      ignoredFindings: [],
       doubt: { lostAt: undefined },
     })
   })
 
   test('outlives it also by gossip, after more than downPeriodMs', () => {
-    const after = (ms: number) => tell(doubted(UP, refusedSince(NOW - ms)), beat(false)).member.outlived
+    const after = (ms: number) =>
+      tell(doubted(UP, refusedSince(NOW - ms)), beat(false)).member.ignoredFindings
     expect([after(DOWN_MS), after(DOWN_MS + 1)]).toEqual([[], ['refused']])
   })
 
@@ -134,16 +135,18 @@ describe('a connection', () => {
     expect(tell(UP, dialled('unknown', 'firewall')).doubt).toEqual({})
     const refused = tell(UP, dialled('refused', 'firewall'), CONNECTED)
     expect(refused.doubt).toEqual({ ...refusedSince(NOW), firewallCheckedAt: NOW })
-    const { member } = tell(refused.member, { is: 'touched' }, CONNECTED)
+    const { member } = tell(refused.member, { is: 'heardDirectly' }, CONNECTED)
     expect(tell(member, { is: 'connected' }, CONNECTED).effects).toEqual([])
   })
 
   test('behind a firewall is tried again after downPeriodMs, and a refusal counts again when it has opened', () => {
     const walled = (ms: number): Member => ({
       ...doubted(UP, { firewallCheckedAt: NOW - ms }),
-      outlived: ['replaced', 'refused'],
+      ignoredFindings: ['replaced', 'refused'],
     })
-    const [soon, later] = [DOWN_MS - 1, DOWN_MS].map((ms) => tell(walled(ms), { is: 'touched' }, CONNECTED))
+    const [soon, later] = [DOWN_MS - 1, DOWN_MS].map((ms) =>
+      tell(walled(ms), { is: 'heardDirectly' }, CONNECTED),
+    )
     expect([soon.outcome, later.outcome, later.doubt]).toEqual([
       'up:',
       'up: dial',
@@ -151,7 +154,7 @@ describe('a connection', () => {
     ])
     expect(tell(walled(1), dialled('refused', 'firewall')).doubt).toEqual({ firewallCheckedAt: NOW })
     const { member, doubt } = tell(walled(1), dialled('unknown', 'firewall'))
-    expect([member.outlived, doubt]).toEqual([['replaced'], {}])
+    expect([member.ignoredFindings, doubt]).toEqual([['replaced'], {}])
   })
 })
 
@@ -162,7 +165,7 @@ describe('a dial', () => {
   test.each([
     ['lost', 'refused', LOST, true],
     ['lost', 'replaced', LOST, true],
-    ['lost, but has outlived that', 'refused', { ...LOST, outlived: ['refused'] }, false],
+    ['lost, but has outlived that', 'refused', { ...LOST, ignoredFindings: ['refused'] }, false],
     ['up', 'refused', UP, false],
     ['a neighbour that hung', 'refused', doubted(SUSPECTED, hung), true],
     ['the same, but not suspected', 'refused', doubted(UP, hung), false],
@@ -172,8 +175,8 @@ describe('a dial', () => {
     ['down', 'refused', DOWN, false],
     ['down', 'replaced', DOWN, true],
     ['down, after a timeout', 'refused', doubted(DOWN, timedOut), true],
-    ['suspected and displaced', 'refused', doubted(SUSPECTED, { displacedAt: HEARD_AT }), true],
-    ['the same, but heard since', 'refused', doubted(SUSPECTED, { displacedAt: HEARD_AT - 1 }), false],
+    ['suspected and displaced', 'refused', doubted(SUSPECTED, { addressTakenAt: HEARD_AT }), true],
+    ['the same, but heard since', 'refused', doubted(SUSPECTED, { addressTakenAt: HEARD_AT - 1 }), false],
   ] as const)('to a node that is %s finds %s', (_, found, member, isProof) => {
     expect(wasFoundDead(tell(member, dialled(found)).member)).toBe(isProof)
   })
@@ -184,7 +187,7 @@ describe('a dial', () => {
     expect(tell(DOWN, dialled('refused')).doubt).toEqual(refusedSince(NOW))
     expect(tell(noted, dialled('refused')).doubt).toEqual(noted.doubt)
     expect(tell(noted, dialled('replaced')).doubt.absence).toEqual({ found: 'replaced', since: NOW })
-    expect(tell({ ...DOWN, outlived: ['refused'] }, dialled('refused')).doubt).toEqual({})
+    expect(tell({ ...DOWN, ignoredFindings: ['refused'] }, dialled('refused')).doubt).toEqual({})
     expect(tell(LOST, dialled('refused'), CONNECTED).member).toEqual(LOST)
   })
 
@@ -218,9 +221,9 @@ describe('a dial', () => {
 })
 
 test('a claim of its place marks a node as displaced', () => {
-  for (const is of ['placeTaken', 'placeClaimed'] as const)
-    expect(tell(UP, { is }).doubt.displacedAt).toBe(NOW)
-  expect(tell(UP, { is: 'placeClaimed' }).effects).toMatchObject([{ purpose: 'conflict' }])
+  for (const is of ['addressTaken', 'addressClaimed'] as const)
+    expect(tell(UP, { is }).doubt.addressTakenAt).toBe(NOW)
+  expect(tell(UP, { is: 'addressClaimed' }).effects).toMatchObject([{ purpose: 'conflict' }])
 })
 
 test('if many nodes may be back, one request for beats replaces the dials', () => {
@@ -235,10 +238,10 @@ test('a node that comes up has outlived a replacement, is no former neighbour, a
   const admit = (member: Member, calledAt = -Infinity) =>
     tell(member, { is: 'admitted', downPeriodMs: 4_000 }, { rollCall: { isOpen: true, lastAt: calledAt } })
       .member
-  expect(admit({ ...DOWN, life: { is: 'returning', reason: 'replaced', since: 0 } }).outlived).toEqual([
-    'replaced',
-  ])
-  expect(admit(RETURNING)).toMatchObject({ outlived: [], downPeriodMs: 4_000 })
+  expect(admit({ ...DOWN, life: { is: 'returning', reason: 'replaced', since: 0 } }).ignoredFindings).toEqual(
+    ['replaced'],
+  )
+  expect(admit(RETURNING)).toMatchObject({ ignoredFindings: [], downPeriodMs: 4_000 })
   expect([RETURNING, JOINING].map((member) => admit(doubted(member, { link: 'closed' })).doubt.link)).toEqual(
     [undefined, 'closed'],
   )

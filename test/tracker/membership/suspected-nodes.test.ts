@@ -33,7 +33,7 @@ test('a beat over a direct connection ends a suspicion at once', () => {
 
 test('an unanswered probe does not make a node suspected if it was sent before the node came up', async () => {
   const { a, b } = suspectB()
-  a.members.tell('b', { is: 'touched' })
+  a.members.tell('b', { is: 'heardDirectly' })
   await a.clock.advance(401)
   a.members.judge(a.clock.now())
   const askedAt = a.clock.now()
@@ -51,7 +51,7 @@ test('an unanswered probe does not make a node suspected if it was sent before t
 
 test('only a node that is up can be suspected', async () => {
   const { a, b } = suspectB()
-  a.members.tell('b', { is: 'touched' })
+  a.members.tell('b', { is: 'heardDirectly' })
   await a.clock.advance(401)
   a.members.judge(a.clock.now())
   expect(a.reported()).toEqual(['node_recovered b', 'node_down b silent', 'isolated'])
