@@ -29,6 +29,7 @@ export default defineConfig({
           { text: 'Installing', link: '/installing' },
           { text: 'Frameworks', link: '/frameworks' },
           { text: 'Concepts', link: '/concepts' },
+          { text: 'Failure detection', link: '/failure-detection' },
           { text: 'Coming from another registry', link: '/coming-from' },
         ],
       },
@@ -83,6 +84,7 @@ export default defineConfig({
           { text: 'A disk is full', link: '/runbooks/disk-full' },
           { text: 'A long split heals', link: '/runbooks/split-brain' },
           { text: 'A node comes and goes', link: '/runbooks/flapping-node' },
+          { text: 'The cluster is overloaded', link: '/runbooks/overload' },
         ],
       },
       {
