@@ -26,6 +26,7 @@ const HOUR_MS = 3_600_000
 
 let registry: Registry
 let isBroken = false
+let blocker: NodeJS.Timeout | undefined
 
 // A request to `/export` never ends.
 const server = createServer({ keepAliveTimeout: 0 }, ({ url }, response) => {
@@ -65,6 +66,13 @@ const commands = {
   breakMetadata(): void {
     isBroken = true
     for (const each of registry.registrations()) each.update({ metadata: { schema: 2 } })
+  },
+
+  /** Blocks the event loop again and again, until it is called with 0. */
+  block(ms: number): void {
+    clearInterval(blocker)
+    if (ms > 0)
+      blocker = setInterval(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms), ms + 500)
   },
 
   unregister(name: string): void {

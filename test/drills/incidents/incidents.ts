@@ -1,5 +1,5 @@
 import { incidentDrill } from '../incident.ts'
-import { CRASHES, diskFull, flappingNode, secretOrIdentity } from './machines.ts'
+import { CRASHES, diskFull, flappingNode, overload, secretOrIdentity } from './machines.ts'
 import { splitBrain, zoneUnreachable } from './network.ts'
 import { badRollout, drainingStuck, probesFailing, zeroEndpoints } from './services.ts'
 
@@ -15,6 +15,8 @@ export const INCIDENTS = Object.fromEntries(
       ['bad-rollout', badRollout],
       ['disk-full', diskFull],
       ['split-brain', splitBrain, { permdownPeriodMs: 6_000 }],
+      // The finding lasts for 64 broadcast periods.
+      ['overload', overload, { broadcastPeriodMs: 150, downPeriodMs: 12_000 }],
       ['flapping-node', flappingNode, { flapLimit: CRASHES - 1, flapWindowMs: 600_000 }],
     ] as const
   ).map(([name, play, periods]) => [name, incidentDrill(name, play, periods)]),

@@ -125,3 +125,22 @@ export async function flappingNode(incident: Incident): Promise<void> {
   await incident.release('What to do')
   await incident.confirm({ shows: ALL_READY })
 }
+
+/** A server gets its CPU only for moments. */
+export async function overload(incident: Incident): Promise<void> {
+  const { client, servers } = incident.cluster
+  const [, , slow] = servers
+  incident.variables['NODE'] = slow.name
+  incident.begin()
+  await slow.child.ask('block', 2_500)
+  await incident.evidence(client, 'call_retried')
+
+  await incident.notice({ metricOn: slow, shows: [/billing-3/] })
+  await incident.act('What to do')
+  await client.finds(servers.slice(0, 2))
+  await incident.restored()
+  await incident.traceOut(slow, 'listed')
+  await slow.child.ask('block', 0)
+  await incident.release('What to do')
+  await incident.confirm({ shows: ALL_READY })
+}
