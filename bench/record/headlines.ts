@@ -1,12 +1,20 @@
 import { markdownTable } from '../markdown.ts'
 import { cellOf } from './places.ts'
 
-export const SYSTEMS = ['rollcall', 'Phoenix.Tracker', 'Redis', 'Moleculer', 'etcd'] as const
+const SYSTEMS = ['rollcall', 'Phoenix.Tracker', 'Redis', 'Moleculer', 'etcd'] as const
+
+export interface Figure {
+  readonly system: (typeof SYSTEMS)[number]
+  /** A time, or a share of a core. */
+  readonly value: string
+  /** Set for a second figure of rollcall: the setting with which it was measured. */
+  readonly setting?: string
+}
 
 export interface Headline {
   readonly what: string
-  /** A time for each of `SYSTEMS`. Undefined if it was not measured. */
-  readonly times: readonly (string | undefined)[]
+  /** Only those that were measured. */
+  readonly figures: readonly Figure[]
 }
 
 interface Source {
@@ -15,20 +23,27 @@ interface Source {
   readonly row: string
   /** The column of rollcall, if it has another name. */
   readonly own?: string
-  /** The row of rollcall, if it is another one. */
-  readonly ownRow?: string
-  /** Which time of a cell, if not the first. */
+  /** The row of a second figure of rollcall. */
+  readonly also?: { readonly setting: string; readonly row: string }
+  /** Which figure of a cell, if not the first. */
   readonly at?: number
 }
 
-const NEW_SERVICE = { id: 'peers', row: 'a service is registered' }
 const WRITERS = { id: 'fleet writers', row: '8 × 50', own: "`'eager'`" }
 
 const SOURCES: readonly Source[] = [
   { what: 'a lookup', id: 'peers', row: 'look up' },
-  { what: 'a new service is found', ...NEW_SERVICE },
-  { what: "… if rollcall has flush: 'eager'", ...NEW_SERVICE, ownRow: '… with `flush' },
+  {
+    what: 'a new service is found',
+    id: 'peers',
+    row: 'a service is registered',
+    also: { setting: "flush: 'eager'", row: '… with `flush' },
+  },
   { what: 'a killed process is gone', id: 'peers', row: 'its process is killed' },
+  { what: 'CPU to start a node', id: 'start', row: 'as installed' },
+  { what: 'CPU of an idle node among 24, of one core', id: 'cluster idle 24', row: 'CPU' },
+  { what: '50 processes form a cluster: time', id: 'cluster forming 50', row: 'start' },
+  { what: '50 processes form a cluster: CPU of all', id: 'cluster forming 50', row: 'CPU' },
   { what: 'presence: CPU to track 100,000 users', id: 'presence', row: 'fill' },
   { what: 'presence: CPU of 8 busy servers in 10 s', ...WRITERS },
   { what: 'presence: their delay, 99th percentile', ...WRITERS, at: 1 },
@@ -36,16 +51,28 @@ const SOURCES: readonly Source[] = [
 
 /** The figures of the page of measurements that the README repeats. */
 export const headlinesOf = (page: string): Headline[] =>
-  SOURCES.map(({ what, id, row, own = 'rollcall', ownRow = row, at = 0 }) => ({
-    what,
-    times: SYSTEMS.map((system) => {
-      const cell = system === 'rollcall' ? cellOf(page, id, ownRow, own) : cellOf(page, id, row, system)
-      return cell?.match(/[\d.]+ [nµm]?s\b/g)?.[at]
-    }),
-  }))
+  SOURCES.map(({ what, id, row, own = 'rollcall', also, at = 0 }) => {
+    const read = (inRow: string, column: string): string[] =>
+      cellOf(page, id, inRow, column)
+        ?.match(/[\d.]+ (?:[nµm]?s\b|%)/g)
+        ?.slice(at, at + 1) ?? []
+    const figures = SYSTEMS.flatMap((system): Figure[] => [
+      ...read(row, system === 'rollcall' ? own : system).map((value) => ({ system, value })),
+      ...(system === 'rollcall' && also !== undefined
+        ? read(also.row, own).map((value) => ({ system, value, setting: also.setting }))
+        : []),
+    ])
+    return { what, figures }
+  })
+
+const cellFor = ({ figures }: Headline, system: Figure['system']): string =>
+  figures
+    .filter((figure) => figure.system === system)
+    .map(({ value, setting }) => (setting === undefined ? value : `${value} with \`${setting}\``))
+    .join(', or ') || '–'
 
 export const headlineTable = (headlines: readonly Headline[]): string =>
   markdownTable(
     ['less is better', ...SYSTEMS],
-    headlines.map(({ what, times }) => [what, ...times.map((time) => time ?? '–')]),
+    headlines.map((headline) => [headline.what, ...SYSTEMS.map((system) => cellFor(headline, system))]),
   )

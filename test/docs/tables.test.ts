@@ -314,7 +314,7 @@ describe('measurements', () => {
 
   test('the README and its chart show the recorded figures', async () => {
     const headlines = headlinesOf(page.text)
-    for (const { what, times } of headlines) expect(times[0], what).toBeDefined()
+    for (const { what, figures } of headlines) expect(figures[0]?.system, what).toBe('rollcall')
     expect(tableUnder(readPage('README.md'), 'Figures')).toEqual(
       tableUnder({ path: 'bench', text: `# Made\n\n${headlineTable(headlines)}` }, 'Made'),
     )
