@@ -2,6 +2,7 @@ import type { MeasuredLoad } from '../base/time/load.ts'
 import type { Ticker } from '../base/time/ticker.ts'
 import type { NodeId } from '../core/frame.ts'
 import { OF_DOWN_PERIOD } from '../core/life/silence.ts'
+import { allowedSilenceMs } from '../core/liveness.ts'
 import type { Membership } from '../core/membership.ts'
 import type { Hint, ReceivedBeat } from '../wire/gossip.ts'
 import type { Broadcaster } from './gossip/broadcaster.ts'
@@ -90,7 +91,11 @@ export class FailureDetector {
         if (!this.#hints.areAsksFrequent) this.#hints.ask(peer)
       },
       alarmPeriodOf: (peer) => this.#alarms.periodOf(peer),
-      downPeriodOf: (peer) => Math.max(options.downPeriodMs, membership.get(peer)?.downPeriodMs ?? 0),
+      downPeriodOf: (peer) => {
+        const member = membership.get(peer)
+        const allowedMs = allowedSilenceMs(member?.lastBeat.promiseMs ?? 0, options)
+        return Math.min(allowedMs, Math.max(options.downPeriodMs, member?.downPeriodMs ?? 0))
+      },
       hangUp: (peer) => {
         tell(peer, { is: 'hangingUp' })
         options.transport.hangUp(peer, 'it answers no probe')

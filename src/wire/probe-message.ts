@@ -12,7 +12,7 @@ import { textOf } from './signed-head.ts'
  * `proofRequest` asks for a signature of another node, which only a living process can give.
  */
 export type ProbeMessage =
-  /** `watchMs`: the sender asks the receiver to watch it, and sends its next ping within this time. */
+  /** `watchMs`: the sender asks the receiver to watch it, and itself pings after this silence. */
   | { readonly kind: 'ping' | 'pong'; readonly number: number; readonly watchMs?: number }
   | { readonly kind: 'pingRequest'; readonly number: number; readonly node: NodeId }
   | { readonly kind: 'pingResult'; readonly number: number; readonly alive: boolean }

@@ -8,7 +8,7 @@ const REDIAL_AFTER = 1 / 2
 
 export interface RedialPorts {
   readonly load: MeasuredLoad
-  /** The longer down period of this node and the peer. */
+  /** The shortest silence after which the peer can go down here. */
   readonly downPeriodOf: (peer: NodeId) => number
   /** When the peer last sent something. Undefined if it is no neighbour. */
   readonly heardAt: (peer: NodeId) => number | undefined

@@ -196,8 +196,8 @@ export interface ProbeMessage {
     | { readonly $case: "proof"; readonly value: Proof }
     | undefined;
   /**
-   * Only in a ping or a pong, of which the latest counts. Not 0: the sender asks the receiver to watch it, and sends its next
-   * ping within this time.
+   * Only in a ping or a pong, of which the latest counts. Not 0: the sender asks the receiver to watch it, and itself pings the
+   * receiver when that has been silent for this time.
    */
   readonly watchMs: number;
 }

@@ -51,7 +51,7 @@ const blocked: Check = (_earlier, later) =>
       cause: 'Synchronous work or garbage collection blocked its event loop, or the process got no CPU.',
       advice: 'Profile the process, and check the CPU limit and the memory of its host.',
       nodes: [view.id],
-      runbook: 'flapping-node',
+      runbook: 'overload',
     }))
 
 const flapping: Check = (earlier, later) =>
