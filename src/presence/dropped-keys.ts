@@ -47,6 +47,10 @@ export class DroppedKeys {
     this.#owners.get(entry.node)?.entries.delete(idOf(entry))
   }
 
+  all(): Entry<Json>[] {
+    return [...this.#owners.values()].flatMap(({ entries }) => [...entries.values()])
+  }
+
   has(entry: Entry<Json>): boolean {
     for (const { entries } of this.#owners.values()) if (entries.has(idOf(entry))) return true
     return false

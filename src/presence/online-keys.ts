@@ -61,9 +61,14 @@ export class OnlineKeys {
     return this.#topics.get(topic)?.has(key) === true
   }
 
-  /** The last entry of each key. */
+  /** The last entry of each key, except those that are `dropped`. */
   all(): Entry<Json>[] {
     return this.#lastEntries(() => true)
+  }
+
+  /** An entry, without its meta, of each key of which a full node has dropped all entries. */
+  dropped(): Entry<Json>[] {
+    return this.#dropped.all().filter(({ topic, key }) => !this.#tracker.has(topic, key))
   }
 
   /** The last entry of each key that is in its grace. */

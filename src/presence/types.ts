@@ -76,7 +76,7 @@ export interface StatusEvent {
   readonly online: boolean
   /** A meta with which the key came, or the one that left last. */
   readonly meta: PresenceMeta
-  /** When the key came or left, as well as the reporting node knows, in ms since the epoch. A repeat does not move it. */
+  /** When the key came or left, as well as the reporting node knows, in ms since the epoch. That node does not move it in a repeat. */
   readonly since: number
   /** When it was reported, in ms since the epoch. Of two reports of a key, the one with the higher value counts. */
   readonly at: number

@@ -278,7 +278,7 @@ export class StatusReporter {
 
   #handOver(): void {
     if (this.#state === 'leaving') return
-    const leaves = this.#keys.all().map((entry) => {
+    const leaves = [...this.#keys.all(), ...this.#keys.dropped()].map((entry) => {
       const isConnected = this.#tracker.has(entry.topic, entry.key)
       return { entry, online: false, since: isConnected ? this.#times.now : this.#times.leftAt(entry) }
     })

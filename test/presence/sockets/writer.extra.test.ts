@@ -218,7 +218,6 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('the writer of the guide
       const [schema, oldWriter] = [/^CREATE TABLE.*/m, /^\/\/ last-seen.mjs[^]*?(?=^```)/m].map(
         (block) => block.exec(guide)![0],
       )
-      const [before, after] = recipe('ADD COLUMN since').split('-- After')
       const { presence, pool, record, enter, sql, states, sinceOf } = await setUp({ schema })
       await sql(
         "INSERT INTO last_seen VALUES ('room', 'left', false, '2020-01-01Z'), ('room', 'stuck', true, '2020-01-02Z')",
@@ -227,7 +226,7 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('the writer of the guide
       old.recordLastSeen(presence, pool)
       const tab = enter('ada')
       await expect.poll(states).toContain('ada true')
-      await sql(before)
+      await sql(recipe('ADD COLUMN since'))
       enter('bob')
       await expect.poll(states).toContain('bob true')
 
@@ -237,10 +236,8 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('the writer of the guide
       tab.close()
       const { since } = await nextStatus(presence)
       await expect.poll(() => sinceOf('ada')).toBe(since)
-      await sql(`--${after}`)
-      expect([await sinceOf('left'), await sinceOf('stuck')]).toEqual(
-        ['2020-01-01', '2020-01-02'].map(Date.parse),
-      )
+      const seen = await sql("SELECT coalesce(since, at) AS seen FROM last_seen WHERE key > 'k' ORDER BY key")
+      expect(seen.map((row) => Number(row.seen))).toEqual(['2020-01-01', '2020-01-02'].map(Date.parse))
     },
   )
 })
