@@ -21,8 +21,8 @@ export interface Demand {
   readonly isStranger: boolean
   /** Where its entries of the application are. */
   readonly entries: 'held' | 'arrived' | 'missing'
-  /** They were dropped lately, so they must fit into `WITH_SPARE_ROOM` of the room. */
-  readonly needsSpareRoom?: boolean
+  /** They keep outgrowing this part of the room. So they come back only if they fit into `WITH_SPARE_ROOM` of it. */
+  readonly tightLimit?: keyof Room | undefined
 }
 
 /** How far entries of the application may fill the room. Owners hear of each other late, so together they overshoot. */
@@ -70,8 +70,8 @@ export function holdingsOf<Owner extends Demand>(
   for (const owner of owners.toSorted(byPrecedence)) {
     const bytes = owner.size.application
     const room = owner.status === 'living' ? forLiving : all - services
-    const part = owner.needsSpareRoom === true ? WITH_SPARE_ROOM : 1
-    const fits = bytes === 0 || (bytes <= part * share && used + bytes <= part * room)
+    const partOf = (limit: keyof Room): number => (owner.tightLimit === limit ? WITH_SPARE_ROOM : 1)
+    const fits = bytes === 0 || (bytes <= partOf('share') * share && used + bytes <= partOf('all') * room)
     if (fits) used += bytes
     holdings.set(owner, fits ? 'whole' : 'services')
   }

@@ -67,16 +67,16 @@ test('dropped users go offline when their server dies, except one who has come b
     expect(events.filter((event) => event.startsWith('offline user'))).toHaveLength(899)
   }))
 
-test('a copy that moves around its limit is dropped once, and fetched again after ten minutes if it fits', () =>
+test('a copy that moves around its limit is fetched at once after its first drop, and ten minutes after its second', () =>
   simulate({ seed: 1 }, async (net) => {
     const { enter, isWhole } = await createSite(net)
     await enter('user', 900)
     expect(isWhole()).toBe(true)
-    for (let round = 0; round < 9; round++) {
+    for (let round = 0; round < 10; round++) {
       const visitors = await enter(`visitor${round}-`, 100)
       visitors.close()
       await net.run(40_000)
-      expect(isWhole()).toBe(false)
+      expect(isWhole()).toBe(round === 0)
     }
     await net.until('it is whole', 90_000, isWhole, 1_000)
   }))

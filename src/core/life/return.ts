@@ -32,7 +32,10 @@ export function considerBeat(member: Member, via: NodeId, now: number, around: S
   if (life.is === 'joining') return to(member, { do: 'admit' })
   if (life.is === 'returning')
     return canComeUp(member, now, around) ? to(member, { do: 'sync', via }) : to(member)
-  return isWorthAsking(member, now, around) ? ping(member, via, via, now, around) : to(member)
+  if (!isWorthAsking(member, now, around)) return to(member)
+  // A firewall that refused its dials may be gone. In a small cluster, the two nodes should be neighbours again.
+  const dial = life.is === 'dead' && around.counts.all < around.fewNodes ? [DIAL] : []
+  return chain(ping(member, via, via, now, around), (next) => to(next, ...dial))
 }
 
 /** `via` has offered the node in a sync, so it is up there. */
@@ -42,7 +45,8 @@ export function considerOffer(member: Member, via: NodeId, now: number, around: 
   if (isAwaited(member)) return to(member, { do: 'admit' })
   if (via === node) return ping(member, node, undefined, now, around)
   const asked = isWorthAsking(member, now, around) ? ping(member, via, via, now, around) : undefined
-  if (life.is === 'dead') return asked ?? to(member, askForBeat(around))
+  if (life.is === 'dead' && around.counts.all >= around.fewNodes)
+    return asked ?? to(member, askForBeat(around))
   // After a split, each node would otherwise connect to each node of the other side.
   const areMany = around.counts.silent > around.fewNodes || around.rollCall.isOpen
   if (areMany && !around.isNeighbour(node)) return asked ?? to(member, { do: 'requestBeats' })

@@ -50,6 +50,19 @@ export class KeyTimes {
     return this.#times.get(idOf(entry))?.seenAt ?? this.now
   }
 
+  /**
+   * The time of a leave of which another node reminds this one. Two nodes see a leave up to a beat apart, and that must not move
+   * a time that was reported already.
+   *
+   * @param told - missing in a reminder of 0.3.0. It may lie in the future, if the clock of the other node is ahead
+   * @param known - the time that this node has for the leave
+   */
+  remindedAt(told: Json | undefined, known: number | undefined): number {
+    if (typeof told !== 'number') return known ?? this.now
+    const at = Math.min(Math.max(0, told), this.now)
+    return known !== undefined && at <= known + this.#tracker.options.broadcastPeriodMs ? known : at
+  }
+
   forget(entry: Entry<Json>): void {
     this.#times.delete(idOf(entry))
   }

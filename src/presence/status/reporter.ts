@@ -141,11 +141,7 @@ export class StatusReporter {
     const entry = readNote(note)
     if (entry === undefined) this.#doubtAll()
     else if (!this.#keys.has(entry)) {
-      const { now } = this.#times
-      const told = (note.meta as JsonObject)['since']
-      // A reminder of 0.3.0 has no time. And the clock of the other node may be ahead.
-      const since =
-        typeof told === 'number' ? Math.min(Math.max(0, told), now) : (this.#recent.leftAt(entry) ?? now)
+      const since = this.#times.remindedAt((note.meta as JsonObject)['since'], this.#recent.leftAt(entry))
       this.#recent.setDue(this.#recent.note({ entry, online: false, since }, this.#runTime), true)
     }
   }

@@ -9,6 +9,7 @@ import type { Demand, Holding, Peers, Size } from '../../core/room.ts'
 import type { ExcerptWrites } from '../../wire/excerpt.ts'
 import type { HashedFrame } from '../../wire/writes.ts'
 import type { Acquaintances } from './acquaintances.ts'
+import { Drops } from './drops.ts'
 import { reportDiff } from './report-diff.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Report } from '../types.ts'
@@ -22,12 +23,6 @@ import type { Source, Verified, VerifiedReplica } from '../trust/verified-replic
 
 /** For the `LaterWrites` of all owners together: about 30,000 writes. */
 const LATER_BYTES = 16 * 1024 * 1024
-
-/**
- * For this time after its entries were dropped, an owner is fetched again only if it fits with room to spare, ms. Otherwise a copy
- * that grows and shrinks around the limit would be dropped and fetched with each change.
- */
-const SPARE_ROOM_MS = 600_000
 
 interface Copy {
   readonly usage: Usage
@@ -64,8 +59,7 @@ export class Holdings {
   readonly #known: Known
   readonly #report: Report
   readonly #copies = new Map<NodeId, Copy>()
-  /** When the entries of an owner were last dropped because it had outgrown its room. */
-  readonly #droppedAt = new Map<NodeId, number>()
+  readonly #drops = new Drops()
   #wanted = new Map<NodeId, LaterWrites>()
   #partialCount = 0
   #peers: (Peers & { readonly upCount: number }) | undefined
@@ -153,7 +147,7 @@ export class Holdings {
   forget(node: NodeId): void {
     this.#record(node, NO_COPY)
     this.#copies.delete(node)
-    this.#droppedAt.delete(node)
+    this.#drops.forget(node)
     this.#known.verified.forget(node)
   }
 
@@ -217,10 +211,13 @@ export class Holdings {
     }
     const holdings = holdingsOf(owners, this.#known.budget, taken)
     const wanted = new Map<NodeId, LaterWrites>()
-    for (const [{ node, entries }, holding] of holdings) {
+    for (const [{ node, entries, status, size }, holding] of holdings) {
       if (holding === 'whole' && entries === 'missing')
         wanted.set(node, this.#wanted.get(node) ?? new LaterWrites())
-      if (holding === 'services' && entries === 'held') this.#leaveOut(node)
+      if (holding !== 'services' || entries !== 'held') continue
+      if (status === 'living')
+        this.#drops.add(node, size.application > this.#known.budget.share ? 'share' : 'all', now)
+      this.#leaveOut(node)
     }
     this.#wanted = wanted
     return holdings
@@ -248,13 +245,6 @@ export class Holdings {
     const { verified, replica, budget } = this.#known
     this.#record(node, { ...this.#copyOf(node), holding: 'services' })
     const dropped = verified.drop(node, isOfApplication)
-    if (
-      why === undefined &&
-      dropped?.kind === 'applied' &&
-      dropped.change.leaves.length > 0 &&
-      replica.isVisible(node)
-    )
-      this.#droppedAt.set(node, this.#options.clock.now())
     if (dropped?.kind === 'applied' && replica.isVisible(node)) reportDiff(this.#report, node, dropped.change)
     const message = `${why ?? budget.tooLarge}. This node holds only its services and levers until there is room`
     if (this.#statusOf(node) === 'living')
@@ -289,9 +279,7 @@ export class Holdings {
       entries,
       status: this.#statusOf(node),
       isStranger: !this.#known.acquaintances.hasMet(node),
-      needsSpareRoom:
-        entries !== 'held' &&
-        this.#options.clock.now() < (this.#droppedAt.get(node) ?? -Infinity) + SPARE_ROOM_MS,
+      tightLimit: entries === 'held' ? undefined : this.#drops.tightLimit(node, this.#options.clock.now()),
     }
   }
 

@@ -104,7 +104,10 @@ export class Thaw {
       return
     }
     const neighbours = transport.neighbours()
-    const isDue = !isSynced && elapsedMs >= ASK_AGAIN_MS * (2 ** asks - 1) && neighbours.length > 0
+    // A neighbour that was behind itself has answered, so it does not lengthen the pause.
+    const answered = Math.min(asks, catchUp.stalePeers.size)
+    const dueMs = ASK_AGAIN_MS * (answered + 2 ** (asks - answered) - 1)
+    const isDue = !isSynced && elapsedMs >= dueMs && neighbours.length > 0
     this.#timer = clock.setTimer(() => this.#poll(catchUp, asks + Number(isDue)), POLL_MS)
     if (!isDue) return
     const others =

@@ -33,6 +33,8 @@ export type FailedDial = 'refused' | 'replaced' | 'unknown'
 export interface Listener extends Process {
   /** False when a connection with the dialler exists or is being opened. */
   accepts(dialler: Process): boolean
+  /** A dial that it did not accept has had the round trip of a handshake. */
+  met(dialler: Process): void
 }
 
 export interface Dial {
@@ -48,7 +50,8 @@ export interface Dial {
 
 /** What happens to a dial after it arrived at its address. */
 interface DialCallbacks {
-  readonly answer: (outcome: DialOutcome) => void
+  /** @param confirm - runs at the other end if the answer has arrived in time */
+  readonly answer: (outcome: DialOutcome, confirm?: () => void) => void
   readonly connecting: (end: ConnectionEnd) => void
   readonly accepted: (end: ConnectionEnd) => void
   readonly broken: () => void
@@ -135,12 +138,12 @@ export class MemoryNetwork {
       if (this.#pass(from.address, dial.address, () => this.#arrived(dial, callbacks))) return
       clock.setTimer(send, backoff(REDIAL_LOST_MS, Infinity, losses++))
     }
-    const answer = (outcome: DialOutcome): void => {
-      if (
-        isOver ||
-        this.#pass(dial.address, from.address, () => from.clock.setTimer(() => finish(outcome), 0))
-      )
-        return
+    const answer: DialCallbacks['answer'] = (outcome, confirm) => {
+      const receive = (): void => {
+        if (!isOver && confirm !== undefined) this.#pass(from.address, dial.address, confirm)
+        finish(outcome)
+      }
+      if (isOver || this.#pass(dial.address, from.address, () => from.clock.setTimer(receive, 0))) return
       clock.setTimer(send, backoff(REDIAL_LOST_MS, Infinity, losses))
     }
     const callbacks: DialCallbacks = {
@@ -199,7 +202,7 @@ export class MemoryNetwork {
         callbacks.connecting(
           ConnectionEnd.accept(this.settings, dial.from, target, callbacks.accepted, callbacks.broken),
         )
-      } else callbacks.answer('met')
+      } else callbacks.answer('met', () => target.clock.setTimer(() => target.met(dial.from), 0))
     }
     const gate = this.#gates.get(target)
     // A stalled process does not answer, because its clock stands still.

@@ -276,6 +276,7 @@ export class MemoryTransport implements Transport {
       clock: this.#clock,
       state: 'new',
       accepts: (dialler) => this.#accepts(dialler),
+      met: ({ id }) => this.#events?.connectedAgain?.(id),
       opened: (end) => this.#opened(end),
       closed: (end, hasTimedOut) => this.#closed(end, hasTimedOut),
       gossipReceived: (end, gossip, isRepeat) => this.#heard(end, gossip, isRepeat),
@@ -286,10 +287,7 @@ export class MemoryTransport implements Transport {
 
   /** When two nodes dial each other at the same time, only the dial of the lower address is accepted. */
   #accepts({ address, id }: Process): boolean {
-    if (this.#endsAt(id, address).some((end) => end.isIntact)) {
-      this.#events?.connectedAgain?.(id)
-      return false
-    }
+    if (this.#endsAt(id, address).some((end) => end.isIntact)) return false
     return !this.#dialler.isDialling(address, id) || address < this.address
   }
 

@@ -1,7 +1,19 @@
 import { describe, expect, test } from 'vitest'
 import type { Member } from '../../../src/core/life/member.ts'
 import { dueAt } from '../../../src/core/life/silence.ts'
-import { AROUND, DEAD, doubted, DOWN, DOWN_AT, DOWN_MS, heard, NOW, RETURNING, tell } from './cases.ts'
+import {
+  AROUND,
+  counts,
+  DEAD,
+  doubted,
+  DOWN,
+  DOWN_AT,
+  DOWN_MS,
+  heard,
+  NOW,
+  RETURNING,
+  tell,
+} from './cases.ts'
 
 const DELIVERED = { is: 'delivered', via: 'c' } as const
 const answer = (askedAt: number) => ({ is: 'answered', askedAt, syncWith: 'c' }) as const
@@ -15,9 +27,10 @@ describe.each([
   ['dead', DEAD],
 ])('a node that is %s', (state, member) => {
   const beating = heard(member, NOW)
+  const large = counts({ all: 20 })
 
   test('is pinged through the neighbour that delivers its beat, and stays hidden', () => {
-    const { outcome, effects } = tell(beating, DELIVERED)
+    const { outcome, effects } = tell(beating, DELIVERED, large)
     expect([outcome, effects]).toEqual([`${state}: ask`, [{ do: 'ask', via: 'c', answer: answer(NOW) }]])
   })
 
@@ -29,7 +42,7 @@ describe.each([
   })
 
   test('is not asked again while an answer may be on its way, unless it syncs itself', () => {
-    const after = (ms: number) => tell(asked(beating, NOW - ms), DELIVERED).outcome
+    const after = (ms: number) => tell(asked(beating, NOW - ms), DELIVERED, large).outcome
     expect([after(699), after(700)]).toEqual([`${state}:`, `${state}: ask`])
     expect(tell(asked(beating, NOW), { is: 'offered', via: 'b' }).effects).toMatchObject([
       { via: 'b', answer: { syncWith: undefined } },
@@ -61,4 +74,11 @@ test('a node that has answered stays hidden if it is not complete, or was not he
 test('a node that falls silent again after its answer must answer anew', () => {
   const { member } = tell(heard(RETURNING, NOW - DOWN_MS - 1), { is: 'time' })
   expect(tell(heard(member, NOW), answer(NOW - 1)).outcome).toBe('down:')
+})
+
+test('in a small cluster, a dead node that beats is also dialled', () => {
+  expect([DEAD, DOWN].map((member) => tell(heard(member, NOW), DELIVERED).outcome)).toEqual([
+    'dead: ask dial',
+    'down: ask',
+  ])
 })

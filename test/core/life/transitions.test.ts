@@ -26,7 +26,7 @@ test.each([
   [{ is: 'delivered', via: 'c' }, 'joining: admit | up: | suspected: | down: | returning: sync | dead:'],
   [
     { is: 'offered', via: 'c' },
-    'joining: admit | up: | suspected: | down: dial | returning: admit | dead: hint',
+    'joining: admit | up: | suspected: | down: dial | returning: admit | dead: dial',
   ],
   [
     { is: 'offered', via: 'b' },

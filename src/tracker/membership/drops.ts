@@ -1,0 +1,30 @@
+import type { NodeId } from '../../core/frame.ts'
+import type { Room } from '../../core/room.ts'
+
+/** How long an owner that keeps outgrowing its room needs room to spare, ms. */
+const SPARE_ROOM_MS = 600_000
+
+/**
+ * Remembers when a full node has dropped the entries of an owner. After one drop, they are fetched again as soon as they fit. But an
+ * owner that grows and shrinks around the limit would then be dropped and fetched with each change. So after the next drop, it must
+ * fit with room to spare for some time (hysteresis).
+ */
+export class Drops {
+  readonly #last = new Map<NodeId, { readonly at: number; readonly tightLimit: keyof Room | undefined }>()
+
+  /** @param limit - the part of the room that the entries have exceeded */
+  add(node: NodeId, limit: keyof Room, now: number): void {
+    const isRepeat = now < (this.#last.get(node)?.at ?? -Infinity) + 2 * SPARE_ROOM_MS
+    this.#last.set(node, { at: now, tightLimit: isRepeat ? limit : undefined })
+  }
+
+  /** The part of the room of which the owner must leave some free. Undefined if it only has to fit. */
+  tightLimit(node: NodeId, now: number): keyof Room | undefined {
+    const last = this.#last.get(node)
+    return last !== undefined && now < last.at + SPARE_ROOM_MS ? last.tightLimit : undefined
+  }
+
+  forget(node: NodeId): void {
+    this.#last.delete(node)
+  }
+}
