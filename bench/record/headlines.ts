@@ -3,7 +3,7 @@ import { cellOf } from './places.ts'
 
 const SYSTEMS = ['rollcall', 'Phoenix.Tracker', 'Redis', 'Moleculer', 'etcd'] as const
 
-export interface Figure {
+interface Figure {
   readonly system: (typeof SYSTEMS)[number]
   /** A time, or a share of a core. */
   readonly value: string

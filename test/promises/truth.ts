@@ -151,7 +151,7 @@ export class Truth {
     return dials(a, b) || dials(b, a)
   }
 
-  /** Whether the two were neighbours when a NAT restarted, and nothing else kept them from a new connection. */
+  /** Whether the observer `a` and `b` were neighbours when a NAT restarted, and nothing else kept them from a new connection. */
   couldReconnect(a: Life, b: Life, span: Span): boolean {
     const [at, ...more] = [...a.natRestarts, ...b.natRestarts].filter(
       (each) => each > span.from && each < span.to,
@@ -161,7 +161,8 @@ export class Truth {
       this.#stayConnected(a, b, { from: span.from, to: at }) &&
       this.#faultsMs(a, b, span) === LINK_MS &&
       a.pausedMs(span) + b.pausedMs(span) === 0 &&
-      (canDial(this.story, a.host, b.host) || canDial(this.story, b.host, a.host))
+      (canDial(this.story, a.host, b.host) ||
+        (canDial(this.story, b.host, a.host) && b.periods.downPeriodMs <= a.periods.downPeriodMs))
     )
   }
 

@@ -80,7 +80,7 @@ export interface Call {
 }
 
 /** The questions to a node that is down or dead, whether it lives. */
-export interface Questions {
+interface Questions {
   readonly firstAt: number
   readonly lastAt: number
   /** The run time until which the answer to the last one may take. */
