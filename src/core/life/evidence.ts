@@ -16,7 +16,7 @@ export type Purpose = HintKind | Search | 'return' | 'conflict' | 'transport' | 
 export interface Answered {
   readonly is: 'answered'
   readonly askedAt: number
-  /** The neighbour to ask for its present head. Undefined if the node itself has just told it. */
+  /** The neighbour to ask for its present head. Undefined if that is known. */
   readonly syncWith: NodeId | undefined
 }
 

@@ -50,8 +50,15 @@ export type Life =
   | { readonly is: 'joining' }
   | { readonly is: 'up'; readonly upAt: number }
   | { readonly is: 'suspected'; readonly upAt: number; readonly since: number; readonly why: SuspicionReason }
-  /** It may live. `returning`: it has answered a question, and waits until the replica has its present entries. */
-  | { readonly is: 'down' | 'returning'; readonly reason: 'silent' | Absence; readonly since: number }
+  /** It may live. */
+  | { readonly is: 'down'; readonly reason: 'silent' | Absence; readonly since: number }
+  /** It has answered a question, and waits until the replica has its present entries. `syncWith`: as in the answer. */
+  | {
+      readonly is: 'returning'
+      readonly reason: 'silent' | Absence
+      readonly since: number
+      readonly syncWith?: NodeId | undefined
+    }
   | { readonly is: 'dead'; readonly reason: Absence; readonly since: number }
   | { readonly is: 'gone'; readonly reason: DownReason }
 

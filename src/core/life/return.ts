@@ -28,10 +28,12 @@ export function canComeUp(member: Member, now: number, around: Surroundings): bo
 
 /** `via` has delivered a beat of the node. */
 export function considerBeat(member: Member, via: NodeId, now: number, around: Surroundings): Step {
-  const { life } = member
+  const { node, life } = member
   if (life.is === 'joining') return to(member, { do: 'admit' })
-  if (life.is === 'returning')
-    return canComeUp(member, now, around) ? to(member, { do: 'sync', via }) : to(member)
+  if (life.is === 'returning') {
+    const peer = life.syncWith === node && around.isNeighbour(node) ? node : via
+    return canComeUp(member, now, around) ? to(member, { do: 'sync', via: peer }) : to(member)
+  }
   if (!isWorthAsking(member, now, around)) return to(member)
   // A firewall that refused its dials may be gone. In a small cluster, the two nodes should be neighbours again.
   const dial = life.is === 'dead' && around.counts.all < around.fewNodes ? [DIAL] : []
@@ -42,6 +44,13 @@ export function considerBeat(member: Member, via: NodeId, now: number, around: S
 export function considerOffer(member: Member, via: NodeId, now: number, around: Surroundings): Step {
   const { node, life, status } = member
   if (status === 'up') return to(member)
+  if (life.is === 'returning' && life.syncWith === node && via !== node) {
+    // What answered may be a later process with the same id, of which `via` does not know yet. Only its own head shows that.
+    const { reason, since } = life
+    return around.isNeighbour(node)
+      ? to(member)
+      : considerOffer(become(member, { is: 'down', reason, since }), via, now, around)
+  }
   if (isAwaited(member)) return to(member, { do: 'admit' })
   if (via === node) return ping(member, node, undefined, now, around)
   const asked = isWorthAsking(member, now, around) ? ping(member, via, via, now, around) : undefined
@@ -71,7 +80,7 @@ export function takeAnswer(
   const { life } = member
   if (life.is !== 'down' && life.is !== 'dead' && life.is !== 'returning') return to(member)
   if (askedAt < life.since || !isHeardLately(member, now, around)) return to(member)
-  const returning = become(clearLoss(member), { ...life, is: 'returning' })
+  const returning = become(clearLoss(member), { ...life, is: 'returning', syncWith })
   return to(returning, syncWith === undefined ? { do: 'admit' } : { do: 'sync', via: syncWith })
 }
 
@@ -83,7 +92,7 @@ export function challenge(was: Member, isRepeat: boolean, now: number, around: S
   if (!around.isOfEarlierRelease(node)) return to(member, { do: 'challenge' })
   // It may be unable to answer. Then it must keep beating for a whole down period, while held-back beats arrive all at once.
   return lastBeat.heardAt > (was.doubt.questions?.firstAt ?? now) + around.limits.downPeriodMs
-    ? takeAnswer(was, { is: 'answered', askedAt: now, syncWith: node }, now, around)
+    ? takeAnswer(was, { is: 'answered', askedAt: now, syncWith: undefined }, now, around)
     : to(member, { do: 'challenge' }, DIAL)
 }
 

@@ -138,7 +138,7 @@ function passTime(member: Member, now: number, around: Surroundings): Step {
   const ranTo = around.runTime(now)
   if (ranTo > purgeAt) return purge(member, reasonOf(member) ?? 'silent')
   if (life.is === 'returning' && ranTo > downAt)
-    return to(become(member, { ...life, is: 'down', since: now }))
+    return to(become(member, { is: 'down', reason: life.reason, since: now }))
   if (status !== 'up')
     return ranTo >= repeatQuestionAt(member) ? challenge(member, true, now, around) : to(member)
   if (ranTo > downAt) return to(become(member, { is: 'down', reason: 'silent', since: now }), down('silent'))

@@ -3,6 +3,7 @@ import type { Member } from '../../../src/core/life/member.ts'
 import { dueAt } from '../../../src/core/life/silence.ts'
 import {
   AROUND,
+  CONNECTED,
   counts,
   DEAD,
   doubted,
@@ -61,7 +62,7 @@ describe.each([
   test('and of an earlier release is also dialled, and returns when it has kept beating for a down period', () => {
     const after = (ms: number) =>
       tell(asked(beating, NOW - ms), { is: 'notReached' }, { isOfEarlierRelease: () => true }).outcome
-    expect([after(DOWN_MS), after(DOWN_MS + 1)]).toEqual([`${state}: challenge dial`, 'returning: sync'])
+    expect([after(DOWN_MS), after(DOWN_MS + 1)]).toEqual([`${state}: challenge dial`, 'returning: admit'])
     expect(tell(asked(beating, 0), { is: 'notReached' }).outcome).toBe(`${state}: challenge`)
   })
 })
@@ -80,5 +81,15 @@ test('in a small cluster, a dead node that beats is also dialled', () => {
   expect([DEAD, DOWN].map((member) => tell(heard(member, NOW), DELIVERED).outcome)).toEqual([
     'dead: ask dial',
     'down: ask',
+  ])
+})
+
+test('after an accepted dial, only the head of the node itself brings it up, because a later process may have its id', () => {
+  const { member } = tell(DEAD, { is: 'dialled', found: 'alive', purpose: 'return' })
+  const offered = (via: string, around = {}) => tell(member, { is: 'offered', via }, around).outcome
+  expect([offered('b', CONNECTED), offered('c', CONNECTED), offered('c')]).toEqual([
+    'returning: admit',
+    'returning:',
+    'down: dial',
   ])
 })

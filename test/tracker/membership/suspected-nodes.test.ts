@@ -42,7 +42,7 @@ test('an unanswered probe does not make a node suspected if it was sent before t
   a.transport.alive.add('b')
   a.reconciler.compareHeads('c', [b.head(100, { beat: 9 })])
   await a.clock.advance(0)
-  a.reconciler.compareHeads('c', [b.head(100, { beat: 9 })])
+  a.reconciler.compareHeads('b', [b.head(100, { beat: 9 })])
   expect(a.reported()).toContain('node_up b')
   expect(a.members.tell('b', { is: 'unanswered', askedAt })).toBe(false)
   await a.clock.advance(1)
