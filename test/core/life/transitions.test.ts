@@ -165,7 +165,7 @@ describe('a dial', () => {
   test.each([
     ['lost', 'refused', LOST, true],
     ['lost', 'replaced', LOST, true],
-    ['lost, but has outlived that', 'refused', { ...LOST, ignoredFindings: ['refused'] }, false],
+    ['lost, but lived on after a refusal', 'refused', { ...LOST, ignoredFindings: ['refused'] }, false],
     ['up', 'refused', UP, false],
     ['a neighbour that hung', 'refused', doubted(SUSPECTED, hung), true],
     ['the same, but not suspected', 'refused', doubted(UP, hung), false],
@@ -234,7 +234,7 @@ test('if many nodes may be back, one request for beats replaces the dials', () =
   expect(offer({ ...counts({ silent: 9 }), ...CONNECTED }).outcome).toBe('down: dial')
 })
 
-test('a node that comes up has outlived a replacement, is no former neighbour, and must answer a recent call', () => {
+test('a node that comes up ignores a further replacement, is no former neighbour, and must answer a recent call', () => {
   const admit = (member: Member, calledAt = -Infinity) =>
     tell(member, { is: 'admitted', downPeriodMs: 4_000 }, { rollCall: { isOpen: true, lastAt: calledAt } })
       .member

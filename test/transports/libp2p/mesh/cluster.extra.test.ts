@@ -120,7 +120,7 @@ test('an unused second connection is closed without an event', async () => {
     'the nodes are neighbours',
     () => a.transport.neighbours().length + b.transport.neighbours().length === 2,
   )
-  await b.node.dial(a.node.getMultiaddrs(), { signal: timeoutSignal(5_000), force: true } as never)
+  await b.node.dial(a.node.getMultiaddrs(), { signal: timeoutSignal(5_000), force: true })
   await until('there are two connections', () => a.node.getConnections().length === 2)
   await until(
     'there is one connection',
@@ -150,7 +150,7 @@ test('one peer cannot have more than eight connections', async () => {
   await until('the nodes are neighbours', () => b.transport.neighbours().length === 1)
   for (let n = 0; n < 20; n++)
     await b.node
-      .dial(a.node.getMultiaddrs(), { signal: timeoutSignal(5_000), force: true } as never)
+      .dial(a.node.getMultiaddrs(), { signal: timeoutSignal(5_000), force: true })
       .catch(() => undefined)
   await until('the newest are closed', () => a.node.getConnections().length <= 8, 2_000)
   await publishToAll(a, [b])
