@@ -41,12 +41,16 @@ async function keepingCause(send: Send, url: string, init: RequestInit): Promise
   }
 }
 
+/** undici cancels an unread body when its response is garbage-collected. So each copy keeps its original alive. */
+const originals = new WeakMap<Response, object>()
+
 /** undici has classes of its own. It takes no other `FormData`, and a server of the runtime takes no other `Response`. */
 async function throughUndici(url: string, init: RequestInit): Promise<Response> {
   const sent = init.body instanceof FormData ? await withEncodedForm(init) : init
   const answer = await undiciFetch(url, sent as never)
   const { status, statusText, headers, body } = answer
   const response = new Response(body, { status, statusText, headers: [...headers] })
+  originals.set(response, answer)
   return Object.defineProperties(response, {
     url: { value: answer.url },
     redirected: { value: answer.redirected },

@@ -38,6 +38,13 @@ const responses = await Promise.all([
   fetch(proxy.url, post('proxy')),
   fetch(api.url + '/v1/services'),
 ])
+// A body must outlast a garbage collection before it is read.
+let collections = 0
+const collected = new FinalizationRegistry(() => collections++)
+while (collections < 20) {
+  collected.register(new Uint8Array(4_000_000).fill(1))
+  await new Promise((resolve) => setTimeout(resolve, 5))
+}
 console.log(JSON.stringify({
   texts: await Promise.all(responses.map((response) => response.text())),
   field: (await (await call(url, post(form))).formData()).get('field'),
