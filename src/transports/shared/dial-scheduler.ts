@@ -23,7 +23,7 @@ const DIALS_AFTER_LOSS = 3
 const MAX_FAILURES = 3
 /**
  * Failed dials after which the wait for a peer that was never connected keeps doubling, above the longest back-off. The
- * peer may be invented. It is given up after twice as many, which is about two hours with the default back-off.
+ * peer may be invented. It is given up after twice as many, which is about three hours with the default back-off.
  */
 const MAX_UNPROVEN_FAILURES = 8
 /**
