@@ -169,8 +169,12 @@ function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundin
   const { node, life, doubt } = was
   const lastBeat = updateLastBeat(was.lastBeat, sign, now, life.is === 'joining')
   if (lastBeat === was.lastBeat) return to(was)
-  if (lastBeat.incarnation > was.lastBeat.incarnation)
-    return to(newMember(node, lastBeat), ...reportDeath(was, 'replaced'), { do: 'emit', event: 'restarted' })
+  if (lastBeat.incarnation > was.lastBeat.incarnation) {
+    const fresh = newMember(node, lastBeat)
+    // To hang up closes all connections to an id, also those of its new incarnation.
+    const next = doubt.link === 'closing' ? withDoubt(fresh, { link: 'closing' }) : fresh
+    return to(next, ...reportDeath(was, 'replaced'), { do: 'emit', event: 'restarted' })
+  }
 
   let member: Member = { ...was, lastBeat }
   // No message is on its way for so long.

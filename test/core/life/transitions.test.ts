@@ -124,7 +124,9 @@ describe('a connection', () => {
       tell(member, { is: 'disconnected', hasTimedOut }).doubt
     expect(end(UP, false)).toEqual({ link: 'closed', lostAt: NOW })
     expect(end(UP, true)).toEqual({ link: 'closed' })
-    expect(end(tell(UP, { is: 'hangingUp' }).member, false)).toEqual({ link: 'closed' })
+    const closing = tell(UP, { is: 'hangingUp' }).member
+    expect(end(closing, false)).toEqual({ link: 'closed' })
+    expect(end(tell(closing, beat(true, NOW, 2)).member, false)).toEqual({ link: 'closed' })
   })
 
   test('makes this node try once what a dial finds while the node lives', () => {
