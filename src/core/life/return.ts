@@ -32,7 +32,8 @@ export function considerBeat(member: Member, via: NodeId, now: number, around: S
   if (life.is === 'joining') return to(member, { do: 'admit' })
   if (life.is === 'returning') {
     const peer = life.syncWith === node && around.isNeighbour(node) ? node : via
-    return canComeUp(member, now, around) ? to(member, { do: 'sync', via: peer }) : to(member)
+    const synced = canComeUp(member, now, around) ? to(member, { do: 'sync', via: peer }) : to(member)
+    return peer === via ? synced : chain(synced, (next) => pingMeanwhile(next, via, now, around))
   }
   if (!isWorthAsking(member, now, around)) return to(member)
   // A firewall that refused its dials may be gone. In a small cluster, the two nodes should be neighbours again.
@@ -44,11 +45,12 @@ export function considerBeat(member: Member, via: NodeId, now: number, around: S
 export function considerOffer(member: Member, via: NodeId, now: number, around: Surroundings): Step {
   const { node, life, status } = member
   if (status === 'up') return to(member)
-  if (life.is === 'returning' && life.syncWith === node && via !== node) {
+  if (life.is === 'returning' && life.syncWith === node) {
+    if (via === node) return to(become(member, { ...life, syncWith: undefined }), { do: 'admit' })
     // What answered may be a later process with the same id, of which `via` does not know yet. Only its own head shows that.
     const { reason, since } = life
     return around.isNeighbour(node)
-      ? to(member)
+      ? pingMeanwhile(member, via, now, around)
       : considerOffer(become(member, { is: 'down', reason, since }), via, now, around)
   }
   if (isAwaited(member)) return to(member, { do: 'admit' })
@@ -116,6 +118,12 @@ function ping(
 ): Step {
   const answer: Answered = { is: 'answered', askedAt: now, syncWith }
   return to(noteQuestion(member, false, now, around), { do: 'ask', via, answer })
+}
+
+/** The connection over which the node is to send its head may be slow or broken, so it is also asked through `via`. */
+function pingMeanwhile(member: Member, via: NodeId, now: number, around: Surroundings): Step {
+  const isOpen = around.runTime(now) < (member.doubt.questions?.openUntil ?? -Infinity)
+  return isOpen ? to(member) : ping(member, via, via, now, around)
 }
 
 function noteQuestion(member: Member, isRepeat: boolean, now: number, around: Surroundings): Member {

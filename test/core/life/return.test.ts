@@ -89,7 +89,26 @@ test('after an accepted dial, only the head of the node itself brings it up, bec
   const offered = (via: string, around = {}) => tell(member, { is: 'offered', via }, around).outcome
   expect([offered('b', CONNECTED), offered('c', CONNECTED), offered('c')]).toEqual([
     'returning: admit',
-    'returning:',
+    'returning: ask',
     'down: dial',
   ])
+})
+
+describe('after an accepted dial, a slow connection to the node does not hide it', () => {
+  const { member } = tell(DEAD, { is: 'dialled', found: 'alive', purpose: 'return' })
+  const OFFERED = { is: 'offered', via: 'c' } as const
+
+  test.each([DELIVERED, OFFERED])('a neighbour that has $is news of it is asked, once at a time', (news) => {
+    const first = tell(member, news, CONNECTED)
+    const asks = ({ effects }: typeof first) => effects.filter((effect) => effect.do === 'ask')
+    expect(asks(first)).toEqual([{ do: 'ask', via: 'c', answer: answer(NOW) }])
+    expect(asks(tell(first.member, news, CONNECTED))).toEqual([])
+    const answered = tell(first.member, answer(NOW), CONNECTED).member
+    expect(tell(answered, OFFERED, CONNECTED).outcome).toBe('returning: admit')
+  })
+
+  test('once it has offered its own head, any peer may bring its entries', () => {
+    const shown = tell(member, { is: 'offered', via: 'b' }, CONNECTED).member
+    expect(tell(shown, OFFERED, CONNECTED).outcome).toBe('returning: admit')
+  })
 })
