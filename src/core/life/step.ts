@@ -171,8 +171,9 @@ function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundin
   if (lastBeat === was.lastBeat) return to(was)
   if (lastBeat.incarnation > was.lastBeat.incarnation) {
     const fresh = newMember(node, lastBeat)
-    // To hang up closes all connections to an id, also those of its new incarnation.
-    const next = doubt.link === 'closing' ? withDoubt(fresh, { link: 'closing' }) : fresh
+    // To hang up closes all connections to an id, also those of its new incarnation. Behind a firewall, that would look like a kill.
+    const hasFirewall = was.ignoredFindings.includes('refused')
+    const next = doubt.link === 'closing' && hasFirewall ? withDoubt(fresh, { link: 'closing' }) : fresh
     return to(next, ...reportDeath(was, 'replaced'), { do: 'emit', event: 'restarted' })
   }
 

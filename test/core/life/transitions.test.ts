@@ -124,9 +124,15 @@ describe('a connection', () => {
       tell(member, { is: 'disconnected', hasTimedOut }).doubt
     expect(end(UP, false)).toEqual({ link: 'closed', lostAt: NOW })
     expect(end(UP, true)).toEqual({ link: 'closed' })
-    const closing = tell(UP, { is: 'hangingUp' }).member
-    expect(end(closing, false)).toEqual({ link: 'closed' })
-    expect(end(tell(closing, beat(true, NOW, 2)).member, false)).toEqual({ link: 'closed' })
+    expect(end(tell(UP, { is: 'hangingUp' }).member, false)).toEqual({ link: 'closed' })
+  })
+
+  test('that this node closes while the peer restarts is lost, unless a firewall refuses its dials', () => {
+    const lostAt = (member: Member) => {
+      const restarted = tell(tell(member, { is: 'hangingUp' }).member, beat(true, NOW, 2)).member
+      return tell(restarted, { is: 'disconnected', hasTimedOut: false }).doubt.lostAt
+    }
+    expect([lostAt(UP), lostAt({ ...UP, ignoredFindings: ['refused'] })]).toEqual([NOW, undefined])
   })
 
   test('makes this node try once what a dial finds while the node lives', () => {
