@@ -26,6 +26,18 @@ test.each([2, 6])(
   },
 )
 
+test('a node asks the next neighbour without back-off when one is behind too', async () => {
+  await onSeeds(10, { realistic: true }, async (net) => {
+    const nodes = await cluster(8, { net, profile: 'lan' })
+    await net.run(10_000)
+    for (const node of nodes) node.stall(2_500)
+    await net.run(2_501)
+    expect(nodes.filter(({ registry }) => registry.degraded)).toHaveLength(8)
+    // Each node has seven others to ask, 250 ms apart.
+    await net.until('all have caught up', 8 * 250, () => nodes.every(({ registry }) => !registry.degraded))
+  })
+})
+
 test('if all nodes were paused, each catches up as soon as it has synced with all others', async () => {
   await onSeeds(10, { realistic: true }, async (net) => {
     const nodes = await cluster(3, { net })
