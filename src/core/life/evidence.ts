@@ -16,7 +16,7 @@ export type Purpose = HintKind | Search | 'return' | 'conflict' | 'transport' | 
 export interface Answered {
   readonly is: 'answered'
   readonly askedAt: number
-  /** The neighbour to ask for its present head. Undefined if that is known. */
+  /** The neighbour from which to get the node's current head. Undefined if no sync is needed. */
   readonly syncWith: NodeId | undefined
 }
 

@@ -50,13 +50,14 @@ export type Life =
   | { readonly is: 'joining' }
   | { readonly is: 'up'; readonly upAt: number }
   | { readonly is: 'suspected'; readonly upAt: number; readonly since: number; readonly why: SuspicionReason }
-  /** It may live. */
+  /** It is hidden, but its death is not proven. */
   | { readonly is: 'down'; readonly reason: 'silent' | Absence; readonly since: number }
-  /** It has answered a question, and waits until the replica has its present entries. `syncWith`: as in the answer. */
+  /** It has answered a question, and waits until the replica has its present entries. */
   | {
       readonly is: 'returning'
       readonly reason: 'silent' | Absence
       readonly since: number
+      /** The neighbour that was asked for the node's current head. */
       readonly syncWith?: NodeId | undefined
     }
   | { readonly is: 'dead'; readonly reason: Absence; readonly since: number }
@@ -86,7 +87,7 @@ export interface Call {
   readonly isNamed: boolean
 }
 
-/** The questions to a node that is down or dead, whether it lives. */
+/** The pings and challenges that ask a hidden node whether it lives. */
 interface Questions {
   readonly firstAt: number
   readonly lastAt: number

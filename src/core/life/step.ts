@@ -171,7 +171,8 @@ function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundin
   if (lastBeat === was.lastBeat) return to(was)
   if (lastBeat.incarnation > was.lastBeat.incarnation) {
     const fresh = newMember(node, lastBeat)
-    // To hang up closes all connections to an id, also those of its new incarnation. Behind a firewall, that would look like a kill.
+    // A hang-up closes all connections to an id, including one to the new incarnation. If a firewall then refuses the next dial,
+    // the living node would look killed. So the new incarnation inherits the fact that this node closed the connection.
     const hasFirewall = was.ignoredFindings.includes('refused')
     const next = doubt.link === 'closing' && hasFirewall ? withDoubt(fresh, { link: 'closing' }) : fresh
     return to(next, ...reportDeath(was, 'replaced'), { do: 'emit', event: 'restarted' })

@@ -14,6 +14,7 @@ export class Drops {
 
   /** @param limit - the part of the room that the entries have exceeded */
   add(node: NodeId, limit: keyof Room, now: number): void {
+    // Twice the period, because an owner may have been left out for a whole one before it was fetched again.
     const isRepeat = now < (this.#last.get(node)?.at ?? -Infinity) + 2 * SPARE_ROOM_MS
     this.#last.set(node, { at: now, tightLimit: isRepeat ? limit : undefined })
   }

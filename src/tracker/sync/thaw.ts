@@ -104,7 +104,7 @@ export class Thaw {
       return
     }
     const neighbours = transport.neighbours()
-    // A neighbour that was behind itself has answered, so it does not lengthen the pause.
+    // The back-off is for neighbours that do not answer. After one that answered but was behind too, the wait does not double.
     const answered = Math.min(asks, catchUp.stalePeers.size)
     const dueMs = ASK_AGAIN_MS * (answered + 2 ** (asks - answered) - 1)
     const isDue = !isSynced && elapsedMs >= dueMs && neighbours.length > 0
