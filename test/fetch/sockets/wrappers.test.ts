@@ -1,4 +1,4 @@
-import { AsyncLocalStorage } from 'node:async_hooks'
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import { Socket } from 'node:net'
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { Request as UndiciRequest } from 'undici'
@@ -158,7 +158,8 @@ function oneByOne(send: typeof fetch): typeof fetch {
 /** Starts each call without the context of its caller. */
 function withoutContext(send: typeof fetch): typeof fetch {
   const inRoot = AsyncLocalStorage.snapshot()
-  return (input, init) => inRoot(send, input, init)
+  // Before Node 24, a store is kept on the resource. So a nested call would find the store of the outer one on a shared resource.
+  return (input, init) => inRoot(() => new AsyncResource('call').runInAsyncScope(send, null, input, init))
 }
 
 const WRAPPERS: Record<string, (send: typeof fetch) => typeof fetch> = {
