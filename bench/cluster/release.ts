@@ -9,8 +9,8 @@ import { IDLE_FIGURES, measureIdle, SETTLE_MS } from './idle.ts'
 import { entryIn, FULL_MESH_NODES, startBuilt, STEP_TIMEOUT_MS } from './nodes.ts'
 import { quantile } from './report.ts'
 
-/** The last release, 0.3.0. */
-const RELEASE = 'd5246d0'
+/** The last release, 0.4.0. */
+const RELEASE = '1eb0fab1'
 const KILL_NODES = 5
 const KILLS = 7
 /** A new node opens its last connections within 2 s. */
