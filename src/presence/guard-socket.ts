@@ -26,9 +26,8 @@ export interface GuardOptions {
 const OPEN = 1
 /** A ping follows each so many bytes. So a client that is loading answers, although the last ping waits behind the rest. */
 const BYTES_PER_PING = 32 * 1024
-
-/** `send` of the package `ws`. */
-type SendPart = (part: Uint8Array, options: { readonly binary: boolean; readonly fin: boolean }) => void
+/** No ping fits inside a message. So a client gets one more period to answer for each so many bytes of a long message. */
+const BYTES_PER_PERIOD = 256 * 1024
 
 /**
  * Ends a socket of `ws` that has an error, answers no ping, or reads too slowly. Call it once for each socket. Returns a
@@ -50,7 +49,24 @@ export function guardSocket(
   checkOption(isSize, 'maxBufferedBytes', maxBufferedBytes, 'must be an integer of at least 0')
   checkOption(typeof heartbeat === 'boolean', 'heartbeat', heartbeat, 'must be true or false')
 
-  const send = senderOf(socket)
+  let sincePing = 0
+  let openPings = 0
+  /** Periods that have begun since the last answer, and how many more than one the client may take. */
+  let silentPeriods = 0
+  let extraPeriods = 0
+  const ping = (): void => {
+    if (socket.readyState !== OPEN) return
+    sincePing = 0
+    openPings++
+    socket.ping()
+  }
+  const send = (text: string): void => {
+    socket.send(text)
+    if (text.length > BYTES_PER_PING)
+      extraPeriods = Math.max(extraPeriods, Math.floor(Buffer.byteLength(text) / BYTES_PER_PERIOD))
+    sincePing += text.length
+    if (sincePing >= BYTES_PER_PING) ping()
+  }
   const sign = JSON.stringify({
     topic: 'rollcall/socket',
     event: 'heartbeat',
@@ -59,57 +75,27 @@ export function guardSocket(
   const showLife = (): void => {
     if (heartbeat && socket.readyState === OPEN) send(sign)
   }
-  let hasAnswered = true
-  const ping = (): void => {
-    if (!hasAnswered) {
+  const check = (): void => {
+    if (silentPeriods++ > extraPeriods) {
       socket.terminate()
       return
     }
-    hasAnswered = false
-    timer = setDeadline(backgroundClock, ping, pingPeriodMs)
-    if (socket.readyState === OPEN) socket.ping()
+    timer = setDeadline(backgroundClock, check, pingPeriodMs)
+    ping()
     showLife()
   }
   monitorOf(socket).onClose(() => timer.cancel())
-  let timer = backgroundClock.setTimer(ping, pingPeriodMs)
-  socket.on('pong', () => (hasAnswered = true))
+  let timer = backgroundClock.setTimer(check, pingPeriodMs)
+  socket.on('pong', () => {
+    silentPeriods = 0
+    openPings = Math.max(0, openPings - 1)
+    // A ping follows each long message, so the client has now loaded them all.
+    if (openPings === 0) extraPeriods = 0
+  })
   socket.on('error', () => socket.terminate())
   showLife()
   return ({ json }) => {
     if (socket.bufferedAmount > maxBufferedBytes) socket.terminate()
     else send(json)
-  }
-}
-
-/**
- * Whether `send` is that of the package `ws` itself. A wrapper, a subclass or an imitation, such as that of Bun, may treat each
- * part as a message. The socket may come from any copy of `ws`, so only the source of the method shows it.
- */
-const takesParts = (socket: GuardedSocket): boolean =>
-  /^send\(\w+, ?\w+, ?\w+\)[^]*\bfin: ?(?:true|!0)[^]*\bthis\._sender\.send\(/.test(
-    Function.prototype.toString.call(Reflect.get(socket, 'send')),
-  )
-
-/** Returns a function that sends a text, with pings between its parts. */
-function senderOf(socket: GuardedSocket): (text: string) => void {
-  let sincePing = 0
-  const count = (bytes: number): void => {
-    sincePing += bytes
-    if (sincePing < BYTES_PER_PING || socket.readyState !== OPEN) return
-    sincePing = 0
-    socket.ping()
-  }
-  return (text) => {
-    if (text.length <= BYTES_PER_PING || !takesParts(socket)) {
-      socket.send(text)
-      count(text.length)
-      return
-    }
-    const bytes = Buffer.from(text)
-    for (let at = 0; at < bytes.length; at += BYTES_PER_PING) {
-      const part = bytes.subarray(at, at + BYTES_PER_PING)
-      ;(socket.send as unknown as SendPart)(part, { binary: false, fin: at + part.length === bytes.length })
-      count(part.length)
-    }
   }
 }
