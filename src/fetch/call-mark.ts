@@ -22,7 +22,8 @@ export function markOf(registry: object, service: ServiceRef, plan: CallPlan): s
   return `#${createHash('sha256').update(textOf(facts)).digest('base64url').slice(0, 22)}`
 }
 
-export const hasMark = (url: string): boolean => /#[\w-]{22}$/.test(url)
+/** The fragment of a URL, if it has the form that `markOf` gives it. */
+export const markIn = (url: string): string | undefined => /#[\w-]{22}$/.exec(url)?.[0]
 
 function textOf(facts: unknown): string {
   try {

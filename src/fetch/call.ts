@@ -13,6 +13,7 @@ import { CALL_CHANNELS, CallError, type Attempt, type AttemptEnd, type CallEvent
 import type { CallPlan } from './options.ts'
 import { retryAfterMs } from './retry-after.ts'
 import type { RetryBudget } from './retry-budget.ts'
+import { notSentInTime } from './waiting.ts'
 
 export interface CallContext {
   readonly registry: Registry
@@ -90,7 +91,8 @@ export class Call {
   constructor(context: CallContext, request: CallRequest) {
     this.#context = context
     this.#request = request
-    this.#deadline = request.plan.deadlineAt ?? Infinity
+    this.#deadline = request.plan.deadline?.at ?? Infinity
+    request.plan.deadline?.handOver()
     if (CHANNELS.start.hasSubscribers) CHANNELS.start.publish(this.#event)
   }
 
@@ -122,6 +124,9 @@ export class Call {
 
   /** Chooses the instance for the next attempt. Undefined: call `wait` first. Throws a `CallError`, or as `registry.lookup`. */
   begin(): Instance | undefined {
+    // A wrapper of `fetch` has held the call so long that its caller has given up.
+    if (this.#request.plan.deadline !== undefined && this.#isFresh && !this.#hasWaited && this.#leftMs === 0)
+      throw notSentInTime(this.#event.service)
     if (this.#hasWaited)
       this.#request = { ...this.#request, service: this.#request.findService?.() ?? this.#request.service }
     const pick = this.#next ?? this.#acquire()

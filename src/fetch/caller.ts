@@ -23,17 +23,23 @@ const MAX_BUDGETS = 1_024
 
 /** Sends requests to services. Its calls share the connections and the retry budgets. */
 export class Caller {
+  /** Requests so far. */
+  sent = 0
   readonly #context: CallContext
   readonly #pools: Pools
   readonly #running = new Set<Exchange>()
   #agent: Agent | undefined
-  /** The global `fetch` and the number of pauses when the connections were opened. */
-  #fetch = globalThis.fetch
+  readonly #fetchInUse: () => unknown
+  /** The `fetch` and the number of pauses when the connections were opened. */
+  #fetch: unknown
   #pauses = 0
   #closing: Promise<void> | undefined
   #onIdle = (): void => undefined
 
-  constructor(registry: Registry, options: ResolvedCallerOptions) {
+  /** @param fetch - the function that the calls pass, if that is not the global `fetch` */
+  constructor(registry: Registry, options: ResolvedCallerOptions, fetch?: unknown) {
+    this.#fetchInUse = () => fetch ?? globalThis.fetch
+    this.#fetch = this.#fetchInUse()
     const budgets = new GenerationCache<string, RetryBudget>(MAX_BUDGETS)
     const budgetOf = (service: string): RetryBudget => {
       let budget = budgets.get(service)
@@ -52,6 +58,7 @@ export class Caller {
     handler: Dispatcher.DispatchHandler,
     findService?: CallRequest['findService'],
   ): void {
+    this.sent++
     this.#renewConnections()
     const { method, headers, body } = request
     const path = nonEmptyPath(request.path)
@@ -79,6 +86,7 @@ export class Caller {
 
   /** Sends a request to a host that is not a service, for example after a redirect. */
   sendToHost(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
+    this.sent++
     this.#renewConnections()
     return (this.#agent ??= new Agent()).dispatch(request, handler)
   }
@@ -89,9 +97,10 @@ export class Caller {
    */
   #renewConnections(): void {
     const { pauses } = this.#context.registry.tracker.thaw
-    if ((this.#fetch === globalThis.fetch && this.#pauses === pauses) || this.#closing !== undefined) return
+    const fetch = this.#fetchInUse()
+    if ((this.#fetch === fetch && this.#pauses === pauses) || this.#closing !== undefined) return
     this.#pauses = pauses
-    this.#fetch = globalThis.fetch
+    this.#fetch = fetch
     this.#pools.close()
     this.#agent?.close(() => undefined)
     this.#agent = undefined

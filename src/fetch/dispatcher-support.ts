@@ -15,7 +15,7 @@ export function explained(error: unknown, url: string): unknown {
     if (host !== undefined && host === new URL(url).hostname)
       return new RollcallError(
         'ROLLCALL_FETCH_UNSUPPORTED',
-        `The global fetch ignores the option dispatcher, and has asked DNS for ${host}. Let its wrapper pass the call on with all options, or choose an instance with registry.acquire`,
+        `The fetch that this client uses ignores the option dispatcher, and has asked DNS for ${host}. Let its wrapper pass the call on with all options, or choose an instance with registry.acquire`,
         { cause: error },
       )
     cause = cause.cause

@@ -1,16 +1,16 @@
-import { performance } from '../base/timers.ts'
 import { isError } from '../base/realms.ts'
 import { RollcallError, toError } from '../base/errors.ts'
 import { argumentError } from '../registry/api/check.ts'
 import { isDefinition, refuseLookalike } from '../registry/definition/definition.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { ServiceDefinition, ServiceRef } from '../registry/api/types.ts'
+import { nameOf } from '../registry/lookup/query.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'
 import { markOf } from './call-mark.ts'
 import { Caller } from './caller.ts'
 import { explained } from './dispatcher-support.ts'
 import { ServiceDispatcher } from './dispatcher.ts'
-import { GlobalFetch, urlOf } from './global-fetch.ts'
+import { GlobalFetch } from './global-fetch.ts'
 import {
   planOf,
   resolveFetchOptions,
@@ -18,9 +18,12 @@ import {
   type FetchOptions,
   type RequestOptions,
 } from './options.ts'
-import { initOf, isRequest } from './request-fields.ts'
-import type { Send } from './runtime-fetch.ts'
+import { initOf, isRequest, urlOf } from './request-fields.ts'
+import { markOfPrepared } from './returned-call.ts'
+import { adaptedOption, type Fetch, type Send } from './runtime-fetch.ts'
 import { ServiceOrigins } from './service-origins.ts'
+import { Deadline, untilAbort } from './waiting.ts'
+import { WrapperWarnings } from './wrapper-warnings.ts'
 
 /** The options of `fetch`, and those of a call. */
 export interface ServiceRequestInit<Service = string>
@@ -58,6 +61,7 @@ interface Route {
   readonly origin: string
   readonly mark: string
   readonly dispatcher: ServiceDispatcher
+  readonly deadline: Deadline | undefined
 }
 
 const MAX_ROUTES = 256
@@ -74,10 +78,10 @@ const SCHEME = 'service://'
  * const response = await fetch('service://Billing/invoices/7', { requirement: '~> 2.0' })
  */
 export function createFetch(registry: Registry, defaults: FetchOptions = {}): ServiceFetch {
-  const { caller: callerOptions, plan } = resolveFetchOptions(registry, defaults)
-  const caller = new Caller(registry, callerOptions)
+  const { caller: callerOptions, plan } = resolveFetchOptions(registry, defaults, ['fetch'])
+  const caller = new Caller(registry, callerOptions, defaults.fetch)
   const parts = { registry, caller, domain: defaults.domain }
-  const globalFetch = new GlobalFetch(serviceFetch)
+  const { send: sendOn, sendReturned } = senderOf(defaults.fetch, serviceFetch, caller)
   const routes = new GenerationCache<ServiceRef, Route>(MAX_ROUTES)
   const origins = new ServiceOrigins()
   let last: LastUrl | undefined
@@ -102,8 +106,9 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
 
   function newRoute(service: ServiceRef, own: CallPlan): Route {
     const origin = origins.originOf(service)
-    const dispatcher = new ServiceDispatcher(parts, fromNow(own), { origin, service })
-    return { origin, mark: markOf(registry, service, own), dispatcher }
+    const started = fromNow(own)
+    const dispatcher = new ServiceDispatcher(parts, started, { origin, service })
+    return { origin, mark: markOf(registry, service, own), dispatcher, deadline: started.deadline }
   }
 
   /** Calls without options of their own share a route for each service. */
@@ -115,14 +120,18 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   }
 
   function call({ service, path }: Target, given?: ServiceRequestInit, input?: unknown): Promise<Response> {
-    const { origin, mark, dispatcher } = routeOf(service, given === undefined ? plan : planOf(given, plan))
+    const { origin, mark, dispatcher, deadline } = routeOf(
+      service,
+      given === undefined ? plan : planOf(given, plan),
+    )
     origins.remember(origin, service)
-    return sendTo(toService, origin + path, mark, dispatcher, given, input)
+    const answer = sendTo(toService, origin + path, mark, dispatcher, given, input)
+    return deadline?.limit(answer, nameOf(service)) ?? answer
   }
 
-  const toHost: Send = (url, init) => globalFetch.send(url, init)
+  const toHost: Send = (url, init) => Promise.resolve(sendOn(url, init))
   const toService: Send = (url, init) =>
-    Promise.resolve(globalFetch.send(url, init)).catch((error: unknown) => {
+    Promise.resolve(sendOn(url, init)).catch((error: unknown) => {
       throw explained(error, url)
     })
 
@@ -154,23 +163,34 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
     return fetch(url, given === undefined ? own : Object.assign({}, given, own)).catch(throwCause)
   }
 
+  function callUrl(input: Request, given: ServiceRequestInit | undefined): Promise<Response> {
+    const returned = sendReturned(input, given)
+    if (returned !== undefined) return returned
+    // Another client has prepared this call, and sends it through this one.
+    if (markOfPrepared({ input, init: given }) !== undefined) return sendOn(input, given)
+    const url = urlOf(input)
+    const target = targetOf(url)
+    if (target !== undefined) return call(target, given, input)
+    if (parts.domain === undefined) return sendOn(input, given)
+    const own = planOf(given ?? {}, plan)
+    const started = fromNow(own)
+    const dispatcher = new ServiceDispatcher(parts, started)
+    const host = URL.canParse(url) ? new URL(url).hostname : ''
+    if (!host.endsWith(`.${parts.domain}`)) return sendTo(toHost, url, '', dispatcher, given, input)
+    const answer = sendTo(toService, url, markOf(registry, '', own), dispatcher, given, input)
+    return started.deadline?.limit(answer, host.slice(0, -parts.domain.length - 1)) ?? answer
+  }
+
   function serviceFetch(first: unknown, second?: unknown, third?: unknown): Promise<Response> {
     try {
-      if (typeof first !== 'string' && isDefinition(first))
-        return call({ service: first, path: checkPath(second) }, third ?? undefined)
+      if (typeof first !== 'string' && isDefinition(first)) {
+        const given: ServiceRequestInit | undefined = third ?? undefined
+        return untilAbort(call({ service: first, path: checkPath(second) }, given), given?.signal)
+      }
       refuseLookalike(first)
       const given: ServiceRequestInit | undefined = second ?? undefined
-      const returned = globalFetch.sendReturned(first as Request, given)
-      if (returned !== undefined) return returned
-      const url = urlOf(first)
-      const target = targetOf(url)
-      if (target !== undefined) return call(target, given, first)
-      if (parts.domain === undefined) return globalFetch.send(first as Request, given)
-      const own = planOf(given ?? {}, plan)
-      const dispatcher = new ServiceDispatcher(parts, fromNow(own))
-      if (URL.canParse(url) && new URL(url).hostname.endsWith(`.${parts.domain}`))
-        return sendTo(toService, url, markOf(registry, '', own), dispatcher, given, first)
-      return sendTo(toHost, url, '', dispatcher, given, first)
+      const signal = given?.signal === undefined && isRequest(first) ? first.signal : given?.signal
+      return untilAbort(callUrl(first as Request, given), signal)
     } catch (error) {
       return Promise.reject(toError(error))
     }
@@ -179,9 +199,21 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   return Object.assign(serviceFetch, { close: () => caller.close() })
 }
 
-/** Starts the deadline. Each redirect is a call of its own, and they share it. */
+/** The way of a client's calls to the network. See `GlobalFetch`. */
+interface Sender {
+  readonly send: Fetch
+  readonly sendReturned: GlobalFetch['sendReturned']
+}
+
+function senderOf(fetch: Fetch | undefined, client: unknown, caller: Caller): Sender {
+  if (fetch !== undefined) return { send: adaptedOption(fetch), sendReturned: () => undefined }
+  const global = new GlobalFetch(client, new WrapperWarnings(() => caller.sent))
+  return { send: global.send.bind(global), sendReturned: global.sendReturned.bind(global) }
+}
+
+/** Starts the deadline. */
 const fromNow = (plan: CallPlan): CallPlan =>
-  plan.deadlineMs === undefined ? plan : { ...plan, deadlineAt: performance.now() + plan.deadlineMs }
+  plan.deadlineMs === undefined ? plan : { ...plan, deadline: new Deadline(plan.deadlineMs) }
 
 /** `fetch` hides every error behind a `TypeError`. */
 function throwCause(error: unknown): never {

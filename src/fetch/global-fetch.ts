@@ -1,23 +1,23 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import type { Dispatcher } from 'undici'
 import { queueMicrotask } from '../base/timers.ts'
-import { hasMark } from './call-mark.ts'
-import { ServiceDispatcher } from './dispatcher.ts'
-import { HoldWatch } from './hold-watch.ts'
-import { isRequest } from './request-fields.ts'
+import { markIn } from './call-mark.ts'
+import { initOf, isRequest, urlOf } from './request-fields.ts'
+import {
+  hasOurDispatcher,
+  hrefOf,
+  isSameCall,
+  markOfPrepared,
+  placeOf,
+  type FetchCall,
+} from './returned-call.ts'
 import { adapted, type Fetch } from './runtime-fetch.ts'
-
-type Input = Parameters<Fetch>[0]
-type Init = RequestInit | undefined
+import type { WrapperWarnings } from './wrapper-warnings.ts'
 
 /** A call that a client has passed to a later `fetch`. */
-interface Passed {
+interface Passed extends FetchCall {
   readonly by: GlobalFetch
-  readonly input: Input
-  readonly init: Init
-  /** Throws if the call was sent another way meanwhile. */
-  readonly arrive?: () => void
-  hasReturned?: boolean
+  /** The URL with which it first came back. */
+  returnedAs?: string
 }
 
 /** Shows a call that a wrapper leads back to a client. Unused until there is a later `fetch`, because it slows all promises before Node 24. */
@@ -27,53 +27,53 @@ const PASSED = Symbol('rollcall.passed')
 /** So many open calls to one place may be one call that goes round in circles, even if the wrapper has answered others. */
 const MAX_ROUNDS = 16
 
-const passedOf = (init: Init): Passed | undefined =>
+const passedOf = (init: RequestInit | undefined): Passed | undefined =>
   (init as { readonly [PASSED]?: Passed } | undefined)?.[PASSED] ?? passedOn.getStore()
 
 /**
- * Chooses the `fetch` for each call of a client: the global one of that moment. But the program may put the client in that
- * place, perhaps inside a wrapper. Once a call has shown that, the client stays with the `fetch` that it found.
+ * Sends the calls of a client without the option `fetch`, through the global `fetch` of that moment. A call that was given to a
+ * wrapper stays there, however long it takes. But the program may have made the client itself the global `fetch`, perhaps inside
+ * a wrapper. Once a call has shown that, the client stays with the `fetch` that it found when it was created.
  */
 export class GlobalFetch {
   readonly #found = globalThis.fetch
   readonly #first = adapted(this.#found)
   readonly #client: unknown
-  /** The URLs of the calls to services that are in a wrapper. Their fragments show them, even in a new `Request`. */
-  readonly #openUrls = new Map<string, number>()
+  readonly #warnings: WrapperWarnings
+  /** The number of calls that are in a wrapper: by fragment for services, and by method and path for ordinary URLs. */
+  readonly #open = new Map<string, number>()
   #isInstalled = false
   #later: { readonly global: Fetch; readonly send: Fetch } | undefined
 
-  constructor(client: unknown) {
+  constructor(client: unknown, warnings: WrapperWarnings) {
     this.#client = client
+    this.#warnings = warnings
     // `globalThis.fetch = createFetch(registry)`, before anything wraps it.
     queueMicrotask(() => (this.#isInstalled ||= globalThis.fetch === client))
   }
 
   /** Sends a call with the right `fetch`. If the program has removed the global one, that is the first. */
-  send(input: Input, init: Init): Promise<Response> {
+  send(input: FetchCall['input'], init: RequestInit | undefined): Promise<Response> {
     const global = typeof globalThis.fetch === 'function' ? globalThis.fetch : this.#found
     this.#isInstalled = global !== this.#found && (this.#isInstalled || global === this.#client)
+    // A call that the wrapper itself makes would wait for the wrapper, or start the next one without end.
     const isDirect = global === this.#found || this.#isInstalled || passedOf(init) !== undefined
     const send = isDirect ? this.#first : this.#sendOf(global)
     return send(input, init)
   }
 
   /** Sends a call that a client has passed to the global `fetch`, which has led it here. Undefined for any other call. */
-  sendReturned(input: Input, init: Init): Promise<Response> | undefined {
+  sendReturned(input: FetchCall['input'], init: RequestInit | undefined): Promise<Response> | undefined {
     const passed = passedOf(init)
     const hasReturned =
       passed === undefined
-        ? this.#openUrls.size > 0 && this.#openUrls.has(normal(input))
-        : placeOf(passed.input, passed.init) === placeOf(input, init)
+        ? this.#open.size > 0 && this.#open.has(markIn(urlOf(input)) ?? '')
+        : isSameCall(passed, { input, init })
     if (!hasReturned) return undefined
+    if (!this.#isInstalled && (passed?.by ?? this) === this) this.#warnings.callReturned()
     this.#isInstalled = true
     const send = this.#first
-    if (passed?.by !== this) return send(input, init)
-    passed.arrive?.()
-    // The wrapper has changed the call twice by now. If it sends the call again, it does so on purpose.
-    const isSame = passed.hasReturned !== true && normal(passed.input) === normal(input)
-    passed.hasReturned = true
-    return isSame && hasItsBody(passed) ? send(passed.input, passed.init) : send(input, init)
+    return passed?.by === this ? sendAsFirstReceived(send, passed, { input, init }) : send(input, init)
   }
 
   #sendOf(global: Fetch): Fetch {
@@ -83,59 +83,49 @@ export class GlobalFetch {
 
   #through(global: Fetch): Fetch {
     const send = adapted(global)
-    // The mock function of a test runner compares its arguments, and may answer as late as it likes.
+    // The mock function of a test runner compares its arguments.
     if (Reflect.get(global, 'mock') !== undefined)
       return async (input, init) => passedOn.run({ by: this, input, init }, send, input, init)
-    const direct: Fetch = async (input, init) => this.#first.call(undefined, input, init)
-    const watch = new HoldWatch(() => passedOn.getStore()?.by === this)
-    const openAt = new Map<string, number>()
-    let hasHeld = false
-
-    const pass = async (passed: Passed, init: Init): Promise<Response> => {
-      const place = placeOf(passed.input, init)
-      const open = openAt.get(place) ?? 0
+    let hasAnswered = false
+    return async (input, init) => {
+      const passed: Passed = { by: this, input, init }
+      const key = markOfPrepared(passed) ?? placeOf(passed)
       // The options of the program stay as they are, unless the call may be an earlier one that has come back unnoticed.
-      const isInDoubt = watch.state === 'flowing' ? open >= MAX_ROUNDS : open > 0 || hasHeld
-      const sent = isOurs(init) || isInDoubt ? marked(init, passed) : init
-      const url = isOurs(init) && hasMark(urlOf(passed.input)) ? normal(passed.input) : undefined
-      count(openAt, place, 1)
-      if (url !== undefined) count(this.#openUrls, url, 1)
+      const isInDoubt = (this.#open.get(key) ?? 0) >= (hasAnswered ? MAX_ROUNDS : 1)
+      const sent = hasOurDispatcher(passed) || isInDoubt ? marked(init, passed) : init
+      const wait = hasAnswered ? undefined : this.#warnings.watchFirstCall(() => hasAnswered)
+      count(this.#open, key, 1)
       try {
-        return await passedOn.run(passed, send, passed.input, sent)
+        const response = await passedOn.run(passed, send, input, sent)
+        hasAnswered = true
+        return response
       } finally {
-        count(openAt, place, -1)
-        if (url !== undefined) count(this.#openUrls, url, -1)
+        wait?.cancel()
+        count(this.#open, key, -1)
       }
-    }
-
-    return (input, init) => {
-      if (watch.state === 'holding') return direct(input, init)
-      if (watch.state === 'flowing') return pass({ by: this, input, init }, init)
-      // The wrapper keeps its copy of the call. Only our dispatcher can refuse that, so other calls must be safe to repeat.
-      const mayGoPast = isOurs(init) || /^(?:GET|HEAD)$/.test(methodOf(input, init))
-      let hasGonePast = false
-      const arrive = (): void => {
-        watch.trust()
-        if (hasGonePast) throw new DOMException('rollcall has sent this call already', 'AbortError')
-      }
-      return new Promise((resolve, reject) => {
-        const leave = watch.watch(() => {
-          hasHeld = true
-          hasGonePast = mayGoPast
-          if (mayGoPast) resolve(direct(input, init))
-        })
-        void pass({ by: this, input, init, arrive }, isOurs(init) ? beforeDispatch(init, arrive) : init)
-          .then((response) => {
-            if (!hasGonePast) watch.trust()
-            resolve(response)
-          }, reject)
-          .finally(leave)
-      })
     }
   }
 }
 
-const isOurs = (init: Init): boolean => (init?.dispatcher as unknown) instanceof ServiceDispatcher
+/** The wrapper has changed the call twice by now. This undoes the second change as far as possible. */
+async function sendAsFirstReceived(send: Fetch, passed: Passed, received: FetchCall): Promise<Response> {
+  const { input, init } = received
+  const isFirstReturn = passed.returnedAs === undefined
+  passed.returnedAs ??= hrefOf(received)
+  if (isFirstReturn && hasItsBody(passed, received)) return send(passed.input, passed.init)
+  // A wrapper that sends a call again does so on purpose, for example with a new token or another path.
+  if (passed.returnedAs !== hrefOf(received) || passed.returnedAs === hrefOf(passed)) return send(input, init)
+  const options = isRequest(input) ? await initOf(input, init) : init
+  return send(urlOf(passed.input), { dispatcher: passed.init?.dispatcher as never, ...options })
+}
+
+/** False if the wrapper may have read the body. */
+function hasItsBody({ input, init }: Passed, received: FetchCall): boolean {
+  if ([input, init].some((each) => isRequest(each) && each.bodyUsed)) return false
+  return (
+    isRequest(init) || !(Symbol.asyncIterator in Object(init?.body)) || init?.body === received.init?.body
+  )
+}
 
 /** The options with the mark. A copy would lose what they inherit. */
 function marked(init: RequestInit | undefined, passed: Passed): RequestInit {
@@ -150,35 +140,4 @@ function count(counts: Map<string, number>, key: string, change: number): void {
   const sum = (counts.get(key) ?? 0) + change
   if (sum === 0) counts.delete(key)
   else counts.set(key, sum)
-}
-
-/** The same options, with a dispatcher that calls back before each request. */
-function beforeDispatch(init: Init, callback: () => void): RequestInit {
-  const dispatcher = init?.dispatcher as unknown as Dispatcher
-  const dispatch: Dispatcher['dispatch'] = (request, handler) => {
-    callback()
-    return dispatcher.dispatch(request, handler)
-  }
-  return { ...init, dispatcher: Object.assign(Object.create(dispatcher), { dispatch }) as never }
-}
-
-/** False if the wrapper may have read the body. */
-function hasItsBody({ input, init }: Passed): boolean {
-  if ([input, init].some((each) => isRequest(each) && each.bodyUsed)) return false
-  return isRequest(init) || !(Symbol.asyncIterator in Object(init?.body))
-}
-
-export const urlOf = (input: unknown): string =>
-  typeof input === 'string' ? input : isRequest(input) ? input.url : String(input)
-
-const methodOf = (input: Input, init: Init): string =>
-  (init?.method ?? (isRequest(input) ? input.method : 'GET')).toUpperCase()
-
-/** The method, and the URL without its query, to which a wrapper may add. */
-const placeOf = (input: Input, init: Init): string =>
-  `${methodOf(input, init)} ${normal(input).replace(/[?#].*/s, '')}`
-
-function normal(input: Input): string {
-  const url = urlOf(input)
-  return URL.canParse(url) ? new URL(url).href : url
 }

@@ -7,6 +7,7 @@ import type { Registry } from '../registry/registry.ts'
 import type { RetryOptions } from '../registry/api/types.ts'
 import { checkGiven, checkOptions, checkRegistry, flagFault, isRecord } from '../registry/api/check.ts'
 import { MAX_TIMER_MS } from '../base/validation.ts'
+import type { Deadline } from './waiting.ts'
 
 /** Options of one call, or defaults for all. The options of a lookup choose the instance. */
 export interface RequestOptions<Service = string> extends LookupOptions<Service> {
@@ -37,6 +38,11 @@ export interface CallerOptions {
 export interface FetchOptions extends RequestOptions, CallerOptions {
   /** `http://<name>.<domain>/` calls a service. Default: `rollcall` for a dispatcher, and none for `createFetch`. */
   readonly domain?: string | undefined
+  /**
+   * Only for `createFetch`: the function that sends all calls. Set it if the client becomes the global `fetch`. Default: the global
+   * `fetch` at the time of each call.
+   */
+  readonly fetch?: typeof globalThis.fetch | undefined
 }
 
 /** The defaults of Finagle's `RetryBudget`. Envoy's budget is 20 % too. */
@@ -48,8 +54,8 @@ export const DEFAULT_DOMAIN = 'rollcall'
 export interface CallPlan extends Pick<RequestOptions, (typeof CALL_FIELDS)[number]> {
   /** Undefined without any, because that is the fastest lookup. */
   readonly lookup: LookupOptions | undefined
-  /** The end of `deadlineMs` on the clock of `performance.now()`, if several calls share it. */
-  readonly deadlineAt?: number
+  /** The running `deadlineMs` of a call of `createFetch`. */
+  readonly deadline?: Deadline
 }
 
 export interface ResolvedCallerOptions {
@@ -111,9 +117,13 @@ export function resolveCallerOptions({
 export function resolveFetchOptions(
   registry: Registry,
   options: FetchOptions,
+  ownFields: readonly 'fetch'[] = [],
 ): { readonly caller: ResolvedCallerOptions; readonly plan: CallPlan } {
   checkRegistry(registry)
-  checkOptions(options, [...REQUEST_FIELDS, ...CALLER_FIELDS, 'domain'])
+  checkOptions(options, [...REQUEST_FIELDS, ...CALLER_FIELDS, 'domain', ...ownFields])
+  checkGiven('fetch', options.fetch, (fetch) =>
+    typeof fetch === 'function' ? undefined : 'must be a function',
+  )
   checkGiven('domain', options.domain, (domain) =>
     typeof domain === 'string' && /^(?:[a-z\d-]+\.)*[a-z][a-z\d-]*$/.test(domain)
       ? undefined

@@ -18,6 +18,9 @@ const FIELDS = [
 export const isRequest = (value: unknown): value is Request =>
   isRecord(value) && typeof value['url'] === 'string' && typeof value['clone'] === 'function'
 
+export const urlOf = (input: unknown): string =>
+  typeof input === 'string' ? input : isRequest(input) ? input.url : String(input)
+
 /**
  * The options of `fetch` that say the same as a request. Those of `given` take precedence. A wrapper of `fetch` that got the
  * request itself might build it again, and lose the dispatcher.

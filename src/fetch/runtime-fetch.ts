@@ -5,14 +5,19 @@ import { modernHandler } from './legacy-handler.ts'
 export type Fetch = typeof globalThis.fetch
 export type Send = (url: string, init: RequestInit) => Promise<Response>
 
+const IGNORES_DISPATCHER = 'bun' in process.versions || 'deno' in process.versions
+
+/** The option `fetch`. undici replaces it only where it is the global `fetch` of a runtime that cannot call services. */
+export const adaptedOption = (fetch: Fetch): Fetch =>
+  IGNORES_DISPATCHER && fetch !== globalThis.fetch ? fetch : adapted(fetch)
+
 /** A global `fetch`, adapted where it does not treat the option `dispatcher` as that of Node does. */
 export function adapted(fetch: Fetch): Fetch {
   const dispatchingBy =
     (send: Send): Fetch =>
     (input, init) =>
       typeof input === 'string' && init?.dispatcher !== undefined ? send(input, init) : fetch(input, init)
-  // Their `fetch` ignores the option.
-  if ('bun' in process.versions || 'deno' in process.versions) return dispatchingBy(throughUndici)
+  if (IGNORES_DISPATCHER) return dispatchingBy(throughUndici)
   const isRealmOfNode = URL instanceof Object
   return isRealmOfNode ? fetch : dispatchingBy((url, init) => keepingCause(fetch, url, init))
 }

@@ -3,11 +3,12 @@ import { Socket } from 'node:net'
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { Request as UndiciRequest } from 'undici'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { createFetch, type CallError, type ServiceFetch } from '../../../src/fetch/index.ts'
+import { createFetch, type ServiceFetch } from '../../../src/fetch/index.ts'
 import { defineService } from '../../../src/index.ts'
 import { addServer, echoes, localRegistry, says } from '../servers.ts'
+import { answerOf, clientOfWeb, real, replaceFetch, useWarnings } from '../wrapped.ts'
 
-const real = globalThis.fetch
+useWarnings()
 
 /** It caches by the URL. It would lose the dispatcher of a `Request`. */
 function wrapFetch() {
@@ -19,12 +20,6 @@ function wrapFetch() {
   })
   onTestFinished(() => void vi.unstubAllGlobals())
 }
-
-const answerOf = (call: Promise<Response>) =>
-  call.then(
-    (response) => response.text(),
-    (error: unknown) => (error as CallError).code,
-  )
 
 const FORMS: Record<string, (fetch: ServiceFetch, init: { requirement?: string }) => Promise<Response>> = {
   text: (fetch, init) => fetch('service://Web/a', init),
@@ -74,18 +69,6 @@ test('an option that has no JSON gets the error of the lookup', async () => {
   const call = createFetch(await localRegistry())('service://Web', { zone: 1n as never })
   expect(await answerOf(call)).toBe('ROLLCALL_INVALID_ARGUMENT')
 })
-
-function replaceFetch(by: typeof fetch) {
-  vi.stubGlobal('fetch', by)
-  onTestFinished(() => void vi.unstubAllGlobals())
-}
-
-async function clientOfWeb() {
-  const registry = await localRegistry()
-  const { handle, requests } = await addServer(registry, says('real'))
-  const urls = ['service://Web/a', `http://${handle.instance.address}/a`]
-  return { registry, requests, urls, client: createFetch(registry) }
-}
 
 const answersOf = (send: typeof fetch, urls: string[]) => Promise.all(urls.map((url) => answerOf(send(url))))
 
@@ -145,16 +128,6 @@ test.each([{}, { connections: 1 }])(
   },
 )
 
-/** Lets one call in at a time. */
-function oneByOne(send: typeof fetch): typeof fetch {
-  let last: Promise<unknown> = Promise.resolve()
-  return (input, init) => {
-    const answer = last.then(() => send(input, init))
-    last = answer.catch(() => undefined)
-    return answer
-  }
-}
-
 /** Starts each call without the context of its caller. */
 function withoutContext(send: typeof fetch): typeof fetch {
   const inRoot = AsyncLocalStorage.snapshot()
@@ -166,11 +139,7 @@ const WRAPPERS: Record<string, (send: typeof fetch) => typeof fetch> = {
   'passes calls on': (send) => send,
   'builds a Request': (send) => (input, init) => send(new Request(input, init)),
   'loses the context': withoutContext,
-  'is a queue': oneByOne,
-  'is a queue with a timer': (send) => {
-    const queue = oneByOne(send)
-    return (input, init) => sleep(1).then(() => queue(input, init))
-  },
+  'waits for a timer': (send) => (input, init) => sleep(1).then(() => send(input, init)),
 }
 
 test.each(Object.keys(WRAPPERS).flatMap((name) => [0, 1].map((at) => [name, at] as const)))(
@@ -191,34 +160,19 @@ test.each(Object.keys(WRAPPERS).flatMap((name) => [0, 1].map((at) => [name, at] 
 )
 
 test.each([{}, { domain: 'rollcall' }])(
-  'a wrapper around the client that adds to the query sees later calls once, with %j',
+  'a wrapper around the client that adds to the query changes each call once, with %j',
   async (options) => {
     const { registry, urls, requests } = await clientOfWeb()
     const client = createFetch(registry, options)
     replaceFetch((url, init) => client((url as string).replace(/(?=#|$)/, '?a'), init))
     for (const url of [...urls, ...urls]) expect(await answerOf(fetch(url))).toBe('real')
-    expect(requests.slice(1).map(({ url }) => url)).toEqual(['/a?a', '/a?a', '/a?a'])
+    expect(requests.map(({ url }) => url)).toEqual(Array(4).fill('/a?a'))
   },
 )
 
-test.each([
-  ['a service', 0, 'POST', withoutContext, 11],
-  ['an ordinary URL', 1, 'GET', (send: typeof fetch) => send, 11],
-  ['an ordinary URL without their context', 1, 'GET', withoutContext, 12],
-])('calls to %s that fill a queue around their client are answered', async (_, at, method, wrap, sent) => {
-  const { client, urls, requests } = await clientOfWeb()
-  replaceFetch(oneByOne(wrap((url, init) => client(url, { ...init }))))
-  const calls = Array.from({ length: 10 }, () => answerOf(fetch(urls[at]!, { method })))
-  expect(await Promise.all(calls)).toEqual(Array(10).fill('real'))
-  await sleep(100)
-  expect(await answerOf(fetch(urls[at]!))).toBe('real')
-  expect(await answerOf(fetch(urls[at]!, { method: 'POST' }))).toBe('real')
-  expect(requests).toHaveLength(sent + 1)
-})
-
-test('a call to a service is sent once by a queue that keeps only a Request', async () => {
+test('a call to a service is sent once by a wrapper that keeps only a Request', async () => {
   const { client, requests } = await clientOfWeb()
-  replaceFetch(oneByOne(withoutContext((url, init) => client(new Request(url, init)))))
+  replaceFetch(withoutContext((url, init) => client(new Request(url, init))))
   for (const url of ['service://Web/a', 'service://Web/b'])
     expect(await answerOf(fetch(url, { method: 'POST' }))).toBe('real')
   expect(requests.map(({ url }) => url)).toEqual(['/a', '/b'])
@@ -272,13 +226,6 @@ test('a wrapper around another client changes each call', async () => {
   expect(requests.map(({ headers }) => headers.authorization)).toEqual(['T', 'T', 'T', 'T'])
 })
 
-test('a slow wrapper gets its first calls, also those that only wait for the work of another', async () => {
-  const { client, urls, requests } = await clientOfWeb()
-  let ready: Promise<void> | undefined
-  replaceFetch(() => (ready ??= sleep(2500)).then(() => new Response('mocked')))
-  expect([await answersOf(client, urls), requests]).toEqual([['mocked', 'mocked'], []])
-})
-
 test('a slow mock on a fake clock gets its first call', async () => {
   const { client, requests } = await clientOfWeb()
   vi.useFakeTimers()
@@ -298,30 +245,6 @@ test('a wrapper gets the very arguments of a call to an ordinary URL', async () 
   await Promise.all([client(urls[1]!, init), client(`${urls[1]}/b`)])
   expect(seen[0]).toBe(init)
   expect(seen[1]).toBeUndefined()
-})
-
-test('a wrapper that holds its first call for long does not send it again, and gets the later calls', async () => {
-  const { client, requests } = await clientOfWeb()
-  let open = () => {}
-  const gate = new Promise<void>((resolve) => (open = resolve))
-  const copies: Promise<Response>[] = []
-  replaceFetch((url, init) => copies[copies.push(gate.then(() => real(url, init))) - 1]!)
-  expect(await answerOf(client('service://Web/a', { method: 'POST' }))).toBe('real')
-  open()
-  await expect(copies[0]).rejects.toThrow('fetch failed')
-  expect(await answerOf(client('service://Web/b'))).toBe('real')
-  expect([requests.map(({ url }) => url), copies.length]).toEqual([['/a', '/b'], 2])
-})
-
-test('a slow server behind a new wrapper gets each call once', async () => {
-  const registry = await localRegistry()
-  const { handle, requests } = await addServer(registry, (_, response) =>
-    setTimeout(() => response.end('slow'), 2500),
-  )
-  const clients = [createFetch(registry), createFetch(registry)]
-  replaceFetch((url, init) => real(url, init))
-  const calls = [clients[0]!('service://Web'), clients[1]!(`http://${handle.instance.address}`)]
-  expect([await Promise.all(calls.map(answerOf)), requests.length]).toEqual([['slow', 'slow'], 2])
 })
 
 test.each(['beside', 'around'])('an allow-list %s the client sees no other host', async (place) => {
@@ -346,28 +269,6 @@ test('a mock function sees only the call, also after the client was the global f
   replaceFetch(mock)
   expect([await answersOf(client, urls.slice(1)), mock.mock.calls.length]).toEqual([['mocked'], 1])
 })
-
-test.each(['before', 'after'])(
-  'a call that a wrapper holds ends with its signal, if fetch was replaced %s the client was made',
-  async (when) => {
-    const { registry, urls, requests, client: earlier } = await clientOfWeb()
-    replaceFetch(
-      (input, init) =>
-        new Promise((_resolve, reject) => {
-          init?.signal?.throwIfAborted()
-          const signal = init?.signal ?? (input as Request).signal
-          signal.addEventListener('abort', () => reject(signal.reason as Error))
-        }),
-    )
-    const client = when === 'before' ? createFetch(registry) : earlier
-    const stop = new AbortController()
-    const { signal } = stop
-    const calls = [...urls.map((url) => client(url, { signal })), client(new Request(urls[0]!, { signal }))]
-    stop.abort(Object.assign(new Error('stop'), { code: 'STOP' }))
-    const answers = await Promise.race([Promise.all(calls.map(answerOf)), setImmediate('still waiting')])
-    expect([answers, requests]).toEqual([['STOP', 'STOP', 'STOP'], []])
-  },
-)
 
 test('a client works on when the global fetch is removed', async () => {
   const { client, urls } = await clientOfWeb()

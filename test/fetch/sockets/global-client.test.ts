@@ -1,0 +1,129 @@
+import { Readable } from 'node:stream'
+import { expect, test, vi } from 'vitest'
+import { createFetch, dispatcher } from '../../../src/fetch/index.ts'
+import { echoes } from '../servers.ts'
+import { answerOf, clientOfWeb, real, replaceFetch, useWarnings } from '../wrapped.ts'
+
+const warnings = useWarnings()
+
+/** Lets one call in at a time. */
+function oneByOne(send: typeof fetch): typeof fetch {
+  let last: Promise<unknown> = Promise.resolve()
+  return (input, init) => {
+    const answer = last.then(() => send(input, init))
+    last = answer.catch(() => undefined)
+    return answer
+  }
+}
+
+test('with the option fetch, a full queue around the client sees each call once', async () => {
+  const { registry, urls, requests } = await clientOfWeb()
+  const client = createFetch(registry, { fetch })
+  let seen = 0
+  replaceFetch(oneByOne((url, init) => (seen++, client(url, init))))
+  const answers = await Promise.all([...urls, ...urls].map((url) => answerOf(fetch(url, { method: 'POST' }))))
+  expect([answers, seen, requests.length, warnings]).toEqual([Array(4).fill('real'), 4, 4, []])
+})
+
+test('with the option fetch, the client sends through it, and ignores the global one', async () => {
+  const { registry, urls } = await clientOfWeb()
+  const [given, global] = [vi.fn(real), vi.fn(real)]
+  replaceFetch(global)
+  const client = createFetch(registry, { fetch: given })
+  for (const url of urls) expect(await answerOf(client(url))).toBe('real')
+  expect([given.mock.calls.length, global.mock.calls.length]).toEqual([2, 0])
+})
+
+test('a call keeps its options when it passes a second client', async () => {
+  const { registry, client } = await clientOfWeb()
+  const global = createFetch(registry, { fetch })
+  replaceFetch(global)
+  expect(await answerOf(global('service://Web'))).toBe('real')
+  expect(await answerOf(client('service://Web', { requirement: '9.0.0' }))).toBe('ROLLCALL_CALL_NOVERSION')
+})
+
+test('the option fetch must be a function, and a dispatcher has none', async () => {
+  const { registry } = await clientOfWeb()
+  expect(() => createFetch(registry, { fetch: 'x' as never })).toThrow(/fetch.*must be a function/)
+  expect(() => dispatcher(registry, { fetch })).toThrow(/fetch/)
+})
+
+function withPath(url: string, change: (path: string) => string) {
+  const changed = new URL(url)
+  changed.pathname = change(changed.pathname)
+  return changed.href
+}
+
+const CHANGES: Record<string, [(url: string) => string, string]> = {
+  'adds a prefix': [(url) => withPath(url, (path) => `/v2${path}`), '/v2/a'],
+  'adds an ending': [(url) => withPath(url, (path) => `${path}.json`), '/a.json'],
+  'adds a prefix, and drops the fragment': [(url) => url.replace(/(\/\/[^/]+)([^#]*).*/, '$1/v2$2'), '/v2/a'],
+}
+
+const BODIES: Record<string, (send: typeof fetch, url: string, init?: RequestInit) => Promise<Response>> = {
+  options: (send, url, init) => send(url, init),
+  'a Request': (send, url, init) => send(new Request(url, init)),
+}
+
+const CASES = Object.keys(CHANGES).flatMap((change) =>
+  Object.keys(BODIES).flatMap((form) => [0, 1].map((at) => [change, form, at] as const)),
+)
+
+test.each(CASES)(
+  'a wrapper around the client that %s, with %s, does so once (URL %i)',
+  async (name, form, at) => {
+    const [change, path] = CHANGES[name]!
+    for (const body of [() => 'text', () => Readable.toWeb(Readable.from([Buffer.from('text')]))]) {
+      replaceFetch(real)
+      warnings.length = 0
+      const { client, urls, requests } = await clientOfWeb(echoes)
+      replaceFetch((input, init) =>
+        input instanceof Request
+          ? client(new Request(change(input.url), input))
+          : BODIES[form]!(client, change(input as string), init),
+      )
+      for (const _ of [1, 2]) {
+        const init = { method: 'PUT', body: body(), duplex: 'half' } as RequestInit
+        expect(await answerOf(fetch(urls[at]!, init))).toBe(`PUT ${path} text`)
+      }
+      expect([requests.length, warnings]).toEqual([2, [expect.stringContaining('the option fetch')]])
+    }
+  },
+)
+
+test('a call to a service is recognized by its fragment, whatever its path has become', async () => {
+  const { client, requests } = await clientOfWeb()
+  const hex = (path: string) => `/${Buffer.from(path).toString('hex')}`
+  replaceFetch((url, init) => client(withPath(url as string, hex), init))
+  for (const _ of [1, 2]) await answerOf(fetch('service://Web/a'))
+  expect(requests.map(({ url }) => url)).toEqual(['/2f61', '/2f61'])
+})
+
+test('a retry of a wrapper around the client has the new headers, and the prefix once', async () => {
+  const { client, requests } = await clientOfWeb()
+  let depth = 0
+  replaceFetch(async (url, init) => {
+    const prefixed = withPath(url as string, (path) => `/v2${path}`)
+    if (depth++ === 0) return client(prefixed, init)
+    await answerOf(client(prefixed, init))
+    return client(prefixed, { ...init, headers: { authorization: 'new' } })
+  })
+  await answerOf(fetch('service://Web/a'))
+  const sent = requests.map(({ url, headers }) => `${url} ${headers.authorization}`)
+  expect(sent).toEqual(['/v2/a undefined', '/v2/a new'])
+})
+
+test.each([0, 1])(
+  'a guard that asks the same server through the client stays in force (URL %i)',
+  async (at) => {
+    const { client, urls, requests } = await clientOfWeb()
+    replaceFetch(async (url, init) => {
+      for (const path of ['/token', '/allowed/a', '/aa'])
+        await answerOf(client(new URL(path, url as string), init))
+      return new Response('refused')
+    })
+    for (const _ of [1, 2]) expect(await answerOf(client(urls[at]!))).toBe('refused')
+    const asked = ['/token', '/allowed/a', '/aa']
+    expect([requests.map(({ url }) => url), warnings]).toEqual([[...asked, ...asked], []])
+  },
+)

@@ -1,0 +1,143 @@
+import { getEventListeners } from 'node:events'
+import { setImmediate } from 'node:timers/promises'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { createFetch } from '../../../src/fetch/index.ts'
+import { defineService } from '../../../src/index.ts'
+import { answerOf, clientOfWeb, real, replaceFetch, useWarnings } from '../wrapped.ts'
+
+const warnings = useWarnings()
+
+/** A wrapper that adds a token. It waits for `open`, and ignores the signal meanwhile. */
+function gated() {
+  let open = () => {}
+  const gate = new Promise<void>((resolve) => (open = resolve))
+  const passed: Promise<string>[] = []
+  const wrapper: typeof fetch = (url, init) => {
+    const answer = gate.then(() => real(url, { ...init, headers: { authorization: 'T' } }))
+    passed.push(answerOf(answer.then((response) => response.clone())))
+    return answer
+  }
+  return { wrapper, open, passed }
+}
+
+function useFakeTimers() {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
+}
+
+test('calls stay in a slow wrapper, and one warning after 10 s names the option', async () => {
+  const { client, urls, requests } = await clientOfWeb()
+  const { wrapper, open } = gated()
+  replaceFetch(wrapper)
+  useFakeTimers()
+  const calls = urls.flatMap((url) => ['GET', 'DELETE'].map((method) => answerOf(client(url, { method }))))
+  await vi.advanceTimersByTimeAsync(9_999)
+  expect(warnings).toEqual([])
+  await vi.advanceTimersByTimeAsync(60_000)
+  vi.useRealTimers()
+  expect([warnings, requests]).toEqual([[expect.stringMatching(/for 10 s.*the option fetch/)], []])
+  open()
+  expect(await Promise.all(calls)).toEqual(Array(4).fill('real'))
+  expect(requests.map(({ headers }) => headers.authorization)).toEqual(Array(4).fill('T'))
+})
+
+test('a slow service behind a wrapper causes no warning', async () => {
+  const { client, requests } = await clientOfWeb(() => undefined)
+  replaceFetch((url, init) => real(url, init))
+  useFakeTimers()
+  const stop = new AbortController()
+  const call = answerOf(client('service://Web', { timeoutMs: 60_000, signal: stop.signal }))
+  while (requests.length === 0) await setImmediate()
+  await vi.advanceTimersByTimeAsync(11_000)
+  stop.abort()
+  await call
+  expect(warnings).toEqual([])
+})
+
+test('a wrapper that has answered a call may hold the others without a warning', async () => {
+  const { client, urls } = await clientOfWeb()
+  replaceFetch((_, init) =>
+    init?.method === 'PUT' ? new Promise(() => {}) : Promise.resolve(new Response()),
+  )
+  useFakeTimers()
+  void client(urls[0]!, { method: 'PUT' })
+  await client(urls[0]!)
+  void client(urls[0]!, { method: 'PUT' })
+  await vi.advanceTimersByTimeAsync(11_000)
+  expect(warnings).toEqual([])
+})
+
+const PLACES = ['installed before the client', 'installed after the client', 'the option fetch']
+
+async function heldClient(place: string) {
+  const { registry, urls, requests } = await clientOfWeb()
+  const { wrapper, open, passed } = gated()
+  if (place === PLACES[0]) replaceFetch(wrapper)
+  const client = createFetch(registry, { domain: 'svc', fetch: place === PLACES[2] ? wrapper : undefined })
+  if (place === PLACES[1]) replaceFetch(wrapper)
+  return { client, urls, requests, open, passed }
+}
+
+const web = defineService({ name: 'Web', version: '1.0.0' })
+
+test.each(PLACES)('a held call ends with its signal, if the wrapper is %s', async (place) => {
+  const { client, urls, requests, open, passed } = await heldClient(place)
+  const stop = new AbortController()
+  const { signal } = stop
+  const calls = [
+    ...urls.map((url) => client(url, { signal })),
+    client(new Request(urls[0]!, { signal })),
+    client(web, '/a', { signal }),
+  ]
+  stop.abort(Object.assign(new Error('stop'), { code: 'STOP' }))
+  calls.push(client(urls[0]!, { signal }))
+  expect(await Promise.all(calls.map(answerOf))).toEqual(Array(5).fill('STOP'))
+  open()
+  expect([await Promise.all(passed), requests]).toEqual([Array(5).fill('STOP'), []])
+})
+
+test.each(PLACES)(
+  'a held call ends at its deadline and is never sent, if the wrapper is %s',
+  async (place) => {
+    const { client, requests, open, passed } = await heldClient(place)
+    const init = { method: 'POST', deadlineMs: 30 }
+    const calls = [client('service://Web', init), client('http://web.svc', init), client(web, '/', init)]
+    const timeouts = Array(3).fill('ROLLCALL_CALL_TIMEOUT')
+    expect(await Promise.all(calls.map(answerOf))).toEqual(timeouts)
+    open()
+    await Promise.all(passed)
+    expect(await answerOf(client('service://Web/later'))).toBe('real')
+    expect(requests.map(({ url }) => url)).toEqual(['/later'])
+  },
+)
+
+test('the deadline does not limit a wrapper that reads a long response', async () => {
+  const { client } = await clientOfWeb((_, response) => {
+    response.write('a')
+    setTimeout(() => response.end('b'), 1_200)
+  })
+  replaceFetch(async (url, init) => {
+    await setImmediate()
+    return new Response(await (await real(url, init)).text())
+  })
+  expect(await answerOf(client('service://Web', { deadlineMs: 1_000 }))).toBe('ab')
+})
+
+test('calls with one signal share one listener, and remove it', async () => {
+  const { client, urls } = await clientOfWeb()
+  replaceFetch(() => setImmediate(new Response()))
+  const { signal } = new AbortController()
+  const calls = Array.from({ length: 20 }, () => client(urls[0]!, { signal }))
+  expect(getEventListeners(signal, 'abort')).toHaveLength(1)
+  await Promise.all(calls)
+  await expect.poll(() => getEventListeners(signal, 'abort')).toEqual([])
+})
+
+test('a wrapper that heeds the signal can reject with an error of its own', async () => {
+  const { client, urls } = await clientOfWeb()
+  replaceFetch(async (_, init) => {
+    await new Promise((resolve) => init!.signal!.addEventListener('abort', resolve))
+    throw Object.assign(new Error('cancelled'), { code: 'OWN' })
+  })
+  expect(await answerOf(client(urls[0]!, { signal: AbortSignal.timeout(1) }))).toBe('OWN')
+})
