@@ -13,7 +13,7 @@ import { CALL_CHANNELS, CallError, type Attempt, type AttemptEnd, type CallEvent
 import type { CallPlan } from './options.ts'
 import { retryAfterMs } from './retry-after.ts'
 import type { RetryBudget } from './retry-budget.ts'
-import { notSentInTime } from './waiting.ts'
+import { heldTooLong } from './waiting.ts'
 
 export interface CallContext {
   readonly registry: Registry
@@ -92,7 +92,6 @@ export class Call {
     this.#context = context
     this.#request = request
     this.#deadline = request.plan.deadline?.at ?? Infinity
-    request.plan.deadline?.handOver()
     if (CHANNELS.start.hasSubscribers) CHANNELS.start.publish(this.#event)
   }
 
@@ -126,7 +125,7 @@ export class Call {
   begin(): Instance | undefined {
     // A wrapper of `fetch` has held the call so long that its caller has given up.
     if (this.#request.plan.deadline !== undefined && this.#isFresh && !this.#hasWaited && this.#leftMs === 0)
-      throw notSentInTime(this.#event.service)
+      throw heldTooLong(this.#event.service)
     if (this.#hasWaited)
       this.#request = { ...this.#request, service: this.#request.findService?.() ?? this.#request.service }
     const pick = this.#next ?? this.#acquire()
@@ -244,6 +243,7 @@ export class Call {
   /** The response is complete, or the call has ended with this error. Call it once. */
   end(error?: Error): void {
     this.#next?.release()
+    this.#request.plan.deadline?.takeBack()
     const isObserved = error !== undefined || CHANNELS.attempt.hasSubscribers || CHANNELS.end.hasSubscribers
     // The usual end. Nobody would read the record of this attempt.
     if (!isObserved) {

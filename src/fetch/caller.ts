@@ -23,8 +23,6 @@ const MAX_BUDGETS = 1_024
 
 /** Sends requests to services. Its calls share the connections and the retry budgets. */
 export class Caller {
-  /** Requests so far. */
-  sent = 0
   readonly #context: CallContext
   readonly #pools: Pools
   readonly #running = new Set<Exchange>()
@@ -58,7 +56,6 @@ export class Caller {
     handler: Dispatcher.DispatchHandler,
     findService?: CallRequest['findService'],
   ): void {
-    this.sent++
     this.#renewConnections()
     const { method, headers, body } = request
     const path = nonEmptyPath(request.path)
@@ -86,7 +83,6 @@ export class Caller {
 
   /** Sends a request to a host that is not a service, for example after a redirect. */
   sendToHost(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
-    this.sent++
     this.#renewConnections()
     return (this.#agent ??= new Agent()).dispatch(request, handler)
   }

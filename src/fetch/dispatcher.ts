@@ -18,6 +18,8 @@ export interface DispatcherParts {
   readonly caller: Caller
   /** Undefined: no host name stands for a service. */
   readonly domain: string | undefined
+  /** Called for each request, in the async context of its sender. */
+  readonly onDispatch?: () => void
 }
 
 /** An origin that stands for a service, whatever its host name is. */
@@ -73,8 +75,15 @@ export class ServiceDispatcher extends Dispatcher {
     return new ServiceDispatcher(this.parts, planOf(options, this.plan))
   }
 
+  /** @internal Whether the URL is that of the service for which `createFetch` has made this dispatcher. */
+  isBoundTo(url: string): boolean {
+    return this.bound !== undefined && URL.canParse(url) && new URL(url).origin === this.bound.origin
+  }
+
   override dispatch(options: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
     const request = HAS_SLOW_OPTIONS && this.bound === undefined ? Object.assign({}, options) : options
+    this.parts.onDispatch?.()
+    this.plan.deadline?.handOver()
     const service = this.serviceAt(request.origin)
     if (service === undefined) return this.parts.caller.sendToHost(request, modernHandler(handler))
     this.parts.caller.send(service, this.plan, request, modernHandler(handler), () =>
@@ -111,7 +120,7 @@ export class ServiceDispatcher extends Dispatcher {
 }
 
 /** The part of the host name before the domain. Undefined for any other origin. */
-function labelOf(origin: string, domain: string): string | undefined {
+export function labelOf(origin: string, domain: string): string | undefined {
   const [, host = ''] = /^http:\/\/([^/]+)\/?$/.exec(origin.toLowerCase()) ?? []
   return host.endsWith(`.${domain}`) ? host.slice(0, -domain.length - 1) : undefined
 }

@@ -9,8 +9,8 @@ import { GenerationCache } from '../registry/versions/generation-cache.ts'
 import { markOf } from './call-mark.ts'
 import { Caller } from './caller.ts'
 import { explained } from './dispatcher-support.ts'
-import { ServiceDispatcher } from './dispatcher.ts'
-import { GlobalFetch } from './global-fetch.ts'
+import { labelOf, ServiceDispatcher } from './dispatcher.ts'
+import { GlobalFetch, isPassedOn, noteDispatch } from './global-fetch.ts'
 import {
   planOf,
   resolveFetchOptions,
@@ -19,11 +19,10 @@ import {
   type RequestOptions,
 } from './options.ts'
 import { initOf, isRequest, urlOf } from './request-fields.ts'
-import { markOfPrepared } from './returned-call.ts'
+import { isPrepared } from './returned-call.ts'
 import { adaptedOption, type Fetch, type Send } from './runtime-fetch.ts'
 import { ServiceOrigins } from './service-origins.ts'
 import { Deadline, untilAbort } from './waiting.ts'
-import { WrapperWarnings } from './wrapper-warnings.ts'
 
 /** The options of `fetch`, and those of a call. */
 export interface ServiceRequestInit<Service = string>
@@ -80,8 +79,8 @@ const SCHEME = 'service://'
 export function createFetch(registry: Registry, defaults: FetchOptions = {}): ServiceFetch {
   const { caller: callerOptions, plan } = resolveFetchOptions(registry, defaults, ['fetch'])
   const caller = new Caller(registry, callerOptions, defaults.fetch)
-  const parts = { registry, caller, domain: defaults.domain }
-  const { send: sendOn, sendReturned } = senderOf(defaults.fetch, serviceFetch, caller)
+  const parts = { registry, caller, domain: defaults.domain, onDispatch: noteDispatch }
+  const { send: sendOn, sendReturned } = senderOf(defaults.fetch, serviceFetch)
   const routes = new GenerationCache<ServiceRef, Route>(MAX_ROUTES)
   const origins = new ServiceOrigins()
   let last: LastUrl | undefined
@@ -167,7 +166,7 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
     const returned = sendReturned(input, given)
     if (returned !== undefined) return returned
     // Another client has prepared this call, and sends it through this one.
-    if (markOfPrepared({ input, init: given }) !== undefined) return sendOn(input, given)
+    if (isPrepared({ input, init: given })) return sendOn(input, given)
     const url = urlOf(input)
     const target = targetOf(url)
     if (target !== undefined) return call(target, given, input)
@@ -175,10 +174,11 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
     const own = planOf(given ?? {}, plan)
     const started = fromNow(own)
     const dispatcher = new ServiceDispatcher(parts, started)
-    const host = URL.canParse(url) ? new URL(url).hostname : ''
-    if (!host.endsWith(`.${parts.domain}`)) return sendTo(toHost, url, '', dispatcher, given, input)
+    const { hostname = '', origin = '' } = URL.canParse(url) ? new URL(url) : {}
+    if (!hostname.endsWith(`.${parts.domain}`)) return sendTo(toHost, url, '', dispatcher, given, input)
+    const label = labelOf(origin, parts.domain)
     const answer = sendTo(toService, url, markOf(registry, '', own), dispatcher, given, input)
-    return started.deadline?.limit(answer, host.slice(0, -parts.domain.length - 1)) ?? answer
+    return label === undefined ? answer : (started.deadline?.limit(answer, label) ?? answer)
   }
 
   function serviceFetch(first: unknown, second?: unknown, third?: unknown): Promise<Response> {
@@ -205,9 +205,15 @@ interface Sender {
   readonly sendReturned: GlobalFetch['sendReturned']
 }
 
-function senderOf(fetch: Fetch | undefined, client: unknown, caller: Caller): Sender {
-  if (fetch !== undefined) return { send: adaptedOption(fetch), sendReturned: () => undefined }
-  const global = new GlobalFetch(client, new WrapperWarnings(() => caller.sent))
+function senderOf(fetch: Fetch | undefined, client: unknown): Sender {
+  if (fetch !== undefined) {
+    const send = adaptedOption(fetch)
+    return {
+      send,
+      sendReturned: (input, init) => (isPassedOn({ input, init }) ? send(input, init) : undefined),
+    }
+  }
+  const global = new GlobalFetch(client)
   return { send: global.send.bind(global), sendReturned: global.sendReturned.bind(global) }
 }
 

@@ -3,6 +3,7 @@ import { queueMicrotask } from '../base/timers.ts'
 import { markIn } from './call-mark.ts'
 import { initOf, isRequest, urlOf } from './request-fields.ts'
 import {
+  differsOnlyInPath,
   hasOurDispatcher,
   hrefOf,
   isSameCall,
@@ -11,13 +12,15 @@ import {
   type FetchCall,
 } from './returned-call.ts'
 import { adapted, type Fetch } from './runtime-fetch.ts'
-import type { WrapperWarnings } from './wrapper-warnings.ts'
+import { WrapperWarnings } from './wrapper-warnings.ts'
 
 /** A call that a client has passed to a later `fetch`. */
 interface Passed extends FetchCall {
   readonly by: GlobalFetch
   /** The URL with which it first came back. */
   returnedAs?: string
+  /** The wrapper has sent it, or another call, to a dispatcher. */
+  isSent?: boolean
 }
 
 /** Shows a call that a wrapper leads back to a client. Unused until there is a later `fetch`, because it slows all promises before Node 24. */
@@ -30,6 +33,22 @@ const MAX_ROUNDS = 16
 const passedOf = (init: RequestInit | undefined): Passed | undefined =>
   (init as { readonly [PASSED]?: Passed } | undefined)?.[PASSED] ?? passedOn.getStore()
 
+/** A dispatcher has got a request. */
+export function noteDispatch(): void {
+  const passed = passedOn.getStore()
+  if (passed !== undefined) passed.isSent = true
+}
+
+/** Whether a wrapper passes on the call that it has got. After it has sent that call, another path is a call of its own. */
+const continues = (passed: Passed, received: FetchCall): boolean =>
+  isSameCall(passed, received) || (passed.isSent !== true && differsOnlyInPath(passed, received))
+
+/** Whether a client has passed this call to the global `fetch`. */
+export function isPassedOn(call: FetchCall): boolean {
+  const passed = passedOf(call.init)
+  return passed !== undefined && continues(passed, call)
+}
+
 /**
  * Sends the calls of a client without the option `fetch`, through the global `fetch` of that moment. A call that was given to a
  * wrapper stays there, however long it takes. But the program may have made the client itself the global `fetch`, perhaps inside
@@ -39,15 +58,14 @@ export class GlobalFetch {
   readonly #found = globalThis.fetch
   readonly #first = adapted(this.#found)
   readonly #client: unknown
-  readonly #warnings: WrapperWarnings
+  readonly #warnings = new WrapperWarnings()
   /** The number of calls that are in a wrapper: by fragment for services, and by method and path for ordinary URLs. */
   readonly #open = new Map<string, number>()
   #isInstalled = false
   #later: { readonly global: Fetch; readonly send: Fetch } | undefined
 
-  constructor(client: unknown, warnings: WrapperWarnings) {
+  constructor(client: unknown) {
     this.#client = client
-    this.#warnings = warnings
     // `globalThis.fetch = createFetch(registry)`, before anything wraps it.
     queueMicrotask(() => (this.#isInstalled ||= globalThis.fetch === client))
   }
@@ -68,7 +86,7 @@ export class GlobalFetch {
     const hasReturned =
       passed === undefined
         ? this.#open.size > 0 && this.#open.has(markIn(urlOf(input)) ?? '')
-        : isSameCall(passed, { input, init })
+        : continues(passed, { input, init })
     if (!hasReturned) return undefined
     if (!this.#isInstalled && (passed?.by ?? this) === this) this.#warnings.callReturned()
     this.#isInstalled = true
@@ -93,7 +111,9 @@ export class GlobalFetch {
       // The options of the program stay as they are, unless the call may be an earlier one that has come back unnoticed.
       const isInDoubt = (this.#open.get(key) ?? 0) >= (hasAnswered ? MAX_ROUNDS : 1)
       const sent = hasOurDispatcher(passed) || isInDoubt ? marked(init, passed) : init
-      const wait = hasAnswered ? undefined : this.#warnings.watchFirstCall(() => hasAnswered)
+      const wait = hasAnswered
+        ? undefined
+        : this.#warnings.watchFirstCall(() => hasAnswered || passed.isSent === true)
       count(this.#open, key, 1)
       try {
         const response = await passedOn.run(passed, send, input, sent)
@@ -114,7 +134,8 @@ async function sendAsFirstReceived(send: Fetch, passed: Passed, received: FetchC
   passed.returnedAs ??= hrefOf(received)
   if (isFirstReturn && hasItsBody(passed, received)) return send(passed.input, passed.init)
   // A wrapper that sends a call again does so on purpose, for example with a new token or another path.
-  if (passed.returnedAs !== hrefOf(received) || passed.returnedAs === hrefOf(passed)) return send(input, init)
+  if (passed.returnedAs !== hrefOf(received) || placeOf(passed) === placeOf(received))
+    return send(input, init)
   const options = isRequest(input) ? await initOf(input, init) : init
   return send(urlOf(passed.input), { dispatcher: passed.init?.dispatcher as never, ...options })
 }

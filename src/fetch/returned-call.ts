@@ -28,16 +28,26 @@ const methodOf = ({ input, init }: FetchCall): string =>
 /** The method, and the URL without its query, to which a wrapper may add. */
 export const placeOf = (call: FetchCall): string => `${methodOf(call)} ${hrefOf(call).replace(/[?#].*/s, '')}`
 
-/**
- * Whether a wrapper that was given `passed` is passing that call on. A call to a service is known by its fragment, whatever its path
- * has become. An ordinary URL has none, so it must be unchanged, or show that the wrapper has made the same change twice.
- */
-export function isSameCall(passed: FetchCall, received: FetchCall): boolean {
-  if (methodOf(passed) !== methodOf(received)) return false
-  const mark = markOfPrepared(passed)
-  if (mark !== undefined && mark === markIn(urlOf(received.input)))
-    return originOf(passed) === originOf(received)
-  return repeatsAtMostOnePart(placeOf(passed), placeOf(received))
+const bodyOf = ({ init }: FetchCall): unknown => init?.body
+
+/** Whether `received` has the method and the URL of `passed`, or shows that a wrapper has made the same change to the path twice. */
+export const isSameCall = (passed: FetchCall, received: FetchCall): boolean =>
+  repeatsAtMostOnePart(placeOf(passed), placeOf(received))
+
+/** Whether `received` has all that a client has prepared for a call to a service, whatever its path has become. */
+export const differsOnlyInPath = (passed: FetchCall, received: FetchCall): boolean =>
+  markOfPrepared(passed) !== undefined &&
+  passed.init?.dispatcher === received.init?.dispatcher &&
+  [markOfPrepared, methodOf, originOf, bodyOf].every((partOf) => partOf(passed) === partOf(received))
+
+/** Whether the call is for the service of the dispatcher that it has. */
+export function isPrepared({ input, init }: FetchCall): boolean {
+  const dispatcher: unknown = init?.dispatcher
+  return (
+    dispatcher instanceof ServiceDispatcher &&
+    markIn(urlOf(input)) !== undefined &&
+    dispatcher.isBoundTo(urlOf(input))
+  )
 }
 
 const originOf = (call: FetchCall): string | undefined => /^[^/]*\/\/[^/?#]*/.exec(hrefOf(call))?.[0]
@@ -47,7 +57,7 @@ function repeatsAtMostOnePart(before: string, after: string): boolean {
   const added = after.length - before.length
   let equal = 0
   while (equal < before.length && before[equal] === after[equal]) equal++
-  // One doubled character, as in `/items/11` for `/items/1`, is rather another resource.
-  if (added < 0 || added === 1 || added > equal) return false
+  // One doubled letter or digit, as in `/items/11` for `/items/1`, is rather another resource.
+  if (added < 0 || added > equal || (added === 1 && after[equal] !== '/')) return false
   return after.slice(equal) === before.slice(equal - added)
 }

@@ -1,4 +1,5 @@
 // A wrapper of `fetch` may hold a call, and look neither at its signal nor at its deadline. These end the wait of the caller.
+import type { Timer } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
 import { systemClock } from '../base/time/system.ts'
 import { performance } from '../base/timers.ts'
@@ -44,7 +45,9 @@ export class Deadline {
   /** On the clock of `performance.now()`. */
   readonly at: number
   #isHandedOver = false
-  #stopTimer = (): void => undefined
+  /** Ends the wait of the caller. Undefined if it does not wait. */
+  #expire: (() => void) | undefined
+  #timer: Timer | undefined
 
   constructor(ms: number) {
     this.at = performance.now() + ms
@@ -53,25 +56,38 @@ export class Deadline {
   /** The call has reached the dispatcher, whose attempts keep the deadline from now on. */
   handOver(): void {
     this.#isHandedOver = true
-    this.#stopTimer()
+    this.#timer?.cancel()
   }
 
-  /** Settles like `answer`, or rejects if the call has not reached the dispatcher in time. */
+  /** The dispatcher is done. A wrapper may hold the call again, for example to get a new token. A long download is no reason to fail. */
+  takeBack(): void {
+    if (this.#expire !== undefined && performance.now() < this.at) this.#wait()
+  }
+
+  /** Settles like `answer`, or rejects if the call is in a wrapper at the deadline. */
   limit(answer: Promise<Response>, service: string): Promise<Response> {
-    if (this.#isHandedOver) return answer
     return new Promise((resolve, reject) => {
-      const wait = (): void => {
-        const leftMs = this.at - performance.now()
-        // A timer of Node may fire a little early.
-        if (leftMs <= 0) reject(notSentInTime(service))
-        else timer = setDeadline(systemClock, wait, Math.ceil(leftMs))
-      }
-      let timer = systemClock.setTimer(wait, 0)
-      this.#stopTimer = () => timer.cancel()
-      void answer.then(resolve, reject).finally(this.#stopTimer)
+      this.#expire = () => reject(heldTooLong(service))
+      if (!this.#isHandedOver) this.#wait()
+      void answer.then(resolve, reject).finally(() => {
+        this.#expire = undefined
+        this.#timer?.cancel()
+      })
     })
+  }
+
+  #wait(): void {
+    this.#timer?.cancel()
+    // A timer of Node may fire a little early.
+    const onExpiry = (): void => (performance.now() < this.at ? this.#wait() : this.#expire?.())
+    this.#timer = setDeadline(systemClock, onExpiry, Math.max(0, Math.ceil(this.at - performance.now())))
   }
 }
 
-export const notSentInTime = (service: string): CallError =>
-  new CallError('ROLLCALL_CALL_TIMEOUT', service, 'reached its deadline before it was sent', [])
+export const heldTooLong = (service: string): CallError =>
+  new CallError(
+    'ROLLCALL_CALL_TIMEOUT',
+    service,
+    'reached its deadline while it waited in fetch or a wrapper of it',
+    [],
+  )

@@ -8,14 +8,8 @@ const CURE =
 
 /** Tells the program that a client needs the option `fetch`. Each warning comes once, and changes nothing about a call. */
 export class WrapperWarnings {
-  readonly #sentCalls: () => number
   #hasReturned = false
   #hasWaited = false
-
-  /** @param sentCalls - how many calls have reached the dispatcher of the client */
-  constructor(sentCalls: () => number) {
-    this.#sentCalls = sentCalls
-  }
 
   callReturned(): void {
     if (!this.#hasReturned)
@@ -23,11 +17,10 @@ export class WrapperWarnings {
     this.#hasReturned = true
   }
 
-  /** For a call to a wrapper that has not answered yet. Cancel the timer when the call ends. */
-  watchFirstCall(hasAnswered: () => boolean): Timer {
-    const sentCalls = this.#sentCalls()
+  /** For a call to a wrapper that has let none through yet. Cancel the timer when the call ends. */
+  watchFirstCall(hasLetOneThrough: () => boolean): Timer {
     return backgroundClock.setTimer(() => {
-      if (this.#hasWaited || this.#hasReturned || hasAnswered() || this.#sentCalls() > sentCalls) return
+      if (this.#hasWaited || this.#hasReturned || hasLetOneThrough()) return
       this.#hasWaited = true
       warn(
         `A call has been in a wrapper of the global fetch for ${LONG_WAIT_MS / 1_000} s. If that wrapper is a full queue around the client, the call waits for ever.`,

@@ -62,10 +62,12 @@ export function guardSocket(
   }
   const send = (text: string): void => {
     socket.send(text)
-    if (text.length > BYTES_PER_PING)
-      extraPeriods = Math.max(extraPeriods, Math.floor(Buffer.byteLength(text) / BYTES_PER_PERIOD))
+    const periods = text.length > BYTES_PER_PING ? Math.floor(Buffer.byteLength(text) / BYTES_PER_PERIOD) : 0
+    extraPeriods = Math.max(extraPeriods, periods)
     sincePing += text.length
     if (sincePing >= BYTES_PER_PING) ping()
+    // The answer to an earlier ping of the program would look like the answer to the first one.
+    if (periods > 0) ping()
   }
   const sign = JSON.stringify({
     topic: 'rollcall/socket',

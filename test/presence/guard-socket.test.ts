@@ -39,9 +39,9 @@ test.each([
 })
 
 test.each([
-  [1, 6],
-  [2, 2],
-])('after %i of 2 answers, a client with a long message has %i periods', (answers, periods) => {
+  [2, 6],
+  [3, 2],
+])('after %i of 3 answers, a client with a long message has %i periods', (answers, periods) => {
   const { socket, send, lifetime } = guarded()
   vi.advanceTimersByTime(1_000)
   send({ json: 'x'.repeat(1024 * KIB) })

@@ -57,6 +57,7 @@ function withPath(url: string, change: (path: string) => string) {
 const CHANGES: Record<string, [(url: string) => string, string]> = {
   'adds a prefix': [(url) => withPath(url, (path) => `/v2${path}`), '/v2/a'],
   'adds an ending': [(url) => withPath(url, (path) => `${path}.json`), '/a.json'],
+  'adds a slash': [(url) => withPath(url, (path) => `${path}/`), '/a/'],
   'adds a prefix, and drops the fragment': [(url) => url.replace(/(\/\/[^/]+)([^#]*).*/, '$1/v2$2'), '/v2/a'],
 }
 
@@ -127,3 +128,48 @@ test.each([0, 1])(
     expect([requests.map(({ url }) => url), warnings]).toEqual([[...asked, ...asked], []])
   },
 )
+
+test('a login that a wrapper derives from the URL of a call is a call of its own', async () => {
+  const { client, requests } = await clientOfWeb()
+  replaceFetch(async (url, init) => {
+    const token = await answerOf(
+      client(
+        withPath(url as string, () => '/login'),
+        { method: 'POST' },
+      ),
+    )
+    return real(url, { ...init, headers: { authorization: token } })
+  })
+  for (const _ of [1, 2]) await answerOf(client('service://Web/pay', { method: 'POST' }))
+  const sent = requests.map(({ url, headers }) => `${url} ${headers.authorization}`)
+  expect(sent).toEqual(['/login undefined', '/pay real', '/login undefined', '/pay real'])
+})
+
+test.each([
+  ['path', (url: string) => url.replace('/new', '/old')],
+  ['name', (url: string) => url.replace('http://web.rollcall/new', 'service://Web/old')],
+])('a wrapper can fall back to another %s through the client', async (_, change) => {
+  const { client, requests } = await clientOfWeb()
+  replaceFetch(async (url, init) => {
+    await answerOf(real(url, init))
+    return client(change(url as string), init)
+  })
+  for (const _ of [1, 2]) await answerOf(client('service://Web/new'))
+  expect([requests.map(({ url }) => url), warnings]).toEqual([['/new', '/old', '/new', '/old'], []])
+})
+
+test('a call keeps its options when a wrapper passes it to a second client as a Request', async () => {
+  const { registry, client } = await clientOfWeb()
+  const global = createFetch(registry, { fetch })
+  replaceFetch((url, init) => global(new Request(url, init)))
+  expect(await answerOf(fetch('service://Web'))).toBe('real')
+  expect(await answerOf(client('service://Web', { requirement: '9.0.0' }))).toBe('ROLLCALL_CALL_NOVERSION')
+})
+
+test('a call keeps its options if its client has found another client as the global fetch', async () => {
+  const { registry, client } = await clientOfWeb()
+  replaceFetch(client)
+  expect(await answerOf(fetch('service://Web'))).toBe('real')
+  const later = createFetch(registry, { requirement: '9.0.0' })
+  expect(await answerOf(later('service://Web'))).toBe('ROLLCALL_CALL_NOVERSION')
+})

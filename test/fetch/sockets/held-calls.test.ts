@@ -141,3 +141,20 @@ test('a wrapper that heeds the signal can reject with an error of its own', asyn
   })
   expect(await answerOf(client(urls[0]!, { signal: AbortSignal.timeout(1) }))).toBe('OWN')
 })
+
+test('the deadline ends a call that a wrapper holds after its first response', async () => {
+  const { client, requests } = await clientOfWeb()
+  replaceFetch(async (url, init) => {
+    await answerOf(real(url, init))
+    return new Promise(() => {})
+  })
+  expect(await answerOf(client('service://Web', { deadlineMs: 1_000 }))).toBe('ROLLCALL_CALL_TIMEOUT')
+  expect(requests).toHaveLength(1)
+})
+
+test('the deadline is not for an ordinary host in the domain of the services', async () => {
+  const { registry } = await clientOfWeb()
+  const slow = () => new Promise<Response>((resolve) => setTimeout(resolve, 50, new Response('slow')))
+  const client = createFetch(registry, { domain: 'svc', deadlineMs: 1, fetch: slow })
+  expect(await answerOf(client('http://legacy.svc:8080'))).toBe('slow')
+})
