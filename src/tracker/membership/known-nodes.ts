@@ -13,6 +13,7 @@ import { WriteRates } from '../trust/write-rates.ts'
 import type { Report } from '../types.ts'
 import { Acquaintances } from './acquaintances.ts'
 import { Directory } from './directory.ts'
+import { EarlyBeats } from './early-beats.ts'
 import { Holdings } from './holdings.ts'
 
 /** All that this node remembers of itself and of others. */
@@ -21,6 +22,7 @@ export class KnownNodes {
   readonly budget: MemoryBudget
   readonly verified: VerifiedReplica
   readonly holdings: Holdings
+  readonly earlyBeats: EarlyBeats
   readonly signedHeads: SignedHeads
   readonly membership: Membership
   readonly suspicions: Suspicions
@@ -44,6 +46,7 @@ export class KnownNodes {
     this.suspicions = new Suspicions(options, this.membership)
     this.directory = new Directory(transport.id, clock, this.replica, this.membership, this.suspicions)
     this.holdings = new Holdings(options, this, report)
+    this.earlyBeats = new EarlyBeats(options.maxReplicaBytes)
     this.writeRates = new WriteRates(options)
     this.refusals = new Refusals(clock)
     this.refetches = new Refusals(clock)
@@ -73,6 +76,7 @@ export class KnownNodes {
   /** An incarnation of the node is over, but the node may still be a member. */
   forgetEntries(node: NodeId): void {
     this.holdings.forget(node)
+    this.earlyBeats.forget(node)
     this.refusals.forget(node)
     this.refetches.forget(node)
     this.directory.delete(node)

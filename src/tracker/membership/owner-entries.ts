@@ -1,6 +1,6 @@
 import type { Entry, NodeId, SignedHead } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
-import type { Change } from '../../core/owner-state.ts'
+import { NO_HEAD, type Change } from '../../core/owner-state.ts'
 import type { RollcallErrorCode } from '../../base/errors.ts'
 import type { ExcerptWrites } from '../../wire/excerpt.ts'
 import type { ReceivedBeat } from '../../wire/gossip.ts'
@@ -17,6 +17,9 @@ import { reportDiff } from './report-diff.ts'
  */
 const SYNC_BYTES_PER_MS = 8_000
 const MAX_SYNC_WAIT_MS = 2_000
+
+/** What became of a frame. */
+type Outcome = 'applied' | 'gap' | 'other'
 
 export interface OwnerEntriesPorts {
   readonly report: Report
@@ -82,7 +85,8 @@ export class OwnerEntries {
       this.receiveFrame(owner, via, beat, head, owner)
     if (!this.receiveHead(owner, via, head, this.#options.clock.now())) return
     this.#known.membership.noteVersion(owner, head.incarnation, head.version)
-    this.receiveFrame(owner, via, excerpt ?? beat, head, owner)
+    const kind = this.receiveFrame(owner, via, excerpt ?? beat, head, owner)
+    if (kind === 'gap') this.#known.earlyBeats.add(owner, via, beat)
     this.#members.tell(owner, { is: 'delivered', via })
   }
 
@@ -126,7 +130,7 @@ export class OwnerEntries {
   }
 
   /**
-   * Applies a frame or an excerpt of `owner` that `via` delivered.
+   * Applies a frame or an excerpt of `owner` that `via` delivered, and then the beats that have waited for it.
    *
    * @param head - the owner's signed head at the end of the frame
    * @param author - who wrote the frame: the owner in a beat, which nobody can change on its way
@@ -137,9 +141,26 @@ export class OwnerEntries {
     frame: HashedFrame | ExcerptWrites,
     head: SignedHead,
     author = via,
-  ): void {
+  ): Outcome {
+    const { replica, earlyBeats } = this.#known
+    const outcome = this.#apply(owner, via, frame, head, author)
+    for (let last = outcome; last === 'applied';) {
+      const next = earlyBeats.takeNext(owner, replica.head(owner) ?? NO_HEAD)
+      if (next === undefined) break
+      last = this.#apply(owner, next.via, next.beat, next.beat.head, owner)
+    }
+    return outcome
+  }
+
+  #apply(
+    owner: NodeId,
+    via: NodeId,
+    frame: HashedFrame | ExcerptWrites,
+    head: SignedHead,
+    author: NodeId,
+  ): Outcome {
     const { replica, holdings, membership } = this.#known
-    if (!this.#mayWrite(owner, head)) return
+    if (!this.#mayWrite(owner, head)) return 'other'
     const received =
       'leftOut' in frame
         ? holdings.receiveExcerpt(owner, frame, head)
@@ -157,6 +178,7 @@ export class OwnerEntries {
       if (replica.isVisible(owner)) reportDiff(this.#ports.report, owner, received.change)
       if (this.#known.refusals.forget(owner)) this.#members.tell(owner, { is: 'withinLimits' })
     } else if (this.#known.isBehind(owner)) this.#ports.behind(owner, via)
+    return received.kind === 'applied' || received.kind === 'gap' ? received.kind : 'other'
   }
 
   /**
