@@ -1,7 +1,7 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import type { Channel, ChannelPurpose } from '../../tracker/ports.ts'
-import { GossipWindow } from '../shared/gossip-window.ts'
+import { GossipQueue } from '../shared/gossip-queue.ts'
 import { ChannelTable } from './channel-table.ts'
 import type { ChannelSignal } from './channel-table.ts'
 import { ReliableStream } from './reliable-stream.ts'
@@ -64,10 +64,10 @@ export class ConnectionEnd {
   #dialled: { accepted(): void; broken?(): void } | undefined
   /** Gossip that overtook the acceptance. */
   #early: (() => void)[] = []
-  #window: GossipWindow | undefined
+  #queue: GossipQueue<Gossip> | undefined
   #heardAt = 0
   #keepAlive: Timer | undefined
-  #pings: ((answered: boolean) => void)[] = []
+  readonly #pings: ((answered: boolean) => void)[] = []
 
   private constructor(settings: NetworkSettings, local: Process, remote: Process, firstNumber: 1 | 2) {
     this.#settings = settings
@@ -122,11 +122,13 @@ export class ConnectionEnd {
   gossip(gossip: Gossip): void {
     const { clock, realistic } = this.#settings
     if (realistic) {
-      const { payload } = gossip
-      this.#window ??= new GossipWindow(this.local.clock, () => this.ping())
-      this.#window.add(payload.length, () =>
-        this.#send({ kind: 'gossip', gossip }, { kind: 'gossip', payload }),
-      )
+      this.#queue ??= new GossipQueue(this.local.clock, {
+        send: (each) =>
+          this.#send({ kind: 'gossip', gossip: each }, { kind: 'gossip', payload: each.payload }),
+        drained: () => Promise.resolve(),
+        askReceipt: () => this.ping(),
+      })
+      this.#queue.add(gossip, gossip.payload.length)
       return
     }
     const copies = deliveryDelays(this.#settings, {
@@ -149,7 +151,7 @@ export class ConnectionEnd {
 
   /** Sends the gossip that waits for room. */
   flush(): void {
-    this.#window?.flush()
+    this.#queue?.flush()
   }
 
   receiveGossip(gossip: Gossip, isRepeat: boolean): void {
@@ -198,6 +200,8 @@ export class ConnectionEnd {
       return
     }
     this.#heardAt = this.local.clock.now()
+    // The queue hears its own receipts, after it has counted them.
+    if (piece.kind !== 'pong') this.#queue?.heard()
     switch (piece.kind) {
       case 'accept':
         this.#open()
@@ -219,7 +223,7 @@ export class ConnectionEnd {
         this.#send({ kind: 'pong' })
         return
       case 'pong':
-        this.#answerPings(true)
+        this.#pings.shift()?.(true)
         return
       case 'open':
       case 'opened':
@@ -273,13 +277,7 @@ export class ConnectionEnd {
   #markClosed(why: string): void {
     this.#state = 'closed'
     this.#keepAlive?.cancel()
-    this.#answerPings(false)
+    for (const resolve of this.#pings.splice(0)) resolve(false)
     this.#channels.fail(why)
-  }
-
-  #answerPings(answered: boolean): void {
-    const pings = this.#pings
-    this.#pings = []
-    for (const resolve of pings) resolve(answered)
   }
 }

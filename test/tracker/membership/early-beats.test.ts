@@ -37,7 +37,7 @@ function beat(from: number, to: number, { incarnation = 7, bytes = 0 } = {}) {
 }
 
 /** The versions that follow each other from `version` on. */
-function run(beats: EarlyBeats, owner: string, version: number) {
+function run(beats: EarlyBeats, owner: string, version: number): number[] {
   const next = beats.takeNext(owner, { incarnation: 7, version })?.beat.to
   return next === undefined ? [] : [next, ...run(beats, owner, next)]
 }

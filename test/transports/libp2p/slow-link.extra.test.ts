@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Monitor } from '../../../src/index.ts'
 import { portOf, startRegistry } from './dialling/started-registries.ts'
@@ -73,3 +74,20 @@ test('after the wall clock jumped by a night, a new connection carries gossip', 
   await until('the service arrives', () => a.lookup('Late').ok)
   expect(a.tracker.nodeInfo(b.tracker.id)?.status).toBe('up')
 })
+
+test('a link of 256 kbit/s holds a few seconds of gossip, and the lists agree after the writes', async () => {
+  const a = await startRegistry({ flush: 'eager' })
+  const link = await linkTo(portOf(a), 32, 0)
+  const b = await startRegistry({ advertise, join: link.address, joinTimeoutMs: 20_000 })
+  using monitor = new Monitor()
+  a.tracker.track(monitor, 'room', 'user', { round: -1 })
+  await until('the entry has arrived', () => b.tracker.count('room') === 1)
+  let heldMs = 0
+  for (let round = 0; round < 100; round++) {
+    a.tracker.update(monitor, 'room', 'user', { round, about: randomBytes(5_000).toString('hex') })
+    await sleep(50)
+    heldMs = Math.max(heldMs, link.down.freeAt - performance.now())
+  }
+  expect(heldMs).toBeLessThan(3_000)
+  await vi.waitFor(() => expect(b.tracker.list('room')[0]?.meta).toMatchObject({ round: 99 }), 30_000)
+}, 60_000)

@@ -15,18 +15,31 @@ const PURPOSES: readonly ChannelPurpose[] = ['sync', 'probe', 'view']
 /** Open channels per peer, purpose and direction. The tracker opens a handful; the rest is for channels that close slowly. */
 const MAX_CHANNELS = 64
 
+/** What the gossip of a node knows of its links. */
+interface Links {
+  heard(peer: NodeId): void
+  isLinkFull(peer: NodeId): boolean
+}
+
 /** Accepts and opens the channels of one node. */
 export class Channels {
   readonly #node: NodeLike
   readonly #adapter: StreamAdapter
   readonly #cluster: string
   readonly #limits: ChannelLimits
+  readonly #links: () => Links | undefined
   readonly #open = new Set<FramedChannel>()
   /** Protocols that this node accepts here. Another transport may use the same libp2p node. */
   readonly #accepted: string[] = []
   readonly #stopped = new AbortController()
 
-  constructor({ node, major }: CheckedStack, cluster: string, limits: ChannelLimits) {
+  constructor(
+    { node, major }: CheckedStack,
+    cluster: string,
+    limits: ChannelLimits,
+    links: () => Links | undefined,
+  ) {
+    this.#links = links
     this.#node = node
     this.#adapter = new StreamAdapter(major)
     this.#cluster = cluster
@@ -85,11 +98,11 @@ export class Channels {
   }
 
   #add(connection: ConnectionLike, purpose: ChannelPurpose, stream: ByteStream): FramedChannel {
+    const [peer, links] = [connection.remotePeer.toString(), this.#links()]
+    const askReceipt = (signal: AbortSignal): Promise<void> => this.flush(connection, signal)
     const paced =
-      purpose === 'probe'
-        ? stream
-        : new PacedStream(stream, (signal) => this.flush(connection, signal), systemClock)
-    const channel = new FramedChannel(paced, this.#limits)
+      purpose === 'probe' ? stream : new PacedStream(stream, askReceipt, systemClock, links?.isLinkFull(peer))
+    const channel = new FramedChannel(paced, this.#limits, () => links?.heard(peer))
     this.#open.add(channel)
     void channel.done.then(() => this.#open.delete(channel))
     if (this.#stopped.signal.aborted) channel.abort(this.#stopped.signal.reason as Error)

@@ -69,6 +69,7 @@ export class FramedChannel implements Channel {
 
   readonly #stream: ByteStream
   readonly #limits: ChannelLimits
+  readonly #heard: (() => void) | undefined
   #resolveDone: () => void = () => undefined
   /**
    * Each function rejects one pending read or write when the channel breaks. One promise shared by all of them would
@@ -87,7 +88,9 @@ export class FramedChannel implements Channel {
   #linger: NodeJS.Timeout | undefined
   #buffered: Uint8Array = new Uint8Array(0)
 
-  constructor(stream: ByteStream, limits: ChannelLimits) {
+  /** @param heard - called whenever bytes have arrived */
+  constructor(stream: ByteStream, limits: ChannelLimits, heard?: () => void) {
+    this.#heard = heard
     this.#stream = stream
     this.#limits = limits
     this.done = new Promise((resolve) => (this.#resolveDone = resolve))
@@ -247,6 +250,7 @@ export class FramedChannel implements Channel {
         throw this.#fail(syncError('the connection dropped before the peer closed the channel'))
       pieces.push(step.value)
       have += step.value.length
+      this.#heard?.()
       this.#onProgress?.(step.value.length, 'received')
     }
     const all = pieces.length === 1 ? this.#buffered : concat(pieces, have)

@@ -109,7 +109,7 @@ export interface GossipMessage {
  * The outbound gossip stream to a peer. Gossipsub 14 queues data in `pushable`, and holds one piece in `sendingData`
  * while the peer's window is full. Gossipsub 17 uses the write buffer of the stream.
  */
-interface OutboundLike {
+export interface OutboundLike {
   readonly rawStream: StreamLike & { readonly writeBufferLength?: number; readonly sendingData?: unknown }
   readonly pushable?: { readonly readableLength: number }
 }

@@ -51,3 +51,18 @@ test('a small sync needs no receipt, and a fast link needs few', async () => {
   expect((await send(16_000, 100_000, 1)).receipts).toBe(0)
   expect((await send(20_000_000, 100_000, 1)).receipts).toBeLessThan(15)
 })
+
+test('on a link that is known to be full, a sync begins with 4 KiB', async () => {
+  const write = () => Promise.resolve()
+  let receipts = 0
+  const stream = new PacedStream(
+    { write } as never,
+    () => new Promise(() => receipts++),
+    new VirtualClock(),
+    true,
+  )
+  await stream.write(new Uint8Array(4_096))
+  expect([receipts, stream.pieceBytes]).toEqual([0, 1_024])
+  void stream.write(new Uint8Array(1))
+  await expect.poll(() => receipts).toBe(1)
+})

@@ -1,7 +1,7 @@
 // Gossipsub does not tell whether its streams are open or empty, so these functions read its maps. Gossipsub 16.0.2 no longer
 // uses a closed stream. But no version has a public way to ask, up to 17.1.1.
 import type { NodeId } from '../../../../core/frame.ts'
-import type { PubsubLike, StreamLike } from '../libp2p-node.ts'
+import type { OutboundLike, PubsubLike, StreamLike } from '../libp2p-node.ts'
 import { warnOfMissingHook } from './missing-hook.ts'
 
 function isOpen(stream: StreamLike | undefined, side: 'readStatus' | 'writeStatus'): boolean {
@@ -15,14 +15,15 @@ export function checkStreamMaps(service: unknown): void {
       warnOfMissingHook(`${name} in gossipsub`, 'a lost gossip stream is not repaired')
 }
 
-/** Whether an open stream holds data that has not left for its socket. */
-export function hasUnsentData({ streamsOutbound }: PubsubLike): boolean {
-  return [...(streamsOutbound?.values() ?? [])].some(({ rawStream, pushable }) => {
-    const { writeBufferLength = 0, sendingData } = rawStream
-    const isWaiting = (pushable?.readableLength ?? 0) + writeBufferLength > 0 || Boolean(sendingData)
-    return isWaiting && isOpen(rawStream, 'writeStatus')
-  })
+/** Whether a stream is open, and holds data that has not left for its socket. */
+export function holdsData({ rawStream, pushable }: OutboundLike): boolean {
+  const { writeBufferLength = 0, sendingData } = rawStream
+  const isWaiting = (pushable?.readableLength ?? 0) + writeBufferLength > 0 || Boolean(sendingData)
+  return isWaiting && isOpen(rawStream, 'writeStatus')
 }
+
+export const hasUnsentData = ({ streamsOutbound }: PubsubLike): boolean =>
+  [...(streamsOutbound?.values() ?? [])].some(holdsData)
 
 export function isOutboundOpen({ peers, streamsOutbound }: PubsubLike, peer: NodeId): boolean {
   if (peers === undefined || streamsOutbound === undefined) return true

@@ -1,0 +1,179 @@
+import { expect, test } from 'vitest'
+import { Bandwidth } from '../../src/testing/bandwidth.ts'
+import { VirtualClock } from '../../src/testing/index.ts'
+import { GossipQueue } from '../../src/transports/shared/gossip-queue.ts'
+
+function setUp(bytesPerSecond: number, roundTripMs = 20) {
+  const clock = new VirtualClock()
+  const bandwidth = new Bandwidth()
+  const link = {
+    bytesPerSecond,
+    /** When the neighbour reads what has arrived at this time. */
+    readsAt: (at: number) => at,
+    drained: () => Promise.resolve(),
+    /** The neighbour writes too. */
+    isHeard: false,
+    receipts: 0,
+    sent: [] as number[],
+    /** The longest time that the link held a message, and that from `add` until the neighbour read it. */
+    heldMs: 0,
+    delayMs: 0,
+  }
+  const carry = (bytes: number) =>
+    bandwidth.delayMs({ payload: new Uint8Array(bytes) } as never, link.bytesPerSecond, clock.now())
+  const queue = new GossipQueue<{ number: number; bytes: number; at: number }>(clock, {
+    send: ({ number, bytes, at }) => {
+      const ms = carry(bytes)
+      link.sent.push(number)
+      link.heldMs = Math.max(link.heldMs, ms)
+      link.delayMs = Math.max(link.delayMs, link.readsAt(clock.now() + ms) - at)
+    },
+    drained: () => link.drained(),
+    askReceipt: () => {
+      link.receipts++
+      const ms = link.readsAt(clock.now() + carry(0)) + roundTripMs - clock.now()
+      return new Promise<void>((resolve) => clock.setTimer(resolve, ms))
+    },
+  })
+  let count = 0
+  /** Adds so many messages, one in each `everyMs`. */
+  const write = async (messages: number, bytes: number, everyMs: number) => {
+    for (let n = 0; n < messages; n++) {
+      queue.add({ number: count++, bytes, at: clock.now() }, bytes)
+      if (link.isHeard) queue.heard()
+      if (everyMs > 0) await clock.advance(everyMs)
+    }
+  }
+  return { clock, queue, link, write }
+}
+
+const upTo = (count: number) => Array.from({ length: count }, (_, n) => n)
+
+test('a fast link gets a sudden burst of 8 MB whole and in order', async () => {
+  const { clock, link, write } = setUp(100e6)
+  await write(32, 250_000, 0)
+  await clock.advance(1_000)
+  expect(link.sent).toEqual(upTo(32))
+})
+
+test('a busy fast link needs one receipt in two seconds, and delays nothing', async () => {
+  const { link, write } = setUp(100e6)
+  link.isHeard = true
+  await write(1_200, 2_000, 50)
+  expect(link.sent).toHaveLength(1_200)
+  expect(link.receipts).toBeLessThanOrEqual(36)
+  expect(link.delayMs).toBeLessThan(1)
+})
+
+test('small messages and the first 8 KiB need no receipt', async () => {
+  const { link, write } = setUp(100e6)
+  await write(1_000, 256, 100)
+  await write(8, 1_024, 100)
+  expect([link.sent.length, link.receipts]).toEqual([1_008, 0])
+})
+
+test.each([false, true])(
+  'a slow link holds a few seconds of gossip, and all small messages pass (the neighbour writes: %s)',
+  async (isHeard) => {
+    const { clock, link, write } = setUp(16_000)
+    link.isHeard = isHeard
+    await write(1_200, 2_000, 50)
+    expect(link.heldMs).toBeLessThan(2_000)
+    expect(link.delayMs).toBeLessThan(isHeard ? 5_000 : 10_000)
+    await write(1, 150, 0)
+    await clock.advance(1_000)
+    expect(link.sent.at(-1)).toBe(1_200)
+  },
+)
+
+test('a link that was fast holds no more than its last window', async () => {
+  const { link, write } = setUp(100e6)
+  await write(200, 1_000, 50)
+  link.bytesPerSecond = 16_000
+  await write(1_200, 2_000, 50)
+  expect(link.heldMs).toBeLessThan(12_000)
+  link.heldMs = 0
+  await write(200, 2_000, 50)
+  expect(link.heldMs).toBeLessThan(2_000)
+})
+
+test('a full link gets one beat in four seconds for a while, and then all again', async () => {
+  const { link, write } = setUp(2_000)
+  link.isHeard = true
+  await write(16, 2_000, 250)
+  link.bytesPerSecond = 100e6
+  await write(40, 2_000, 250)
+  link.sent.length = 0
+  await write(32, 2_000, 250)
+  expect(link.sent).toHaveLength(2)
+  await write(16, 2_000, 250)
+  link.sent.length = 0
+  await write(32, 2_000, 250)
+  expect(link.sent).toHaveLength(32)
+})
+
+test.each([
+  [2_000, 12_000, 1_500],
+  [2_000, 40_000, 500],
+  [2_000, 1_000, 20],
+  [4_000, 36_000, 1_500],
+  [10_000, 250_000, 1_500],
+])(
+  'a neighbour with jobs of %i ms misses no beat of %i bytes in each %i ms',
+  async (jobMs, bytes, everyMs) => {
+    const { clock, link, write } = setUp(100e6)
+    await write(6_000 / everyMs, bytes, everyMs)
+    link.readsAt = (at) => Math.ceil(at / jobMs) * jobMs
+    await write(60_000 / everyMs, bytes, everyMs)
+    await clock.advance(2 * jobMs)
+    expect(link.sent).toEqual(upTo(66_000 / everyMs))
+    expect(link.delayMs).toBeLessThanOrEqual(2 * jobMs + 100)
+  },
+)
+
+test('at most 8 MiB wait for a neighbour that reads nothing', async () => {
+  const { queue, link, write } = setUp(100e6)
+  link.readsAt = () => 1e9
+  await write(100, 250_000, 1_000)
+  queue.flush()
+  expect(link.sent.length).toBeLessThan(38)
+  expect(link.sent.at(-1)).toBe(99)
+})
+
+test('a small message keeps its place for a second, and then overtakes', async () => {
+  const { clock, link, write } = setUp(1_000)
+  await write(3, 40_000, 0)
+  await write(1, 100, 999)
+  expect(link.sent).toEqual([0, 1])
+  await clock.advance(1)
+  expect(link.sent).toEqual([0, 1, 3])
+})
+
+test('a receipt is requested only when the messages before it have left, and no beat passes it', async () => {
+  const { clock, link, write } = setUp(100e6)
+  await write(1, 9_000, 100)
+  let drain = () => {}
+  link.drained = () => new Promise((resolve) => (drain = resolve))
+  link.receipts = 0
+  await write(2, 30_000, 100)
+  expect([link.sent, link.receipts]).toEqual([[0, 1], 0])
+  drain()
+  await clock.advance(1)
+  expect([link.sent, link.receipts]).toEqual([[0, 1, 2], 1])
+})
+
+test('flush sends what waits', async () => {
+  const { queue, link, write } = setUp(1_000)
+  await write(5, 40_000, 0)
+  expect(link.sent).toEqual([0])
+  queue.flush()
+  expect(link.sent).toEqual(upTo(5))
+})
+
+test.each([300, 1_200])('a fast link with a round trip of %i ms is not taken for a full one', async (ms) => {
+  const { clock, link, write } = setUp(100e6, ms)
+  link.isHeard = true
+  await write(600, 2_000, 50)
+  await clock.advance(2_000)
+  expect(link.sent).toEqual(upTo(600))
+})
