@@ -161,6 +161,8 @@ export interface Transport {
   learn(peer: NodeId, addresses: readonly string[], source?: NodeId, waitMs?: number): void
   /** Stops dialling a node that left or was purged. */
   forget(peer: NodeId): void
+  /** @internal The node was purged, but may be on the other side of a network split. It is dialled rarely, and failures are not reported. */
+  demote?(peer: NodeId): void
   /**
    * Whether this node may know a node. Whatever it hears of another one is ignored. The answer may change at any time.
    */

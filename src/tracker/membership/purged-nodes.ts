@@ -6,7 +6,7 @@ import type { Transport } from '../ports.ts'
 const MAX_NODES = 32
 
 /**
- * Nodes that were purged, and that the transport still dials. The network may be split, by a firewall too. If no seed
+ * Nodes that were purged, and that the transport still dials now and then. The network may be split, by a firewall too. If no seed
  * is alive, these nodes are the only way to reconnect after that.
  */
 export class PurgedNodes {
@@ -30,6 +30,7 @@ export class PurgedNodes {
    */
   add(node: NodeId, despiteRefusals: boolean, hasRefused: boolean): void {
     this.#nodes.set(node, { despiteRefusals, hasRefused })
+    this.#transport.demote?.(node)
     const nodes = this.#nodes.size > MAX_NODES ? [...this.#nodes] : []
     const dropped = nodes.find(([, each]) => each.hasRefused) ?? nodes[0]
     if (dropped !== undefined) this.#stopDialling(dropped[0])

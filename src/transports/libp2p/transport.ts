@@ -21,7 +21,7 @@ import { Peers } from './peers.ts'
 import { ProblemReports, type RefusalListener } from './problem-reports.ts'
 import type { Access } from './stack/access.ts'
 import { fingerprintsOf } from './stack/fingerprints.ts'
-import { limitBacklog } from './stack/internals/gossip-backlog.ts'
+import { limitBacklog, type Backlog } from './stack/internals/gossip-backlog.ts'
 import { isFlooding, missingLimits } from './stack/internals/gossip-settings.ts'
 import { spareHeartbeat } from './stack/internals/heartbeat.ts'
 import { Keys } from './stack/keys.ts'
@@ -57,7 +57,7 @@ export class Libp2pTransport implements Transport {
   readonly #gossip: Gossip
   readonly #peers: Peers
   readonly #watchdog: Watchdog
-  readonly #sendBacklog: (() => void) | undefined
+  readonly #backlog: Backlog | undefined
   #events: TransportEvents | undefined
   #starting: Promise<void> | undefined
   #stopping: Promise<void> | undefined
@@ -73,10 +73,15 @@ export class Libp2pTransport implements Transport {
     this.#access = access
     this.#isOwnNode = isOwn
     this.#keys = new Keys(stack.privateKey, options.cluster)
-    this.#channels = new Channels(stack, options.cluster, {
-      maxMessageBytes: options.maxMessageBytes,
-      stallMs: options.channelStallMs,
-    })
+    this.#channels = new Channels(
+      stack,
+      options.cluster,
+      {
+        maxMessageBytes: options.maxMessageBytes,
+        stallMs: options.channelStallMs,
+      },
+      () => this.#backlog,
+    )
     this.#reports = new ProblemReports((where, error) => this.#events?.problem(where, error))
     if (refusalListener !== undefined) {
       refusalListener.onRefused = (where, reason, code) => this.#reports.refused(where, reason, code)
@@ -91,7 +96,7 @@ export class Libp2pTransport implements Transport {
       events: () => this.#events,
     })
     this.#watchdog = this.#createWatchdog()
-    if (isOwn) this.#sendBacklog = limitBacklog(stack.pubsub, (peer) => this.#askReceipt(peer))
+    if (isOwn) this.#backlog = limitBacklog(stack.pubsub, (peer) => this.#askReceipt(peer))
   }
 
   #createGossip(): Gossip {
@@ -163,7 +168,7 @@ export class Libp2pTransport implements Transport {
    * Call it before `stop`: a peer that writes to a closed connection gets an error, and loses what it has not read yet.
    */
   async flush(): Promise<void> {
-    this.#sendBacklog?.()
+    this.#backlog?.flush()
     await this.#gossip.flush()
     await Promise.all(this.neighbours().map((peer) => this.#askReceipt(peer)))
   }
@@ -205,6 +210,11 @@ export class Libp2pTransport implements Transport {
   forget(peer: NodeId): void {
     this.#peers.forget(peer)
     this.#watchdog.forget(peer)
+  }
+
+  /** @internal */
+  demote(peer: NodeId): void {
+    this.#peers.mesh.scheduler.demote(peer)
   }
 
   allows(node: NodeId): boolean {

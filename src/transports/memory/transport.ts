@@ -176,7 +176,8 @@ export class MemoryTransport implements Transport {
     const isUsable = (address: string): boolean => address.startsWith(SCHEME) && address !== this.address
     // The list itself if possible, because a copy for each known node would take memory.
     const usable = addresses.every(isUsable) ? addresses : addresses.filter(isUsable)
-    if (usable.length === 0 || this.#known.get(peer)?.join() === usable.join()) return
+    const isKnown = this.#known.get(peer)?.join() === usable.join()
+    if (usable.length === 0 || (isKnown && this.#scheduler.peer(peer)?.isPurged !== true)) return
     this.#known.set(peer, usable)
     this.#scheduler.learn(peer)
   }
@@ -185,6 +186,11 @@ export class MemoryTransport implements Transport {
     this.#known.delete(peer)
     this.#met.delete(peer)
     this.#scheduler.forget(peer)
+  }
+
+  /** @internal */
+  demote(peer: NodeId): void {
+    this.#scheduler.demote(peer)
   }
 
   allows(node: NodeId): boolean {
@@ -392,7 +398,7 @@ export class MemoryTransport implements Transport {
     target.isSlow = outcome === 'unknown' && this.#dialler.wasAccepted(this.#known.get(where) ?? [])
     // If the node at a seed address is known, only the node is reported.
     const isNews = kind === 'peer' ? outcome === 'unknown' : ![...this.#known.values()].flat().includes(where)
-    if (target.failures === 0 && isNews) {
+    if (target.failures === 0 && target.isPurged !== true && isNews) {
       const message = `cannot connect to ${where}: ${outcome === 'unknown' ? 'no answer' : 'the dial was refused'}`
       this.#events?.problem(where, new RollcallError('ROLLCALL_PEER_UNREACHABLE', message))
     }

@@ -4,6 +4,7 @@ import type { Load } from '../../base/time/load.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { DialState } from '../../tracker/ports.ts'
 import { choosePeers } from './peer-choice.ts'
+import { PurgedDials } from './purged-dials.ts'
 import { newTarget, type Target } from './target.ts'
 
 /** The node with the higher id lets the other one dial first, so that rarely both dial. */
@@ -60,6 +61,7 @@ export class DialScheduler {
   readonly #peers = new Map<NodeId, Target>()
   /** Seeds, saved peers, and lost peers. After a network split, only the lost ones may lead to the other side. */
   readonly #standing = new Set<Target>()
+  readonly #purged: PurgedDials
   #chosen = new Set<Target>()
   readonly #running = { seed: 0, peer: 0, doubtful: 0 }
   #choosing: Timer | undefined
@@ -73,6 +75,7 @@ export class DialScheduler {
 
   constructor(rules: DialRules) {
     this.#rules = rules
+    this.#purged = new PurgedDials(rules)
   }
 
   get #now(): number {
@@ -83,6 +86,7 @@ export class DialScheduler {
     this.#isStopped = true
     this.#timer?.cancel()
     this.#choosing?.cancel()
+    this.#purged.stop()
   }
 
   /** Dials a seed or a saved peer until it is removed. */
@@ -98,7 +102,7 @@ export class DialScheduler {
   }
 
   peer(id: NodeId): Target | undefined {
-    return this.#peers.get(id)
+    return this.#peers.get(id) ?? this.#purged.get(id)
   }
 
   /**
@@ -109,6 +113,7 @@ export class DialScheduler {
   learn(id: NodeId, waitMs = 0): void {
     const peer = this.#peers.get(id) ?? newTarget('peer', id, this.#rules.dialPeer)
     this.#peers.set(id, peer)
+    this.#purged.delete(id)
     peer.notBefore = this.#now + waitMs
     // Otherwise a node could make this one dial invented peers for ever, by changing their addresses.
     if (this.#rules.wasConnected(id)) peer.failures = 0
@@ -120,7 +125,15 @@ export class DialScheduler {
     const peer = this.#peers.get(id)
     if (peer !== undefined) this.remove(peer)
     this.#peers.delete(id)
+    this.#purged.delete(id)
     this.#chooseSoon()
+  }
+
+  /** The node was purged. It is dialled rarely, until it is learned again or forgotten. */
+  demote(id: NodeId): void {
+    const peer = this.peer(id)
+    this.forget(id)
+    if (peer !== undefined) this.#purged.add(peer)
   }
 
   /**

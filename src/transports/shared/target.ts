@@ -23,6 +23,8 @@ export interface Target {
   isSlow?: boolean
   /** Whether the last attempt led to this node itself. */
   isOwn?: boolean
+  /** The cluster no longer lists the node, so a failure is expected, and is not reported. */
+  readonly isPurged?: boolean
   lastFailure?: string
 }
 

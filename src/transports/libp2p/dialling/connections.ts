@@ -11,7 +11,7 @@ import { systemClock } from '../../../base/time/system.ts'
 import { mayDialName } from './address-kind.ts'
 import { isLoopback } from '../../../base/this-host.ts'
 import { endpointOf, multiaddrOf, peerIdOf, resolveHost, withoutPeerId } from '../addresses.ts'
-import { dialFailure, dialMessage, type DialResult } from './dial-result.ts'
+import { dialFailure, dialMessage, wasRefused, type DialResult } from './dial-result.ts'
 import { OwnAddresses } from './own-addresses.ts'
 import { checkProcess, isAnyPortOpen } from './tcp-check.ts'
 import type { ConnectionLike, DialOptions } from '../stack/libp2p-node.ts'
@@ -111,7 +111,14 @@ export class Connections {
     } catch (error) {
       const failure = dialFailure(error)
       const isSlow = failure === 'unreachable' && handshake.beganAt !== undefined
-      return { ok: false, failure, message: dialMessage(error), ...(isSlow && { isSlow }) }
+      const isRefused = wasRefused(error)
+      return {
+        ok: false,
+        failure,
+        message: dialMessage(error),
+        ...(isSlow && { isSlow }),
+        ...(isRefused && { isRefused }),
+      }
     }
   }
 

@@ -16,8 +16,15 @@ export type DialFailure =
 
 export type DialResult =
   | { readonly ok: true; readonly peer: NodeId }
-  /** `isSlow`: a host accepted the connection, and the handshake timed out. */
-  | { readonly ok: false; readonly failure: DialFailure; readonly message: string; readonly isSlow?: true }
+  | {
+      readonly ok: false
+      readonly failure: DialFailure
+      readonly message: string
+      /** A host accepted the connection, and the handshake timed out. */
+      readonly isSlow?: true
+      /** A host refused the connection. */
+      readonly isRefused?: true
+    }
 
 const UNREACHABLE_CODES = new Set([
   'ECONNREFUSED',
@@ -77,6 +84,9 @@ export function dialFailure(error: unknown): DialFailure {
     if (failures.includes(failure)) return failure
   return 'unreachable'
 }
+
+export const wasRefused = (error: unknown): boolean =>
+  innermostErrors(error).some(({ code }) => code === 'ECONNREFUSED')
 
 /** The messages of the innermost errors, without repeats, for logs and reports. */
 export function dialMessage(error: unknown): string {

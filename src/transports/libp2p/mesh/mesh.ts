@@ -38,7 +38,10 @@ export class Mesh {
       dialPeer: (peer) => this.#dialPeer(peer),
       resized: (isLarge) => node.resized(isLarge),
     })
-    this.seeds = new Seeds(node, book, options, (peer) => (this.scheduler.peer(peer)?.failures ?? 0) > 0)
+    this.seeds = new Seeds(node, book, options, (peer) => {
+      const { failures = 0, isPurged = false } = this.scheduler.peer(peer) ?? {}
+      return failures > 0 || isPurged
+    })
   }
 
   start(): void {
@@ -84,7 +87,7 @@ export class Mesh {
     for (const target of wasNeighbour ? [] : targets) {
       target.lastFailure = `refused: ${reason}`
       // One early close is normal: two nodes dialled each other, or the peer was stopping.
-      if (target.failures < 2) continue
+      if (target.failures < 2 || target.isPurged === true) continue
       for (const where of target.kind === 'peer' ? [id] : this.seeds.addressesOf(id))
         this.#node.dialFailed(where, 'refused', reason)
     }
@@ -118,8 +121,10 @@ export class Mesh {
     )
     peer.isSlow = !result.ok && result.isSlow === true
     if (result.ok || this.#node.isConnected(id)) return 'settled'
-    reportFailure(this.#node, peer, id, result.failure, result.message)
-    this.#node.peerUnreachable(id)
+    if (peer.isPurged !== true) reportFailure(this.#node, peer, id, result.failure, result.message)
+    // That checks the addresses with a further dial. Of a purged node that is silent, it would show nothing new.
+    if (peer.isPurged !== true || result.isRefused === true || result.failure === 'other-identity')
+      this.#node.peerUnreachable(id)
     return 'failed'
   }
 }
