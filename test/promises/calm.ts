@@ -7,7 +7,7 @@ import { GOSSIP_MS, type Life, type Truth } from './truth.ts'
 
 // The promises about a cluster that has no fault any more.
 
-interface World {
+export interface World {
   readonly story: Story
   readonly truth: Truth
   readonly checker: Checker
@@ -18,12 +18,13 @@ interface World {
 }
 
 /** For the links and a few hops. */
-const NETWORK_MS = 100
+export const NETWORK_MS = 100
 
-const living = ({ hosts }: World) => hosts.filter(({ life }) => life.diedAt === Infinity)
+export const living = ({ hosts }: World) => hosts.filter(({ life }) => life.diedAt === Infinity)
 
 /** The load of a node falls within 32 probe periods, and within 40 s after many nodes have started. */
-const calmDown = (world: World) => world.run(Math.max(40_000, 32 * world.truth.longest('probePeriodMs')))
+export const calmDown = (world: World) =>
+  world.run(Math.max(40_000, 32 * world.truth.longest('probePeriodMs')))
 
 /** P7: after an overload, each node returns to the traffic of an idle one. */
 export async function checkIdleTraffic(world: World): Promise<void> {

@@ -20,6 +20,8 @@ interface Belief {
 
 /** Compares what programs see with the truth. The promises are those of PROTOCOL.md. */
 export class Checker {
+  /** While set, P9 applies. */
+  forbidsSuspicion = false
   readonly #truth: Truth
   readonly #slackMs: number
   readonly #beliefs = new Map<Life, Map<Life, Belief>>()
@@ -44,6 +46,14 @@ export class Checker {
     if (at >= observer.diedAt) return
     if (report.is === 'disagreement') throw new BrokenPromise('P4', at, `${observer.name} ${report.text}`)
     if (report.is === 'excess') throw new BrokenPromise('P7', at, `${observer.name} ${report.text}`)
+    if (report.is === 'suspected') {
+      if (!this.forbidsSuspicion) return
+      throw new BrokenPromise(
+        'P9',
+        at,
+        `${observer.name} suspects the living ${report.about} as ${report.reason}`,
+      )
+    }
     if ('names' in report) {
       if (report.is === 'services') this.#services.set(observer, report.names)
       else observer.neighbours.push({ at, names: report.names })
@@ -118,8 +128,21 @@ export class Checker {
   #livingStays(observer: Life, other: Life, reason: string, at: number): void {
     if (other.diedAt <= at) return
     if (reason === 'replaced' && this.#looksReplaced(observer, other, at)) return
+    if (reason === 'refused' && this.#looksKilled(observer, other, at)) return
     if (reason !== 'silent' || this.#reached(observer, other, at))
       throw new BrokenPromise('P2', at, `${observer.name} took the living ${other.name} down as ${reason}`)
+  }
+
+  /**
+   * The exception of P2 for firewalls. An observer learns of one from a refused dial to a neighbour. So it cannot know of it if the
+   * node has just started, or if a cut link has made that dial time out.
+   */
+  #looksKilled(observer: Life, other: Life, at: number): boolean {
+    const { story } = this.#truth
+    if (story.wall !== 'rejects' || route(story, observer.host, addressOf(story, other.host)) !== undefined)
+      return false
+    const span = observer.lastRun(observer.periods.downPeriodMs, at)
+    return other.bornAt > span.from || this.#truth.wasCut(observer, other, span)
   }
 
   /** The exception of P2: the node cannot answer a search, and a dial to its address reaches another node. */

@@ -3,6 +3,7 @@ import { checkFreshness, checkIdleTraffic } from './calm.ts'
 import { BrokenPromise, Checker } from './checker.ts'
 import { seedsOf } from './layout.ts'
 import type { Report } from './program.ts'
+import { checkJobs, checkTrust } from './small-faults.ts'
 import { periodsOf, type Action, type Options, type Story } from './story.ts'
 import type { RepairTraffic } from './traffic.ts'
 import { isOverload, Life, Truth, type LinkFault } from './truth.ts'
@@ -84,7 +85,10 @@ class World {
       act: (action: Action) => this.#act(action),
     }
     if (this.#truth.linkFaults.some(isOverload)) await checkIdleTraffic(world)
-    if (story.triesFreshness === true) await checkFreshness(world)
+    if (story.jobs !== undefined) await checkJobs(world)
+    if (story.triesFreshness !== true) return
+    await checkTrust(world)
+    await checkFreshness(world)
   }
 
   async #run(ms: number): Promise<void> {

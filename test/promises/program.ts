@@ -2,7 +2,7 @@ import type { Registry } from '../../src/index.ts'
 
 /** What a program sees. `about` and `names` are names of processes, which are unique. */
 export type Report =
-  | { is: 'up' | 'down' | 'purged'; about: string; reason?: string }
+  | { is: 'up' | 'down' | 'purged' | 'suspected'; about: string; reason?: string }
   | { is: 'neighbours' | 'services'; names: string[] }
   | { is: 'disagreement'; text: string }
   | { is: 'excess'; text: string }
@@ -30,6 +30,9 @@ export class Program {
     for (const { id, name } of registry.services()) this.#shown.set(id, name)
     registry.tracker.on('node_up', ({ node }) => up(node))
     registry.tracker.on('node_down', ({ node, reason }) => report({ is: 'down', about: node.name, reason }))
+    registry.tracker.on('node_suspected', ({ node, reason }) =>
+      report({ is: 'suspected', about: node.name, reason }),
+    )
     registry.on('service_up', ({ instance }) => this.#follow(instance, true))
     registry.on('service_down', ({ instance }) => this.#follow(instance, false))
   }

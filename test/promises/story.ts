@@ -12,7 +12,8 @@ export type Action =
   | { do: 'restartNat'; host: number }
   | { do: 'pause' | 'hangAndKill'; host: number; ms: number }
   | { do: 'restart' | 'replace'; host: number; keepsId: boolean; options: Options }
-  | { do: 'split' | 'cutOneWay' | 'loss'; side: Hosts; ms: number }
+  /** With `peer`, only the links to that host. */
+  | { do: 'split' | 'cutOneWay' | 'loss'; side: Hosts; peer?: number; ms: number }
   | { do: 'delay'; side: Hosts; ms: number; delayMs: number }
   /** The processes of `side` get a share of a CPU, or their links to the others a bandwidth. */
   | { do: 'slowCpu'; side: Hosts; ms: number; share: number }
@@ -28,6 +29,8 @@ export interface Story extends Layout {
   readonly steps: readonly Step[]
   /** After the steps, the times of the manual are tried on the calm cluster. */
   readonly triesFreshness?: boolean
+  /** Before that, a reader or a writer runs blocking jobs of this length, while writes of this size go on. */
+  readonly jobs?: { readonly of: 'reader' | 'writer'; readonly ms: number; readonly bytes: number }
 }
 
 /** What a stage can afford. */
@@ -163,11 +166,18 @@ export function drawStory(seed: number, scale = SIMULATED): Story {
 }
 
 /** The world of a seed, without its faults. */
-export const drawHealthyStory = (seed: number): Story => ({
-  ...drawStory(seed),
-  steps: [],
-  triesFreshness: true,
-})
+export function drawHealthyStory(seed: number): Story {
+  const story = drawStory(seed)
+  const random = new SeededRandom(seed).fork('jobs')
+  // Longer jobs make the neighbours close their connections.
+  const mostMs = Math.min(...story.options.map((options) => 3 * periodsOf(options).probeTimeoutMs))
+  const jobs = {
+    of: random.pick(['reader', 'reader', 'writer'] as const),
+    ms: Math.round(random.between(0.2, 1) * mostMs),
+    bytes: random.pick([100, 3_000, 12_000]),
+  }
+  return { ...story, steps: [], triesFreshness: true, jobs }
+}
 
 export function tell({ options, steps, ...world }: Story): string {
   const lines = [world, ...options.map((each, host) => ({ host, ...each })), ...steps]

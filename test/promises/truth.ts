@@ -10,6 +10,8 @@ export interface Span {
 export interface LinkFault extends Span {
   readonly kind: 'split' | 'cutOneWay' | 'loss' | 'delay' | 'slowCpu' | 'slowLink'
   readonly side: readonly number[]
+  /** The only other host that is affected. */
+  readonly peer?: number
   readonly delayMs?: number
   readonly share?: number
   readonly bytesPerSecond?: number
@@ -23,8 +25,10 @@ const LINK_MS = 5
 export const GOSSIP_MS = 1_000
 
 const overlap = (a: Span, b: Span) => Math.max(0, Math.min(a.to, b.to) - Math.max(a.from, b.from))
-export const crosses = ({ kind, side }: LinkFault, a: number, b: number) =>
-  kind === 'slowCpu' ? side.includes(a) || side.includes(b) : side.includes(a) !== side.includes(b)
+export const crosses = ({ kind, side, peer }: LinkFault, a: number, b: number) =>
+  kind === 'slowCpu'
+    ? side.includes(a) || side.includes(b)
+    : side.includes(a) !== side.includes(b) && [undefined, a, b].includes(peer)
 export const isOverload = ({ kind }: LinkFault) => kind === 'slowCpu' || kind === 'slowLink'
 
 /** TCP doubles its pauses, so it can hold a message for twice as long as a link was cut. */
@@ -115,6 +119,13 @@ export class Truth {
         (ms, { kind, delayMs }) => ms + (delayMs ?? (kind === 'loss' ? LOSS_DELAY_MS : Infinity)),
         LINK_MS,
       )
+  }
+
+  wasCut(a: Life, b: Life, span: Span): boolean {
+    const isCut = ({ kind }: LinkFault) => kind === 'split' || kind === 'cutOneWay'
+    return this.linkFaults.some(
+      (fault) => isCut(fault) && crosses(fault, a.host, b.host) && overlap(fault, span) > 0,
+    )
   }
 
   #isBehindNewNat({ natRestarts }: Life, { from, to }: Span): boolean {

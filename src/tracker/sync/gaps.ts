@@ -25,7 +25,7 @@ export interface GapPorts {
   readonly isBehind: (owner: NodeId) => boolean
   /** True for an owner that is down, was heard again, and may be several hops away. */
   readonly isReturning: (owner: NodeId) => boolean
-  /** The owner exceeds a limit, and is not fetched before this time. */
+  /** The owner is not fetched before this time, because it exceeds a limit or is gone. */
   readonly pausedUntil: (owner: NodeId) => number
   /** Whether a partial copy lacks a delta, which it takes from the owner alone. */
   readonly needsOwner: (owner: NodeId) => boolean

@@ -92,7 +92,7 @@ export class Syncer {
       isBehind: (owner) => known.isBehind(owner) || known.holdings.wanted.has(owner),
       isReturning: (owner) =>
         known.membership.size >= FEW_NODES && known.membership.get(owner)?.life.is === 'returning',
-      pausedUntil: (owner) => known.refusals.pausedUntil(owner),
+      pausedUntil: (owner) => (this.#isGone(owner) ? Infinity : known.refusals.pausedUntil(owner)),
       needsOwner: (owner) => known.holdings.isPartial(owner) && known.isBehind(owner),
       connect: (owner) => reconciler.connect(owner),
       askByGossip: (owner) => {
@@ -111,6 +111,13 @@ export class Syncer {
 
   get #now(): number {
     return this.#options.clock.now()
+  }
+
+  /** No peer offers an owner that is down. So a sync for it is in vain, until it is heard again. */
+  #isGone(owner: NodeId): boolean {
+    const member = this.#membership.get(owner)
+    if (member?.life.is !== 'down' && member?.life.is !== 'dead') return false
+    return this.#now - member.lastBeat.heardAt > this.#options.downPeriodMs
   }
 
   /** Syncs with a new neighbour, so that a new node has all entries at once, and not only after a heartbeat. */
