@@ -10,7 +10,7 @@ import { markOf } from './call-mark.ts'
 import { Caller } from './caller.ts'
 import { explained } from './dispatcher-support.ts'
 import { labelOf, ServiceDispatcher } from './dispatcher.ts'
-import { GlobalFetch, isPassedOn, noteDispatch } from './global-fetch.ts'
+import { GlobalFetch, isOfOtherClient, noteDispatch } from './global-fetch.ts'
 import {
   planOf,
   resolveFetchOptions,
@@ -19,7 +19,6 @@ import {
   type RequestOptions,
 } from './options.ts'
 import { initOf, isRequest, urlOf } from './request-fields.ts'
-import { isPrepared } from './returned-call.ts'
 import { adaptedOption, type Fetch, type Send } from './runtime-fetch.ts'
 import { ServiceOrigins } from './service-origins.ts'
 import { Deadline, untilAbort } from './waiting.ts'
@@ -165,8 +164,7 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   function callUrl(input: Request, given: ServiceRequestInit | undefined): Promise<Response> {
     const returned = sendReturned(input, given)
     if (returned !== undefined) return returned
-    // Another client has prepared this call, and sends it through this one.
-    if (isPrepared({ input, init: given })) return sendOn(input, given)
+    if (isOfOtherClient({ input, init: given })) return sendOn(input, given)
     const url = urlOf(input)
     const target = targetOf(url)
     if (target !== undefined) return call(target, given, input)
@@ -206,13 +204,7 @@ interface Sender {
 }
 
 function senderOf(fetch: Fetch | undefined, client: unknown): Sender {
-  if (fetch !== undefined) {
-    const send = adaptedOption(fetch)
-    return {
-      send,
-      sendReturned: (input, init) => (isPassedOn({ input, init }) ? send(input, init) : undefined),
-    }
-  }
+  if (fetch !== undefined) return { send: adaptedOption(fetch), sendReturned: () => undefined }
   const global = new GlobalFetch(client)
   return { send: global.send.bind(global), sendReturned: global.sendReturned.bind(global) }
 }

@@ -3,12 +3,12 @@ import { queueMicrotask } from '../base/timers.ts'
 import { markIn } from './call-mark.ts'
 import { initOf, isRequest, urlOf } from './request-fields.ts'
 import {
-  differsOnlyInPath,
   hasOurDispatcher,
   hrefOf,
   isSameCall,
-  markOfPrepared,
+  isPrepared,
   placeOf,
+  repeatsAtMostOnePart,
   type FetchCall,
 } from './returned-call.ts'
 import { adapted, type Fetch } from './runtime-fetch.ts'
@@ -39,14 +39,10 @@ export function noteDispatch(): void {
   if (passed !== undefined) passed.isSent = true
 }
 
-/** Whether a wrapper passes on the call that it has got. After it has sent that call, another path is a call of its own. */
-const continues = (passed: Passed, received: FetchCall): boolean =>
-  isSameCall(passed, received) || (passed.isSent !== true && differsOnlyInPath(passed, received))
-
-/** Whether a client has passed this call to the global `fetch`. */
-export function isPassedOn(call: FetchCall): boolean {
+/** Whether another client has prepared this call, and sends it through this one: directly, or through the global `fetch`. */
+export function isOfOtherClient(call: FetchCall): boolean {
   const passed = passedOf(call.init)
-  return passed !== undefined && continues(passed, call)
+  return passed === undefined ? isPrepared(call) : isSameCall(passed, call)
 }
 
 /**
@@ -59,7 +55,7 @@ export class GlobalFetch {
   readonly #first = adapted(this.#found)
   readonly #client: unknown
   readonly #warnings = new WrapperWarnings()
-  /** The number of calls that are in a wrapper: by fragment for services, and by method and path for ordinary URLs. */
+  /** The number of calls that are in a wrapper: by URL for services, and by method and path for ordinary URLs. */
   readonly #open = new Map<string, number>()
   #isInstalled = false
   #later: { readonly global: Fetch; readonly send: Fetch } | undefined
@@ -84,14 +80,19 @@ export class GlobalFetch {
   sendReturned(input: FetchCall['input'], init: RequestInit | undefined): Promise<Response> | undefined {
     const passed = passedOf(init)
     const hasReturned =
-      passed === undefined
-        ? this.#open.size > 0 && this.#open.has(markIn(urlOf(input)) ?? '')
-        : continues(passed, { input, init })
+      passed === undefined ? this.#isOpen({ input, init }) : isSameCall(passed, { input, init })
     if (!hasReturned) return undefined
     if (!this.#isInstalled && (passed?.by ?? this) === this) this.#warnings.callReturned()
     this.#isInstalled = true
     const send = this.#first
     return passed?.by === this ? sendAsFirstReceived(send, passed, { input, init }) : send(input, init)
+  }
+
+  /** The fragment shows a call to a service, even in a new `Request` without the async context. */
+  #isOpen(call: FetchCall): boolean {
+    if (this.#open.size === 0 || markIn(urlOf(call.input)) === undefined) return false
+    const href = hrefOf(call)
+    return [...this.#open.keys()].some((open) => repeatsAtMostOnePart(open, href))
   }
 
   #sendOf(global: Fetch): Fetch {
@@ -107,7 +108,7 @@ export class GlobalFetch {
     let hasAnswered = false
     return async (input, init) => {
       const passed: Passed = { by: this, input, init }
-      const key = markOfPrepared(passed) ?? placeOf(passed)
+      const key = isPrepared(passed) ? hrefOf(passed) : placeOf(passed)
       // The options of the program stay as they are, unless the call may be an earlier one that has come back unnoticed.
       const isInDoubt = (this.#open.get(key) ?? 0) >= (hasAnswered ? MAX_ROUNDS : 1)
       const sent = hasOurDispatcher(passed) || isInDoubt ? marked(init, passed) : init
@@ -130,6 +131,9 @@ export class GlobalFetch {
 /** The wrapper has changed the call twice by now. This undoes the second change as far as possible. */
 async function sendAsFirstReceived(send: Fetch, passed: Passed, received: FetchCall): Promise<Response> {
   const { input, init } = received
+  // A queue may run the next call of the program in the async context of this one.
+  const isOtherBody = !hasOurDispatcher(passed) && init?.body !== undefined && init.body !== passed.init?.body
+  if (isOtherBody) return send(input, init)
   const isFirstReturn = passed.returnedAs === undefined
   passed.returnedAs ??= hrefOf(received)
   if (isFirstReturn && hasItsBody(passed, received)) return send(passed.input, passed.init)

@@ -13,10 +13,6 @@ export interface FetchCall {
 export const hasOurDispatcher = ({ init }: FetchCall): boolean =>
   (init?.dispatcher as unknown) instanceof ServiceDispatcher
 
-/** The fragment of a call to a service that a client has prepared. */
-export const markOfPrepared = (call: FetchCall): string | undefined =>
-  hasOurDispatcher(call) ? markIn(urlOf(call.input)) : undefined
-
 export function hrefOf({ input }: FetchCall): string {
   const url = urlOf(input)
   return URL.canParse(url) ? new URL(url).href : url
@@ -28,17 +24,22 @@ const methodOf = ({ input, init }: FetchCall): string =>
 /** The method, and the URL without its query, to which a wrapper may add. */
 export const placeOf = (call: FetchCall): string => `${methodOf(call)} ${hrefOf(call).replace(/[?#].*/s, '')}`
 
-const bodyOf = ({ init }: FetchCall): unknown => init?.body
+/**
+ * Whether `received` has the method and the URL of `passed`, or shows that a wrapper has made the same change twice. Any other URL may
+ * be a call of the wrapper's own, such as a login or the next page. To take that for `passed` would send calls past the wrapper.
+ */
+export function isSameCall(passed: FetchCall, received: FetchCall): boolean {
+  if (!repeatsAtMostOnePart(placeOf(passed), placeOf(received))) return false
+  const [before, after] = [queryOf(passed), queryOf(received)]
+  // A parameter that was added twice may have two values, such as a time.
+  const [namesBefore, namesAfter] = [withoutValues(before), withoutValues(after)]
+  return before === after || (namesBefore !== namesAfter && repeatsAtMostOnePart(namesBefore, namesAfter))
+}
 
-/** Whether `received` has the method and the URL of `passed`, or shows that a wrapper has made the same change to the path twice. */
-export const isSameCall = (passed: FetchCall, received: FetchCall): boolean =>
-  repeatsAtMostOnePart(placeOf(passed), placeOf(received))
+const queryOf = (call: FetchCall): string =>
+  /^[^#?]*(\?[^#]*)/.exec(hrefOf(call))?.[1]?.replaceAll('?', '&') ?? ''
 
-/** Whether `received` has all that a client has prepared for a call to a service, whatever its path has become. */
-export const differsOnlyInPath = (passed: FetchCall, received: FetchCall): boolean =>
-  markOfPrepared(passed) !== undefined &&
-  passed.init?.dispatcher === received.init?.dispatcher &&
-  [markOfPrepared, methodOf, originOf, bodyOf].every((partOf) => partOf(passed) === partOf(received))
+const withoutValues = (query: string): string => query.replaceAll(/=[^&]*/g, '')
 
 /** Whether the call is for the service of the dispatcher that it has. */
 export function isPrepared({ input, init }: FetchCall): boolean {
@@ -50,10 +51,8 @@ export function isPrepared({ input, init }: FetchCall): boolean {
   )
 }
 
-const originOf = (call: FetchCall): string | undefined => /^[^/]*\/\/[^/?#]*/.exec(hrefOf(call))?.[0]
-
 /** Whether `after` is `before`, or `before` with one part doubled, such as `/v2/v2/items` for `/v2/items`. */
-function repeatsAtMostOnePart(before: string, after: string): boolean {
+export function repeatsAtMostOnePart(before: string, after: string): boolean {
   const added = after.length - before.length
   let equal = 0
   while (equal < before.length && before[equal] === after[equal]) equal++

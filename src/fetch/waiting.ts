@@ -1,9 +1,7 @@
 // A wrapper of `fetch` may hold a call, and look neither at its signal nor at its deadline. These end the wait of the caller.
-import type { Timer } from '../base/time/clock.ts'
-import { setDeadline } from '../base/time/deadline.ts'
 import { systemClock } from '../base/time/system.ts'
-import { performance } from '../base/timers.ts'
-import { hasMethods } from '../base/validation.ts'
+import { performance, realTimers } from '../base/timers.ts'
+import { hasMethods, MAX_TIMER_MS } from '../base/validation.ts'
 import { CallError } from './attempts.ts'
 
 type Reject = (reason: unknown) => void
@@ -24,12 +22,16 @@ export function untilAbort(
   })
 }
 
+/** A polyfill may have none. */
+const reasonOf = ({ reason }: AbortSignal): unknown =>
+  reason ?? new DOMException('The call was aborted', 'AbortError')
+
 function onAbort(signal: AbortSignal, reject: Reject): () => void {
   const calls = waiting.get(signal)?.calls ?? new Set()
   const abort =
     waiting.get(signal)?.abort ??
     // A wrapper that heeds the signal goes first, because it may have an error of its own for it.
-    ((): void => void systemClock.setTimer(() => calls.forEach((each) => each(signal.reason)), 0))
+    ((): void => void systemClock.setTimer(() => calls.forEach((each) => each(reasonOf(signal))), 0))
   waiting.set(signal, { calls, abort })
   calls.add(reject)
   if (signal.aborted) abort()
@@ -44,10 +46,11 @@ function onAbort(signal: AbortSignal, reject: Reject): () => void {
 export class Deadline {
   /** On the clock of `performance.now()`. */
   readonly at: number
-  #isHandedOver = false
+  /** Requests of the call that the dispatcher has. A redirect may begin before the last response has ended. */
+  #dispatched = 0
   /** Ends the wait of the caller. Undefined if it does not wait. */
   #expire: (() => void) | undefined
-  #timer: Timer | undefined
+  #timer: NodeJS.Timeout | undefined
 
   constructor(ms: number) {
     this.at = performance.now() + ms
@@ -55,32 +58,32 @@ export class Deadline {
 
   /** The call has reached the dispatcher, whose attempts keep the deadline from now on. */
   handOver(): void {
-    this.#isHandedOver = true
-    this.#timer?.cancel()
+    this.#dispatched++
+    realTimers.clearTimeout(this.#timer)
   }
 
   /** The dispatcher is done. A wrapper may hold the call again, for example to get a new token. A long download is no reason to fail. */
   takeBack(): void {
-    if (this.#expire !== undefined && performance.now() < this.at) this.#wait()
+    if (--this.#dispatched === 0 && this.#expire !== undefined && performance.now() < this.at) this.#wait()
   }
 
   /** Settles like `answer`, or rejects if the call is in a wrapper at the deadline. */
   limit(answer: Promise<Response>, service: string): Promise<Response> {
     return new Promise((resolve, reject) => {
       this.#expire = () => reject(heldTooLong(service))
-      if (!this.#isHandedOver) this.#wait()
+      if (this.#dispatched === 0) this.#wait()
       void answer.then(resolve, reject).finally(() => {
         this.#expire = undefined
-        this.#timer?.cancel()
+        realTimers.clearTimeout(this.#timer)
       })
     })
   }
 
   #wait(): void {
-    this.#timer?.cancel()
+    realTimers.clearTimeout(this.#timer)
     // A timer of Node may fire a little early.
-    const onExpiry = (): void => (performance.now() < this.at ? this.#wait() : this.#expire?.())
-    this.#timer = setDeadline(systemClock, onExpiry, Math.max(0, Math.ceil(this.at - performance.now())))
+    const ms = Math.min(MAX_TIMER_MS, Math.ceil(this.at - performance.now()) + 2)
+    this.#timer = realTimers.setTimeout(() => this.#expire?.(), Math.max(1, ms))
   }
 }
 

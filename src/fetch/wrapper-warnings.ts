@@ -1,5 +1,5 @@
 import type { Timer } from '../base/time/clock.ts'
-import { backgroundClock } from '../base/time/system.ts'
+import { realTimers } from '../base/timers.ts'
 
 const LONG_WAIT_MS = 10_000
 
@@ -19,13 +19,16 @@ export class WrapperWarnings {
 
   /** For a call to a wrapper that has let none through yet. Cancel the timer when the call ends. */
   watchFirstCall(hasLetOneThrough: () => boolean): Timer {
-    return backgroundClock.setTimer(() => {
-      if (this.#hasWaited || this.#hasReturned || hasLetOneThrough()) return
-      this.#hasWaited = true
-      warn(
-        `A call has been in a wrapper of the global fetch for ${LONG_WAIT_MS / 1_000} s. If that wrapper is a full queue around the client, the call waits for ever.`,
-      )
-    }, LONG_WAIT_MS)
+    const timer = realTimers
+      .setTimeout(() => {
+        if (this.#hasWaited || this.#hasReturned || hasLetOneThrough()) return
+        this.#hasWaited = true
+        warn(
+          `A call has been in a wrapper of the global fetch for ${LONG_WAIT_MS / 1_000} s. If that wrapper is a full queue around the client, the call waits for ever.`,
+        )
+      }, LONG_WAIT_MS)
+      .unref()
+    return { cancel: () => realTimers.clearTimeout(timer) }
   }
 }
 

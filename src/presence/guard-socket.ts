@@ -50,24 +50,23 @@ export function guardSocket(
   checkOption(typeof heartbeat === 'boolean', 'heartbeat', heartbeat, 'must be true or false')
 
   let sincePing = 0
-  let openPings = 0
-  /** Periods that have begun since the last answer, and how many more than one the client may take. */
+  /** Periods that have begun since the last answer. */
   let silentPeriods = 0
-  let extraPeriods = 0
+  /** The periods that a slow client needs for the longest of the recent long messages, and for all of them. */
+  const load = { longest: 0, left: 0 }
   const ping = (): void => {
     if (socket.readyState !== OPEN) return
     sincePing = 0
-    openPings++
     socket.ping()
   }
   const send = (text: string): void => {
     socket.send(text)
-    const periods = text.length > BYTES_PER_PING ? Math.floor(Buffer.byteLength(text) / BYTES_PER_PERIOD) : 0
-    extraPeriods = Math.max(extraPeriods, periods)
+    const periods = text.length > BYTES_PER_PING ? Buffer.byteLength(text) / BYTES_PER_PERIOD : 0
+    load.longest = Math.max(load.longest, Math.floor(periods))
+    // The period that is running does not count.
+    if (periods >= 1) load.left = Math.max(load.left, 1) + periods
     sincePing += text.length
     if (sincePing >= BYTES_PER_PING) ping()
-    // The answer to an earlier ping of the program would look like the answer to the first one.
-    if (periods > 0) ping()
   }
   const sign = JSON.stringify({
     topic: 'rollcall/socket',
@@ -78,7 +77,8 @@ export function guardSocket(
     if (heartbeat && socket.readyState === OPEN) send(sign)
   }
   const check = (): void => {
-    if (silentPeriods++ > extraPeriods) {
+    if (load.left-- <= 0) load.longest = 0
+    if (silentPeriods++ > load.longest) {
       socket.terminate()
       return
     }
@@ -88,12 +88,7 @@ export function guardSocket(
   }
   monitorOf(socket).onClose(() => timer.cancel())
   let timer = backgroundClock.setTimer(check, pingPeriodMs)
-  socket.on('pong', () => {
-    silentPeriods = 0
-    openPings = Math.max(0, openPings - 1)
-    // A ping follows each long message, so the client has now loaded them all.
-    if (openPings === 0) extraPeriods = 0
-  })
+  socket.on('pong', () => (silentPeriods = 0))
   socket.on('error', () => socket.terminate())
   showLife()
   return ({ json }) => {

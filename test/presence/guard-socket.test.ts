@@ -39,15 +39,21 @@ test.each([
 })
 
 test.each([
-  [2, 6],
-  [3, 2],
-])('after %i of 3 answers, a client with a long message has %i periods', (answers, periods) => {
-  const { socket, send, lifetime } = guarded()
-  vi.advanceTimersByTime(1_000)
-  send({ json: 'x'.repeat(1024 * KIB) })
-  for (let answer = 0; answer < answers; answer++) socket.emit('pong')
-  expect(lifetime()).toBe(periods)
-})
+  [1, 2, 4],
+  [1, 6, 2],
+  [3, 6, 6],
+])(
+  'after %i MiB in single messages and %i answered periods, a client has %i periods',
+  (count, answered, periods) => {
+    const { socket, send, lifetime } = guarded()
+    for (let sent = 0; sent < count; sent++) send({ json: 'x'.repeat(1024 * KIB) })
+    for (let period = 0; period < answered; period++) {
+      vi.advanceTimersByTime(1_000)
+      socket.emit('pong')
+    }
+    expect(lifetime()).toBe(periods)
+  },
+)
 
 test('a ping follows each 32 KiB of short messages, while the socket is open', () => {
   const { socket, send } = guarded()

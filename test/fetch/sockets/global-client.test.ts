@@ -92,12 +92,39 @@ test.each(CASES)(
   },
 )
 
-test('a call to a service is recognized by its fragment, whatever its path has become', async () => {
-  const { client, requests } = await clientOfWeb()
-  const hex = (path: string) => `/${Buffer.from(path).toString('hex')}`
-  replaceFetch((url, init) => client(withPath(url as string, hex), init))
-  for (const _ of [1, 2]) await answerOf(fetch('service://Web/a'))
-  expect(requests.map(({ url }) => url)).toEqual(['/2f61', '/2f61'])
+test.each(['/shadow/a', '/a?action=login'])(
+  'a call of a wrapper to %s with the same options is sent as given',
+  async (own) => {
+    const { client, requests } = await clientOfWeb()
+    replaceFetch(async (url, init) => {
+      await answerOf(client((url as string).replace('/a?action=pay', own), init))
+      return real(url, init)
+    })
+    await answerOf(client('service://Web/a?action=pay', { method: 'POST', body: 'order' }))
+    expect(requests.map(({ url }) => url)).toEqual([own, '/a?action=pay'])
+    expect(warnings).toEqual([])
+  },
+)
+
+test('two calls to one URL are not swapped by a wrapper that runs one in the context of the other', async () => {
+  const { client, urls } = await clientOfWeb(echoes)
+  let other: Promise<string> | undefined
+  replaceFetch((url, init) => {
+    other = answerOf(client(url, { method: 'PUT', body: 'two' }))
+    return client(url, init)
+  })
+  expect([await answerOf(client(urls[1]!, { method: 'PUT', body: 'one' })), await other]).toEqual([
+    'PUT /a one',
+    'PUT /a two',
+  ])
+})
+
+test('a fallback of a wrapper has its own requirement', async () => {
+  const { client } = await clientOfWeb()
+  replaceFetch((url, init) =>
+    client((url as string).replace('/new', '/old'), { ...init, requirement: '9.0.0' }),
+  )
+  expect(await answerOf(client('service://Web/new'))).toBe('ROLLCALL_CALL_NOVERSION')
 })
 
 test('a retry of a wrapper around the client has the new headers, and the prefix once', async () => {

@@ -1,6 +1,7 @@
 import { getEventListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { realTimers } from '../../../src/base/timers.ts'
 import { createFetch } from '../../../src/fetch/index.ts'
 import { defineService } from '../../../src/index.ts'
 import { answerOf, clientOfWeb, real, replaceFetch, useWarnings } from '../wrapped.ts'
@@ -20,21 +21,25 @@ function gated() {
   return { wrapper, open, passed }
 }
 
-function useFakeTimers() {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
-  onTestFinished(() => void vi.useRealTimers())
+/** Returns a function that lets 10 s pass for the warning. */
+function skipWaits() {
+  const spy = vi.spyOn(realTimers, 'setTimeout')
+  return () => {
+    for (const [index, [callback, ms]] of spy.mock.calls.entries())
+      if (ms === 10_000 && !Reflect.get(spy.mock.results[index]!.value as object, '_destroyed'))
+        (callback as () => void)()
+  }
 }
 
 test('calls stay in a slow wrapper, and one warning after 10 s names the option', async () => {
   const { client, urls, requests } = await clientOfWeb()
   const { wrapper, open } = gated()
   replaceFetch(wrapper)
-  useFakeTimers()
+  const passTenSeconds = skipWaits()
   const calls = urls.flatMap((url) => ['GET', 'DELETE'].map((method) => answerOf(client(url, { method }))))
-  await vi.advanceTimersByTimeAsync(9_999)
+  await setImmediate()
   expect(warnings).toEqual([])
-  await vi.advanceTimersByTimeAsync(60_000)
-  vi.useRealTimers()
+  passTenSeconds()
   expect([warnings, requests]).toEqual([[expect.stringMatching(/for 10 s.*the option fetch/)], []])
   open()
   expect(await Promise.all(calls)).toEqual(Array(4).fill('real'))
@@ -44,11 +49,11 @@ test('calls stay in a slow wrapper, and one warning after 10 s names the option'
 test('a slow service behind a wrapper causes no warning', async () => {
   const { client, requests } = await clientOfWeb(() => undefined)
   replaceFetch((url, init) => real(url, init))
-  useFakeTimers()
+  const passTenSeconds = skipWaits()
   const stop = new AbortController()
   const call = answerOf(client('service://Web', { timeoutMs: 60_000, signal: stop.signal }))
   while (requests.length === 0) await setImmediate()
-  await vi.advanceTimersByTimeAsync(11_000)
+  passTenSeconds()
   stop.abort()
   await call
   expect(warnings).toEqual([])
@@ -59,11 +64,11 @@ test('a wrapper that has answered a call may hold the others without a warning',
   replaceFetch((_, init) =>
     init?.method === 'PUT' ? new Promise(() => {}) : Promise.resolve(new Response()),
   )
-  useFakeTimers()
+  const passTenSeconds = skipWaits()
   void client(urls[0]!, { method: 'PUT' })
   await client(urls[0]!)
   void client(urls[0]!, { method: 'PUT' })
-  await vi.advanceTimersByTimeAsync(11_000)
+  passTenSeconds()
   expect(warnings).toEqual([])
 })
 
@@ -157,4 +162,14 @@ test('the deadline is not for an ordinary host in the domain of the services', a
   const slow = () => new Promise<Response>((resolve) => setTimeout(resolve, 50, new Response('slow')))
   const client = createFetch(registry, { domain: 'svc', deadlineMs: 1, fetch: slow })
   expect(await answerOf(client('http://legacy.svc:8080'))).toBe('slow')
+})
+
+test('a test may run all its fake timers at once', async () => {
+  const { client } = await clientOfWeb()
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  replaceFetch(() => new Promise((resolve) => setTimeout(resolve, 100, new Response('mocked'))))
+  const answer = answerOf(client('service://Web', { deadlineMs: 5_000 }))
+  vi.runAllTimers()
+  expect([await answer, warnings]).toEqual(['mocked', []])
 })
