@@ -23,7 +23,7 @@ import { Reconciler } from './sync/reconciler.ts'
 import { Syncer } from './sync/syncer.ts'
 import { Thaw } from './sync/thaw.ts'
 import { MeasuredLoad, type Load } from '../base/time/load.ts'
-import { Ticker } from '../base/time/ticker.ts'
+import { Ticker, type SharedTicks } from '../base/time/ticker.ts'
 import { OwnHead } from './trust/own-head.ts'
 import { OwnLimits } from './trust/own-limits.ts'
 import type { Report, TrackerEvents } from './types.ts'
@@ -231,6 +231,10 @@ export class Engine {
   /** Sends pending writes now, whatever the option `flush` says. */
   flush(): void {
     this.#broadcaster.flush()
+  }
+
+  get ticks(): SharedTicks {
+    return this.#ticker
   }
 
   get isolated(): boolean {

@@ -80,6 +80,7 @@ export class FailureDetector {
     })
     this.prober = new Prober(options, {
       load,
+      ticks: ticker,
       alive: (peer) => {
         this.#alarms.heard(peer)
         tell(peer, { is: 'heardDirectly' })

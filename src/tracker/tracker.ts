@@ -13,6 +13,7 @@ import { LocalWrites } from './local-writes.ts'
 import type { MonitoredEntries } from './monitors/monitored-entries.ts'
 import type { Monitor } from './monitors/monitor.ts'
 import { resolveTrackerOptions, type ResolvedTrackerOptions, type TrackerOptions } from './options.ts'
+import type { SharedTicks } from '../base/time/ticker.ts'
 import type { Clock } from '../base/time/clock.ts'
 import type { AccessOptions } from './ports.ts'
 import type { CatchingUp } from './sync/catching-up.ts'
@@ -308,6 +309,11 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   /** @internal Whether this node is behind after a pause of its process. */
   get thaw(): Thaw {
     return this.#engine.thaw
+  }
+
+  /** @internal */
+  get ticks(): SharedTicks {
+    return this.#engine.ticks
   }
 
   /** Diagnostics of this node. Cost: proportional to the number of known nodes. */

@@ -8,14 +8,22 @@ const WINDOW_TICKS = 64
 /** Earlier pauses count as run time. */
 const MAX_PAUSES = 1_024
 
+/** Work that may run with a tick. Each wake-up of an idle process costs up to 1 ms of CPU, however little it does. */
+export interface SharedTicks {
+  /** Calls back with the last tick between the two times from now. Undefined if there is none, and the work needs a timer of its own. */
+  within(fromMs: number, toMs: number, callback: () => void): Timer | undefined
+}
+
 /** The periodic timer of a tracker. A late tick shows that this process was blocked or suspended. */
-export class Ticker {
+export class Ticker implements SharedTicks {
   readonly lateness = new Lateness()
   readonly #clock: Clock
   readonly #periodMs: number
   readonly #tick: (now: number) => void
   /** `ranTo`: the run time at which the pause began and ended. Oldest first. */
   readonly #pauses: { readonly from: number; readonly to: number; readonly ranTo: number }[] = []
+  /** Work for later ticks. */
+  readonly #planned = new Set<{ readonly at: number; readonly callback: () => void }>()
   #timer: Timer | undefined
   #dueAt = Infinity
 
@@ -34,6 +42,16 @@ export class Ticker {
   stop(): void {
     this.#timer?.cancel()
     this.#timer = undefined
+    this.#planned.clear()
+  }
+
+  within(fromMs: number, toMs: number, callback: () => void): Timer | undefined {
+    const now = this.#clock.now()
+    const at = this.#dueAt + Math.floor((now + toMs - this.#dueAt) / this.#periodMs) * this.#periodMs
+    if (this.#timer === undefined || at < Math.max(this.#dueAt, now + fromMs)) return undefined
+    const work = { at, callback }
+    this.#planned.add(work)
+    return { cancel: () => void this.#planned.delete(work) }
   }
 
   /** How late the next tick is already, ms. Negative before it is due. */
@@ -78,6 +96,9 @@ export class Ticker {
       (lateMs < this.#periodMs && lateMs > -NORMAL_DELAY_MS ? this.#dueAt : now) + this.#periodMs,
     )
     this.#tick(now)
+    // After a delay, the ticks have other times than planned. Work may run early then, but never late.
+    const due = [...this.#planned].filter(({ at }) => at < this.#dueAt - 1)
+    for (const work of due) if (this.#planned.delete(work)) work.callback()
   }
 }
 

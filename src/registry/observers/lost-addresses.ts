@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import { interfaceAddresses, kindOf } from '../../base/this-host.ts'
+import type { Timer } from '../../base/time/clock.ts'
 import type { Warning } from '../../tracker/log/repeated-warnings.ts'
 import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
@@ -10,7 +11,7 @@ import { hostOf, hostsIn } from '../definition/local-addresses.ts'
 /** Lost addresses that are remembered of one node. A host with IPv6 gets a new one every day. */
 const MAX_LOST = 32
 /** The system does not tell when an address goes, so it is asked this often. */
-const CHECK_PERIOD_MS = 2_500
+const CHECK_MS = { least: 1_500, most: 3_100 }
 
 export const LOST_ADDRESS_ADVICE = {
   instance: 'Update the address, or listen on all interfaces and let register(spec, { server }) choose it',
@@ -95,7 +96,7 @@ export function warnOfLostAddresses(tracker: Tracker, warn: (warning: Warning) =
   let faults = new Map<string, number>()
   const check = (): void => {
     if (tracker.closed) return
-    timer = tracker.clock.setTimer(check, CHECK_PERIOD_MS)
+    timer = wait()
     faults = new Map(
       describeUses(tracker, addresses.here()).map((text) => [text, (faults.get(text) ?? 0) + 1]),
     )
@@ -104,7 +105,9 @@ export function warnOfLostAddresses(tracker: Tracker, warn: (warning: Warning) =
       if (checks === 2)
         warn({ kind: 'lost_address', where: text, text: () => text, goesOn: () => faults.has(text) })
   }
-  let timer = tracker.clock.setTimer(check, CHECK_PERIOD_MS)
+  const wait = (): Timer =>
+    tracker.ticks.within(CHECK_MS.least, CHECK_MS.most, check) ?? tracker.clock.setTimer(check, CHECK_MS.most)
+  let timer = wait()
   return () => timer.cancel()
 }
 

@@ -88,8 +88,12 @@ export class Alarms {
     const { runTime } = this.#ticker
     const leftMs = runTime(link.heardAt) + OF_DOWN_PERIOD.alarm * this.periodOf(peer) - runTime(clock.now())
     link.timer?.cancel()
+    const check = (): void => this.#check(peer, link)
+    // Most links are heard again before the last tick, and so never need a timer.
     link.timer =
-      leftMs >= 1 && leftMs < Infinity ? clock.setTimer(() => this.#check(peer, link), leftMs) : undefined
+      leftMs >= 1 && leftMs < Infinity
+        ? (this.#ticker.within(0, leftMs, check) ?? clock.setTimer(check, leftMs))
+        : undefined
     if (leftMs < 1) this.#raise(peer)
     if (link.timer === undefined && link.isClosed) this.forget(peer)
   }

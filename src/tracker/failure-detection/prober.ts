@@ -4,7 +4,7 @@ import { encodeProbeMessage, type ProbeMessage } from '../../wire/probe-message.
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import type { Channel } from '../ports.ts'
-import { NORMAL_DELAY_MS } from '../../base/time/ticker.ts'
+import { NORMAL_DELAY_MS, type SharedTicks } from '../../base/time/ticker.ts'
 import type { Report } from '../types.ts'
 import { ProbeChannel, readProbes, type ProbeCounts } from './probe-channel.ts'
 import { Redials, type RedialPorts } from './redials.ts'
@@ -52,9 +52,12 @@ interface Neighbour {
   isHinted: boolean
   /** Undefined while a probe runs. */
   timer: Timer | undefined
+  /** If the neighbour is heard after this time, its timer would wake the process only to be set again. */
+  staleAt: number
 }
 
 export interface ProberPorts extends Pick<RedialPorts, 'load' | 'downPeriodOf'> {
+  readonly ticks: SharedTicks
   /** The peer sent something over a connection with this node. */
   readonly alive: (peer: NodeId) => void
   /** The peer does not answer this node, but another one. */
@@ -127,6 +130,7 @@ export class Prober {
       failingSince: Infinity,
       isHinted: false,
       timer: undefined,
+      staleAt: Infinity,
     }
     this.#neighbours.set(peer, neighbour)
     this.#scheduleProbe(peer, neighbour)
@@ -187,6 +191,7 @@ export class Prober {
       neighbour.failures = 0
       neighbour.failingSince = Infinity
       neighbour.isHinted = false
+      if (neighbour.heardAt > neighbour.staleAt) this.#reschedule(peer)
     }
     this.#ports.alive(peer)
   }
@@ -297,17 +302,19 @@ export class Prober {
     const drawn = PROBE_AFTER.min + (PROBE_AFTER.max - PROBE_AFTER.min) * random.next()
     const isSecond = this.#watchers.periodOf(peer) < Infinity && !this.#isClose(peer, neighbour)
     const [part, least] = isSecond ? [ASKED_PROBE_AFTER, PROBE_AFTER.max] : [drawn, PROBE_AFTER.min]
-    const since = this.#isMeasured(peer, neighbour) ? this.#now : neighbour.heardAt
-    const dueAt = since + part * this.#periodOf(peer, neighbour)
-    neighbour.timer = clock.setTimer(
-      () => {
-        const silentMs = this.#now - neighbour.heardAt
-        const isHeard = silentMs < least * this.#periodOf(peer, neighbour)
-        if (isHeard && !this.#isMeasured(peer, neighbour)) this.#scheduleProbe(peer, neighbour)
-        else void this.#probe(peer, neighbour)
-      },
-      Math.max(0, dueAt - this.#now),
-    )
+    const [isMeasured, periodMs] = [this.#isMeasured(peer, neighbour), this.#periodOf(peer, neighbour)]
+    const since = isMeasured ? this.#now : neighbour.heardAt
+    const msUntil = (share: number): number => Math.max(0, since + share * periodMs - this.#now)
+    const probeIfSilent = (): void => {
+      const isHeard = this.#now - neighbour.heardAt < least * this.#periodOf(peer, neighbour)
+      if (isHeard && !this.#isMeasured(peer, neighbour)) this.#scheduleProbe(peer, neighbour)
+      else void this.#probe(peer, neighbour)
+    }
+    const withTick = isSecond
+      ? undefined
+      : this.#ports.ticks.within(msUntil(PROBE_AFTER.min), msUntil(PROBE_AFTER.max), probeIfSilent)
+    neighbour.timer = withTick ?? clock.setTimer(probeIfSilent, msUntil(part))
+    neighbour.staleAt = withTick !== undefined || isMeasured ? Infinity : since + (part - least) * periodMs
   }
 
   /** Whether the neighbour was not heard lately. */

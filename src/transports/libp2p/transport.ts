@@ -152,6 +152,8 @@ export class Libp2pTransport implements Transport {
     this.#gossip.start()
     this.#peers.start()
     this.#watchdog.start()
+    if (this.#isOwnNode)
+      this.#stack.pubsub.addEventListener('gossipsub:heartbeat', () => this.#watchdog.heartbeat())
     if (!this.#isOwnNode)
       this.#reports.checkLimits(missingLimits(this.#stack.pubsub, topicOf(this.#options.cluster)))
   }

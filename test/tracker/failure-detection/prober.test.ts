@@ -21,6 +21,7 @@ function createProber(...peers: string[]) {
   const load = new MeasuredLoad(options)
   const prober = new Prober(options, {
     load,
+    ticks: { within: () => undefined },
     alive: () => undefined,
     answersOthers: (peer) => calls.push(`answers others ${peer}`),
     late: (peer) => late.push(peer),

@@ -23,6 +23,7 @@ function startProcess(clock: VirtualClock, id: NodeId, open: (peer: NodeId) => C
   const ignore = (): undefined => undefined
   return new Prober(resolveTrackerOptions(options), {
     load: new MeasuredLoad(resolveTrackerOptions(options)),
+    ticks: { within: ignore },
     alive: ignore,
     answersOthers: ignore,
     late: ignore,

@@ -102,7 +102,9 @@ export class Channels {
     const askReceipt = (signal: AbortSignal): Promise<void> => this.flush(connection, signal)
     const paced =
       purpose === 'probe' ? stream : new PacedStream(stream, askReceipt, systemClock, links?.isLinkFull(peer))
-    const channel = new FramedChannel(paced, this.#limits, () => links?.heard(peer))
+    // A probe stream stays open for the next question, and the prober times the answers.
+    const limits = { ...this.#limits, mayBeIdle: purpose === 'probe' }
+    const channel = new FramedChannel(paced, limits, () => links?.heard(peer))
     this.#open.add(channel)
     void channel.done.then(() => this.#open.delete(channel))
     if (this.#stopped.signal.aborted) channel.abort(this.#stopped.signal.reason as Error)

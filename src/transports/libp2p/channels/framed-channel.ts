@@ -33,6 +33,8 @@ export interface ChannelLimits {
   readonly maxMessageBytes: number
   /** How long the peer may neither send nor take anything, ms. */
   readonly stallMs: number
+  /** The peer may be silent between two messages for any time. */
+  readonly mayBeIdle?: boolean
 }
 
 function syncError(why: string, cause?: unknown): RollcallError {
@@ -134,18 +136,19 @@ export class FramedChannel implements Channel {
   }
 
   /** Waits for the stream. Breaks the channel with `message` when nothing happens for `stallMs`. */
-  async #withStallTimeout<T>(work: Promise<T>, message: string): Promise<T> {
+  async #withStallTimeout<T>(work: Promise<T>, message: string, isTimed = true): Promise<T> {
     let reject: (error: Error) => void = () => undefined
     const broke = new Promise<never>((_, onBroken) => (reject = onBroken))
     this.#pending.add(reject)
-    const timer = setDeadline(systemClock, () => this.#fail(syncError(message)), this.#limits.stallMs)
+    const fail = (): Error => this.#fail(syncError(message))
+    const timer = isTimed ? setDeadline(systemClock, fail, this.#limits.stallMs) : undefined
     if (this.#error !== undefined) reject(this.#error)
     try {
       return await Promise.race([work, broke])
     } catch (error) {
       throw this.#fail(error instanceof RollcallError ? error : syncError('the stream broke', error))
     } finally {
-      timer.cancel()
+      timer?.cancel()
       this.#pending.delete(reject)
     }
   }
@@ -225,7 +228,7 @@ export class FramedChannel implements Channel {
   /** Returns the next message, or undefined at the end mark. */
   async #readMessage(): Promise<Uint8Array | undefined> {
     if (this.#hasEnded) return undefined
-    const { buffer, byteOffset } = await this.#readBytes(HEADER_BYTES)
+    const { buffer, byteOffset } = await this.#readBytes(HEADER_BYTES, this.#limits.mayBeIdle)
     const length = new DataView(buffer, byteOffset).getUint32(0)
     if (length === END_MARK) {
       this.#hasEnded = true
@@ -241,11 +244,12 @@ export class FramedChannel implements Channel {
   }
 
   /** Reads exactly `count` bytes. Memory is allocated as bytes arrive, never for an announced length. */
-  async #readBytes(count: number): Promise<Uint8Array> {
+  async #readBytes(count: number, mayBeIdle = false): Promise<Uint8Array> {
     const pieces = [this.#buffered]
     let have = this.#buffered.length
     while (have < count) {
-      const step = await this.#withStallTimeout(this.#stream.chunks.next(), 'the peer sends no data')
+      const isTimed = have > 0 || !mayBeIdle
+      const step = await this.#withStallTimeout(this.#stream.chunks.next(), 'the peer sends no data', isTimed)
       if (step.done === true)
         throw this.#fail(syncError('the connection dropped before the peer closed the channel'))
       pieces.push(step.value)

@@ -1,6 +1,7 @@
 import type { Load } from '../../../base/time/load.ts'
 import { clearInterval, setInterval } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
+import { GOSSIP } from '../../shared/settings.ts'
 
 /** Failed checks in a row before a reconnect. One is not enough: a check may run between a lost stream and its event. */
 const MAX_FAILED_CHECKS = 2
@@ -44,18 +45,33 @@ export class Watchdog {
   readonly #rules: WatchdogRules
   readonly #watched = new Map<NodeId, Watched>()
   #timer: NodeJS.Timeout | undefined
+  #heartbeats = 0
 
   constructor(rules: WatchdogRules) {
     this.#rules = rules
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.#check(), this.#rules.periodMs)
-    this.#timer.unref()
+    this.#checkEvery(this.#rules.periodMs)
+  }
+
+  /** The heartbeat of gossipsub has woken the process. As long as it does, the checks run with it, and the own timer never fires. */
+  heartbeat(): void {
+    const { periodMs } = this.#rules
+    if (this.#timer === undefined || periodMs % GOSSIP.heartbeatInterval !== 0) return
+    if (++this.#heartbeats < periodMs / GOSSIP.heartbeatInterval) return
+    this.#checkEvery(periodMs + GOSSIP.heartbeatInterval)
+    this.#check()
+  }
+
+  #checkEvery(ms: number): void {
+    clearInterval(this.#timer)
+    this.#timer = setInterval(() => this.#check(), ms).unref()
   }
 
   stop(): void {
     clearInterval(this.#timer)
+    this.#timer = undefined
   }
 
   /** A gossip message arrived from neighbour `via`. */
@@ -66,6 +82,7 @@ export class Watchdog {
   }
 
   #check(): void {
+    this.#heartbeats = 0
     const neighbours = new Set(this.#rules.neighbours())
     for (const peer of this.#watched.keys()) if (!neighbours.has(peer)) this.#reset(peer)
     for (const peer of neighbours) {
