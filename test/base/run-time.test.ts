@@ -16,3 +16,22 @@ test('the run time stands still while a tick is overdue, also before that tick h
   // What it reads just after the pause may have arrived at any time since the tick before.
   expect([150, 1_310, 1_700].map((at) => ticker.arrivalOf(at))).toEqual([150, 200, 1_700])
 })
+
+test('work runs with the last tick of its time span, and needs a timer of its own if there is none', async () => {
+  const clock = new VirtualClock()
+  const ticker = new Ticker(clock, 100, () => undefined)
+  const ran: string[] = []
+  const plan = (fromMs: number, toMs: number) =>
+    ticker.within(fromMs, toMs, () => ran.push(`${fromMs}-${toMs} at ${clock.now()}`))
+  expect(plan(0, 1_000)).toBeUndefined()
+  ticker.start(50)
+  expect([plan(0, 49), plan(51, 149)]).toEqual([undefined, undefined])
+  plan(0, 349)
+  plan(50, 50)
+  plan(0, 150)?.cancel()
+  plan(0, 450)
+  await clock.advance(400)
+  ticker.stop()
+  await clock.advance(400)
+  expect(ran).toEqual(['50-50 at 50', '0-349 at 250'])
+})

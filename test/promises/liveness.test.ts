@@ -6,9 +6,15 @@ import { drawHealthyStory, drawStory } from './story.ts'
 
 const SEEDS = Array.from({ length: effort(60, 4) }, (_, index) => 47 + index)
 
-test.each(SEEDS)('the promises of liveness hold in the world of seed %i', async (seed) => {
-  expect(await failureOf(drawStory(seed))).toBeUndefined()
-})
+/** A restart behind a firewall that rejects, and a node that dies while its last writes are on a slow link. */
+const RARE_SEEDS = [33, 268].slice(0, effort(2, 0))
+
+test.each([...SEEDS, ...RARE_SEEDS])(
+  'the promises of liveness hold in the world of seed %i',
+  async (seed) => {
+    expect(await failureOf(drawStory(seed))).toBeUndefined()
+  },
+)
 
 test.each(SEEDS.slice(0, effort(30, 3)))(
   'changes show in time in the healthy world of seed %i',

@@ -156,6 +156,15 @@ describe('a fault of the peer breaks the channel', () => {
     await expect(channel.close()).resolves.toBeUndefined()
   })
 
+  test('a channel that may be idle waits for a message for any time, but not for the rest of one', async () => {
+    const stream = new FakeStream()
+    const messages = readAll(new FramedChannel(stream, { ...LIMITS, stallMs: 20, mayBeIdle: true }))
+    await delay(100)
+    expect(stream.aborted).toBeUndefined()
+    stream.arrive([0, 0])
+    expect(await codeOf(messages)).toBe('ROLLCALL_SYNC_FAILED')
+  })
+
   test('a slow consumer does not break the channel', async () => {
     const stream = new FakeStream()
     const channel = new FramedChannel(stream, { ...LIMITS, stallMs: 20 })

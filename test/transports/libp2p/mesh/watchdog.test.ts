@@ -88,3 +88,17 @@ describe('the watchdog', () => {
     expect(reconnects).toEqual([])
   })
 })
+
+test('the checks run with the heartbeat of gossipsub, and go on by themselves when that stops', () => {
+  const times: number[] = []
+  const startedAt = Date.now()
+  const { watchdog } = startWatchdog(true, () => times.push(Date.now() - startedAt) > 0)
+  for (const ms of [300, 1_000, 1_000, 1_000, 1_000, 1_000]) {
+    vi.advanceTimersByTime(ms)
+    watchdog.heartbeat()
+  }
+  vi.advanceTimersByTime(3_000)
+  watchdog.stop()
+  for (const _ of [1, 2]) watchdog.heartbeat()
+  expect(times).toEqual([1_300, 3_300, 5_300, 8_300])
+})
