@@ -22,7 +22,7 @@ export interface Process {
 export interface Stage {
   readonly slackMs: number
   now(): number
-  /** When the slow links have delivered all that they hold. */
+  /** When the slow links have delivered all that they hold, and the slow processes have done the work that they have begun. */
   drainedAt?(): number
   run(ms: number): Promise<void>
   /** Processes with the same `identity` have the same node id. */
@@ -84,7 +84,10 @@ class World {
       run: (ms: number) => this.#run(ms),
       act: (action: Action) => this.#act(action),
     }
-    if (this.#truth.linkFaults.some(isOverload)) await checkIdleTraffic(world)
+    if (this.#truth.linkFaults.some(isOverload)) {
+      await this.#run(Math.max(0, this.#stage.drainedAt!() - this.#stage.now()))
+      await checkIdleTraffic(world)
+    }
     if (story.jobs !== undefined) await checkJobs(world)
     if (story.triesFreshness !== true) return
     await checkTrust(world)
@@ -188,6 +191,6 @@ class World {
   async #endFault(fault: LinkFault): Promise<void> {
     this.#activeFaults.delete(fault)
     await this.#stage.setLinks([...this.#activeFaults])
-    fault.to = Math.max(this.#stage.now(), fault.kind === 'slowLink' ? this.#stage.drainedAt!() : 0)
+    fault.to = Math.max(this.#stage.now(), isOverload(fault) ? this.#stage.drainedAt!() : 0)
   }
 }

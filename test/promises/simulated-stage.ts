@@ -27,10 +27,10 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
   const hosts = new Map<number, { clock: NodeClock; traffic: RepairTraffic }>()
   const links = new Map<string, Bandwidth>()
   let drainedAt = 0
+  const shareOf = (host: number) =>
+    Math.min(...faults.map(({ side, share = Infinity }) => (side.includes(host) ? share : Infinity)))
   const limitCpu = (host: number) => {
-    if (!story.steps.some((step) => step.do === 'slowCpu')) return
-    const shares = faults.map(({ side, share = Infinity }) => (side.includes(host) ? share : Infinity))
-    hosts.get(host)!.clock.limitCpu(Math.min(...shares))
+    if (story.steps.some((step) => step.do === 'slowCpu')) hosts.get(host)!.clock.limitCpu(shareOf(host))
   }
   const network = new MemoryNetwork({
     clock,
@@ -98,6 +98,14 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
       traffic.watch(transport)
       hosts.set(host, { clock: own.clock, traffic })
       limitCpu(host)
+      // Work that has begun under a limit keeps its slow pace after the limit has ended.
+      const spend = own.clock.spend.bind(own.clock)
+      let busyUntil = 0
+      own.clock.spend = (cpuMs) => {
+        busyUntil = Math.max(busyUntil, clock.now()) + cpuMs / shareOf(host)
+        drainedAt = Math.max(drainedAt, busyUntil)
+        spend(cpuMs)
+      }
       const learn = transport.learn.bind(transport)
       const leadsTo = (address: string) =>
         `/memory/${route(story, host, addressOf(story, hostAt(address))) ?? `${hostAt(address)}${WALL}`}`

@@ -56,12 +56,12 @@ test('a fast link gets a sudden burst of 8 MB whole and in order', async () => {
   expect(link.sent).toEqual(upTo(32))
 })
 
-test('a busy fast link needs one receipt in two seconds, and delays nothing', async () => {
+test('a busy fast link needs one receipt a second, and delays nothing', async () => {
   const { link, write } = setUp(100e6)
   link.isHeard = true
   await write(1_200, 2_000, 50)
   expect(link.sent).toHaveLength(1_200)
-  expect(link.receipts).toBeLessThanOrEqual(36)
+  expect(link.receipts).toBeLessThanOrEqual(64)
   expect(link.delayMs).toBeLessThan(1)
 })
 
@@ -86,12 +86,12 @@ test.each([false, true])(
   },
 )
 
-test('a link that was fast holds no more than its last window', async () => {
+test('a link that was fast holds no more than the writes of a few seconds', async () => {
   const { link, write } = setUp(100e6)
   await write(200, 1_000, 50)
   link.bytesPerSecond = 16_000
   await write(1_200, 2_000, 50)
-  expect(link.heldMs).toBeLessThan(12_000)
+  expect(link.heldMs).toBeLessThan(5_000)
   link.heldMs = 0
   await write(200, 2_000, 50)
   expect(link.heldMs).toBeLessThan(2_000)
@@ -176,4 +176,23 @@ test.each([300, 1_200])('a fast link with a round trip of %i ms is not taken for
   await write(600, 2_000, 50)
   await clock.advance(2_000)
   expect(link.sent).toEqual(upTo(600))
+})
+
+test('a long link whose TCP starts slowly is not taken for a full one', async () => {
+  const { clock, queue, link, write } = setUp(18_000, 800)
+  queue.measured(800)
+  link.isHeard = true
+  for (let round = 0; round < 25; round++) {
+    await write(8, 10_000, 100)
+    link.bytesPerSecond *= 2
+  }
+  await clock.advance(2_000)
+  expect([link.sent, queue.isLinkFull]).toEqual([upTo(200), false])
+})
+
+test('a link that delivers one receipt after the other is full, although its reader writes nothing', async () => {
+  const { queue, write } = setUp(8_000)
+  queue.measured(20)
+  await write(100, 3_000, 100)
+  expect(queue.isLinkFull).toBe(true)
 })

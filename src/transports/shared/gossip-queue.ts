@@ -18,15 +18,20 @@ const SMALL_BYTES = 256
 const MAX_WAIT_MS = 1_000
 /** The most that waits for a neighbour that reads nothing. The queues of all neighbours share their messages. */
 const MAX_WAITING_BYTES = 8 * 1024 * 1024
-/** Each time the neighbour is heard, it counts as running for so long. The rest of its silence may be a job that blocks it. */
-const RUNNING_MS = 250
-/** The link is full if the neighbour has run for so long without sending a receipt. A beat may wait two round trips longer for room. */
+/**
+ * Each time the neighbour is heard, it counts as running for so long. The rest of its silence may be a job that blocks it. Receipts
+ * count more, because a neighbour that writes nothing sends little else.
+ */
+const RUNNING_MS = { message: 250, receipt: 500 }
+/** Beats are overdue if the neighbour has run for so long, and for some round trips, without getting them. */
 const OVERDUE_MS = 1_500
 /**
  * A full link is left to the syncs for some time. Otherwise TCP loses so many packets that it stalls for longer than `downPeriodMs`. A
  * beat passes now and then, to show the neighbour that it needs a sync.
  */
 const REST = { ms: 20_000, beatEveryMs: 4_000 }
+/** A link with a larger window needs no rest. It is fast, and only its reader or the start of TCP holds it back. */
+const SLOW_WINDOW_BYTES = 64 * 1024
 
 /** The way to one neighbour. */
 export interface GossipLink<Message> {
@@ -91,17 +96,27 @@ export class GossipQueue<Message> {
       this.#clock.setTimer(() => this.#sendAt(this.#waiting.toArray().indexOf(added)), MAX_WAIT_MS)
   }
 
+  /** Something else than a receipt has taken a round trip. That may have been before the link was full. */
+  measured(ms: number): void {
+    this.#window.measured(ms)
+  }
+
   /** Something has arrived from the neighbour. */
-  heard(): void {
+  heard(kind: keyof typeof RUNNING_MS = 'message'): void {
     const now = this.#clock.now()
-    this.#runningMs += Math.min(RUNNING_MS, now - this.#heardAt)
+    this.#runningMs += Math.min(RUNNING_MS[kind], now - this.#heardAt)
     this.#heardAt = now
     const first = this.#waiting.peekFront()
     if (first === undefined) return
-    const overdueBefore = this.#runningMs - OVERDUE_MS
-    const isFull = (this.#askedSince.peekFront() ?? Infinity) < overdueBefore
-    if (isFull) this.#rest = { until: now + REST.ms, nextBeatAt: now + REST.beatEveryMs }
-    if (isFull || first.since < overdueBefore - 2 * this.#window.roundTripMs) this.#dropBeats()
+    const { roundTripMs, bytes } = this.#window
+    const isOverdue = (since: number, roundTrips: number): boolean =>
+      this.#runningMs - since > OVERDUE_MS + roundTrips * roundTripMs
+    const isSlow = bytes <= SLOW_WINDOW_BYTES
+    // While the window grows, a beat waits for several round trips.
+    if (!isOverdue(first.since, 5) && !(isSlow && isOverdue(this.#askedSince.peekFront() ?? Infinity, 2)))
+      return
+    if (isSlow) this.#rest = { until: now + REST.ms, nextBeatAt: now + REST.beatEveryMs }
+    this.#dropBeats()
   }
 
   /** Sends all that waits, whatever the window says. */
@@ -166,7 +181,7 @@ export class GossipQueue<Message> {
     await receipt
     this.#askedSince.shift()
     this.#sendWaiting()
-    this.heard()
+    this.heard('receipt')
   }
 
   #dropBeats(): void {

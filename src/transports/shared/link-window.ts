@@ -2,6 +2,11 @@ import type { Clock } from '../../base/time/clock.ts'
 
 /** A link may let a short burst pass at once. So the window is at most so many times what a receipt has confirmed. */
 const MAX_GROWTH = 4
+/**
+ * The window also holds no more than what is written in this time, beyond two round trips. A fast link that becomes slow must carry all of
+ * it before anything else.
+ */
+const MAX_WRITING_MS = 2_000
 /** A longer round trip is rather a link that was full from the start. */
 const MAX_ROUND_TRIP_MS = 1_000
 
@@ -42,6 +47,7 @@ export class LinkWindow {
   #written = 0
   #asked = 0
   #delivered = 0
+  #askedAt = -Infinity
   #roundTripMs: number | undefined
   #round: Round = { startedAt: -Infinity, delivered: 0, fitting: 0 }
 
@@ -77,6 +83,11 @@ export class LinkWindow {
     return this.#receipts
   }
 
+  /** A question to the peer was answered after this time. */
+  measured(ms: number): void {
+    this.#roundTripMs = Math.min(ms, this.#roundTripMs ?? MAX_ROUND_TRIP_MS)
+  }
+
   wrote(bytes: number): void {
     this.#written += bytes
   }
@@ -84,20 +95,22 @@ export class LinkWindow {
   /** Requests a receipt for all that was written, and resolves with it. If nothing is on its way, it measures the round trip. */
   ask(): Promise<void> {
     const [askedAt, written, delivered] = [this.#clock.now(), this.#written, this.#delivered]
+    const writtenPerMs =
+      this.#asked === 0 ? Infinity : this.unaskedBytes / Math.max(1, askedAt - this.#askedAt)
     this.#asked = written
+    this.#askedAt = askedAt
     const receipt = this.#askReceipt().then(() => {
       this.#receipts.delete(receipt)
       const tookMs = Math.max(1, this.#clock.now() - askedAt)
-      if (written === delivered || tookMs < this.roundTripMs)
-        this.#roundTripMs = Math.min(tookMs, MAX_ROUND_TRIP_MS)
-      if (written > this.#delivered) this.#adapt(written, written - delivered, tookMs)
+      if (written === delivered || tookMs < this.roundTripMs) this.measured(tookMs)
+      if (written > this.#delivered) this.#adapt(written, written - delivered, tookMs, writtenPerMs)
     })
     this.#receipts.add(receipt)
     return receipt
   }
 
   /** One half of the window must keep the link busy while the receipt for the other half returns. */
-  #adapt(delivered: number, bytes: number, tookMs: number): void {
+  #adapt(delivered: number, bytes: number, tookMs: number, writtenPerMs: number): void {
     const fullMs = 2 * this.roundTripMs + this.#settings.queueMs
     const fit = (count: number, ms: number): number => count * Math.min(MAX_GROWTH, fullMs / Math.max(1, ms))
     const now = this.#clock.now()
@@ -108,7 +121,8 @@ export class LinkWindow {
     this.#delivered = delivered
     const round = this.#round
     const byRound = fit(delivered - round.delivered, now - round.startedAt)
-    round.fitting = Math.max(round.fitting, fit(bytes, tookMs), byRound)
+    const byReceipt = Math.min(fit(bytes, tookMs), writtenPerMs * (MAX_WRITING_MS + 2 * this.roundTripMs))
+    round.fitting = Math.max(round.fitting, byReceipt, byRound)
     this.#bytes = Math.max(this.#bytes, round.fitting)
   }
 }

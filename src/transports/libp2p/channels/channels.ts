@@ -18,6 +18,7 @@ const MAX_CHANNELS = 64
 /** What the gossip of a node knows of its links. */
 interface Links {
   heard(peer: NodeId): void
+  measured(peer: NodeId, ms: number): void
   isLinkFull(peer: NodeId): boolean
 }
 
@@ -73,11 +74,10 @@ export class Channels {
   async open(connection: ConnectionLike, purpose: ChannelPurpose, signal: AbortSignal): Promise<Channel> {
     const protocol = this.protocolOf(purpose)
     try {
-      return this.#add(
-        connection,
-        purpose,
-        await this.#adapter.open(connection, protocol, MAX_CHANNELS, signal),
-      )
+      const startedAt = systemClock.now()
+      const stream = await this.#adapter.open(connection, protocol, MAX_CHANNELS, signal)
+      this.#links()?.measured(connection.remotePeer.toString(), systemClock.now() - startedAt)
+      return this.#add(connection, purpose, stream)
     } catch (error) {
       if (!isError(error) || error.name !== 'UnsupportedProtocolError') throw error
       throw new RollcallError('ROLLCALL_PROTOCOL_MISMATCH', `the peer lacks ${protocol}`, { cause: error })

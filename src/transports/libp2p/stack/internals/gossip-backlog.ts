@@ -30,6 +30,8 @@ interface RpcSender {
 export interface Backlog {
   /** Something other than gossip has arrived from the peer. */
   heard(peer: NodeId): void
+  /** A stream to the peer has opened in this time, which is one round trip. */
+  measured(peer: NodeId, ms: number): void
   isLinkFull(peer: NodeId): boolean
   /** Sends all that waits. */
   flush(): void
@@ -70,8 +72,10 @@ export function limitBacklog(
     queues.set(stream, queue)
     return queue
   }
-  const existingQueueOf = (peer: NodeId): GossipQueue<Message> | undefined =>
-    queues.get(pubsub.streamsOutbound?.get(peer) ?? {})
+  const currentQueueOf = (peer: NodeId): GossipQueue<Message> | undefined => {
+    const stream = pubsub.streamsOutbound?.get(peer)
+    return stream && queueOf(peer, stream)
+  }
   sender.sendRpc = (peer, rpc) => {
     const stream = pubsub.streamsOutbound?.get(peer)
     if (stream === undefined || rpc.messages.length === 0) return sendRpc(peer, rpc)
@@ -82,12 +86,13 @@ export function limitBacklog(
     return true
   }
   sender.handleReceivedRpc = (from, rpc) => {
-    existingQueueOf(from.toString())?.heard()
+    currentQueueOf(from.toString())?.heard()
     return receiveRpc(from, rpc)
   }
   return {
-    heard: (peer) => existingQueueOf(peer)?.heard(),
-    isLinkFull: (peer) => existingQueueOf(peer)?.isLinkFull ?? false,
+    heard: (peer) => currentQueueOf(peer)?.heard(),
+    measured: (peer, ms) => currentQueueOf(peer)?.measured(ms),
+    isLinkFull: (peer) => currentQueueOf(peer)?.isLinkFull ?? false,
     flush: () => pubsub.streamsOutbound?.forEach((stream) => queues.get(stream)?.flush()),
   }
 }
