@@ -12,7 +12,12 @@ test('an idle node of 24 fires few timers, and reads few messages', async () => 
     for (const { tracker } of nodes) {
       const setTimer = tracker.clock.setTimer.bind(tracker.clock)
       const spy = vi.spyOn(tracker.clock, 'setTimer')
-      spy.mockImplementation((callback, ms) => setTimer(() => (timers++, callback()), ms))
+      spy.mockImplementation((callback, ms) =>
+        setTimer(() => {
+          timers++
+          callback()
+        }, ms),
+      )
       net.onEnd(() => spy.mockRestore())
     }
     let messages = 0

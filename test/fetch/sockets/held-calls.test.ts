@@ -26,8 +26,7 @@ function skipWaits() {
   const spy = vi.spyOn(realTimers, 'setTimeout')
   return () => {
     for (const [index, [callback, ms]] of spy.mock.calls.entries())
-      if (ms === 10_000 && !Reflect.get(spy.mock.results[index]!.value as object, '_destroyed'))
-        (callback as () => void)()
+      if (ms === 10_000 && !Reflect.get(spy.mock.results[index]!.value as object, '_destroyed')) callback()
   }
 }
 
