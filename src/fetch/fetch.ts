@@ -10,7 +10,7 @@ import { markOf } from './call-mark.ts'
 import { Caller } from './caller.ts'
 import { explained } from './dispatcher-support.ts'
 import { labelOf, ServiceDispatcher } from './dispatcher.ts'
-import { GlobalFetch, isOfOtherClient, noteDispatch } from './global-fetch.ts'
+import { GlobalFetch, isPreparedAlready, noteDispatch } from './global-fetch.ts'
 import {
   planOf,
   resolveFetchOptions,
@@ -164,7 +164,7 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
   function callUrl(input: Request, given: ServiceRequestInit | undefined): Promise<Response> {
     const returned = sendReturned(input, given)
     if (returned !== undefined) return returned
-    if (isOfOtherClient({ input, init: given })) return sendOn(input, given)
+    if (isPreparedAlready({ input, init: given })) return sendOn(input, given)
     const url = urlOf(input)
     const target = targetOf(url)
     if (target !== undefined) return call(target, given, input)

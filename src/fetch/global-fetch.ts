@@ -4,6 +4,7 @@ import { markIn } from './call-mark.ts'
 import { initOf, isRequest, urlOf } from './request-fields.ts'
 import {
   hasOurDispatcher,
+  hasSamePlace,
   hrefOf,
   isSameCall,
   isPrepared,
@@ -39,10 +40,15 @@ export function noteDispatch(): void {
   if (passed !== undefined) passed.isSent = true
 }
 
-/** Whether another client has prepared this call, and sends it through this one: directly, or through the global `fetch`. */
-export function isOfOtherClient(call: FetchCall): boolean {
+/**
+ * Whether a client has prepared this call already, so that it must keep its dispatcher, and with that its options. It comes directly
+ * from that client, or through a wrapper that may have changed its query.
+ */
+export function isPreparedAlready(call: FetchCall): boolean {
   const passed = passedOf(call.init)
-  return passed === undefined ? isPrepared(call) : isSameCall(passed, call)
+  if (passed === undefined) return isPrepared(call)
+  const mayHaveDispatcher = isPrepared(call) || isRequest(call.input)
+  return isSameCall(passed, call) || (mayHaveDispatcher && hasSamePlace(passed, call))
 }
 
 /**
@@ -81,8 +87,11 @@ export class GlobalFetch {
     const passed = passedOf(init)
     const hasReturned =
       passed === undefined ? this.#isOpen({ input, init }) : isSameCall(passed, { input, init })
+    // With another query, it may be the same call or one of the wrapper's own. Only the program knows.
+    const mayHaveReturned =
+      passed === undefined ? hasReturned : passed.by === this && hasSamePlace(passed, { input, init })
+    if (mayHaveReturned && !this.#isInstalled) this.#warnings.callReturned()
     if (!hasReturned) return undefined
-    if (!this.#isInstalled && (passed?.by ?? this) === this) this.#warnings.callReturned()
     this.#isInstalled = true
     const send = this.#first
     return passed?.by === this ? sendAsFirstReceived(send, passed, { input, init }) : send(input, init)
@@ -131,9 +140,6 @@ export class GlobalFetch {
 /** The wrapper has changed the call twice by now. This undoes the second change as far as possible. */
 async function sendAsFirstReceived(send: Fetch, passed: Passed, received: FetchCall): Promise<Response> {
   const { input, init } = received
-  // A queue may run the next call of the program in the async context of this one.
-  const isOtherBody = !hasOurDispatcher(passed) && init?.body !== undefined && init.body !== passed.init?.body
-  if (isOtherBody) return send(input, init)
   const isFirstReturn = passed.returnedAs === undefined
   passed.returnedAs ??= hrefOf(received)
   if (isFirstReturn && hasItsBody(passed, received)) return send(passed.input, passed.init)

@@ -24,12 +24,15 @@ const methodOf = ({ input, init }: FetchCall): string =>
 /** The method, and the URL without its query, to which a wrapper may add. */
 export const placeOf = (call: FetchCall): string => `${methodOf(call)} ${hrefOf(call).replace(/[?#].*/s, '')}`
 
+export const hasSamePlace = (passed: FetchCall, received: FetchCall): boolean =>
+  repeatsAtMostOnePart(placeOf(passed), placeOf(received))
+
 /**
  * Whether `received` has the method and the URL of `passed`, or shows that a wrapper has made the same change twice. Any other URL may
  * be a call of the wrapper's own, such as a login or the next page. To take that for `passed` would send calls past the wrapper.
  */
 export function isSameCall(passed: FetchCall, received: FetchCall): boolean {
-  if (!repeatsAtMostOnePart(placeOf(passed), placeOf(received))) return false
+  if (!hasSamePlace(passed, received)) return false
   const [before, after] = [queryOf(passed), queryOf(received)]
   // A parameter that was added twice may have two values, such as a time.
   const [namesBefore, namesAfter] = [withoutValues(before), withoutValues(after)]

@@ -13,7 +13,9 @@ export class WrapperWarnings {
 
   callReturned(): void {
     if (!this.#hasReturned)
-      warn('A call came back to its own client through the global fetch, so a wrapper has seen it twice.')
+      warn(
+        'A wrapper of the global fetch has called a client with the path of the call that it got from that client.',
+      )
     this.#hasReturned = true
   }
 

@@ -100,23 +100,25 @@ test.each(['/shadow/a', '/a?action=login'])(
       await answerOf(client((url as string).replace('/a?action=pay', own), init))
       return real(url, init)
     })
-    await answerOf(client('service://Web/a?action=pay', { method: 'POST', body: 'order' }))
-    expect(requests.map(({ url }) => url)).toEqual([own, '/a?action=pay'])
-    expect(warnings).toEqual([])
+    for (const _ of [1, 2])
+      await answerOf(client('service://Web/a?action=pay', { method: 'POST', body: 'order' }))
+    expect(requests.map(({ url }) => url)).toEqual([own, '/a?action=pay', own, '/a?action=pay'])
+    expect(warnings).toHaveLength(own.includes('?') ? 1 : 0)
   },
 )
 
-test('two calls to one URL are not swapped by a wrapper that runs one in the context of the other', async () => {
+test('a call keeps its options when a wrapper adds to its query and passes it to a second client', async () => {
+  const { registry, client } = await clientOfWeb()
+  const global = createFetch(registry, { fetch })
+  replaceFetch((url, init) => global((url as string).replace('/a', '/a?key=k'), init))
+  expect(await answerOf(fetch('service://Web/a'))).toBe('real')
+  expect(await answerOf(client('service://Web/a', { requirement: '9.0.0' }))).toBe('ROLLCALL_CALL_NOVERSION')
+})
+
+test('a wrapper around the client changes the body of the first call once', async () => {
   const { client, urls } = await clientOfWeb(echoes)
-  let other: Promise<string> | undefined
-  replaceFetch((url, init) => {
-    other = answerOf(client(url, { method: 'PUT', body: 'two' }))
-    return client(url, init)
-  })
-  expect([await answerOf(client(urls[1]!, { method: 'PUT', body: 'one' })), await other]).toEqual([
-    'PUT /a one',
-    'PUT /a two',
-  ])
+  replaceFetch((url, init) => client(url, { ...init, body: `[${init!.body as string}]` }))
+  expect(await answerOf(fetch(urls[1]!, { method: 'PUT', body: 'x' }))).toBe('PUT /a [x]')
 })
 
 test('a fallback of a wrapper has its own requirement', async () => {
