@@ -52,7 +52,7 @@ export function guardSocket(
   let sincePing = 0
   /** Periods that have begun since the last answer. */
   let silentPeriods = 0
-  /** The periods that a slow client needs for the longest of the recent long messages, and for all of them. */
+  /** The periods that a slow client needs for the longest of the recent messages, and for all of them. */
   const load = { longest: 0, left: 0 }
   const ping = (): void => {
     if (socket.readyState !== OPEN) return
@@ -61,10 +61,10 @@ export function guardSocket(
   }
   const send = (text: string): void => {
     socket.send(text)
-    const periods = text.length > BYTES_PER_PING ? Buffer.byteLength(text) / BYTES_PER_PERIOD : 0
+    const periods = (text.length > BYTES_PER_PING ? Buffer.byteLength(text) : text.length) / BYTES_PER_PERIOD
     load.longest = Math.max(load.longest, Math.floor(periods))
-    // The period that is running does not count.
-    if (periods >= 1) load.left = Math.max(load.left, 1) + periods
+    // For a long message, the period that is running does not count.
+    load.left = Math.max(load.left, periods >= 1 ? 1 : 0) + periods
     sincePing += text.length
     if (sincePing >= BYTES_PER_PING) ping()
   }
@@ -77,7 +77,7 @@ export function guardSocket(
     if (heartbeat && socket.readyState === OPEN) send(sign)
   }
   const check = (): void => {
-    if (load.left-- <= 0) load.longest = 0
+    if (load.left-- < 1) load.longest = 0
     if (silentPeriods++ > load.longest) {
       socket.terminate()
       return

@@ -55,6 +55,17 @@ test.each([
   },
 )
 
+test('short messages before a long one put off the time at which it is loaded', () => {
+  const { socket, send, lifetime } = guarded()
+  for (let sent = 0; sent < 20; sent++) send({ json: 'x'.repeat(128 * KIB) })
+  send({ json: 'x'.repeat(1024 * KIB) })
+  for (let period = 0; period < 9; period++) {
+    vi.advanceTimersByTime(1_000)
+    socket.emit('pong')
+  }
+  expect(lifetime()).toBe(6)
+})
+
 test('a ping follows each 32 KiB of short messages, while the socket is open', () => {
   const { socket, send } = guarded()
   for (let count = 0; count < 9; count++) send({ json: 'x'.repeat(8 * KIB) })
