@@ -78,7 +78,7 @@ test.each([false, true])(
     const { clock, link, write } = setUp(16_000)
     link.isHeard = isHeard
     await write(1_200, 2_000, 50)
-    expect(link.heldMs).toBeLessThan(2_000)
+    expect(link.heldMs).toBeLessThan(2_500)
     expect(link.delayMs).toBeLessThan(isHeard ? 5_000 : 10_000)
     await write(1, 150, 0)
     await clock.advance(1_000)
@@ -195,4 +195,14 @@ test('a link that delivers one receipt after the other is full, although its rea
   queue.measured(20)
   await write(100, 3_000, 100)
   expect(queue.isLinkFull).toBe(true)
+})
+
+test('a link whose round trip grows to 800 ms is not taken for a full one', async () => {
+  const { clock, queue, link, write } = setUp(100e6, 800)
+  queue.measured(10)
+  link.isHeard = true
+  await write(600, 1_000, 100)
+  await write(300, 8_000, 100)
+  await clock.advance(2_000)
+  expect(link.sent).toEqual(upTo(900))
 })

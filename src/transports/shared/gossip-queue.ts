@@ -3,7 +3,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import { LinkWindow } from './link-window.ts'
 
 /** All neighbours may share one slow link, so the smallest window is small. Beats come in bursts, so they may hold it longer than a sync. */
-const WINDOW = { firstBytes: 16 * 1024, leastBytes: 8 * 1024, queueMs: 500 }
+const WINDOW = { firstBytes: 16 * 1024, leastBytes: 8 * 1024, queueMs: 1_000 }
 /** A neighbour that is sent no more than this needs no receipt. */
 const FREE_BYTES = 8 * 1024
 /** A link in use gets a receipt this often at least, because it may have become slow. */

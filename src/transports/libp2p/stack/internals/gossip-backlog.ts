@@ -1,5 +1,4 @@
 // Gossipsub can only limit its own buffer, and not those of yamux and TCP below it. No version ends that, up to 17.1.1.
-import { nextTick } from 'node:process'
 import { backoff } from '../../../../base/backoff.ts'
 import { backgroundClock } from '../../../../base/time/system.ts'
 import type { NodeId } from '../../../../core/frame.ts'
@@ -101,7 +100,7 @@ export function limitBacklog(
 async function drained(stream: OutboundLike): Promise<void> {
   // A tick that a microtask asks for follows all microtasks. An immediate would also wait for the next job of a busy program.
   await Promise.resolve()
-  await new Promise((resolve) => nextTick(resolve))
+  await new Promise((resolve) => process.nextTick(resolve))
   for (let polls = 0; holdsData(stream); polls++)
     await new Promise<void>((resolve) => backgroundClock.setTimer(resolve, backoff(1, MAX_POLL_MS, polls)))
 }
