@@ -34,7 +34,7 @@ export interface Listener extends Process {
   /** False when a connection with the dialler exists or is being opened. */
   accepts(dialler: Process): boolean
   /** A dial that it did not accept has had the round trip of a handshake. */
-  met(dialler: Process): void
+  met?(dialler: Process): void
 }
 
 export interface Dial {
@@ -202,7 +202,7 @@ export class MemoryNetwork {
         callbacks.connecting(
           ConnectionEnd.accept(this.settings, dial.from, target, callbacks.accepted, callbacks.broken),
         )
-      } else callbacks.answer('met', () => target.clock.setTimer(() => target.met(dial.from), 0))
+      } else callbacks.answer('met', () => target.clock.setTimer(() => target.met?.(dial.from), 0))
     }
     const gate = this.#gates.get(target)
     // A stalled process does not answer, because its clock stands still.
