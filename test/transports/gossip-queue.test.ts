@@ -206,3 +206,25 @@ test('a link whose round trip grows to 800 ms is not taken for a full one', asyn
   await clock.advance(2_000)
   expect(link.sent).toEqual(upTo(900))
 })
+
+test('a fast link needs no rest after its reader has stopped reading for a while', async () => {
+  const { clock, queue, link, write } = setUp(100e6)
+  link.isHeard = true
+  await write(100, 20_000, 50)
+  const resumesAt = clock.now() + 8_000
+  link.readsAt = (at) => Math.max(at, resumesAt)
+  await write(170, 20_000, 50)
+  expect(link.sent.length).toBeLessThan(270)
+  link.sent.length = 0
+  await write(20, 20_000, 50)
+  expect([link.sent.length, queue.isLinkFull]).toEqual([20, false])
+})
+
+test('no more than 32 receipts are open', async () => {
+  const { link, write } = setUp(100e6)
+  await write(100, 200_000, 50)
+  link.readsAt = () => 1e9
+  link.receipts = 0
+  await write(100, 40_000, 10)
+  expect(link.receipts).toBe(32)
+})
