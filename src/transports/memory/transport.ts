@@ -326,7 +326,8 @@ export class MemoryTransport implements Transport {
       return
     }
     this.#peers.set(peer, [end])
-    if (!this.#known.has(peer)) this.learn(peer, [end.remote.address])
+    // A peer that was forgotten during its dial has left. Nothing would make this node forget it again.
+    if (!this.#known.has(peer) && !this.#redials.has(peer)) this.learn(peer, [end.remote.address])
     const targets = this.#targetsOf(end)
     for (const { where } of targets) this.#met.add(where)
     this.#scheduler.connected(targets, this.#peers.size === 1)
