@@ -25,7 +25,7 @@ test('an idle node of 24 fires few timers, and reads few messages', async () => 
     await net.run(1_000 * SECONDS)
     const perSecond = (count: number) => count / NODES / SECONDS
     // In the simulation, each message that arrives is a timer too.
-    expect(perSecond(timers - messages)).toBeLessThan(3.2)
-    expect(perSecond(messages)).toBeLessThan(5.8)
+    expect(perSecond(timers - messages)).toBeLessThan(2.8)
+    expect(perSecond(messages)).toBeLessThan(5.2)
   })
 })

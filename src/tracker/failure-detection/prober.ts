@@ -16,7 +16,7 @@ import { Watchers } from './watchers.ts'
  * neighbours probes first. Its probe also shows the other one that it is alive.
  */
 const PROBE_AFTER = { min: 0.7, max: 0.9 }
-/** The same for a neighbour that has asked to be watched. As long as it runs, its own probe comes first. */
+/** The same for a neighbour that has asked to be watched. As long as it runs, its own probe comes first, at `PROBE_AFTER.max`. */
 const ASKED_PROBE_AFTER = 0.95
 /**
  * A watched neighbour has a period of `probePeriodMs`. The period of the others is this part of
@@ -300,8 +300,11 @@ export class Prober {
   #scheduleProbe(peer: NodeId, neighbour: Neighbour): void {
     const { clock, random } = this.#options
     const drawn = PROBE_AFTER.min + (PROBE_AFTER.max - PROBE_AFTER.min) * random.next()
-    const isSecond = this.#watchers.periodOf(peer) < Infinity && !this.#isClose(peer, neighbour)
-    const [part, least] = isSecond ? [ASKED_PROBE_AFTER, PROBE_AFTER.max] : [drawn, PROBE_AFTER.min]
+    const hasAsked = this.#watchers.periodOf(peer) < Infinity
+    const isFirst = peer === this.#watchers.chosen && !hasAsked
+    const isSecond = hasAsked && !this.#isClose(peer, neighbour)
+    const part = isSecond ? ASKED_PROBE_AFTER : isFirst ? PROBE_AFTER.max : drawn
+    const least = isSecond ? PROBE_AFTER.max : PROBE_AFTER.min
     const [isMeasured, periodMs] = [this.#isMeasured(peer, neighbour), this.#periodOf(peer, neighbour)]
     const since = isMeasured ? this.#now : neighbour.heardAt
     const msUntil = (share: number): number => Math.max(0, since + share * periodMs - this.#now)
