@@ -1,19 +1,26 @@
 import { preSharedKey } from '@libp2p/pnet'
+import { BoundedMap } from '../../../base/bounded-map.ts'
 import { setDeadline } from '../../../base/time/deadline.ts'
 import { systemClock } from '../../../base/time/system.ts'
+import { seedPatience } from '../../shared/settings.ts'
 import { NONCE_BYTES, once, protectWithAny, type Protector, type RawConnection } from './key-trial.ts'
+import type { DialOptions } from './libp2p-node.ts'
 import { SECRET_FAILURES } from './secret-failures.ts'
 import { swarmKey } from './swarm-key.ts'
 
 type Factory = ReturnType<typeof preSharedKey>
 type Protect = Protector['protect']
 type Source = RawConnection['source']
+/** libp2p passes on the options of the dial. */
+type DialProgress = Parameters<Protect>[1] & Pick<DialOptions, 'onProgress'>
 
 /** The first bytes of every connection, after decryption if there is a secret. */
 const HELLO = Buffer.from('\x13/multistream/1.0.0\n', 'latin1')
 
 /** Before it has an answer, a node sends only its random bytes, `HELLO` and the name of one protocol. */
 const MAX_START_BYTES = 128
+
+const MAX_SILENT_ADDRESSES = 256
 
 /** Says nothing about the secret. A proxy does this while nothing listens behind it, and so does a process that ends. */
 const CLOSED_WITHOUT_DATA = 'it closed the connection without any data'
@@ -67,6 +74,7 @@ async function* checkHello(source: Source, fault: (cause: 'wrong' | 'ended') => 
  * @param secrets - returns the secrets for a connection. The first is used to dial, and all are accepted. Without
  * any, connections are not protected, but a peer with a secret is still detected.
  * @param timeoutMs - how long a peer may take to send its random bytes. A flooded peer may let the connection wait.
+ * In a dial, the time doubles after each silence of the address, as that of the whole dial does.
  */
 export const secretProtector =
   (
@@ -75,18 +83,45 @@ export const secretProtector =
     isInbound: (connection: RawConnection) => boolean,
     onMismatch: MismatchListener,
   ): Factory =>
-  (components) => ({
-    protect: (connection, options) => {
+  (components) => {
+    const protect = (connection: RawConnection, waitMs: number): Protect => {
       const [first, ...others] = secrets(connection).map((secret) =>
-        preSharedKey({ psk: swarmKey(secret), timeout: timeoutMs })(components),
+        preSharedKey({ psk: swarmKey(secret), timeout: waitMs })(components),
       )
-      if (first === undefined)
-        return (isInbound(connection) ? acceptPlain : dialPlain)(onMismatch)(connection, options)
+      if (first === undefined) return (isInbound(connection) ? acceptPlain : dialPlain)(onMismatch)
       return others.length > 0 && isInbound(connection)
-        ? protectInbound([first, ...others], timeoutMs, onMismatch)(connection, options)
-        : protectWith(first, onMismatch)(connection, options)
-    },
-  })
+        ? protectInbound([first, ...others], waitMs, onMismatch)
+        : protectWith(first, onMismatch)
+    }
+    /** Dials in a row that got no bytes, by address. */
+    const silences = new BoundedMap<string, number>(MAX_SILENT_ADDRESSES)
+    const dial = async (connection: RawConnection, options: DialProgress = {}): ReturnType<Protect> => {
+      const { signal, onProgress } = options
+      // libp2p reports nothing between the TCP connection and Noise. The dial must know that its host has answered.
+      onProgress?.({ type: 'upgrader:protect-outbound-connection' })
+      const address = connection.remoteAddr.toString()
+      const before = silences.get(address) ?? 0
+      silences.delete(address)
+      // pnet ignores the signal, and its socket would keep the process alive after the node has stopped.
+      const abort = (): void => connection.abort(new SilentPeerError())
+      signal?.addEventListener('abort', abort)
+      try {
+        return await protect(connection, timeoutMs * seedPatience(before))(connection, options)
+      } catch (error) {
+        if (!(error instanceof SilentPeerError) && signal?.aborted !== true) throw error
+        silences.set(address, before + 1)
+        throw new SilentPeerError()
+      } finally {
+        signal?.removeEventListener('abort', abort)
+      }
+    }
+    return {
+      protect: (connection, options) =>
+        isInbound(connection)
+          ? protect(connection, timeoutMs)(connection, options)
+          : dial(connection, options),
+    }
+  }
 
 /** Reports a mismatch, and returns the error for it. The dial or the listener then closes the connection. */
 function refuse(connection: RawConnection, reason: string, onMismatch: MismatchListener): Error {

@@ -203,6 +203,39 @@ describe('a secret', () => {
   })
 
   test.each([{ secret: SECRET }, {}])(
+    'a peer that sends nothing counts as slow, not as behind a firewall (%j)',
+    async (access) => {
+      const [node, other] = [await start({ ...access, dialTimeoutMs: 200 }), await start()]
+      const [, port] = (await listen(createServer())).split(':')
+      node.transport.learn(other.transport.id, [`/ip4/127.0.0.1/tcp/${port}`])
+      await until('the dial is slow', () => node.transport.dials!()[0]?.isSlow === true)
+    },
+  )
+
+  test('a seed that needs longer for its first bytes than a dial may take is reached by a later dial', async () => {
+    const seed = await start({ secret: SECRET })
+    const port = Number(/tcp\/(\d+)/.exec(seed.transport.addresses()[0]!)![1])
+    const slow = createServer((socket) =>
+      setTimeout(
+        () => socket.pipe(connect(port, '127.0.0.1').on('error', () => socket.destroy())).pipe(socket),
+        1_100,
+      ),
+    )
+    const node = await start({ secret: SECRET, join: await listen(slow), dialTimeoutMs: 1_000 })
+    await until('it has joined', () => node.transport.neighbours().length === 1)
+  })
+
+  test('a node that stops closes the connection of a dial that has had no answer', async () => {
+    const server = createServer((socket) => socket.resume())
+    const connection = new Promise<Socket>((resolve) => server.once('connection', resolve))
+    const node = await start({ secret: SECRET, join: await listen(server) })
+    const socket = await connection
+    await once(socket, 'data')
+    await node.transport.stop()
+    await until('the connection is closed', () => socket.destroyed, 1_000)
+  })
+
+  test.each([{ secret: SECRET }, {}])(
     'a proxy with nothing behind it is reported as seen (%j)',
     async (access) => {
       const address = await listen(createServer((socket) => socket.resume().end()))
