@@ -22,6 +22,10 @@ export interface Load {
   readonly stretch: number
   /** Whether a neighbour has told this node who is in the cluster. Until then, it cannot know how many nodes are starting. */
   readonly knowsCluster: boolean
+  /** Whether so many nodes have just started that this alone raises `stretch`. */
+  readonly areManyStarting: boolean
+  /** Time since this node last heard of one that had just started, ms. Infinity while `stretch` is 1. */
+  readonly calmMs: number
   /** A timer was so late, or a round trip to this peer took so long. */
   observe(delayMs: number, peer?: string): void
   /** The same as `stretch`, but without the delays if they are all those of one other peer. */
@@ -29,7 +33,14 @@ export interface Load {
 }
 
 /** For a transport that runs without a tracker. */
-export const NO_LOAD: Load = { stretch: 1, knowsCluster: true, observe: () => undefined, stretchFor: () => 1 }
+export const NO_LOAD: Load = {
+  stretch: 1,
+  knowsCluster: true,
+  areManyStarting: false,
+  calmMs: Infinity,
+  observe: () => undefined,
+  stretchFor: () => 1,
+}
 
 interface Times {
   readonly clock: Pick<Clock, 'now'>
@@ -67,6 +78,10 @@ export class MeasuredLoad implements Load {
 
   stretchFor(peer: string): number {
     return (this.#slowPeer ?? peer) === peer ? this.stretch : this.#forStarts
+  }
+
+  get calmMs(): number {
+    return this.stretch > 1 ? this.#times.clock.now() - this.#starts.at : Infinity
   }
 
   get areManyStarting(): boolean {

@@ -96,7 +96,7 @@ export class Libp2pTransport implements Transport {
       events: () => this.#events,
     })
     this.#watchdog = this.#createWatchdog()
-    if (isOwn) this.#backlog = limitBacklog(stack.pubsub, (peer) => this.#askReceipt(peer))
+    if (isOwn) this.#backlog = limitBacklog(stack.pubsub, (peer) => this.#askReceipt(peer), this.#peers.load)
   }
 
   #createGossip(): Gossip {

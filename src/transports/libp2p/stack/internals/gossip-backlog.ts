@@ -1,8 +1,10 @@
 // Gossipsub can only limit its own buffer, and not those of yamux and TCP below it. No version ends that, up to 17.1.1.
 import { backoff } from '../../../../base/backoff.ts'
+import type { Load } from '../../../../base/time/load.ts'
 import { backgroundClock } from '../../../../base/time/system.ts'
 import type { NodeId } from '../../../../core/frame.ts'
 import { GossipQueue } from '../../../shared/gossip-queue.ts'
+import { GossipBundles } from '../gossip-bundles.ts'
 import type { OutboundLike, PeerIdLike, PubsubLike } from '../libp2p-node.ts'
 import { holdsData } from './gossip-streams.ts'
 import { warnOfMissingHook } from './missing-hook.ts'
@@ -37,13 +39,14 @@ export interface Backlog {
 }
 
 /**
- * Passes the messages for each peer through a `GossipQueue`, one by one. The control data of gossipsub never waits.
+ * Passes the messages for each peer through a `GossipQueue`, one by one, and then through `GossipBundles`. The control data of gossipsub never waits.
  *
  * @param askReceipt - resolves when the peer has read all that was sent before. Never rejects
  */
 export function limitBacklog(
   pubsub: PubsubLike,
   askReceipt: (peer: NodeId) => Promise<unknown>,
+  load: () => Load,
 ): Backlog | undefined {
   const sender = pubsub as RpcSender
   const sendRpc = sender.sendRpc?.bind(sender)
@@ -55,6 +58,9 @@ export function limitBacklog(
     )
     return undefined
   }
+  const bundles = new GossipBundles<Message>(load, (peer, messages) =>
+    sendRpc(peer, { subscriptions: [], messages }),
+  )
   /** By the stream, so that a queue ends with its connection. */
   const queues = new WeakMap<object, GossipQueue<Message>>()
   const queueOf = (peer: NodeId, stream: OutboundLike): GossipQueue<Message> => {
@@ -63,9 +69,12 @@ export function limitBacklog(
       queues.get(stream) ??
       new GossipQueue<Message>(backgroundClock, {
         send: (message) => {
-          if (isCurrent()) sendRpc(peer, { subscriptions: [], messages: [message] })
+          if (isCurrent()) bundles.add(peer, message)
         },
-        drained: () => drained(stream),
+        drained: () => {
+          bundles.send(peer)
+          return drained(stream)
+        },
         askReceipt: async () => isCurrent() && askReceipt(peer),
       })
     queues.set(stream, queue)
@@ -92,7 +101,11 @@ export function limitBacklog(
     heard: (peer) => currentQueueOf(peer)?.heard(),
     measured: (peer, ms) => currentQueueOf(peer)?.measured(ms),
     isLinkFull: (peer) => currentQueueOf(peer)?.isLinkFull ?? false,
-    flush: () => pubsub.streamsOutbound?.forEach((stream) => queues.get(stream)?.flush()),
+    flush: () =>
+      pubsub.streamsOutbound?.forEach((stream, peer) => {
+        queues.get(stream)?.flush()
+        bundles.send(peer)
+      }),
   }
 }
 
