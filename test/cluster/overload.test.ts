@@ -12,10 +12,16 @@ const syncsOf = ({ registry }: SimNode) => {
   return Object.values(own).reduce((total, { begun }) => total + begun, 0)
 }
 
-test('50 nodes with a sixth of a core each form a cluster through one seed, and nobody goes down', async () => {
+test('50 nodes with a sixth of a core each form a cluster through one seed with little work, and nobody goes down', async () => {
   await onSeeds(effort(2, 1), { realistic: true, cpuShare: 1 / 6, record: ['node_down'] }, async (net) => {
     const nodes = await cluster(50, { net, seeds: 1, formWithinMs: 180_000 })
-    await net.run(30_000)
+    const mean = (of: (node: SimNode) => number) => sum(nodes, of) / nodes.length
+    // Each connection has two ends, and one sync.
+    expect(mean(({ transport }) => transport.neighbours().length) / 2).toBeLessThan(1.3)
+    expect(mean(syncsOf)).toBeLessThan(2)
+    expect(mean(({ registry }) => registry.diagnostics().traffic.gossip.received.messages)).toBeLessThan(80)
+    await net.run(90_000)
+    for (const { transport } of nodes) expect(transport.neighbours().length).toBeGreaterThanOrEqual(4)
     expect(nodes.flatMap((node) => node.events('node_down'))).toEqual([])
   })
 })

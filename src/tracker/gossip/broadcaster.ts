@@ -241,9 +241,9 @@ export class Broadcaster {
 
   /** This node had no neighbour until now, so nobody has heard its last beats. */
   connected(): void {
-    if (!this.#load.knowsCluster) this.#lastFirstBeat = this.#beat + FIRST_BEATS
-    // A newcomer needs no early heartbeats, because `introduce` follows.
-    this.#answer(0, 'plain', this.#load.knowsCluster)
+    // A newcomer waits for `introduce`, which follows its first sync.
+    if (this.#load.knowsCluster) this.#answer(0, 'plain', true)
+    else this.#lastFirstBeat = this.#beat + FIRST_BEATS
   }
 
   /**

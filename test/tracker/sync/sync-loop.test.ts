@@ -59,3 +59,13 @@ test('while syncs fail, the pause doubles whatever asks for one, and one success
   expect((await run(30_000))[0]).toBe('retry')
   expect(await run(300, () => loop.hurry('gap'))).toContain('gap')
 })
+
+test('after news of unknown nodes, it syncs again only when no more newcomers come', async () => {
+  const { loop, world, run } = await setUp()
+  while ((await run(50)).length === 0);
+  loop.heardNews()
+  Object.assign(world.load, { stretch: 1.5, calmMs: 0 })
+  expect(await run(20_000)).toEqual([])
+  Object.assign(world.load, NO_LOAD)
+  expect(await run(1_500)).toEqual(['periodic'])
+})

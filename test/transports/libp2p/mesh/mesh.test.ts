@@ -225,6 +225,25 @@ describe('mesh', () => {
     expect(dials).toHaveLength(4)
   })
 
+  test.each([
+    ['newcomers keep coming', 2, () => 0, 60_000],
+    ['the last newcomer has just come', 2, (ms: number) => ms, 10_000],
+    ['the same happens under little load', 1.5, (ms: number) => ms, 5_000],
+  ])('under load it delays a further neighbour if %s', async (_, stretch, calmAfter, waitMs) => {
+    useVirtualTime()
+    const { made, learn, join, load, dials } = mesh({}, peerOf)
+    join()
+    made.connected('seed', true)
+    for (const peer of peers(12)) learn(peer)
+    let ms = 0
+    for (; dials.length === 0 && ms < 100_000; ms += 100) {
+      Object.assign(load, { stretch, calmMs: calmAfter(ms) })
+      await vi.advanceTimersByTimeAsync(100)
+    }
+    expect(ms).toBeGreaterThanOrEqual(waitMs)
+    expect(ms).toBeLessThan(waitMs + 1_000)
+  })
+
   test('dials quickly when it has lost its last neighbour', async () => {
     const { made, learn, join, leave, connected } = mesh({}, peerOf)
     join()
