@@ -1,4 +1,5 @@
-import { forming, idleBeside } from './cluster/forming.ts'
+import { forming, overloading } from './cluster/forming.ts'
+import { idleBeside } from './cluster/idle-beside.ts'
 import { idle } from './cluster/idle.ts'
 import { compareWithRelease } from './cluster/release.ts'
 import { printTable } from './cluster/report.ts'
@@ -10,6 +11,7 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   idle: async () => printTable('cluster idle', await idle()),
   'idle 24': async () => publish('cluster idle 24', await idleBeside(24)),
   'forming 50': async () => publish('cluster forming 50', await forming(50)),
+  overloading: async () => publish('cluster overloading', await overloading()),
   work: async () => printTable('cluster work', await work()),
   release: compareWithRelease,
 }

@@ -10,3 +10,18 @@ export async function cpuSecondsOf(pid: number): Promise<number> {
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_S
 }
+
+/** How often the main thread of a process has gone to sleep since its start. */
+async function wakeUpsOf(pid: number): Promise<number> {
+  return Number(
+    /^voluntary_ctxt_switches:\s+(\d+)$/m.exec(await readFile(`/proc/${pid}/status`, 'utf8'))?.[1],
+  )
+}
+
+const totalOf =
+  (read: (pid: number) => Promise<number>) =>
+  async (processes: readonly { readonly pid: number }[]): Promise<number> =>
+    (await Promise.all(processes.map(({ pid }) => read(pid)))).reduce((sum, each) => sum + each, 0)
+
+export const totalCpuOf = totalOf(cpuSecondsOf)
+export const totalWakeUpsOf = totalOf(wakeUpsOf)

@@ -1,26 +1,14 @@
 import { setTimeout } from 'node:timers/promises'
 import { markdownTable } from '../markdown.ts'
-import { cpuSecondsOf } from './cpu.ts'
-import { SETTLE_MS } from './idle.ts'
-import { buildEntry, startBuilt, startMoleculer } from './nodes.ts'
-import { quantile } from './report.ts'
+import { inTurns, medianOf, RUNS } from '../runs.ts'
+import { totalCpuOf } from './cpu.ts'
+import { buildEntry } from './nodes.ts'
+import { printBesideRelease, quantile } from './report.ts'
+import { allSystems, rollcallAt, untilFormed, type Cluster } from './systems.ts'
 
-/** The processes overload a small machine, so single runs differ. */
-const RUNS = 3
-const DEADLINE_MS = 150_000
-/** Each question costs CPU that the nodes need. */
-const POLL_MS = 250
-const IDLE_MS = 60_000
-const SECRET = { secret: 'the secret of this benchmark' }
-
-interface Cluster {
-  readonly fleet: { end(): Promise<void> }
-  readonly startedAt: number
-  readonly children: readonly {
-    readonly pid: number
-    ask(name: 'result'): Promise<{ readonly filledAt: number | undefined; readonly downs: number }>
-  }[]
-}
+const DEADLINE_MS = 300_000
+/** Nodes open their further connections after the cluster has formed. That must not take one down either. */
+const WATCH_MS = 30_000
 
 interface Run {
   /** Infinity if the cluster did not form before the deadline. */
@@ -29,75 +17,81 @@ interface Run {
   readonly downs: number
 }
 
-/** Starts rollcall and Moleculer in turns. */
+const MEASURES = [
+  { what: 'start → all see all', of: ({ seconds }: Run): number => seconds },
+  { what: 'CPU of all until then', of: ({ cpuSeconds }: Run): number => cpuSeconds },
+]
+
+/** Starts the systems in turns. The processes overload a small machine, so single runs differ. */
 export async function forming(nodes: number): Promise<string> {
-  const entry = buildEntry()
-  const [own, other]: [Run[], Run[]] = [[], []]
-  for (let run = 0; run < RUNS; run++) {
-    own.push(await measureForming(await startBuilt(entry, nodes, SECRET)))
-    other.push(await measureForming(await startMoleculer(nodes)))
-  }
-  const row = (what: string, of: (run: Run) => number): string[] => {
-    const [ours, theirs] = [own.map(of), other.map(of)]
-    return [what, spreadOf(ours), spreadOf(theirs), (quantile(ours, 0.5) / quantile(theirs, 0.5)).toFixed(2)]
-  }
-  const downsOf = (runs: readonly Run[]): string => String(runs.reduce((sum, { downs }) => sum + downs, 0))
+  const [own = [], other = [], released = []] = await inTurns(allSystems(), async (start) =>
+    measureForming(await start(nodes), 0),
+  )
+  printBesideRelease([
+    ...MEASURES.map(({ what, of }) => ({
+      what: `${what}, s`,
+      figures: [own, released].map((runs) => medianOf(runs, of)),
+    })),
+    { what: 'false downs in all runs', figures: [own, released].map(downsOf) },
+  ])
   return markdownTable(
     [`${nodes} processes, median of ${RUNS}`, 'rollcall', 'Moleculer', 'ratio'],
     [
-      row('start → all see all', ({ seconds }) => seconds),
-      row('CPU of all until then', ({ cpuSeconds }) => cpuSeconds),
-      ['false downs in all runs', downsOf(own), downsOf(other), ''],
+      ...MEASURES.map(({ what, of }) => [
+        what,
+        spreadOf(own.map(of)),
+        spreadOf(other.map(of)),
+        (medianOf(own, of) / medianOf(other, of)).toFixed(2),
+      ]),
+      ['false downs in all runs', String(downsOf(own)), String(downsOf(other)), ''],
     ],
   )
 }
 
-/** Both clusters run at the same time. */
-export async function idleBeside(nodes: number): Promise<string> {
-  const clusters = [await startBuilt(buildEntry(), nodes, SECRET), await startMoleculer(nodes)]
-  for (const cluster of clusters) await untilFormed(cluster)
-  await setTimeout(2 * SETTLE_MS)
-  const [own = NaN, other = NaN] = await Promise.all(
-    clusters.map(async (cluster) => {
-      const before = await totalCpuOf(cluster)
-      await setTimeout(IDLE_MS)
-      return (100_000 * ((await totalCpuOf(cluster)) - before)) / IDLE_MS / nodes
-    }),
-  )
-  for (const { fleet } of clusters) await fleet.end()
+/** Starts far more nodes than the machine should have. */
+export async function overloading(): Promise<string> {
+  const system = rollcallAt(buildEntry())
+  const rows: string[][] = []
+  for (const [nodes, count] of [
+    [75, 5],
+    [100, 1],
+  ] as const) {
+    const [runs = []] = await inTurns(
+      [system],
+      async (start) => measureForming(await start(nodes), WATCH_MS),
+      count,
+    )
+    const formed = `${runs.filter(({ seconds }) => seconds < Infinity).length} of ${count}`
+    rows.push([
+      String(nodes),
+      formed,
+      ...MEASURES.map(({ of }) => spreadOf(runs.map(of))),
+      String(downsOf(runs)),
+    ])
+  }
   return markdownTable(
-    [`idle node of ${nodes}`, 'rollcall', 'Moleculer', 'ratio'],
-    [['CPU, of one core', `${own.toFixed(2)} %`, `${other.toFixed(2)} %`, (own / other).toFixed(2)]],
+    ['processes', 'runs that formed', ...MEASURES.map(({ what }) => what), 'false downs'],
+    rows,
   )
 }
 
-async function untilFormed({ children }: Cluster): Promise<void> {
-  const endsAt = performance.now() + DEADLINE_MS
-  for (const child of children)
-    while ((await child.ask('result')).filledAt === undefined && performance.now() < endsAt)
-      await setTimeout(POLL_MS)
-}
-
-async function measureForming(cluster: Cluster): Promise<Run> {
-  await untilFormed(cluster)
-  const cpuSeconds = await totalCpuOf(cluster)
+async function measureForming(cluster: Cluster, watchMs: number): Promise<Run> {
+  const hasFormed = await untilFormed(cluster, DEADLINE_MS)
+  const cpuSeconds = await totalCpuOf(cluster.children)
+  if (hasFormed) await setTimeout(watchMs)
   const results = await Promise.all(cluster.children.map((child) => child.ask('result')))
   await cluster.fleet.end()
   const lastAt = Math.max(...results.map(({ filledAt }) => filledAt ?? Infinity))
-  return {
-    seconds: (lastAt - cluster.startedAt) / 1_000,
-    cpuSeconds,
-    downs: results.reduce((sum, { downs }) => sum + downs, 0),
-  }
+  return { seconds: (lastAt - cluster.startedAt) / 1_000, cpuSeconds, downs: downsOf(results) }
 }
+
+const downsOf = (runs: readonly Pick<Run, 'downs'>[]): number =>
+  runs.reduce((sum, { downs }) => sum + downs, 0)
 
 const format = (seconds: number): string =>
   Number.isFinite(seconds) ? `${seconds.toFixed(1)} s` : `over ${DEADLINE_MS / 1_000} s`
 
-const spreadOf = (seconds: readonly number[]): string =>
-  `${format(quantile(seconds, 0.5))} (${format(Math.min(...seconds))} to ${format(Math.max(...seconds))})`
-
-async function totalCpuOf({ children }: Cluster): Promise<number> {
-  const seconds = await Promise.all(children.map(({ pid }) => cpuSecondsOf(pid)))
-  return seconds.reduce((sum, each) => sum + each, 0)
+function spreadOf(seconds: readonly number[]): string {
+  const range = ` (${format(Math.min(...seconds))} to ${format(Math.max(...seconds))})`
+  return format(quantile(seconds, 0.5)) + (seconds.length > 1 ? range : '')
 }

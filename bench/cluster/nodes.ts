@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { join, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { bundled } from '../../test/support/bundled.ts'
 import { freePort } from '../../test/support/free-port.ts'
@@ -23,14 +23,10 @@ export async function newFleet<C extends Commands>(script: string): Promise<Flee
   return new Fleet<C>(await bundled(new URL(`./${script}.ts`, import.meta.url)), ['--expose-gc'])
 }
 
-/** The main file of the package that is installed in a folder. */
-export const entryIn = (project: string): string =>
-  pathToFileURL(join(project, 'node_modules/rollcall/dist/index.js')).href
-
 /** Builds the package as it is published, and returns its main file. */
-export function buildEntry(): string {
-  execFileSync(process.execPath, ['scripts/build.mjs'], { stdio: 'inherit' })
-  return pathToFileURL(resolve('dist/index.js')).href
+export function buildEntry(root = '.'): string {
+  execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: root, stdio: 'inherit' })
+  return pathToFileURL(resolve(root, 'dist/index.js')).href
 }
 
 /** Starts processes together, each with one service and the address of the first. `startedAt` is in monotonic ms. */

@@ -1,76 +1,90 @@
 import { setTimeout } from 'node:timers/promises'
 import { until } from '../../test/processes/fleet.ts'
-import { lacksHistory, releasedProject } from '../../test/released/project.ts'
-import { projectWithPackage } from '../../test/support/bundled.ts'
-import { markdownTable } from '../markdown.ts'
 import { inTurns } from '../runs.ts'
 import { expectEqual } from '../services.ts'
+import { totalCpuOf } from './cpu.ts'
 import { IDLE_FIGURES, measureIdle, SETTLE_MS } from './idle.ts'
-import { entryIn, FULL_MESH_NODES, startBuilt, STEP_TIMEOUT_MS } from './nodes.ts'
-import { quantile } from './report.ts'
+import { buildEntry, FULL_MESH_NODES, startBuilt, STEP_TIMEOUT_MS } from './nodes.ts'
+import { printBesideRelease, quantile } from './report.ts'
+import { buildRelease, untilFormed } from './systems.ts'
 
-/** The last release, 0.4.0. */
-const RELEASE = '1eb0fab1'
-const KILL_NODES = 5
-const KILLS = 7
+const FAULT_NODES = 5
+const FAULT_RUNS = 7
 /** A new node opens its last connections within 2 s. */
 const CONNECT_MS = 2_000
-/** No question is asked meanwhile: it would use CPU that the nodes need to see the kill. */
+/** No question is asked meanwhile: it would use CPU that the nodes need to see the change. */
 const QUIET_MS = 300
+const BUSY = { changesPerSecond: 50, warmUpMs: 45_000, measuredMs: 20_000 }
 
-/** Prints the time to see a kill, and the costs of an idle full mesh, beside those of the release. The manual has neither. */
+type Formed = Awaited<ReturnType<typeof startBuilt>>
+type Delays = Readonly<Record<'write' | 'hang' | 'kill', readonly number[]>>
+
+/** Prints the times to see a write and a fault, and the costs of an idle and of a busy full mesh, beside those of the release. */
 export async function compareWithRelease(): Promise<void> {
-  if (lacksHistory(RELEASE))
-    throw new Error(`this clone lacks the commit ${RELEASE}: run git fetch --unshallow`)
-  const projects = [await projectWithPackage(), await releasedProject(RELEASE)]
-  const kills = (await inTurns(projects, measureKill, KILLS)).map((runs) => quantile(runs.flat(), 0.5))
-  const usages = await Promise.all(projects.map(measureMesh))
-  const rows = [
-    rowOf(`kill -9 → service_down, median of ${KILLS * (KILL_NODES - 1)}, ms`, kills, 1),
-    ...IDLE_FIGURES.map(({ what, unit, of, digits }) =>
-      rowOf(`idle node of ${FULL_MESH_NODES}: ${what}, ${unit}`, usages.map(of), digits),
+  const entries = [buildEntry(), buildRelease()]
+  const runs = await inTurns(entries, measureDelays, FAULT_RUNS)
+  const delayRow = (what: string, kind: keyof Delays) => ({
+    what: `${what}, median, ms`,
+    figures: runs.map((each) =>
+      quantile(
+        each.flatMap((run) => run[kind]),
+        0.5,
+      ),
     ),
-  ]
-  console.log(`\n${markdownTable(['what', 'this version', RELEASE, 'ratio'], rows)}\n`)
+  })
+  const meshes = await Promise.all(entries.map((entry) => form(entry, FULL_MESH_NODES)))
+  await setTimeout(SETTLE_MS)
+  const usages = await Promise.all(meshes.map(({ children }) => measureIdle(children)))
+  const busySeconds = await Promise.all(meshes.map(measureBusy))
+  for (const { fleet } of meshes) await fleet.end()
+  printBesideRelease([
+    delayRow('a flushed write → service_up', 'write'),
+    delayRow('SIGSTOP → node_suspected', 'hang'),
+    delayRow('kill -9 → service_down', 'kill'),
+    ...IDLE_FIGURES.map(({ what, unit, of }) => ({
+      what: `idle node of ${FULL_MESH_NODES}: ${what}, ${unit}`,
+      figures: usages.map(of),
+    })),
+    { what: `${FULL_MESH_NODES} busy nodes: CPU of all, s`, figures: busySeconds },
+  ])
 }
 
-const rowOf = (what: string, [own = NaN, released = NaN]: readonly number[], digits: number): string[] => [
-  what,
-  own.toFixed(digits),
-  released.toFixed(digits),
-  (own / released).toFixed(2),
-]
-
-async function form(project: string, nodes: number) {
-  const cluster = await startBuilt(entryIn(project), nodes)
-  for (const child of cluster.children) {
-    const isFilled = async (): Promise<boolean> => (await child.ask('result')).filledAt !== undefined
-    await until(isFilled, { what: 'all see all', deadlineMs: STEP_TIMEOUT_MS })
-  }
+async function form(entry: string, nodes: number): Promise<Formed> {
+  const cluster = await startBuilt(entry, nodes)
+  expectEqual('the cluster has formed', await untilFormed(cluster, STEP_TIMEOUT_MS), true)
   await setTimeout(CONNECT_MS)
   return cluster
 }
 
-/** Kills one node of a new cluster. Returns the delay at each other node, ms. */
-async function measureKill(project: string): Promise<number[]> {
-  const { fleet, children } = await form(project, KILL_NODES)
-  const killedAt = (await children.pop()?.kill()) ?? NaN
-  await setTimeout(QUIET_MS)
-  const delays: number[] = []
-  for (const child of children) {
-    await until(async () => (await child.ask('result')).downs > 0, { what: 'the kill is seen' })
-    const { downs, downAt = NaN } = await child.ask('result')
-    expectEqual('lost services', downs, 1)
-    delays.push(Math.round(10 * (downAt - killedAt)) / 10)
+/** In a new cluster, one node writes and is killed, and then another one hangs. Returns the delays at the other nodes, ms. */
+async function measureDelays(entry: string): Promise<Delays> {
+  const { fleet, children } = await form(entry, FAULT_NODES)
+  const delaysOf = async (event: 'upAt' | 'downAt' | 'suspectedAt', since = NaN): Promise<number[]> => {
+    await setTimeout(QUIET_MS)
+    const delays: number[] = []
+    for (const child of children) {
+      const delay = async (): Promise<number> => ((await child.ask('result'))[event] ?? -Infinity) - since
+      await until(async () => (await delay()) > 0, { what: event })
+      delays.push(Math.round(10 * (await delay())) / 10)
+    }
+    return delays
   }
+  const killed = children.pop()
+  const write = await delaysOf('upAt', await killed?.ask('write'))
+  const kill = await delaysOf('downAt', await killed?.kill())
+  // The nodes choose new watchers, and the hang comes at any moment between two probes.
+  await setTimeout(CONNECT_MS * (1 + Math.random()))
+  const hung = children.pop()
+  const hang = await delaysOf('suspectedAt', hung?.signal('SIGSTOP'))
+  await hung?.kill()
   await fleet.end()
-  return delays
+  return { write, hang, kill }
 }
 
-async function measureMesh(project: string) {
-  const { fleet, children } = await form(project, FULL_MESH_NODES)
-  await setTimeout(SETTLE_MS)
-  const usage = await measureIdle(children)
-  await fleet.end()
-  return usage
+async function measureBusy({ children }: Formed): Promise<number> {
+  for (const child of children) await child.ask('keepWriting', BUSY.changesPerSecond)
+  await setTimeout(BUSY.warmUpMs)
+  const before = await totalCpuOf(children)
+  await setTimeout(BUSY.measuredMs)
+  return (await totalCpuOf(children)) - before
 }

@@ -27,3 +27,15 @@ export function printTable(id: string, rows: readonly Row[]): void {
   const cells = rows.map(({ what, figure }) => [what, figure])
   publish(id, markdownTable(['what', 'figure'], cells))
 }
+
+/** Prints figures of this version beside those of the last release. The manual does not have them. */
+export function printBesideRelease(
+  rows: readonly { readonly what: string; readonly figures: readonly number[] }[],
+): void {
+  const cells = rows.map(({ what, figures: [own = NaN, released = NaN] }) => [
+    what,
+    ...[own, released].map((figure) => String(Number(figure.toPrecision(3)))),
+    released === 0 ? '' : (own / released).toFixed(2),
+  ])
+  console.log(`\n${markdownTable(['what', 'this version', 'last release', 'ratio'], cells)}\n`)
+}

@@ -1,0 +1,62 @@
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
+import { lacksHistory } from '../../test/released/project.ts'
+import { buildEntry, startBuilt, startMoleculer } from './nodes.ts'
+
+/** The last release, 0.4.0. */
+const RELEASE = '1eb0fab1'
+const SECRET = { secret: 'the secret of this benchmark' }
+/** Each question costs CPU that the nodes need. */
+const POLL_MS = 250
+
+export interface Cluster {
+  readonly fleet: { end(): Promise<void> }
+  readonly startedAt: number
+  readonly children: readonly {
+    readonly pid: number
+    ask(name: 'result'): Promise<{ readonly filledAt: number | undefined; readonly downs: number }>
+  }[]
+}
+
+/** Starts so many processes together. */
+export type System = (nodes: number) => Promise<Cluster>
+
+export const rollcallAt =
+  (entry: string): System =>
+  (nodes) =>
+    startBuilt(entry, nodes, SECRET)
+
+/** This version, Moleculer, and the last release. */
+export const allSystems = (): System[] => [
+  rollcallAt(buildEntry()),
+  startMoleculer,
+  rollcallAt(buildRelease()),
+]
+
+/** Builds the last release with its own script, and returns its main file. */
+export function buildRelease(): string {
+  if (lacksHistory(RELEASE))
+    throw new Error(`this clone lacks the commit ${RELEASE}: run git fetch --unshallow`)
+  const folder = mkdtempSync(join(tmpdir(), 'rollcall-release-'))
+  process.once('exit', () => rmSync(folder, { recursive: true }))
+  const archive = join(folder, 'source.tar')
+  execFileSync('git', ['archive', '--output', archive, RELEASE])
+  execFileSync('tar', ['-xf', archive, '-C', folder])
+  symlinkSync(resolve('node_modules'), join(folder, 'node_modules'))
+  return buildEntry(folder)
+}
+
+/** Resolves with true when all see all, and with false at the deadline. */
+export async function untilFormed({ children }: Cluster, deadlineMs: number): Promise<boolean> {
+  const endsAt = performance.now() + deadlineMs
+  for (const child of children) {
+    while ((await child.ask('result')).filledAt === undefined) {
+      if (performance.now() > endsAt) return false
+      await setTimeout(POLL_MS)
+    }
+  }
+  return true
+}
