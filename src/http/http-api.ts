@@ -12,7 +12,7 @@ import { HttpError, problemFromError } from './responses/problem.ts'
 import { Sender } from './sender.ts'
 import { clusterRoutes } from './routes/cluster-routes.ts'
 import { discoveryRoutes } from './routes/discovery-routes.ts'
-import { healthRoutes, Readiness } from './routes/health-routes.ts'
+import { healthRoutes } from './routes/health-routes.ts'
 import { leverRoutes } from './routes/lever-routes.ts'
 import { metricsRoutes } from './routes/metrics-routes.ts'
 import { LeasedRegistrations } from './routes/leased-registrations.ts'
@@ -43,7 +43,6 @@ export class HttpApi {
   readonly #auth: Auth
   readonly #rateLimiter: RateLimiter
   readonly #sender: Sender
-  readonly #readiness: Readiness
   readonly #registrations: LeasedRegistrations
   readonly #streams: Streams
   readonly #router: Router<Methods>
@@ -55,7 +54,6 @@ export class HttpApi {
     this.#auth = new Auth(options)
     this.#rateLimiter = new RateLimiter(options.requestsPerSecond, options.clock)
     this.#sender = new Sender(options.clock)
-    this.#readiness = new Readiness(registry)
     this.#registrations = new LeasedRegistrations(registry, options)
     this.#streams = new Streams(registry, options)
     this.#router = new Router<Methods>({
@@ -65,7 +63,7 @@ export class HttpApi {
       ...registrationRoutes(this.#registrations),
       ...leverRoutes(registry),
       ...streamRoutes(this.#streams),
-      ...healthRoutes(registry, this.#readiness),
+      ...healthRoutes(registry),
       ...openapiRoutes(),
       ...(options.page ? pageRoutes() : {}),
       ...metricsRoutes(options.metrics),
@@ -112,7 +110,6 @@ export class HttpApi {
 
   readonly #end = (): void => {
     this.#closed = true
-    this.#readiness.close()
     this.#registrations.close()
     this.#streams.close()
   }

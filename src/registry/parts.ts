@@ -14,6 +14,7 @@ import { UnavailableServices } from './operations/journal/unavailable.ts'
 import { LeverDesk } from './operations/levers/lever-desk.ts'
 import { Overlay } from './operations/levers/overlay.ts'
 import type { ResolvedRegistryBehaviour } from './options.ts'
+import { Readiness } from './readiness.ts'
 import { Dependents } from './registration/dependents.ts'
 import { Registrations } from './registration/registrations.ts'
 import { Authorizer } from './stages/authorizer.ts'
@@ -38,6 +39,7 @@ export class RegistryParts {
   readonly unavailable: UnavailableServices
   readonly levers: LeverDesk
   readonly doctor: Doctor
+  readonly readiness: Readiness
   readonly #tracker: Tracker
   readonly #log: RegistryLog
   readonly #audit: AuditTrail
@@ -69,6 +71,7 @@ export class RegistryParts {
     this.lookups = new Lookups({ ...core, calls: this.calls })
     this.watches = new Watches(core)
     this.announcer = new Announcer(core)
+    this.readiness = new Readiness(tracker)
     this.dependents = new Dependents(tracker)
     const registrations = (this.registrations = new Registrations({
       ...options,
@@ -111,6 +114,7 @@ export class RegistryParts {
   /** Closes the tracker and all parts. Those who still wait for an instance get `reason`. */
   async close(reason: RollcallError): Promise<void> {
     this.#audit.stop()
+    this.readiness.close()
     this.lookups.rejectWaiters(reason)
     this.watches.close()
     await this.#tracker.close()

@@ -29,6 +29,7 @@ import type {
 } from './api/lookups.ts'
 import { splitReloadOptions, type ReloadOptions, type ResolvedRegistryBehaviour } from './options.ts'
 import { RegistryParts } from './parts.ts'
+import type { UnreadyReason } from './readiness.ts'
 import type { Dependent } from './registration/dependents.ts'
 import type { RegistrationHandle } from './registration/handle.ts'
 import type { RegisterOptions } from './registration/registrations.ts'
@@ -100,6 +101,22 @@ export class Registry extends Emitter<RegistryEvents> {
   /** True while everything known of other nodes may be old: this node is isolated, frozen, or behind after a pause. */
   get degraded(): boolean {
     return this.frozen || this.#parts.index.nodes.isDegraded || this.tracker.thaw.isBehind
+  }
+
+  /** @internal Undefined: the node is ready. */
+  get unreadyReason(): UnreadyReason | undefined {
+    return this.#parts.readiness.unreadyReason
+  }
+
+  /**
+   * Resolves with true when this node is ready, by the rule of the route `/readyz`: it has met another node or has no other
+   * one to join, and it is not isolated. Await it before you tell a supervisor that this process is ready.
+   *
+   * It has no time limit: a node that cannot join keeps trying, and logs why. Resolves with false if the registry closes
+   * first. Never rejects.
+   */
+  whenReady(): Promise<boolean> {
+    return this.#parts.readiness.wait()
   }
 
   /**

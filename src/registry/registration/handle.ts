@@ -133,7 +133,8 @@ export class RegistrationHandle implements AsyncDisposable {
    * Resolves when the other nodes can be expected to have this instance. Await it before you tell a supervisor that this
    * process is ready. It waits until the node has joined and the probes have passed once, and then sends at once.
    *
-   * It resolves soon if the node finds no other one, and after 5 s at the latest. Never rejects.
+   * It resolves soon if the node finds no other one, and after 5 s at the latest. Never rejects. So await
+   * `registry.whenReady()` first, which waits for as long as the node cannot join.
    */
   announced(): Promise<void> {
     return this.#parts.host.tracker.catchingUp.announced(() => this.#health?.report.reason !== 'starting')

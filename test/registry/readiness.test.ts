@@ -1,0 +1,67 @@
+import { expect, test } from 'vitest'
+import { cluster, simAddress, simulate, SimNode } from '../../src/testing/index.ts'
+
+/** The results of `whenReady` so far. */
+function resultsOf({ registry }: SimNode): boolean[] {
+  const results: boolean[] = []
+  void registry.whenReady().then((result) => results.push(result))
+  return results
+}
+
+test.each([[[]], [[simAddress('a')]]])('a node that joins %j is ready without others', async (join) => {
+  await simulate({ seed: 1 }, async (net) => {
+    const a = await SimNode.start({ net, name: 'a', join, options: {} })
+    expect(await a.registry.whenReady()).toBe(true)
+  })
+})
+
+test('a node that cannot join announces its service, but is ready only when it has met another node', async () => {
+  await simulate({ seed: 1 }, async (net) => {
+    const a = await SimNode.start({ net, name: 'a', join: [simAddress('b')], options: {} })
+    const [first, second] = [resultsOf(a), resultsOf(a)]
+    await net.settle(a.registry.register({ name: 'Billing', version: '1.0.0' }).announced(), 5_100)
+    await net.run(600_000)
+    expect([first, second]).toEqual([[], []])
+    await SimNode.start({ net, name: 'b', join: [], options: {} })
+    await net.until('a sees b', 60_000, () => a.registry.nodes().length > 1)
+    await net.run(100)
+    expect([first, second]).toEqual([[true], [true]])
+  })
+})
+
+test('a node is not ready between the answer of its seed and the first data', async () => {
+  await simulate({ seed: 1, delayMs: [500, 500] }, async (net) => {
+    await SimNode.start({ net, name: 'b', join: [], options: {} })
+    const a = await SimNode.start({ net, name: 'a', join: [simAddress('b')], options: {} })
+    await net.settle(a.registry.whenReady())
+    expect(a.registry.nodes()).toHaveLength(2)
+  })
+})
+
+test('an isolated node waits for the end of each isolation', async () => {
+  await simulate({ seed: 1 }, async (net) => {
+    const [a] = (await cluster(3, { net })) as [SimNode]
+    for (let round = 0; round < 2; round++) {
+      net.isolate(a)
+      await net.until('a is isolated', 60_000, () => a.tracker.isolated)
+      const results = resultsOf(a)
+      await net.run(10_000)
+      expect(results).toEqual([])
+      net.heal()
+      await net.run(60_000)
+      expect(results).toEqual([true])
+    }
+  })
+})
+
+test('the result is false if the registry closes first, and afterwards', async () => {
+  await simulate({ seed: 1 }, async (net) => {
+    const a = await SimNode.start({ net, name: 'a', join: [simAddress('b')], options: {} })
+    const { registry } = a
+    const results = resultsOf(a)
+    await net.run(1_030)
+    await net.settle(registry.close())
+    expect(results).toEqual([false])
+    expect(await registry.whenReady()).toBe(false)
+  })
+})
