@@ -28,10 +28,16 @@ const FAILURE_TEXTS = {
   refused: 'something answers, but the handshake fails',
 } as const satisfies Record<DialFailure, string | undefined>
 
+/**
+ * A process that stops during a dial hangs up in the handshake, just as one with another secret does. After its restart,
+ * another id answers. So these failures are a problem only if the next dial finds them too.
+ */
+const MAY_PASS = new Set<DialFailure>(['other-secret', 'refused', 'other-identity'])
+
 /** Reports each problem once, although the transport runs into it again at every retry. */
 export class ProblemReports {
-  /** The problems reported per place since its last `clear`. A seed may fail in two ways by turns. */
-  readonly #reported = new BoundedMap<string, Set<string>>(MAX_PLACES)
+  /** The problems seen per place since its last `clear`. A seed may fail in two ways by turns. */
+  readonly #seen = new BoundedMap<string, Set<string>>(MAX_PLACES)
   readonly #report: (where: string, error: RollcallError) => void
 
   constructor(report: (where: string, error: RollcallError) => void) {
@@ -44,20 +50,25 @@ export class ProblemReports {
    * @param cause - a short id of the problem; the same cause is not reported again, even if the message differs
    */
   report(where: string, cause: string, code: RollcallErrorCode, message: string): void {
-    const problem = `${code} ${cause}`
-    const problems = this.#reported.get(where) ?? new Set()
-    if (problems.has(problem)) return
-    this.#reported.set(where, problems.add(problem))
-    this.#report(where, new RollcallError(code, message))
+    if (this.#isNew(where, `${code} ${cause}`)) this.#report(where, new RollcallError(code, message))
+  }
+
+  /** Remembers a problem. Returns false if it was seen before. */
+  #isNew(where: string, problem: string): boolean {
+    const problems = this.#seen.get(where) ?? new Set()
+    if (problems.has(problem)) return false
+    this.#seen.set(where, problems.add(problem))
+    return true
   }
 
   /** The problem is over. If it comes back, it is reported again. */
   clear(where: string): void {
-    this.#reported.delete(where)
+    this.#seen.delete(where)
   }
 
   /** A dial failed. */
   dialFailed(where: string, failure: DialFailure, message: string): void {
+    if (MAY_PASS.has(failure) && this.#isNew(where, failure)) return
     const code = failure === 'unreachable' ? 'ROLLCALL_PEER_UNREACHABLE' : 'ROLLCALL_PEER_REFUSED'
     const text = FAILURE_TEXTS[failure]
     const reason = text === undefined ? message : `${text} (${message})`

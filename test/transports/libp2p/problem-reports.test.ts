@@ -12,15 +12,31 @@ describe('problem reports', () => {
         reports.dialFailed(seed, 'unreachable', `no answer within ${1_000 + turn} ms`)
       }
     }
-    const both = [`${seed} ROLLCALL_PEER_REFUSED`, `${seed} ROLLCALL_PEER_UNREACHABLE`]
+    const both = [`${seed} ROLLCALL_PEER_UNREACHABLE`, `${seed} ROLLCALL_PEER_REFUSED`]
     failAlternately()
     expect(reported).toEqual(both)
-    reports.dialFailed('10.0.0.2:7400', 'refused', 'another seed')
+    reports.dialFailed('10.0.0.2:7400', 'unreachable', 'another seed')
     expect(reported).toHaveLength(3)
     reports.clear(seed)
     failAlternately()
     expect(reported.slice(3)).toEqual(both)
   })
+
+  test.each(['other-secret', 'refused', 'other-identity'] as const)(
+    'the failure %s, which a process that stops or restarts can cause, is reported when it repeats at one place',
+    (failure) => {
+      const reported: string[] = []
+      const reports = new ProblemReports((where) => reported.push(where))
+      reports.dialFailed('a', failure, 'why')
+      reports.dialFailed('b', failure, 'why')
+      reports.clear('b')
+      reports.dialFailed('b', failure, 'why')
+      expect(reported).toEqual([])
+      reports.dialFailed('a', failure, 'why')
+      reports.dialFailed('a', failure, 'why')
+      expect(reported).toEqual(['a'])
+    },
+  )
 })
 
 test('a problem is reported once until it is cleared, and the number of remembered places is bounded', () => {
