@@ -38,7 +38,7 @@ export interface DialState {
   readonly failures: number
   /** Time until the next dial, ms. Infinity or NaN if none is planned, for example because one is running. */
   readonly nextInMs: number
-  /** Why the last dial failed, for people. */
+  /** Why the last dial failed, for people. Failures of one kind have the same text before the first colon. */
   readonly lastFailure: string | undefined
   /** @internal Its host accepted the last dial, which then timed out. So the way is open, and the process is only slow. */
   readonly isSlow?: true
@@ -159,7 +159,7 @@ export interface Transport {
    * @param waitMs - one of both nodes may need so long to receive all entries. A dial should wait, unless there is no neighbour
    */
   learn(peer: NodeId, addresses: readonly string[], source?: NodeId, waitMs?: number): void
-  /** Stops dialling a node that left or was purged. */
+  /** Stops dialling a node that left, was purged, or was replaced at its addresses. */
   forget(peer: NodeId): void
   /** @internal The node was purged, but may be on the other side of a network split. It is dialled rarely, and failures are not reported. */
   demote?(peer: NodeId): void

@@ -31,13 +31,20 @@ const FULL_SHARE = 0.99
 
 /** Warns of the problems that a node has with its peers and the network. Returns a function that ends this. */
 export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => void): () => void {
-  const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void =>
+  const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void => {
+    if (isDialOfDeadNode(tracker, where, error.code)) return
+    /** Read only if the problem is logged, because that visits all nodes. */
+    let loggedFailure: string | undefined
     warn({
       kind: 'problem',
       where: `${error.code} ${where}`,
-      text: () => withAdvice(error.message.includes(where) ? '' : `${nameOf(tracker, where)}: `, error),
-      goesOn: () => problemGoesOn(tracker, where, error.code),
+      text: () => {
+        loggedFailure ??= dialFailureAt(tracker, where)
+        return withAdvice(error.message.includes(where) ? '' : `${nameOf(tracker, where)}: `, error)
+      },
+      goesOn: () => problemGoesOn(tracker, where, error.code, loggedFailure),
     })
+  }
   const onRejected = ({ from, code, message }: TrackerEvents['rejected'][0]): void =>
     warn({
       kind: 'rejected',
@@ -83,11 +90,30 @@ export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => voi
   }
 }
 
-function problemGoesOn(tracker: Tracker, where: string, code: RollcallErrorCode): boolean {
+/** The log has said that the node is down, and why. Nothing is wrong with the options or the firewall. */
+function isDialOfDeadNode(tracker: Tracker, where: string, code: RollcallErrorCode): boolean {
+  const reason = code === 'ROLLCALL_PEER_UNREACHABLE' ? tracker.nodeInfo(where)?.reason : undefined
+  return reason === 'refused' || reason === 'replaced'
+}
+
+/** The kind of failure with which the last dial of a node or a seed ended. Undefined if its dials do not fail. */
+function dialFailureAt(tracker: Tracker, where: string): string | undefined {
+  const dial = tracker.diagnostics().dials.find((each) => each.where === where)
+  return dial && (dial.lastFailure ?? '').split(':')[0]
+}
+
+/** @param loggedFailure - how dials failed when the problem was logged. If they fail in another way now, its line is untrue */
+function problemGoesOn(
+  tracker: Tracker,
+  where: string,
+  code: RollcallErrorCode,
+  loggedFailure: string | undefined,
+): boolean {
   const share = tracker.limitShares[where] ?? 0
   if (code === 'ROLLCALL_LIMIT_NEAR') return share >= WARNING_SHARE
   if (code === 'ROLLCALL_LIMIT_EXCEEDED') return share >= FULL_SHARE
-  return tracker.diagnostics().dials.some((dial) => dial.where === where)
+  const failure = dialFailureAt(tracker, where)
+  return failure !== undefined && failure === (loggedFailure ?? failure)
 }
 
 /** Adds what to do to the message of an error. */

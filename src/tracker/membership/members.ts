@@ -101,6 +101,9 @@ export class Members {
     const step = this.#known.membership.apply(node, evidence, this.#options.clock.now(), this.#around)
     if (step === undefined) return false
     for (const effect of step.effects) this.#run(step.was, effect, false)
+    // Each further dial would only reach the other node. If this one lives after all, `#emit` gives its addresses back.
+    if (evidence.is === 'dialled' && evidence.found === 'replaced' && step.member.life.is === 'dead')
+      this.#options.transport.forget(node)
     return step.member.life.is !== step.was.life.is
   }
 
@@ -263,6 +266,7 @@ export class Members {
     showChange(this.#known, this.#ports.report, was, change)
     if (event === 'down') this.#known.acquaintances.release(node)
     if (event !== 'up') return
+    if (wasFoundDead(was)) this.#options.transport.learn(node, this.#known.directory.factsOf(node).addresses)
     this.#ports.cameUp(node)
     void this.#reportNameConflicts(node)
   }

@@ -180,6 +180,8 @@ export class Peers {
   }
 
   learn(peer: NodeId, addresses: readonly string[], source?: NodeId, waitMs?: number): void {
+    // The failed dials of a dead node were no news. If they go on now that it is back, they are.
+    if (this.#book.absenceOf(peer) !== undefined) this.#reports.clear(peer)
     this.#book.learn(peer, addresses, source)
     this.mesh.scheduler.learn(peer, waitMs)
     this.saved?.changed()
@@ -262,8 +264,8 @@ export class Peers {
     // A node that the caller created may be in several clusters. Only seeds concern this one.
     if (!this.#isOwnNode && where === peer) return
     const reason = this.#otherClusterReason(clusters)
-    this.#reports.notMember(where, reason)
     this.mesh.rejected(peer, reason)
+    this.#reports.notMember(where, reason)
   }
 
   /** A peer is connected but has not become a neighbour in time. */

@@ -1,7 +1,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { RollcallError } from '../../../src/base/errors.ts'
 import { createTracker } from '../../../src/create.ts'
 import { simulate, type SimulatedNetwork } from '../../../src/testing/index.ts'
 import { writeLine, type Logger } from '../../../src/tracker/log/logger.ts'
+import { StubTransport } from '../stub-transport.ts'
 import { nextUncaught } from '../uncaught.ts'
 
 function recordLog(): { logger: Logger; lines: string[] } {
@@ -65,3 +67,24 @@ test('a logger that cannot write causes one warning, and another one if it fails
     Array(2).fill('The logger cannot write: no space left'),
   )
 })
+
+test.each([
+  ['unreachable: no answer within 5012 ms', 2],
+  ['other-identity: another node answered', 1],
+  ['refused: it closed the connection', 1],
+])('a refused port, where dials now end with "%s", is logged %i times in two minutes', (later, lines) =>
+  simulate({ seed: 1 }, async (net) => {
+    const log = recordLog()
+    const dial = { where: 'seed', failures: 1, nextInMs: 0, lastFailure: 'unreachable: ECONNREFUSED' }
+    const transport = Object.assign(new StubTransport(), {
+      dials: () => [{ ...dial, where: 'b', lastFailure: 'x' }, dial],
+    })
+    const tracker = await createTracker({ transport, clock: net.clock, logger: log.logger })
+    net.onEnd(() => void tracker.close())
+    transport.events!.problem('seed', new RollcallError('ROLLCALL_PEER_UNREACHABLE', 'seed: ECONNREFUSED'))
+    await net.run(1_000)
+    dial.lastFailure = later
+    await net.run(120_000)
+    expect(log.lines).toHaveLength(lines)
+  }),
+)

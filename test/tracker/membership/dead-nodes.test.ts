@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { Observer, RemoteNode } from '../observer.ts'
 
 /** Creates node a. It has not heard b, or both b and c, for too long. */
@@ -100,4 +100,40 @@ test('a new node is asked for a beat if another one answers at its address', asy
     a.members.judge(a.clock.now())
   }
   expect(a.asked).toEqual(['b'])
+})
+
+describe('the transport', () => {
+  async function withNode() {
+    const [a, b] = [new Observer('a'), new RemoteNode('b')]
+    b.join('x')
+    a.entries.receiveBeat('b', 'b', b.beat(0))
+    await a.clock.advance(0)
+    expect(a.list()).toEqual(['x'])
+    a.transport.calls.length = 0
+    return { a, b }
+  }
+
+  test('forgets a node only when it is dead and another one answers at its address', async () => {
+    const { a } = await withNode()
+    // Its address may exist on two hosts.
+    a.members.redialled('b', 'replaced')
+    a.lose('b', 'refused')
+    expect(a.transport.calls).toEqual([])
+    a.members.redialled('b', 'replaced')
+    expect(a.transport.calls).toEqual(['forget b'])
+  })
+
+  test.each(['refused', 'replaced'] as const)(
+    'learns a node again that lives after a dial found it %s',
+    async (found) => {
+      const { a, b } = await withNode()
+      a.lose('b', found)
+      a.transport.calls.length = 0
+      await a.clock.advance(10)
+      b.beat()
+      await a.meet(b)
+      expect(a.list()).toEqual(['x'])
+      expect(a.transport.calls).toEqual(['learn b'])
+    },
+  )
 })

@@ -1,0 +1,22 @@
+import { expect, test } from 'vitest'
+import { cluster, simulate, SimNode } from '../../src/testing/index.ts'
+import type { Three } from './scenario.ts'
+
+const dialsOf = ({ tracker }: SimNode) => tracker.diagnostics().dials.map(({ where }) => where)
+
+test.each([0, 5_000])(
+  'a dead node is no longer dialled once another answers at its address, %i ms later',
+  async (ms) => {
+    await simulate({ seed: 1 }, async (net) => {
+      const [a, b, c] = (await cluster(3, { net })) as Three
+      const dead = c.id
+      c.crash()
+      await net.run(ms)
+      expect(dialsOf(a).includes(dead)).toBe(ms > 0)
+      await c.restart({ sameIdentity: false })
+      await net.run(60_000)
+      expect(a.tracker.nodeInfo(dead)).toMatchObject({ status: 'down' })
+      expect([dialsOf(a), dialsOf(b)]).toEqual([[], []])
+    })
+  },
+)
