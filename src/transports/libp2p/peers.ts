@@ -103,7 +103,7 @@ export class Peers {
         },
         ...seedNode(this.#stack.node, this.#options, this.#reports, (peer) => this.neighbours.has(peer)),
         dialFailed: (where, failure, message) => {
-          this.#reports.dialFailed(where, failure, message)
+          this.#reports.dialFailed(where, failure, message, this.#book.isLearned(where))
           if (failure === 'other-identity' && this.#book.absenceOf(where) === 'refused')
             void this.#redial(where)
         },

@@ -66,9 +66,13 @@ export class ProblemReports {
     this.#seen.delete(where)
   }
 
-  /** A dial failed. */
-  dialFailed(where: string, failure: DialFailure, message: string): void {
-    if (MAY_PASS.has(failure) && this.#isNew(where, failure)) return
+  /**
+   * A dial failed.
+   *
+   * @param isMember - the cluster lists the peer. If it has just left, the news may still be on its way, so any failure may pass
+   */
+  dialFailed(where: string, failure: DialFailure, message: string, isMember = false): void {
+    if ((isMember || MAY_PASS.has(failure)) && this.#isNew(where, failure)) return
     const code = failure === 'unreachable' ? 'ROLLCALL_PEER_UNREACHABLE' : 'ROLLCALL_PEER_REFUSED'
     const text = FAILURE_TEXTS[failure]
     const reason = text === undefined ? message : `${text} (${message})`

@@ -125,7 +125,11 @@ export class DialScheduler {
 
   forget(id: NodeId): void {
     const peer = this.#peers.get(id)
-    if (peer !== undefined) this.remove(peer)
+    if (peer !== undefined) {
+      this.remove(peer)
+      // For a dial that is still running.
+      peer.isPurged = true
+    }
     this.#peers.delete(id)
     this.#purged.delete(id)
     this.#chooseSoon()

@@ -24,7 +24,7 @@ export interface Target {
   /** Whether the last attempt led to this node itself. */
   isOwn?: boolean
   /** The cluster no longer lists the node, so a failure is expected, and is not reported. */
-  readonly isPurged?: boolean
+  isPurged?: boolean
   lastFailure?: string
 }
 
