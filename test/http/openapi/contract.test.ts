@@ -4,7 +4,7 @@ import { RollcallError } from '../../../src/base/errors.ts'
 import { OPENAPI } from '../../../src/http/openapi/openapi.ts'
 import { clusterRoutes } from '../../../src/http/routes/cluster-routes.ts'
 import { discoveryRoutes } from '../../../src/http/routes/discovery-routes.ts'
-import { healthRoutes, Readiness } from '../../../src/http/routes/health-routes.ts'
+import { healthRoutes } from '../../../src/http/routes/health-routes.ts'
 import { LeasedRegistrations } from '../../../src/http/routes/leased-registrations.ts'
 import { leverRoutes } from '../../../src/http/routes/lever-routes.ts'
 import { metricsRoutes } from '../../../src/http/routes/metrics-routes.ts'
@@ -227,7 +227,7 @@ test('the document lists exactly the paths, methods and parameters of the routes
           clock: backgroundClock,
         }),
       ),
-      ...healthRoutes(registry, new Readiness(registry)),
+      ...healthRoutes(registry),
       ...openapiRoutes(),
       ...metricsRoutes([metrics]),
     }
