@@ -2,7 +2,7 @@ name: shop
 
 x-node: &node
   image: shop:1.0.0
-  environment:
+  environment: &environment
     ROLLCALL_CLUSTER: shop
     ROLLCALL_LISTEN: 0.0.0.0:7400
     ROLLCALL_JOIN: billing:7400,orders:7400
@@ -30,8 +30,14 @@ services:
   billing: { <<: *node, command: node billing.mjs }
   orders: { <<: *node, command: node orders.mjs }
   # Two, so that your load balancer can use one while you replace the other.
-  proxy-a: { <<: *proxy, ports: ['127.0.0.1:8080:8080'] }
-  proxy-b: { <<: *proxy, ports: ['127.0.0.1:8081:8080'] }
+  proxy-a:
+    <<: *proxy
+    environment: { <<: *environment, ROLLCALL_NAME: proxy-a }
+    ports: ['127.0.0.1:8080:8080']
+  proxy-b:
+    <<: *proxy
+    environment: { <<: *environment, ROLLCALL_NAME: proxy-b }
+    ports: ['127.0.0.1:8081:8080']
 
 secrets:
   rollcall:

@@ -18,7 +18,8 @@ export async function serve(service, handle) {
   await once(server.listen(8080), 'listening')
   const registration = registry.register(service, { server })
   void registry.shutdown({ signals: ['SIGTERM', 'SIGINT'], graceMs: 20_000 })
-  // An old container is stopped when this one is ready. So the callers must know this one first.
+  // An old container is stopped when this one is ready. So this one must have joined, and the callers must know it.
+  if (!(await registry.whenReady())) return
   await registration.announced()
   isReady = true
 }

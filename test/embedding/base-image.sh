@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# base-image.sh FOLDER TARBALL
+# base-image.sh FOLDER [TARBALL]
 #
 # Fills a folder with the files of a base image: BusyBox, and the Node and npm of this machine. The engine of the tests has
-# no internet, so the cache of npm has all that the tarball needs.
+# no internet, so the cache of npm has all that the tarball needs, if one is given.
 set -euo pipefail
 root=$1
 node=$(node -p process.execPath)
@@ -18,6 +18,7 @@ ln -s /bin/busybox "$root/usr/bin/env"
 ln -s "$node" "$root/bin/node"
 ln -s /npm/bin/npm-cli.js "$root/bin/npm"
 
-npm install --no-audit --prefix "$root/trial" --cache "$root/root/.npm" "$2" undici@7
+[ $# -gt 1 ] || exit 0
+npm install --no-audit --prefix "$root/trial" --cache "$root/root/.npm" "$2" undici@7 prom-client@15
 rm -r "$root/trial"
 printf 'offline=true\nregistry=%s\n' "$(npm config get registry)" >"$root/root/.npmrc"

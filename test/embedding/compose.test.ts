@@ -41,9 +41,18 @@ test('every container of examples/deploy is replaced under load, and no call fai
   for (const port of [8080, 8081])
     await expect.poll(() => run(`curl -s 127.0.0.1:${port}/orders; echo`)).toBe('paid')
   const old = await containers()
-  await run(`docker events --filter event=die --format '{{.Actor.Attributes.exitCode}}' >exits & true`)
+  await run(`docker events --filter event=die --format '{{.Actor.Attributes.exitCode}}' >>exits & true`)
   await run('echo 8081 >port; node ../balancer.mjs >answers & true')
   await sendTo(8081)
+
+  // A container that cannot join replaces nothing. The short period only saves time.
+  const mistake = 'environment: { ROLLCALL_CLUSTER: other }, healthcheck: { start_period: 10s }'
+  await run(`echo 'services: { billing: { ${mistake} } }' >compose.override.yaml`)
+  await expect(run(recipe('replace.sh'))).rejects.toThrow(
+    /belongs to the cluster "shop".*did not become ready/s,
+  )
+  expect(await containers()).toEqual(old)
+  await run('rm compose.override.yaml; : >exits')
 
   await run(recipe('replace.sh'))
   await run(recipe('--force-recreate'))
@@ -61,7 +70,9 @@ test('every container of examples/deploy is replaced under load, and no call fai
   const inBilling = (command: string) => run(`docker compose exec -T billing ${command}`)
   expect(await inBilling('busybox id -u')).toBe('1000')
   await expect(inBilling('busybox touch /app/file')).rejects.toThrow('Read-only')
-  expect((await inBilling('node_modules/.bin/rollcall nodes')).match(/ up /g)).toHaveLength(3)
+  const nodes = await inBilling('node_modules/.bin/rollcall nodes')
+  expect(nodes.match(/ up /g)).toHaveLength(3)
+  for (const name of ['proxy-a', 'proxy-b']) expect(nodes).toContain(name)
   await run(
     'docker run --detach --name stranger --network shop_default --env ROLLCALL_CLUSTER=shop --env ROLLCALL_JOIN=billing:7400 shop:1.0.0',
   )

@@ -43,3 +43,16 @@ test.each([1, 2])('pm2 reloads %i workers without a lost call', async (workers) 
   await load.expectNoLoss()
   expect(await machine.run('node orders.mjs')).toBe('paid')
 })
+
+test('a worker that cannot join does not say ready, so pm2 waits until its time limit', async () => {
+  const machine = await startMachine(recipeFiles('worker.mjs'))
+  const load = await startLoad(machine)
+  await machine.run(recipe('pm2 start').replace('--instances 2', '--instances 1').replace('60000', '12000'))
+  await load.sees(1)
+  const start = performance.now()
+  await machine.run('ROLLCALL_CLUSTER=other pm2 reload worker --update-env')
+  expect(performance.now() - start).toBeGreaterThan(12_000)
+  await expect.poll(() => machine.run('cat ~/.pm2/logs/*')).toContain('compare the option cluster')
+  // As the manual warns.
+  await expect.poll(load.state).toMatchObject({ ready: 0 })
+})

@@ -5,7 +5,8 @@ metadata:
 spec:
   replicas: 2
   strategy:
-    rollingUpdate: { maxUnavailable: 0 }
+    # Several new pods with the same mistake would find each other, and become ready.
+    rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
   selector:
     matchLabels: { app: billing }
   template:

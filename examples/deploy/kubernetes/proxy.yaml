@@ -5,7 +5,8 @@ metadata:
 spec:
   replicas: 2
   strategy:
-    rollingUpdate: { maxUnavailable: 0 }
+    # Several new pods with the same mistake would find each other, and become ready.
+    rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
   selector:
     matchLabels: { app: proxy }
   template:
@@ -22,6 +23,7 @@ spec:
           image: shop:1.0.0
           command: [node, node_modules/.bin/rollcall, proxy]
           args: [--routes=routes.json, --host=0.0.0.0, --http-port=7780, --console]
+          env: [{ name: ROLLCALL_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }]
           envFrom: [{ configMapRef: { name: rollcall } }]
           startupProbe:
             # The HTTP API has no token, so it listens only inside the pod.
