@@ -1,46 +1,210 @@
-import { resolve } from 'node:path'
-import { expect, test } from 'vitest'
-import { startMachine } from './machine.ts'
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { shell } from '../install/project.ts'
+import { Cluster, lacksKubelet } from './kubernetes/cluster.ts'
+import { shopImage } from './kubernetes/images.ts'
 import { recipe } from './recipes.ts'
 
-const SECRET = '9f86d081884c7d659a2feaa0c55ad015'
-const API_SERVER =
-  `kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs --token-auth-file tokens
-  --bind-address 127.0.0.1 --advertise-address 127.0.0.1 --endpoint-reconciler-type none
-  --service-cluster-ip-range 10.0.0.0/24 --service-account-issuer test
-  --service-account-key-file key --service-account-signing-key-file key`.replaceAll('\n', '')
-const KUBECTL = `kubectl() {
-  command kubectl --server https://127.0.0.1:6443 --certificate-authority certs/apiserver.crt --token test --warnings-as-errors "$@"
-}`
+const PAID = '200 paid'
+const SLOWLY = { timeout: 120_000, interval: 500 }
 
-test('an API server accepts the manifests as restricted, and each pod would read the secret', async () => {
-  const machine = await startMachine({ tokens: 'test,test,1,system:masters', 'secrets/rollcall': SECRET })
-  const run = (script: string) => machine.run(`${KUBECTL}\n${script}`)
-  await run(`cp -r '${resolve('examples/deploy/kubernetes')}' .; openssl genrsa -out key 2048`)
-  await machine.start('etcd')
-  await machine.start(API_SERVER)
-  await expect.poll(() => run('kubectl get --raw /readyz'), { interval: 1_000 }).toBe('ok')
-  await run('kubectl label namespace default pod-security.kubernetes.io/warn=restricted')
-  await run(recipe('kubectl apply'))
+let cluster: Cluster
+let calls: ReturnType<Cluster['startCalls']> = []
+/** The time and the number of calls when the running test began. */
+let start = { time: 0, calls: 0 }
+let changesBeganAt = 0
 
-  const spoil = (change: string) =>
-    run(`sed '${change}' kubernetes/billing.yaml | kubectl apply --dry-run=server -f -`)
-  await expect(spoil('s/readinessProbe/readyProbe/')).rejects.toThrow('unknown field')
-  await expect(spoil('/runAsNonRoot/d')).rejects.toThrow('PodSecurity')
+const namesOfPods = async () => (await cluster.pods()).map(({ name }) => name)
+const podOf = async (app: string) => (await cluster.pods()).find((pod) => pod.app === app)!
+const signal = (name: string, { container }) =>
+  cluster.run(`ctr --namespace k8s.io tasks kill --signal ${name} ${container}`)
 
-  const get = async (what: string) => JSON.parse(await run(`kubectl get ${what} --output json`))
-  const { items } = await get('deployments')
-  expect(items).toHaveLength(3)
-  for (const deployment of items) {
-    // What the kubelet would give the container, below the folder `root`.
-    const { containers, volumes } = deployment.spec.template.spec
-    const { name, secret } = volumes.find((volume) => volume.secret)
-    const { mountPath } = containers[0].volumeMounts.find((mount) => mount.name === name)
-    const root = deployment.metadata.name
-    for (const [key, value] of Object.entries<string>((await get(`secret ${secret.secretName}`)).data))
-      await machine.write({ [`${root}${mountPath}/${key}`]: atob(value) })
-    const { data } = await get(`configmap ${containers[0].envFrom[0].configMapRef.name}`)
-    const env = JSON.stringify({ ...data, ROLLCALL_SECRET_FILE: `${root}${data.ROLLCALL_SECRET_FILE}` })
-    expect(await run(`node -p 'String(require("rollcall").optionsFromEnv(${env}).secret)'`)).toBe(SECRET)
+/** The services print warnings and errors to stderr. The proxy prints all lines there, with their level. */
+const warningsSince = (time: number) =>
+  cluster.logs
+    .since(time)
+    .filter(({ stream, text }) => stream === 'stderr' && !/^\S+ info /i.test(text))
+    .map(({ pod, at, text }) => `${pod} ${at} ${text}`)
+
+/** Waits until each deployment has all its pods, ready and in their latest version, and no others. */
+async function settled() {
+  const unfinished = async () => {
+    const deployments = await cluster.deployments()
+    const pods = await cluster.pods()
+    return deployments.flatMap(({ metadata: { name, generation }, spec: { replicas }, status }) => {
+      const own = pods.filter(({ app }) => app === name)
+      const isUpdated = status.observedGeneration === generation && (status.updatedReplicas ?? 0) === replicas
+      return isUpdated && own.length === replicas && own.every(({ isReady }) => isReady) ? [] : [name, own]
+    })
   }
+  await expect.poll(unfinished, SLOWLY).toEqual([])
+}
+
+/** Waits for the answers of all calls of this test, and of some more. */
+async function expectNoFailedCall() {
+  const end = calls.length + 10
+  const answers = () => Array.from({ length: end - start.calls }, (_, index) => calls[start.calls + index])
+  await expect.poll(answers).not.toContain(undefined)
+  expect(answers().filter((call) => call!.answer !== PAID)).toEqual([])
+}
+
+/** Waits until 30 calls in a row succeed that began from now on. That is several for each pod. */
+async function expectCallsToRecover() {
+  const from = calls.length
+  const latest = () => Array.from(calls.slice(from).slice(-30), (call) => call?.answer)
+  await expect.poll(latest, SLOWLY).toEqual(Array.from({ length: 30 }, () => PAID))
+}
+
+// The tests share one cluster, and each leaves it with two pods of each deployment. The faults come last.
+describe.skipIf(lacksKubelet('the test with real pods is skipped'))('examples/deploy on Kubernetes', () => {
+  beforeAll(async () => {
+    cluster = await Cluster.create()
+    const [image] = await Promise.all([shopImage('registry.example.com/shop:1.0.0'), cluster.started()])
+    await cluster.load(image)
+    await shell('.', `cp -r examples/deploy/kubernetes '${cluster.folder}'`)
+    await cluster.run(`mkdir secrets; openssl rand -hex 32 >secrets/rollcall
+      kubectl label namespace default pod-security.kubernetes.io/{warn,enforce}=restricted`)
+  }, 300_000)
+  afterAll(() => cluster.stop())
+  beforeEach(({ onTestFailed }) => {
+    start = { time: Date.now(), calls: calls.length }
+    onTestFailed(async () => {
+      const state = await cluster.run('kubectl get pods --output wide; kubectl events --types Warning | tail')
+      process.stderr.write(`${[state, ...warningsSince(start.time).slice(0, 60)].join('\n')}\n`)
+    })
+  })
+
+  test('the first deployment becomes ready, under the Pod Security Standard restricted', async () => {
+    await cluster.run(recipe('kubectl apply'))
+    await settled()
+    expect(await namesOfPods()).toHaveLength(6)
+    calls = cluster.startCalls()
+    await expectCallsToRecover()
+  })
+
+  test('a rolling restart of each deployment fails no call, and logs no warning', async () => {
+    const old = await namesOfPods()
+    changesBeganAt = start.time
+    await cluster.run(recipe('kubectl rollout restart'))
+    await settled()
+    expect((await namesOfPods()).filter((name) => old.includes(name))).toEqual([])
+    await expectNoFailedCall()
+    expect(warningsSince(start.time)).toEqual([])
+  })
+
+  test('scaling from 2 pods to 5, to 1 and back fails no call, and logs no warning', async () => {
+    for (const replicas of [5, 1, 2]) {
+      await cluster.run(`kubectl scale deployment billing orders --replicas ${replicas}`)
+      await settled()
+    }
+    await expectNoFailedCall()
+    expect(warningsSince(start.time)).toEqual([])
+  })
+
+  test('the commands work through kubectl exec, name every pod, and the doctor has no finding', async () => {
+    const ask = (app: string, command: string) =>
+      `kubectl exec --stdin deploy/${app} -- node_modules/.bin/rollcall ${command}`
+    const nodes = await cluster.run(recipe('rollcall nodes'))
+    for (const name of await namesOfPods()) expect(nodes).toContain(name)
+    expect(await cluster.run(`echo 'services().length' | ${ask('orders', 'console')}`)).toMatch(/\b4\b/)
+    expect(JSON.parse(await cluster.run(`: | ${ask('proxy', 'doctor --json')}`))).toMatchObject({
+      findings: [],
+    })
+    for (const app of ['billing', 'proxy'])
+      expect(await cluster.run(`: | ${ask(app, 'metrics')}`)).toMatch(/^rollcall_nodes\{.*"up".* 6$/m)
+    // A dial to a pod that has gone takes seconds to fail.
+    expect(warningsSince(changesBeganAt)).toEqual([])
+  })
+
+  /** Starts a rollout of billing and of the proxy, whose new pods must stay unready and log these causes. Undoes it. */
+  async function expectStall(script: string, causes: { billing: RegExp; proxy: RegExp }) {
+    const old = await namesOfPods()
+    const newPods = async () => (await cluster.pods()).filter(({ name }) => !old.includes(name))
+    await cluster.run(script)
+    for (const [app, cause] of Object.entries(causes)) {
+      const log = async () => {
+        const pods = await newPods()
+        const { name } = pods.find((pod) => pod.app === app) ?? {}
+        return warningsSince(start.time)
+          .filter((line) => line.startsWith(`${name} `))
+          .join('\n')
+      }
+      // A node says that after 10 s. A pod that did not wait for the others would be ready by then.
+      await expect.poll(log, { interval: 500 }).toContain('this node is alone')
+      expect(await log()).toMatch(cause)
+    }
+    expect(await newPods()).toMatchObject([{ isReady: false }, { isReady: false }])
+    expect((await cluster.pods()).filter(({ isReady }) => isReady).map(({ name }) => name)).toEqual(old)
+    await cluster.run('kubectl rollout undo deployment billing proxy')
+    await settled()
+    expect(await namesOfPods()).toEqual(old)
+    await expectNoFailedCall()
+  }
+
+  const MISTAKES = {
+    'cluster name': { variables: 'ROLLCALL_CLUSTER=other', cause: /belongs to the cluster "shop"/ },
+    secret: {
+      variables: 'ROLLCALL_SECRET_FILE= ROLLCALL_SECRET=not-the-secret-of-the-shop',
+      cause: /probably has another secret/,
+    },
+  }
+
+  // The two new pods have different mistakes. With the same one, they would form a cluster of their own.
+  test.each([
+    ['cluster name', 'secret'],
+    ['secret', 'cluster name'],
+  ])('a rollout stalls if billing has a wrong %s, and the proxy a wrong %s', async (ofBilling, ofProxy) => {
+    const [billing, proxy] = [MISTAKES[ofBilling], MISTAKES[ofProxy]]
+    await expectStall(
+      `kubectl set env deployment/billing ${billing.variables}; kubectl set env deployment/proxy ${proxy.variables}`,
+      { billing: billing.cause, proxy: proxy.cause },
+    )
+  })
+
+  test('a rollout stalls if a firewall blocks the port of the new pods', async ({ onTestFinished }) => {
+    const old = (await cluster.pods()).map(({ address }) => address).join(', ')
+    await cluster.run(`nft 'add table ip firewall
+      add chain ip firewall pods { type filter hook forward priority 0; }
+      add rule ip firewall pods ip saddr { ${old} } ip daddr { ${old} } accept
+      add rule ip firewall pods tcp dport 7400 drop'`)
+    onTestFinished(async () => {
+      await cluster.run('nft delete table ip firewall')
+    })
+    const cause = /cannot connect to rollcall:7400: no answer.*firewall/
+    await expectStall('kubectl rollout restart deployment billing proxy', { billing: cause, proxy: cause })
+  })
+
+  test('after a container is killed, calls succeed again, and no pod blames join or the firewall', async () => {
+    const victim = await podOf('billing')
+    await signal('KILL', victim)
+    await expect
+      .poll(() => cluster.pods(), SLOWLY)
+      .toContainEqual(expect.objectContaining({ name: victim.name, restarts: 1, isReady: true }))
+    await expectCallsToRecover()
+    expect(warningsSince(start.time).filter((line) => line.includes('cannot connect'))).toEqual([])
+  })
+
+  test('calls succeed again while a pod is frozen', async () => {
+    const victim = await podOf('orders')
+    await signal('STOP', victim)
+    await expectCallsToRecover()
+    expect(await podOf('orders')).toMatchObject({ container: victim.container })
+    await signal('CONT', victim)
+    await settled()
+  })
+
+  test('after all pods are deleted, the new ones become ready, and calls succeed again', async () => {
+    const old = await namesOfPods()
+    await cluster.run('kubectl delete pods --all --wait=false')
+    await settled()
+    expect((await namesOfPods()).filter((name) => old.includes(name))).toEqual([])
+    await expectCallsToRecover()
+  })
+
+  test('the only pod of a cluster becomes ready', async () => {
+    await cluster.run('kubectl scale deployment billing orders proxy --replicas 0')
+    await settled()
+    await cluster.run('kubectl scale deployment billing --replicas 1')
+    await settled()
+    expect(await cluster.pods()).toMatchObject([{ app: 'billing', isReady: true }])
+  })
 })

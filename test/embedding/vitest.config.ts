@@ -9,6 +9,7 @@ export default defineConfig({
     testTimeout: 600_000,
     hookTimeout: 120_000,
     expect: { poll: { timeout: 90_000, interval: 100 } },
-    maxWorkers: 3,
+    // The test with real pods mostly waits. It has the largest file, so it starts first, and three others run beside it.
+    maxWorkers: 4,
   },
 })
