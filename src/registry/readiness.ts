@@ -24,7 +24,7 @@ export class Readiness {
   constructor(tracker: Tracker) {
     this.#tracker = tracker
     this.#hasMetNode = tracker.nodes().length > 1
-    tracker.once('node_up', () => (this.#hasMetNode = true))
+    tracker.once('node_up', this.#onNodeUp)
   }
 
   /** Undefined: the node is ready. */
@@ -49,7 +49,12 @@ export class Readiness {
 
   close(): void {
     this.#isClosed = true
+    this.#tracker.off('node_up', this.#onNodeUp)
     this.#check()
+  }
+
+  readonly #onNodeUp = (): void => {
+    this.#hasMetNode = true
   }
 
   #check(): void {

@@ -56,6 +56,7 @@ const REGISTRY = {
       registry.register(S, { health: { liveness: { check: () => true, period: 1 } as never } }),
   ],
   registrations: NONE,
+  whenReady: NONE,
   acquire: withOptions(({ registry }, options) => registry.acquire('S', undefined, options)),
   lookup: [
     ...withOptions(({ registry }, options) => registry.lookup('S', undefined, options)),
