@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { cluster, simulate, SimNode } from '../../src/testing/index.ts'
+import { cluster, simulate, type SimNode } from '../../src/testing/index.ts'
 import type { Three } from './scenario.ts'
 
 const dialsOf = ({ tracker }: SimNode) => tracker.diagnostics().dials.map(({ where }) => where)
