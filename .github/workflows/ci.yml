@@ -11,7 +11,7 @@ permissions:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 75
     # The script installs Debian packages, and its tests build networks as root.
     container:
       image: node:20-bookworm
