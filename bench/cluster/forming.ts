@@ -7,14 +7,24 @@ import { printBesideRelease, quantile } from './report.ts'
 import { allSystems, rollcallAt, untilFormed, type Cluster } from './systems.ts'
 
 const DEADLINE_MS = 300_000
-/** Nodes open their further connections after the cluster has formed. That must not take one down either. */
-const WATCH_MS = 30_000
+/** Nodes open their further connections after the cluster has formed. That may overload the machine again. */
+const WATCH_MS = 60_000
+/** A process that gives no answer for so long is down for the others, too. */
+const DOWN_MS = 30_000
+
+const OVERLOADS = [
+  { nodes: 50, count: 1 },
+  { nodes: 75, count: 5 },
+  { nodes: 100, count: 1 },
+]
 
 interface Run {
   /** Infinity if the cluster did not form before the deadline. */
   readonly seconds: number
   readonly cpuSeconds: number
   readonly downs: number
+  /** Those of the time after the cluster had formed. */
+  readonly laterDowns: number
 }
 
 const MEASURES = [
@@ -32,7 +42,7 @@ export async function forming(nodes: number): Promise<string> {
       what: `${what}, s`,
       figures: [own, released].map((runs) => medianOf(runs, of)),
     })),
-    { what: 'false downs in all runs', figures: [own, released].map(downsOf) },
+    { what: 'false downs in the runs that formed', figures: [own, released].map(downsOf) },
   ])
   return markdownTable(
     [`${nodes} processes, median of ${RUNS}`, 'rollcall', 'Moleculer', 'ratio'],
@@ -43,46 +53,52 @@ export async function forming(nodes: number): Promise<string> {
         spreadOf(other.map(of)),
         (medianOf(own, of) / medianOf(other, of)).toFixed(2),
       ]),
-      ['false downs in all runs', String(downsOf(own)), String(downsOf(other)), ''],
+      ['false downs in the runs that formed', String(downsOf(own)), String(downsOf(other)), ''],
     ],
   )
 }
 
-/** Starts far more nodes than the machine should have. */
+/** Starts as many nodes as the machine should have, and far more. */
 export async function overloading(): Promise<string> {
   const system = rollcallAt(buildEntry())
   const rows: string[][] = []
-  for (const [nodes, count] of [
-    [75, 5],
-    [100, 1],
-  ] as const) {
+  for (const { nodes, count } of OVERLOADS) {
     const [runs = []] = await inTurns(
       [system],
       async (start) => measureForming(await start(nodes), WATCH_MS),
       count,
     )
-    const formed = `${runs.filter(({ seconds }) => seconds < Infinity).length} of ${count}`
+    const share = (isSo: (run: Run) => boolean): string => `${runs.filter(isSo).length} of ${count}`
     rows.push([
       String(nodes),
-      formed,
-      ...MEASURES.map(({ of }) => spreadOf(runs.map(of))),
-      String(downsOf(runs)),
+      share(({ seconds, downs }) => seconds < Infinity && downs === 0),
+      spreadOf(runs.map(({ seconds }) => seconds)),
+      share(({ seconds, downs, laterDowns }) => seconds < Infinity && downs + laterDowns === 0),
     ])
   }
   return markdownTable(
-    ['processes', 'runs that formed', ...MEASURES.map(({ what }) => what), 'false downs'],
+    ['processes', 'formed without a false down', 'start → all see all', 'also none in the next minute'],
     rows,
   )
 }
 
 async function measureForming(cluster: Cluster, watchMs: number): Promise<Run> {
+  const ask = () => Promise.all(cluster.children.map((child) => child.ask('result')))
   const hasFormed = await untilFormed(cluster, DEADLINE_MS)
   const cpuSeconds = await totalCpuOf(cluster.children)
-  if (hasFormed) await setTimeout(watchMs)
-  const results = await Promise.all(cluster.children.map((child) => child.ask('result')))
+  if (!hasFormed) {
+    // An overloaded process may need minutes for an answer.
+    await cluster.fleet.end()
+    return { seconds: Infinity, cpuSeconds, downs: 0, laterDowns: 0 }
+  }
+  const results = await ask()
+  const seconds = (Math.max(...results.map(({ filledAt = NaN }) => filledAt)) - cluster.startedAt) / 1_000
+  await setTimeout(watchMs)
+  const downs = downsOf(results)
+  const laterDowns =
+    (await Promise.race([ask().then(downsOf), setTimeout(DOWN_MS, Infinity, { ref: false })])) - downs
   await cluster.fleet.end()
-  const lastAt = Math.max(...results.map(({ filledAt }) => filledAt ?? Infinity))
-  return { seconds: (lastAt - cluster.startedAt) / 1_000, cpuSeconds, downs: downsOf(results) }
+  return { seconds, cpuSeconds, downs, laterDowns }
 }
 
 const downsOf = (runs: readonly Pick<Run, 'downs'>[]): number =>
