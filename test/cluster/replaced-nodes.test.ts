@@ -20,3 +20,17 @@ test.each([0, 5_000])(
     })
   },
 )
+
+test('a hung node is no longer dialled once it is killed and another has its address', async () => {
+  await simulate({ seed: 1 }, async (net) => {
+    const [a, , c] = (await cluster(3, { net })) as Three
+    net.isolate(c)
+    await net.run(40_000)
+    expect(dialsOf(a)).toEqual([c.id])
+    c.crash()
+    net.heal()
+    await c.restart({ sameIdentity: false })
+    await net.run(60_000)
+    expect(dialsOf(a)).toEqual([])
+  })
+})

@@ -57,6 +57,12 @@ export class Conflicts {
     return this.haveOnePlace(owner, this.#transport.id) && !this.isNeighbour(owner)
   }
 
+  /** Whether this node, or another one that is up, has the place of `owner`. */
+  isPlaceTaken(owner: NodeId): boolean {
+    const other = this.#directory.nodeAtPlaceOf(owner)
+    return (other !== undefined && this.#isUp(other)) || this.isAtOurPlace(owner)
+  }
+
   haveOnePlace(one: NodeId, other: NodeId): boolean {
     return this.#directory.isAt(one, this.#directory.factsOf(other).addresses)
   }

@@ -101,10 +101,17 @@ export class Members {
     const step = this.#known.membership.apply(node, evidence, this.#options.clock.now(), this.#around)
     if (step === undefined) return false
     for (const effect of step.effects) this.#run(step.was, effect, false)
-    // Each further dial would only reach the other node. If this one lives after all, `#emit` gives its addresses back.
-    if (evidence.is === 'dialled' && evidence.found === 'replaced' && step.member.life.is === 'dead')
-      this.#options.transport.forget(node)
+    if (evidence.is === 'dialled') this.#forgetIfSucceeded(node)
     return step.member.life.is !== step.was.life.is
+  }
+
+  /**
+   * Ends the dials of a dead node whose place a member has taken. A stranger at that place may leave again, so it ends nothing. If the
+   * node lives after all, `#emit` gives its addresses back.
+   */
+  #forgetIfSucceeded(node: NodeId): void {
+    if (this.#known.membership.get(node)?.life.is === 'dead' && this.#conflicts.isPlaceTaken(node))
+      this.#options.transport.forget(node)
   }
 
   receiveSign(owner: NodeId, sign: SignOfLife): 'accepted' | 'outdated' | 'full' {
@@ -263,9 +270,11 @@ export class Members {
         this.#purged.add(node, isOutnumbered, change.reason === 'refused')
       else this.#options.transport.forget(node)
     }
+    const predecessor = this.#known.directory.nodeAtPlaceOf(node)
     showChange(this.#known, this.#ports.report, was, change)
     if (event === 'down') this.#known.acquaintances.release(node)
     if (event !== 'up') return
+    if (predecessor !== undefined) this.#forgetIfSucceeded(predecessor)
     if (wasFoundDead(was)) this.#options.transport.learn(node, this.#known.directory.factsOf(node).addresses)
     this.#ports.cameUp(node)
     void this.#reportNameConflicts(node)

@@ -113,14 +113,11 @@ describe('the transport', () => {
     return { a, b }
   }
 
-  test('forgets a node only when it is dead and another one answers at its address', async () => {
+  test('keeps dialling a dead node if only a stranger answers at its address', async () => {
     const { a } = await withNode()
-    // Its address may exist on two hosts.
-    a.members.redialled('b', 'replaced')
     a.lose('b', 'refused')
-    expect(a.transport.calls).toEqual([])
     a.members.redialled('b', 'replaced')
-    expect(a.transport.calls).toEqual(['forget b'])
+    expect(a.transport.calls).toEqual([])
   })
 
   test.each(['refused', 'replaced'] as const)(
