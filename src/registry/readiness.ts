@@ -33,10 +33,10 @@ export class Readiness {
     if (this.#isClosed || tracker.closed) return 'closed'
     if (tracker.isolated) return 'isolated'
     if (this.#hasMetNode) return undefined
+    const { dials, nodes, seeds } = tracker.diagnostics()
     // A seed that has answered is not among the failing dials, but it may still turn out to be of another cluster.
-    if (tracker.catchingUp.isJoining) return 'joining'
-    const { dials, nodes } = tracker.diagnostics()
-    return dials.length > 0 || nodes.length > 0 ? 'joining' : undefined
+    const hasOpenSeed = seeds.some(({ own, lastFailure }) => !own && lastFailure === null)
+    return hasOpenSeed || dials.length > 0 || nodes.length > 0 ? 'joining' : undefined
   }
 
   /** Resolves with true when the node is ready, or with false when it closes before. */

@@ -65,3 +65,15 @@ test('the result is false if the registry closes first, and afterwards', async (
     expect(await registry.whenReady()).toBe(false)
   })
 })
+
+test('a first node stays ready while a newcomer is connected but has sent nothing', async () => {
+  await simulate({ seed: 1, delayMs: [500, 500] }, async (net) => {
+    const a = await SimNode.start({ net, name: 'a', join: [], options: {} })
+    await SimNode.start({ net, name: 'b', join: [simAddress('a')], options: {} })
+    await net.until('b has connected', 10_000, () => a.transport.neighbours().length > 0)
+    expect(a.registry.nodes()).toHaveLength(1)
+    const results = resultsOf(a)
+    await net.run(1)
+    expect(results).toEqual([true])
+  })
+})
