@@ -38,7 +38,7 @@ export interface DialState {
   readonly failures: number
   /** Time until the next dial, ms. Infinity or NaN if none is planned, for example because one is running. */
   readonly nextInMs: number
-  /** Why the last dial failed, for people. Failures of one kind have the same text before the first colon. */
+  /** Why the last dial failed, for people. */
   readonly lastFailure: string | undefined
   /** @internal Its host accepted the last dial, which then timed out. So the way is open, and the process is only slow. */
   readonly isSlow?: true

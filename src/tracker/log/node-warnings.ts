@@ -33,16 +33,11 @@ const FULL_SHARE = 0.99
 export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => void): () => void {
   const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void => {
     if (isDialOfDeadNode(tracker, where, error.code)) return
-    /** Read only if the problem is logged, because that visits all nodes. */
-    let loggedFailure: string | undefined
     warn({
       kind: 'problem',
       where: `${error.code} ${where}`,
-      text: () => {
-        loggedFailure ??= dialFailureAt(tracker, where)
-        return withAdvice(error.message.includes(where) ? '' : `${nameOf(tracker, where)}: `, error)
-      },
-      goesOn: () => problemGoesOn(tracker, where, error.code, loggedFailure),
+      text: () => withAdvice(error.message.includes(where) ? '' : `${nameOf(tracker, where)}: `, error),
+      goesOn: () => problemGoesOn(tracker, where, error.code),
     })
   }
   const onRejected = ({ from, code, message }: TrackerEvents['rejected'][0]): void =>
@@ -96,24 +91,18 @@ function isDialOfDeadNode(tracker: Tracker, where: string, code: RollcallErrorCo
   return reason === 'refused' || reason === 'replaced'
 }
 
-/** The kind of failure with which the last dial of a node or a seed ended. Undefined if its dials do not fail. */
-function dialFailureAt(tracker: Tracker, where: string): string | undefined {
-  const dial = tracker.diagnostics().dials.find((each) => each.where === where)
-  return dial && (dial.lastFailure ?? '').split(':')[0]
+/** How the last failure of a dial begins if it contradicts a problem: a port answers again, or no longer does. */
+const CONTRADICTIONS: Partial<Record<RollcallErrorCode, RegExp>> = {
+  ROLLCALL_PEER_UNREACHABLE: /^(?:refused|other-identity|other-secret):/,
+  ROLLCALL_PEER_REFUSED: /^unreachable:/,
 }
 
-/** @param loggedFailure - how dials failed when the problem was logged. If they fail in another way now, its line is untrue */
-function problemGoesOn(
-  tracker: Tracker,
-  where: string,
-  code: RollcallErrorCode,
-  loggedFailure: string | undefined,
-): boolean {
+function problemGoesOn(tracker: Tracker, where: string, code: RollcallErrorCode): boolean {
   const share = tracker.limitShares[where] ?? 0
   if (code === 'ROLLCALL_LIMIT_NEAR') return share >= WARNING_SHARE
   if (code === 'ROLLCALL_LIMIT_EXCEEDED') return share >= FULL_SHARE
-  const failure = dialFailureAt(tracker, where)
-  return failure !== undefined && failure === (loggedFailure ?? failure)
+  const dial = tracker.diagnostics().dials.find((each) => each.where === where)
+  return dial !== undefined && CONTRADICTIONS[code]?.test(dial.lastFailure ?? '') !== true
 }
 
 /** Adds what to do to the message of an error. */

@@ -69,19 +69,23 @@ test('a logger that cannot write causes one warning, and another one if it fails
 })
 
 test.each([
-  ['unreachable: no answer within 5012 ms', 2],
-  ['other-identity: another node answered', 1],
-  ['refused: it closed the connection', 1],
-])('a refused port, where dials now end with "%s", is logged %i times in two minutes', (later, lines) =>
+  ['ROLLCALL_PEER_UNREACHABLE', 'unreachable: no answer within 5012 ms', 2],
+  ['ROLLCALL_PEER_UNREACHABLE', 'unreachable: connection refused: ECONNREFUSED', 2],
+  ['ROLLCALL_PEER_UNREACHABLE', 'other-identity: another node answered', 1],
+  ['ROLLCALL_PEER_UNREACHABLE', 'refused: it closed the connection', 1],
+  ['ROLLCALL_PEER_REFUSED', 'refused: it closed the connection', 2],
+  ['ROLLCALL_PEER_REFUSED', 'unreachable: ECONNREFUSED', 1],
+  ['ROLLCALL_JOIN_FAILED', 'the function failed: 403', 2],
+] as const)('%s, where dials now end with "%s", is logged %i times in two minutes', (code, later, lines) =>
   simulate({ seed: 1 }, async (net) => {
     const log = recordLog()
-    const dial = { where: 'seed', failures: 1, nextInMs: 0, lastFailure: 'unreachable: ECONNREFUSED' }
+    const dial = { where: 'seed', failures: 1, nextInMs: 0, lastFailure: undefined as string | undefined }
     const transport = Object.assign(new StubTransport(), {
       dials: () => [{ ...dial, where: 'b', lastFailure: 'x' }, dial],
     })
     const tracker = await createTracker({ transport, clock: net.clock, logger: log.logger })
     net.onEnd(() => void tracker.close())
-    transport.events!.problem('seed', new RollcallError('ROLLCALL_PEER_UNREACHABLE', 'seed: ECONNREFUSED'))
+    transport.events!.problem('seed', new RollcallError(code, 'seed: it failed'))
     await net.run(1_000)
     dial.lastFailure = later
     await net.run(120_000)
