@@ -159,6 +159,7 @@ export class Libp2pTransport implements Transport {
   }
 
   publish(message: Uint8Array): Promise<void> {
+    this.#backlog?.publishing(message)
     return this.#events === undefined ? Promise.resolve() : this.#gossip.publish(message)
   }
 

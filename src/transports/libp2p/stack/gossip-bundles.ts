@@ -1,5 +1,5 @@
 import type { Load } from '../../../base/time/load.ts'
-import { setImmediate } from '../../../base/timers.ts'
+import { realTimers } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 
 /** A bundle leaves when it has so much. A peer that the caller built may limit the size of an RPC. */
@@ -26,16 +26,16 @@ export class GossipBundles<Message extends { readonly data?: Uint8Array }> {
     this.#sendRpc = sendRpc
   }
 
-  /** Messages for one peer keep their order. */
-  add(peer: NodeId, message: Message): void {
+  /** Messages for one peer keep their order. Those of this node never wait, because its program may block or exit after a flush. */
+  add(peer: NodeId, message: Message, isOwn: boolean): void {
     const isFirst = this.#bundles.size === 0
     const bundle = this.#bundles.get(peer) ?? { messages: [], bytes: 0 }
     this.#bundles.set(peer, bundle)
     bundle.messages.push(message)
     bundle.bytes += message.data?.length ?? 0
     const isFull = bundle.messages.length >= FULL.messages || bundle.bytes >= FULL.bytes
-    if (isFull || !this.#load().areManyStarting) this.send(peer)
-    else if (isFirst) setImmediate(() => this.#bundles.forEach((_, each) => this.send(each)))
+    if (isFull || isOwn || !this.#load().areManyStarting) this.send(peer)
+    else if (isFirst) realTimers.setImmediate(() => this.#bundles.forEach((_, each) => this.send(each)))
   }
 
   /** Sends what waits for the peer. */

@@ -29,6 +29,8 @@ interface RpcSender {
 }
 
 export interface Backlog {
+  /** This node is about to publish these bytes. */
+  publishing(data: Uint8Array): void
   /** Something other than gossip has arrived from the peer. */
   heard(peer: NodeId): void
   /** A stream to the peer has opened in this time, which is one round trip. */
@@ -61,6 +63,7 @@ export function limitBacklog(
   const bundles = new GossipBundles<Message>(load, (peer, messages) =>
     sendRpc(peer, { subscriptions: [], messages }),
   )
+  const published = new WeakSet<object>()
   /** By the stream, so that a queue ends with its connection. */
   const queues = new WeakMap<object, GossipQueue<Message>>()
   const queueOf = (peer: NodeId, stream: OutboundLike): GossipQueue<Message> => {
@@ -69,7 +72,7 @@ export function limitBacklog(
       queues.get(stream) ??
       new GossipQueue<Message>(backgroundClock, {
         send: (message) => {
-          if (isCurrent()) bundles.add(peer, message)
+          if (isCurrent()) bundles.add(peer, message, published.has(message.data ?? message))
         },
         drained: () => {
           bundles.send(peer)
@@ -98,6 +101,7 @@ export function limitBacklog(
     return receiveRpc(from, rpc)
   }
   return {
+    publishing: (data) => void published.add(data),
     heard: (peer) => currentQueueOf(peer)?.heard(),
     measured: (peer, ms) => currentQueueOf(peer)?.measured(ms),
     isLinkFull: (peer) => currentQueueOf(peer)?.isLinkFull ?? false,

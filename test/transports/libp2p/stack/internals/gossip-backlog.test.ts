@@ -85,3 +85,12 @@ test('a bundle leaves before the receipt for it is asked, and at once in a flush
   backlog.flush()
   expect(log.slice(2)).toEqual(['40000,40001', '40002'])
 })
+
+test('a message of the node itself leaves at once, also while many nodes start', () => {
+  const { pubsub, log, send, backlog } = setUp(STARTING)
+  const data = new Uint8Array(200)
+  send([100])
+  backlog.publishing(data)
+  pubsub.sendRpc('peer', { subscriptions: [], messages: [{ data }] } as never)
+  expect(log).toEqual(['100,200'])
+})
