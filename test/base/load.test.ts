@@ -1,11 +1,16 @@
 import { expect, test } from 'vitest'
 import { MeasuredLoad } from '../../src/base/time/load.ts'
 
-function setUp() {
+function setUp(downPeriodMs = 30_000) {
   const time = { ms: 0 }
   return {
     time,
-    load: new MeasuredLoad({ clock: { now: () => time.ms }, probePeriodMs: 1_000, probeTimeoutMs: 1_000 }),
+    load: new MeasuredLoad({
+      clock: { now: () => time.ms },
+      probePeriodMs: 1_000,
+      probeTimeoutMs: 1_000,
+      downPeriodMs,
+    }),
   }
 }
 
@@ -63,3 +68,20 @@ test('the delays of one peer lengthen the waits for others only when a second pe
     expect(load.stretchFor('c')).toBe(2)
   }
 })
+
+test.each([
+  [30_000, 5_000, 12, 0],
+  [30_000, 5_000, 14, 5_000],
+  [30_000, 5_000, 40, 10_000],
+  [30_000, 57_000, 40, 3_000],
+  [30_000, 61_000, 40, 0],
+  [3_000, 1_000, 40, 1_000],
+])(
+  'with a down period of %i ms, a node that is %i ms old lets %i newcomers go first for %i ms',
+  (downMs, ageMs, starts, waitMs) => {
+    const { time, load } = setUp(downMs)
+    time.ms += ageMs
+    for (let n = 0; n < starts; n++) load.observeStart()
+    expect(load.untilCalmMs).toBe(waitMs)
+  },
+)

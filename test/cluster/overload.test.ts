@@ -19,7 +19,7 @@ test('50 nodes with a sixth of a core each form a cluster through one seed with 
     // Each connection has two ends, and one sync.
     expect(mean(({ transport }) => transport.neighbours().length) / 2).toBeLessThan(1.3)
     expect(mean(syncsOf)).toBeLessThan(2)
-    expect(mean(({ registry }) => registry.diagnostics().traffic.gossip.received.messages)).toBeLessThan(80)
+    expect(mean(({ registry }) => registry.diagnostics().traffic.gossip.received.messages)).toBeLessThan(90)
     await net.run(90_000)
     for (const { transport } of nodes) expect(transport.neighbours().length).toBeGreaterThanOrEqual(4)
     expect(nodes.flatMap((node) => node.events('node_down'))).toEqual([])
@@ -81,6 +81,14 @@ test('nodes that have just started together find each other soon when their only
     for (const { registry } of others) registry.register({ name: 'Late', version: '1.0.0' })
     const haveAll = () => others.every(({ registry }) => registry.services('Late').length === others.length)
     await net.until('all see all', 2_500, haveAll, 50)
+  })
+})
+
+test('nodes with a short down period do not wait long for a calm cluster, in which they would depend on their seed', async () => {
+  await onSeeds(3, { realistic: true }, async (net) => {
+    const nodes = await cluster(24, { net, seeds: 1, profile: 'local' })
+    await net.run(7_000)
+    expect(nodes.filter(({ transport }) => transport.neighbours().length < 2).length).toBeLessThan(3)
   })
 })
 

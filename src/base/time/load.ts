@@ -12,6 +12,11 @@ const FEW_STARTS = 12
 const STARTS_PER_STEP = 4
 /** A node that has started counts half after this time, ms. */
 const START_HALF_LIFE_MS = 10_000
+/**
+ * A slow cluster is calm `after` so many down periods without a newcomer. A node that waits for that depends on its seed, and some
+ * clusters are never calm. So the wait ends `latest` down periods after the start of the node.
+ */
+const CALM = { after: 1 / 3, latest: 2 }
 
 /** From this `stretch` on, a node counts as slow. */
 export const SLOW = 2
@@ -24,8 +29,8 @@ export interface Load {
   readonly knowsCluster: boolean
   /** Whether so many nodes have just started that this alone raises `stretch`. */
   readonly areManyStarting: boolean
-  /** Time since this node last heard of one that had just started, ms. Infinity while `stretch` is 1. */
-  readonly calmMs: number
+  /** For how long a node that has just started should leave the CPU to other newcomers, ms. 0 on a healthy node. */
+  readonly untilCalmMs: number
   /** A timer was so late, or a round trip to this peer took so long. */
   observe(delayMs: number, peer?: string): void
   /** The same as `stretch`, but without the delays if they are all those of one other peer. */
@@ -37,7 +42,7 @@ export const NO_LOAD: Load = {
   stretch: 1,
   knowsCluster: true,
   areManyStarting: false,
-  calmMs: Infinity,
+  untilCalmMs: 0,
   observe: () => undefined,
   stretchFor: () => 1,
 }
@@ -46,6 +51,7 @@ interface Times {
   readonly clock: Pick<Clock, 'now'>
   readonly probePeriodMs: number
   readonly probeTimeoutMs: number
+  readonly downPeriodMs: number
 }
 
 /**
@@ -62,6 +68,7 @@ interface Times {
 export class MeasuredLoad implements Load {
   knowsCluster = false
   readonly #times: Times
+  readonly #startedAt: number
   #peak = { stretch: 1, at: -Infinity }
   #limit = { stretch: 1, until: -Infinity }
   /** The peer that has caused all present delays. Undefined if there are several, or if this node itself is late. */
@@ -70,6 +77,7 @@ export class MeasuredLoad implements Load {
 
   constructor(times: Times) {
     this.#times = times
+    this.#startedAt = times.clock.now()
   }
 
   get stretch(): number {
@@ -80,8 +88,11 @@ export class MeasuredLoad implements Load {
     return (this.#slowPeer ?? peer) === peer ? this.stretch : this.#forStarts
   }
 
-  get calmMs(): number {
-    return this.stretch > 1 ? this.#times.clock.now() - this.#starts.at : Infinity
+  get untilCalmMs(): number {
+    const { clock, downPeriodMs } = this.#times
+    const calmAt = this.#starts.at + Math.min(1, this.stretch - 1) * CALM.after * downPeriodMs
+    const waitMs = Math.min(calmAt, this.#startedAt + CALM.latest * downPeriodMs) - clock.now()
+    return this.stretch > 1 ? Math.max(0, waitMs) : 0
   }
 
   get areManyStarting(): boolean {

@@ -241,9 +241,10 @@ export class Broadcaster {
 
   /** This node had no neighbour until now, so nobody has heard its last beats. */
   connected(): void {
-    // A newcomer waits for `introduce`, which follows its first sync.
-    if (this.#load.knowsCluster) this.#answer(0, 'plain', true)
-    else this.#lastFirstBeat = this.#beat + FIRST_BEATS
+    const { knowsCluster, stretch } = this.#load
+    if (!knowsCluster) this.#lastFirstBeat = this.#beat + FIRST_BEATS
+    // A newcomer needs no early heartbeats, because `introduce` follows. If its seed is slow, it leaves out this beat too.
+    if (knowsCluster || stretch === 1) this.#answer(0, 'plain', knowsCluster)
   }
 
   /**

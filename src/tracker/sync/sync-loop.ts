@@ -133,12 +133,11 @@ export class SyncLoop {
       lastAt + Math.min(mostMs, Math.max(firstMs, lastAt - since)) * (1 - JITTER * this.#chance)
     const periodicAt = Math.min(
       after(this.#periodicAt, -Infinity, Math.max(this.#options.broadcastPeriodMs, periodMs())),
-      // Nothing is known to be missing, and the only neighbour may be a busy seed. So load counts twice, and each newcomer starts
-      // the pause again: one sync after the last of them finds all that gossip has missed.
-      after(
-        Math.max(this.#turnAt, this.#newsAt, this.#now - load.calmMs),
-        this.#newsAt - firstMs * load.stretch,
-        Infinity,
+      // Nothing is known to be missing, and the only neighbour may be a busy seed. So load counts twice, and other newcomers go
+      // first: one sync after the last of them finds all that gossip has missed.
+      Math.max(
+        after(Math.max(this.#turnAt, this.#newsAt), this.#newsAt - firstMs * load.stretch, Infinity),
+        this.#now + load.untilCalmMs,
       ),
     )
     if (urgent !== undefined) return { at: earliestAt, cause: urgent }

@@ -18,8 +18,6 @@ const JITTER_MS = 250
 const MAX_SPREAD_MS = 15_000
 /** Further neighbours wait for the first sync, but not longer than this. Its peer may never finish it. */
 const FIRST_SYNC_MS = 10_000
-/** A slow cluster is calm after so long without a newcomer. Some clusters never are, so the wait for it has an end. */
-const CALM = { afterMs: 10_000, longestWaitMs: 60_000 }
 /** If each node replaced a dead seed by one neighbour only, the cluster would fall into small groups. */
 const DIALS_AFTER_LOSS = 3
 /** A peer that fails this many dials in a row loses its place to another one. */
@@ -229,17 +227,15 @@ export class DialScheduler {
 
   /**
    * Under load, a node that has a neighbour adds the others one at a time. The pause grows with the load and the cluster: among 50
-   * nodes with a `stretch` of 3, it is 12 s. It also waits until no newcomer has come for a while, because they need the CPU for their
-   * first connection. Returns true if the dial must wait.
+   * nodes with a `stretch` of 3, it is 12 s. It also waits for other newcomers, which need the CPU for their first
+   * connection. Returns true if the dial must wait.
    */
   #postpone(target: Target): boolean {
     if (laneOf(target) !== 'peer' || !this.#rules.hasNeighbours() || this.#rules.isFree === true) return false
     const stepMs = Math.min(MAX_SPREAD_MS, JITTER_MS * this.#peers.size) / 2
-    const { stretch, knowsCluster, calmMs } = this.#rules.load()
+    const { stretch, knowsCluster, untilCalmMs } = this.#rules.load()
     const pauseMs = Math.max((stretch - 1) * stepMs, knowsCluster ? 0 : FIRST_SYNC_MS * stretch)
-    const untilCalmMs = Math.min(1, stretch - 1) * CALM.afterMs - calmMs
-    const waitedMs = this.#now - this.#grewAt
-    const leftMs = Math.max(pauseMs - waitedMs, Math.min(untilCalmMs, CALM.longestWaitMs - waitedMs))
+    const leftMs = Math.max(this.#grewAt + pauseMs - this.#now, untilCalmMs)
     if (leftMs <= 0 || this.#urgentDials > 0) {
       this.#urgentDials = Math.max(0, this.#urgentDials - 1)
       this.#grewAt = this.#now

@@ -64,7 +64,7 @@ test('after news of unknown nodes, it syncs again only when no more newcomers co
   const { loop, world, run } = await setUp()
   while ((await run(50)).length === 0);
   loop.heardNews()
-  Object.assign(world.load, { stretch: 1.5, calmMs: 0 })
+  Object.assign(world.load, { stretch: 1.5, untilCalmMs: 5_000 })
   expect(await run(20_000)).toEqual([])
   Object.assign(world.load, NO_LOAD)
   expect(await run(1_500)).toEqual(['periodic'])

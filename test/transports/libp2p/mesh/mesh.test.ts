@@ -225,23 +225,17 @@ describe('mesh', () => {
     expect(dials).toHaveLength(4)
   })
 
-  test.each([
-    ['newcomers keep coming', 2, () => 0, 60_000],
-    ['the last newcomer has just come', 2, (ms: number) => ms, 10_000],
-    ['the same happens under little load', 1.5, (ms: number) => ms, 5_000],
-  ])('under load it delays a further neighbour if %s', async (_, stretch, calmAfter, waitMs) => {
+  test('adds no further neighbour while other newcomers go first', async () => {
     useVirtualTime()
-    const { made, learn, join, load, dials } = mesh({}, peerOf)
+    const { learn, join, load, dials } = mesh({}, peerOf)
+    load.untilCalmMs = 5_000
     join()
-    made.connected('seed', true)
     for (const peer of peers(12)) learn(peer)
-    let ms = 0
-    for (; dials.length === 0 && ms < 100_000; ms += 100) {
-      Object.assign(load, { stretch, calmMs: calmAfter(ms) })
-      await vi.advanceTimersByTimeAsync(100)
-    }
-    expect(ms).toBeGreaterThanOrEqual(waitMs)
-    expect(ms).toBeLessThan(waitMs + 1_000)
+    await vi.advanceTimersByTimeAsync(30_000)
+    expect(dials).toEqual([])
+    load.untilCalmMs = 0
+    await vi.advanceTimersByTimeAsync(2_000)
+    expect(dials).toHaveLength(4)
   })
 
   test('dials quickly when it has lost its last neighbour', async () => {
