@@ -11,7 +11,7 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   idle: async () => printTable('cluster idle', await idle()),
   'idle 24': async () => publish('cluster idle 24', await idleBeside(24)),
   'forming 50': async () => publish('cluster forming 50', await forming(50)),
-  overloading: async () => publish('cluster overloading', await overloading()),
+  overloading: async () => console.log(await overloading()),
   work: async () => printTable('cluster work', await work()),
   release: compareWithRelease,
 }

@@ -1,5 +1,5 @@
 import { markdownTable } from '../markdown.ts'
-import { cellOf } from './places.ts'
+import { cellOf, processorOf } from './places.ts'
 
 const SYSTEMS = ['rollcall', 'Phoenix.Tracker', 'Redis', 'Moleculer', 'etcd'] as const
 
@@ -15,6 +15,7 @@ export interface Headline {
   readonly what: string
   /** Only those that were measured. */
   readonly figures: readonly Figure[]
+  readonly processor: string
 }
 
 interface Source {
@@ -62,7 +63,7 @@ export const headlinesOf = (page: string): Headline[] =>
         ? read(also.row, own).map((value) => ({ system, value, setting: also.setting }))
         : []),
     ])
-    return { what, figures }
+    return { what, figures, processor: processorOf(page, id) }
   })
 
 const cellFor = ({ figures }: Headline, system: Figure['system']): string =>
@@ -73,6 +74,10 @@ const cellFor = ({ figures }: Headline, system: Figure['system']): string =>
 
 export const headlineTable = (headlines: readonly Headline[]): string =>
   markdownTable(
-    ['less is better', ...SYSTEMS],
-    headlines.map((headline) => [headline.what, ...SYSTEMS.map((system) => cellFor(headline, system))]),
+    ['less is better', ...SYSTEMS, 'processor'],
+    headlines.map((headline) => [
+      headline.what,
+      ...SYSTEMS.map((system) => cellFor(headline, system)),
+      headline.processor,
+    ]),
   )

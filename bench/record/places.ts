@@ -16,6 +16,12 @@ export function fill(page: string, id: string, markdown: string): string | undef
   return place && `${page.slice(0, place[0])}\n\n${markdown}\n\n${page.slice(place[1])}`
 }
 
+/** The processor with which a place was recorded, by its short name. */
+export const processorOf = (page: string, id: string): string =>
+  /cores of (.+)\.$/m
+    .exec(page.slice(...(placeOf(page, id) ?? [0, 0])))?.[1]
+    ?.replaceAll(/\(R\)| Processor| @/g, '') ?? ''
+
 /** A recorded cell, by the start of its row and of its column. A row is its cells, joined by ` | `. Undefined if there is none. */
 export function cellOf(page: string, id: string, row: string, column: string): string | undefined {
   const [heads = [], , ...rows] = page
