@@ -32,6 +32,8 @@ export class Readiness {
     const tracker = this.#tracker
     if (this.#isClosed || tracker.closed) return 'closed'
     if (tracker.isolated) return 'isolated'
+    // The program may have removed all listeners of `node_up`.
+    this.#hasMetNode ||= tracker.nodes().length > 1
     if (this.#hasMetNode) return undefined
     const { dials, nodes, seeds } = tracker.diagnostics()
     // A seed that has answered is not among the failing dials, but it may still turn out to be of another cluster.

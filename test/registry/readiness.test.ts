@@ -77,3 +77,14 @@ test('a first node stays ready while a newcomer is connected but has sent nothin
     expect(results).toEqual([true])
   })
 })
+
+test('a node becomes ready although the program has removed the listeners of node_up', async () => {
+  await simulate({ seed: 1 }, async (net) => {
+    const a = await SimNode.start({ net, name: 'a', join: [simAddress('b')], options: {} })
+    a.tracker.removeAllListeners('node_up')
+    const results = resultsOf(a)
+    await SimNode.start({ net, name: 'b', join: [], options: {} })
+    await net.run(10_000)
+    expect(results).toEqual([true])
+  })
+})
