@@ -76,6 +76,7 @@ test.each([
   [30_000, 57_000, 40, 3_000],
   [30_000, 61_000, 40, 0],
   [3_000, 1_000, 40, 1_000],
+  [300_000, 57_000, 40, 3_000],
 ])(
   'with a down period of %i ms, a node that is %i ms old lets %i newcomers go first for %i ms',
   (downMs, ageMs, starts, waitMs) => {

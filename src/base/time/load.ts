@@ -16,7 +16,7 @@ const START_HALF_LIFE_MS = 10_000
  * A slow cluster is calm `after` so many down periods without a newcomer. A node that waits for that depends on its seed, and some
  * clusters are never calm. So the wait ends `latest` down periods after the start of the node.
  */
-const CALM = { after: 1 / 3, latest: 2 }
+const CALM = { after: 1 / 3, latest: 2, longestPeriodMs: 30_000 }
 
 /** From this `stretch` on, a node counts as slow. */
 export const SLOW = 2
@@ -89,7 +89,8 @@ export class MeasuredLoad implements Load {
   }
 
   get untilCalmMs(): number {
-    const { clock, downPeriodMs } = this.#times
+    const { clock } = this.#times
+    const downPeriodMs = Math.min(this.#times.downPeriodMs, CALM.longestPeriodMs)
     const calmAt = this.#starts.at + Math.min(1, this.stretch - 1) * CALM.after * downPeriodMs
     const waitMs = Math.min(calmAt, this.#startedAt + CALM.latest * downPeriodMs) - clock.now()
     return this.stretch > 1 ? Math.max(0, waitMs) : 0
