@@ -1,4 +1,4 @@
-import type { RollcallErrorCode } from '../../base/errors.ts'
+import type { RollcallError, RollcallErrorCode } from '../../base/errors.ts'
 import type { Tracker } from '../tracker.ts'
 import { WARNING_SHARE } from '../trust/own-limits.ts'
 import type { TrackerEvents } from '../types.ts'
@@ -32,7 +32,7 @@ const FULL_SHARE = 0.99
 /** Warns of the problems that a node has with its peers and the network. Returns a function that ends this. */
 export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => void): () => void {
   const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void => {
-    if (isDialOfDeadNode(tracker, where, error.code)) return
+    if (isDialOfDeadNode(tracker, where, error)) return
     warn({
       kind: 'problem',
       where: `${error.code} ${where}`,
@@ -86,8 +86,11 @@ export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => voi
 }
 
 /** The log has said that the node is down, and why. Nothing is wrong with the options or the firewall. */
-function isDialOfDeadNode(tracker: Tracker, where: string, code: RollcallErrorCode): boolean {
-  const reason = code === 'ROLLCALL_PEER_UNREACHABLE' ? tracker.nodeInfo(where)?.reason : undefined
+function isDialOfDeadNode(tracker: Tracker, where: string, { code, message }: RollcallError): boolean {
+  // Its successor answers at its address before it is up.
+  const isExpected =
+    code === 'ROLLCALL_PEER_UNREACHABLE' || message.includes('a node with another id answers')
+  const reason = isExpected ? tracker.nodeInfo(where)?.reason : undefined
   return reason === 'refused' || reason === 'replaced'
 }
 
