@@ -13,8 +13,8 @@ const STARTS_PER_STEP = 4
 /** A node that has started counts half after this time, ms. */
 const START_HALF_LIFE_MS = 10_000
 /**
- * A slow cluster is calm `after` so many down periods without a newcomer. A node that waits for that depends on its seed, and some
- * clusters are never calm. So the wait ends `latest` down periods after the start of the node.
+ * A slow cluster is calm when no node has joined for a third of `downPeriodMs`. While a new node waits for that, its seed may be its only
+ * neighbour. So it stops waiting two down periods after its own start. A down period above 30 s counts as 30 s.
  */
 const CALM = { after: 1 / 3, latest: 2, longestPeriodMs: 30_000 }
 
@@ -93,7 +93,7 @@ export class MeasuredLoad implements Load {
     const downPeriodMs = Math.min(this.#times.downPeriodMs, CALM.longestPeriodMs)
     const calmAt = this.#starts.at + Math.min(1, this.stretch - 1) * CALM.after * downPeriodMs
     const waitMs = Math.min(calmAt, this.#startedAt + CALM.latest * downPeriodMs) - clock.now()
-    return this.stretch > 1 ? Math.max(0, waitMs) : 0
+    return Math.max(0, waitMs)
   }
 
   get areManyStarting(): boolean {

@@ -101,15 +101,15 @@ export class Members {
     const step = this.#known.membership.apply(node, evidence, this.#options.clock.now(), this.#around)
     if (step === undefined) return false
     for (const effect of step.effects) this.#run(step.was, effect, false)
-    if (evidence.is === 'dialled') this.#forgetIfSucceeded(node)
+    if (evidence.is === 'dialled') this.#forgetIfReplaced(node)
     return step.member.life.is !== step.was.life.is
   }
 
   /**
-   * Ends the dials of a dead node whose place a member has taken. A stranger at that place may leave again, so it ends nothing. If the
-   * node lives after all, `#emit` gives its addresses back.
+   * Stops dialling a dead node once a member has its addresses. Any other process at them is no reason: it may be there only for a
+   * moment, and then nobody would dial them again. If the node lives after all, `#emit` gives its addresses back to the transport.
    */
-  #forgetIfSucceeded(node: NodeId): void {
+  #forgetIfReplaced(node: NodeId): void {
     if (this.#known.membership.get(node)?.life.is === 'dead' && this.#conflicts.isPlaceTaken(node))
       this.#options.transport.forget(node)
   }
@@ -274,7 +274,7 @@ export class Members {
     showChange(this.#known, this.#ports.report, was, change)
     if (event === 'down') this.#known.acquaintances.release(node)
     if (event !== 'up') return
-    if (predecessor !== undefined) this.#forgetIfSucceeded(predecessor)
+    if (predecessor !== undefined) this.#forgetIfReplaced(predecessor)
     if (wasFoundDead(was)) this.#options.transport.learn(node, this.#known.directory.factsOf(node).addresses)
     this.#ports.cameUp(node)
     void this.#reportNameConflicts(node)
