@@ -96,7 +96,7 @@ export class Libp2pTransport implements Transport {
       events: () => this.#events,
     })
     this.#watchdog = this.#createWatchdog()
-    if (isOwn) this.#backlog = limitBacklog(stack.pubsub, (peer) => this.#askReceipt(peer), this.#peers.load)
+    if (isOwn) this.#backlog = limitBacklog(stack.pubsub, (peer) => this.#askReceipt(peer))
   }
 
   #createGossip(): Gossip {
@@ -159,7 +159,6 @@ export class Libp2pTransport implements Transport {
   }
 
   publish(message: Uint8Array): Promise<void> {
-    this.#backlog?.publishing(message)
     return this.#events === undefined ? Promise.resolve() : this.#gossip.publish(message)
   }
 

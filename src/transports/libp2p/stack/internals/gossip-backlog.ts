@@ -1,10 +1,8 @@
 // Gossipsub can only limit its own buffer, and not those of yamux and TCP below it. No version ends that, up to 17.1.1.
 import { backoff } from '../../../../base/backoff.ts'
-import type { Load } from '../../../../base/time/load.ts'
 import { backgroundClock } from '../../../../base/time/system.ts'
 import type { NodeId } from '../../../../core/frame.ts'
 import { GossipQueue } from '../../../shared/gossip-queue.ts'
-import { GossipBundles } from '../gossip-bundles.ts'
 import type { OutboundLike, PeerIdLike, PubsubLike } from '../libp2p-node.ts'
 import { holdsData } from './gossip-streams.ts'
 import { warnOfMissingHook } from './missing-hook.ts'
@@ -29,8 +27,6 @@ interface RpcSender {
 }
 
 export interface Backlog {
-  /** This node is about to publish these bytes. */
-  publishing(data: Uint8Array): void
   /** Something other than gossip has arrived from the peer. */
   heard(peer: NodeId): void
   /** A stream to the peer has opened in this time, which is one round trip. */
@@ -41,14 +37,13 @@ export interface Backlog {
 }
 
 /**
- * Passes the messages for each peer through a `GossipQueue`, one by one, and then through `GossipBundles`. The control data of gossipsub never waits.
+ * Passes the messages for each peer through a `GossipQueue`, one by one. The control data of gossipsub never waits.
  *
  * @param askReceipt - resolves when the peer has read all that was sent before. Never rejects
  */
 export function limitBacklog(
   pubsub: PubsubLike,
   askReceipt: (peer: NodeId) => Promise<unknown>,
-  load: () => Load,
 ): Backlog | undefined {
   const sender = pubsub as RpcSender
   const sendRpc = sender.sendRpc?.bind(sender)
@@ -60,10 +55,6 @@ export function limitBacklog(
     )
     return undefined
   }
-  const bundles = new GossipBundles<Message>(load, (peer, messages) =>
-    sendRpc(peer, { subscriptions: [], messages }),
-  )
-  const published = new WeakSet<object>()
   /** By the stream, so that a queue ends with its connection. */
   const queues = new WeakMap<object, GossipQueue<Message>>()
   const queueOf = (peer: NodeId, stream: OutboundLike): GossipQueue<Message> => {
@@ -72,12 +63,9 @@ export function limitBacklog(
       queues.get(stream) ??
       new GossipQueue<Message>(backgroundClock, {
         send: (message) => {
-          if (isCurrent()) bundles.add(peer, message, published.has(message.data ?? message))
+          if (isCurrent()) sendRpc(peer, { subscriptions: [], messages: [message] })
         },
-        drained: () => {
-          bundles.send(peer)
-          return drained(stream)
-        },
+        drained: () => drained(stream),
         askReceipt: async () => isCurrent() && askReceipt(peer),
       })
     queues.set(stream, queue)
@@ -101,15 +89,10 @@ export function limitBacklog(
     return receiveRpc(from, rpc)
   }
   return {
-    publishing: (data) => void published.add(data),
     heard: (peer) => currentQueueOf(peer)?.heard(),
     measured: (peer, ms) => currentQueueOf(peer)?.measured(ms),
     isLinkFull: (peer) => currentQueueOf(peer)?.isLinkFull ?? false,
-    flush: () =>
-      pubsub.streamsOutbound?.forEach((stream, peer) => {
-        queues.get(stream)?.flush()
-        bundles.send(peer)
-      }),
+    flush: () => pubsub.streamsOutbound?.forEach((stream) => queues.get(stream)?.flush()),
   }
 }
 

@@ -1,9 +1,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
-import { NO_LOAD } from '../../../../../src/base/time/load.ts'
 import { limitBacklog } from '../../../../../src/transports/libp2p/stack/internals/gossip-backlog.ts'
 
-function setUp(load = NO_LOAD) {
+function setUp() {
   const stream = { rawStream: { status: 'open' }, pushable: { readableLength: 0 } }
   const log: string[] = []
   const pubsub = {
@@ -12,11 +11,7 @@ function setUp(load = NO_LOAD) {
       log.push(control ? `control ${messages.length}` : messages.map(({ data }) => data.length).join()) > 0,
     handleReceivedRpc: () => Promise.resolve(),
   }
-  const backlog = limitBacklog(
-    pubsub as never,
-    () => new Promise(() => log.push('receipt')),
-    () => load,
-  )!
+  const backlog = limitBacklog(pubsub as never, () => new Promise(() => log.push('receipt')))!
   const send = (sizes: number[], control?: object) => {
     const messages = sizes.map((bytes) => ({ data: new Uint8Array(bytes) }))
     pubsub.sendRpc('peer', { subscriptions: [], messages, control } as never)
@@ -41,56 +36,4 @@ test('a receipt waits until gossipsub has passed on the message before it', asyn
   expect(log).toEqual(['receipt', '20000'])
   stream.pushable.readableLength = 0
   await vi.waitFor(() => expect(log).toEqual(['receipt', '20000', 'receipt']))
-})
-
-const STARTING = { ...NO_LOAD, areManyStarting: true }
-
-test('a slow node among old ones sends each message at once', () => {
-  const { log, send } = setUp({ ...NO_LOAD, stretch: 9 })
-  send([100, 101])
-  expect(log).toEqual(['100', '101'])
-})
-
-test('while many nodes start, the messages of each turn leave as one RPC', async () => {
-  const { log, send } = setUp(STARTING)
-  for (const turn of [100, 200]) {
-    send([turn])
-    await Promise.resolve()
-    send([turn + 1, turn + 2])
-    await setImmediate()
-  }
-  expect(log).toEqual(['100,101,102', '200,201,202'])
-})
-
-test('a bundle keeps its place when the starts end', () => {
-  const load = { ...STARTING }
-  const { log, send } = setUp(load)
-  send([100])
-  load.areManyStarting = false
-  send([101, 102])
-  expect(log).toEqual(['100,101', '102'])
-})
-
-test('a bundle has at most 32 messages', async () => {
-  const { log, send } = setUp(STARTING)
-  send(Array.from({ length: 70 }, () => 100))
-  await setImmediate()
-  expect(log.map((rpc) => rpc.split(',').length)).toEqual([32, 32, 6])
-})
-
-test('a bundle leaves before the receipt for it is asked, and at once in a flush', () => {
-  const { log, send, backlog } = setUp(STARTING)
-  send([100, 20_000, 40_000, 40_001, 40_002])
-  expect(log).toEqual(['receipt', '100,20000'])
-  backlog.flush()
-  expect(log.slice(2)).toEqual(['40000,40001', '40002'])
-})
-
-test('a message of the node itself leaves at once, also while many nodes start', () => {
-  const { pubsub, log, send, backlog } = setUp(STARTING)
-  const data = new Uint8Array(200)
-  send([100])
-  backlog.publishing(data)
-  pubsub.sendRpc('peer', { subscriptions: [], messages: [{ data }] } as never)
-  expect(log).toEqual(['100,200'])
 })
