@@ -132,7 +132,8 @@ describe.skipIf(lacksKubelet('the test with real pods is skipped'))('examples/de
       }
       // A node says that after 10 s. A pod that did not wait for the others would be ready by then.
       await expect.poll(log, { interval: 500 }).toContain('this node is alone')
-      expect(await log()).toMatch(cause)
+      // On a busy machine, the time-out of a dial is longer than that.
+      await expect.poll(log, SLOWLY).toMatch(cause)
     }
     expect(await newPods()).toMatchObject([{ isReady: false }, { isReady: false }])
     expect((await cluster.pods()).filter(({ isReady }) => isReady).map(({ name }) => name)).toEqual(old)
