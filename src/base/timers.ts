@@ -7,11 +7,8 @@ import { outsideRequests } from './context.ts'
 
 const real = { ...timers }
 
-/**
- * For work on sockets, and for a limit on the program's own code. A test that runs all its fake timers at once must not reach that
- * limit before its mock has answered.
- */
-export const realTimers: Pick<typeof timers, 'setTimeout' | 'clearTimeout' | 'setImmediate'> = real
+/** For a limit on the program's own code. A test that runs all its fake timers at once must not reach it before its mock has answered. */
+export const realTimers: Pick<typeof timers, 'setTimeout' | 'clearTimeout'> = real
 
 /** The function that cancels a spare and its fake timer. */
 const cancels = new WeakMap<object, ClearTimer>()
