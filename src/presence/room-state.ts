@@ -111,10 +111,11 @@ export class RoomState {
   /** Starts the grace of a key anew. Returns the entry if the key was offline. */
   #visit(entry: Entry<Json>): Entry<Json>[] {
     if (this.#tracker.has(entry.topic, entry.key)) return []
-    const { joins, leaves, firsts } = this.onlineKeys.apply([entry], [])
-    this.onlineKeys.apply([], [entry])
-    this.graceSubscriptions.publish({ joins, updates: [], leaves }, this.metas)
-    return firsts
+    const came = this.onlineKeys.apply([entry], [])
+    // The leave is not held if a full node has dropped another entry of the key.
+    for (const { joins, leaves } of [came, this.onlineKeys.apply([], [entry])])
+      this.graceSubscriptions.publish({ joins, updates: [], leaves }, this.metas)
+    return came.firsts
   }
 
   #index(entries: readonly Entry<Json>[]): void {

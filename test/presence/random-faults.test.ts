@@ -22,6 +22,10 @@ const FETCH_TIMEOUT_MS = 4_000
 /** Short, so that a split of a few steps takes nodes down. */
 const PERIODS = { broadcastPeriodMs: 200, maxSilentPeriods: 2, downPeriodMs: 1_500, syncPeriodMs: 3_000 }
 
+/** The first node has room for the users, but not for the ballast of another node. */
+const SMALL = { maxReplicaBytes: 1_000_000 }
+const BALLAST = { entries: 60, meta: { text: 'x'.repeat(8_000) } }
+
 interface Tab {
   readonly monitor: Monitor
   readonly topic: string
@@ -43,11 +47,15 @@ class Server {
   readonly tabs: Tab[] = []
   readonly browsers: { readonly topic: string; readonly browser: BrowserState }[] = []
   readonly #views: View[] = []
+  readonly #graceBrowsers = new Map<string, BrowserState>()
   /** The events for which this server was responsible. */
   readonly duties: string[] = []
   /** Built from the events `online` and `offline`. */
   readonly #online = new Set<string>()
   readonly #faults: string[] = []
+  /** Then a user can be online without being listed. */
+  hasDropped = false
+  ballast: Monitor | undefined
 
   constructor(node: SimNode, fetch: PresenceFetch | undefined) {
     this.presence = createPresence(node.tracker, {
@@ -58,11 +66,15 @@ class Server {
     for (const topic of TOPICS) {
       for (const key of this.presence.online(topic)) this.#online.add(`${topic} ${key}`)
       this.subscribe(topic)
+      this.#graceBrowsers.set(topic, this.#addView(topic, true, undefined).browser)
     }
     for (const event of ['online', 'offline'] as const) {
       this.presence.on(event, ({ key, responsible }) => responsible && this.duties.push(`${event} ${key}`))
     }
     this.presence.on('problem', () => undefined)
+    node.tracker.on('diff', ({ node: owner }) => {
+      if (node.tracker.progress.lacksEntriesOf(owner)) this.hasDropped = true
+    })
     this.presence.on('online', ({ topic, key }) => {
       if (this.#online.has(`${topic} ${key}`)) this.#faults.push(`${key} is online twice`)
       this.#online.add(`${topic} ${key}`)
@@ -83,9 +95,12 @@ class Server {
       const { setKeys } = view.browser.unsubscribe as KeySubscription
       setKeys((view.keys = someKeys()))
     }
-    if (this.#views.length > 5) return
+    if (this.#views.length > 7) return
     const [topic, grace] = [random.pick(TOPICS), random.chance(0.6)]
-    const keys = grace && random.chance(0.5) ? undefined : someKeys()
+    this.#addView(topic, grace, grace && random.chance(0.5) ? undefined : someKeys())
+  }
+
+  #addView(topic: string, grace: boolean, keys: string[] | undefined): View {
     const view: View = {
       topic,
       grace,
@@ -94,6 +109,7 @@ class Server {
     }
     this.presence.subscribeCount(topic, ({ payload }) => (view.count = payload), { grace })
     this.#views.push(view)
+    return view
   }
 
   #expectViewsToEqualList(): void {
@@ -102,7 +118,10 @@ class Server {
       state[key]?.metas.map((meta) => meta.phx_ref).toSorted()
     for (const { topic, grace, keys = KEYS, browser, count } of this.#views) {
       const list = presence.list(topic)
-      const all = grace ? presence.online(topic) : Object.keys(list)
+      // One page says which of the unlisted users are in their grace. The count and the other pages must agree.
+      const isShown = (key: string) =>
+        !this.hasDropped || key in list || key in this.#graceBrowsers.get(topic)!.state
+      const all = grace ? presence.online(topic).filter(isShown) : Object.keys(list)
       const refs = all.map((key) => [key, refsOf(list, key) ?? [expect.any(String) as string]] as const)
       const shown = new Map(Object.keys(browser.state).map((key) => [key, refsOf(browser.state, key)]))
       expect(shown).toEqual(new Map(refs.filter(([key]) => keys.includes(key))))
@@ -152,12 +171,16 @@ const unreliableFetch =
 
 const seeds = Array.from({ length: effort(10, 3) }, (_, index) => index + 1)
 
-test.each(seeds)(
-  'under joins, updates, leaves, kills and splits, the client of Phoenix has the list: seed %i',
-  (seed) =>
+test.each(seeds.flatMap((seed) => ['roomy', 'full'].map((kind) => [kind, seed] as const)))(
+  'under joins, updates, leaves, short visits, kills and splits, the pages of a %s node have the list: seed %i',
+  (kind, seed) =>
     simulate({ seed, loss: 0.05 }, async (net) => {
       const random = net.random.fork('users')
-      const nodes = await cluster(3, { net, ...PERIODS })
+      const nodes = await cluster(3, {
+        net,
+        ...PERIODS,
+        each: (at) => (kind === 'full' && at === 0 ? SMALL : {}),
+      })
       // Only the first node has no `fetch`. So its browsers must be right after every step.
       const serve = (node: SimNode): Server =>
         new Server(node, node === nodes[0] ? undefined : unreliableFetch(node, random))
@@ -175,6 +198,18 @@ test.each(seeds)(
       }
       const leave = ({ tabs }: Server): void =>
         tabs.splice(random.uint32() % (tabs.length + 1), 1)[0]?.monitor.close()
+      const visit = ({ presence }: Server): void => {
+        using tab = new Monitor()
+        presence.track(tab, random.pick(TOPICS), random.pick(KEYS), { status: 0 })
+      }
+      const toggleBallast = (node: SimNode): void => {
+        const server = servers.get(node)!
+        server.ballast?.close()
+        server.ballast = server.ballast === undefined ? new Monitor() : undefined
+        for (let at = 0; server.ballast !== undefined && at < BALLAST.entries; at++)
+          node.tracker.track(server.ballast, 'ballast', String(at), BALLAST.meta)
+      }
+      let hasDropped = false
       const subscribe = (server: Server): void => {
         if (server.browsers.length > 4) server.browsers.pop()?.browser.unsubscribe()
         server.subscribe(random.pick(TOPICS))
@@ -183,27 +218,32 @@ test.each(seeds)(
 
       for (let step = 0; step < STEPS; step++) {
         const node = random.pick(nodes)
-        do random.pick([join, join, update, update, leave, leave, subscribe])(servers.get(node)!)
+        do random.pick([join, join, update, update, leave, leave, visit, subscribe])(servers.get(node)!)
         while (random.chance(0.5))
         if (random.chance(0.03)) {
           if (random.chance(0.3)) await net.settle(node.close())
           await node.restart({ sameIdentity: random.chance(0.5) })
           servers.set(node, serve(node))
         }
+        if (kind === 'full' && node !== nodes[0] && random.chance(0.05)) toggleBallast(node)
         if (random.chance(0.04)) net.isolate([node])
         if (random.chance(0.08)) net.heal()
         await net.run(random.pick([0, 1, 50, 300, 700]))
         const first = servers.get(nodes[0]!)!
+        hasDropped ||= first.hasDropped
         // After a restart, the first state waits for the first sync.
         if (first.browsers[0]!.browser.messages.length > 0) first.expectBrowsersToEqualList()
       }
 
+      expect(hasDropped).toBe(kind === 'full')
+      for (const { ballast } of servers.values()) ballast?.close()
       net.heal()
       await net.run(60_000)
       const tabs = [...servers.values()].flatMap((server) =>
         server.tabs.map(({ topic, key }) => `${topic} ${key}`),
       )
       for (const server of servers.values()) {
+        server.hasDropped = false
         server.expectBrowsersToEqualList()
         server.expectClearDiffs()
         server.expectEventsToEqualList()
