@@ -86,3 +86,13 @@ test.each([
     expect(load.untilCalmMs).toBe(waitMs)
   },
 )
+
+test('many are starting from the thirteenth start on, until these starts have faded', () => {
+  const { time, load } = setUp()
+  for (let n = 0; n < 12; n++) load.observeStart()
+  expect(load.areManyStarting).toBe(false)
+  load.observeStart()
+  expect(load.areManyStarting).toBe(true)
+  time.ms += 2_000
+  expect(load.areManyStarting).toBe(false)
+})

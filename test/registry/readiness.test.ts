@@ -88,3 +88,15 @@ test('a node becomes ready although the program has removed the listeners of nod
     expect(results).toEqual([true])
   })
 })
+
+test('a node is ready after it has met another one, which has left before anybody asked', async () => {
+  await simulate({ seed: 1 }, async (net) => {
+    const b = await SimNode.start({ net, name: 'b', join: [], options: {} })
+    const a = await SimNode.start({ net, name: 'a', join: [simAddress('b')], options: {} })
+    await net.run(5_000)
+    await net.settle(b.close())
+    await net.run(60_000)
+    expect(a.registry.nodes()).toHaveLength(1)
+    expect(await net.settle(a.registry.whenReady())).toBe(true)
+  })
+})
