@@ -101,7 +101,7 @@ module.exports = {
       '^(node:)?(buffer|crypto|fs|tty)$',
     ]),
     only('presence', [
-      '^node_modules/denque/',
+      '^node_modules/(denque|partysocket|(@types/)?phoenix)/',
       '^src/core/(frame|json)\\.ts$',
       '^src/tracker/(arguments|ports|tracker|types|trust/entry-kinds|monitors/(connections|follow|monitor))\\.ts$',
       '^(node:)?(crypto|events|util)$',
@@ -164,6 +164,15 @@ module.exports = {
       '^src/http/streams/status\\.ts$',
       '^node_modules/(preact|eventsource-parser)/',
     ]),
+    {
+      name: 'presence/browser-imports-nothing-of-node',
+      severity: 'error',
+      from: { path: '^src/presence/browser/' },
+      to: {
+        pathNot: ['^src/presence/browser/', '^node_modules/(partysocket|(@types/)?phoenix)/'],
+        dependencyTypesNot: ['type-only'],
+      },
+    },
     {
       name: 'nobody-imports-what-runs-in-a-browser',
       severity: 'error',

@@ -20,6 +20,9 @@ const OPTIONAL = {
   undici: 'undici',
 }
 
+/** The optional packages of `rollcall/presence/browser`. The user's bundler finds them. */
+const FOR_BROWSERS = ['partysocket', 'phoenix']
+
 /** The dependencies that make up the libp2p node. */
 const LIBP2P = /^(?:@chainsafe\/|@libp2p\/|@multiformats\/|libp2p$|uint8array)/
 
@@ -60,7 +63,7 @@ async function buildWithLicences({ plugins, ...options }) {
 async function buildModules() {
   await buildWithLicences({
     input: inputOf([...entries, nameOf(bin.rollcall)]),
-    external: partOf(Object.keys(dependencies).filter((name) => !LIBP2P.test(name))),
+    external: partOf([...Object.keys(dependencies).filter((name) => !LIBP2P.test(name)), ...FOR_BROWSERS]),
     plugins: [pagePlugin, optionalPackages('esm')],
     output: { dir: 'dist', format: 'esm', chunkFileNames: 'chunks/[name]-[hash].js', comments },
   })
@@ -73,7 +76,7 @@ async function buildCommonJs() {
   await buildWithLicences({
     input: inputOf(entries),
     // These have CommonJS of their own.
-    external: partOf(['@bufbuild/protobuf', 'semver']),
+    external: partOf(['@bufbuild/protobuf', 'semver', ...FOR_BROWSERS]),
     plugins: [pagePlugin, optionalPackages('cjs')],
     output: {
       dir: 'dist/cjs',

@@ -4,6 +4,8 @@ import { Comment, CommentTag, Converter } from 'typedoc'
 const NAMES = {
   index: 'rollcall',
   presence: 'rollcall/presence',
+  'presence/postgres': 'rollcall/presence/postgres',
+  'presence/browser': 'rollcall/presence/browser',
   fetch: 'rollcall/fetch',
   grpc: 'rollcall/grpc',
   proxy: 'rollcall/proxy',

@@ -2,6 +2,8 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { fileURLToPath } from 'node:url'
+import { buildSync } from 'esbuild'
 import { createTracker } from 'rollcall'
 import { createPresence, guardSocket } from 'rollcall/presence'
 import { WebSocketServer, type WebSocket } from 'ws'
@@ -23,13 +25,18 @@ presence.on('offline', ({ topic, key }) => {
 })
 
 const page = readFileSync(new URL('./index.html', import.meta.url))
-const scripts = new Map([
-  ['/follow-presence.js', readFileSync(new URL('./follow-presence.js', import.meta.url))],
-  ['/phoenix.js', readFileSync(new URL(import.meta.resolve('phoenix')))],
-  ['/partysocket.js', readFileSync(new URL(import.meta.resolve('partysocket/ws')))],
-])
-const server = createServer(({ url = '' }, response) => {
-  if (scripts.has(url)) response.setHeader('content-type', 'text/javascript').end(scripts.get(url))
+// A real site leaves this to its bundler.
+const { outputFiles } = buildSync({
+  stdin: {
+    contents: "export * from 'rollcall/presence/browser'",
+    resolveDir: fileURLToPath(new URL('.', import.meta.url)),
+  },
+  bundle: true,
+  format: 'esm',
+  write: false,
+})
+const server = createServer(({ url }, response) => {
+  if (url === '/presence.js') response.setHeader('content-type', 'text/javascript').end(outputFiles[0]?.text)
   else response.setHeader('content-type', 'text/html; charset=utf-8').end(page)
 })
 

@@ -74,4 +74,4 @@ export function readNote(note: Entry<Json>): Entry<Json> | undefined {
 }
 
 /** Topics and keys have no line breaks. */
-export const idOf = ({ topic, key }: Entry<Json>): string => `${topic}\n${key}`
+export const idOf = ({ topic, key }: Pick<Entry<Json>, 'topic' | 'key'>): string => `${topic}\n${key}`

@@ -5,6 +5,7 @@ import type { Entry } from '../core/frame.ts'
 import type { Json, JsonObject } from '../core/json.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Emitter, EventQueue } from '../base/emitter.ts'
+import type { Clock } from '../base/time/clock.ts'
 import { Tracker, type MetaUpdate } from '../tracker/tracker.ts'
 import type { AnyTopics, MetaOf } from '../tracker/types.ts'
 import { argumentError, checkOption, checkOptions, hasMethods, isRecord } from '../base/validation.ts'
@@ -99,6 +100,16 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
         this.#graceMs,
         this.#reportStatuses,
       )
+  }
+
+  /** @internal */
+  get clock(): Clock {
+    return this.#tracker.clock
+  }
+
+  /** @internal For the writer of last seen, which goes on after `close`. */
+  reportProblem(topic: string, error: RollcallError): void {
+    if (!this.dispatch('problem', { topic, error })) process.emitWarning(error)
   }
 
   /** True after `close`, and when the node is closing. */

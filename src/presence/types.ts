@@ -91,10 +91,10 @@ export interface PresenceEvents {
   /** For a table of users. One of the listening nodes reports each change. The last report of a key is the truth. */
   status: [event: StatusEvent]
   /**
-   * `fetch` or `show` has failed, so subscribers got a batch without its data. Without a listener, the first of a series
-   * of failures is a warning of the process.
+   * `fetch` or `show` has failed, so subscribers got a batch without its data. Or `recordLastSeen` could not write. `topic` is
+   * empty if the failure is not about one topic. Without a listener, the first of a series of failures is a warning of the process.
    */
   problem: [event: { readonly topic: string; readonly error: RollcallError }]
-  /** The presence or its node has closed. Only `status` can follow, if no other node goes on reporting. */
+  /** The presence or its node has closed. Only `status` can follow, if no other node goes on reporting, and `problem` from `recordLastSeen`. */
   close: []
 }

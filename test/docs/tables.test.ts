@@ -111,6 +111,13 @@ test.each([
     ['CallerOptions', 'FetchOptions'],
     CALLER_DEFAULTS,
   ],
+  [
+    'presence',
+    'Options of the writer',
+    'src/presence/postgres/last-seen.ts',
+    ['TableOptions', 'RecordOptions'],
+    {},
+  ],
   ['proxy', 'Routes', 'src/proxy/route-table.ts', ['ProxyRoute'], {}],
   ['proxy', 'Options', 'src/proxy/options.ts', ['ProxyOptions'], PROXY_DEFAULTS],
   ['docker', 'Options', 'src/docker/options.ts', ['RegistrarOptions'], REGISTRAR_DEFAULTS],

@@ -1,7 +1,7 @@
 import { transform } from 'esbuild'
 import { expect, test } from 'vitest'
 import { startMachine } from './machine.ts'
-import { recipe, recipeFiles } from './recipes.ts'
+import { recipe } from './recipes.ts'
 
 const SESSION = `export const userOf = ({ url }) => Number(url.split('user=')[1])`
 
@@ -54,7 +54,7 @@ test.each([
 
 /** The page of the guide says "away", stays for longer than it would bear silence, and then loses its connection. */
 const PAGE = `import { WebSocket } from 'ws'
-import { followPresence, shareState } from './follow-presence.js'
+import { followPresence, shareState } from 'rollcall/presence/browser'
 
 globalThis.WebSocket = WebSocket
 const [port, status] = process.argv.slice(2)
@@ -89,7 +89,6 @@ test('the page of the guide stays with each server in a quiet room, and keeps it
     ['bun', 'away', recipe('// bun-chat.mjs')],
   ]
   const machine = await startMachine({
-    ...recipeFiles('follow-presence.js'),
     'package.json': '{"type":"module"}',
     'session.mjs': SESSION,
     'page.mjs': PAGE,

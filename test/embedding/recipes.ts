@@ -1,6 +1,12 @@
 import { readPage, snippetsOf } from '../docs/pages.ts'
 
-const blocks = ['README.md', 'docs/frameworks.md', 'docs/presence.md', 'examples/deploy/README.md']
+const blocks = [
+  'README.md',
+  'docs/frameworks.md',
+  'docs/presence.md',
+  'docs/upgrading.md',
+  'examples/deploy/README.md',
+]
   .map(readPage)
   .flatMap(snippetsOf)
 

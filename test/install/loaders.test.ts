@@ -33,7 +33,7 @@ const { serveHttp } = require('rollcall/http')`
 
 let project = ''
 beforeAll(async () => {
-  const peers = 'undici@7 prom-client@15 @opentelemetry/api@1 @grpc/grpc-js@1'
+  const peers = 'undici@7 prom-client@15 @opentelemetry/api@1 @grpc/grpc-js@1 partysocket@1 phoenix@1'
   project = await projectWith(`${peers} jest@30 typescript@5.9 @types/node@20 esbuild@0.28`)
 })
 
@@ -83,6 +83,14 @@ test('require and import give the same classes', async () => {
     })()`,
   })
   expect(new Set((await shell(project, 'node same.cjs')).split('\n'))).toEqual(new Set(['true']))
+})
+
+test('the CommonJS of the browser module opens a socket', async () => {
+  await writeFiles(project, {
+    'page.cjs': `globalThis.WebSocket = class { constructor(url) { console.log(url); process.exit() } }
+      require('rollcall/presence/browser').followPresence('ws://server', () => {})`,
+  })
+  expect(await shell(project, 'node --no-experimental-require-module page.cjs')).toBe('ws://server')
 })
 
 test('a Node that cannot require an ES module runs a service', async () => {

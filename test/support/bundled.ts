@@ -8,6 +8,9 @@ import { build } from 'vite'
 import { pagePlugin } from '../../scripts/page-plugin.mjs'
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url))
+const { peerDependencies } = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8')) as {
+  peerDependencies: object
+}
 const FOLDER = 'ROLLCALL_TEST_BUNDLES'
 
 /**
@@ -64,10 +67,10 @@ async function bundle(input: Readonly<Record<string, string>>, outDir: string): 
     logLevel: 'error',
     root: ROOT,
     plugins: [pagePlugin],
-    // The first three are optional, and scripts must share them with the package. The others load files from their own folders.
+    // Scripts must share the optional packages with the package. The others load files from their own folders.
     ssr: {
       noExternal: true,
-      external: ['prom-client', '@opentelemetry/api', 'undici', '@grpc/grpc-js', 'moleculer', 'etcd3'],
+      external: [...Object.keys(peerDependencies), 'moleculer', 'etcd3'],
     },
     build: {
       ssr: true,

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { setTimeout } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
-import { recipe } from '../../embedding/recipes.ts'
+import { lastSeenSchema, readLastSeen } from '../../../src/presence/postgres/index.ts'
 import { mustSkip } from '../../support/programs.ts'
 import { missingPostgres, startPostgres } from './postgres.ts'
 import { createSite, type Server } from './site.ts'
@@ -11,10 +11,10 @@ import { createSite, type Server } from './site.ts'
 const PERIODS = { broadcastPeriodMs: 250, downPeriodMs: 6_000 }
 
 test.skipIf(mustSkip('last seen', missingPostgres))(
-  'the table of the guide is right after a deployment, a kill, a stop of all, and a kill of all',
+  'the table is right after a deployment, a kill, a stop of all, and a kill of all',
   async () => {
     const { database, pool } = await startPostgres()
-    await pool.query(recipe('CREATE TABLE last_seen'))
+    await pool.query(lastSeenSchema())
     const site = await createSite({ database, graceMs: 500, periods: PERIODS })
     const servers: Server[] = []
     for (let count = 0; count < 3; count++) servers.push(await site.start(servers))
@@ -61,19 +61,27 @@ test.skipIf(mustSkip('last seen', missingPostgres))(
     const lone = await site.start([])
     await enter(lone, 'lone')
     await expectTruth()
+    const enteredAt = Date.now()
+    const comparison = "SELECT at FROM last_seen WHERE topic = 'rollcall/last-seen'"
+    await expect
+      .poll(async () => Number((await pool.query<{ at: Date }>(comparison)).rows[0]?.at))
+      .toBeGreaterThan(enteredAt)
     await lone.end('SIGKILL')
+    const killedAt = Date.now()
     const next = await site.start([])
     await enter(next, 'next')
     await expectTruth()
+    const { since } = (await readLastSeen(pool, 'room', ['stays-lone-1'])).get('stays-lone-1')!
+    expect(since).toSatisfy((ms) => ms > enteredAt && ms <= killedAt)
   },
 )
 
 test.skipIf(mustSkip('last seen', missingPostgres))(
-  'the table of the guide is right after an outage of the database, during which the reporter is killed',
+  'the table is right after an outage of the database, during which the reporter is killed',
   async () => {
     const postgres = await startPostgres()
     const { database, pool } = postgres
-    await pool.query(recipe('CREATE TABLE last_seen'))
+    await pool.query(lastSeenSchema())
     const site = await createSite({ database, graceMs: 500, periods: PERIODS })
     const servers: Server[] = []
     for (let count = 0; count < 3; count++) servers.push(await site.start(servers))
@@ -86,7 +94,7 @@ test.skipIf(mustSkip('last seen', missingPostgres))(
     const rows = async () =>
       (
         await pool.query<{ key: string; online: boolean; since: Date }>(
-          'SELECT * FROM last_seen ORDER BY key',
+          "SELECT * FROM last_seen WHERE topic = 'room' ORDER BY key",
         )
       ).rows
     const states = async () => (await rows()).map(({ key, online }) => `${key} ${online}`)

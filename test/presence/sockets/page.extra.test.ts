@@ -1,8 +1,8 @@
-import { readFileSync } from 'node:fs'
-import { build } from 'esbuild'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { build, type Rolldown } from 'vite'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
-import { recipe } from '../../embedding/recipes.ts'
 import { launch, skipReason } from '../../http/browser/browser.ts'
 import { createSite, type Server } from './site.ts'
 
@@ -13,19 +13,14 @@ import { usePresence } from './use-presence.js'
 
 const Row = memo(({ id, user }) => <li>{id} {user.metas.length} {user.name} {user.metas[0].status}</li>)
 function Room({ url, status }) {
-  const { isLive, rooms } = usePresence(url, status)
+  const { isLive, rooms, forget } = usePresence(url, status)
+  window.forget = forget
   const users = Object.entries(rooms.room ?? {}).sort()
   return <ul>{isLive ? users.map(([id, user]) => <Row key={id} id={id} user={user} />) : <li>lost</li>}</ul>
 }
 const root = createRoot(document.body.appendChild(document.createElement('div')))
 window.render = (url, status) => root.render(<StrictMode>{url && <Room url={url} status={status} />}</StrictMode>)
 `
-
-test('the demo uses the recipe of the guide', () => {
-  expect(readFileSync('examples/presence/follow-presence.js', 'utf8').trim()).toBe(
-    recipe('// follow-presence.js'),
-  )
-})
 
 test.skipIf(skipReason !== undefined)(
   'the page of the guide stays true, and keeps its user away, while its server is killed, hangs and is replaced',
@@ -39,13 +34,24 @@ test.skipIf(skipReason !== undefined)(
       onTestFinished(() => socket.terminate())
       return socket
     }
-    const stdin = { contents: APP, loader: 'jsx', resolveDir: site.folder } as const
-    const { outputFiles } = await build({ stdin, bundle: true, write: false, jsx: 'automatic' })
+    const input = join(site.folder, 'app.jsx')
+    await writeFile(input, APP)
+    const { output } = (await build({
+      configFile: false,
+      root: site.folder,
+      logLevel: 'error',
+      // Only the development build of React runs each effect twice in StrictMode.
+      define: { 'process.env.NODE_ENV': '"development"' },
+      build: { write: false, rolldownOptions: { input, output: { format: 'iife' } } },
+    })) as Rolldown.RolldownOutput
+    expect(
+      output[0].moduleIds.filter((id) => /browser-external|rollcall\/dist\/(?!presence\/browser)/.test(id)),
+    ).toEqual([])
     const browser = await launch()
     onTestFinished(() => browser.close())
     const errors: Error[] = []
     const page = (await browser.newPage()).on('pageerror', (error) => errors.push(error))
-    await page.addScriptTag({ content: outputFiles[0].text })
+    await page.addScriptTag({ content: output[0].code })
     const expectRows = (...rows: string[]) =>
       expect
         .poll(async () =>
@@ -77,6 +83,8 @@ test.skipIf(skipReason !== undefined)(
 
     await page.evaluate(`render('ws://127.0.0.1:${other.port}/bob', 'away')`)
     await expectRows('bob 1 away', 'grace 1')
+    await page.evaluate(`forget('room')`)
+    await expectRows()
     expect(errors).toEqual([])
   },
 )

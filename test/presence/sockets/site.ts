@@ -6,22 +6,21 @@ import { onTestFinished } from 'vitest'
 import { recipeFiles } from '../../embedding/recipes.ts'
 import { projectWithPackage } from '../../support/bundled.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
-import { writerWith } from './writer.ts'
 
 /** A server as the guide says. With a database, it records the last seen. With `name`, it adds that to each user. */
 const SERVER = `import { once } from 'node:events'
 import pg from 'pg'
 import { createTracker } from 'rollcall'
 import { createPresence, guardSocket } from 'rollcall/presence'
+import { recordLastSeen } from 'rollcall/presence/postgres'
 import { WebSocketServer } from 'ws'
-import { recordLastSeen } from './last-seen.mjs'
 
 const { node, periods, database, name, port = 0, graceMs } = JSON.parse(process.argv[2])
 const tracker = await createTracker({ ...node, ...periods })
 const fetch = name && ((_, users) => new Map(Object.keys(users).map((key) => [key, { name }])))
 const presence = createPresence(tracker, { fetch, graceMs })
 const pool = database && new pg.Pool(database).on('error', () => {})
-const written = pool && recordLastSeen(presence, pool)
+const written = pool && recordLastSeen(presence, pool, { comparePeriodMs: 1_000 })
 const server = new WebSocketServer({ host: '127.0.0.1', port }).on('connection', (socket, { url }) => {
   const send = guardSocket(socket, { heartbeat: true, pingPeriodMs: 1_500 })
   presence.set(socket, 'room', url.slice(1))
@@ -51,8 +50,7 @@ export interface Server {
 export async function createSite(shared: object = {}) {
   const folder = await mkdtemp(join(await projectWithPackage(), 'site-'))
   const files = {
-    ...recipeFiles('follow-presence.js', 'use-presence.js'),
-    'last-seen.mjs': writerWith({ COMPARE_EVERY_MS: 1_000 }),
+    ...recipeFiles('use-presence.js'),
     'server.mjs': SERVER,
   }
   for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text)

@@ -5,41 +5,47 @@ import pg from 'pg'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createTracker, Monitor } from '../../../src/index.ts'
 import { createPresence, type Presence, type StatusEvent } from '../../../src/presence/index.ts'
+import {
+  lastSeenSchema,
+  readLastSeen,
+  recordLastSeen,
+  type RecordOptions,
+} from '../../../src/presence/postgres/index.ts'
 import { recipe } from '../../embedding/recipes.ts'
 import { lacksHistory } from '../../released/project.ts'
 import { projectWithPackage } from '../../support/bundled.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { mustSkip } from '../../support/programs.ts'
 import { missingPostgres, startPostgres } from './postgres.ts'
-import { writerWith } from './writer.ts'
 
 const HOUR_MS = 3_600_000
-const NEVER = { COMPARE_EVERY_MS: HOUR_MS }
-const OFTEN = { COMPARE_EVERY_MS: 200 }
+const NEVER = { comparePeriodMs: HOUR_MS }
+const OFTEN = { comparePeriodMs: 200 }
 
-interface Writer {
-  readonly recordLastSeen: (presence: object, pool: pg.Pool) => () => Promise<void>
-}
-
-async function load(code: string) {
+/** The schema and the writer that the guide of a release had. */
+async function guideOf(commit: string) {
+  const guide = execFileSync('git', ['show', `${commit}:docs/presence.md`], { encoding: 'utf8' })
+  const [schema, code] = [/^CREATE TABLE[^]*?(?=^```)/m, /^\/\/ last-seen.mjs[^]*?(?=^```)/m].map(
+    (block) => block.exec(guide)![0],
+  )
   const file = join(await mkdtemp(join(await projectWithPackage(), 'writer-')), 'last-seen.mjs')
-  await writeFile(file, code)
-  return (await import(file)) as Writer
+  await writeFile(file, code.replace('COMPARE_EVERY_MS = 60_000', 'COMPARE_EVERY_MS = 200'))
+  return { schema, ...((await import(file)) as { recordLastSeen: typeof recordLastSeen }) }
 }
 
 /** A database, and a server in this process. `statements` has those that its writer has begun. */
-async function setUp({ schema = recipe('CREATE TABLE last_seen'), graceMs = 0 } = {}) {
+async function setUp({ schema = lastSeenSchema(), graceMs = 0 } = {}) {
   const postgres = await startPostgres()
   await postgres.pool.query(schema)
   const pool = new pg.Pool(postgres.database).on('error', () => undefined)
   const statements = vi.spyOn(pool, 'query').mock.calls
-  const logged = vi.spyOn(console, 'error').mockImplementation(() => undefined)
   const tracker = await createTracker({ cluster: CLUSTER, broadcastPeriodMs: 50, downPeriodMs: 1_000 })
   const presence = createPresence(tracker, { graceMs })
+  const problems: string[] = []
+  presence.on('problem', ({ topic, error }) => problems.push(`${error.code} ${topic}: ${error.message}`))
   onTestFinished(async () => {
     await tracker.close()
     if (!pool.ending) await pool.end()
-    logged.mockRestore()
   })
   const sql = async (text: string) => (await postgres.pool.query<Record<string, string>>(text)).rows
   return {
@@ -49,9 +55,9 @@ async function setUp({ schema = recipe('CREATE TABLE last_seen'), graceMs = 0 } 
     tracker,
     presence,
     sql,
-    log: () => logged.mock.calls.join('\n'),
-    record: async (constants: Record<string, number>) =>
-      (await load(writerWith(constants))).recordLastSeen(presence, pool),
+    problems,
+    log: () => problems.join('\n'),
+    record: (options: RecordOptions) => recordLastSeen(presence, pool, options),
     enter: (...keys: string[]) => {
       const tab = new Monitor()
       for (const key of keys) presence.set(tab, 'room', key)
@@ -59,7 +65,9 @@ async function setUp({ schema = recipe('CREATE TABLE last_seen'), graceMs = 0 } 
       return tab
     },
     states: async () =>
-      (await sql('SELECT * FROM last_seen ORDER BY key')).map(({ key, online }) => `${key} ${online}`),
+      (await sql("SELECT * FROM last_seen WHERE topic NOT LIKE 'rollcall/%' ORDER BY key")).map(
+        ({ key, online }) => `${key} ${online}`,
+      ),
     sinceOf: async (key: string) =>
       Number((await sql(`SELECT since FROM last_seen WHERE key = '${key}'`))[0].since),
   }
@@ -69,10 +77,10 @@ const usersOf = (count: number) => Array.from({ length: count }, (_, at) => `u${
 const nextStatus = (presence: Presence) =>
   new Promise<StatusEvent>((resolve) => presence.once('status', resolve))
 
-describe.skipIf(mustSkip('last seen', missingPostgres))('the writer of the guide', () => {
+describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL', () => {
   test('saves only the latest status of each user after an outage, in batches', async () => {
-    const { postgres, pool, presence, record, enter, sql, log, statements } = await setUp()
-    const saved = await record(NEVER)
+    const { postgres, pool, presence, record, enter, sql, log, problems, statements } = await setUp()
+    const saved = record(NEVER)
     let count = 0
     presence.on('status', () => count++)
     await postgres.stop()
@@ -83,22 +91,26 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('the writer of the guide
       tab.close()
       await expect.poll(() => count).toBe(2 * round * 2_500)
     }
-    const before = log()
-    await expect.poll(log, { message: 'a batch with final states has failed' }).not.toBe(before)
+    const attempts = statements.length
+    await expect
+      .poll(() => statements.length, { message: 'a batch with final states has failed' })
+      .toBeGreaterThan(attempts + 1)
+    expect(problems.filter((text) => /^ROLLCALL_LAST_SEEN_QUERY.*ECONNREFUSED/.test(text))).toHaveLength(1)
     await postgres.start()
     await saved()
     expect(await sql('SELECT online, count(*)::int FROM last_seen GROUP BY 1')).toEqual([
       { online: false, count: 2_500 },
     ])
-    expect(statements.length - log().split('\n').length).toBe(3)
+    expect(vi.mocked(pool).query.mock.settledResults.filter(({ type }) => type === 'fulfilled')).toHaveLength(
+      3,
+    )
     expect(pool.totalCount).toBe(1)
   })
 
   test('ignores a late event, and keeps since at a repeat that knows less', async () => {
-    const { pool, sql } = await setUp()
-    let report: (status: object) => void
-    const presence = { closed: true, on: (_: string, listener: typeof report) => (report = listener) }
-    const saved = (await load(writerWith(NEVER))).recordLastSeen(presence, pool)
+    const { presence, record, sql } = await setUp()
+    const saved = record(NEVER)
+    const report = presence.listeners('status')[0] as (status: object) => void
     const rowAfter = async (online: boolean, since: number, at: number) => {
       report({ topic: 'room', key: 'ada', online, since, at })
       await saved()
@@ -120,18 +132,20 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('the writer of the guide
   ])('drops only the row that %s rejects, in events and in corrections', async (_, change) => {
     const { record, enter, sql, log } = await setUp()
     await sql(change)
-    await record(OFTEN)
+    record(OFTEN)
     enter('1', '2', 'bad', '3', '4')
     const count = async () => (await sql('SELECT FROM last_seen WHERE online')).length
     await expect.poll(count).toBe(4)
-    expect(log()).toContain('dropped bad')
+    expect(log()).toContain('ROLLCALL_LAST_SEEN_LOST room: the row of "bad"')
     await sql('DELETE FROM last_seen')
     await expect.poll(count).toBe(4)
   })
 
   test('gives up a statement that hangs, and tries again with the newer status', async () => {
-    const { postgres, record, enter, states, log, statements } = await setUp()
-    const saved = await record({ ...NEVER, QUERY_TIMEOUT_MS: 1_000 })
+    const { postgres, presence, pool, enter, states, log, statements } = await setUp()
+    const query = (config: pg.QueryConfig & { query_timeout?: number }) =>
+      pool.query({ ...config, query_timeout: config.query_timeout! / 30 } as pg.QueryConfig)
+    const saved = recordLastSeen(presence, { query }, NEVER)
     const locker = await postgres.pool.connect()
     await locker.query('BEGIN; LOCK last_seen')
     const tab = enter('ada')
@@ -145,19 +159,9 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('the writer of the guide
     await saved()
   })
 
-  test('stops although the database is away', async () => {
-    const { postgres, tracker, record, enter, log } = await setUp()
-    const saved = await record({ ...NEVER, STOP_TIMEOUT_MS: 500 })
-    await postgres.stop()
-    enter('ada')
-    await tracker.close()
-    await saved()
-    expect(log()).toContain('not saved')
-  })
-
   test('corrects wrong rows in both directions, whatever clock wrote them, and leaves the others alone', async () => {
     const { presence, record, enter, sql, states, sinceOf, statements } = await setUp()
-    const saved = await record(OFTEN)
+    const saved = record(OFTEN)
     const tab = enter('ahead')
     enter('behind', 'missing', 'right')
     await nextStatus(presence)
@@ -171,22 +175,21 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('the writer of the guide
     await expect
       .poll(states)
       .toEqual(['ahead true', 'behind true', 'gone false', 'gone ahead false', 'missing true', 'right true'])
-    expect(await sinceOf('gone')).toBe(Date.parse('2020-01-02'))
     expect(await sinceOf('gone ahead')).toBeLessThanOrEqual(Date.now())
     expect(await sql("SELECT * FROM last_seen WHERE key = 'right'")).toEqual(right)
 
-    // The corrected row takes events again, and a table that is right costs no write.
+    // The corrected row takes events again, and a table that is right costs no write for a user.
     tab.close()
     const { since } = await nextStatus(presence)
     await expect.poll(() => sinceOf('ahead')).toBe(since)
     const count = statements.length
     await expect.poll(() => statements.length).toBeGreaterThan(count + 1)
-    expect(JSON.stringify(statements.slice(count))).not.toContain('INSERT')
+    expect(JSON.stringify(statements.slice(count))).not.toMatch(/"room/)
   })
 
   test('leaves a user online who is in the grace, also as the last one of a room', async () => {
     const { presence, record, enter, sql, states } = await setUp({ graceMs: 3_000 })
-    await record(OFTEN)
+    record(OFTEN)
     const tab = enter('ada')
     await expect.poll(() => presence.authoritative).toBe(true)
     tab.close()
@@ -205,39 +208,120 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('the writer of the guide
       const asked = vi
         .spyOn(presence, 'authoritative', 'get')
         .mockImplementation(() => statements.length < reads)
-      await record(OFTEN)
+      record(OFTEN)
       await expect.poll(() => asked.mock.calls.length).toBeGreaterThan(6)
       expect([statements.length, await states()]).toEqual([reads, ['elsewhere true']])
+    },
+  )
+
+  test('gives the users of a killed server the time of its last comparison, or of a later join', async () => {
+    const { record, sql, states, sinceOf } = await setUp()
+    await sql(`INSERT INTO last_seen VALUES ('room', 'early', true, '2020-01-01Z', '2020-01-01Z'),
+      ('rollcall/last-seen', repeat('0', 32), false, '2020-01-02Z', '2020-01-02Z'),
+      ('room', 'late', true, '2020-01-03Z', '2020-01-03Z')`)
+    record(OFTEN)
+    await expect.poll(states).toEqual(['early false', 'late false'])
+    expect([await sinceOf('early'), await sinceOf('late')]).toEqual(
+      ['2020-01-02', '2020-01-03'].map(Date.parse),
+    )
+  })
+
+  test.each([
+    ['text', 'Ada'],
+    ['bigint', '17'],
+    ['uuid', '3f2b8c1e-0000-4000-8000-000000000017'],
+  ])('writes and reads a table with an odd name, whose keys are %s', async (type, key) => {
+    const table = 'Chat.seen"; DROP TABLE x; --'
+    const schema = `CREATE SCHEMA "Chat"; ${lastSeenSchema({ table }).replace('key text', `key ${type}`)}`
+    const { pool, presence, record, enter, sql, problems } = await setUp({ schema })
+    const saved = record({ ...OFTEN, table })
+    const tab = enter(key)
+    await expect
+      .poll(() => sql('SELECT topic FROM "Chat"."seen""; DROP TABLE x; --" ORDER BY topic'))
+      .toEqual([{ topic: 'rollcall/last-seen' }, { topic: 'room' }])
+    tab.close()
+    const { since } = await nextStatus(presence)
+    await saved()
+    const keys = [key, key.replace(/.$/, '8')]
+    expect(await readLastSeen(pool, 'room', keys, { table })).toEqual(
+      new Map([[key, { online: false, since }]]),
+    )
+    expect(await readLastSeen(pool, 'other', keys, { table })).toEqual(new Map())
+    expect(problems).toEqual([])
+  })
+
+  test('says once that a foreign key rejects the row of the comparison', async () => {
+    const { record, enter, sql, states, problems, statements } = await setUp()
+    await sql(`CREATE TABLE users (id text PRIMARY KEY); INSERT INTO users VALUES ('ada');
+      ALTER TABLE last_seen ADD FOREIGN KEY (key) REFERENCES users`)
+    record(OFTEN)
+    enter('ada')
+    await expect.poll(() => statements.length).toBeGreaterThan(7)
+    expect(problems).toEqual([expect.stringMatching(/^ROLLCALL_LAST_SEEN_LOST .*too early.*foreign key/)])
+    expect(await states()).toEqual(['ada true'])
+  })
+
+  test.each([
+    ['table', 'DROP TABLE last_seen', /CREATE TABLE[^]*/],
+    ['column', 'ALTER TABLE last_seen DROP since', /ALTER TABLE.*/],
+  ])('a missing %s gives one error, whose SQL lets the writer go on', async (_, damage, cure) => {
+    const { pool, record, enter, sql, states, problems, statements } = await setUp()
+    await sql(damage)
+    await expect(readLastSeen(pool, 'room', ['ada'])).rejects.toMatchObject({
+      code: 'ROLLCALL_LAST_SEEN_SCHEMA',
+    })
+    record(OFTEN)
+    enter('ada')
+    await expect.poll(() => statements.length).toBeGreaterThan(5)
+    expect(problems).toEqual([expect.stringMatching(/^ROLLCALL_LAST_SEEN_SCHEMA/)])
+    await sql(cure.exec(problems[0])![0])
+    await expect.poll(states).toEqual(['ada true'])
+  })
+
+  test.skipIf(lacksHistory('1eb0fab1'))(
+    'shares the table of the guide of 0.4.0 with its writer',
+    async () => {
+      const old = await guideOf('1eb0fab1')
+      const { presence, pool, record, enter, sql, states, problems } = await setUp({ schema: old.schema })
+      const logged = vi.spyOn(console, 'error')
+      onTestFinished(() => logged.mockRestore())
+      record(OFTEN)
+      const tab = enter('ada')
+      await expect.poll(() => sql("SELECT FROM last_seen WHERE topic = 'rollcall/last-seen'")).toHaveLength(1)
+      old.recordLastSeen(presence, pool)
+      await sql("INSERT INTO last_seen VALUES ('room', 'stuck', true, now(), now())")
+      enter('bob')
+      tab.close()
+      await expect.poll(states).toEqual(['ada false', 'bob true', 'stuck false'])
+      expect([problems, logged.mock.calls]).toEqual([[], []])
     },
   )
 
   test.skipIf(lacksHistory('d5246d0'))(
     'takes over the table and the rows of the guide of 0.3.0',
     async () => {
-      const guide = execFileSync('git', ['show', 'd5246d0:docs/presence.md'], { encoding: 'utf8' })
-      const [schema, oldWriter] = [/^CREATE TABLE.*/m, /^\/\/ last-seen.mjs[^]*?(?=^```)/m].map(
-        (block) => block.exec(guide)![0],
-      )
-      const { presence, pool, record, enter, sql, states, sinceOf } = await setUp({ schema })
+      const old = await guideOf('d5246d0')
+      const { presence, pool, record, enter, sql, states, sinceOf } = await setUp({ schema: old.schema })
       await sql(
         "INSERT INTO last_seen VALUES ('room', 'left', false, '2020-01-01Z'), ('room', 'stuck', true, '2020-01-02Z')",
       )
-      const old = await load(oldWriter)
       old.recordLastSeen(presence, pool)
       const tab = enter('ada')
       await expect.poll(states).toContain('ada true')
-      await sql(recipe('ADD COLUMN since'))
+      for (const statement of recipe('ADD COLUMN since').split('\n')) await sql(statement)
       enter('bob')
       await expect.poll(states).toContain('bob true')
 
       presence.removeAllListeners('status')
-      await record(OFTEN)
+      record(OFTEN)
       await expect.poll(states).toEqual(['ada true', 'bob true', 'left false', 'stuck false'])
       tab.close()
       const { since } = await nextStatus(presence)
       await expect.poll(() => sinceOf('ada')).toBe(since)
-      const seen = await sql("SELECT coalesce(since, at) AS seen FROM last_seen WHERE key > 'k' ORDER BY key")
-      expect(seen.map((row) => Number(row.seen))).toEqual(['2020-01-01', '2020-01-02'].map(Date.parse))
+      expect(Object.fromEntries(await readLastSeen(pool, 'room', ['left', 'stuck']))).toEqual({
+        left: { online: false, since: Date.parse('2020-01-01') },
+        stuck: { online: false, since: Date.parse('2020-01-02') },
+      })
     },
   )
 })

@@ -1,0 +1,2 @@
+export { followPresence, shareState } from './follow.ts'
+export type { PresenceSocket, PresenceView } from './follow.ts'

@@ -1,0 +1,67 @@
+import { argumentError, checkOptions, hasMethods } from '../../base/validation.ts'
+import { checkTopic, keysOf } from '../arguments.ts'
+import { checkDuration } from '../options.ts'
+import type { Presence } from '../presence.ts'
+import type { PresenceKey } from '../types.ts'
+import { quoted, schemaOf, Table, type Queryable } from './table.ts'
+import { Writer } from './writer.ts'
+
+export interface TableOptions {
+  /** `name` or `schema.name`. It is quoted, so its case counts. Default: `last_seen`. */
+  readonly table?: string | undefined
+}
+
+export interface RecordOptions extends TableOptions {
+  /** Time between two comparisons of the table with the cluster, ms. Each reads all online rows. Default: 60,000. */
+  readonly comparePeriodMs?: number | undefined
+}
+
+export interface LastSeen {
+  readonly online: boolean
+  /** When the user came or left, in ms since the epoch. */
+  readonly since: number
+}
+
+/** Returns the SQL that creates the table and its index. Throws `ROLLCALL_INVALID_ARGUMENT` and `ROLLCALL_INVALID_OPTION`. */
+export function lastSeenSchema(options: TableOptions = {}): string {
+  checkOptions(options, ['table'])
+  return schemaOf(quoted(options.table))
+}
+
+/**
+ * Keeps a table of who is online, and of when the others left. Call it on every server. Failures of the database go to the event
+ * `problem` of the presence.
+ *
+ * Returns a function that waits until all events are saved, for at most a minute. Call it after the node has closed, and before you
+ * end the pool. Throws `ROLLCALL_INVALID_ARGUMENT` and `ROLLCALL_INVALID_OPTION`.
+ */
+export function recordLastSeen<Topics>(
+  presence: Presence<Topics>,
+  pool: Queryable,
+  options: RecordOptions = {},
+): () => Promise<void> {
+  if (!hasMethods(presence, ['reportProblem']))
+    throw argumentError('The presence', presence, 'must be a result of createPresence, of this version')
+  checkOptions(options, ['table', 'comparePeriodMs'])
+  const { table, comparePeriodMs = 60_000 } = options
+  checkDuration('comparePeriodMs', comparePeriodMs, 1)
+  const writer = new Writer(presence as Presence, new Table(pool, table), comparePeriodMs)
+  return () => writer.saved()
+}
+
+/**
+ * Reads the rows of some users in one topic. The keys of the result are strings, and a user who was never seen is not in it.
+ *
+ * Rejects with `ROLLCALL_LAST_SEEN_SCHEMA`, `ROLLCALL_LAST_SEEN_QUERY`, `ROLLCALL_INVALID_ARGUMENT` and `ROLLCALL_INVALID_OPTION`.
+ */
+export async function readLastSeen(
+  pool: Queryable,
+  topic: string,
+  keys: Iterable<PresenceKey>,
+  options: TableOptions = {},
+): Promise<Map<string, LastSeen>> {
+  checkTopic(topic)
+  checkOptions(options, ['table'])
+  const rows = await new Table(pool, options.table).read(topic, keysOf(keys))
+  return new Map(rows.map(({ key, online, since }) => [key, { online, since }]))
+}

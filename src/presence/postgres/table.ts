@@ -1,0 +1,134 @@
+import { RollcallError, toError } from '../../base/errors.ts'
+import { argumentError, checkOption, hasMethods } from '../../base/validation.ts'
+
+/** A pool or a client of the package `pg`, or another object with its method `query`. */
+export interface Queryable {
+  query(query: { text: string; values: unknown[] }): PromiseLike<{ readonly rows: readonly unknown[] }>
+  /** A pool sets it in `end()`. Then the writer stops trying. */
+  readonly ending?: boolean
+}
+
+/** The times are in ms since the epoch. */
+export interface Row {
+  readonly topic: string
+  readonly key: string
+  readonly online: boolean
+  readonly at: number
+  readonly since: number
+}
+
+const QUERY_TIMEOUT_MS = 30_000
+/** PostgreSQL cuts a longer name, so two names could mean one table. */
+const MAX_NAME_BYTES = 63
+
+/**
+ * The row whose `at` says when the table was last compared with the cluster. No user has such a topic. Its key also fits a column
+ * of the type uuid or bigint. It is never online, so a writer that does not know it leaves it alone.
+ */
+export const COMPARISON = { topic: 'rollcall/last-seen', key: '0'.repeat(32), online: false } as const
+
+/** Quotes `table` or `schema.table` for SQL. Throws `ROLLCALL_INVALID_OPTION`. */
+export function quoted(table: unknown = 'last_seen'): string {
+  const parts = typeof table === 'string' ? table.split('.') : ['']
+  const isName = (part: string): boolean => /^[^\0]+$/.test(part) && Buffer.byteLength(part) <= MAX_NAME_BYTES
+  const rule = `must be a name or schema.name, with 1 to ${MAX_NAME_BYTES} bytes in each and no NUL`
+  checkOption(parts.length <= 2 && parts.every(isName), 'table', table, rule)
+  return parts.map((part) => `"${part.replaceAll('"', '""')}"`).join('.')
+}
+
+export const schemaOf = (name: string): string => `CREATE TABLE ${name} (
+  topic text, key text, online boolean NOT NULL, at timestamptz NOT NULL, since timestamptz,
+  PRIMARY KEY (topic, key)
+);
+CREATE INDEX ON ${name} (topic) WHERE online;`
+
+const msOf = (time: string): string => `date_part('epoch', ${time}) * 1000`
+/** Rows from before the column `since` have none. */
+const COLUMNS = `topic::text, key::text, online, ${msOf('at')} AS at, ${msOf('coalesce(since, at)')} AS since`
+
+const codeOf = (error: unknown): string => String((error as { readonly code?: unknown } | undefined)?.code)
+
+/** These classes of codes mean a bad value, a violated constraint, or an exception of a trigger. So a retry would fail too. */
+export const isAboutData = ({ cause }: RollcallError): boolean => /^(?:21|22|23|54|P0)/.test(codeOf(cause))
+
+/** PostgreSQL words one fault differently for each statement. */
+export const isSameFailure = (a: RollcallError, b: RollcallError): boolean =>
+  a.code === 'ROLLCALL_LAST_SEEN_SCHEMA' ? codeOf(a.cause) === codeOf(b.cause) : a.message === b.message
+
+/** The SQL for one table. All methods reject with `ROLLCALL_LAST_SEEN_SCHEMA` or `ROLLCALL_LAST_SEEN_QUERY`. */
+export class Table {
+  readonly #pool: Queryable
+  readonly #name: string
+
+  /** Throws `ROLLCALL_INVALID_ARGUMENT` and `ROLLCALL_INVALID_OPTION`. */
+  constructor(pool: Queryable, table: string | undefined) {
+    if (!hasMethods(pool, ['query']))
+      throw argumentError('The pool', pool, 'must have the method query of the package pg')
+    this.#pool = pool
+    this.#name = quoted(table)
+  }
+
+  get isClosed(): boolean {
+    return this.#pool.ending === true
+  }
+
+  /**
+   * `since` keeps its earliest value while a user stays online, and takes the latest one for a user who has left. A correction also
+   * replaces a row with a later `at`, which a server with a fast clock has written.
+   */
+  async save(rows: readonly Row[], isCorrection: boolean): Promise<void> {
+    const dated = rows.map((row) => ({ ...row, at: new Date(row.at), since: new Date(row.since) }))
+    await this.#query(
+      `INSERT INTO ${this.#name} AS saved (topic, key, online, at, since)
+      SELECT topic, key, online, at, since FROM json_populate_recordset(NULL::${this.#name}, $1) ORDER BY topic, key
+      ON CONFLICT (topic, key) DO UPDATE SET online = excluded.online, at = excluded.at, since = CASE
+        WHEN NOT excluded.online THEN least(greatest(saved.since, excluded.since), excluded.at)
+        WHEN saved.online THEN least(saved.since, excluded.since)
+        ELSE excluded.since END
+      WHERE saved.at <= excluded.at OR $2`,
+      [JSON.stringify(dated), isCorrection],
+    )
+  }
+
+  /** The rows that are online, and the time of the last comparison, or 0. */
+  async online(): Promise<{ readonly rows: Row[]; readonly comparedAt: number }> {
+    const all = await this.#query(
+      `SELECT ${COLUMNS} FROM ${this.#name} WHERE online
+      UNION ALL SELECT ${COLUMNS} FROM ${this.#name} WHERE topic::text = $1`,
+      [COMPARISON.topic],
+    )
+    return {
+      rows: all.filter(({ online }) => online),
+      comparedAt: all.find(({ online }) => !online)?.at ?? 0,
+    }
+  }
+
+  read(topic: string, keys: readonly string[]): Promise<Row[]> {
+    return this.#query(`SELECT ${COLUMNS} FROM ${this.#name} WHERE topic = $1 AND key = ANY($2)`, [
+      topic,
+      keys,
+    ])
+  }
+
+  async #query(text: string, values: unknown[]): Promise<Row[]> {
+    try {
+      const query = { text, values, query_timeout: QUERY_TIMEOUT_MS }
+      return (await this.#pool.query(query)).rows as Row[]
+    } catch (cause) {
+      throw this.#explain(cause)
+    }
+  }
+
+  #explain(cause: unknown): RollcallError {
+    const name = this.#name
+    // If all addresses of a host refuse, the error has only a code.
+    const reason = toError(cause).message || codeOf(cause)
+    const advice = {
+      '42P01': `Create the table:\n${schemaOf(name)}`,
+      '42703': `If the column is since, run:\nALTER TABLE ${name} ADD COLUMN since timestamptz;\nThe whole table is:\n${schemaOf(name)}`,
+    }[codeOf(cause)]
+    return advice === undefined
+      ? new RollcallError('ROLLCALL_LAST_SEEN_QUERY', `a query on ${name} failed: ${reason}`, { cause })
+      : new RollcallError('ROLLCALL_LAST_SEEN_SCHEMA', `${reason}. ${advice}`, { cause })
+  }
+}

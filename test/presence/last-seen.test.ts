@@ -1,0 +1,160 @@
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { Monitor } from '../../src/index.ts'
+import { createPresence } from '../../src/presence/index.ts'
+import { lastSeenSchema, readLastSeen, recordLastSeen } from '../../src/presence/postgres/index.ts'
+import type { Row } from '../../src/presence/postgres/table.ts'
+import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
+import { recipe } from '../embedding/recipes.ts'
+
+// The SQL itself is tested in sockets/writer.extra.test.ts.
+
+/** One server, whose database remembers the last row of each key, and the keys of each write. */
+async function setUp(net: SimulatedNetwork) {
+  const [node] = await cluster(1, { net })
+  const presence = createPresence(node!.tracker)
+  const rows = new Map<string, Row>()
+  const pool = {
+    ending: false,
+    failure: undefined as Error | undefined,
+    attempts: 0,
+    writes: [] as string[][],
+    query({ text, values }: { text: string; values: unknown[] }) {
+      pool.attempts++
+      if (pool.failure !== undefined) return Promise.reject(pool.failure)
+      if (text.startsWith('SELECT'))
+        return Promise.resolve({ rows: [...rows.values()].filter((row) => row.online) })
+      const batch = JSON.parse(values[0] as string) as Row[]
+      for (const row of batch) rows.set(row.key, row)
+      pool.writes.push(batch.map(({ topic, key }) => (topic === 'room' ? key : topic)))
+      return Promise.resolve({ rows: [] })
+    },
+  }
+  const problems: string[] = []
+  presence.on('problem', ({ error }) => problems.push(`${error.code} ${error.message}`))
+  const enter = (key: string) => {
+    const tab = new Monitor()
+    presence.set(tab, 'room', key)
+    net.onEnd(() => tab.close())
+    return tab
+  }
+  return { node: node!, presence, pool, rows, problems, enter, saved: recordLastSeen(presence, pool) }
+}
+
+test('online users cost one row a minute, however many they are, and an empty site costs none', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { pool, enter } = await setUp(net)
+    await net.run(130_000)
+    expect([pool.attempts, pool.writes]).toEqual([2, []])
+    for (let user = 0; user < 1_200; user++) enter(`user${user}`)
+    await net.run(10_000)
+    expect(pool.writes.splice(0).map(({ length }) => length)).toEqual([1_000, 200])
+    await net.run(180_000)
+    expect(pool.writes).toEqual([1, 2, 3].map(() => ['rollcall/last-seen']))
+  }))
+
+test('the time of a comparison is saved after the leaves that were waiting', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { pool, enter } = await setUp(net)
+    const tab = enter('ada')
+    await net.run(58_500)
+    pool.failure = new Error('away')
+    tab.close()
+    await net.until('a comparison is due', 5_000, () => pool.attempts === 3, 1)
+    pool.failure = undefined
+    pool.writes.length = 0
+    await net.run(5_000)
+    expect(pool.writes).toEqual([['ada', 'rollcall/last-seen']])
+  }))
+
+test('each outage is reported once, also if its error has only a code', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { pool, problems, enter } = await setUp(net)
+    for (const key of ['ada', 'bob']) {
+      pool.failure = Object.assign(new AggregateError([]), { code: 'ECONNREFUSED' })
+      enter(key)
+      await net.run(20_000)
+      pool.failure = undefined
+      await net.run(2_000)
+    }
+    expect(pool.writes).toEqual([['ada'], ['bob']])
+    expect(pool.attempts).toBeLessThan(45)
+    expect(problems).toEqual(
+      [1, 2].map(() => 'ROLLCALL_LAST_SEEN_QUERY a query on "last_seen" failed: ECONNREFUSED'),
+    )
+  }))
+
+test('without a listener, a failure is a warning of the process', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined)
+    onTestFinished(() => warn.mockRestore())
+    const { presence, pool, enter } = await setUp(net)
+    presence.removeAllListeners('problem')
+    pool.failure = new Error('away')
+    enter('ada')
+    await net.run(5_000)
+    expect(warn.mock.calls).toMatchObject([[{ code: 'ROLLCALL_LAST_SEEN_QUERY', cause: pool.failure }]])
+  }))
+
+describe('a stop', () => {
+  async function stopWith(change: (pool: Awaited<ReturnType<typeof setUp>>['pool']) => unknown) {
+    let result = {}
+    await simulate({ seed: 1 }, async (net) => {
+      const { node, pool, rows, problems, enter, saved } = await setUp(net)
+      enter('ada')
+      await net.run(5_000)
+      change(pool)
+      const startedAt = net.clock.now()
+      let seconds = NaN
+      void node.tracker
+        .close()
+        .then(saved)
+        .then(() => (seconds = Math.round((net.clock.now() - startedAt) / 1_000)))
+      await net.run(70_000)
+      result = { seconds, isOnline: rows.get('ada')!.online, problem: problems.at(-1) }
+    })
+    return result as { seconds: number; problem: string }
+  }
+
+  test('waits for the last leaves', async () => {
+    expect(await stopWith(() => undefined)).toEqual({ seconds: 0, isOnline: false, problem: undefined })
+  })
+
+  test('waits a minute for a database that is away, and says what is lost', async () => {
+    const { seconds, problem } = await stopWith((pool) => (pool.failure = new Error('away')))
+    expect([seconds, problem]).toEqual([60, expect.stringMatching(/^ROLLCALL_LAST_SEEN_LOST .*away$/)])
+  })
+
+  test('says what is lost if the pool was ended too early', async () => {
+    const { seconds, problem } = await stopWith((pool) => (pool.ending = true))
+    expect([seconds, problem]).toEqual([0, expect.stringMatching(/^ROLLCALL_LAST_SEEN_LOST /)])
+  })
+})
+
+test('the guide shows the schema', () => {
+  expect(recipe('CREATE TABLE')).toBe(lastSeenSchema())
+})
+
+test.each(['', 'a.', 'a.b.c', 'a\0', 'é'.repeat(32), 7, null])('refuses the table %j', (table) => {
+  expect(() => lastSeenSchema({ table } as never)).toThrow(
+    expect.objectContaining({ code: 'ROLLCALL_INVALID_OPTION' }),
+  )
+  expect(lastSeenSchema({ table: 'x'.repeat(63) })).toContain('x"')
+})
+
+test('a wrong argument is named, and starts nothing', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { presence, pool } = await setUp(net)
+    const typo = { tabel: 'x' } as never
+    for (const [call, message] of [
+      [() => recordLastSeen(pool as never, pool), 'The presence is'],
+      [() => recordLastSeen(presence, 'postgres://' as never), 'The pool is'],
+      [() => recordLastSeen(presence, pool, { comparePeriodMs: 0 }), 'comparePeriodMs must'],
+      [() => recordLastSeen(presence, pool, typo), 'no option "tabel"'],
+      [() => lastSeenSchema(typo), 'no option "tabel"'],
+      [() => readLastSeen(pool, 'room', [], typo), 'no option "tabel"'],
+      [() => readLastSeen(pool, 'room', 'ada'), 'The list of keys'],
+      [() => readLastSeen(pool, 'rollcall/last-seen', []), 'The topic is'],
+    ] as const)
+      await expect(Promise.resolve().then<unknown>(call)).rejects.toThrow(message)
+    expect([presence.listenerCount('status'), pool.attempts]).toEqual([1, 0])
+  }))
