@@ -51,12 +51,11 @@ export function buildRelease(): string {
 
 /** Resolves with true when all see all, and with false at the deadline. */
 export async function untilFormed({ children }: Cluster, deadlineMs: number): Promise<boolean> {
-  const endsAt = performance.now() + deadlineMs
-  for (const child of children) {
-    while ((await child.ask('result')).filledAt === undefined) {
-      if (performance.now() > endsAt) return false
-      await setTimeout(POLL_MS)
-    }
+  const hasFormed = async (): Promise<boolean> => {
+    for (const child of children)
+      while ((await child.ask('result')).filledAt === undefined) await setTimeout(POLL_MS)
+    return true
   }
-  return true
+  // An overloaded process may need minutes for one answer.
+  return Promise.race([hasFormed(), setTimeout(deadlineMs, false, { ref: false })])
 }
