@@ -4,7 +4,6 @@ import { createPresence } from '../../src/presence/index.ts'
 import { lastSeenSchema, readLastSeen, recordLastSeen } from '../../src/presence/postgres/index.ts'
 import type { Row } from '../../src/presence/postgres/table.ts'
 import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
-import { recipe } from '../embedding/recipes.ts'
 
 // The SQL itself is tested in sockets/writer.extra.test.ts.
 
@@ -128,10 +127,6 @@ describe('a stop', () => {
     const { seconds, problem } = await stopWith((pool) => (pool.ending = true))
     expect([seconds, problem]).toEqual([0, expect.stringMatching(/^ROLLCALL_LAST_SEEN_LOST /)])
   })
-})
-
-test('the guide shows the schema', () => {
-  expect(recipe('CREATE TABLE')).toBe(lastSeenSchema())
 })
 
 test.each(['', 'a.', 'a.b.c', 'a\0', 'é'.repeat(32), 7, null])('refuses the table %j', (table) => {

@@ -77,6 +77,10 @@ const usersOf = (count: number) => Array.from({ length: count }, (_, at) => `u${
 const nextStatus = (presence: Presence) =>
   new Promise<StatusEvent>((resolve) => presence.once('status', resolve))
 
+test('the guide shows the schema', () => {
+  expect(recipe('CREATE TABLE')).toBe(lastSeenSchema())
+})
+
 describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL', () => {
   test('saves only the latest status of each user after an outage, in batches', async () => {
     const { postgres, pool, presence, record, enter, sql, log, problems, statements } = await setUp()
