@@ -1,5 +1,4 @@
-// The default export of `partysocket/ws` would be wrong in the CommonJS build.
-import { WebSocket as ReconnectingWebSocket } from 'partysocket'
+import ReconnectingWebSocket from 'partysocket/ws'
 import { Presence } from 'phoenix'
 import type { JsonObject } from '../../core/json.ts'
 import type { PresenceCount, PresenceDiff, PresenceState } from '../types.ts'
@@ -43,8 +42,12 @@ export function followPresence<Meta = JsonObject>(
   url: string | (() => string) | (() => Promise<string>),
   show: (view: PresenceView<Meta>) => void,
 ): PresenceSocket {
+  // In the CommonJS build, the default import is the whole module.
+  const { default: Socket = ReconnectingWebSocket } = ReconnectingWebSocket as {
+    default?: typeof ReconnectingWebSocket
+  }
   // The random part spreads the pages of a lost server over time.
-  const socket = new ReconnectingWebSocket(url, [], { minReconnectionDelay: 500 + 1_000 * Math.random() })
+  const socket = new Socket(url, [], { minReconnectionDelay: 500 + 1_000 * Math.random() })
   let view: PresenceView = { isLive: false, rooms: {}, counts: {} }
   let [periodMs, patience] = [PERIOD_MS, PATIENCE]
   let timer: ReturnType<typeof setTimeout> | undefined
