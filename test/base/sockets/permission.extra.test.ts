@@ -1,4 +1,7 @@
 import { execFileSync } from 'node:child_process'
+import { mkdtemp, readdir, realpath, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { projectWithPackage } from '../../support/bundled.ts'
 import { runProgram } from './program.ts'
@@ -26,6 +29,23 @@ test('nodes need no permission but to read their code and to use the network', a
     await orders.waitFor('Billing', '1.0.0', { timeoutMs: 60000 })
     console.log(orders.lookupAll('Billing').length)`
   expect(await restricted(code, NET)).toBe('1')
+})
+
+test('a node writes its identity and its peers with the permission for their folder', async ({
+  onTestFinished,
+}) => {
+  const folder = await realpath(await mkdtemp(join(tmpdir(), 'rollcall-permission-')))
+  onTestFinished(() => rm(folder, { recursive: true }))
+  const code = `const seed = await createRegistry()
+    const files = { identityFile: '${folder}/id', stateFile: '${folder}/state' }
+    const node = await createRegistry({ join: seed.addresses, ...files })
+    await node.whenReady()
+    await node.close()
+    console.log((await createRegistry(files)).id === node.id)`
+  expect(await restricted(code, `${NET} --allow-fs-read=${folder}/* --allow-fs-write=${folder}/*`)).toBe(
+    'true',
+  )
+  expect((await readdir(folder)).sort()).toEqual(['id', 'state'])
 })
 
 test.runIf(NET)('without the network, the start rejects and names the flag', async () => {

@@ -6,6 +6,7 @@ import { toString } from 'uint8arrays/to-string'
 import { isError } from '../../../base/realms.ts'
 import { RollcallError } from '../../../base/errors.ts'
 import { linkedPath } from './linked-path.ts'
+import { writeNewFile } from './new-file.ts'
 
 type PrivateKey = ReturnType<typeof privateKeyFromProtobuf>
 
@@ -72,13 +73,7 @@ async function read(path: string): Promise<PrivateKey | undefined> {
 async function write(path: string, key: PrivateKey): Promise<boolean> {
   const temporary = `${path}.${randomBytes(6).toString('hex')}`
   try {
-    const file = await open(temporary, 'wx', 0o600)
-    try {
-      await file.writeFile(`${toString(privateKeyToProtobuf(key), 'base64pad')}\n`)
-      await file.sync()
-    } finally {
-      await file.close()
-    }
+    await writeNewFile(temporary, `${toString(privateKeyToProtobuf(key), 'base64pad')}\n`)
     await link(temporary, path)
     return true
   } catch (error) {

@@ -3,6 +3,7 @@ import { open, readdir, rename, stat, unlink } from 'node:fs/promises'
 import { isIPv4, isIPv6 } from 'node:net'
 import { basename, dirname, join } from 'node:path'
 import type { NodeId } from '../../../core/frame.ts'
+import { writeNewFile } from './new-file.ts'
 
 /** A node and its addresses, as multiaddrs without a node id. */
 export interface KnownPeer {
@@ -129,13 +130,7 @@ export async function readState(path: string, cluster: string): Promise<StateRea
 export async function writeState(path: string, text: string): Promise<void> {
   const temporary = `${path}.${randomBytes(6).toString('hex')}.tmp`
   try {
-    const file = await open(temporary, 'wx', 0o600)
-    try {
-      await file.writeFile(text)
-      await file.sync()
-    } finally {
-      await file.close()
-    }
+    await writeNewFile(temporary, text)
     await rename(temporary, path)
   } catch (error) {
     await unlink(temporary).catch(() => undefined)
