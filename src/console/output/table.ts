@@ -8,26 +8,41 @@ export type Columns<T> = Readonly<Record<string, (item: T) => Cell>>
 
 /** Cells are never cut below this width, because a shorter text is useless. */
 const MIN_CELL_WIDTH = 6
+/** The id of a node has 52 characters, which leaves a terminal of 80 too little for the other columns. */
+const LONG_ID = 40
 const GAP = '  '
 
 /**
  * Formats a table: a line of column names, then one line per item. Empty columns are omitted. Control characters are
  * escaped.
  *
- * If a line is longer than `width` characters, the widest cells are cut. Ids and the last column are never cut, so the
- * table can still be too wide.
+ * If a line is longer than `width` characters, long ids move to lines of their own below their item, except in the first column. Then
+ * the widest cells are cut. Ids and the last column are never cut, so the table can still be too wide.
  */
 export function printTable<T>(items: readonly T[], columns: Columns<T>, width: number): string {
-  const kept = Object.entries(columns)
-    .map(([name, cellOf]) => toColumn(name, items.map(cellOf)))
-    .filter(({ texts }) => texts.some((text, line) => line > 0 && text !== ''))
+  const all = Object.entries(columns).map(([name, cellOf]) => ({ name, cells: items.map(cellOf) }))
+  const below = items.map(() => '')
+  const layOut = (): Column[] =>
+    all
+      .map(({ name, cells }) => toColumn(name, cells))
+      .filter(({ texts }) => texts.some((text, line) => line > 0 && text !== ''))
+  let kept = layOut()
+  if (totalWidth(kept) > width) {
+    for (const { name, cells } of all.slice(1))
+      for (const [at, cell] of cells.entries()) {
+        if (typeof cell === 'string' || cell.id.length < LONG_ID) continue
+        below[at] += `\n${GAP}${name} ${printable(cell.id)}`
+        cells[at] = ''
+      }
+    kept = layOut()
+  }
   fitWidths(kept, width)
-  return Array.from({ length: items.length + 1 }, (_, line) =>
-    kept
-      .map((column) => fitCell(column.texts[line] ?? '', column.width))
-      .join(GAP)
-      .trimEnd(),
-  ).join('\n')
+  return ['', ...below]
+    .map((ids, line) => {
+      const cells = kept.map((column) => fitCell(column.texts[line] ?? '', column.width))
+      return cells.join(GAP).trimEnd() + ids
+    })
+    .join('\n')
 }
 
 interface Column {
@@ -46,10 +61,12 @@ function toColumn(name: string, cells: readonly Cell[]): Column {
 const widthOf = (texts: readonly string[]): number =>
   texts.reduce((widest, text) => Math.max(widest, lengthOf(text)), 0)
 
+const totalWidth = (columns: readonly Column[]): number =>
+  columns.reduce((sum, each) => sum + each.width, GAP.length * (columns.length - 1))
+
 /** Reduces the widest columns, except the last, until a line has at most `width` characters. */
 function fitWidths(columns: readonly Column[], width: number): void {
-  const total = columns.reduce((sum, each) => sum + each.width, GAP.length * (columns.length - 1))
-  for (let excess = total - width; excess > 0; excess--) {
+  for (let excess = totalWidth(columns) - width; excess > 0; excess--) {
     const cuttable = columns.slice(0, -1).filter((each) => each.width > each.minWidth)
     const [widest] = cuttable.sort((a, b) => b.width - a.width)
     if (widest === undefined) return

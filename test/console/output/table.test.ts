@@ -37,6 +37,22 @@ test('an id is never cut', () => {
   ).toEqual([`${id}  aaaaa…  b`, `${'n'.repeat(51)}…  aaaaa…  b`])
 })
 
+test('a long id moves below its row if the table is too wide', () => {
+  const id = 'i'.repeat(52)
+  const columns = {
+    name: () => 'billing',
+    node: (node: string) => (node === id ? { id } : node),
+    lever: () => ({ id: '1234abcd' }),
+  }
+  expect(printTable([id, 'paris'], columns, 71).split('\n')[1]).toBe(`billing  ${id}  1234abcd`)
+  expect(printTable([id, 'paris'], columns, 70).split('\n')).toEqual([
+    'name     node   lever',
+    'billing         1234abcd',
+    `  node ${id}`,
+    'billing  paris  1234abcd',
+  ])
+})
+
 test.each([
   ['\x1b[31mred', '\\u{1b}[31mred'],
   ['a\r\nb\x07\x9b', 'a\\u{d}\\u{a}b\\u{7}\\u{9b}'],

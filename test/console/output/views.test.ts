@@ -24,11 +24,12 @@ test('services are shown as a table of the given width, and are still data', () 
     address: `http://${'h'.repeat(80)}`,
     registeredAt: 1e12,
   })
-  const [head, first, second] = lines(viewServices([instance({}), long], 120))
+  const [head, first, second, id] = lines(viewServices([instance({}), long], 120))
   expect(head).toMatch(/^name +version +node +address +state +registered$/)
   expect(first).toMatch(/^Orders +1\.2\.0 +billing-1 +ready$/)
-  expect(second).toMatch(/^Orders +1\.2\.0 +12D3KooWx{44} +http:\/\/h+… +ready +2001-09-09 01:46:40Z$/)
+  expect(second).toMatch(/^Orders +1\.2\.0 +http:\/\/h+… +ready +2001-09-09 01:46:40Z$/)
   expect(second).toHaveLength(120)
+  expect(id).toMatch(/^ {2}node 12D3KooWx{44}$/)
   expect(viewServices([long], 100)[0]).toBe(long)
 })
 
@@ -89,5 +90,15 @@ test('nodes are shown with their status and the reason', () => {
     'a     n1    up              flapping    2        1.2 s',
     'a     n1    up              unanswered  2        1.2 s',
     'a     n1    down (refused)              2        1.2 s',
+  ])
+})
+
+test('nodes fit a terminal of 80 columns, with their whole name, address and id', () => {
+  const [id, address] = ['12D3KooW'.padEnd(52, 'x'), '/ip4/192.168.100.7/tcp/40123']
+  const node = { id, name: 'billing-1', self: true, addresses: [address], entries: 2, silentMs: 0 }
+  expect(lines(viewNodes([node as never], 80))).toEqual([
+    'name       status  address                       entries  silent',
+    `billing-1  here    ${address}  2        0.0 s`,
+    `  node ${id}`,
   ])
 })
