@@ -26,7 +26,8 @@ const FOR_BROWSERS = ['partysocket', 'phoenix']
 /** The dependencies that make up the libp2p node. */
 const LIBP2P = /^(?:@chainsafe\/|@libp2p\/|@multiformats\/|libp2p$|uint8array)/
 
-const { exports, bin, dependencies } = JSON.parse(await readFile('package.json', 'utf8'))
+const manifest = JSON.parse(await readFile('package.json', 'utf8'))
+const { exports, bin, dependencies } = manifest
 const nameOf = (file) => file.replace(/^\.\/dist\/|\.js$/g, '')
 const entries = Object.values(exports).flatMap((each) => (each.import ? [nameOf(each.import.default)] : []))
 const inputOf = (names) => Object.fromEntries(names.map((name) => [name, `src/${name}.ts`]))
@@ -48,14 +49,34 @@ const optionalPackages = (format) => ({
 const shared = { platform: 'node', transform: { target: 'node20.19' } }
 const comments = { legal: true, annotation: true, jsdoc: false }
 
-/** Builds, and writes the licences of the inlined packages beside the output. */
+/** The inlined packages, in the format CycloneDX. */
+function sbomOf(packages) {
+  const componentOf = ({ name, version, license: expression }) => ({
+    type: 'library',
+    name,
+    version,
+    purl: `pkg:npm/${name.replace('@', '%40')}@${version}`,
+    licenses: [{ expression }],
+  })
+  const components = packages.map(componentOf).sort((a, b) => (a.purl < b.purl ? -1 : 1))
+  const metadata = { component: componentOf(manifest) }
+  return JSON.stringify(
+    { bomFormat: 'CycloneDX', specVersion: '1.5', version: 1, metadata, components },
+    null,
+    2,
+  )
+}
+
+/** Builds, and writes the licences and the list of the inlined packages beside the output. */
 async function buildWithLicences({ plugins, ...options }) {
-  const thirdParty = { output: `${options.output.dir}/THIRD-PARTY-LICENSES.txt`, multipleVersions: true }
+  const licences = `${options.output.dir}/THIRD-PARTY-LICENSES.txt`
+  const output = [licences, { file: `${options.output.dir}/sbom.cdx.json`, template: sbomOf }]
+  const thirdParty = { output, multipleVersions: true }
   await build({ ...shared, ...options, plugins: [...plugins, license({ thirdParty })] })
   // Most packages of libp2p name this licence, but have no file with its text. TypeScript has one.
   const apache = await readFile(locate('typescript/LICENSE.txt'), 'utf8')
   await appendFile(
-    thirdParty.output,
+    licences,
     `\n\n---\n\nThe text of Apache-2.0, for each package above that names it:\n\n${apache}`,
   )
 }

@@ -139,3 +139,18 @@ test.each(['dist', 'dist/cjs'])('%s inlines libp2p at the versions that an audit
   )
   for (const [name, version] of pinned) expect(text).toContain(`Name: ${name}\nVersion: ${version}\n`)
 })
+
+test.each(['dist', 'dist/cjs'])(
+  'the SBOM of %s has each inlined package with its version',
+  async (folder) => {
+    const read = (file: string) => readFile(join(project, 'node_modules/rollcall', folder, file), 'utf8')
+    const { components } = JSON.parse(await read('sbom.cdx.json')) as { components: { purl: string }[] }
+    const inlined = (await read('THIRD-PARTY-LICENSES.txt')).matchAll(/^Name: (.*)\nVersion: (.*)/gm)
+    expect(components.map(({ purl }) => decodeURIComponent(purl)).sort()).toEqual(
+      Array.from(inlined, ([, name, version]) => `pkg:npm/${name}@${version}`).sort(),
+    )
+    expect(components).toContainEqual(
+      expect.objectContaining({ name: 'libp2p', version: dependencies['libp2p'] }),
+    )
+  },
+)
