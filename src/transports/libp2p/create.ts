@@ -12,6 +12,7 @@ import {
 } from './options.ts'
 import type { RefusalListener } from './problem-reports.ts'
 import { checkAllowedTopics } from './stack/internals/gossip-settings.ts'
+import { warnOfMissingFields } from './stack/internals/missing-fields.ts'
 import type { Libp2pNode } from './stack/libp2p-node.ts'
 import { providePromiseWithResolvers } from './stack/polyfill.ts'
 import { checkStack } from './stack/stack-check.ts'
@@ -92,6 +93,7 @@ export async function fromLibp2p(node: Libp2pNode, options: FromLibp2pOptions = 
   const mesh = resolveMeshOptions(options)
   const stack = checkStack(node, options.pubsub ?? 'pubsub')
   checkAllowedTopics(stack.pubsub, topicOf(mesh.cluster))
+  warnOfMissingFields(stack.pubsub)
   await checkStateFile(mesh)
   providePromiseWithResolvers()
   return new Libp2pTransport(stack, mesh, { isOwn: false })

@@ -3,8 +3,6 @@ import { FORWARDERS, GOSSIP } from '../../shared/settings.ts'
 import { topicOf } from '../protocols.ts'
 import type { RefusalListener } from '../problem-reports.ts'
 import { limitControl } from './internals/control-limit.ts'
-import { checkStreamMaps } from './internals/gossip-streams.ts'
-import { checkHeartbeat } from './internals/heartbeat.ts'
 import { openStreamsInParallel } from './internals/outbound-streams.ts'
 
 type GossipService = ReturnType<typeof gossipsub>
@@ -59,8 +57,6 @@ export function gossipService(cluster: string, refusalListener: RefusalListener)
   })
   return (components) => {
     const service = create(components)
-    checkStreamMaps(service)
-    checkHeartbeat(service)
     openStreamsInParallel(service)
     limitControl(service, (peer) => {
       const reason = 'dropped gossip of a peer that sends far more control data than a healthy node'

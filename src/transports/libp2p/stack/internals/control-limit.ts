@@ -2,7 +2,6 @@ import { BinaryReader, WireType } from '@bufbuild/protobuf/wire'
 import { RateLimiter } from '../../../../base/rate-limiter.ts'
 import { systemClock } from '../../../../base/time/system.ts'
 import type { PeerIdLike } from '../libp2p-node.ts'
-import { warnOfMissingHook } from './missing-hook.ts'
 
 /**
  * Control data that a peer may send per second: which messages it has, wants or does not want. A message id takes 46
@@ -20,7 +19,7 @@ interface RpcBytes {
 
 /** The method with which gossipsub 14 reads the RPCs of a peer. It exists in the class, but not in its type. */
 interface RpcReader {
-  pipePeerReadStream?(peer: PeerIdLike, rpcs: AsyncIterable<RpcBytes>): Promise<void>
+  pipePeerReadStream(peer: PeerIdLike, rpcs: AsyncIterable<RpcBytes>): Promise<void>
 }
 
 /**
@@ -29,11 +28,7 @@ interface RpcReader {
  */
 export function limitControl(service: unknown, onDropped: (peer: string) => void): void {
   const reader = service as RpcReader
-  const read = reader.pipePeerReadStream?.bind(reader)
-  if (read === undefined) {
-    warnOfMissingHook('pipePeerReadStream in gossipsub', 'a member can fill the memory with control data')
-    return
-  }
+  const read = reader.pipePeerReadStream.bind(reader)
   const limiter = new RateLimiter(CONTROL_BYTES_PER_SECOND, systemClock)
   reader.pipePeerReadStream = (peer, rpcs) => {
     const id = peer.toString()

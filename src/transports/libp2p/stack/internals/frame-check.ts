@@ -1,7 +1,6 @@
 import { yamux } from '@chainsafe/libp2p-yamux'
 import { RateLimiter } from '../../../../base/rate-limiter.ts'
 import { systemClock } from '../../../../base/time/system.ts'
-import { warnOfMissingHook } from './missing-hook.ts'
 import { delayWindowUpdates } from './window-updates.ts'
 
 type Muxers = ReturnType<typeof yamux>
@@ -29,17 +28,12 @@ const MAX_REQUESTS_PER_SECOND = 500
  * The stream muxer yamux, which closes the connection of a peer that floods it. Yamux itself stores up to 4 GB for one
  * frame, and any number of answers for a peer that does not read them. No version ends this, up to @libp2p/yamux 8.0.3.
  */
-export const checkedYamux =
-  (create: Muxers = yamux({ keepAliveInterval: KEEP_ALIVE_MS })): Muxers =>
-  (components) => {
-    const factory = create(components)
-    const trial = factory.createStreamMuxer({ direction: 'outbound' })
-    delayWindowUpdates(factory, trial)
-    if (typeof trial.sink === 'function') checkEachMuxer(factory)
-    else warnOfMissingHook('sink in yamux', 'a member can fill the memory with frames and pings')
-    trial.abort(new Error('the trial is over'))
-    return factory
-  }
+export const checkedYamux = (): Muxers => (components) => {
+  const factory = yamux({ keepAliveInterval: KEEP_ALIVE_MS })(components)
+  delayWindowUpdates(factory)
+  checkEachMuxer(factory)
+  return factory
+}
 
 function checkEachMuxer(factory: ReturnType<Muxers>): void {
   const createStreamMuxer = factory.createStreamMuxer.bind(factory)

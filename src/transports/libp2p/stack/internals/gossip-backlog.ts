@@ -5,7 +5,6 @@ import type { NodeId } from '../../../../core/frame.ts'
 import { GossipQueue } from '../../../shared/gossip-queue.ts'
 import type { OutboundLike, PeerIdLike, PubsubLike } from '../libp2p-node.ts'
 import { holdsData } from './gossip-streams.ts'
-import { warnOfMissingHook } from './missing-hook.ts'
 
 /** A stream has no event for the moment at which it is empty. It is polled at growing distances, up to this. */
 const MAX_POLL_MS = 128
@@ -22,8 +21,8 @@ interface Rpc {
 
 /** The methods with which gossipsub 14 sends and receives anything. They exist in the class, but not in its type. */
 interface RpcSender {
-  sendRpc?(peer: NodeId, rpc: Rpc): boolean
-  handleReceivedRpc?(from: PeerIdLike, rpc: unknown): Promise<void>
+  sendRpc(peer: NodeId, rpc: Rpc): boolean
+  handleReceivedRpc(from: PeerIdLike, rpc: unknown): Promise<void>
 }
 
 export interface Backlog {
@@ -41,20 +40,10 @@ export interface Backlog {
  *
  * @param askReceipt - resolves when the peer has read all that was sent before. Never rejects
  */
-export function limitBacklog(
-  pubsub: PubsubLike,
-  askReceipt: (peer: NodeId) => Promise<unknown>,
-): Backlog | undefined {
-  const sender = pubsub as RpcSender
-  const sendRpc = sender.sendRpc?.bind(sender)
-  const receiveRpc = sender.handleReceivedRpc?.bind(sender)
-  if (sendRpc === undefined || receiveRpc === undefined) {
-    warnOfMissingHook(
-      `${sendRpc === undefined ? 'sendRpc' : 'handleReceivedRpc'} in gossipsub`,
-      'gossip can pile up on a slow link',
-    )
-    return undefined
-  }
+export function limitBacklog(pubsub: PubsubLike, askReceipt: (peer: NodeId) => Promise<unknown>): Backlog {
+  const sender = pubsub as PubsubLike & RpcSender
+  const sendRpc = sender.sendRpc.bind(sender)
+  const receiveRpc = sender.handleReceivedRpc.bind(sender)
   /** By the stream, so that a queue ends with its connection. */
   const queues = new WeakMap<object, GossipQueue<Message>>()
   const queueOf = (peer: NodeId, stream: OutboundLike): GossipQueue<Message> => {

@@ -2,17 +2,9 @@
 // uses a closed stream. But no version has a public way to ask, up to 17.1.1.
 import type { NodeId } from '../../../../core/frame.ts'
 import type { OutboundLike, PubsubLike, StreamLike } from '../libp2p-node.ts'
-import { warnOfMissingHook } from './missing-hook.ts'
 
 function isOpen(stream: StreamLike | undefined, side: 'readStatus' | 'writeStatus'): boolean {
   return stream?.status === 'open' && stream[side] !== 'closed' && stream[side] !== 'closing'
-}
-
-/** Warns if a map is missing. Then every stream counts as open and empty. */
-export function checkStreamMaps(service: unknown): void {
-  for (const name of ['peers', 'streamsInbound', 'streamsOutbound'] as const)
-    if ((service as PubsubLike)[name] === undefined)
-      warnOfMissingHook(`${name} in gossipsub`, 'a lost gossip stream is not repaired')
 }
 
 /** Whether a stream is open, and holds data that has not left for its socket. */

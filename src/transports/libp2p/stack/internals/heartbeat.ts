@@ -1,15 +1,9 @@
 // Gossipsub has no option for its timer. No version ends that, up to 17.1.1.
 import { performance } from '../../../../base/timers.ts'
 import type { PubsubLike } from '../libp2p-node.ts'
-import { warnOfMissingHook } from './missing-hook.ts'
 
 /** Gossipsub beats once per second, and may skip one beat. */
 const OVERDUE_MS = 3_000
-
-export function checkHeartbeat(service: unknown): void {
-  if ((service as PubsubLike).heartbeat === undefined)
-    warnOfMissingHook('heartbeat in gossipsub', 'fake timers can stop the upkeep of gossip for good')
-}
 
 /**
  * Gossipsub plans each heartbeat with the global `setTimeout`. After one fake timer, it would never again mend its mesh or

@@ -1,9 +1,8 @@
 import type { PeerIdLike } from '../libp2p-node.ts'
-import { warnOfMissingHook } from './missing-hook.ts'
 
 /** The method with which gossipsub 14 opens its stream to a peer. It exists in the class, but not in its type. */
 interface StreamOpener {
-  createOutboundStream?(peer: PeerIdLike, connection: unknown): Promise<void>
+  createOutboundStream(peer: PeerIdLike, connection: unknown): Promise<void>
 }
 
 /**
@@ -12,11 +11,7 @@ interface StreamOpener {
  */
 export function openStreamsInParallel(service: unknown): void {
   const opener = service as StreamOpener
-  const open = opener.createOutboundStream?.bind(opener)
-  if (open === undefined) {
-    warnOfMissingHook('createOutboundStream in gossipsub', 'a silent peer can delay gossip to all others')
-    return
-  }
+  const open = opener.createOutboundStream.bind(opener)
   /** The last attempt for each peer. Two at the same time would open two streams. */
   const last = new Map<string, Promise<void>>()
   opener.createOutboundStream = (peer, connection) => {

@@ -1,6 +1,5 @@
 import type { Server, Socket } from 'node:net'
 import type { tcp } from '@libp2p/tcp'
-import { warnOfMissingHook } from './missing-hook.ts'
 
 export type Transports = ReturnType<typeof tcp>
 export type Listener = ReturnType<ReturnType<Transports>['createListener']>
@@ -38,14 +37,7 @@ export function interceptSockets(
   onGuest: (guest: Guest) => void,
   onClose: () => void,
 ): void {
-  const server = serverOf(listener)
-  if (server === undefined || server.listenerCount('connection') === 0) {
-    warnOfMissingHook(
-      'the connection listener of its TCP server',
-      'maxPendingConnections and maxHandshakesPerSecond have no effect',
-    )
-    return
-  }
+  const server = serverOf(listener) as Server
   const handlers = server.listeners('connection') as ((socket: Socket) => void)[]
   server.removeAllListeners('connection')
   server.on('connection', (socket) => {

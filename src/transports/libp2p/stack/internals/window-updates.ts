@@ -1,5 +1,4 @@
 import type { yamux } from '@chainsafe/libp2p-yamux'
-import { warnOfMissingHook } from './missing-hook.ts'
 
 type Factory = ReturnType<ReturnType<typeof yamux>>
 type Muxer = ReturnType<Factory['createStreamMuxer']>
@@ -15,27 +14,13 @@ interface YamuxStream {
   sendWindowUpdate: () => void
 }
 
-const FIELDS: readonly (keyof YamuxStream)[] = [
-  'state',
-  'recvWindow',
-  'recvWindowCapacity',
-  'sendWindowUpdate',
-]
 const ESTABLISHED = 3
 
 /**
  * Lets yamux tell the peer that it may send more only when half of the window is used. Yamux itself does so after every
  * message, which doubles the packets of a node that sends small messages. No version ends this, up to @libp2p/yamux 8.0.3.
- *
- * @param trial - a muxer without a connection, which shows whether streams have these fields
  */
-export function delayWindowUpdates(factory: Factory, trial: Muxer): void {
-  const sample = trial.newStream()
-  const missing = FIELDS.find((name) => Reflect.get(sample, name) === undefined)
-  if (missing !== undefined) {
-    warnOfMissingHook(`${missing} in yamux`, 'the node sends twice as many packets')
-    return
-  }
+export function delayWindowUpdates(factory: Factory): void {
   const create = factory.createStreamMuxer.bind(factory)
   factory.createStreamMuxer = (init = {}) => {
     const muxer = create({

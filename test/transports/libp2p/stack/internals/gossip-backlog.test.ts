@@ -11,7 +11,7 @@ function setUp() {
       log.push(control ? `control ${messages.length}` : messages.map(({ data }) => data.length).join()) > 0,
     handleReceivedRpc: () => Promise.resolve(),
   }
-  const backlog = limitBacklog(pubsub as never, () => new Promise(() => log.push('receipt')))!
+  const backlog = limitBacklog(pubsub as never, () => new Promise(() => log.push('receipt')))
   const send = (sizes: number[], control?: object) => {
     const messages = sizes.map((bytes) => ({ data: new Uint8Array(bytes) }))
     pubsub.sendRpc('peer', { subscriptions: [], messages, control } as never)
