@@ -66,3 +66,17 @@ test('a full server is not authoritative, although it is the only listener', () 
     await net.run(SETTLED_MS)
     expect([nodes[0].tracker.progress.isFull(), namesOf(site)]).toEqual([true, []])
   }))
+
+test('after an isolation, a server is authoritative only when the users of the others have had time to return', () =>
+  withSite(3, { graceMs: 5_000 }, async (site) => {
+    const { net, nodes } = site
+    await net.run(SETTLED_MS)
+    net.isolate(nodes[0])
+    await net.run(SETTLED_MS)
+    expect(nodes[0].tracker.isolated).toBe(true)
+    net.heal()
+    await net.until('the isolation has ended', 60_000, () => !nodes[0].tracker.isolated)
+    const endedAt = net.clock.now()
+    await net.until('it is authoritative', 60_000, () => namesOf(site).includes('a'))
+    expect(net.clock.now() - endedAt).toBeGreaterThan(33_000)
+  }))

@@ -20,6 +20,8 @@ const INPUTS = [
   ['var a = 1\nvar a = 2\nglobalThis.a', '2'],
   ['const a = 1, b = a + 1; a + b\n"a" in globalThis', '3\nfalse'],
   ['const { a, b: [c = 2], ...d } = { a: 1, b: [], e: 3 };\n[a, c, d]', '[ 1, 2, { e: 3 } ]'],
+  ['const n = 5\nconst { a = n, b = Math.abs(-n) } = {};\n[a, b, n]', '[ 5, 5, 5 ]'],
+  ['const n = 5\nlet [a = n] = [];\n[a, n]', '[ 5, 5 ]'],
   ['let { a } = { a: 1 }, b\n[a, b]', '[ 1, undefined ]'],
   ['let n = 0, next = () => ++n\nnext(); n', '1'],
   ['const f = (n) => (n < 2 ? 1 : n * f(n - 1))\nf(5)\nf', '120\n[Function: f]'],
