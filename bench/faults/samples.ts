@@ -21,7 +21,7 @@ const ROWS = {
   ],
   'stopped, recovered': ['… and continues (SIGCONT)', 'lookups return it again'],
   'stopped, down': ['… or still hangs', 'its services are removed after `downPeriodMs`, reason `silent`'],
-  'stopped, up': ['… and continues after that', 'its services return immediately'],
+  'stopped, up': ['… and continues after that', 'its services return'],
   'cut off, avoided': ['its host is unreachable (cable pulled)', 'lookups prefer other instances'],
   'cut off, recovered': ['… and is reachable again', 'lookups return it again'],
   'cut off, down': ['… or stays unreachable', 'its services are removed, reason `silent`'],

@@ -43,7 +43,7 @@ export interface Beat {
   readonly head: Head | undefined;
   readonly from: number;
   readonly writes: readonly Write[];
-  /** A receiver may forward this beat to only some neighbours. It forwards all other gossip to each of them. */
+  /** A receiver may forward this beat to only some neighbours. It forwards other beats, hints and beat requests to all. */
   readonly fewForwarders: boolean;
   /** These owners should publish an excerpt. */
   readonly wantedExcerpts: readonly string[];
