@@ -119,6 +119,12 @@ async function buildTypes() {
     const types = posix.relative(dirname(name), `cjs/${name}.js`)
     await writeFile(`dist/${name}.d.ts`, `export * from './${types}'\n`.replace('./../', '../'))
   }
+  // partysocket has a class for each kind of module, and the two do not fit each other. So these types exist twice.
+  const browser = await readFile('dist/cjs/presence/browser/follow.d.ts', 'utf8')
+  await writeFile(
+    'dist/presence/browser/index.d.ts',
+    browser.replaceAll("from '../", "from '../../cjs/presence/browser/../"),
+  )
 }
 
 await rm('dist', { recursive: true, force: true })

@@ -66,6 +66,9 @@ test.each([
   const imports = NAMES.map((name, at) => `import * as all${at} from '${name}'\nvoid all${at}`)
   await writeFiles(project, {
     [`${module}.${source}`]: `${imports.join('\n')}\n${IMPORTS}\n${SERVICE}
+      import type Socket from 'partysocket/ws'
+      import { followPresence, shareState } from 'rollcall/presence/browser'
+      void ((own: Socket): Socket => (shareState(own), followPresence('', ({ counts }) => counts.a.keys.toFixed())))
       // @ts-expect-error: the types are not any
       void (() => rollcall.createRegistry({ name: 1 }))
       void service().then(console.log)`,
@@ -91,6 +94,20 @@ test('the CommonJS of the browser module opens a socket', async () => {
       require('rollcall/presence/browser').followPresence('ws://server', () => {})`,
   })
   expect(await shell(project, 'node --no-experimental-require-module page.cjs')).toBe('ws://server')
+})
+
+test('the writer of last seen lets the process end, although its presence is of the other build', async () => {
+  await writeFiles(project, {
+    'mixed.cjs': `void (async () => {
+      const tracker = await require('rollcall').createTracker()
+      const { recordLastSeen } = await import('rollcall/presence/postgres')
+      const presence = require('rollcall/presence').createPresence(tracker)
+      recordLastSeen(presence, { query() {} }, { comparePeriodMs: 3600000 })
+      await tracker.close()
+      console.log('closed')
+    })()`,
+  })
+  expect(await shell(project, 'timeout 120 node --no-experimental-require-module mixed.cjs')).toBe('closed')
 })
 
 test('a Node that cannot require an ES module runs a service', async () => {

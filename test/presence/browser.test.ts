@@ -44,7 +44,7 @@ const users = (...keys: string[]) =>
   Object.fromEntries(keys.map((key) => [key, { metas: [{ phx_ref: key }] }]))
 const tell = (topic: string, event: string, payload: object) =>
   links.at(-1)!.receive(JSON.stringify({ topic, event, payload }))
-const beat = (periodMs: number) => tell('rollcall/socket', 'heartbeat', { periodMs })
+const beat = (periodMs: number) => tell('any', 'heartbeat', { periodMs })
 
 /** Opens the next connection of the page. */
 async function accept() {
@@ -146,4 +146,21 @@ test('each connection gets the last state once', async () => {
   await patience()
   const away = '{"status":"away"}'
   expect(links.map(({ sent }) => sent)).toEqual([[], ['{"status":"here"}'], [away], [away]])
+})
+
+test('a page is not live before its first list', async () => {
+  const { socket, views } = await openPage()
+  socket.forget('a')
+  expect(views).toEqual([{ isLive: false, rooms: {}, counts: {} }])
+})
+
+test('a page waits about a second before it connects again after a short connection', async () => {
+  const random = vi.spyOn(Math, 'random').mockReturnValue(0.5)
+  onTestFinished(() => random.mockRestore())
+  await openPage()
+  links[0]!.close()
+  await vi.advanceTimersByTimeAsync(990)
+  expect(links).toHaveLength(1)
+  await vi.advanceTimersByTimeAsync(20)
+  expect(links).toHaveLength(2)
 })

@@ -20,6 +20,7 @@ async function setUp(net: SimulatedNetwork) {
     query({ text, values }: { text: string; values: unknown[] }) {
       pool.attempts++
       if (pool.failure !== undefined) return Promise.reject(pool.failure)
+      if (text.includes('key = ANY')) return Promise.resolve({ rows: [] })
       if (text.startsWith('SELECT'))
         return Promise.resolve({ rows: [...rows.values()].filter((row) => row.online) })
       const batch = JSON.parse(values[0] as string) as Row[]
@@ -43,7 +44,7 @@ test('online users cost one row a minute, however many they are, and an empty si
   simulate({ seed: 1 }, async (net) => {
     const { pool, enter } = await setUp(net)
     await net.run(130_000)
-    expect([pool.attempts, pool.writes]).toEqual([2, []])
+    expect([pool.attempts, pool.writes]).toEqual([4, []])
     for (let user = 0; user < 1_200; user++) enter(`user${user}`)
     await net.run(10_000)
     expect(pool.writes.splice(0).map(({ length }) => length)).toEqual([1_000, 200])
@@ -55,6 +56,7 @@ test('the time of a comparison is saved after the leaves that were waiting', () 
   simulate({ seed: 1 }, async (net) => {
     const { pool, enter } = await setUp(net)
     const tab = enter('ada')
+    enter('bob')
     await net.run(58_500)
     pool.failure = new Error('away')
     tab.close()
@@ -62,7 +64,7 @@ test('the time of a comparison is saved after the leaves that were waiting', () 
     pool.failure = undefined
     pool.writes.length = 0
     await net.run(5_000)
-    expect(pool.writes).toEqual([['ada', 'rollcall/last-seen']])
+    expect(pool.writes).toEqual([['ada'], ['rollcall/last-seen']])
   }))
 
 test('each outage is reported once, also if its error has only a code', () =>
@@ -80,6 +82,17 @@ test('each outage is reported once, also if its error has only a code', () =>
     expect(problems).toEqual(
       [1, 2].map(() => 'ROLLCALL_LAST_SEEN_QUERY a query on "last_seen" failed: ECONNREFUSED'),
     )
+  }))
+
+test('another failure in the same outage is reported too', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { pool, problems, enter } = await setUp(net)
+    enter('ada')
+    for (const text of ['away', 'wrong password']) {
+      pool.failure = new Error(text)
+      await net.run(100_000)
+    }
+    expect(problems).toEqual([expect.stringMatching(/away$/), expect.stringMatching(/password$/)])
   }))
 
 test('without a listener, a failure is a warning of the process', () =>
@@ -129,7 +142,7 @@ describe('a stop', () => {
   })
 })
 
-test.each(['', 'a.', 'a.b.c', 'a\0', 'é'.repeat(32), 7, null])('refuses the table %j', (table) => {
+test.each(['', 'a.', 'a.b.c', 'a\0', '\0a', 'é'.repeat(32), 7, null])('refuses the table %j', (table) => {
   expect(() => lastSeenSchema({ table } as never)).toThrow(
     expect.objectContaining({ code: 'ROLLCALL_INVALID_OPTION' }),
   )
@@ -142,7 +155,7 @@ test('a wrong argument is named, and starts nothing', () =>
     const typo = { tabel: 'x' } as never
     for (const [call, message] of [
       [() => recordLastSeen(pool as never, pool), 'The presence is'],
-      [() => recordLastSeen(presence, 'postgres://' as never), 'The pool is'],
+      [() => recordLastSeen(presence, { connect() {} } as never), 'The pool is'],
       [() => recordLastSeen(presence, pool, { comparePeriodMs: 0 }), 'comparePeriodMs must'],
       [() => recordLastSeen(presence, pool, typo), 'no option "tabel"'],
       [() => lastSeenSchema(typo), 'no option "tabel"'],

@@ -1,3 +1,4 @@
+import { keyOfVersion, sharedByCopies } from '../copies.ts'
 import { clearImmediate, clearTimeout, performance, setImmediate, setTimeout } from '../timers.ts'
 import type { Clock, Random, Timer } from './clock.ts'
 import { MAX_TIMER_MS } from '../validation.ts'
@@ -8,6 +9,14 @@ export const systemClock: Clock = systemClockOf(() => undefined)
 
 /** The system clock. Its timers do not keep the process alive. */
 export const backgroundClock: Clock = systemClockOf((timer) => void timer.unref())
+
+/** The CommonJS build and the ES module each have a system clock. */
+const systemClocks = sharedByCopies(keyOfVersion('system clocks'), () => new WeakSet<Clock>()).add(
+  systemClock,
+)
+
+/** The same clock, but its timers do not keep the process alive. A clock of a test stays as it is. */
+export const inBackground = (clock: Clock): Clock => (systemClocks.has(clock) ? backgroundClock : clock)
 
 export const systemRandom: Random = { next: () => Math.random() }
 

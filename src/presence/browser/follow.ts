@@ -20,7 +20,7 @@ export interface PresenceSocket extends ReconnectingWebSocket {
 }
 
 type Message = { readonly topic: string } & (
-  | { readonly event: 'heartbeat'; readonly payload: { readonly periodMs: number } }
+  | { readonly event: 'heartbeat'; readonly payload?: { readonly periodMs?: number } }
   | { readonly event: 'presence_state'; readonly payload: PresenceState }
   | { readonly event: 'presence_diff'; readonly payload: PresenceDiff }
   | { readonly event: 'presence_count'; readonly payload: PresenceCount }
@@ -75,7 +75,7 @@ export function followPresence<Meta = JsonObject>(
   })
   socket.addEventListener('message', ({ data }) => {
     const message = parse(data)
-    if (message?.event === 'heartbeat' && message.topic === 'rollcall/socket') {
+    if (message?.event === 'heartbeat' && message.payload?.periodMs !== undefined) {
       periodMs = message.payload.periodMs
       if (view.isLive) patience = PATIENCE
     }

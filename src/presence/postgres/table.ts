@@ -90,16 +90,17 @@ export class Table {
     )
   }
 
-  /** The rows that are online, and the time of the last comparison, or 0. */
-  async online(): Promise<{ readonly rows: Row[]; readonly comparedAt: number }> {
-    const all = await this.#query(
-      `SELECT ${COLUMNS} FROM ${this.#name} WHERE online
-      UNION ALL SELECT ${COLUMNS} FROM ${this.#name} WHERE topic::text = $1`,
-      [COMPARISON.topic],
-    )
-    return {
-      rows: all.filter(({ online }) => online),
-      comparedAt: all.find(({ online }) => !online)?.at ?? 0,
+  online(): Promise<Row[]> {
+    return this.#query(`SELECT ${COLUMNS} FROM ${this.#name} WHERE online`, [])
+  }
+
+  /** The time of the last comparison. 0 if there was none, or if the types of the columns cannot hold its row. */
+  async comparedAt(): Promise<number> {
+    try {
+      return (await this.read(COMPARISON.topic, [COMPARISON.key]))[0]?.at ?? 0
+    } catch (error) {
+      if (isAboutData(error as RollcallError)) return 0
+      throw error
     }
   }
 

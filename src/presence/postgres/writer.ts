@@ -1,6 +1,6 @@
 import { RollcallError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
-import { backgroundClock, systemClock } from '../../base/time/system.ts'
+import { inBackground } from '../../base/time/system.ts'
 import { printValue } from '../../base/validation.ts'
 import { isUserTopic } from '../arguments.ts'
 import { idOf } from '../notes.ts'
@@ -29,13 +29,13 @@ export class Writer {
   #mustCompare = false
   /** The failure of the last attempt. A repeat of it is not reported. */
   #failure: RollcallError | undefined
-  #isComparisonRejected = false
+  #isTimeFailing = false
 
   constructor(presence: Presence, table: Table, comparePeriodMs: number) {
     this.#presence = presence
     this.#table = table
     this.#clock = presence.clock
-    this.#background = presence.clock === systemClock ? backgroundClock : presence.clock
+    this.#background = inBackground(presence.clock)
     presence.on('status', ({ topic, key, online, at, since }) => this.#add({ topic, key, online, at, since }))
     void this.#compareEvery(comparePeriodMs)
   }
@@ -98,13 +98,27 @@ export class Writer {
     const isAuthoritative = (): boolean => this.#presence.authoritative
     this.#mustCompare = false
     if (!isAuthoritative()) return
-    const { rows, comparedAt } = await this.#table.online()
+    // After the leaves that were waiting, each row that is still online is either true or gets a correction.
+    for (let left = this.#unsaved.size; left > 0; left -= BATCH_SIZE) await this.#saveBatch()
+    const comparedAt = await this.#table.comparedAt()
+    const rows = await this.#table.online()
     const at = this.#clock.wallNow()
     const all = correctionsOf(rows, this.#presence, comparedAt, at)
     const wrong = all.filter((row) => !this.#unsaved.has(idOf(row)))
     while (wrong.length > 0 && isAuthoritative()) await this.#save(wrong.splice(-BATCH_SIZE), true)
-    // It waits behind the unsaved leaves. Then each row that is still online was online at this time.
-    if (rows.length > 0 && isAuthoritative()) this.#add({ ...COMPARISON, at, since: at })
+    if (rows.length > 0 && isAuthoritative()) await this.#saveTimeOfComparison(at)
+  }
+
+  /** A constraint or a policy may forbid this row. So it has a statement of its own, and is not tried again before the next comparison. */
+  async #saveTimeOfComparison(at: number): Promise<void> {
+    try {
+      await this.#table.save([{ ...COMPARISON, at, since: at }], true)
+      this.#isTimeFailing = false
+    } catch (error) {
+      const effect = 'Without it, last seen is too early after a kill of all servers'
+      if (!this.#isTimeFailing) this.#drop(COMPARISON, error as RollcallError, `. ${effect}`)
+      this.#isTimeFailing = true
+    }
   }
 
   /** If PostgreSQL rejects the data, this halves the batch until it has found the bad rows, and drops those. */
@@ -120,16 +134,9 @@ export class Writer {
     }
   }
 
-  #drop({ topic, key }: Row, { message, cause }: RollcallError): void {
-    const isComparison = topic === COMPARISON.topic
-    if (isComparison && this.#isComparisonRejected) return
-    this.#isComparisonRejected ||= isComparison
-    const row = `the row of ${printValue(key)} in ${printValue(topic)} is not saved`
-    const effect = isComparison ? ', so last seen is too early after a kill of all servers' : ''
-    this.#presence.reportProblem(
-      topic,
-      new RollcallError('ROLLCALL_LAST_SEEN_LOST', `${row}${effect}: ${message}`, { cause }),
-    )
+  #drop({ topic, key }: Pick<Row, 'topic' | 'key'>, { message, cause }: RollcallError, more = ''): void {
+    const text = `the row of ${printValue(key)} in ${printValue(topic)} is not saved: ${message}${more}`
+    this.#presence.reportProblem(topic, new RollcallError('ROLLCALL_LAST_SEEN_LOST', text, { cause }))
   }
 }
 

@@ -187,7 +187,7 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
     const { since } = await nextStatus(presence)
     await expect.poll(() => sinceOf('ahead')).toBe(since)
     const count = statements.length
-    await expect.poll(() => statements.length).toBeGreaterThan(count + 1)
+    await expect.poll(() => statements.length).toBeGreaterThan(count + 5)
     expect(JSON.stringify(statements.slice(count))).not.toMatch(/"room/)
   })
 
@@ -214,7 +214,7 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
         .mockImplementation(() => statements.length < reads)
       record(OFTEN)
       await expect.poll(() => asked.mock.calls.length).toBeGreaterThan(6)
-      expect([statements.length, await states()]).toEqual([reads, ['elsewhere true']])
+      expect([statements.length, await states()]).toEqual([2 * reads, ['elsewhere true']])
     },
   )
 
@@ -254,15 +254,44 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
     expect(problems).toEqual([])
   })
 
-  test('says once that a foreign key rejects the row of the comparison', async () => {
-    const { record, enter, sql, states, problems, statements } = await setUp()
-    await sql(`CREATE TABLE users (id text PRIMARY KEY); INSERT INTO users VALUES ('ada');
-      ALTER TABLE last_seen ADD FOREIGN KEY (key) REFERENCES users`)
+  test.each([
+    [
+      'a foreign key',
+      `CREATE TABLE users (id text PRIMARY KEY); INSERT INTO users VALUES ('ada'), ('bob');
+      ALTER TABLE last_seen ADD FOREIGN KEY (key) REFERENCES users`,
+    ],
+    [
+      'an enum',
+      "CREATE TYPE room AS ENUM ('room'); ALTER TABLE last_seen ALTER topic TYPE room USING topic::room",
+    ],
+    [
+      'a policy',
+      `CREATE ROLE app; GRANT ALL ON last_seen TO app; ALTER ROLE test SET role = app;
+      ALTER TABLE last_seen ENABLE ROW LEVEL SECURITY; CREATE POLICY rooms ON last_seen USING (topic = 'room')`,
+    ],
+  ])('says once that %s rejects the row of the comparison, and goes on', async (_, change) => {
+    const { record, enter, sql, problems, statements } = await setUp()
+    await sql(change)
     record(OFTEN)
     enter('ada')
-    await expect.poll(() => statements.length).toBeGreaterThan(7)
-    expect(problems).toEqual([expect.stringMatching(/^ROLLCALL_LAST_SEEN_LOST .*too early.*foreign key/)])
-    expect(await states()).toEqual(['ada true'])
+    await expect.poll(() => statements.length).toBeGreaterThan(10)
+    enter('bob')
+    await expect
+      .poll(() => sql('SELECT key FROM last_seen ORDER BY key'))
+      .toEqual([{ key: 'ada' }, { key: 'bob' }])
+    expect(problems).toEqual([
+      expect.stringMatching(/^ROLLCALL_LAST_SEEN_LOST rollcall\/last-seen.*too early/),
+    ])
+  })
+
+  test('replaces the time of a comparison that a fast clock has written', async () => {
+    const { record, enter, sql } = await setUp()
+    await sql(
+      "INSERT INTO last_seen VALUES ('rollcall/last-seen', repeat('0', 32), false, '2999-01-01Z', '2999-01-01Z')",
+    )
+    record(OFTEN)
+    enter('ada')
+    await expect.poll(() => sql("SELECT FROM last_seen WHERE at > '2900-01-01Z'")).toEqual([])
   })
 
   test.each([
