@@ -31,7 +31,7 @@ export function printTable<T>(items: readonly T[], columns: Columns<T>, width: n
     for (const { name, cells } of all.slice(1))
       for (const [at, cell] of cells.entries()) {
         if (typeof cell === 'string' || cell.id.length < LONG_ID) continue
-        below[at] += `\n${GAP}${name} ${printable(cell.id)}`
+        below[at] = `${below[at] ?? ''}\n${GAP}${name} ${printable(cell.id)}`
         cells[at] = ''
       }
     kept = layOut()

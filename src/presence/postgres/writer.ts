@@ -115,8 +115,10 @@ export class Writer {
       await this.#table.save([{ ...COMPARISON, at, since: at }], true)
       this.#isTimeFailing = false
     } catch (error) {
-      const effect = 'Without it, last seen is too early after a kill of all servers'
-      if (!this.#isTimeFailing) this.#drop(COMPARISON, error as RollcallError, `. ${effect}`)
+      const { code, message, cause } = error as RollcallError
+      const text = `the time of the comparison is not saved: ${message}. While that lasts, last seen is too early after a kill of all servers`
+      if (!this.#isTimeFailing)
+        this.#presence.reportProblem(COMPARISON.topic, new RollcallError(code, text, { cause }))
       this.#isTimeFailing = true
     }
   }
@@ -134,8 +136,8 @@ export class Writer {
     }
   }
 
-  #drop({ topic, key }: Pick<Row, 'topic' | 'key'>, { message, cause }: RollcallError, more = ''): void {
-    const text = `the row of ${printValue(key)} in ${printValue(topic)} is not saved: ${message}${more}`
+  #drop({ topic, key }: Row, { message, cause }: RollcallError): void {
+    const text = `the row of ${printValue(key)} in ${printValue(topic)} is not saved: ${message}`
     this.#presence.reportProblem(topic, new RollcallError('ROLLCALL_LAST_SEEN_LOST', text, { cause }))
   }
 }

@@ -280,7 +280,7 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
       .poll(() => sql('SELECT key FROM last_seen ORDER BY key'))
       .toEqual([{ key: 'ada' }, { key: 'bob' }])
     expect(problems).toEqual([
-      expect.stringMatching(/^ROLLCALL_LAST_SEEN_LOST rollcall\/last-seen.*too early/),
+      expect.stringMatching(/^ROLLCALL_LAST_SEEN_QUERY rollcall\/last-seen.*too early/),
     ])
   })
 
