@@ -112,7 +112,8 @@ export class RoomState {
   #visit(entry: Entry<Json>): Entry<Json>[] {
     if (this.#tracker.has(entry.topic, entry.key)) return []
     const came = this.onlineKeys.apply([entry], [])
-    // The leave is not held if a full node has dropped another entry of the key.
+    // Usually the leave waits for the end of the grace. But if a full node has dropped another entry of the key, no grace starts, and
+    // the leave must be sent now.
     for (const { joins, leaves } of [came, this.onlineKeys.apply([], [entry])])
       this.graceSubscriptions.publish({ joins, updates: [], leaves }, this.metas)
     return came.firsts

@@ -53,7 +53,7 @@ describe('a network split of a large cluster', () => {
       // An idle node sends about four a second.
       expect((net.traffic.probe.messages - before) / NODES / 10).toBeLessThan(8)
       net.heal()
-      // Most runs need 0.2 s. But the searches repeat only every 8 s, and about a third of all seeds wait for the next one.
+      // Most seeds need 0.2 s, and about a third need 5 to 10 s. The pause between two searches grows to 8 s.
       await net.until('nobody is suspected', 12_000, () => mean(nodes, suspects) === 0, 100)
       await net.run(30_000)
       expect(nodes.flatMap((node) => node.events('node_down'))).toEqual([])

@@ -29,6 +29,7 @@ export class Writer {
   #mustCompare = false
   /** The failure of the last attempt. A repeat of it is not reported. */
   #failure: RollcallError | undefined
+  /** The time of the last comparison could not be saved, and that was reported. */
   #isTimeFailing = false
 
   constructor(presence: Presence, table: Table, comparePeriodMs: number) {
@@ -36,7 +37,10 @@ export class Writer {
     this.#table = table
     this.#clock = presence.clock
     this.#background = inBackground(presence.clock)
-    presence.on('status', ({ topic, key, online, at, since }) => this.#add({ topic, key, online, at, since }))
+    presence.on('status', ({ topic, key, online, at, since }) => {
+      this.#unsaved.set(idOf({ topic, key }), { topic, key, online, at, since })
+      void this.#write()
+    })
     void this.#compareEvery(comparePeriodMs)
   }
 
@@ -46,11 +50,6 @@ export class Writer {
     if (!this.#isWriting && this.#unsaved.size === 0) return
     const message = `some events of last seen are not saved: ${this.#failure?.message ?? 'the database has not answered'}`
     this.#presence.reportProblem('', new RollcallError('ROLLCALL_LAST_SEEN_LOST', message))
-  }
-
-  #add(row: Row): void {
-    this.#unsaved.set(idOf(row), row)
-    void this.#write()
   }
 
   async #compareEvery(periodMs: number): Promise<void> {
@@ -98,7 +97,7 @@ export class Writer {
     const isAuthoritative = (): boolean => this.#presence.authoritative
     this.#mustCompare = false
     if (!isAuthoritative()) return
-    // After the leaves that were waiting, each row that is still online is either true or gets a correction.
+    // The saved time will claim that every online row was true. So the leaves that are still waiting must be saved first.
     for (let left = this.#unsaved.size; left > 0; left -= BATCH_SIZE) await this.#saveBatch()
     const comparedAt = await this.#table.comparedAt()
     const rows = await this.#table.online()
