@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { Monitor } from '../../src/index.ts'
 import { createPresence } from '../../src/presence/index.ts'
 import { cluster, simulate, SimNode } from '../../src/testing/index.ts'
+import { BrowserState } from './browser-state.ts'
 import { recordKeyEvents, ROOM, SPREAD_MS, withRooms } from './rooms.ts'
 
 test.each([
@@ -89,4 +90,18 @@ test('set sends nothing for an equal meta, and update always does', () =>
     expect(await messagesAfter(() => here.update(tab, ROOM, 'ada', same))).toBe(1)
     expect(await messagesAfter(() => here.set(tab, ROOM, 'ada', { ...same, tags: ['b'] }))).toBe(1)
     tab.close()
+  }))
+
+test('a short visit in a second tab sends nothing to a page with grace', () =>
+  withRooms({ graceMs: 5_000 }, async ({ net, b, here }) => {
+    const there = createPresence(b.tracker, { graceMs: 5_000 })
+    using first = new Monitor()
+    here.track(first, ROOM, 'ada')
+    const page = new BrowserState(here, ROOM, { grace: true })
+    await net.run(SPREAD_MS)
+    const second = new Monitor()
+    there.track(second, ROOM, 'ada')
+    second.close()
+    await net.run(10_000)
+    expect(page.log).toEqual(['state ada'])
   }))
