@@ -2,13 +2,13 @@ import type { ListedEntry, TopicCount } from '../subject.ts'
 import { printTable, withPrinter, type Columns } from './table.ts'
 
 const TOPIC: Columns<TopicCount> = {
-  topic: ({ topic }) => ({ id: topic }),
+  topic: ({ topic }) => topic,
   entries: ({ entries }) => String(entries),
 }
 
 const ENTRY: Columns<ListedEntry> = {
-  key: ({ key }) => ({ id: key }),
-  node: ({ node, nodeName }) => nodeName || { id: node },
+  key: ({ key }) => key,
+  node: ({ node, nodeName }) => nodeName || node,
   meta: ({ meta }) => JSON.stringify(meta),
 }
 

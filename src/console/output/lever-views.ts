@@ -7,9 +7,9 @@ import { printable, printTable, withPrinter, type Columns } from './table.ts'
 export type LeverRow = ViewedLever & Pick<Lever, 'scope' | 'by'>
 
 const LEVER: Columns<LeverRow> = {
-  id: ({ id }) => ({ id }),
+  id: ({ id }) => id,
   scope: ({ scope }) => scope,
-  by: ({ by }) => by.name || { id: by.id },
+  by: ({ by }) => by.name || by.id,
   left: ({ leftMs }) => printLeft(leftMs),
   reason: ({ reason }) => reason,
   effect: ({ effect }) => effect,

@@ -1,86 +1,67 @@
 import { inspect } from 'node:util'
 
-/** A text, or an id. An id is never cut, because people copy it into the next command. */
-type Cell = string | { readonly id: string }
-
 /** For each column, a function that returns a cell. */
-export type Columns<T> = Readonly<Record<string, (item: T) => Cell>>
+export type Columns<T> = Readonly<Record<string, (item: T) => string>>
 
-/** Cells are never cut below this width, because a shorter text is useless. */
-const MIN_CELL_WIDTH = 6
-/** The id of a node has 52 characters, which leaves a terminal of 80 too little for the other columns. */
-const LONG_ID = 40
 const GAP = '  '
 
 /**
  * Formats a table: a line of column names, then one line per item. Empty columns are omitted. Control characters are
  * escaped.
  *
- * If a line is longer than `width` characters, long ids move to lines of their own below their item, except in the first column. Then
- * the widest cells are cut. Ids and the last column are never cut, so the table can still be too wide.
+ * If a line would be longer than `width` characters, the longest cells move to lines of their own below their item. No cell
+ * is cut: people copy ids and addresses, and the names of pods differ only at their end.
  */
 export function printTable<T>(items: readonly T[], columns: Columns<T>, width: number): string {
-  const all = Object.entries(columns).map(([name, cellOf]) => ({ name, cells: items.map(cellOf) }))
-  const below = items.map(() => '')
-  const layOut = (): Column[] =>
-    all
-      .map(({ name, cells }) => toColumn(name, cells))
-      .filter(({ texts }) => texts.some((text, line) => line > 0 && text !== ''))
-  let kept = layOut()
-  if (totalWidth(kept) > width) {
-    for (const { name, cells } of all.slice(1))
-      for (const [at, cell] of cells.entries()) {
-        if (typeof cell === 'string' || cell.id.length < LONG_ID) continue
-        below[at] = `${below[at] ?? ''}\n${GAP}${name} ${printable(cell.id)}`
-        cells[at] = ''
-      }
-    kept = layOut()
-  }
-  fitWidths(kept, width)
-  return ['', ...below]
-    .map((ids, line) => {
-      const cells = kept.map((column) => fitCell(column.texts[line] ?? '', column.width))
-      return cells.join(GAP).trimEnd() + ids
-    })
-    .join('\n')
+  const all = Object.entries(columns).map(([name, cellOf]) => toColumn(name, items.map(cellOf)))
+  narrow(all, width)
+  const shown = all.filter((column) => widthOf(column) > 0)
+  const lineOf = (cellOf: (column: Column) => string): string =>
+    shown
+      .map((column) => pad(cellOf(column), widthOf(column)))
+      .join(GAP)
+      .trimEnd()
+  const rows = items.map((_, at) => {
+    const moved = all.filter((column) => lengthOf(column.cells[at] ?? '') > (column.lengths.at(-1) ?? 0))
+    return [
+      lineOf((column) => (moved.includes(column) ? '' : (column.cells[at] ?? ''))),
+      ...moved.map(({ name, cells }) => `${GAP}${name} ${cells[at] ?? ''}`),
+    ].join('\n')
+  })
+  return [lineOf(({ name }) => name), ...rows].join('\n')
 }
 
 interface Column {
-  /** The name, and then the cells. */
-  readonly texts: readonly string[]
-  readonly minWidth: number
-  width: number
+  readonly name: string
+  readonly cells: readonly string[]
+  /** The different lengths of the cells that stay in their row and are not empty, in rising order. */
+  readonly lengths: number[]
 }
 
-function toColumn(name: string, cells: readonly Cell[]): Column {
-  const texts = [name, ...cells.map((cell) => printable(typeof cell === 'string' ? cell : cell.id))]
-  const ids = cells.flatMap((cell) => (typeof cell === 'string' ? [] : [printable(cell.id)]))
-  return { texts, minWidth: Math.max(MIN_CELL_WIDTH, widthOf(ids)), width: widthOf(texts) }
+function toColumn(name: string, texts: readonly string[]): Column {
+  const cells = texts.map(printable)
+  const lengths = [...new Set(cells.map(lengthOf))].filter((length) => length > 0).sort((a, b) => a - b)
+  return { name, cells, lengths }
 }
 
-const widthOf = (texts: readonly string[]): number =>
-  texts.reduce((widest, text) => Math.max(widest, lengthOf(text)), 0)
+const widthOf = ({ name, lengths }: Column): number =>
+  lengths.length === 0 ? 0 : Math.max(name.length, lengths.at(-1) ?? 0)
 
 const totalWidth = (columns: readonly Column[]): number =>
-  columns.reduce((sum, each) => sum + each.width, GAP.length * (columns.length - 1))
+  columns.reduce((sum, each) => sum + (widthOf(each) > 0 ? widthOf(each) + GAP.length : 0), -GAP.length)
 
-/** Reduces the widest columns, except the last, until a line has at most `width` characters. */
-function fitWidths(columns: readonly Column[], width: number): void {
-  for (let excess = totalWidth(columns) - width; excess > 0; excess--) {
-    const cuttable = columns.slice(0, -1).filter((each) => each.width > each.minWidth)
-    const [widest] = cuttable.sort((a, b) => b.width - a.width)
+/** Takes the longest cells out of their rows, until a line has at most `width` characters. */
+function narrow(columns: readonly Column[], width: number): void {
+  while (totalWidth(columns) > width) {
+    // The first cell names the row. It moves only if it would leave the others less than half of the line.
+    const movable = columns.filter((each, at) => widthOf(each) > (at === 0 ? width / 2 : 0))
+    const [widest] = movable.sort((a, b) => widthOf(b) - widthOf(a))
     if (widest === undefined) return
-    widest.width -= 1
+    widest.lengths.pop()
   }
 }
 
-function fitCell(cell: string, width: number): string {
-  const length = lengthOf(cell)
-  if (length <= width) return cell + ' '.repeat(width - length)
-  return `${Array.from(cell)
-    .slice(0, width - 1)
-    .join('')}…`
-}
+const pad = (cell: string, width: number): string => cell + ' '.repeat(width - lengthOf(cell))
 
 const lengthOf = (text: string): number => Array.from(text).length
 

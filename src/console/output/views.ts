@@ -11,7 +11,7 @@ type Node = ReturnType<Registry['nodes']>[number]
 const SERVICE: Columns<Instance> = {
   name: ({ name }) => name,
   version: ({ version }) => version,
-  node: ({ node, nodeName }) => nodeName || { id: node },
+  node: ({ node, nodeName }) => nodeName || node,
   address: ({ address = '' }) => address,
   state: ({ state }) => state,
   registered: ({ registeredAt }) => printTime(registeredAt),
@@ -19,7 +19,7 @@ const SERVICE: Columns<Instance> = {
 
 const NODE: Columns<Node> = {
   name: ({ name }) => name,
-  node: ({ id }) => ({ id }),
+  node: ({ id }) => id,
   status: ({ self, status, reason }) =>
     self ? 'here' : reason === undefined ? status : `${status} (${reason})`,
   suspicion: ({ suspicion }) => suspicion ?? '',

@@ -1,7 +1,7 @@
 import { Writable } from 'node:stream'
 import type { TerminalInfo, TerminalSize } from '../message.ts'
 
-/** What the `repl` takes for the width of a client without a terminal. Tables for such a client are never cut. */
+/** What the `repl` takes for the width of a client without a terminal. Tables for such a client have no limit. */
 const PLAIN_COLUMNS = 100
 
 /** The terminal of the client, as a stream that a `repl` can write to. */

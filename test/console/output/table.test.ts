@@ -14,36 +14,9 @@ test('a table aligns its columns and omits empty ones', () => {
   expect(printTable(rows, COLUMNS, 100)).toBe('name    text\na       one\nlonger')
 })
 
-test('a table that is too wide cuts its widest columns, but never the last one', () => {
-  const columns = { a: () => 'a'.repeat(60), b: () => 'b'.repeat(30), c: () => 'c'.repeat(20) }
-  const [, row] = printTable([{}], columns, 80).split('\n')
-  expect(row).toHaveLength(80)
-  expect(row).toBe(`${'a'.repeat(27)}…  ${'b'.repeat(27)}…  ${'c'.repeat(20)}`)
-  expect(printTable([{}], columns, 10)).toContain(`aaaaa…  bbbbb…  ${'c'.repeat(20)}`)
-  expect(printTable([{}], columns, 114)).not.toContain('…')
-})
-
-test('an id is never cut', () => {
+test('only the longest cells move below their row, and only if the table is too wide', () => {
   const id = 'i'.repeat(52)
-  const columns = {
-    node: (node: string) => (node === id ? { id } : node),
-    text: () => 'a'.repeat(9),
-    last: () => 'b',
-  }
-  expect(
-    printTable([id, 'n'.repeat(60)], columns, 20)
-      .split('\n')
-      .slice(1),
-  ).toEqual([`${id}  aaaaa…  b`, `${'n'.repeat(51)}…  aaaaa…  b`])
-})
-
-test('a long id moves below its row if the table is too wide', () => {
-  const id = 'i'.repeat(52)
-  const columns = {
-    name: () => 'billing',
-    node: (node: string) => (node === id ? { id } : node),
-    lever: () => ({ id: '1234abcd' }),
-  }
+  const columns = { name: () => 'billing', node: (node: string) => node, lever: () => '1234abcd' }
   expect(printTable([id, 'paris'], columns, 71).split('\n')[1]).toBe(`billing  ${id}  1234abcd`)
   expect(printTable([id, 'paris'], columns, 70).split('\n')).toEqual([
     'name     node   lever',
@@ -51,6 +24,42 @@ test('a long id moves below its row if the table is too wide', () => {
     `  node ${id}`,
     'billing  paris  1234abcd',
   ])
+})
+
+test('a column without a cell left is omitted, and moved cells keep the order of their columns', () => {
+  const [a, b, c] = ['a'.repeat(40), 'b'.repeat(50), 'c'.repeat(30)]
+  const columns = { name: () => 'billing', a: () => a, b: () => b, c: () => c }
+  expect(printTable([{}], columns, 60).split('\n')).toEqual([
+    'name     c',
+    `billing  ${c}`,
+    `  a ${a}`,
+    `  b ${b}`,
+  ])
+})
+
+test('the first cell stays in its row, unless it needs more than half of the line', () => {
+  const columns = { key: (key: string) => key, a: () => 'a'.repeat(20), b: () => 'b'.repeat(21) }
+  const [half, more] = ['k'.repeat(40), 'k'.repeat(41)]
+  expect(printTable([half], columns, 80).split('\n').slice(1)).toEqual([
+    `${half}  ${'a'.repeat(20)}`,
+    `  b ${'b'.repeat(21)}`,
+  ])
+  expect(printTable(['ada', more], columns, 80).split('\n').slice(1)).toEqual([
+    `ada  ${'a'.repeat(20)}  ${'b'.repeat(21)}`,
+    `     ${'a'.repeat(20)}  ${'b'.repeat(21)}`,
+    `  key ${more}`,
+  ])
+})
+
+test('at any width, every cell is whole and every row fits', () => {
+  const rows = [1, 7, 19, 33].map((n) => ['k'.repeat(n), 'x'.repeat(2 * n), 'y'.repeat(40 - n)])
+  const columns = { key: (row) => row[0], one: (row) => row[1], two: (row) => row[2] }
+  for (let width = 1; width <= 150; width++) {
+    const table = printTable(rows, columns, width)
+    expect(table.match(/\b(k+|x+|y+)\b/g).sort()).toEqual(rows.flat().sort())
+    for (const line of table.split('\n').filter((each) => !/^ {2}(key|one|two) \S+$/.test(each)))
+      expect(line.length).toBeLessThanOrEqual(width)
+  }
 })
 
 test.each([

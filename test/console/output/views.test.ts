@@ -24,12 +24,11 @@ test('services are shown as a table of the given width, and are still data', () 
     address: `http://${'h'.repeat(80)}`,
     registeredAt: 1e12,
   })
-  const [head, first, second, id] = lines(viewServices([instance({}), long], 120))
-  expect(head).toMatch(/^name +version +node +address +state +registered$/)
+  const [head, first, second, address] = lines(viewServices([instance({}), long], 120))
+  expect(head).toMatch(/^name +version +node +state +registered$/)
   expect(first).toMatch(/^Orders +1\.2\.0 +billing-1 +ready$/)
-  expect(second).toMatch(/^Orders +1\.2\.0 +http:\/\/h+… +ready +2001-09-09 01:46:40Z$/)
-  expect(second).toHaveLength(120)
-  expect(id).toMatch(/^ {2}node 12D3KooWx{44}$/)
+  expect(second).toMatch(/^Orders +1\.2\.0 +12D3KooWx{44} +ready +2001-09-09 01:46:40Z$/)
+  expect(address).toBe(`  address ${long.address}`)
   expect(viewServices([long], 100)[0]).toBe(long)
 })
 
