@@ -30,10 +30,10 @@ if (!existsSync(STRYKER)) {
   execFileSync('npm', ['install', ...flags, ...packages], { stdio: 'inherit' })
 }
 
-// Only simulated tests: the others are too slow to run for each mutant.
+// Only simulated tests: the others are too slow to run for each mutant. A slow simulated one runs only if it is named.
 const test = {
-  include: globs(tests, '*.test.ts'),
-  exclude: ['**/{node_modules,sockets,browser}/**', '**/*.{heap,extra}.test.ts'],
+  include: globs(tests, '!(*.heap|*.extra).test.ts'),
+  exclude: ['**/{node_modules,sockets,browser}/**'],
   setupFiles: ['no-sockets', 'fixed-seed', 'forgotten-monitors.setup'].map(
     (name) => `test/support/${name}.ts`,
   ),

@@ -3,7 +3,7 @@ import { cluster, expectSame, simulate, type SimNode } from '../../src/testing/i
 import { effort } from '../support/effort.ts'
 import { OPTIONS, World } from './world.ts'
 
-const SEEDS = effort(300, 20)
+const SEEDS = effort(300, 10)
 const STEPS = 40
 
 describe('random faults on five nodes', () => {

@@ -8,10 +8,10 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 const LONG: readonly string[] = [
   'test/hosts/drills.test.ts',
   'test/cluster/churn.heap.test.ts',
-  'test/promises/liveness.test.ts',
+  'test/promises/liveness.extra.test.ts',
   'test/promises/memory.extra.test.ts',
   'test/processes/rolling.extra.test.ts',
-  'test/transports/libp2p/contract.test.ts',
+  'test/transports/libp2p/contract.extra.test.ts',
   'test/hostile/floods.extra.test.ts',
   'test/processes/relay.extra.test.ts',
   'test/processes/stopping.extra.test.ts',

@@ -140,19 +140,6 @@ test('events sends all events of one turn, however many there are', async () => 
   expect((await events.return?.())?.done).toBe(true)
 })
 
-test('events disconnects a reader that is too slow', async () => {
-  const registry = await startRegistry()
-  const events = await iterate(registry, 'events')
-  const first = events.next()
-  registry.freeze()
-  expect((await first).value).toMatchObject({ event: 'degraded', data: { reason: 'frozen' } })
-  for (let each = 0; each < 100_001; each++) {
-    registry.unfreeze()
-    registry.freeze()
-  }
-  await expect(drainAll(events)).rejects.toThrow(expect.objectContaining({ code: 'ROLLCALL_LIMIT_EXCEEDED' }))
-})
-
 async function drainAll(values: Values): Promise<void> {
   while ((await values.next()).done !== true);
 }

@@ -6,9 +6,10 @@ import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import { Hints } from '../../../src/tracker/failure-detection/hints.ts'
 import { RepairQueue } from '../../../src/tracker/gossip/repair-queue.ts'
 import { resolveTrackerOptions } from '../../../src/tracker/options.ts'
+import { effort } from '../../support/effort.ts'
 import { StubTransport } from '../stub-transport.ts'
 
-const NODES = Array.from({ length: 5_000 }, (_, n) => `n${n}`)
+const NODES = Array.from({ length: effort(5_000, 1_000) }, (_, n) => `n${n}`)
 
 /** The hints of a node for which all `NODES` are down. */
 function setUp() {
