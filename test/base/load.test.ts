@@ -96,3 +96,44 @@ test('many are starting from the thirteenth start on, until these starts have fa
   time.ms += 2_000
   expect(load.areManyStarting).toBe(false)
 })
+
+test('one peer that is slow again and again does not lengthen the waits for others', () => {
+  const { time, load } = setUp()
+  for (let n = 0; n < 5; n++) {
+    time.ms += 1_000
+    load.observe(1_000, 'a')
+    load.observe(250, 'b')
+  }
+  expect([load.stretchFor('a'), load.stretchFor('c')]).toEqual([4, 1])
+})
+
+test('the factor can double again after half of probeTimeoutMs', () => {
+  const { time, load } = setUp()
+  load.observe(60_000)
+  time.ms += 499
+  load.observe(60_000)
+  expect(load.stretch).toBe(2)
+  time.ms += 1
+  load.observe(60_000)
+  expect(load.stretch).toBeCloseTo(4, 2)
+})
+
+test('starts count half after ten seconds', () => {
+  const { time, load } = setUp()
+  for (let n = 0; n < 40; n++) load.observeStart()
+  time.ms += 10_000
+  expect(load.stretch).toBe(3)
+})
+
+test('delays are long from the factor 2 on, and starts are no delays', () => {
+  const { load } = setUp()
+  for (let n = 0; n < 40; n++) load.observeStart()
+  load.observe(499)
+  expect(load.hasLongDelays).toBe(false)
+  load.observe(500)
+  expect(load.hasLongDelays).toBe(true)
+})
+
+test('a new node does not know its cluster', () => {
+  expect(setUp().load.knowsCluster).toBe(false)
+})
