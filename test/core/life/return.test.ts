@@ -112,3 +112,36 @@ describe('after an accepted dial, a slow connection to the node does not hide it
     expect(tell(shown, OFFERED, CONNECTED).outcome).toBe('returning: admit')
   })
 })
+
+test.each([
+  ['none of its entries', undefined],
+  ['only the entries of its earlier life', { incarnation: 0, version: 9 }],
+])('a node that has answered stays hidden if the replica has %s', (_, head) => {
+  expect(tell(RETURNING, { is: 'admitted' }).member.life.is).toBe('up')
+  expect(tell(RETURNING, { is: 'admitted' }, { held: () => head }).outcome).toBe('returning:')
+})
+
+test('a node that has answered is synced with the neighbour that delivers its beat, unless it is to send its own head and can', () => {
+  const own = tell(DEAD, { is: 'dialled', found: 'alive', purpose: 'return' }).member
+  const peerOf = (member, around) =>
+    tell(member, DELIVERED, around).effects.find((effect) => effect.do === 'sync').via
+  expect([peerOf(own, CONNECTED), peerOf(own, {}), peerOf(RETURNING, CONNECTED)]).toEqual(['b', 'c', 'c'])
+})
+
+test('in a large cluster, an offer causes a dial of a silent node, but not of one that has refused', () => {
+  const offered = (member) => tell(member, { is: 'offered', via: 'c' }, counts({ all: 8 })).effects
+  expect(offered(DEAD)).toEqual([{ do: 'hint', kind: 'late', pauseMs: DOWN_MS }])
+  expect(offered(DOWN)).toMatchObject([{ do: 'dial' }])
+})
+
+test('a beat from before the last question causes no further one', () => {
+  const after = (heardAt) => tell(asked(heard(DOWN, heardAt), NOW - 700), DELIVERED).outcome
+  expect([after(NOW - 700), after(NOW - 699)]).toEqual(['down:', 'down: ask'])
+})
+
+test('the down period that a node of an earlier release must beat for counts from the first question', () => {
+  const earlier = { isOfEarlierRelease: () => true }
+  const { member } = tell(asked(heard(DOWN, NOW), NOW - DOWN_MS), { is: 'notReached' }, earlier)
+  expect(tell(heard(member, NOW + 1), { is: 'notReached' }, earlier).outcome).toBe('returning: admit')
+  expect(tell(heard(DOWN, NOW), { is: 'notReached' }, earlier).outcome).toBe('down: challenge dial')
+})
