@@ -9,9 +9,9 @@ const RECORD: Columns<JournalRecord> = {
   text: ({ text }) => text,
 }
 
-/** Formats records as a table. */
-export const printHistory = (records: readonly JournalRecord[], width: number): string =>
-  records.length === 0 ? '(no records)' : printTable(records, RECORD, width)
+/** Formats records as a table. As in a log, each record stays on one line. */
+export const printHistory = (records: readonly JournalRecord[]): string =>
+  records.length === 0 ? '(no records)' : printTable(records, RECORD, Infinity)
 
 /** Formats the answer, then the instances of the moment, then what happened before and since. */
 export function printPastLookup(past: PastLookup, width: number): string {
@@ -21,17 +21,15 @@ export function printPastLookup(past: PastLookup, width: number): string {
   return [
     `${printable(text)}${details}.`,
     ...(explanations.length === 0 ? [] : [printExplanations(explanations, width)]),
-    ...(before.length === 0 ? [] : [`Before:\n${printHistory(before, width)}`]),
-    changes.length === 0
-      ? `Nothing has changed ${since}.`
-      : `Changes ${since}:\n${printHistory(changes, width)}`,
+    ...(before.length === 0 ? [] : [`Before:\n${printHistory(before)}`]),
+    changes.length === 0 ? `Nothing has changed ${since}.` : `Changes ${since}:\n${printHistory(changes)}`,
     ...(omitted === 0 ? [] : [`Later changes that are not shown: ${omitted}.`]),
   ].join('\n\n')
 }
 
 /** Returns plain data that the console shows as a table. */
-export const viewHistory = (records: readonly JournalRecord[], width: number): readonly JournalRecord[] =>
-  withPrinter(records, () => printHistory(records, width))
+export const viewHistory = (records: readonly JournalRecord[]): readonly JournalRecord[] =>
+  withPrinter(records, () => printHistory(records))
 
 /** Returns plain data that the console shows as `printPastLookup` does. */
 export const viewPastLookup = (past: PastLookup, width: number): PastLookup =>

@@ -4,28 +4,35 @@ import { inspect } from 'node:util'
 export type Columns<T> = Readonly<Record<string, (item: T) => string>>
 
 const GAP = '  '
+/** Stands for a cell that has moved, so that the cells after it keep their positions. */
+const BELOW = '↓'
+/** In some tables the last column is a sentence or JSON. The others leave it this much room, and the terminal wraps the rest. */
+const LAST_COLUMN_ROOM = 20
 
 /**
  * Formats a table: a line of column names, then one line per item. Empty columns are omitted. Control characters are
  * escaped.
  *
- * If a line would be longer than `width` characters, the longest cells move to lines of their own below their item. No cell
- * is cut: people copy ids and addresses, and the names of pods differ only at their end.
+ * If the table is wider than `width` characters, the longest cells move to lines of their own below their item. The first and the
+ * last column stay, so the table can still be too wide. No cell is cut: people copy ids and addresses, and the names of pods
+ * differ only at their end.
  */
 export function printTable<T>(items: readonly T[], columns: Columns<T>, width: number): string {
-  const all = Object.entries(columns).map(([name, cellOf]) => toColumn(name, items.map(cellOf)))
-  narrow(all, width)
-  const shown = all.filter((column) => widthOf(column) > 0)
+  const shown = Object.entries(columns)
+    .map(([name, cellOf]) => toColumn(name, items.map(cellOf)))
+    .filter(({ cells }) => cells.some((cell) => cell !== ''))
+  narrow(shown, width)
   const lineOf = (cellOf: (column: Column) => string): string =>
     shown
       .map((column) => pad(cellOf(column), widthOf(column)))
       .join(GAP)
       .trimEnd()
   const rows = items.map((_, at) => {
-    const moved = all.filter((column) => lengthOf(column.cells[at] ?? '') > (column.lengths.at(-1) ?? 0))
+    const cellOf = ({ cells }: Column): string => cells[at] ?? ''
+    const moved = shown.filter((column) => lengthOf(cellOf(column)) > widthOf(column))
     return [
-      lineOf((column) => (moved.includes(column) ? '' : (column.cells[at] ?? ''))),
-      ...moved.map(({ name, cells }) => `${GAP}${name} ${cells[at] ?? ''}`),
+      lineOf((column) => (moved.includes(column) ? BELOW : cellOf(column))),
+      ...moved.map((column) => `${GAP}${column.name} ${cellOf(column)}`),
     ].join('\n')
   })
   return [lineOf(({ name }) => name), ...rows].join('\n')
@@ -34,27 +41,28 @@ export function printTable<T>(items: readonly T[], columns: Columns<T>, width: n
 interface Column {
   readonly name: string
   readonly cells: readonly string[]
-  /** The different lengths of the cells that stay in their row and are not empty, in rising order. */
+  /** The different lengths of the cells that stay in their row and are longer than the name, in rising order. */
   readonly lengths: number[]
 }
 
 function toColumn(name: string, texts: readonly string[]): Column {
   const cells = texts.map(printable)
-  const lengths = [...new Set(cells.map(lengthOf))].filter((length) => length > 0).sort((a, b) => a - b)
-  return { name, cells, lengths }
+  const lengths = [...new Set(cells.map(lengthOf))].filter((length) => length > name.length)
+  return { name, cells, lengths: lengths.sort((a, b) => a - b) }
 }
 
-const widthOf = ({ name, lengths }: Column): number =>
-  lengths.length === 0 ? 0 : Math.max(name.length, lengths.at(-1) ?? 0)
+const widthOf = ({ name, lengths }: Column): number => lengths.at(-1) ?? name.length
 
-const totalWidth = (columns: readonly Column[]): number =>
-  columns.reduce((sum, each) => sum + (widthOf(each) > 0 ? widthOf(each) + GAP.length : 0), -GAP.length)
+function neededWidth(columns: readonly Column[]): number {
+  const widths = columns.map(widthOf)
+  const last = Math.min(widths.pop() ?? 0, LAST_COLUMN_ROOM)
+  return widths.reduce((sum, each) => sum + each + GAP.length, last)
+}
 
-/** Takes the longest cells out of their rows, until a line has at most `width` characters. */
+/** Takes the longest cells out of their rows, until the table needs at most `width` characters. */
 function narrow(columns: readonly Column[], width: number): void {
-  while (totalWidth(columns) > width) {
-    // The first cell names the row. It moves only if it would leave the others less than half of the line.
-    const movable = columns.filter((each, at) => widthOf(each) > (at === 0 ? width / 2 : 0))
+  while (neededWidth(columns) > width) {
+    const movable = columns.slice(1, -1).filter(({ lengths }) => lengths.length > 0)
     const [widest] = movable.sort((a, b) => widthOf(b) - widthOf(a))
     if (widest === undefined) return
     widest.lengths.pop()

@@ -105,7 +105,7 @@ export class ReplCommands {
       why: (name: string, requirement?: string, options: WithMoment<WhyOptions, 'at'> = {}): PastLookup =>
         viewPastLookup(registry.why(name, requirement, { ...options, at: msOf(options.at) }), output.width),
       history: (name?: string, options: WithMoment<HistoryOptions, 'since'> = {}): readonly JournalRecord[] =>
-        viewHistory(registry.history(name, { ...options, since: msOf(options.since) }), output.width),
+        viewHistory(registry.history(name, { ...options, since: msOf(options.since) })),
       watch: (name: string, requirement?: string, options?: WatchOptions): void =>
         this.#watch(registry, name, requirement, options),
       levers: () => viewLevers(registry.levers.list(), output.width),

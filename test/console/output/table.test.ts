@@ -20,44 +20,39 @@ test('only the longest cells move below their row, and only if the table is too 
   expect(printTable([id, 'paris'], columns, 71).split('\n')[1]).toBe(`billing  ${id}  1234abcd`)
   expect(printTable([id, 'paris'], columns, 70).split('\n')).toEqual([
     'name     node   lever',
-    'billing         1234abcd',
+    'billing  ↓      1234abcd',
     `  node ${id}`,
     'billing  paris  1234abcd',
   ])
 })
 
-test('a column without a cell left is omitted, and moved cells keep the order of their columns', () => {
+test('moved cells keep the order of their columns, and the other cells their positions', () => {
   const [a, b, c] = ['a'.repeat(40), 'b'.repeat(50), 'c'.repeat(30)]
-  const columns = { name: () => 'billing', a: () => a, b: () => b, c: () => c }
+  const columns = { name: () => 'billing', a: () => a, b: () => b, c: () => c, last: () => 'up' }
   expect(printTable([{}], columns, 60).split('\n')).toEqual([
-    'name     c',
-    `billing  ${c}`,
+    `name     a  b  ${'c'.padEnd(30)}  last`,
+    `billing  ↓  ↓  ${c}  up`,
     `  a ${a}`,
     `  b ${b}`,
   ])
 })
 
-test('the first cell stays in its row, unless it needs more than half of the line', () => {
-  const columns = { key: (key: string) => key, a: () => 'a'.repeat(20), b: () => 'b'.repeat(21) }
-  const [half, more] = ['k'.repeat(40), 'k'.repeat(41)]
-  expect(printTable([half], columns, 80).split('\n').slice(1)).toEqual([
-    `${half}  ${'a'.repeat(20)}`,
-    `  b ${'b'.repeat(21)}`,
-  ])
-  expect(printTable(['ada', more], columns, 80).split('\n').slice(1)).toEqual([
-    `ada  ${'a'.repeat(20)}  ${'b'.repeat(21)}`,
-    `     ${'a'.repeat(20)}  ${'b'.repeat(21)}`,
-    `  key ${more}`,
-  ])
+test('the first and the last cell stay in their row, and a long last one needs only 20 characters', () => {
+  const [key, node, text] = ['k'.repeat(36), 'n'.repeat(20), 't'.repeat(100)]
+  const columns = { key: () => key, node: () => node, state: () => 'ready', text: () => text }
+  const rowsAt = (width: number) => printTable([{}], columns, width).split('\n').slice(1)
+  expect(rowsAt(87)).toEqual([`${key}  ${node}  ready  ${text}`])
+  for (const width of [86, 1])
+    expect(rowsAt(width)).toEqual([`${key}  ↓     ready  ${text}`, `  node ${node}`])
 })
 
 test('at any width, every cell is whole and every row fits', () => {
-  const rows = [1, 7, 19, 33].map((n) => ['k'.repeat(n), 'x'.repeat(2 * n), 'y'.repeat(40 - n)])
-  const columns = { key: (row) => row[0], one: (row) => row[1], two: (row) => row[2] }
-  for (let width = 1; width <= 150; width++) {
+  const rows = [1, 7, 19, 33].map((n) => ['k', 'x'.repeat(2 * n), 'y'.repeat(40 - n), 'z'])
+  const columns = { key: (row) => row[0], one: (row) => row[1], two: (row) => row[2], end: (row) => row[3] }
+  for (let width = 'key  one  two  end'.length; width <= 150; width++) {
     const table = printTable(rows, columns, width)
-    expect(table.match(/\b(k+|x+|y+)\b/g).sort()).toEqual(rows.flat().sort())
-    for (const line of table.split('\n').filter((each) => !/^ {2}(key|one|two) \S+$/.test(each)))
+    expect(table.match(/\b(k|x+|y+|z)\b/g).sort()).toEqual(rows.flat().sort())
+    for (const line of table.split('\n').filter((each) => !each.startsWith(' ')))
       expect(line.length).toBeLessThanOrEqual(width)
   }
 })

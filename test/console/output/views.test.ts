@@ -25,9 +25,9 @@ test('services are shown as a table of the given width, and are still data', () 
     registeredAt: 1e12,
   })
   const [head, first, second, address] = lines(viewServices([instance({}), long], 120))
-  expect(head).toMatch(/^name +version +node +state +registered$/)
+  expect(head).toMatch(/^name +version +node +address +state +registered$/)
   expect(first).toMatch(/^Orders +1\.2\.0 +billing-1 +ready$/)
-  expect(second).toMatch(/^Orders +1\.2\.0 +12D3KooWx{44} +ready +2001-09-09 01:46:40Z$/)
+  expect(second).toMatch(/^Orders +1\.2\.0 +12D3KooWx{44} +↓ +ready +2001-09-09 01:46:40Z$/)
   expect(address).toBe(`  address ${long.address}`)
   expect(viewServices([long], 100)[0]).toBe(long)
 })
@@ -96,8 +96,8 @@ test('nodes fit a terminal of 80 columns, with their whole name, address and id'
   const [id, address] = ['12D3KooW'.padEnd(52, 'x'), '/ip4/192.168.100.7/tcp/40123']
   const node = { id, name: 'billing-1', self: true, addresses: [address], entries: 2, silentMs: 0 }
   expect(lines(viewNodes([node as never], 80))).toEqual([
-    'name       status  address                       entries  silent',
-    `billing-1  here    ${address}  2        0.0 s`,
+    'name       node  status  address                       entries  silent',
+    `billing-1  ↓     here    ${address}  2        0.0 s`,
     `  node ${id}`,
   ])
 })
