@@ -80,3 +80,18 @@ test('after an isolation, a server is authoritative only when the users of the o
     await net.until('it is authoritative', 60_000, () => namesOf(site).includes('a'))
     expect(net.clock.now() - endedAt).toBeGreaterThan(33_000)
   }))
+
+test('a node that flaps does not take the authority away while it answers, nor does one that is down', () =>
+  withSite(4, { flapLimit: 1, flapWindowMs: 3_600_000 }, async (site) => {
+    const { net, nodes } = site
+    for (let downs = 0; downs < 2; downs++) {
+      net.isolate(nodes[2])
+      await net.run(SETTLED_MS)
+      net.heal()
+      await net.run(SETTLED_MS)
+    }
+    net.isolate(nodes[3])
+    await net.run(SETTLED_MS)
+    expect(nodes[0].tracker.nodes().find(({ id }) => id === nodes[2].id).suspicion).toBe('flapping')
+    expect(namesOf(site)).toEqual(['a'])
+  }))

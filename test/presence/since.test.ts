@@ -148,3 +148,51 @@ test('the last server that closes keeps the time of a user who is in the grace',
     await net.settle(nodes[0].close())
     expect([errorOf(site, 'left', leftAt), errorOf(site, 'connected', leftAt + 4_000)]).toEqual([0, 0])
   }))
+
+test('a leave during a pause of the only listener counts from the start of the pause', () =>
+  withSite(2, { flush: 'eager' }, async (site) => {
+    const { net, nodes, presences, enter, now } = site
+    presences.get(nodes[1]).removeAllListeners('status')
+    const tab = enter(nodes[1], 'ada')
+    await net.run(SETTLED_MS)
+    const pausedAt = now()
+    nodes[0].stall(20_000)
+    await net.run(5_000)
+    tab.close()
+    await net.run(SETTLED_MS)
+    expect(errorOf(site, 'ada', pausedAt)).toBeLessThan(300)
+  }))
+
+test('a new server learns of a user in the grace when the reporter and its deputy close together', () =>
+  withSite(2, { flush: 'eager', graceMs: 20_000 }, async (site) => {
+    const { net, nodes, serve, enter, now } = site
+    const tab = enter(nodes[0], 'ada')
+    await net.run(SETTLED_MS)
+    const leftAt = now()
+    tab.close()
+    await net.run(1_000)
+    serve(await SimNode.start({ net, name: 'new', join: [nodes[0].address], flush: 'eager' }))
+    await net.run(5_000)
+    await net.settle(Promise.all(nodes.map((node) => node.close())))
+    await net.run(SETTLED_MS)
+    expect(errorOf(site, 'ada', leftAt)).toBeLessThan(100)
+  }))
+
+test('the reminders of a leave during a split come to an end', () =>
+  withSite(3, { flush: 'eager' }, async (site) => {
+    const { net, nodes, enter } = site
+    await net.run(SETTLED_MS)
+    net.isolate(nodes[2])
+    await net.run(10_000)
+    const tab = enter(nodes[2], 'ada')
+    await net.run(SETTLED_MS)
+    tab.close()
+    await net.run(5_000)
+    net.heal()
+    await net.run(3 * SETTLED_MS)
+    expect(statusesOf(site, 'ada', false).length).toBeGreaterThan(1)
+    const writes = () => nodes.map(({ id, tracker }) => tracker.progress.headOf(id).version)
+    const before = writes()
+    await net.run(2 * SETTLED_MS)
+    expect(writes()).toEqual(before)
+  }))

@@ -1,0 +1,42 @@
+import { expect, test } from 'vitest'
+import { DroppedKeys } from '../../src/presence/dropped-keys.ts'
+import { VirtualClock } from '../../src/testing/virtual-clock.ts'
+
+const entryOf = (key, node = 'b') => ({ topic: 'room', key, node, meta: { status: 'here' } })
+
+/** A full node, which lacks the entries of b. The grace is 1 s. */
+function setUp() {
+  const clock = new VirtualClock()
+  const [lacking, known] = [new Set(['b']), []]
+  const tracker = { clock, progress: { lacksEntriesOf: (node) => lacking.has(node) } }
+  const dropped = new DroppedKeys(tracker, 1_000, ({ key }) => known.push(key))
+  return { clock, dropped, lacking, known }
+}
+
+test('a key counts as dropped only if the node lacks the entries of its owner, and only until it joins again', () => {
+  const { dropped } = setUp()
+  const entries = [entryOf('ada'), entryOf('bob'), entryOf('eve', 'c')]
+  for (const entry of entries) dropped.noteLeave(entry)
+  dropped.noteJoin(entryOf('bob'))
+  expect(entries.map((entry) => dropped.has(entry))).toEqual([true, false, false])
+})
+
+test('a dropped key is known a whole grace after the node has the entries again', async () => {
+  const { clock, dropped, lacking, known } = setUp()
+  dropped.noteLeave(entryOf('ada'))
+  await clock.advance(999)
+  lacking.clear()
+  await clock.advance(1_000)
+  expect(known).toEqual([])
+  await clock.advance(1)
+  expect([known, dropped.all()]).toEqual([['ada'], []])
+})
+
+test('after close, no key is reported', async () => {
+  const { clock, dropped, lacking, known } = setUp()
+  dropped.noteLeave(entryOf('ada'))
+  lacking.clear()
+  dropped.close()
+  await clock.advance(10_000)
+  expect([known, dropped.all()]).toEqual([[], []])
+})
