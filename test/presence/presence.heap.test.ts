@@ -32,3 +32,19 @@ test('nothing stays of rooms that have become empty', () =>
     expect(await heapGrowth(LIMIT, visitRooms)).toBeLessThan(LIMIT)
     server.close()
   }))
+
+test('nothing stays of users whose status has been reported', () =>
+  simulate({ seed: 1, record: [] }, async (net) => {
+    const [node] = await cluster(1, { net, maxLogWrites: 100 })
+    const presence = createPresence(node.tracker).on('status', () => undefined)
+    let users = 0
+    const comeAndGo = async () => {
+      const tab = new Monitor()
+      for (let n = 0; n < ROOMS; n++) presence.track(tab, 'room', `user-${users++}`)
+      await net.run(2_000)
+      tab.close()
+      await net.run(80_000)
+    }
+    await comeAndGo()
+    expect(await heapGrowth(LIMIT, comeAndGo)).toBeLessThan(LIMIT)
+  }))

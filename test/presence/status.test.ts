@@ -318,3 +318,16 @@ test('another server goes on when the reporter stops listening', () =>
     expect(table.writes).toEqual(['ada online', 'ada offline'])
     tab.close()
   }))
+
+test('the next reporter corrects a user who moved to it, and whom the last one reported as offline', () =>
+  withSite(3, {}, async ({ net, nodes, table, presences, enter }) => {
+    const tab = enter(nodes[2], 'ada')
+    await net.run(SETTLED_MS)
+    enter(nodes[1], 'ada')
+    tab.close()
+    nodes[2].tracker.flush()
+    await net.until('the leave is reported', 100, () => table.writes.includes('ada offline'))
+    presences.get(nodes[0]).removeAllListeners('status')
+    await net.run(SETTLED_MS)
+    expect(table.wrong(['ada'])).toEqual([])
+  }))
