@@ -54,6 +54,13 @@ test('two nodes get a challenge each, and three share one beat request', async (
   expect([await challenge(['b', 'c', 'd']), world.requests]).toEqual([['all'], 1])
 })
 
+test('a challenge calls no roll, which would make every node send a beat', async () => {
+  const { clock, challenges, world } = setUp({ b: DOWN })
+  challenges.send('b')
+  await clock.advance(500)
+  expect(world.sent).toMatchObject([{ kind: 'hint', node: 'b', rollCall: false }])
+})
+
 test('a node that has returned or was purged gets none', async () => {
   expect(await setUp({ b: { is: 'up' } }).challenge(['b', 'purged'])).toEqual([])
 })
