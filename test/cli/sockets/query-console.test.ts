@@ -69,12 +69,14 @@ describe('services', () => {
     })
   })
 
-  test('the table is as wide as the terminal, and whole without one; column names are bold if the terminal has colours', async () => {
+  test('the table fits the terminal, and has one line for each row without one; column names are bold if the terminal has colours', async () => {
     const { registry, socket } = await open()
     registry.register({ name: 'N'.repeat(60), version: '1.2.0', address: `http://${'h'.repeat(60)}` })
     const widthOf = ({ out }: { out: string }): number => linesOf(out)[1]!.length
     expect(widthOf(await runCommand(['services', ...socket]))).toBe(178)
-    expect(widthOf(await runCommand(['services', ...socket], { columns: 120, colours: false }))).toBe(120)
+    const narrow = await runCommand(['services', ...socket], { columns: 120, colours: false })
+    expect(widthOf(narrow)).toBeLessThanOrEqual(120)
+    expect(linesOf(narrow.out)[2]).toBe(`  address http://${'h'.repeat(60)}`)
     const coloured = await runCommand(['services', ...socket], { columns: 120, colours: true })
     expect(coloured.out.replaceAll('\x1b', '^')).toMatch(/^\^\[1mname .*\^\[22m\nN/)
     for (const terminal of [undefined, { columns: 120, colours: false }]) {

@@ -55,7 +55,7 @@ describe.skipIf(isProgramMissing('python3', 'skipping the tests of the command i
     test('tables have the current width of the terminal', async () => {
       const run = await openSession((await startConsoleProcess()).path)
       run.type(
-        "registry.register({ name: 'N'.repeat(60), version: '1.0.0', address: 'http://' + 'h'.repeat(60) }), 0\r",
+        "registry.register({ name: 'N'.repeat(20), version: '1.0.0', address: 'http://' + 'h'.repeat(60) }), 0\r",
       )
       await untilShown(run, /\s0\s+billing-1> $/)
       const width = (): number =>
@@ -66,13 +66,14 @@ describe.skipIf(isProgramMissing('python3', 'skipping the tests of the command i
             .map((line) => line.length),
         )
       run.type('services()\r')
-      await waitFor(() => expect(width()).toBe(100))
+      // The address is below its row.
+      await waitFor(() => expect(width()).toBe(78))
       run.type('\0resize 140 30\0')
       // The command is repeated, because nothing shows when the console has received the new size.
       await waitFor(
         () => {
           run.type('services()\r')
-          expect(width()).toBe(140)
+          expect(width()).toBe(138)
         },
         { interval: 100 },
       )
