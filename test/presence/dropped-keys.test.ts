@@ -2,14 +2,14 @@ import { expect, test } from 'vitest'
 import { DroppedKeys } from '../../src/presence/dropped-keys.ts'
 import { VirtualClock } from '../../src/testing/virtual-clock.ts'
 
-const entryOf = (key, node = 'b') => ({ topic: 'room', key, node, meta: { status: 'here' } })
+const entryOf = (key: string, node = 'b') => ({ topic: 'room', key, node, meta: { status: 'here' } })
 
 /** A full node, which lacks the entries of b. The grace is 1 s. */
 function setUp() {
   const clock = new VirtualClock()
   const [lacking, known] = [new Set(['b']), []]
-  const tracker = { clock, progress: { lacksEntriesOf: (node) => lacking.has(node) } }
-  const dropped = new DroppedKeys(tracker, 1_000, ({ key }) => known.push(key))
+  const tracker = { clock, progress: { lacksEntriesOf: (node: string) => lacking.has(node) } }
+  const dropped = new DroppedKeys(tracker as never, 1_000, ({ key }) => known.push(key))
   return { clock, dropped, lacking, known }
 }
 

@@ -12,10 +12,10 @@ function setUp() {
     thaw: world.thaw,
     silenceOf: () => 5_000,
     options: { broadcastPeriodMs: 1_500 },
-  })
+  } as never)
   times.came(ADA)
   world.now = 100_000
-  const leave = (reason) => {
+  const leave = (reason?: string) => {
     times.apply({ node: 'b', joins: [], leaves: [ADA], reason })
     return times.leftAt(ADA)
   }

@@ -48,7 +48,12 @@ test('the first and the last cell stay in their row, and a long last one needs o
 
 test('at any width, every cell is whole and every row fits', () => {
   const rows = [1, 7, 19, 33].map((n) => ['k', 'x'.repeat(2 * n), 'y'.repeat(40 - n), 'z'])
-  const columns = { key: (row) => row[0], one: (row) => row[1], two: (row) => row[2], end: (row) => row[3] }
+  const columns: Columns<string[]> = {
+    key: (row) => row[0],
+    one: (row) => row[1],
+    two: (row) => row[2],
+    end: (row) => row[3],
+  }
   for (let width = 'key  one  two  end'.length; width <= 150; width++) {
     const table = printTable(rows, columns, width)
     expect(table.match(/\b(k|x+|y+|z)\b/g).sort()).toEqual(rows.flat().sort())

@@ -123,19 +123,19 @@ test.each([
 
 test('a node that has answered is synced with the neighbour that delivers its beat, unless it is to send its own head and can', () => {
   const own = tell(DEAD, { is: 'dialled', found: 'alive', purpose: 'return' }).member
-  const peerOf = (member, around) =>
+  const peerOf = (member: Member, around: object) =>
     tell(member, DELIVERED, around).effects.find((effect) => effect.do === 'sync').via
   expect([peerOf(own, CONNECTED), peerOf(own, {}), peerOf(RETURNING, CONNECTED)]).toEqual(['b', 'c', 'c'])
 })
 
 test('in a large cluster, an offer causes a dial of a silent node, but not of one that has refused', () => {
-  const offered = (member) => tell(member, { is: 'offered', via: 'c' }, counts({ all: 8 })).effects
+  const offered = (member: Member) => tell(member, { is: 'offered', via: 'c' }, counts({ all: 8 })).effects
   expect(offered(DEAD)).toEqual([{ do: 'hint', kind: 'late', pauseMs: DOWN_MS }])
   expect(offered(DOWN)).toMatchObject([{ do: 'dial' }])
 })
 
 test('a beat from before the last question causes no further one', () => {
-  const after = (heardAt) => tell(asked(heard(DOWN, heardAt), NOW - 700), DELIVERED).outcome
+  const after = (heardAt: number) => tell(asked(heard(DOWN, heardAt), NOW - 700), DELIVERED).outcome
   expect([after(NOW - 700), after(NOW - 699)]).toEqual(['down:', 'down: ask'])
 })
 

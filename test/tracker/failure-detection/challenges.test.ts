@@ -10,28 +10,24 @@ import { StubTransport } from '../stub-transport.ts'
 const DOWN = { is: 'down', since: 0 }
 
 /** A node in a cluster of 50. The node `old` is of an earlier release. */
-function setUp(lives = {}) {
+function setUp(lives: Record<string, object> = {}) {
   const clock = new VirtualClock()
   const transport = new StubTransport('a')
   const options = resolveTrackerOptions({ transport, clock, random: new SeededRandom(1) })
-  const world = { load: { ...NO_LOAD }, sent: [], answers: [], requests: 0 }
-  const get = (node) => lives[node] && { node, life: lives[node], lastBeat: { incarnation: 1 } }
-  const challenges = new Challenges(
-    options,
-    { size: 50, get },
-    {
-      load: world.load,
-      queue: new RepairQueue(options),
-      broadcaster: {
-        send: (bytes) => world.sent.push(decodeGossip(bytes, options)),
-        answerChallenge: (challenge, delayMs, kind) => world.answers.push({ challenge, delayMs, kind }),
-      },
-      isOfEarlierRelease: (node) => node === 'old',
-      requested: () => world.requests++,
+  const world = { load: { ...NO_LOAD }, sent: [] as { node?: string }[], answers: [], requests: 0 }
+  const get = (node: string) => lives[node] && { node, life: lives[node], lastBeat: { incarnation: 1 } }
+  const challenges = new Challenges(options, { size: 50, get } as never, {
+    load: world.load,
+    queue: new RepairQueue(options),
+    broadcaster: {
+      send: (bytes) => world.sent.push(decodeGossip(bytes, options)),
+      answerChallenge: (challenge, delayMs, kind) => world.answers.push({ challenge, delayMs, kind }),
     },
-  )
+    isOfEarlierRelease: (node) => node === 'old',
+    requested: () => world.requests++,
+  })
   /** Returns the node of each hint that is sent, and `all` for a beat request. */
-  const challenge = async (nodes, forMs = 500) => {
+  const challenge = async (nodes: string[], forMs = 500) => {
     for (const node of nodes) challenges.send(node)
     await clock.advance(forMs)
     return world.sent.splice(0).map((message) => message.node ?? 'all')

@@ -5,8 +5,7 @@ import { Redials } from '../../../src/tracker/failure-detection/redials.ts'
 /** The neighbour b was heard at 1 s, and goes down after a silence of 30 s. A dial takes 2 s. */
 async function setUp(nowMs = 15_000) {
   const clock = new VirtualClock()
-  const load = { hasLongDelays: false }
-  const world = { heardAt: 1_000, answers: true, load, dialledAt: [], broken: [] }
+  const world = { heardAt: 1_000, answers: true, hasLongDelays: false, dialledAt: [], broken: [] }
   const dialAgain = () => {
     world.dialledAt.push(clock.now())
     return new Promise((resolve) => clock.setTimer(() => resolve(world.answers), 2_000))
@@ -14,7 +13,7 @@ async function setUp(nowMs = 15_000) {
   const redials = new Redials(
     { clock, probeTimeoutMs: 1_000, transport: { dialAgain } },
     {
-      load,
+      load: world as never,
       downPeriodOf: () => 30_000,
       heardAt: () => world.heardAt,
       broken: (peer) => world.broken.push(peer),
@@ -44,24 +43,24 @@ test('after a pause of this node, the probe gets half of its time-out before the
 })
 
 test.each([
-  ['the neighbour is heard', (world) => (world.heardAt = 15_000)],
-  ['this node is slow', (world) => (world.load.hasLongDelays = true)],
+  ['the neighbour is heard', { heardAt: 15_000 }],
+  ['this node is slow', { hasLongDelays: true }],
 ])('there is no dial if %s', async (_, change) => {
   const { clock, redials, world } = await setUp()
   redials.plan('b', 4_000)
-  change(world)
+  Object.assign(world, change)
   await clock.advance(4_000)
   expect(world.dialledAt).toEqual([])
 })
 
 test.each([
-  ['the neighbour does not answer the dial either', (world) => (world.answers = false)],
-  ['the neighbour is heard during the dial', (world) => (world.heardAt = 16_500)],
+  ['the neighbour does not answer the dial either', { answers: false }],
+  ['the neighbour is heard during the dial', { heardAt: 16_500 }],
 ])('the old connection stays if %s', async (_, change) => {
   const { clock, redials, world } = await setUp()
   redials.plan('b', 4_000)
   await clock.advance(1_500)
-  change(world)
+  Object.assign(world, change)
   await clock.advance(4_000)
   expect([world.dialledAt, world.broken]).toEqual([[16_000], []])
 })
