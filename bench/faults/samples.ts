@@ -27,7 +27,7 @@ const ROWS = {
   'cut off, down': ['… or stays unreachable', 'its services are removed, reason `silent`'],
   'cut off, up': [
     '… and is reachable again after that',
-    'its services return with the next dial, after at most `maxBackoffMs`',
+    'its services return with the next dial, which comes within `maxBackoffMs`',
   ],
 } as const satisfies Readonly<Record<string, readonly [event: string, seen: string]>>
 
