@@ -13,9 +13,9 @@ const LAST_COLUMN_ROOM = 20
  * Formats a table: a line of column names, then one line per item. Empty columns are omitted. Control characters are
  * escaped.
  *
- * If the table is wider than `width` characters, the longest cells move to lines of their own below their item. The first and the
- * last column stay, so the table can still be too wide. No cell is cut: people copy ids and addresses, and the names of pods
- * differ only at their end.
+ * If the table is wider than `width` characters, the longest cells move to lines of their own below their item. The last column
+ * stays, so the table can still be too wide. No cell is cut: people copy ids and addresses, and the names of pods differ only
+ * at their end.
  */
 export function printTable<T>(items: readonly T[], columns: Columns<T>, width: number): string {
   const shown = Object.entries(columns)
@@ -62,8 +62,8 @@ function neededWidth(columns: readonly Column[]): number {
 /** Takes the longest cells out of their rows, until the table needs at most `width` characters. */
 function narrow(columns: readonly Column[], width: number): void {
   while (neededWidth(columns) > width) {
-    const movable = columns.slice(1, -1).filter(({ lengths }) => lengths.length > 0)
-    const [widest] = movable.sort((a, b) => widthOf(b) - widthOf(a))
+    const movable = columns.slice(0, -1).filter(({ lengths }) => lengths.length > 0)
+    const widest = movable.sort((a, b) => widthOf(a) - widthOf(b)).at(-1)
     if (widest === undefined) return
     widest.lengths.pop()
   }

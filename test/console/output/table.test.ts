@@ -37,17 +37,27 @@ test('moved cells keep the order of their columns, and the other cells their pos
   ])
 })
 
-test('the first and the last cell stay in their row, and a long last one needs only 20 characters', () => {
-  const [key, node, text] = ['k'.repeat(36), 'n'.repeat(20), 't'.repeat(100)]
-  const columns = { key: () => key, node: () => node, state: () => 'ready', text: () => text }
+test('the last cell stays in its row, and needs only 20 characters however long it is', () => {
+  const [node, text] = ['n'.repeat(20), 't'.repeat(100)]
+  const columns = { key: () => 'ada', node: () => node, text: () => text }
   const rowsAt = (width: number) => printTable([{}], columns, width).split('\n').slice(1)
-  expect(rowsAt(87)).toEqual([`${key}  ${node}  ready  ${text}`])
-  for (const width of [86, 1])
-    expect(rowsAt(width)).toEqual([`${key}  ↓     ready  ${text}`, `  node ${node}`])
+  expect(rowsAt(47)).toEqual([`ada  ${node}  ${text}`])
+  for (const width of [46, 1]) expect(rowsAt(width)).toEqual([`ada  ↓     ${text}`, `  node ${node}`])
+})
+
+test('one long name changes only its own row', () => {
+  const long = 'opentelemetry.proto.collector.trace.v1.TraceService'
+  const columns = { name: (name: string) => name, address: () => '10.0.0.9:4317', state: () => 'ready' }
+  expect(printTable(['Billing', long], columns, 60).split('\n')).toEqual([
+    'name     address        state',
+    'Billing  10.0.0.9:4317  ready',
+    '↓        10.0.0.9:4317  ready',
+    `  name ${long}`,
+  ])
 })
 
 test('at any width, every cell is whole and every row fits', () => {
-  const rows = [1, 7, 19, 33].map((n) => ['k', 'x'.repeat(2 * n), 'y'.repeat(40 - n), 'z'])
+  const rows = [1, 7, 19, 33].map((n) => ['k'.repeat(n), 'x'.repeat(2 * n), 'y'.repeat(40 - n), 'z'])
   const columns: Columns<string[]> = {
     key: (row) => row[0],
     one: (row) => row[1],
@@ -56,7 +66,7 @@ test('at any width, every cell is whole and every row fits', () => {
   }
   for (let width = 'key  one  two  end'.length; width <= 150; width++) {
     const table = printTable(rows, columns, width)
-    expect(table.match(/\b(k|x+|y+|z)\b/g).sort()).toEqual(rows.flat().sort())
+    expect(table.match(/\b(k+|x+|y+|z)\b/g).sort()).toEqual(rows.flat().sort())
     for (const line of table.split('\n').filter((each) => !each.startsWith(' ')))
       expect(line.length).toBeLessThanOrEqual(width)
   }
