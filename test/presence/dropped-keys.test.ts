@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { DroppedKeys } from '../../src/presence/dropped-keys.ts'
 import { VirtualClock } from '../../src/testing/virtual-clock.ts'
 
@@ -30,6 +30,17 @@ test('a dropped key is known a whole grace after the node has the entries again'
   expect(known).toEqual([])
   await clock.advance(1)
   expect([known, dropped.all()]).toEqual([['ada'], []])
+})
+
+test('when every dropped key is known, no timer wakes the node any more', async () => {
+  const { clock, dropped, lacking } = setUp()
+  dropped.noteLeave(entryOf('ada'))
+  expect(dropped.all()).toMatchObject([{ key: 'ada' }])
+  lacking.clear()
+  await clock.advance(2_000)
+  const setTimer = vi.spyOn(clock, 'setTimer')
+  await clock.advance(10_000)
+  expect(setTimer).not.toHaveBeenCalled()
 })
 
 test('after close, no key is reported', async () => {
