@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { Completeness } from '../../src/presence/status/completeness.ts'
 import { SimNode } from '../../src/testing/index.ts'
 import { SETTLED_MS, withSite, type Site } from './status-site.ts'
 
@@ -95,3 +96,17 @@ test('a node that flaps does not take the authority away while it answers, nor d
     expect(nodes[0].tracker.nodes().find(({ id }) => id === nodes[2].id).suspicion).toBe('flapping')
     expect(namesOf(site)).toEqual(['a'])
   }))
+
+test.each([
+  ['up', false],
+  ['down', true],
+])('with missing writes of a node that is %s, this node counts as complete: %s', (status, isComplete) => {
+  const tracker = {
+    isolated: false,
+    progress: { isFull: () => false },
+    catchingUp: { isJoining: false },
+    thaw: { isBehind: false },
+    diagnostics: () => ({ alone: false, nodes: [{ status, behind: true, suspicion: null }] }),
+  }
+  expect(new Completeness(tracker as never, 0).isComplete).toBe(isComplete)
+})

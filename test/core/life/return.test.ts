@@ -134,6 +134,10 @@ test('in a large cluster, an offer causes a dial of a silent node, but not of on
   expect(offered(DOWN)).toMatchObject([{ do: 'dial' }])
 })
 
+test('in a small cluster, an offer also causes a dial of a node that has refused', () => {
+  expect(tell(DEAD, { is: 'offered', via: 'c' }, counts({ all: 7 })).effects).toMatchObject([{ do: 'dial' }])
+})
+
 test('a beat from before the last question causes no further one', () => {
   const after = (heardAt: number) => tell(asked(heard(DOWN, heardAt), NOW - 700), DELIVERED).outcome
   expect([after(NOW - 700), after(NOW - 699)]).toEqual(['down:', 'down: ask'])
