@@ -6,8 +6,8 @@ import { setTimeout } from 'node:timers/promises'
 import { lacksHistory } from '../../test/released/project.ts'
 import { buildEntry, startBuilt, startMoleculer } from './nodes.ts'
 
-/** The last release, 0.4.0. */
-const RELEASE = '1eb0fab1'
+/** The last release, 0.5.0. */
+const RELEASE = '74b88497'
 const SECRET = { secret: 'the secret of this benchmark' }
 /** Each question costs CPU that the nodes need. */
 const POLL_MS = 250
