@@ -14,7 +14,7 @@ import type { RefusalListener } from './problem-reports.ts'
 import { checkAllowedTopics } from './stack/internals/gossip-settings.ts'
 import { warnOfMissingFields } from './stack/internals/missing-fields.ts'
 import type { Libp2pNode } from './stack/libp2p-node.ts'
-import { providePromiseWithResolvers } from './stack/polyfill.ts'
+import { providePromiseWithResolvers, refuseFrozenIntrinsics } from './stack/polyfill.ts'
 import { checkStack } from './stack/stack-check.ts'
 import { Libp2pTransport } from './transport.ts'
 
@@ -30,7 +30,7 @@ export interface ReloadableTransport extends Transport {
 /**
  * Creates the default transport. It builds its own libp2p node: TCP, encrypted and authenticated, with signed gossip.
  *
- * Rejects with `ROLLCALL_INVALID_OPTION`, `ROLLCALL_INVALID_ADDRESS` or `ROLLCALL_IDENTITY_FILE`.
+ * Rejects with `ROLLCALL_INVALID_OPTION`, `ROLLCALL_INVALID_ADDRESS`, `ROLLCALL_IDENTITY_FILE` or `ROLLCALL_START_FAILED`.
  *
  * @example
  * ```ts
@@ -42,6 +42,7 @@ export async function libp2pTransport(options: Libp2pTransportOptions = {}): Pro
   const mesh = resolveMeshOptions(options)
   const nodeOptions = resolveNodeOptions(options)
   await checkStateFile(mesh, nodeOptions.identityFile)
+  refuseFrozenIntrinsics()
   providePromiseWithResolvers()
   // Imported here, because libp2p needs the polyfill above. Users of `fromLibp2p` never load this module.
   const { createDefaultNode } = await import('./default-node.ts')

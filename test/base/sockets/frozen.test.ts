@@ -1,0 +1,33 @@
+import { expect, test } from 'vitest'
+import { runProgram } from './program.ts'
+
+test('a program that freezes Promise itself starts, if that has withResolvers', async () => {
+  const source = `import { createRegistry } from 'rollcall'
+    const start = () => createRegistry().then(() => 'started', ({ code }) => code)
+    console.log(await start())
+    Object.freeze(Promise)
+    console.log(await start())
+    process.exit()`
+  expect((await runProgram(source)).lines).toEqual(['started', 'started'])
+})
+
+test('without withResolvers, a frozen Promise gives a coded error', async () => {
+  const source = `import { createRegistry } from 'rollcall'
+    delete Promise.withResolvers
+    Object.freeze(Promise)
+    await createRegistry().catch(({ code }) => console.log(code))
+    process.exit()`
+  expect((await runProgram(source)).lines).toEqual(['ROLLCALL_START_FAILED'])
+})
+
+test('under --frozen-intrinsics, the start names the flag, and a memory transport works', async () => {
+  const source = `import { createRegistry } from 'rollcall'
+    import { MemoryNetwork, memoryTransport } from 'rollcall/testing'
+    await createRegistry().catch(({ code, message }) => console.log(code, message))
+    const registry = await createRegistry({ transport: memoryTransport(new MemoryNetwork()) })
+    registry.register({ name: 'Billing', version: '1.0.0' })
+    console.log(registry.lookupAll('Billing').length)
+    process.exit()`
+  const { lines } = await runProgram(source, ['env', 'NODE_OPTIONS=--no-warnings --frozen-intrinsics'])
+  expect(lines).toEqual([expect.stringMatching(/^ROLLCALL_START_FAILED .* --frozen-intrinsics/), '1'])
+})
