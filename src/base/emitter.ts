@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events'
 import Denque from 'denque'
+import { outsideWrapper } from './context.ts'
 import { adopted, guardedIfOwned } from './owned-callbacks.ts'
 import { RollcallError } from './errors.ts'
 import { throwUncaught } from './uncaught.ts'
@@ -55,7 +56,7 @@ export class Emitter<Events extends { [Event in keyof Events]: unknown[] }> exte
         : undefined
     for (const listener of monitors === undefined ? listeners : [...monitors, ...listeners]) {
       try {
-        Reflect.apply(this.#guarded(event, listener), this, payload)
+        outsideWrapper(() => void Reflect.apply(this.#guarded(event, listener), this, payload))
       } catch (error) {
         throwUncaught(error)
       }

@@ -1,5 +1,6 @@
 import { channel } from 'node:diagnostics_channel'
 import { performance } from '../base/timers.ts'
+import { outsideWrapper } from '../base/context.ts'
 import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
 import type { Timer } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
@@ -92,7 +93,7 @@ export class Call {
     this.#context = context
     this.#request = request
     this.#deadline = request.plan.deadline?.at ?? Infinity
-    if (CHANNELS.start.hasSubscribers) CHANNELS.start.publish(this.#event)
+    this.#publish('start')
   }
 
   get #event(): OwnEvent {
@@ -252,7 +253,7 @@ export class Call {
     }
     this.#endAttempt(error === undefined ? 'answered' : 'aborted', error)
     this.#event.error = error
-    CHANNELS.end.publish(this.#event)
+    this.#publish('end')
   }
 
   #acquire(): ServicePick {
@@ -308,7 +309,11 @@ export class Call {
     else pick.report('error')
     const { incarnation = 0, revision } = pick
     this.#event.attempts.push({ instance, incarnation, revision, ms, why, status, error })
-    CHANNELS.attempt.publish(this.#event)
+    this.#publish('attempt')
+  }
+
+  #publish(name: keyof typeof CHANNELS): void {
+    if (CHANNELS[name].hasSubscribers) outsideWrapper(() => CHANNELS[name].publish(this.#event))
   }
 
   #error(code: RollcallErrorCode, problem: string): CallError {

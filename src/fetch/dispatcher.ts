@@ -19,7 +19,7 @@ export interface DispatcherParts {
   /** Undefined: no host name stands for a service. */
   readonly domain: string | undefined
   /** Called for each request, in the async context of its sender. */
-  readonly onDispatch?: () => void
+  readonly onDispatch?: (() => void) | undefined
 }
 
 /** An origin that stands for a service, whatever its host name is. */
@@ -32,7 +32,8 @@ interface BoundOrigin {
  * Creates an undici dispatcher that calls services. `http://billing.rollcall/invoices/7` goes to an instance of `Billing`.
  * Other URLs work as usual. Use it with `undici.request`, `fetch` or `setGlobalDispatcher`.
  *
- * A failed call gives a `CallError`. Throws as `registry.lookup` for invalid options.
+ * A failed call gives a `CallError`. Throws as `registry.lookup` for invalid options, and `ROLLCALL_PACKAGE_MISMATCH`
+ * if undici is too old.
  *
  * @example
  * await fetch('http://billing.rollcall/invoices/7', { dispatcher: dispatcher(registry) })

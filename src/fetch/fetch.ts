@@ -10,7 +10,7 @@ import { markOf } from './call-mark.ts'
 import { Caller } from './caller.ts'
 import { explained } from './dispatcher-support.ts'
 import { labelOf, ServiceDispatcher } from './dispatcher.ts'
-import { GlobalFetch, isPreparedAlready, noteDispatch } from './global-fetch.ts'
+import { GlobalFetch, isPreparedAlready } from './global-fetch.ts'
 import {
   planOf,
   resolveFetchOptions,
@@ -18,8 +18,9 @@ import {
   type FetchOptions,
   type RequestOptions,
 } from './options.ts'
+import { openCallOf, type Passed } from './passed-call.ts'
 import { initOf, isRequest, urlOf } from './request-fields.ts'
-import { adaptedOption, type Fetch, type Send } from './runtime-fetch.ts'
+import { adaptedOption, type Fetch } from './runtime-fetch.ts'
 import { ServiceOrigins } from './service-origins.ts'
 import { Deadline, untilAbort } from './waiting.ts'
 
@@ -62,6 +63,9 @@ interface Route {
   readonly deadline: Deadline | undefined
 }
 
+/** @param open - see `GlobalFetch.send` */
+type Send = (url: string, init: RequestInit, open: Passed | undefined) => Promise<Response>
+
 const MAX_ROUTES = 256
 const SCHEME = 'service://'
 
@@ -69,7 +73,8 @@ const SCHEME = 'service://'
  * Creates a `fetch` that calls services. Each attempt chooses an instance, and has the time-out that the instance declares.
  * A request that may be repeated gets the declared retries, each at another instance.
  *
- * A failed call rejects with a `CallError`. Throws as `registry.lookup` for invalid options.
+ * A failed call rejects with a `CallError`. Throws as `registry.lookup` for invalid options, and
+ * `ROLLCALL_PACKAGE_MISMATCH` if undici is too old.
  *
  * @example
  * const fetch = createFetch(registry)
@@ -78,8 +83,8 @@ const SCHEME = 'service://'
 export function createFetch(registry: Registry, defaults: FetchOptions = {}): ServiceFetch {
   const { caller: callerOptions, plan } = resolveFetchOptions(registry, defaults, ['fetch'])
   const caller = new Caller(registry, callerOptions, defaults.fetch)
-  const parts = { registry, caller, domain: defaults.domain, onDispatch: noteDispatch }
-  const { send: sendOn, sendReturned } = senderOf(defaults.fetch, serviceFetch)
+  const { send: sendOn, sendReturned, onDispatch } = senderOf(defaults.fetch, serviceFetch)
+  const parts = { registry, caller, domain: defaults.domain, onDispatch }
   const routes = new GenerationCache<ServiceRef, Route>(MAX_ROUTES)
   const origins = new ServiceOrigins()
   let last: LastUrl | undefined
@@ -127,9 +132,9 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
     return deadline?.limit(answer, nameOf(service)) ?? answer
   }
 
-  const toHost: Send = (url, init) => Promise.resolve(sendOn(url, init))
-  const toService: Send = (url, init) =>
-    Promise.resolve(sendOn(url, init)).catch((error: unknown) => {
+  const toHost: Send = (url, init, open) => Promise.resolve(sendOn(url, init, open))
+  const toService: Send = (url, init, open) =>
+    Promise.resolve(sendOn(url, init, open)).catch((error: unknown) => {
       throw explained(error, url)
     })
 
@@ -145,20 +150,23 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
     // A URL loses the white space at its end, but not that before a fragment.
     const marked = url.trimEnd() + mark
     const request = isRequest(given) ? given : isRequest(input) ? input : undefined
-    if (request === undefined) return send(fetch, marked, dispatcher, given)
-    return initOf(request, given).then((init) => send(fetch, marked, dispatcher, init))
+    // A wrapper that makes this call may have answered by the time that the body is read.
+    const open = openCallOf(given)
+    if (request === undefined) return send(fetch, marked, dispatcher, open, given)
+    return initOf(request, given).then((init) => send(fetch, marked, dispatcher, open, init))
   }
 
   function send(
     fetch: Send,
     url: string,
     dispatcher: ServiceDispatcher,
+    open: Passed | undefined,
     given?: ServiceRequestInit,
   ): Promise<Response> {
     // The types of Node have their own copy of undici's types.
     const own: RequestInit = { dispatcher: dispatcher as never }
     // With `...`, each copy would have a hidden class of its own on Node 20.
-    return fetch(url, given === undefined ? own : Object.assign({}, given, own)).catch(throwCause)
+    return fetch(url, given === undefined ? own : Object.assign({}, given, own), open).catch(throwCause)
   }
 
   function callUrl(input: Request, given: ServiceRequestInit | undefined): Promise<Response> {
@@ -199,14 +207,22 @@ export function createFetch(registry: Registry, defaults: FetchOptions = {}): Se
 
 /** The way of a client's calls to the network. See `GlobalFetch`. */
 interface Sender {
-  readonly send: Fetch
+  readonly send: GlobalFetch['send']
   readonly sendReturned: GlobalFetch['sendReturned']
+  readonly onDispatch?: () => void
 }
 
 function senderOf(fetch: Fetch | undefined, client: unknown): Sender {
-  if (fetch !== undefined) return { send: adaptedOption(fetch), sendReturned: () => undefined }
+  if (fetch !== undefined) {
+    const send = adaptedOption(fetch)
+    return { send: (input, init) => send(input, init), sendReturned: () => undefined }
+  }
   const global = new GlobalFetch(client)
-  return { send: global.send.bind(global), sendReturned: global.sendReturned.bind(global) }
+  return {
+    send: global.send.bind(global),
+    sendReturned: global.sendReturned.bind(global),
+    onDispatch: () => global.noteDispatch(),
+  }
 }
 
 /** Starts the deadline. */

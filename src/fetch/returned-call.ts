@@ -13,6 +13,22 @@ export interface FetchCall {
 export const hasOurDispatcher = ({ init }: FetchCall): boolean =>
   (init?.dispatcher as unknown) instanceof ServiceDispatcher
 
+/** The fragment that a client has given to a call to a service. */
+export const markOfCall = ({ input }: FetchCall): string | undefined => markIn(urlOf(input))
+
+export const hasSameMark = (passed: FetchCall, received: FetchCall): boolean =>
+  markOfCall(passed) !== undefined && markOfCall(passed) === markOfCall(received)
+
+/** A `Request` does not show its dispatcher. */
+export const mayHaveOurDispatcher = (call: FetchCall): boolean =>
+  hasOurDispatcher(call) || isRequest(call.input)
+
+/** Whether `received` has kept what the client has added to `passed`. With `domain`, an ordinary URL gets only the dispatcher. */
+export const hasDispatcherAndMark = (passed: FetchCall, received: FetchCall): boolean =>
+  hasOurDispatcher(received)
+    ? received.init?.dispatcher === passed.init?.dispatcher && markOfCall(passed) === markOfCall(received)
+    : isRequest(received.input) && hasSameMark(passed, received)
+
 export function hrefOf({ input }: FetchCall): string {
   const url = urlOf(input)
   return URL.canParse(url) ? new URL(url).href : url
@@ -34,15 +50,20 @@ export const hasSamePlace = (passed: FetchCall, received: FetchCall): boolean =>
 export function isSameCall(passed: FetchCall, received: FetchCall): boolean {
   if (!hasSamePlace(passed, received)) return false
   const [before, after] = [queryOf(passed), queryOf(received)]
-  // A parameter that was added twice may have two values, such as a time.
-  const [namesBefore, namesAfter] = [withoutValues(before), withoutValues(after)]
-  return before === after || (namesBefore !== namesAfter && repeatsAtMostOnePart(namesBefore, namesAfter))
+  // A parameter that was added twice may have two values, such as a time. A wrapper may sort the parameters.
+  const [old, names] = [namesIn(before), namesIn(after)]
+  const hasSameNames = names.every((name) => old.includes(name)) && old.every((name) => names.includes(name))
+  return before === after || (hasSameNames && names.length > old.length)
 }
 
 const queryOf = (call: FetchCall): string =>
   /^[^#?]*(\?[^#]*)/.exec(hrefOf(call))?.[1]?.replaceAll('?', '&') ?? ''
 
-const withoutValues = (query: string): string => query.replaceAll(/=[^&]*/g, '')
+const namesIn = (query: string): string[] =>
+  query
+    .replaceAll(/=[^&]*/g, '')
+    .split('&')
+    .slice(1)
 
 /** Whether the call is for the service of the dispatcher that it has. */
 export function isPrepared({ input, init }: FetchCall): boolean {

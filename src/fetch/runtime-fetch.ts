@@ -3,7 +3,7 @@ import { isError } from '../base/realms.ts'
 import { modernHandler } from './legacy-handler.ts'
 
 export type Fetch = typeof globalThis.fetch
-export type Send = (url: string, init: RequestInit) => Promise<Response>
+type Send = (url: string, init: RequestInit) => Promise<Response>
 
 const IGNORES_DISPATCHER = 'bun' in process.versions || 'deno' in process.versions
 

@@ -1,3 +1,4 @@
+import { outsideWrapper } from '../base/context.ts'
 import type { Timer } from '../base/time/clock.ts'
 import { realTimers } from '../base/timers.ts'
 
@@ -35,5 +36,7 @@ export class WrapperWarnings {
 }
 
 function warn(problem: string): void {
-  process.emitWarning(`${problem} ${CURE}`, { type: 'RollcallWarning', code: 'ROLLCALL_INVALID_OPTION' })
+  outsideWrapper(() =>
+    process.emitWarning(`${problem} ${CURE}`, { type: 'RollcallWarning', code: 'ROLLCALL_INVALID_OPTION' }),
+  )
 }

@@ -1,8 +1,10 @@
+import { AsyncResource } from 'node:async_hooks'
 import { Readable } from 'node:stream'
 import { expect, test, vi } from 'vitest'
 import { createFetch, dispatcher } from '../../../src/fetch/index.ts'
-import { echoes } from '../servers.ts'
+import { echoes, says } from '../servers.ts'
 import { answerOf, clientOfWeb, real, replaceFetch, useWarnings } from '../wrapped.ts'
+import { WRAPPERS } from '../wrapper-kinds.ts'
 
 const warnings = useWarnings()
 
@@ -201,4 +203,63 @@ test('a call keeps its options if its client has found another client as the glo
   expect(await answerOf(fetch('service://Web'))).toBe('real')
   const later = createFetch(registry, { requirement: '9.0.0' })
   expect(await answerOf(later('service://Web'))).toBe('ROLLCALL_CALL_NOVERSION')
+})
+
+test('a burst passes a queue with a nonce while the first call still waits for its answer', async () => {
+  const { client, requests } = await clientOfWeb((request, response) =>
+    request.url!.startsWith('/slow') ? undefined : says('real')(request, response),
+  )
+  replaceFetch(WRAPPERS.limit(WRAPPERS.nonce(client)))
+  void answerOf(fetch('service://Web/slow'))
+  await expect.poll(() => requests).toHaveLength(1)
+  const burst = Array.from({ length: 8 }, () => answerOf(fetch('service://Web/a')))
+  expect(await Promise.all(burst)).toEqual(Array(8).fill('real'))
+})
+
+test.each(['service://Web/a', 'http://web.svc/a'])(
+  'a call to %s with a new nonce has come back, even without its async context and its other options',
+  async (url) => {
+    const { registry, requests } = await clientOfWeb()
+    const client = createFetch(registry, { domain: 'svc' })
+    const wrapper = WRAPPERS.ticker(WRAPPERS['known options'](WRAPPERS.nonce(client)))
+    let passes = 0
+    replaceFetch((input, init) => (++passes > 9 ? Promise.reject(new Error('circle')) : wrapper(input, init)))
+    for (const _ of [1, 2]) expect(await answerOf(fetch(url))).toBe('real')
+    expect([requests.length, passes]).toEqual([2, 3])
+  },
+)
+
+test('a wrapper that has sent a call by itself gets all calls, also during its login with another query', async () => {
+  const { client, requests } = await clientOfWeb()
+  let duringLogin = () => Promise.resolve('')
+  replaceFetch(async (url, init) => {
+    if (init?.method === 'DELETE') return new Response('refused')
+    await answerOf(client((url as string).replace('=pay', '=login'), init))
+    const other = await duringLogin()
+    await answerOf(real(url, init))
+    return new Response(other)
+  })
+  await client('service://Web/?action=pay')
+  duringLogin = AsyncResource.bind(() => answerOf(client('service://Web/a', { method: 'DELETE' })))
+  expect(await answerOf(client('service://Web/?action=pay'))).toBe('refused')
+  expect(requests.map(({ method }) => method)).not.toContain('DELETE')
+})
+
+test.each([
+  ['fewer names', '?a=1&b=1', '?a=1&a=2&a=3'],
+  ['a new name', '?a=1', '?a=1&dry=1'],
+])('a call of a wrapper with %s in its query does not stand for the call', async (_, query, own) => {
+  const { client, urls, requests } = await clientOfWeb()
+  replaceFetch(async (url, init) => {
+    await answerOf(client(urls[1]! + own))
+    return real(url, init)
+  })
+  for (const _ of [1, 2]) await answerOf(client(urls[1]! + query))
+  expect(requests.map(({ url }) => url)).toEqual([own, query, own, query].map((each) => `/a${each}`))
+})
+
+test('the defaults of a client apply behind a wrapper that passes on only a Request', async () => {
+  const { registry } = await clientOfWeb()
+  replaceFetch(WRAPPERS.request(createFetch(registry, { fetch, requirement: '9.0.0' })))
+  expect(await answerOf(fetch('service://Web'))).toBe('ROLLCALL_CALL_NOVERSION')
 })

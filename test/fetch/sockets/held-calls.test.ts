@@ -5,6 +5,7 @@ import { realTimers } from '../../../src/base/timers.ts'
 import { createFetch } from '../../../src/fetch/index.ts'
 import { defineService } from '../../../src/index.ts'
 import { answerOf, clientOfWeb, real, replaceFetch, useWarnings } from '../wrapped.ts'
+import { WRAPPERS } from '../wrapper-kinds.ts'
 
 const warnings = useWarnings()
 
@@ -45,17 +46,32 @@ test('calls stay in a slow wrapper, and one warning after 10 s names the option'
   expect(requests.map(({ headers }) => headers.authorization)).toEqual(Array(4).fill('T'))
 })
 
-test('a slow service behind a wrapper causes no warning', async () => {
-  const { client, requests } = await clientOfWeb(() => undefined)
-  replaceFetch((url, init) => real(url, init))
+test.each([
+  ['service', 'header', 0],
+  ['service', 'ticker', 0],
+  ['ordinary server', 'header', 1],
+  ['ordinary server', 'request', 1],
+] as const)('a slow %s causes no warning behind the wrapper "%s"', async (_, name, at) => {
+  const { client, urls, requests } = await clientOfWeb(() => undefined)
+  replaceFetch(WRAPPERS[name](real))
   const passTenSeconds = skipWaits()
   const stop = new AbortController()
-  const call = answerOf(client('service://Web', { timeoutMs: 60_000, signal: stop.signal }))
+  const call = answerOf(client(urls[at]!, { signal: stop.signal }))
   while (requests.length === 0) await setImmediate()
   passTenSeconds()
   stop.abort()
   await call
   expect(warnings).toEqual([])
+})
+
+test('a held call to an ordinary URL gets the warning, although other requests leave', async () => {
+  const { client, urls } = await clientOfWeb()
+  replaceFetch(() => new Promise(() => {}))
+  const passTenSeconds = skipWaits()
+  void client(urls[1]!)
+  await answerOf(real(urls[1]!))
+  passTenSeconds()
+  expect(warnings).toEqual([expect.stringContaining('for 10 s')])
 })
 
 test('a wrapper that has answered a call may hold the others without a warning', async () => {
