@@ -1,9 +1,10 @@
 import type { Duplex } from 'node:stream'
-import { Client, util, type Dispatcher } from 'undici'
+import { util, type Dispatcher } from 'undici'
 import { clearTimeout, setTimeout } from '../base/timers.ts'
 import type { Context } from '../base/context.ts'
 import { closeOf, type Close } from './connections.ts'
 import { LegacyHandler, rawHeadersOf, type LegacyMethods } from './legacy-handler.ts'
+import { ACCEPTS_LEGACY, ACCEPTS_MODERN, NEWER_CLIENT, undiciTooOld } from './undici-api.ts'
 
 type Handler = Dispatcher.DispatchHandler
 type Controller = Dispatcher.DispatchController
@@ -34,27 +35,16 @@ const REQUEST_FAULTS: readonly unknown[] = [
   'UND_ERR_REQ_CONTENT_LENGTH_MISMATCH',
 ]
 
-/** Whether undici accepts the old methods. Version 8 does not report an invalid request to them, but throws. */
-function acceptsLegacy(): boolean {
-  const handler: LegacyMethods = { onError: () => undefined }
-  try {
-    new Client('http://localhost').dispatch(undefined as never, handler as Handler)
-    return true
-  } catch {
-    return false
-  }
-}
-
-const ACCEPTS_LEGACY = acceptsLegacy()
-
 /**
  * Returns the handler that a pool gets for one attempt. If the pool and the caller both have the old methods, nothing is
  * translated. Otherwise undici would parse all headers, and the caller would parse them again.
+ * Throws `ROLLCALL_PACKAGE_MISMATCH`.
  */
-export const attemptHandler = (owner: AttemptOwner, caller: Handler): AttemptHandler =>
-  ACCEPTS_LEGACY && caller instanceof LegacyHandler
-    ? new LegacyAttempt(owner, caller)
-    : new ModernAttempt(owner, caller)
+export function attemptHandler(owner: AttemptOwner, caller: Handler): AttemptHandler {
+  if (ACCEPTS_LEGACY && caller instanceof LegacyHandler) return new LegacyAttempt(owner, caller)
+  if (!ACCEPTS_MODERN) throw undiciTooOld(NEWER_CLIENT)
+  return new ModernAttempt(owner, caller)
+}
 
 /** Receives the events of one attempt from undici. It passes the response on to the caller while the attempt is wanted. */
 export abstract class AttemptHandler {
@@ -167,7 +157,8 @@ class ModernAttempt extends AttemptHandler implements Handler {
       const { location } = headers
       const passed =
         typeof location === 'string' ? { ...headers, location: owner.locationFor(location) } : headers
-      owner.rawHeaders = passed === headers ? (rawHeaders ?? null) : rawHeadersOf(passed)
+      // Early versions of undici 7 give no raw headers, and a newer `fetch` reads only those.
+      owner.rawHeaders = (passed === headers ? rawHeaders : undefined) ?? rawHeadersOf(passed)
       this.#caller.onResponseStart?.(owner, status, passed, statusText)
     })
   }
@@ -192,7 +183,7 @@ class ModernAttempt extends AttemptHandler implements Handler {
     this.context.runInAsyncScope(() => {
       const owner = this.completed(status)
       if (owner === undefined) return
-      owner.rawHeaders = rawHeaders ?? null
+      owner.rawHeaders = rawHeaders ?? rawHeadersOf(headers)
       this.#caller.onRequestUpgrade?.(owner, status, headers, socket)
     })
   }

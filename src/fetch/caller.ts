@@ -6,10 +6,12 @@ import type { ServiceRef } from '../registry/api/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'
 import { Call, type CallContext, type CallRequest } from './call.ts'
 import { Exchange, isStream, type HttpRequest } from './exchange.ts'
+import { hostHandler } from './host-handler.ts'
 import { nonEmptyPath } from './links.ts'
 import type { CallPlan, ResolvedCallerOptions } from './options.ts'
 import { Pools } from './pools.ts'
 import { RetryBudget } from './retry-budget.ts'
+import { checkUndici } from './undici-api.ts'
 
 /** RFC 9110, section 9.2.2. */
 const isIdempotentMethod = (method: string): boolean =>
@@ -36,6 +38,7 @@ export class Caller {
 
   /** @param fetch - the function that the calls pass, if that is not the global `fetch` */
   constructor(registry: Registry, options: ResolvedCallerOptions, fetch?: unknown) {
+    checkUndici()
     this.#fetchInUse = () => fetch ?? globalThis.fetch
     this.#fetch = this.#fetchInUse()
     const budgets = new GenerationCache<string, RetryBudget>(MAX_BUDGETS)
@@ -84,7 +87,7 @@ export class Caller {
   /** Sends a request to a host that is not a service, for example after a redirect. */
   sendToHost(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
     this.#renewConnections()
-    return (this.#agent ??= new Agent()).dispatch(request, handler)
+    return (this.#agent ??= new Agent()).dispatch(request, hostHandler(handler))
   }
 
   /**

@@ -4,6 +4,7 @@ import { queueMicrotask } from '../base/timers.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { argumentError } from '../base/validation.ts'
+import { checkPromClient } from './api-check.ts'
 import type { Exemplars } from './exemplars.ts'
 import { resolveMetricsOptions } from './options.ts'
 import type { MetricsOptions, ResolvedMetricsOptions } from './options.ts'
@@ -11,6 +12,8 @@ import { startReading } from './reading.ts'
 import type { Samples } from './samples.ts'
 import { METRICS } from './definitions.ts'
 import type { MetricKind, MetricName } from './definitions.ts'
+
+export { checkPromClient }
 
 /** The metrics of one registry, registered with prom-client. */
 export interface MetricsCollection {
@@ -28,12 +31,14 @@ export interface MetricsCollection {
  * Throws:
  * - `ROLLCALL_INVALID_ARGUMENT`: an option is invalid, or the `register` already has a metric with one of the names
  * - `ROLLCALL_CLOSED`: the registry is closed
+ * - `ROLLCALL_PACKAGE_MISMATCH`: prom-client is older than version 13
  *
  * @example
  * collectMetrics(registry)
  * http.createServer(async (_, response) => response.end(await register.metrics())).listen(9090)
  */
 export function collectMetrics(source: Registry | Tracker, options: MetricsOptions = {}): MetricsCollection {
+  checkPromClient()
   const resolved = resolveMetricsOptions(options)
   const { register, prefix, maxServices } = resolved
   const reading = startReading(source, maxServices)

@@ -1,5 +1,6 @@
 import { metrics } from '@opentelemetry/api'
 import type { BatchObservableCallback, Meter, Observable } from '@opentelemetry/api'
+import { RollcallError } from '../base/errors.ts'
 import { METRICS, type MetricKind, type MetricName } from '../metrics/definitions.ts'
 import { resolveNaming, type NamingOptions } from '../metrics/naming.ts'
 import { startReading } from '../metrics/reading.ts'
@@ -24,11 +25,11 @@ export interface MetricsObservation {
  * Gives the metrics of a registry or a tracker to OpenTelemetry: the same ones that `collectMetrics` gives to prom-client. Event counters
  * start at 0 now. Cost of a collection: proportional to the number of known instances and nodes.
  *
- * Throws `ROLLCALL_INVALID_ARGUMENT`, or `ROLLCALL_CLOSED` if the registry is closed.
+ * Throws `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_CLOSED` if the registry is closed, or `ROLLCALL_PACKAGE_MISMATCH` if the API is too old.
  */
 export function observeMetrics(source: Registry | Tracker, options: ObserveOptions = {}): MetricsObservation {
   checkOptions(options, ['meter', 'prefix', 'maxServices'])
-  const { meter = metrics.getMeter('rollcall', LIBRARY_VERSION) } = options
+  const { meter = globalMeter() } = options
   if (!hasMethods(meter, ['addBatchObservableCallback'])) {
     throw argumentError('The option meter', meter, 'must be a Meter of OpenTelemetry')
   }
@@ -56,6 +57,14 @@ export function observeMetrics(source: Registry | Tracker, options: ObserveOptio
   }
   tracker.once('close', stop)
   return { stop }
+}
+
+function globalMeter(): Meter {
+  if (hasMethods(metrics, ['getMeter'])) return metrics.getMeter('rollcall', LIBRARY_VERSION)
+  throw new RollcallError(
+    'ROLLCALL_PACKAGE_MISMATCH',
+    'The installed @opentelemetry/api has no metrics. Version 1.3 or later is needed: npm install @opentelemetry/api@1',
+  )
 }
 
 /** OpenTelemetry names a counter without `_total`. Its exporters for Prometheus add that again. */

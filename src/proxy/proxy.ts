@@ -4,6 +4,7 @@ import { isIPv6, type AddressInfo, type Socket } from 'node:net'
 import { clearInterval, performance, setInterval } from '../base/timers.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Caller } from '../fetch/caller.ts'
+import { ACCEPTS_MODERN, undiciTooOld } from '../fetch/undici-api.ts'
 import { hasBody } from '../http/requests/body.ts'
 import { checkGiven, checkOptions, checkRegistry } from '../registry/api/check.ts'
 import { numberFault } from '../registry/definition/validation.ts'
@@ -46,7 +47,8 @@ const MAX_PIPELINED = 32
  * Starts a reverse proxy for HTTP/1.1 and WebSockets. It sends each request to an instance of the service that its route names.
  * Time-outs and retries are those of `rollcall/fetch`. It closes with the registry, and `registry.shutdown` waits for its requests.
  *
- * Rejects with `ROLLCALL_INVALID_ARGUMENT` or `ROLLCALL_INVALID_REQUIREMENT`, with `ROLLCALL_CLOSED`, or with
+ * Rejects with `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_INVALID_REQUIREMENT` or `ROLLCALL_CLOSED`, with
+ * `ROLLCALL_PACKAGE_MISMATCH` if undici is older than version 7, or with
  * `ROLLCALL_START_FAILED` if it cannot listen.
  *
  * @example
@@ -55,6 +57,7 @@ const MAX_PIPELINED = 32
 export async function serveProxy(registry: Registry, options: ProxyOptions): Promise<ServiceProxy> {
   checkRegistry(registry)
   const resolved = resolveProxyOptions(options)
+  if (!ACCEPTS_MODERN) throw undiciTooOld('the proxy')
   const table = new RouteTable(registry, options.routes)
   const { host, port, headersTimeoutMs, requestTimeoutMs } = resolved
   const headersTimeout = Math.min(headersTimeoutMs, requestTimeoutMs)

@@ -21,7 +21,7 @@ export const printMetrics = async (subject: Subject): Promise<string> =>
  * Returns a prom-client registry with the metrics of a registry. Its counters start at the first call. They are independent
  * of metrics that the program collects itself.
  *
- * Rejects with `ROLLCALL_METRICS_ABSENT` if prom-client is not installed.
+ * Rejects with `ROLLCALL_METRICS_ABSENT` if prom-client is not installed, or too old.
  */
 export async function promRegistryOf(subject: Subject, format: Format = 'prometheus'): Promise<PromRegistry> {
   const { createPromRegistry, collectMetrics } = await (loaded ??= loadMetrics())
@@ -34,22 +34,29 @@ export async function promRegistryOf(subject: Subject, format: Format = 'prometh
   return register
 }
 
-/** One registry for each format, for the option `metrics` of the HTTP API. Only OpenMetrics has exemplars. Rejects as `promRegistryOf`. */
-export const promRegistriesOf = (subject: Subject): Promise<PromRegistry[]> =>
-  Promise.all([promRegistryOf(subject, 'openmetrics'), promRegistryOf(subject)])
+/**
+ * One registry for each format, for the option `metrics` of the HTTP API. Only OpenMetrics has exemplars, and prom-client has
+ * that format from version 15 on. Rejects as `promRegistryOf`.
+ */
+export async function promRegistriesOf(subject: Subject): Promise<PromRegistry[]> {
+  const { hasOpenMetrics } = await (loaded ??= loadMetrics())
+  const formats: Format[] = hasOpenMetrics ? ['openmetrics', 'prometheus'] : ['prometheus']
+  return Promise.all(formats.map((format) => promRegistryOf(subject, format)))
+}
 
 /** Loads prom-client on demand, because it is an optional dependency. */
 async function loadMetrics() {
   try {
     const { Registry: Register } = await import('prom-client')
-    const { collectMetrics } = await import('../../metrics/collect.ts')
+    const { checkPromClient, collectMetrics } = await import('../../metrics/collect.ts')
+    checkPromClient()
     const createPromRegistry = (format: Format): PromRegistry => {
       const register = new Register()
       // The types of prom-client fix the format when the registry is made.
       if (format === 'openmetrics') register.setContentType(Register.OPENMETRICS_CONTENT_TYPE as never)
       return register
     }
-    return { createPromRegistry, collectMetrics }
+    return { createPromRegistry, collectMetrics, hasOpenMetrics: 'OPENMETRICS_CONTENT_TYPE' in Register }
   } catch (error) {
     const isThere = error instanceof RollcallError && error.code === 'ROLLCALL_PACKAGE_MISMATCH'
     throw new RollcallError('ROLLCALL_METRICS_ABSENT', isThere ? error.message : undefined, { cause: error })

@@ -1,0 +1,34 @@
+import type { Dispatcher } from 'undici'
+import { LegacyHandler, rawHeadersOf } from './legacy-handler.ts'
+import { ACCEPTS_LEGACY, ACCEPTS_MODERN, NEWER_CLIENT, undiciTooOld } from './undici-api.ts'
+
+type Handler = Dispatcher.DispatchHandler
+type StartArguments = Parameters<NonNullable<Handler['onResponseStart']>>
+
+/** Returns the handler that undici gets for a request to an ordinary host. Throws `ROLLCALL_PACKAGE_MISMATCH`. */
+export function hostHandler(caller: Handler): Handler {
+  if (ACCEPTS_MODERN) return ACCEPTS_LEGACY ? withRawHeaders(caller) : caller
+  if (caller instanceof LegacyHandler) return caller.legacy as Handler
+  throw undiciTooOld(NEWER_CLIENT)
+}
+
+/** Early versions of undici 7 give no raw headers, and `fetch` reads only those. */
+const withRawHeaders = (caller: Handler): Handler =>
+  new Proxy(caller, {
+    get(_, name): unknown {
+      const method: unknown = Reflect.get(caller, name)
+      if (typeof method !== 'function') return method
+      if (name !== 'onResponseStart' && name !== 'onRequestUpgrade') return method.bind(caller)
+      return (...args: StartArguments): unknown => {
+        const [controller, , headers] = args
+        // After an informational response, the controller has the headers that were added for that one.
+        if (!controller.rawHeaders || lacksRawHeaders.has(controller)) {
+          lacksRawHeaders.add(controller)
+          controller.rawHeaders = rawHeadersOf(headers)
+        }
+        return Reflect.apply(method, caller, args)
+      }
+    },
+  })
+
+const lacksRawHeaders = new WeakSet<object>()
