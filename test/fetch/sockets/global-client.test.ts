@@ -263,3 +263,14 @@ test('the defaults of a client apply behind a wrapper that passes on only a Requ
   replaceFetch(WRAPPERS.request(createFetch(registry, { fetch, requirement: '9.0.0' })))
   expect(await answerOf(fetch('service://Web'))).toBe('ROLLCALL_CALL_NOVERSION')
 })
+
+test('what a client has learnt about one wrapper does not apply to the next', async () => {
+  const { client, urls } = await clientOfWeb()
+  const wrappers = [WRAPPERS.header(real), WRAPPERS.nonce(client), real, WRAPPERS.header(real)]
+  const passes = wrappers.map(() => 0)
+  for (const [at, wrapper] of wrappers.entries()) {
+    replaceFetch(wrapper === real ? real : (input, init) => (passes[at]!++, wrapper(input, init)))
+    for (const _ of [1, 2]) await answerOf(client(urls[0]!))
+  }
+  expect(passes).toEqual([2, 1, 0, 2])
+})
