@@ -14,7 +14,8 @@ export function hostHandler(caller: Handler): Handler {
 
 /** Early versions of undici 7 give no raw headers, and `fetch` reads only those. */
 const withRawHeaders = (caller: Handler): Handler =>
-  new Proxy(caller, {
+  // A proxy of a frozen handler itself may not return other methods.
+  new Proxy(Object.create(caller) as Handler, {
     get(_, name): unknown {
       const method: unknown = Reflect.get(caller, name)
       if (typeof method !== 'function') return method

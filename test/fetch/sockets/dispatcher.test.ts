@@ -1,6 +1,6 @@
 import { text } from 'node:stream/consumers'
 import axios from 'axios'
-import { request, upgrade } from 'undici'
+import { request, upgrade, type Dispatcher } from 'undici'
 import { expect, test } from 'vitest'
 import { dispatcher } from '../../../src/fetch/index.ts'
 import { addServer, hangs, localRegistry, says } from '../servers.ts'
@@ -70,4 +70,21 @@ test('close waits for a running call, and destroy aborts it', async () => {
   const reason = new Error('enough')
   await services.destroy(reason)
   expect([await call, isClosed]).toEqual([reason, true])
+})
+
+test('a request to an ordinary host may have a frozen handler', async () => {
+  const registry = await localRegistry()
+  const { handle } = await addServer(registry, says('real'))
+  const services = dispatcher(registry)
+  const status = await new Promise((resolve, reject) => {
+    const handler: Dispatcher.DispatchHandler = {
+      onRequestStart() {},
+      onResponseStart: (_, code) => resolve(code),
+      onResponseError: (_, error) => reject(error),
+    }
+    const origin = `http://${handle.instance.address}`
+    services.dispatch({ origin, path: '/', method: 'GET' }, Object.freeze(handler))
+  })
+  expect(status).toBe(200)
+  await services.close()
 })
