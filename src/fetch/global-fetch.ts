@@ -1,13 +1,14 @@
 import { queueMicrotask } from '../base/timers.ts'
 import {
   inheritedCall,
-  isInClient,
   marked,
+  noteSent,
   openCallOf,
   passedOf,
   passOn,
   sendInClient,
   type Passed,
+  type Wrapper,
 } from './passed-call.ts'
 import { initOf, isRequest, urlOf } from './request-fields.ts'
 import {
@@ -19,8 +20,10 @@ import {
   isPrepared,
   markOfCall,
   mayHaveOurDispatcher,
+  parametersOf,
   placeOf,
   repeatsAtMostOnePart,
+  replacedParameters,
   type FetchCall,
 } from './returned-call.ts'
 import { adapted, type Fetch } from './runtime-fetch.ts'
@@ -28,6 +31,8 @@ import { WrapperWarnings } from './wrapper-warnings.ts'
 
 /** So many open calls to one place may be one call that goes round in circles, even if the wrapper has answered others. */
 const MAX_ROUNDS = 16
+/** A wrapper that has started so many calls, each after the one before, probably answers its own calls with new ones. */
+const LONG_CHAIN = 16
 
 /**
  * Whether a client has prepared this call already, so that it must keep its dispatcher, and with that its options. It comes directly
@@ -53,13 +58,8 @@ export class GlobalFetch {
   /** The number of calls that are in a wrapper: by URL for services, and by method and path for ordinary URLs. */
   readonly #open = new Map<string, number>()
   #isInstalled = false
-  /**
-   * A call with another query may also be one that a wrapper derives from the call, such as a login. That shows only when the
-   * wrapper sends a call with our dispatcher past the client. From then on, such calls prove nothing.
-   */
-  #otherQuery: 'unseen' | 'has returned' | 'proves nothing' = 'unseen'
   #dispatches = 0
-  #later: { readonly global: Fetch; readonly send: Fetch } | undefined
+  #later: { readonly wrapper: Wrapper; readonly send: Fetch } | undefined
 
   constructor(client: unknown) {
     this.#client = client
@@ -74,10 +74,9 @@ export class GlobalFetch {
    */
   send(input: FetchCall['input'], init: RequestInit | undefined, open = openCallOf(init)): Promise<Response> {
     const global = typeof globalThis.fetch === 'function' ? globalThis.fetch : this.#found
-    if (global === this.#found) this.#otherQuery = 'unseen'
     this.#isInstalled = global !== this.#found && (this.#isInstalled || global === this.#client)
     // A call that the wrapper itself makes would wait for the wrapper, or start the next one without end.
-    const isDirect = global === this.#found || this.#isInsideWrapper || open !== undefined
+    const isDirect = global === this.#found || this.#isInstalled || open !== undefined
     const send = isDirect ? this.#first : this.#sendOf(global)
     return sendInClient(open, () => send(input, init))
   }
@@ -86,71 +85,69 @@ export class GlobalFetch {
   sendReturned(input: FetchCall['input'], init: RequestInit | undefined): Promise<Response> | undefined {
     const call = { input, init }
     const passed = passedOf(call)
-    // The wrapper is done with that call, so this is a new one.
-    if (passed?.isSettled === true && passed.isSent === true) return undefined
-    const hasReturned = passed === undefined ? this.#isOpen(call) : isSameCall(passed, call)
+    // The program has kept the options of a finished call. In that call's own async context, the wrapper is sending it again.
+    if (passed?.isSettled === true && passed.isSent === true && passed !== inheritedCall()) return undefined
+    const hasReturned = passed === undefined ? this.#isOpen(call, String) : isSameCall(passed, call)
     const mayHaveReturned =
-      passed === undefined ? hasReturned : passed.by === this && hasSamePlace(passed, call)
+      passed === undefined
+        ? hasReturned || (mayHaveOurDispatcher(call) && this.#isOpen(call, withoutQuery))
+        : passed.by === this && hasSamePlace(passed, call)
     if (mayHaveReturned && !this.#isInstalled) this.#warnings.callReturned()
-    const hasOtherQuery = mayHaveReturned && passed !== undefined && hasDispatcherAndMark(passed, call)
+    const hasOtherQuery = mayHaveReturned && (passed === undefined || hasDispatcherAndMark(passed, call))
     if (!hasReturned && !hasOtherQuery) return undefined
     // A wrapper beside the client may also keep a call for later, so a late return does not show where the client is.
-    if (passed?.isSettled !== true) {
-      if (hasReturned) this.#isInstalled = true
-      else if (this.#otherQuery === 'unseen') this.#otherQuery = 'has returned'
-    }
+    if (hasReturned && passed?.isSettled !== true) this.#isInstalled = true
     const send = this.#first
     if (passed?.by !== this) return send(input, init)
     if (hasReturned) return sendInClient(passed, () => sendAsFirstReceived(send, passed, call))
     // It may be a call of the wrapper's own, so it is sent as given. A `Request` may have lost the dispatcher.
-    const options = hasOurDispatcher(call) ? init : { ...init, dispatcher: passed.init?.dispatcher as never }
-    return sendInClient(passed, () => send(input, options))
+    const mayLackDispatcher = hasOurDispatcher(passed) && !hasOurDispatcher(call)
+    const options = mayLackDispatcher ? { ...init, dispatcher: passed.init?.dispatcher as never } : init
+    return sendInClient(passed, async () => {
+      const response = await send(input, options)
+      passed.otherQuery = { response, replaced: replacedParameters(passed, call) }
+      return response
+    })
   }
 
   /** A dispatcher of this client has got a request. */
   noteDispatch(): void {
     this.#dispatches++
     const passed = inheritedCall()
-    if (passed?.by !== this) return
-    passed.isSent = true
-    if (passed.isSettled !== true && !isInClient(passed)) this.#otherQuery = 'proves nothing'
-  }
-
-  get #isInsideWrapper(): boolean {
-    return this.#isInstalled || this.#otherQuery === 'has returned'
+    if (passed?.by === this) noteSent(passed)
   }
 
   /** The fragment shows a call to a service, even in a new `Request` without the async context. */
-  #isOpen(call: FetchCall): boolean {
+  #isOpen(call: FetchCall, compared: (href: string) => string): boolean {
     if (this.#open.size === 0 || markOfCall(call) === undefined) return false
-    const compared = mayHaveOurDispatcher(call) ? withoutQuery : String
     const href = compared(hrefOf(call))
     return [...this.#open.keys()].some((open) => repeatsAtMostOnePart(compared(open), href))
   }
 
   #sendOf(global: Fetch): Fetch {
-    if (this.#later?.global !== global) {
-      this.#later = { global, send: this.#through(global) }
-      this.#otherQuery = 'unseen'
+    if (this.#later?.wrapper.fetch !== global) {
+      const wrapper = { fetch: global }
+      this.#later = { wrapper, send: this.#through(wrapper) }
     }
     return this.#later.send
   }
 
-  #through(global: Fetch): Fetch {
-    const send = adapted(global)
+  #through(wrapper: Wrapper): Fetch {
+    const send = adapted(wrapper.fetch)
     // The mock function of a test runner compares its arguments.
-    if (Reflect.get(global, 'mock') !== undefined)
-      return (input, init) => passOn({ by: this, input, init }, send, init)
+    if (Reflect.get(wrapper.fetch, 'mock') !== undefined)
+      return (input, init) => passOn({ by: this, wrapper, depth: 0, input, init }, send, init)
     let hasAnswered = false
     return async (input, init) => {
-      const passed: Passed = { by: this, input, init }
+      if (comesFrom(wrapper, { input, init })) return this.#first(input, init)
+      const earlier = inheritedCall()
+      const depth = earlier?.isSettled === true ? earlier.depth + 1 : 0
+      if (depth === LONG_CHAIN) this.#warnings.longChain(depth)
+      const passed: Passed = { by: this, wrapper, depth, input, init }
       const key =
         hasOurDispatcher(passed) && markOfCall(passed) !== undefined ? hrefOf(passed) : placeOf(passed)
       // The options of the program stay as they are, unless the call may be an earlier one that has come back unnoticed.
-      const earlier = inheritedCall()
-      const isInDoubt =
-        (this.#open.get(key) ?? 0) >= (hasAnswered ? MAX_ROUNDS : 1) ||
-        (earlier !== undefined && earlier.isSent !== true)
+      const isInDoubt = (this.#open.get(key) ?? 0) >= (hasAnswered ? MAX_ROUNDS : 1) || earlier !== undefined
       const sent = hasOurDispatcher(passed) || isInDoubt ? marked(init, passed) : init
       const dispatches = this.#dispatches
       const wait = hasAnswered
@@ -158,17 +155,41 @@ export class GlobalFetch {
         : this.#warnings.watchFirstCall(
             () => hasAnswered || passed.isSent === true || this.#dispatches > dispatches,
           )
+      const lateWait = depth > 0 ? this.#warnings.watchLateCall(() => passed.isSent === true) : undefined
       count(this.#open, key, 1)
       try {
         const response = await passOn(passed, send, sent)
         hasAnswered = true
+        // A guard that makes a dry run, or a wrapper that collects pages, answers with another response.
+        if (
+          passed.otherQuery !== undefined &&
+          passed.otherQuery.response === response &&
+          passed.otherQuery.replaced.length > 0
+        )
+          wrapper.parameters ??= passed.otherQuery.replaced
         return response
+      } catch (error) {
+        passed.hasFailed = true
+        // A login may outlast the call that started it, and then fail for want of its own token.
+        if (earlier?.hasFailed === true && passed.isSent !== true) this.#warnings.lateCallFailed()
+        throw error
       } finally {
         wait?.cancel()
+        lateWait?.cancel()
         count(this.#open, key, -1)
       }
     }
   }
+}
+
+/**
+ * Whether the call has passed the wrapper already. A wrapper around the client that sets a request id gets the first call back
+ * with that id, and replaces it. Later calls from it have that parameter too. A call without it must still pass the wrapper.
+ */
+function comesFrom({ parameters, sendsByItself }: Wrapper, call: FetchCall): boolean {
+  if (parameters === undefined || sendsByItself === true) return false
+  const given = parametersOf(call)
+  return parameters.every((name) => given.has(name))
 }
 
 /** The wrapper has changed the call twice by now. This undoes the second change as far as possible. */

@@ -2,18 +2,33 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { subscribe } from 'node:diagnostics_channel'
 import { wrapperContext } from '../base/context.ts'
-import { hasSameMark, type FetchCall } from './returned-call.ts'
+import { hasOurDispatcher, hasSameMark, type FetchCall } from './returned-call.ts'
 import type { Fetch } from './runtime-fetch.ts'
+
+/** A global `fetch` that came after the client, and what the client has learnt about this very function. */
+export interface Wrapper {
+  readonly fetch: Fetch
+  /** It has sent a call without the client. So the client is not inside it. */
+  sendsByItself?: boolean
+  /** The parameters that it seems to set before it calls the client, such as a request id. */
+  parameters?: readonly string[]
+}
 
 export interface Passed extends FetchCall {
   /** The sender of the client. */
   readonly by: object
+  readonly wrapper: Wrapper
+  /** How many calls led to this one, if the wrapper started each after it had answered the one before. */
+  readonly depth: number
   /** The URL with which it first came back. */
   returnedAs?: string
+  /** The last answer to a call that came back with another query, and the parameters that had new values. */
+  otherQuery?: { readonly response: Response; readonly replaced: readonly string[] }
   /** The wrapper has sent it, or another call, to a dispatcher. */
   isSent?: boolean
   /** The wrapper has answered or failed. A timer or a connection that it has started keeps its async context for ever. */
   isSettled?: boolean
+  hasFailed?: boolean
 }
 
 const passedOn = wrapperContext as AsyncLocalStorage<Passed | undefined>
@@ -45,8 +60,11 @@ export function passedOf(call: FetchCall): Passed | undefined {
 /** The passed call in whose async context this code runs, even if it has settled. */
 export const inheritedCall = (): Passed | undefined => passedOn.getStore()
 
-/** Whether this code runs for a call that the wrapper has given to a client. */
-export const isInClient = (passed: Passed): boolean => inClient.getStore() === passed
+/** The wrapper of `passed` has sent a request of the same kind as that call, by itself or with a client. */
+export function noteSent(passed: Passed): void {
+  passed.isSent = true
+  if (passed.isSettled !== true && inClient.getStore() !== passed) passed.wrapper.sendsByItself = true
+}
 
 /** Sends a call that the wrapper of `passed` has given to a client. */
 export const sendInClient = (passed: Passed | undefined, send: () => Promise<Response>): Promise<Response> =>
@@ -76,7 +94,9 @@ function followRequests(): void {
   isFollowing = true
   subscribe(REQUESTS, () => {
     const passed = passedOn.getStore()
-    if (passed !== undefined) passed.isSent = true
+    if (passed === undefined) return
+    if (hasOurDispatcher(passed)) passed.isSent = true
+    else noteSent(passed)
   })
 }
 

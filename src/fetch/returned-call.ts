@@ -23,11 +23,18 @@ export const hasSameMark = (passed: FetchCall, received: FetchCall): boolean =>
 export const mayHaveOurDispatcher = (call: FetchCall): boolean =>
   hasOurDispatcher(call) || isRequest(call.input)
 
-/** Whether `received` has kept what the client has added to `passed`. With `domain`, an ordinary URL gets only the dispatcher. */
-export const hasDispatcherAndMark = (passed: FetchCall, received: FetchCall): boolean =>
-  hasOurDispatcher(received)
-    ? received.init?.dispatcher === passed.init?.dispatcher && markOfCall(passed) === markOfCall(received)
-    : isRequest(received.input) && hasSameMark(passed, received)
+/**
+ * Whether `received` has kept what the client has added to `passed`. With `domain`, an ordinary URL gets only the dispatcher.
+ * Without `domain`, it gets nothing.
+ */
+export function hasDispatcherAndMark(passed: FetchCall, received: FetchCall): boolean {
+  if (hasOurDispatcher(received))
+    return (
+      received.init?.dispatcher === passed.init?.dispatcher && markOfCall(passed) === markOfCall(received)
+    )
+  if (markOfCall(passed) === undefined) return !hasOurDispatcher(passed)
+  return isRequest(received.input) && hasSameMark(passed, received)
+}
 
 export function hrefOf({ input }: FetchCall): string {
   const url = urlOf(input)
@@ -50,20 +57,25 @@ export const hasSamePlace = (passed: FetchCall, received: FetchCall): boolean =>
 export function isSameCall(passed: FetchCall, received: FetchCall): boolean {
   if (!hasSamePlace(passed, received)) return false
   const [before, after] = [queryOf(passed), queryOf(received)]
-  // A parameter that was added twice may have two values, such as a time. A wrapper may sort the parameters.
-  const [old, names] = [namesIn(before), namesIn(after)]
-  const hasSameNames = names.every((name) => old.includes(name)) && old.every((name) => names.includes(name))
-  return before === after || (hasSameNames && names.length > old.length)
+  // A parameter that was added twice may have two values, such as a time.
+  const [namesBefore, namesAfter] = [withoutValues(before), withoutValues(after)]
+  return before === after || (namesBefore !== namesAfter && repeatsAtMostOnePart(namesBefore, namesAfter))
 }
 
 const queryOf = (call: FetchCall): string =>
   /^[^#?]*(\?[^#]*)/.exec(hrefOf(call))?.[1]?.replaceAll('?', '&') ?? ''
 
-const namesIn = (query: string): string[] =>
-  query
-    .replaceAll(/=[^&]*/g, '')
-    .split('&')
-    .slice(1)
+const withoutValues = (query: string): string => query.replaceAll(/=[^&]*/g, '')
+
+export const parametersOf = (call: FetchCall): URLSearchParams => new URLSearchParams(queryOf(call))
+
+/** The names of the parameters of `passed` that have other values in `received`. */
+export function replacedParameters(passed: FetchCall, received: FetchCall): string[] {
+  const [before, after] = [parametersOf(passed), parametersOf(received)]
+  return [...before.keys()].filter(
+    (name) => after.has(name) && String(before.getAll(name)) !== String(after.getAll(name)),
+  )
+}
 
 /** Whether the call is for the service of the dispatcher that it has. */
 export function isPrepared({ input, init }: FetchCall): boolean {

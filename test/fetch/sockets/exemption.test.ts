@@ -126,3 +126,60 @@ test.each([
   await expect.poll(() => requests).toHaveLength(1)
   expect(await answerOf(client(urls[at]!, DELETE))).toBe('refused')
 })
+
+test.each([0, 1])(
+  'a wrapper can answer first, get a token, and then give the call back (URL %i)',
+  async (at) => {
+    const { client, urls, requests } = await clientOfWeb()
+    let passes = 0
+    replaceFetch((input, init) => {
+      if (++passes < 9) void answerOf(real(`${urls[1]}/token`)).then(() => answerOf(client(input, init)))
+      return Promise.resolve(new Response('accepted'))
+    })
+    await client(urls[at]!)
+    await expect.poll(() => requests.map(({ url }) => url)).toContain('/a')
+    // A call to an ordinary URL gets its mark only in the second round.
+    expect(passes).toBe(1 + at)
+  },
+)
+
+test('a wrapper can repeat a call with the client after it has answered', async () => {
+  const { client, urls, requests } = await clientOfWeb()
+  const repeats: Promise<string>[] = []
+  replaceFetch(async (input, init) => {
+    const response = await real(input, init)
+    if (repeats.length < 9) repeats.push(setImmediate().then(() => answerOf(client(input, init))))
+    return response
+  })
+  await client(urls[0]!)
+  await repeats[0]
+  expect([repeats.length, requests.length]).toEqual([1, 2])
+})
+
+test('a wrapper that reports its own reports gets one warning', async () => {
+  const { client, urls } = await clientOfWeb()
+  let passes = 0
+  replaceFetch(() => {
+    if (++passes < 40) void setImmediate().then(() => client('service://Web/log'))
+    return Promise.resolve(new Response())
+  })
+  await client(urls[0]!)
+  await expect.poll(() => passes).toBe(40)
+  expect(warnings).toEqual([expect.stringMatching(/without end.*separate client/)])
+})
+
+test.each([
+  ['failed', [expect.stringMatching(/has failed in.*separate client/)]],
+  ['been answered', []],
+])('a wrapper rejects its own later call, and the first call has %s', async (end, expected) => {
+  const { client, urls } = await clientOfWeb()
+  let login: AsyncResource | undefined
+  replaceFetch(() => {
+    const isAnswered = login === undefined && end !== 'failed'
+    login ??= new AsyncResource('login')
+    return isAnswered ? Promise.resolve(new Response()) : Promise.reject(new Error('no token in time'))
+  })
+  await answerOf(client(urls[0]!))
+  for (const _ of [1, 2]) await login!.runInAsyncScope(() => answerOf(client('service://Web/token')))
+  expect(warnings).toEqual(expected)
+})

@@ -2,7 +2,7 @@ import { AsyncResource } from 'node:async_hooks'
 import { Readable } from 'node:stream'
 import { expect, test, vi } from 'vitest'
 import { createFetch, dispatcher } from '../../../src/fetch/index.ts'
-import { echoes, says } from '../servers.ts'
+import { echoes } from '../servers.ts'
 import { answerOf, clientOfWeb, real, replaceFetch, useWarnings } from '../wrapped.ts'
 import { WRAPPERS } from '../wrapper-kinds.ts'
 
@@ -205,14 +205,11 @@ test('a call keeps its options if its client has found another client as the glo
   expect(await answerOf(later('service://Web'))).toBe('ROLLCALL_CALL_NOVERSION')
 })
 
-test('a burst passes a queue with a nonce while the first call still waits for its answer', async () => {
-  const { client, requests } = await clientOfWeb((request, response) =>
-    request.url!.startsWith('/slow') ? undefined : says('real')(request, response),
-  )
-  replaceFetch(WRAPPERS.limit(WRAPPERS.nonce(client)))
-  void answerOf(fetch('service://Web/slow'))
-  await expect.poll(() => requests).toHaveLength(1)
-  const burst = Array.from({ length: 8 }, () => answerOf(fetch('service://Web/a')))
+test.each([0, 1])('after one answer, a burst passes a queue with a nonce (URL %i)', async (at) => {
+  const { client, urls } = await clientOfWeb()
+  replaceFetch(WRAPPERS.queue(WRAPPERS.nonce(client)))
+  await answerOf(fetch(urls[at]!))
+  const burst = Array.from({ length: 8 }, () => answerOf(fetch(urls[at]!)))
   expect(await Promise.all(burst)).toEqual(Array(8).fill('real'))
 })
 
@@ -225,7 +222,7 @@ test.each(['service://Web/a', 'http://web.svc/a'])(
     let passes = 0
     replaceFetch((input, init) => (++passes > 9 ? Promise.reject(new Error('circle')) : wrapper(input, init)))
     for (const _ of [1, 2]) expect(await answerOf(fetch(url))).toBe('real')
-    expect([requests.length, passes]).toEqual([2, 3])
+    expect([requests.length, passes]).toEqual([2, 4])
   },
 )
 
@@ -248,6 +245,7 @@ test('a wrapper that has sent a call by itself gets all calls, also during its l
 test.each([
   ['fewer names', '?a=1&b=1', '?a=1&a=2&a=3'],
   ['a new name', '?a=1', '?a=1&dry=1'],
+  ['more values', '?id=1', '?id=1&id=2&id=3'],
 ])('a call of a wrapper with %s in its query does not stand for the call', async (_, query, own) => {
   const { client, urls, requests } = await clientOfWeb()
   replaceFetch(async (url, init) => {
@@ -266,11 +264,11 @@ test('the defaults of a client apply behind a wrapper that passes on only a Requ
 
 test('what a client has learnt about one wrapper does not apply to the next', async () => {
   const { client, urls } = await clientOfWeb()
-  const wrappers = [WRAPPERS.header(real), WRAPPERS.nonce(client), real, WRAPPERS.header(real)]
+  const wrappers = [WRAPPERS.nonce(client), WRAPPERS.header(real), WRAPPERS.nonce(client), real]
   const passes = wrappers.map(() => 0)
   for (const [at, wrapper] of wrappers.entries()) {
     replaceFetch(wrapper === real ? real : (input, init) => (passes[at]!++, wrapper(input, init)))
-    for (const _ of [1, 2]) await answerOf(client(urls[0]!))
+    for (const _ of [1, 2]) await answerOf(client(`${urls[0]}?nonce=1`))
   }
-  expect(passes).toEqual([2, 1, 0, 2])
+  expect(passes).toEqual([1, 2, 1, 0])
 })

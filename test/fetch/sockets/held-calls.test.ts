@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks'
 import { getEventListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -85,6 +86,32 @@ test('a wrapper that has answered a call may hold the others without a warning',
   void client(urls[0]!, { method: 'PUT' })
   passTenSeconds()
   expect(warnings).toEqual([])
+})
+
+test('a call that a wrapper makes after its answer, and then holds, gets one warning', async () => {
+  const { client, urls, requests } = await clientOfWeb((request, response) =>
+    request.url === '/a' ? response.end() : undefined,
+  )
+  let timer: AsyncResource | undefined
+  replaceFetch((url, init) => {
+    timer ??= new AsyncResource('timer')
+    return init?.method === 'PUT' ? new Promise(() => {}) : real(url, init)
+  })
+  const passTenSeconds = skipWaits()
+  await answerOf(client(urls[0]!))
+  const stop = new AbortController()
+  onTestFinished(() => stop.abort())
+  const callLater = (method: string) =>
+    void timer!.runInAsyncScope(() =>
+      answerOf(client('service://Web/token', { method, signal: stop.signal })),
+    )
+  callLater('GET')
+  await expect.poll(() => requests).toHaveLength(2)
+  passTenSeconds()
+  expect(warnings).toEqual([])
+  for (const _ of [1, 2]) callLater('PUT')
+  passTenSeconds()
+  expect(warnings).toEqual([expect.stringMatching(/for 10 s.*separate client/)])
 })
 
 const PLACES = ['installed before the client', 'installed after the client', 'the option fetch']

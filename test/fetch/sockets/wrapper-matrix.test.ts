@@ -44,9 +44,11 @@ function needsOption(stack: Stack, kind: Kind): boolean {
   const [outer, inner = outer] = stack
   // The first response passes it twice.
   if (outer === 'unwrap') return true
+  // The first call gets the parameters twice.
+  if (outer === 'append and sort') return true
   if (URLS[kind].origin !== undefined) return false
   // Nothing shows that this is the same call.
-  if (inner === 'nonce' || inner === 'signature') return kind === 'ordinary' || outer === 'request'
+  if (outer === 'request' && inner === 'nonce') return kind !== 'ordinary'
   if (outer !== 'ticker') return false
   return (
     inner === 'request' ||
