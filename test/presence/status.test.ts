@@ -230,6 +230,8 @@ test('a listener that answers too late corrects the last reports of a closing on
   withSite(2, {}, async ({ net, nodes: [a, b], table, enter }) => {
     enter(a, 'ada')
     await net.run(SETTLED_MS)
+    // As on TCP, the goodbye does not overtake the beats before it.
+    net.setFaults(a, b, { delayMs: [1, 1] })
     a.stall(2_500)
     await net.settle(b.close())
     await net.run(3_000)
