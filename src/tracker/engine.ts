@@ -131,6 +131,8 @@ export class Engine {
     this.#reconciler = new Reconciler(options, known, this.#members, this.#entries, {
       head: () => this.#broadcaster.head(),
       isBehind: () => this.thaw.isBehind,
+      hasJoined: () => this.#syncer.firstSyncAt !== undefined,
+      offered: (peer, heads) => this.#detector.receiveHeads(peer, heads),
       refute: (incarnation) => this.#refute(incarnation),
     })
     this.#excerpts = new Excerpts(options, known, this.#broadcaster)
@@ -143,6 +145,7 @@ export class Engine {
       heard,
       synced: (peer, startedAt, isPeerBehind) => this.thaw.synced(peer, startedAt, isPeerBehind),
       joined: () => this.#broadcaster.introduce(),
+      isReleased: this.#detector.releases.isAgreed,
       report,
     })
     this.catchingUp = new CatchingUp(options, {
@@ -312,6 +315,7 @@ export class Engine {
       },
       problem: (where, error) => this.#report('problem', { where, error }),
       load: this.#load,
+      isReleased: this.#detector.releases.isAgreed,
     }
   }
 
@@ -323,7 +327,7 @@ export class Engine {
 
   #receiveBeat(author: NodeId, via: NodeId, beat: ReceivedBeat): void {
     this.#entries.receiveBeat(author, via, beat, this.#excerpts.receive(author, beat))
-    this.#detector.receiveBeat(author, beat)
+    this.#detector.receiveBeat(author, via, beat)
     if (this.known.membership.get(author) !== undefined) this.#broadcaster.heard(author, beat)
   }
 
@@ -338,6 +342,7 @@ export class Engine {
     this.known.holdings.tick()
     this.#entries.suspectRefused()
     this.#syncer.tick()
+    this.#detector.tick()
     this.#broadcaster.tick()
     // A listener may have closed the tracker, and nothing may follow the goodbye.
     if (this.#state === 'running') this.#excerpts.tick(now)

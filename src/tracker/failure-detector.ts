@@ -1,23 +1,31 @@
 import type { MeasuredLoad } from '../base/time/load.ts'
 import type { Ticker } from '../base/time/ticker.ts'
 import type { NodeId } from '../core/frame.ts'
-import { OF_DOWN_PERIOD } from '../core/life/silence.ts'
+import { isLarge } from '../core/life/evidence.ts'
+import { areManyLost } from '../core/life/search.ts'
+import { beatsRarely } from '../core/life/silence.ts'
 import { allowedSilenceMs } from '../core/liveness.ts'
 import type { Membership } from '../core/membership.ts'
 import type { Hint, ReceivedBeat } from '../wire/gossip.ts'
+import type { OfferedHead } from '../wire/sync-message.ts'
 import type { Broadcaster } from './gossip/broadcaster.ts'
 import { reachOf } from './gossip/reach.ts'
 import type { RepairQueue } from './gossip/repair-queue.ts'
 import { isYoung } from './membership/identity.ts'
 import type { KnownNodes } from './membership/known-nodes.ts'
 import { Members, type MembersPorts } from './membership/members.ts'
-import type { ResolvedTrackerOptions } from './options.ts'
+import { REVISION } from './membership/node-entry.ts'
+import { FEW_NODES, type ResolvedTrackerOptions } from './options.ts'
 import { Alarms } from './failure-detection/alarms.ts'
 import { Challenges } from './failure-detection/challenges.ts'
 import { Hints } from './failure-detection/hints.ts'
 import { kindOf } from './failure-detection/last-hints.ts'
+import { NeighbourLists } from './failure-detection/neighbour-lists.ts'
+import { Omissions } from './failure-detection/omissions.ts'
 import { Prober } from './failure-detection/prober.ts'
 import { RollCall } from './failure-detection/roll-call.ts'
+import { SeedReleases } from './failure-detection/seed-releases.ts'
+import { Witnesses } from './failure-detection/witnesses.ts'
 
 export interface FailureDetectorPorts extends Pick<MembersPorts, 'report' | 'behind'> {
   readonly ticker: Ticker
@@ -31,6 +39,7 @@ export interface FailureDetectorPorts extends Pick<MembersPorts, 'report' | 'beh
 export class FailureDetector {
   readonly members: Members
   readonly prober: Prober
+  readonly releases: SeedReleases
   readonly #options: ResolvedTrackerOptions
   readonly #ports: FailureDetectorPorts
   readonly #membership: Membership
@@ -38,6 +47,11 @@ export class FailureDetector {
   readonly #hints: Hints
   readonly #rollCall: RollCall
   readonly #challenges: Challenges
+  readonly #lists: NeighbourLists
+  readonly #witnesses: Witnesses
+  readonly #omissions: Omissions
+  readonly #hasEarlierNode: () => boolean
+  #toldAt = -Infinity
 
   constructor(options: ResolvedTrackerOptions, known: KnownNodes, ports: FailureDetectorPorts) {
     const { membership } = known
@@ -47,13 +61,24 @@ export class FailureDetector {
     this.#options = options
     this.#ports = ports
     this.#membership = membership
-    this.#alarms = new Alarms(options, membership, ticker, (peer) => this.#alarm(peer))
+    this.#alarms = new Alarms(options, membership, ticker, (peer) => this.#witnesses.alarm(peer))
+    this.#lists = new NeighbourLists(options.transport)
+    this.#omissions = new Omissions(options, membership, load)
+    this.#hasEarlierNode = () =>
+      [...membership.all()].some(
+        ({ node, status }) => status === 'up' && known.directory.factsOf(node).revision < REVISION,
+      )
     this.#rollCall = new RollCall(options, membership, {
       load,
       queue,
       tell,
       publish,
-      isUnanswered: () => this.members.hasOpenCall,
+      lastHintAt: (node) => this.#hints.lastAt(node),
+      isUnanswered: () =>
+        [...membership.all()].some(
+          (member) => beatsRarely(member, options) && this.members.isUnheard(member),
+        ),
+      hasEarlierNode: this.#hasEarlierNode,
       broadcaster,
     })
     const isOfEarlierRelease = (node: NodeId): boolean =>
@@ -70,13 +95,24 @@ export class FailureDetector {
       load,
       queue,
       publish,
-      requests: this.#rollCall,
+      rollCall: this.#rollCall,
       silenceOf: (node) => this.#alarms.silenceOf(node),
-      call: (silentMs, node) => {
-        this.#rollCall.receive(silentMs)
-        if (node !== undefined && silentMs !== undefined)
-          tell(node, { is: 'called', silentMs, isNamed: true })
-      },
+      isLeftToOthers: this.#lists.isLeftToOthers,
+      rankAt: this.#lists.rankAt,
+      sent: (hint) => this.#setDeadlines(hint),
+    })
+    const parts = { load, broadcaster, lists: this.#lists, rollCall: this.#rollCall }
+    this.#witnesses = new Witnesses(options, membership, {
+      ...parts,
+      alarms: this.#alarms,
+      hints: this.#hints,
+      expect: (peer, silentMs) => tell(peer, { is: 'called', silentMs, isNamed: true }),
+      isStranded: () => this.prober.isStranded,
+    })
+    this.releases = new SeedReleases(options, membership, {
+      ...parts,
+      ask: (peer) => this.prober.requestRelease(peer),
+      connect: (peer) => this.members.connect(peer),
     })
     this.prober = new Prober(options, {
       load,
@@ -89,7 +125,8 @@ export class FailureDetector {
       lastProbe: (peer, askedAt) => tell(peer, { is: 'lastProbe', askedAt }),
       unanswered: (peer, askedAt) => tell(peer, { is: 'unanswered', askedAt }),
       late: (peer) => {
-        if (!this.#hints.areAsksFrequent) this.#hints.ask(peer)
+        // A large cluster has some slow node at most times. There, the hint comes only with the last probe.
+        if (!this.#isLarge && !this.#hints.areAsksFrequent) this.#hints.ask(peer)
       },
       alarmPeriodOf: (peer) => this.#alarms.periodOf(peer),
       downPeriodOf: (peer) => {
@@ -101,6 +138,13 @@ export class FailureDetector {
         tell(peer, { is: 'hangingUp' })
         options.transport.hangUp(peer, 'it answers no probe')
       },
+      failed: (peer) => {
+        broadcaster.failed(peer)
+        if (this.prober.isStranded) options.transport.links?.hurry()
+      },
+      listFor: (peer) => (membership.counts.rare > 0 ? this.#lists.tell(peer) : undefined),
+      listed: (peer, list) => this.#lists.receive(peer, list),
+      agreesToRelease: (peer) => this.releases.answer(peer),
       report,
     })
     this.members = new Members(options, known, {
@@ -112,6 +156,7 @@ export class FailureDetector {
       rollCall: this.#rollCall,
       runTime: ticker.runTime,
       cameUp: (node) => this.#alarms.update(node),
+      restarted: (node) => this.#witnesses.restarted(node),
       started: (incarnation, earlier = -Infinity) => {
         const wallNow = options.clock.wallNow()
         // A node in a crash loop counts once.
@@ -122,35 +167,63 @@ export class FailureDetector {
 
   connected(peer: NodeId): void {
     this.#rollCall.connected()
+    this.releases.connected(peer)
+    this.#remind(peer)
     this.members.tell(peer, { is: 'connected' })
     this.#alarms.connected(peer)
     this.prober.connected(peer)
+    this.#lists.changed(peer)
+    this.#tellNeighbours()
   }
 
   disconnected(peer: NodeId, hasTimedOut: boolean): void {
-    const member = this.#membership.get(peer)
     this.prober.disconnected(peer)
-    this.members.tell(peer, { is: 'disconnected', hasTimedOut })
+    this.#lists.changed(peer)
+    const isReleased = this.releases.isAgreed(peer)
+    if (!isReleased) this.members.tell(peer, { is: 'disconnected', hasTimedOut })
     // Nobody depends on a node that has left, if each can dial whom it likes.
-    if (member === undefined && reachOf(this.#options, this.#membership) !== 'some') this.#alarms.forget(peer)
-    else {
-      this.#alarms.disconnected(peer)
-      // Hints may have been lost with the connection.
-      this.#rollCall.expect()
+    const hasLeft =
+      this.#membership.get(peer) === undefined && reachOf(this.#options, this.#membership) !== 'some'
+    if (isReleased || hasLeft) {
+      this.#alarms.forget(peer)
+      this.#lists.forget(peer)
+      return
     }
+    this.#alarms.disconnected(peer)
+    this.#ports.broadcaster.failed(peer)
+    // Hints may have been lost with the connection. Only a peer of this revision shows in a sync what they said.
+    this.#omissions.lost()
+    if (this.#membership.counts.rare > 0 && this.#hasEarlierNode()) this.#rollCall.expect()
+  }
+
+  /** Called once per broadcast period. */
+  tick(): void {
+    this.#witnesses.tick()
+    this.releases.tick()
+    this.#tellNeighbours()
   }
 
   receiveHint(author: NodeId, via: NodeId, hint: Hint): void {
-    const { node, rollCall, challenge } = hint
+    const { node, challenge } = hint
+    const kind = kindOf(hint)
     this.#ports.queue.heard()
     if (node === this.#options.transport.id) this.#answerHint(hint)
     else if (author === node && challenge !== undefined) {
       if (this.#hints.isAnswer(hint)) this.members.tell(node, { is: 'contradicted' })
       this.#takeAnswer(node, hint.incarnation, [challenge], via)
     }
-    // A challenge without a roll call accuses nobody. Its sender has heard the node.
-    else if ((rollCall || challenge === undefined) && this.#hints.receive(hint))
-      this.members.tell(node, { is: 'hinted', kind: kindOf(hint) })
+    // A challenge alone accuses nobody. Its sender has heard the node.
+    else if (kind !== 'late' || challenge === undefined) {
+      this.#hints.remember(author, hint)
+      if (this.#setDeadlines(hint)) this.members.tell(node, { is: 'hinted', kind })
+      if (kind === 'silent' && !hint.rollCall) this.#witnesses.reported(node)
+    }
+  }
+
+  /** The peer has offered these heads in a sync, and no others. */
+  receiveHeads(peer: NodeId, heads: readonly OfferedHead[]): void {
+    for (const member of this.#omissions.find(peer, heads))
+      if (!this.members.hasOpenCall(member)) this.members.tell(member.node, { is: 'called', isNamed: true })
   }
 
   receiveRequest(author: NodeId, challenge: number | undefined): void {
@@ -159,20 +232,67 @@ export class FailureDetector {
   }
 
   /** Call it after the replica has taken the beat. */
-  receiveBeat(author: NodeId, { incarnation, answers }: ReceivedBeat): void {
+  receiveBeat(author: NodeId, via: NodeId, { incarnation, answers }: ReceivedBeat): void {
     if (answers !== undefined) this.#takeAnswer(author, incarnation, answers, undefined)
+    if (this.#membership.get(author)?.status === 'down' && this.#isLarge)
+      this.prober.relays.heard(author, via, 2 * this.#hints.answerMs)
   }
 
   close(): void {
-    for (const part of [this.prober, this.#alarms, this.members]) part.close()
+    for (const part of [this.prober, this.#alarms, this.#witnesses, this.members]) part.close()
+  }
+
+  get #isLarge(): boolean {
+    return isLarge({ counts: this.#membership.counts, fewNodes: FEW_NODES })
+  }
+
+  /** At most once in a probe period. A later tick tells of the changes in between. */
+  #tellNeighbours(): void {
+    const { clock, probePeriodMs } = this.#options
+    if (
+      this.#membership.counts.rare === 0 ||
+      clock.now() < this.#toldAt + probePeriodMs * this.#ports.load.stretch
+    )
+      return
+    for (const peer of this.#lists.untold()) {
+      this.#toldAt = clock.now()
+      this.prober.tell(peer)
+    }
+  }
+
+  /** A hint was sent or received. Returns true if it is about an incarnation that is up here. */
+  #setDeadlines(hint: Hint): boolean {
+    const { node, silentMs } = hint
+    const member = this.#membership.get(node)
+    const isUp = member?.status === 'up' && member.lastBeat.incarnation === hint.incarnation
+    if (hint.rollCall) this.#rollCall.receive(silentMs)
+    if (isUp && kindOf(hint) !== 'late') this.members.tell(node, { is: 'called', silentMs, isNamed: true })
+    return isUp
+  }
+
+  /**
+   * A node that connects again has missed the hints about it. Only its neighbours hear it, so the report is repeated, and it answers
+   * all. After a split, a beat request does that for the whole other side.
+   */
+  #remind(peer: NodeId): void {
+    const { counts } = this.#membership
+    const member = this.#membership.get(peer)
+    if (member === undefined || !this.#isLarge) return
+    if (counts.silent > FEW_NODES || areManyLost({ counts, fewNodes: FEW_NODES })) return
+    if (member.life.is !== 'down' && !this.members.isReported(member)) return
+    const [{ heardAt, beat }, now] = [member.lastBeat, this.#options.clock.now()]
+    const isNeeded = (): boolean =>
+      this.#hints.lastAt(peer) < now && this.#membership.get(peer)?.lastBeat.beat === beat
+    this.#hints.report(peer, heardAt, isNeeded)
   }
 
   #answerHint(hint: Hint): void {
     const { incarnation, rollCall, challenge } = hint
+    const isAccused = kindOf(hint) !== 'late'
     if (rollCall) this.#rollCall.receive(hint.silentMs)
     if (incarnation !== this.#ports.incarnation()) return
     if (challenge !== undefined) this.#challenges.answerHint(hint, challenge)
-    if (rollCall || challenge === undefined) this.#ports.broadcaster.beatNow(rollCall)
+    if (isAccused || challenge === undefined) this.#ports.broadcaster.beatNow(isAccused)
   }
 
   #takeAnswer(
@@ -184,13 +304,5 @@ export class FailureDetector {
     const askedAt = this.#challenges.sentAt(numbers)
     if (askedAt !== undefined && this.#membership.get(node)?.lastBeat.incarnation === incarnation)
       this.members.tell(node, { is: 'answered', askedAt, syncWith })
-  }
-
-  #alarm(peer: NodeId): void {
-    const stepMs = OF_DOWN_PERIOD.step * this.#alarms.periodOf(peer)
-    this.#rollCall.expect()
-    if (this.#membership.get(peer)?.status === 'up')
-      this.#hints.suspected(peer, this.#options.clock.now() - stepMs)
-    else this.#rollCall.callSoon(stepMs)
   }
 }

@@ -231,7 +231,7 @@ export const FEW_NODES = 8
  *
  * In a small cluster the time between them is at most half of `downPeriodMs`, so that one lost heartbeat does not take
  * the node down. In a larger one it grows with the number of nodes, up to a quarter of `permdownPeriodMs`. So each node
- * receives about as many heartbeats as in a small cluster. A roll call finds silent nodes sooner, see `RollCall`.
+ * receives about as many heartbeats as in a small cluster. The neighbours of a node report its silence sooner, see `Witnesses`.
  */
 export function heartbeatPeriods(
   options: Pick<

@@ -101,6 +101,20 @@ export interface TransportEvents {
   problem(where: string, error: RollcallError): void
   /** @internal The transport stretches its time-outs by it, and tells it how long handshakes take. */
   readonly load?: Load
+  /** @internal Whether this node and the peer have agreed to close their connection. Then neither dials the other. */
+  isReleased?(peer: NodeId): boolean
+}
+
+/** @internal What the tracker can ask of the choice of the connections. */
+export interface Links {
+  /** Whether this node would dial the peer again, as a seed or as a chosen peer. */
+  isWanted(peer: NodeId): boolean
+  /** If the peer is a seed, others take its place among the chosen peers. Returns true when all of those are connected. */
+  replace(peer: NodeId): boolean
+  /** Dials a released seed again: at once if `isUrgent`, and otherwise within the longest back-off. */
+  reclaim(peer: NodeId, isUrgent: boolean): void
+  /** No neighbour answers. So further ones must not wait for load to end. */
+  hurry(): void
 }
 
 /** A text or bytes, at least 16 bytes long. */
@@ -186,6 +200,8 @@ export interface Transport {
   checkAlive(peer: NodeId, isCheap?: boolean): Promise<Liveness>
   /** @internal Opens a further connection to a neighbour, and closes it again. Resolves with true if it answered. Never rejects. */
   dialAgain?(peer: NodeId): Promise<boolean>
+  /** @internal */
+  readonly links?: Links
   /** Closes all connections to a neighbour that no longer answers. The transport then dials it again. */
   hangUp(peer: NodeId, why: string): void
   /**

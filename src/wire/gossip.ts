@@ -63,14 +63,16 @@ export interface Hint {
   readonly incarnation: number
   /** Calls all nodes: each should send a beat soon. */
   readonly rollCall: boolean
-  /** With `rollCall`: how long the sender has not heard the node. Absent if the node is lost, and not only silent. */
+  /** How long the sender has not heard the node. Absent if the node is lost, or only answers late. */
   readonly silentMs?: number
+  /** A dial has proved its death. A roll call without `silentMs` says the same. */
+  readonly lost?: boolean
   /** The node is down at the sender. If it lives, it repeats this number in a beat, and in a hint about itself. */
   readonly challenge?: number
 }
 
 export function encodeHint(hint: Hint): Uint8Array {
-  const value = { silentMs: 0, challenge: 0, ...hint }
+  const value = { silentMs: 0, challenge: 0, lost: false, ...hint }
   return encodeBytes((writer) => Gossip.encode({ kind: { $case: 'hint', value } }, writer))
 }
 
@@ -101,7 +103,7 @@ export function decodeGossip(bytes: Uint8Array, limits: WireLimits): GossipMessa
 }
 
 function readHint(wire: WireHint, limits: WireLimits): GossipMessage {
-  const { node, incarnation, rollCall, silentMs, challenge } = wire
+  const { node, incarnation, rollCall, silentMs, challenge, lost } = wire
   checkWireName('node', node, limits.maxOwnerBytes)
   checkCount('incarnation', incarnation, 1)
   checkCount('silent_ms', silentMs, 0)
@@ -113,6 +115,7 @@ function readHint(wire: WireHint, limits: WireLimits): GossipMessage {
     rollCall,
     ...(silentMs === 0 ? {} : { silentMs }),
     ...(challenge === 0 ? {} : { challenge }),
+    ...(lost && { lost }),
   }
 }
 

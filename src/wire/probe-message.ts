@@ -2,18 +2,38 @@ import type { NodeId } from '../core/frame.ts'
 import { checkCount, checkWireName, decodeBytes, unknownKind } from './check.ts'
 import { encodeBytes } from './encode.ts'
 import { ProbeMessage as WireProbeMessage } from './generated/rollcall.ts'
+import { sha256 } from './hash.ts'
 import { WIRE_LIMITS } from './limits.ts'
 import { textOf } from './signed-head.ts'
+
+/** The neighbours of a node, each as its `tagOf`. `more`: the node is a hub, and lists only a few. */
+export interface NeighbourList {
+  readonly tags: readonly number[]
+  readonly more: boolean
+}
+
+/** Four bytes stand for a node id, so that a list fits into a probe. */
+export const tagOf = (node: NodeId): number => Number.parseInt(sha256(node, 'hex').slice(0, 8), 16)
+
+/** What a ping or a pong tells besides the life of its sender. */
+export interface LinkNews {
+  /** The sender asks the receiver to watch it, and itself pings after this silence. */
+  readonly watchMs?: number
+  /** Present if they have changed. */
+  readonly neighbours?: NeighbourList | undefined
+}
 
 /**
  * A probe or its answer. `number` counts the sender's questions from 1; the answer repeats it.
  *
  * `pingRequest` asks the receiver to ping another node, as in SWIM; `pingResult` says whether that node answered.
  * `proofRequest` asks for a signature of another node, which only a living process can give.
+ * `release` asks whether the sender may close the connection.
  */
 export type ProbeMessage =
-  /** `watchMs`: the sender asks the receiver to watch it, and itself pings after this silence. */
-  | { readonly kind: 'ping' | 'pong'; readonly number: number; readonly watchMs?: number }
+  | ({ readonly kind: 'ping' | 'pong'; readonly number: number } & LinkNews)
+  | { readonly kind: 'release'; readonly number: number }
+  | { readonly kind: 'releaseResult'; readonly number: number; readonly agreed: boolean }
   | { readonly kind: 'pingRequest'; readonly number: number; readonly node: NodeId }
   | { readonly kind: 'pingResult'; readonly number: number; readonly alive: boolean }
   | { readonly kind: 'proofRequest'; readonly number: number; readonly node: NodeId; readonly nonce: string }
@@ -29,14 +49,21 @@ export const proofText = (nonce: string): string => `proof\n${nonce}`
 
 export function encodeProbeMessage(message: ProbeMessage): Uint8Array {
   const watchMs = 'watchMs' in message ? Math.ceil(message.watchMs) : 0
-  return encodeBytes((writer) => WireProbeMessage.encode({ kind: toWire(message), watchMs }, writer))
+  const list = 'neighbours' in message ? message.neighbours : undefined
+  const neighbours = list && { tags: [...list.tags], more: list.more }
+  return encodeBytes((writer) =>
+    WireProbeMessage.encode({ kind: toWire(message), watchMs, neighbours }, writer),
+  )
 }
 
 function toWire(message: ProbeMessage): NonNullable<WireProbeMessage['kind']> {
   switch (message.kind) {
     case 'ping':
     case 'pong':
+    case 'release':
       return { $case: message.kind, value: message.number }
+    case 'releaseResult':
+      return { $case: 'releaseResult', value: message }
     case 'pingRequest':
       return { $case: 'pingRequest', value: message }
     case 'pingResult':
@@ -57,23 +84,27 @@ function toWire(message: ProbeMessage): NonNullable<WireProbeMessage['kind']> {
  * Throws `RollcallError` only: `ROLLCALL_FRAME_INVALID`, `ROLLCALL_FRAME_LIMIT` or `ROLLCALL_MESSAGE_UNKNOWN`.
  */
 export function decodeProbeMessage(bytes: Uint8Array): ProbeMessage {
-  const { kind, watchMs } = decodeBytes(bytes, MAX_PROBE_BYTES, (reader) => WireProbeMessage.decode(reader))
+  const { kind, watchMs, neighbours } = decodeBytes(bytes, MAX_PROBE_BYTES, (reader) =>
+    WireProbeMessage.decode(reader),
+  )
   if (kind === undefined) throw unknownKind('unknown kind of probe message')
   const message = fromWire(kind)
   checkCount('number', message.number, 1)
   if (message.kind === 'pingRequest' || message.kind === 'proofRequest')
     checkWireName('node', message.node, WIRE_LIMITS.maxOwnerBytes)
   if (message.kind === 'proofRequest') checkWireName('nonce', message.nonce, MAX_NONCE_BYTES)
-  return watchMs > 0 && (message.kind === 'ping' || message.kind === 'pong')
-    ? { ...message, watchMs }
-    : message
+  if (message.kind !== 'ping' && message.kind !== 'pong') return message
+  return { ...message, ...(watchMs > 0 && { watchMs }), ...(neighbours !== undefined && { neighbours }) }
 }
 
 function fromWire(kind: NonNullable<WireProbeMessage['kind']>): ProbeMessage {
   switch (kind.$case) {
     case 'ping':
     case 'pong':
+    case 'release':
       return { kind: kind.$case, number: kind.value }
+    case 'releaseResult':
+      return { kind: 'releaseResult', ...kind.value }
     case 'pingRequest':
       return { kind: 'pingRequest', number: kind.value.number, node: kind.value.node }
     case 'pingResult':

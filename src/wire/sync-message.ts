@@ -18,6 +18,8 @@ export interface OfferedHead extends OwnedHead {
   readonly referral?: readonly string[] | undefined
   /** Only in the sender's own head: it was paused, and has not caught up yet. */
   readonly isBehind?: boolean
+  /** Only in the sender's own head: it has finished its first sync. */
+  readonly hasJoined?: boolean
 }
 
 /** Asks for the owner's writes after this head. 0 and 0: the sender holds nothing. */
@@ -75,8 +77,9 @@ export type OutgoingSyncMessage = HeadsMessage | WantsMessage | Chunk | DoneMess
 export function encodeSyncMessage(message: OutgoingSyncMessage): Uint8Array {
   switch (message.kind) {
     case 'heads': {
-      const heads = message.heads.map(({ owner, head, silentMs, referral, isBehind = false }) => ({
-        behind: isBehind,
+      const heads = message.heads.map(({ owner, head, silentMs, referral, isBehind, hasJoined }) => ({
+        behind: isBehind === true,
+        joined: hasJoined === true,
         owner,
         head: encodeHead(head),
         silentMs: Math.ceil(silentMs),
@@ -134,10 +137,16 @@ export function decodeSyncMessage(bytes: Uint8Array, limits: WireLimits, recent?
 }
 
 function decodeHeads({ heads, more }: WireHeads, limits: WireLimits): HeadsMessage {
-  const decoded = heads.map(({ owner, head, silentMs, referral, behind }) => {
+  const decoded = heads.map(({ owner, head, silentMs, referral, behind, joined }) => {
     checkWireName('owner', owner, limits.maxOwnerBytes)
     checkCount('silent_ms', silentMs, 0)
-    const offered = { owner, head: decodeHead(head, limits), silentMs, ...(behind && { isBehind: true }) }
+    const offered = {
+      owner,
+      head: decodeHead(head, limits),
+      silentMs,
+      ...(behind && { isBehind: true }),
+      ...(joined && { hasJoined: true }),
+    }
     return referral === undefined ? offered : { ...offered, referral: decodeReferral(referral) }
   })
   return { kind: 'heads', heads: decoded, more }

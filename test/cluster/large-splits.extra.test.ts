@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { cluster, haveMet, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { encodeBeatRequest } from '../../src/wire/gossip.ts'
 import { effort } from '../support/effort.ts'
-import { onSeeds } from './scenario.ts'
+import { onSeeds, service } from './scenario.ts'
 import { observer } from './scripted.ts'
 
 const NODES = effort(40, 24)
@@ -14,6 +14,12 @@ const MAX_CONNECTIONS = 16
 async function split(net: SimulatedNetwork): Promise<SimNode[]> {
   const nodes = await cluster(NODES, { net, formWithinMs: 60_000 })
   await net.run(10_000)
+  // A silence counts from the last message on a link. On an idle link, that is up to a quarter of `downPeriodMs` before the split.
+  for (const { registry, tracker } of nodes) {
+    registry.register(service('S'))
+    tracker.flush()
+  }
+  await net.run(200)
   net.partition(nodes.slice(0, NODES / 2), nodes.slice(NODES / 2))
   return nodes
 }
@@ -44,7 +50,7 @@ describe('a network split of a large cluster', () => {
   })
 
   test('costs few probes, and takes nobody down if it ends in time', async () => {
-    await onSeeds(2, LARGE, async (net) => {
+    await onSeeds(4, LARGE, async (net) => {
       const nodes = await split(net)
       await net.run(15_000)
       expect(mean(nodes, suspects)).toBeGreaterThan(0.9 * (NODES / 2))
@@ -53,8 +59,7 @@ describe('a network split of a large cluster', () => {
       // An idle node sends about four a second.
       expect((net.traffic.probe.messages - before) / NODES / 10).toBeLessThan(8)
       net.heal()
-      // Most seeds need 0.2 s, and about a third need 5 to 10 s. The pause between two searches grows to 8 s.
-      await net.until('nobody is suspected', 12_000, () => mean(nodes, suspects) === 0, 100)
+      await net.until('nobody is suspected', 3_000, () => mean(nodes, suspects) === 0, 100)
       await net.run(30_000)
       expect(nodes.flatMap((node) => node.events('node_down'))).toEqual([])
       expect(mean(nodes, connections)).toBeLessThan(MAX_CONNECTIONS)

@@ -80,7 +80,7 @@ describe('in a large cluster with rare heartbeats', () => {
 
   test.each([
     ['that it answers late with one beat', false, 1],
-    ['with a roll call also with heartbeats', true, 3],
+    ['with a roll call with two beats', true, 2],
   ])('an idle node answers a hint %s', async (_, rollCall, beats) => {
     const { transport, clock, registry } = await observer()
     for (let n = 0; n < 160; n++)

@@ -16,6 +16,8 @@ interface Belief {
   upAt: number
   downAt?: number
   isPurged?: boolean
+  /** The longest way of a hint about its silence. The observer takes that hint for news. */
+  hintDelayMs?: number
 }
 
 /** Compares what programs see with the truth. The promises are those of PROTOCOL.md. */
@@ -53,6 +55,12 @@ export class Checker {
         at,
         `${observer.name} suspects the living ${report.about} as ${report.reason}`,
       )
+    }
+    if (report.is === 'hint') {
+      for (const [other, belief] of this.#beliefs.get(observer) ?? [])
+        if (other.id === report.id && other.diedAt < at)
+          belief.hintDelayMs = Math.max(belief.hintDelayMs ?? 0, report.delayMs)
+      return
     }
     if ('names' in report) {
       if (report.is === 'services') this.#services.set(observer, report.names)
@@ -96,7 +104,12 @@ export class Checker {
   }
 
   /** P1, which for a newcomer is the second half of P3. */
-  #deadGoes(observer: Life, dead: Life, { upAt, downAt, isPurged }: Belief, at: number): void {
+  #deadGoes(
+    observer: Life,
+    dead: Life,
+    { upAt, downAt, isPurged, hintDelayMs = 0 }: Belief,
+    at: number,
+  ): void {
     if (isPurged === true || dead.diedAt > at) return
     const longer = (period: 'downPeriodMs' | 'permdownPeriodMs' | 'broadcastPeriodMs') =>
       Math.max(observer.periods[period], dead.periods[period])
@@ -108,7 +121,7 @@ export class Checker {
     const extraMs =
       downAt === undefined && !this.#hasWitness(observer, dead) ? this.#truth.longest('downPeriodMs') : 0
     // A hint tells when a neighbour heard it, and both messages take their time.
-    const hintsMs = 2 * this.#truth.slownessMs({ from: dead.diedAt, to: at })
+    const hintsMs = Math.max(hintDelayMs, 2 * this.#truth.slownessMs({ from: dead.diedAt, to: at }))
     const hintAt = this.#truth.story.size > 8 ? this.#truth.heldHintAt(dead, at) : -Infinity
     const lastAt = Math.max(hintAt, this.#truth.lastMessageAt(dead, observer), this.#truth.overloadEnd(at))
     if (!hasRun(boundMs + extraMs + hintsMs, lastAt)) return

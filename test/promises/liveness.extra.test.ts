@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest'
+import { lacksHistory, LAST_RELEASE } from '../released/project.ts'
 import { effort } from '../support/effort.ts'
 import { failureOf } from './shorten.ts'
 import { LONG_STORIES, STORIES } from './stories.ts'
-import { drawHealthyStory, drawStory } from './story.ts'
+import { drawHealthyStory, drawLargeStory, drawStory } from './story.ts'
 
 const SEEDS = Array.from({ length: effort(60, 4) }, (_, index) => 47 + index)
 
@@ -22,6 +23,17 @@ test.each(SEEDS.slice(0, effort(30, 3)))(
     expect(await failureOf(drawHealthyStory(seed))).toBeUndefined()
   },
 )
+
+/** Single failures, lost neighbourhoods, and mixes with the last release. In 113, a hint about a silence arrives late. */
+const LARGE_SEEDS = [24, 7, 9, 11, 13, 16, 18, 26, 28, 30, 31, 33, 34, 39, 42, 44, 113].slice(
+  0,
+  effort(17, 2),
+)
+
+test.for(LARGE_SEEDS)('they hold in the large world of seed %i', async (seed, { skip }) => {
+  skip(lacksHistory(LAST_RELEASE), 'this clone lacks the last release')
+  expect(await failureOf(drawLargeStory(seed))).toBeUndefined()
+})
 
 test.each(Object.entries({ ...STORIES, ...LONG_STORIES }))('they hold when %s', async (_, story) => {
   expect(await failureOf(story)).toBeUndefined()

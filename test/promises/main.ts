@@ -2,7 +2,7 @@ import { parseArgs } from 'node:util'
 import { play } from './play.ts'
 import { REAL, realStage } from './real-stage.ts'
 import { failureOf } from './shorten.ts'
-import { drawHealthyStory, drawStory, tell } from './story.ts'
+import { drawHealthyStory, drawLargeStory, drawStory, tell } from './story.ts'
 
 // Plays new seeds for `--minutes`, or only the one of `--seed`. `--real` uses processes in network namespaces.
 const { values } = parseArgs({
@@ -19,7 +19,9 @@ async function realFailureOf(seed: number): Promise<string | undefined> {
 }
 
 const simulatedFailureOf = async (seed: number): Promise<string | undefined> =>
-  (await failureOf(drawStory(seed))) ?? (seed % 3 === 0 ? failureOf(drawHealthyStory(seed)) : undefined)
+  (await failureOf(drawStory(seed))) ??
+  (seed % 3 === 0 ? await failureOf(drawHealthyStory(seed)) : undefined) ??
+  (seed % 5 === 0 ? failureOf(drawLargeStory(seed)) : undefined)
 
 let [seed, failures] = [first, 0]
 do {

@@ -2,6 +2,7 @@ import type { Registry } from '../../src/index.ts'
 import { checkFreshness, checkIdleTraffic } from './calm.ts'
 import { BrokenPromise, Checker } from './checker.ts'
 import { seedsOf } from './layout.ts'
+import { checkOneFailure } from './one-failure.ts'
 import type { Report } from './program.ts'
 import { checkJobs, checkTrust } from './small-faults.ts'
 import { periodsOf, type Action, type Options, type Story } from './story.ts'
@@ -88,6 +89,7 @@ class World {
       await this.#run(Math.max(0, this.#stage.drainedAt!() - this.#stage.now()))
       await checkIdleTraffic(world)
     }
+    if (story.failure !== undefined) await checkOneFailure(world)
     if (story.jobs !== undefined) await checkJobs(world)
     if (story.triesFreshness !== true) return
     await checkTrust(world)
@@ -137,6 +139,13 @@ class World {
     }
     const host = this.#hosts[action.host]!
     const { life, process } = host
+    if (action.do === 'failWithNeighbours') {
+      const lost = this.#truth.living.filter((each) => each === life || life.wasConnected(each, now))
+      // Somebody must be left to watch.
+      if (lost.length < this.#truth.living.length)
+        for (const each of lost) await this.#act({ do: action.how, host: each.host })
+      return
+    }
     if (action.do === 'restartNat') {
       life.natRestarts.push(now)
       this.#stage.restartNat!(action.host)
@@ -176,6 +185,7 @@ class World {
     const life = new Life(`h${host}p${this.#truth.lives.size}`, host, options, this.#stage.now())
     this.#truth.lives.set(life.name, life)
     const identity = keepsId ? before!.identity : life.name
+    life.id = identity
     const process = await this.#stage.start(life, identity, (report, at) =>
       this.#reports.push([life, report, at]),
     )

@@ -1,3 +1,5 @@
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { createRegistry, type Registry } from '../../src/index.ts'
 import { Bandwidth } from '../../src/testing/bandwidth.ts'
 import {
@@ -8,6 +10,7 @@ import {
   type NodeClock,
 } from '../../src/testing/index.ts'
 import type { ConnectionEnd } from '../../src/transports/memory/connection.ts'
+import { LAST_RELEASE, releasedProject } from '../released/project.ts'
 import { addressOf, route, seedsOf } from './layout.ts'
 import type { Stage } from './play.ts'
 import { Program } from './program.ts'
@@ -19,6 +22,13 @@ import { crosses, LOSS, type LinkFault } from './truth.ts'
 const WALL = 'wall'
 const hostAt = (address: string) => parseInt(address.slice('/memory/'.length))
 
+/** The last release runs on the simulated network of this one, so it chooses its connections as this one does. */
+async function createEarlier(options: Parameters<typeof createRegistry>[0]): Promise<Registry> {
+  const entry = resolve(await releasedProject(LAST_RELEASE), 'node_modules/rollcall/dist/index.js')
+  const released = (await import(pathToFileURL(entry).href)) as { createRegistry: typeof createRegistry }
+  return released.createRegistry(options)
+}
+
 export function simulatedStage(story: Story, onStart?: (registry: Registry) => void): Stage {
   const clock = new VirtualClock()
   const random = new SeededRandom(story.seed).fork('stage')
@@ -26,6 +36,7 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
   let faults: readonly LinkFault[] = []
   const hosts = new Map<number, { clock: NodeClock; traffic: RepairTraffic }>()
   const links = new Map<string, Bandwidth>()
+  const hintedAt = new Map<string, number>()
   let drainedAt = 0
   const shareOf = (host: number) =>
     Math.min(...faults.map(({ side, share = Infinity }) => (side.includes(host) ? share : Infinity)))
@@ -96,6 +107,11 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
         (text) => report({ is: 'excess', text }, clock.now()),
       )
       traffic.watch(transport)
+      traffic.onSilentHint = (author, { node, silentMs }) => {
+        const key = `${author} ${node} ${silentMs}`
+        if (author === id) hintedAt.set(key, clock.now())
+        else report({ is: 'hint', id: node, delayMs: clock.now() - hintedAt.get(key)! }, clock.now())
+      }
       hosts.set(host, { clock: own.clock, traffic })
       limitCpu(host)
       // Work that has begun under a limit keeps its slow pace after the limit has ended.
@@ -111,7 +127,8 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
         `/memory/${route(story, host, addressOf(story, hostAt(address))) ?? `${hostAt(address)}${WALL}`}`
       transport.learn = (peer, addresses) => learn(peer, addresses.map(leadsTo))
       transport.addresses = () => [`/memory/${addressOf(story, host)}`]
-      const registry = await createRegistry({ ...options, ...own, name, transport })
+      const create = story.earlier?.includes(host) === true ? createEarlier : createRegistry
+      const registry = await create({ ...options, ...own, name, transport })
       const program = new Program(registry, (each) => report(each, clock.now()))
       const kill = () => {
         transport.crash()

@@ -1,6 +1,6 @@
 import { PROFILES, type Profile } from '../../src/profiles.ts'
 import { SeededRandom, type SimNodeOptions } from '../../src/testing/index.ts'
-import { REACHES, type Layout } from './layout.ts'
+import { REACHES, seedsOf, type Layout } from './layout.ts'
 
 export type Options = SimNodeOptions & { readonly profile: Profile }
 type Hosts = readonly number[]
@@ -8,6 +8,8 @@ type Hosts = readonly number[]
 /** Each action ends by itself, so a story without some of them is still a story. */
 export type Action =
   | { do: 'write' | 'kill' | 'loseHost'; host: number; bytes?: number }
+  /** The host fails together with all its neighbours, so nobody sees it fail. */
+  | { do: 'failWithNeighbours'; host: number; how: 'kill' | 'loseHost' }
   /** The open connections of the host go silent for good, and new ones work. */
   | { do: 'restartNat'; host: number }
   | { do: 'pause' | 'hangAndKill'; host: number; ms: number }
@@ -31,6 +33,10 @@ export interface Story extends Layout {
   readonly triesFreshness?: boolean
   /** Before that, a reader or a writer runs blocking jobs of this length, while writes of this size go on. */
   readonly jobs?: { readonly of: 'reader' | 'writer'; readonly ms: number; readonly bytes: number }
+  /** After the steps, one node of the calm cluster fails, and the messages of the others are counted. */
+  readonly failure?: Action & { host: number }
+  /** The processes on these hosts run the last release. */
+  readonly earlier?: Hosts
 }
 
 /** What a stage can afford. */
@@ -177,6 +183,31 @@ export function drawHealthyStory(seed: number): Story {
     bytes: random.pick([100, 3_000, 12_000]),
   }
   return { ...story, steps: [], triesFreshness: true, jobs }
+}
+
+/** A cluster in which seeds are crowded, and most nodes are far from a failure. Every second one has a single failure, whose cost is counted. */
+export function drawLargeStory(seed: number): Story {
+  const story = drawStory(seed, { ...SIMULATED, sizes: [[20, 48]] })
+  const random = new SeededRandom(seed).fork('large')
+  const hosts = story.options.map((_, host) => host)
+  const host = random.pick(random.chance(0.3) ? hosts.flatMap((each) => seedsOf(story, each)) : hosts)
+  const { downPeriodMs } = periodsOf(story.options[0]!)
+  if (seed % 2 === 0) {
+    const ms = Math.round(downPeriodMs * random.pick([0.1, 0.3, 0.7, 1.5]))
+    const pause = { do: 'pause', host, ms } as const
+    const failure = random.pick([{ do: 'kill', host }, { do: 'loseHost', host }, pause, pause] as const)
+    return { ...story, options: hosts.map(() => story.options[0]!), steps: [], failure }
+  }
+  const atMs = Math.round(random.between(1, 6) * downPeriodMs)
+  const hidden: Step = {
+    atMs,
+    do: 'failWithNeighbours',
+    host,
+    how: random.pick(['kill', 'loseHost'] as const),
+  }
+  const steps = [...story.steps, ...(random.chance(0.5) ? [hidden] : [])].sort((a, b) => a.atMs - b.atMs)
+  const share = random.pick([0, 0, 0.05, 0.5])
+  return { ...story, steps, earlier: hosts.filter(() => random.chance(share)) }
 }
 
 export function tell({ options, steps, ...world }: Story): string {

@@ -1,22 +1,35 @@
 import { TokenBucket } from '../../src/base/token-bucket.ts'
 import type { MemoryTransport } from '../../src/testing/index.ts'
 import type { Channel } from '../../src/tracker/ports.ts'
-import { decodeGossip } from '../../src/wire/gossip.ts'
+import { decodeGossip, type GossipMessage, type Hint } from '../../src/wire/gossip.ts'
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'
 import type { Life } from './truth.ts'
 
 export type Counts = Record<'hints' | 'beats' | 'syncs' | 'probes' | 'dials' | 'connections', number>
+
+const MAX_HINT_BYTES = 64
+
+/** What a process has published since some moment, and all neighbours that it has had since then. */
+export interface Recording {
+  readonly hints: Exclude<GossipMessage, { kind: 'beat' }>[]
+  beats: number
+  readonly neighbours: Set<string>
+}
 
 /** Counts what one process sends to repair things, and holds it against the amounts of P7. */
 export class RepairTraffic {
   readonly counts: Counts = { hints: 0, beats: 0, syncs: 0, probes: 0, dials: 0, connections: 0 }
   /** The next beat with writes of this node does not arrive. */
   losesBeatOf: string | undefined
+  /** Called for each hint about a silence that this process sends or receives. */
+  onSilentHint: (author: string, hint: Hint) => void = () => {}
   readonly #now: () => number
   readonly #report: (text: string) => void
   readonly #limits: Record<string, TokenBucket>
   #connectSyncs = 0
   #version = 0
+  #transport: MemoryTransport | undefined
+  #recording: Recording | undefined
 
   /** @param nodes - how many processes the story has */
   constructor({ periods }: Life, nodes: number, now: () => number, report: (text: string) => void) {
@@ -42,7 +55,12 @@ export class RepairTraffic {
     else if (!this.#limits[kind]!.take(1, this.#now())) this.#report(`sends too many ${kind}`)
   }
 
+  record(): Recording {
+    return (this.#recording = { hints: [], beats: 0, neighbours: new Set(this.#transport!.neighbours()) })
+  }
+
   watch(transport: MemoryTransport): void {
+    this.#transport = transport
     const [start, publish, open] = [
       transport.start.bind(transport),
       transport.publish.bind(transport),
@@ -53,12 +71,20 @@ export class RepairTraffic {
         ...events,
         connected: (peer) => {
           this.count('connections')
+          this.#recording?.neighbours.add(peer)
           events.connected(peer)
         },
-        gossip: (author, via, message) => this.#loses(author, message) || events.gossip(author, via, message),
+        gossip: (author, via, message) => {
+          // Other messages are longer, and it takes long to decode all of them twice.
+          if (message.length < MAX_HINT_BYTES) this.#noteHint(author, decodeGossip(message, WIRE_LIMITS))
+          return this.#loses(author, message) || events.gossip(author, via, message)
+        },
       })
     transport.publish = (message) => {
       const gossip = decodeGossip(message, WIRE_LIMITS)
+      this.#noteHint(transport.id, gossip)
+      if (gossip.kind !== 'beat') this.#recording?.hints.push(gossip)
+      else if (this.#recording !== undefined) this.#recording.beats++
       if (gossip.kind !== 'beat') this.count('hints')
       else if (gossip.to > this.#version) this.#version = gossip.to
       else this.count('beats')
@@ -69,6 +95,10 @@ export class RepairTraffic {
       const channel = await open(peer, purpose, signal)
       return purpose === 'probe' ? this.#countProbes(channel) : channel
     }
+  }
+
+  #noteHint(author: string, gossip: GossipMessage): void {
+    if (gossip.kind === 'hint' && gossip.silentMs !== undefined) this.onSilentHint(author, gossip)
   }
 
   #countProbes(channel: Channel): Channel {

@@ -46,6 +46,7 @@ export class Life {
   readonly bornAt: number
   diedAt = Infinity
   service = ''
+  id = ''
   readonly pauses: Span[] = []
   readonly natRestarts: number[] = []
   readonly neighbours: { at: number; names: readonly string[] }[] = []

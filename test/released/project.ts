@@ -5,6 +5,8 @@ import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { installPackage, madeOnce } from '../support/bundled.ts'
 
+export const LAST_RELEASE = '74b88497'
+
 const run = promisify(execFile)
 
 const git = (...args: string[]): string => spawnSync('git', args, { encoding: 'utf8' }).stdout.trim()

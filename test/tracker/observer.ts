@@ -52,7 +52,9 @@ export class Observer {
     this.members = new Members(resolved, known, {
       rollCall: { isOpen: false, lastAt: -Infinity, request: () => undefined },
       runTime: (at) => at,
+      load: { hasLongDelays: false },
       cameUp: () => undefined,
+      restarted: () => undefined,
       started: () => undefined,
       report,
       behind,
@@ -76,6 +78,8 @@ export class Observer {
     this.reconciler = new Reconciler(resolved, known, this.members, this.entries, {
       head: () => new RemoteNode(id, 1).head(0).head,
       isBehind: () => false,
+      hasJoined: () => true,
+      offered: () => undefined,
       refute: (incarnation) => this.refuted.push(incarnation),
     })
   }

@@ -1,7 +1,12 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ProbeMessage as Wire } from '../../src/wire/generated/rollcall.ts'
-import { decodeProbeMessage, encodeProbeMessage, type ProbeMessage } from '../../src/wire/probe-message.ts'
+import {
+  decodeProbeMessage,
+  encodeProbeMessage,
+  tagOf,
+  type ProbeMessage,
+} from '../../src/wire/probe-message.ts'
 import { mutated, name } from './arbitraries.ts'
 import { codeOf } from './codes.ts'
 import { effort } from '../support/effort.ts'
@@ -9,6 +14,22 @@ import { effort } from '../support/effort.ts'
 const number = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER })
 const message: fc.Arbitrary<ProbeMessage> = fc.oneof(
   fc.record({ kind: fc.constantFrom('ping' as const, 'pong' as const), number }, { noNullPrototype: true }),
+  fc.record(
+    {
+      kind: fc.constantFrom('ping' as const, 'pong' as const),
+      number,
+      neighbours: fc.record(
+        { tags: fc.array(fc.integer({ min: 0, max: 2 ** 32 - 1 }), { maxLength: 24 }), more: fc.boolean() },
+        { noNullPrototype: true },
+      ),
+    },
+    { noNullPrototype: true },
+  ),
+  fc.record({ kind: fc.constant('release' as const), number }, { noNullPrototype: true }),
+  fc.record(
+    { kind: fc.constant('releaseResult' as const), number, agreed: fc.boolean() },
+    { noNullPrototype: true },
+  ),
   fc.record({ kind: fc.constant('pingRequest' as const), number, node: name }, { noNullPrototype: true }),
   fc.record(
     { kind: fc.constant('pingResult' as const), number, alive: fc.boolean() },
@@ -39,6 +60,10 @@ test('every message is decoded as it was encoded', () => {
       expect(decodeProbeMessage(encodeProbeMessage(original))).toStrictEqual(original)
     }),
   )
+})
+
+test('the tag of a node is the start of the SHA-256 of its id', () => {
+  expect(tagOf('abc')).toBe(0xba7816bf)
 })
 
 test('invalid fields, unknown kinds and long messages have different codes', () => {

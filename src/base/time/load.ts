@@ -29,7 +29,7 @@ export interface Load {
   readonly knowsCluster: boolean
   /** Whether so many nodes have just started that this alone raises `stretch`. */
   readonly areManyStarting: boolean
-  /** For how long a node that has just started should leave the CPU to other newcomers, ms. 0 on a healthy node. */
+  /** For how long a node that has just started should leave the CPU to other newcomers, ms. 0 on a healthy node, and if only one peer is slow. */
   readonly untilCalmMs: number
   /** A timer was so late, or a round trip to this peer took so long. */
   observe(delayMs: number, peer?: string): void
@@ -91,7 +91,8 @@ export class MeasuredLoad implements Load {
   get untilCalmMs(): number {
     const { clock } = this.#times
     const downPeriodMs = Math.min(this.#times.downPeriodMs, CALM.longestPeriodMs)
-    const calmAt = this.#starts.at + Math.min(1, this.stretch - 1) * CALM.after * downPeriodMs
+    const stretch = this.#slowPeer === undefined ? this.stretch : this.#forStarts
+    const calmAt = this.#starts.at + Math.min(1, stretch - 1) * CALM.after * downPeriodMs
     const waitMs = Math.min(calmAt, this.#startedAt + CALM.latest * downPeriodMs) - clock.now()
     return Math.max(0, waitMs)
   }

@@ -20,7 +20,10 @@ export interface Answered {
   readonly syncWith: NodeId | undefined
 }
 
-/** A roll call. `silentMs`: how long a neighbour has not heard this node if `isNamed`, and otherwise another one. */
+/**
+ * The node must give a sign of life: a hint has named it, or the roll is called. `silentMs`: how long a neighbour has not heard this node
+ * if `isNamed`, and otherwise another one.
+ */
 export interface Called {
   readonly is: 'called'
   readonly silentMs?: number | undefined
@@ -57,11 +60,14 @@ export type Evidence =
   /** It has signed a goodbye for this incarnation, which may be a later one. */
   | { readonly is: 'left'; readonly incarnation: number }
 
-/** A hint to send. It is left out if another node sent one after `since`, or within `pauseMs`. */
+/**
+ * A hint to send. It is left out if another node sent one after `since`, or within `pauseMs`. A node that is about to go down has
+ * `reportedPauseMs` too. It counts in a large cluster, while the node has not answered the report of a neighbour.
+ */
 export type HintOrder =
-  | { readonly kind: 'late'; readonly pauseMs: number }
+  | { readonly kind: 'late'; readonly pauseMs: number; readonly reportedPauseMs?: number }
   | { readonly kind: 'silent'; readonly since?: number }
-  | { readonly kind: 'lost'; readonly wasHinted: boolean }
+  | { readonly kind: 'lost' }
 
 export type Change =
   | { readonly event: 'up' | 'recovered' | 'restarted' }
@@ -106,9 +112,14 @@ export interface Surroundings {
     lastAt(node: NodeId): number
   }
   readonly rollCall: { readonly isOpen: boolean; readonly lastAt: number }
+  readonly load: { readonly hasLongDelays: boolean }
   /** A time on the clock that counts only while this node runs. */
   readonly runTime: (at: number) => number
 }
+
+/** In a large cluster, only the neighbours of a node send hints about it. A cluster that has shrunk stays large while beats are rare. */
+export const isLarge = ({ counts, fewNodes }: Pick<Surroundings, 'counts' | 'fewNodes'>): boolean =>
+  counts.up >= fewNodes || counts.rare > 0
 
 export interface Step {
   readonly member: Member

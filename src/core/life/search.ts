@@ -1,12 +1,13 @@
 import { backoff } from '../../base/backoff.ts'
-import { chain, to, type Effect, type HintOrder, type Step, type Surroundings } from './evidence.ts'
+import { chain, isLarge, to, type Effect, type Step, type Surroundings } from './evidence.ts'
 import { become, withDoubt, type HintKind, type Member, type Search, type SuspicionReason } from './member.ts'
 
 // The search for a node that is up, but is no neighbour, so that this node cannot probe it.
 //
 // It begins when the connection to the node was lost, or a hint has named it, and a dial has proved nothing. This node then waits for
-// the node's answer to the hint, asks up to three neighbours to ping it, and sends a hint of its own. If nothing answers, the node is
-// suspected as `unreachable`. The search then repeats with a back-off, until the node is heard or is down.
+// the node's answer to the hint, asks up to three neighbours to ping it, and sends a hint of its own. In a large cluster, it sends
+// that hint only if it has just lost the connection. If nothing answers, the node is suspected as `unreachable`. The search then repeats
+// with a back-off, until the node is heard or is down.
 //
 // After a network split, each node misses many others. To ask about each of them would cost the square of their number. So with more
 // than `fewNodes` searches, they send no pings and no hints, and dial only former neighbours.
@@ -35,7 +36,8 @@ export function trust(member: Member, ofFlooding = false): Step {
 }
 
 /** The network is probably split. Dials, pings and hints of all nodes about all lost ones would cost their square. */
-export const areManyLost = ({ counts, fewNodes }: Surroundings): boolean => counts.searched > fewNodes
+export const areManyLost = ({ counts, fewNodes }: Pick<Surroundings, 'counts' | 'fewNodes'>): boolean =>
+  counts.searched > fewNodes
 
 export const isMissing = ({ status, node }: Member, around: Surroundings): boolean =>
   status === 'up' && !around.isNeighbour(node)
@@ -48,7 +50,8 @@ export function checkHint(member: Member, kind: HintKind, now: number, around: S
   const lastAt = checkedAt?.[kind] ?? now - CHECK_INTERVAL_MS
   if (around.isNeighbour(member.node)) return to(member, { do: 'probe' })
   // If a late node hangs, its neighbours soon send a hint of another kind.
-  if (lastAt > now || (kind === 'late' && around.hints.areAsksFrequent)) return to(member)
+  if (lastAt > now || (kind === 'late' && (isLarge(around) || around.hints.areAsksFrequent)))
+    return to(member)
   // The last hint may have been a lie, and this one may be true. So the dial is late, but not left out.
   const ms = Math.max(0, lastAt + CHECK_INTERVAL_MS - now)
   const spreadMs = SPREAD_MS[kind] * Math.min(MAX_SPREAD_NODES, around.counts.up)
@@ -77,7 +80,7 @@ export function continueSearch(member: Member, search: Search, now: number, arou
     case 'listening':
       return heardAt >= search.since ? trust(endSearch(member)) : askOthers(member, search, around)
     case 'pinging':
-      return chain(to(member, { do: 'hint', ...hintOf(search, around) }), (hinted) =>
+      return chain(to(member, ...hintsOf(search, around)), (hinted) =>
         wait(hinted, { ...search, is: 'calling' }, around.hints.answerMs),
       )
     case 'calling':
@@ -99,11 +102,13 @@ export function continueSearch(member: Member, search: Search, now: number, arou
   }
 }
 
-function hintOf({ cause, since }: Search, { limits }: Surroundings): HintOrder {
-  // This node may only have missed the answer of a late one. That is no reason for a roll call.
-  if (cause === 'late') return { kind: 'late', pauseMs: limits.probeTimeoutMs }
+function hintsOf({ cause, since }: Search, around: Surroundings): Effect[] {
   // Hints from the time when it was connected do not count.
-  return cause === 'disconnected' ? { kind: 'silent', since } : { kind: 'silent' }
+  if (cause === 'disconnected') return [{ do: 'hint', kind: 'silent', since }]
+  if (isLarge(around)) return []
+  // This node may only have missed the answer of a late one. That is no reason to call it silent.
+  if (cause === 'late') return [{ do: 'hint', kind: 'late', pauseMs: around.limits.probeTimeoutMs }]
+  return [{ do: 'hint', kind: 'silent' }]
 }
 
 function listen(member: Member, search: Search, now: number, around: Surroundings): Step {

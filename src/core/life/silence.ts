@@ -5,17 +5,17 @@ import type { Call, Member } from './member.ts'
 // All times here are run times of this node, so its own pauses are no silence of others.
 
 /**
- * The times of a roll call, as parts of the down period D.
+ * The times of a silence, as parts of the down period D.
  *
- * In a large cluster, heartbeats can be minutes apart, so only the neighbours of a node notice its silence in time. They call the roll
- * after 2/5 D. Every observer then gives each node at least 1/2 D to answer. Together that is 9/10 D, which leaves a tenth for the
- * hint to travel, so a dead node is still down after D (P1). With the default of 30 s, the call comes after 12 s, and living nodes
- * answer within 3.75 s. One whose answer is lost is asked again from 20 s on, and a node that stays silent is down at 30 s.
+ * In a large cluster, heartbeats can be minutes apart, so only the neighbours of a node notice its silence in time. They report it
+ * after 2/5 D at the latest. Every observer then gives the node at least 1/2 D to answer. Together that is 9/10 D, which leaves a tenth
+ * for the hint to travel, so a dead node is still down after D (P1). With the default of 30 s, the report comes within 12 s. The node is
+ * asked again from 20 s on, and is down at 30 s. A roll call sets the same times for all nodes, and the living answer within 3.75 s.
  */
 export const OF_DOWN_PERIOD = {
   /** Longest time between two verdicts, two asks or two answers. */
   step: 1 / 8,
-  /** The neighbours of a node call the roll after this silence. */
+  /** The neighbours of a node report it after this silence. */
   alarm: 2 / 5,
   /** A called node has at least this time, however long a hint says that it is silent. */
   grace: 1 / 2,
@@ -46,8 +46,11 @@ export const beatsRarely = (member: Member, limits: LivenessLimits): boolean =>
 export const openCall = ({ call, lastBeat }: Member, { runTime }: Timing): Call | undefined =>
   call !== undefined && runTime(lastBeat.heardAt) < call.until ? call : undefined
 
-/** When a member that stays silent is asked for a beat, is down, and is purged. */
-export function deadlines(member: Member, timing: Timing): Record<'askAt' | 'downAt' | 'purgeAt', number> {
+/** When a member that stays silent is asked for a beat, is down, and is purged. `periodMs` is the down period that applies. */
+export function deadlines(
+  member: Member,
+  timing: Timing,
+): Record<'askAt' | 'downAt' | 'purgeAt' | 'periodMs', number> {
   const { limits, runTime } = timing
   const heardAt = runTime(member.lastBeat.heardAt)
   const allowedMs = allowedSilenceMs(member.lastBeat.promiseMs, limits)
@@ -56,7 +59,7 @@ export function deadlines(member: Member, timing: Timing): Record<'askAt' | 'dow
   const downAt = Math.min(heardAt + allowedMs, calledAt + periodMs)
   const againAt = (member.doubt.askedAt ?? -Infinity) + (OF_DOWN_PERIOD.step * periodMs) / 2
   const askAt = Math.max(downAt - OF_DOWN_PERIOD.ask * periodMs, againAt)
-  return { askAt, downAt, purgeAt: heardAt + limits.permdownPeriodMs }
+  return { askAt, downAt, purgeAt: heardAt + limits.permdownPeriodMs, periodMs }
 }
 
 /** A question is repeated once if the node was heard while it was down, and again if it is heard after that. */

@@ -2,6 +2,7 @@ import { judgeDial, type Absence, type Finding } from '../dial-verdict.ts'
 import { updateLastBeat, type SignOfLife } from '../liveness.ts'
 import {
   chain,
+  isLarge,
   to,
   type Effect,
   type Evidence,
@@ -23,7 +24,7 @@ import {
   suspect,
   trust,
 } from './search.ts'
-import { call, deadlines, OF_DOWN_PERIOD, repeatQuestionAt } from './silence.ts'
+import { call, deadlines, OF_DOWN_PERIOD, openCall, repeatQuestionAt } from './silence.ts'
 
 /** The only place in which the life of a member changes. It has no clock, socket or promise. */
 export function step(member: Member, evidence: Evidence, now: number, around: Surroundings): Step {
@@ -132,9 +133,15 @@ const checkFirewall = ({ node, status, ignoredFindings }: Member, around: Surrou
 const isRecent = (at: number | undefined, now: number): boolean =>
   at !== undefined && now - at < CHECK_INTERVAL_MS
 
+/** Whether this node is a neighbour of the member, or has lost its connection to it. */
+const isWitness = ({ node, doubt }: Member, around: Surroundings): boolean =>
+  around.isNeighbour(node) || doubt.link !== undefined || doubt.search?.cause === 'disconnected'
+/** A node that has not answered a report is not asked for so long after the last hint, as parts of the down period. So only its neighbours ask it, twice. */
+const ASK_PAUSE = { witness: 1 / 6, other: 1 }
+
 function passTime(member: Member, now: number, around: Surroundings): Step {
   const { life, status } = member
-  const { askAt, downAt, purgeAt } = deadlines(member, around)
+  const { askAt, downAt, purgeAt, periodMs } = deadlines(member, around)
   const ranTo = around.runTime(now)
   if (ranTo > purgeAt) return purge(member, reasonOf(member) ?? 'silent')
   if (life.is === 'returning' && ranTo > downAt)
@@ -142,9 +149,15 @@ function passTime(member: Member, now: number, around: Surroundings): Step {
   if (status !== 'up')
     return ranTo >= repeatQuestionAt(member) ? challenge(member, true, now, around) : to(member)
   if (ranTo > downAt) return to(become(member, { is: 'down', reason: 'silent', since: now }), down('silent'))
+  if (ranTo <= askAt) return to(member)
+  // The answers to a roll call come late to a slow node, and to ask again would make it slower. So it gives them a whole down period.
+  const open = openCall(member, around)
+  if (open?.isNamed === false && open.since < open.at && around.load.hasLongDelays)
+    return to({ ...member, call: { ...open, since: open.at } })
   // The node may have a longer `downPeriodMs`, or its last beat may be lost. So it is asked for a beat before it goes down.
-  if (ranTo > askAt) return to(withDoubt(member, { askedAt: ranTo }), ask((downAt - ranTo) / 4))
-  return to(member)
+  const reportedPauseMs = periodMs * (isWitness(member, around) ? ASK_PAUSE.witness : ASK_PAUSE.other)
+  const hint: Effect = { do: 'hint', kind: 'late', pauseMs: (downAt - ranTo) / 4, reportedPauseMs }
+  return to(withDoubt(member, { askedAt: ranTo }), hint)
 }
 
 function purge(member: Member, reason: DownReason): Step {
@@ -188,7 +201,9 @@ function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundin
   member = endLoss(member, around)
   // A forwarded beat may be from before the node stopped answering.
   const isAnswer = life.is === 'suspected' && sign.heardAt > life.since + around.limits.probeTimeoutMs
-  return sign.direct || isAnswer ? trust(member) : to(member)
+  // A search accepts any beat after the last hint. In a large cluster, its next round or the next beat may be many seconds away.
+  const endsSearch = isLarge(around) && !around.isNeighbour(node) && sign.heardAt >= around.hints.lastAt(node)
+  return sign.direct || isAnswer || endsSearch ? trust(member) : to(member)
 }
 
 /** A sign of life ends a loss, unless it comes so soon that it may be from before it. */
@@ -274,7 +289,7 @@ function followDial(
 }
 
 function die(member: Member, found: Absence, now: number, around: Surroundings): Step {
-  const { life, status, doubt } = member
+  const { life, status } = member
   if (life.is === 'dead') return to(member)
   // A beat on its way may be later than the first refusal of a firewall. It must be later than the proof.
   const proven = withDoubt(member, { absence: { found, since: now } })
@@ -282,10 +297,8 @@ function die(member: Member, found: Absence, now: number, around: Surroundings):
   // It may live on another host with the same address.
   if (status === 'joining') return challenge(dead, false, now, around)
   if (status !== 'up') return to(dead, ...reportDeath(member, found))
-  const wasHinted = (['late', 'silent', 'lost'] as const).some((kind) =>
-    isRecent(doubt.checkedAt?.[kind], now),
-  )
-  return to(dead, down(found), { do: 'hint', kind: 'lost', wasHinted })
+  if (isLarge(around) && !isWitness(member, around)) return to(dead, down(found))
+  return to(dead, down(found), { do: 'hint', kind: 'lost' })
 }
 
 function reportDeath(was: Member, reason: Absence): Effect[] {

@@ -9,6 +9,7 @@ import { encodeBeatRequest, encodeHint, type Hint } from '../../wire/gossip.ts'
 import type { Broadcaster } from '../gossip/broadcaster.ts'
 import type { RepairQueue } from '../gossip/repair-queue.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
+import { kindOf } from './last-hints.ts'
 
 /** A beat repeats only so many different numbers, which keeps it short. */
 const NUMBERS = 2 ** 32
@@ -110,13 +111,14 @@ export class Challenges {
    * A hint about this node has a challenge. The answer is also sent as a hint, for two kinds of readers: nodes before 0.4.0, and
    * nodes that were told of its death. The latter are about to dial it, so they get the answer at once.
    */
-  answerHint({ node, incarnation, rollCall }: Hint, challenge: number): void {
+  answerHint(hint: Hint, challenge: number): void {
+    const { node, incarnation } = hint
     this.answer(challenge)
     const send = (): boolean => {
       void this.#ports.broadcaster.send(encodeHint({ node, incarnation, rollCall: false, challenge }))
       return true
     }
-    const delayMs = rollCall ? undefined : this.#answerAt - this.#now
+    const delayMs = kindOf(hint) === 'lost' ? undefined : this.#answerAt - this.#now
     this.#ports.queue.add({ kind: 'answer', subject: 'answer', delayMs, send })
   }
 

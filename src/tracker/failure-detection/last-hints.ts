@@ -1,5 +1,9 @@
+import type { NodeId } from '../../core/frame.ts'
 import type { HintKind } from '../../core/life/member.ts'
 import type { Hint } from '../../wire/gossip.ts'
+
+/** Anybody can invent nodes that report. A node lists fewer neighbours than this. */
+const MAX_REPORTERS = 64
 
 /** When hints about an incarnation were last sent or received. */
 export interface LastHints {
@@ -12,6 +16,8 @@ export interface LastHints {
   readonly lossAt: number
   /** The latest time at which a sender of a hint had heard the node. Infinity: no hint has told it. */
   readonly silentSince: number
+  /** The nodes that have called it silent or lost since `firstAt`. */
+  readonly reporters: readonly NodeId[]
   readonly challenge: number | undefined
   readonly challengeAt: number
 }
@@ -22,20 +28,32 @@ export const NO_HINTS: LastHints = {
   rollCallAt: -Infinity,
   lossAt: -Infinity,
   silentSince: Infinity,
+  reporters: [],
   challenge: undefined,
   challengeAt: -Infinity,
 }
 
-export const kindOf = ({ rollCall, silentMs }: Hint): HintKind =>
-  rollCall ? (silentMs === undefined ? 'lost' : 'silent') : 'late'
+export function kindOf({ rollCall, silentMs, lost = false }: Hint): HintKind {
+  if (silentMs !== undefined) return 'silent'
+  return lost || rollCall ? 'lost' : 'late'
+}
 
 /** @param heardAt - when the node of the hint was last heard here */
-export function addHint(last: LastHints, hint: Hint, heardAt: number, now: number): LastHints {
+export function addHint(
+  last: LastHints,
+  hint: Hint,
+  author: NodeId,
+  heardAt: number,
+  now: number,
+): LastHints {
   const { rollCall, silentMs, challenge } = hint
   const isFirst = heardAt >= last.firstAt
   const known = isFirst ? Infinity : last.silentSince
   const told = silentMs === undefined ? known : now - silentMs
+  const reporters = isFirst ? [] : last.reporters
+  const isReporter = kindOf(hint) !== 'late' && reporters.length < MAX_REPORTERS
   return {
+    reporters: isReporter && !reporters.includes(author) ? [...reporters, author] : reporters,
     at: now,
     firstAt: isFirst ? now : last.firstAt,
     rollCallAt: rollCall ? now : last.rollCallAt,

@@ -1,6 +1,11 @@
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError } from '../../base/errors.ts'
-import { decodeProbeMessage, encodeProbeMessage, type ProbeMessage } from '../../wire/probe-message.ts'
+import {
+  decodeProbeMessage,
+  encodeProbeMessage,
+  type LinkNews,
+  type ProbeMessage,
+} from '../../wire/probe-message.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Channel } from '../ports.ts'
 import { NORMAL_DELAY_MS } from '../../base/time/ticker.ts'
@@ -10,10 +15,10 @@ export interface ProbeChannelPorts {
   readonly open: (signal: AbortSignal) => Promise<Channel>
   /** The peer sent a message. Also called for an answer that is too late. */
   readonly heard: () => void
-  /** The `watchMs` of the next ping. */
-  readonly watchMs: () => number
-  /** The `watchMs` of a pong. */
-  readonly askedToWatch: (watchMs: number | undefined) => void
+  /** What the ping tells that is sent now. */
+  readonly news: () => LinkNews
+  /** What a pong tells. */
+  readonly received: (news: LinkNews) => void
   /** An answer took so long, or a timer was so late. */
   readonly delayed: (ms: number) => void
   /** The peer sent an invalid message. */
@@ -65,7 +70,7 @@ export interface ProbeCounts {
 }
 
 interface PendingProbe {
-  readonly answer: 'pong' | 'pingResult' | 'proof'
+  readonly answer: 'pong' | 'pingResult' | 'proof' | 'releaseResult'
   /** Undefined: there was no answer in time. */
   readonly settle: (answer: ProbeMessage | undefined) => void
 }
@@ -127,6 +132,12 @@ export class ProbeChannel {
     return proof?.kind === 'proof' ? proof.signature : ''
   }
 
+  /** Resolves with true if the peer agrees in time that this node closes their connection. Never rejects. */
+  async requestRelease(timeoutMs: number): Promise<boolean> {
+    const result = await this.#probe((number) => ({ kind: 'release', number }), 'releaseResult', timeoutMs)
+    return result?.kind === 'releaseResult' && result.agreed
+  }
+
   /** Ends all pending probes as unanswered. */
   stop(): void {
     this.#stopped.abort(ENDED)
@@ -174,7 +185,7 @@ export class ProbeChannel {
       const channel = await this.#open()
       // The time to open the channel does not count.
       if (message.kind === 'ping') this.#openPing = { sentAt: this.#clock.now() }
-      const sent = message.kind === 'ping' ? { ...message, watchMs: this.#ports.watchMs() } : message
+      const sent = message.kind === 'ping' ? { ...message, ...this.#ports.news() } : message
       await channel.send(encodeProbeMessage(sent))
     } catch {
       // The probe stays unanswered and times out.
@@ -197,7 +208,7 @@ export class ProbeChannel {
     this.#ports.heard()
     const probe = this.#pending.get(message.number)
     if (message.kind === 'pong') {
-      this.#ports.askedToWatch(message.watchMs)
+      this.#ports.received(message)
       this.#receivePong(message)
     } else if (probe?.answer === message.kind) probe.settle(message)
   }

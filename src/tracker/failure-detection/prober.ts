@@ -1,11 +1,17 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { RollcallError } from '../../base/errors.ts'
-import { encodeProbeMessage, type ProbeMessage } from '../../wire/probe-message.ts'
+import {
+  encodeProbeMessage,
+  type LinkNews,
+  type NeighbourList,
+  type ProbeMessage,
+} from '../../wire/probe-message.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import type { Channel } from '../ports.ts'
 import { NORMAL_DELAY_MS, type SharedTicks } from '../../base/time/ticker.ts'
 import type { Report } from '../types.ts'
+import { PingRelays } from './ping-relays.ts'
 import { ProbeChannel, readProbes, type ProbeCounts } from './probe-channel.ts'
 import { Redials, type RedialPorts } from './redials.ts'
 import { TwinSearch } from './twin-search.ts'
@@ -72,6 +78,13 @@ export interface ProberPorts extends Pick<RedialPorts, 'load' | 'downPeriodOf'> 
   readonly alarmPeriodOf: (peer: NodeId) => number
   /** The peer has not answered for so long that a new connection is worth a try. */
   readonly hangUp: (peer: NodeId) => void
+  /** A probe has stayed unanswered. */
+  readonly failed: (peer: NodeId) => void
+  /** The neighbours of this node, if the peer should get them with the ping or pong that is sent now. */
+  readonly listFor: (peer: NodeId) => NeighbourList | undefined
+  readonly listed: (peer: NodeId, list: NeighbourList) => void
+  /** Whether the peer may close its connection to this node. */
+  readonly agreesToRelease: (peer: NodeId) => boolean
   readonly report: Report
 }
 
@@ -83,6 +96,7 @@ export interface ProberPorts extends Pick<RedialPorts, 'load' | 'downPeriodOf'> 
  * are longer.
  */
 export class Prober {
+  readonly relays: PingRelays
   readonly #options: ResolvedTrackerOptions
   readonly #ports: ProberPorts
   readonly #neighbours = new Map<NodeId, Neighbour>()
@@ -93,6 +107,7 @@ export class Prober {
   constructor(options: ResolvedTrackerOptions, ports: ProberPorts) {
     this.#options = options
     this.#ports = ports
+    this.relays = new PingRelays(options.clock)
     this.#twins = new TwinSearch(options)
     this.#watchers = new Watchers(options.transport.id)
     this.#redials = new Redials(options, {
@@ -105,6 +120,11 @@ export class Prober {
   /** How likely it is that this node itself is at fault: 0 to 8. */
   get awareness(): number {
     return Math.max(Math.round(this.#ports.load.stretch) - 1, Number(this.#areMostSilent()))
+  }
+
+  /** Whether no neighbour answers. */
+  get isStranded(): boolean {
+    return [...this.#neighbours.values()].every(({ failures }) => failures > 0)
   }
 
   get #now(): number {
@@ -209,13 +229,23 @@ export class Prober {
     const receive = async (message: ProbeMessage): Promise<void> => {
       this.heard(peer)
       if (message.kind === 'ping') {
-        this.#askedToWatch(peer, message.watchMs)
+        this.#received(peer, message)
         await channel.send(
-          encodeProbeMessage({ kind: 'pong', number: message.number, watchMs: this.#askToWatch(peer) }),
+          encodeProbeMessage({ kind: 'pong', number: message.number, ...this.#newsFor(peer) }),
         )
       } else void answerFor(message)
     }
     await readProbes(channel, receive, (error) => this.#reject(peer, error))
+  }
+
+  /** Sends a ping only for what it tells. */
+  tell(peer: NodeId): void {
+    void this.#neighbours.get(peer)?.probes.ping(this.#timeoutOf(peer))
+  }
+
+  /** See `SeedReleases`. */
+  async requestRelease(peer: NodeId): Promise<boolean> {
+    return (await this.#neighbours.get(peer)?.probes.requestRelease(this.#timeoutOf(peer))) ?? false
   }
 
   /** See `TwinSearch`. */
@@ -257,13 +287,15 @@ export class Prober {
     if (next !== undefined) this.#reschedule(next)
   }
 
-  /** Returns the `watchMs` of the ping or pong that is sent now. */
-  #askToWatch(peer: NodeId): number {
+  /** What the ping or pong tells that is sent now. */
+  #newsFor(peer: NodeId): LinkNews {
     const neighbour = this.#neighbours.get(peer)
-    return neighbour !== undefined && this.#watchers.tell(peer) ? this.#periodOf(peer, neighbour) : 0
+    const watchMs = neighbour !== undefined && this.#watchers.tell(peer) ? this.#periodOf(peer, neighbour) : 0
+    return { watchMs, neighbours: this.#ports.listFor(peer) }
   }
 
-  #askedToWatch(peer: NodeId, watchMs: number | undefined): void {
+  #received(peer: NodeId, { watchMs, neighbours }: LinkNews): void {
+    if (neighbours !== undefined) this.#ports.listed(peer, neighbours)
     const beforeMs = this.#watchers.periodOf(peer)
     if (this.#neighbours.has(peer)) this.#watchers.setPeriod(peer, watchMs)
     if (this.#watchers.periodOf(peer) < beforeMs) this.#reschedule(peer)
@@ -371,6 +403,7 @@ export class Prober {
     if (!answered && neighbour.heardAt < askedAt) {
       neighbour.failures++
       neighbour.failingSince = Math.min(neighbour.failingSince, askedAt)
+      this.#ports.failed(peer)
       if (isLast && !answersOthers && !this.#areMostSilent()) this.#ports.unanswered(peer, firstAt)
       const maxSilentMs =
         HANG_UP_PROBES * Math.max(probePeriodMs, probeTimeoutMs) * this.#ports.load.stretchFor(peer)
@@ -391,8 +424,8 @@ export class Prober {
     return new ProbeChannel(clock, {
       open: (signal) => transport.open(peer, 'probe', signal),
       heard: () => this.heard(peer),
-      watchMs: () => this.#askToWatch(peer),
-      askedToWatch: (watchMs) => this.#askedToWatch(peer, watchMs),
+      news: () => this.#newsFor(peer),
+      received: (news) => this.#received(peer, news),
       delayed: (ms) => this.#ports.load.observe(ms, peer),
       rejected: (error) => this.#reject(peer, error),
     })
@@ -402,8 +435,10 @@ export class Prober {
   async #answerFor(peer: NodeId, message: ProbeMessage, isFree: boolean): Promise<ProbeMessage | undefined> {
     const { kind, number } = message
     if (kind === 'pingRequest') {
-      return { kind: 'pingResult', number, alive: isFree && (await this.#reaches(message.node)) }
+      return { kind: 'pingResult', number, alive: isFree && (await this.#reaches(message.node, peer)) }
     }
+    if (kind === 'release')
+      return { kind: 'releaseResult', number, agreed: this.#ports.agreesToRelease(peer) }
     if (kind !== 'proofRequest') return undefined
     return {
       kind: 'proof',
@@ -413,8 +448,9 @@ export class Prober {
   }
 
   /** Pings a node for a peer. True for this node itself. */
-  async #reaches(node: NodeId): Promise<boolean> {
+  async #reaches(node: NodeId, asker: NodeId): Promise<boolean> {
     if (node === this.#options.transport.id) return true
+    if (!this.#neighbours.has(node)) return this.relays.ask(node, asker, (via) => this.pingThrough(via, node))
     const answered = await this.pingThrough(node, node)
     if (!answered) this.check(node)
     return answered

@@ -1,11 +1,12 @@
-import { SLOW, type Load } from '../../base/time/load.ts'
+import { SLOW, type MeasuredLoad } from '../../base/time/load.ts'
 import type { NodeId } from '../../core/frame.ts'
-import type { Called } from '../../core/life/evidence.ts'
+import { isLarge, type Called } from '../../core/life/evidence.ts'
+import { areManyLost } from '../../core/life/search.ts'
 import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
-import { encodeBeatRequest, encodeHint } from '../../wire/gossip.ts'
+import { encodeBeatRequest, encodeHint, type Hint } from '../../wire/gossip.ts'
 import type { RepairQueue } from '../gossip/repair-queue.ts'
-import type { ResolvedTrackerOptions } from '../options.ts'
+import { FEW_NODES, type ResolvedTrackerOptions } from '../options.ts'
 
 /** A beat request is open for this part of `downPeriodMs`. So a member cannot make the others send more and more beats. */
 const OPEN_FOR = 1 / 3
@@ -15,18 +16,21 @@ const ANSWER_MS_PER_NODE = 2
 const NOBODY = 1
 
 export interface RollCallPorts {
-  readonly load: Load
+  readonly load: MeasuredLoad
   readonly queue: RepairQueue
   readonly tell: (node: NodeId, called: Called) => void
-  /** Whether a member that beats rarely has not answered yet. */
+  /** Whether a member that beats rarely has not been heard since the roll was called. */
   readonly isUnanswered: () => boolean
+  /** Whether a node of an earlier revision of the protocol is up. */
+  readonly hasEarlierNode: () => boolean
   readonly broadcaster: { called(): void; beatSoon(withinMs: number, kind: 'plain' | 'urgent'): void }
+  readonly lastHintAt: (node: NodeId) => number
   readonly publish: (message: Uint8Array) => void
 }
 
 /**
- * In a large cluster heartbeats are rare. So when a node may be lost, all are called: for a while they beat, and are
- * judged, as in a small cluster.
+ * In a large cluster heartbeats are rare. So when nodes may be hidden behind failed ones, all are called: each sends two beats, and
+ * one that stays silent goes down as in a small cluster.
  */
 export class RollCall {
   readonly #options: ResolvedTrackerOptions
@@ -34,8 +38,7 @@ export class RollCall {
   readonly #ports: RollCallPorts
   /** When all members were last told of a call, and the beginning of the silence that it told. */
   #told = { at: -Infinity, since: Infinity }
-  /** No call has gone out since `callSoon`. */
-  #isOwed = false
+  /** When a call was last sent or received. */
   #calledAt = -Infinity
   #openUntil = -Infinity
   #requestedAt = -Infinity
@@ -58,6 +61,16 @@ export class RollCall {
     return this.#told.at
   }
 
+  /**
+   * Whether each report of a failure calls the roll. That costs nothing in a small cluster, and nodes before 0.6.0 rely on it. When many
+   * nodes are missing, the network is probably split, and hides more of them.
+   */
+  get isRoutine(): boolean {
+    const { counts } = this.#membership
+    const around = { counts, fewNodes: FEW_NODES }
+    return !isLarge(around) || areManyLost(around) || this.#ports.hasEarlierNode()
+  }
+
   /** Whether answers to a beat request may still come. */
   get isOpen(): boolean {
     return this.#now < this.#openUntil
@@ -70,7 +83,6 @@ export class RollCall {
 
   /** A call was sent or received. */
   receive(silentMs?: number): void {
-    this.#isOwed = false
     this.#calledAt = this.#now
     this.#ports.broadcaster.called()
     this.expect(silentMs)
@@ -89,8 +101,9 @@ export class RollCall {
 
   /** A beat request asks all nodes for a beat at once, and takes none down. */
   receiveRequest(author: NodeId): void {
-    // A member that has not answered the open request was cut off. So it has missed the answers too.
-    const wasCutOff = (this.#membership.get(author)?.lastBeat.heardAt ?? Infinity) < this.#requestedAt
+    // A member that was cut off has missed the answers to the open request. A sync may have brought its beats since, but the hints remain.
+    const isUnheard = (this.#membership.get(author)?.lastBeat.heardAt ?? Infinity) < this.#requestedAt
+    const wasCutOff = isUnheard || this.#ports.lastHintAt(author) > this.#now - this.#options.downPeriodMs
     if (!this.isOpen || (wasCutOff && !this.areAnswersDue)) this.#answerRequest()
   }
 
@@ -115,29 +128,42 @@ export class RollCall {
     this.#ports.queue.add({ kind: 'request', subject: 'request', send })
   }
 
-  /** Calls the roll soon, unless another node does. */
-  callSoon(withinMs: number, afterMs = 0): void {
-    const { random, transport } = this.#options
-    this.#isOwed = true
-    const send = (): boolean => {
-      if (!this.#isOwed) return false
-      this.receive()
-      this.#ports.publish(encodeHint({ node: transport.id, incarnation: NOBODY, rollCall: true }))
-      return true
-    }
-    this.#ports.queue.add({
-      kind: 'call',
-      subject: 'call',
-      delayMs: afterMs + (random.next() * withinMs) / 2,
-      send,
-    })
+  /**
+   * Calls the roll soon for a link that has failed, unless it has been called since.
+   *
+   * @param heardAt - when the link was last heard
+   * @param failedAt - when it has failed at the latest
+   */
+  callSoon(withinMs: number, heardAt: number, failedAt: number): void {
+    const write = (): Pick<Hint, 'silentMs'> | undefined =>
+      this.#calledAt > failedAt ? undefined : { silentMs: Math.max(1, Math.ceil(this.#now - heardAt)) }
+    this.#queueCall('call', (this.#options.random.next() * withinMs) / 2, write)
   }
 
   /** This node has a new neighbour. One of both may have missed a call. */
   connected(): void {
     if (this.#membership.counts.rare === 0 || !this.#ports.isUnanswered()) return
     // Many nodes may be connecting, and each call keeps all of them beating.
-    const pauseMs = this.#calledAt + OF_DOWN_PERIOD.answer * this.#options.downPeriodMs - this.#now
-    this.callSoon(this.#stepMs, Math.max(0, pauseMs))
+    const { random, downPeriodMs } = this.#options
+    const { load, isUnanswered } = this.#ports
+    const connectedAt = this.#now
+    const pauseMs = Math.max(0, this.#calledAt + OF_DOWN_PERIOD.answer * downPeriodMs - connectedAt)
+    // At a slow node, the answers are probably only late.
+    this.#queueCall('repeated call', pauseMs + (random.next() * this.#stepMs) / 2, () =>
+      this.#calledAt > connectedAt || load.hasLongDelays || !isUnanswered() ? undefined : {},
+    )
+  }
+
+  /** @param write - returns undefined if the call is no longer needed when it has its turn */
+  #queueCall(subject: string, delayMs: number, write: () => Pick<Hint, 'silentMs'> | undefined): void {
+    const send = (): boolean => {
+      const content = write()
+      if (content === undefined) return false
+      this.receive(content.silentMs)
+      const node = this.#options.transport.id
+      this.#ports.publish(encodeHint({ node, incarnation: NOBODY, rollCall: true, ...content }))
+      return true
+    }
+    this.#ports.queue.add({ kind: 'call', subject, delayMs, send })
   }
 }

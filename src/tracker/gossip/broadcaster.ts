@@ -11,7 +11,8 @@ import { heartbeatPeriods, type ResolvedTrackerOptions } from '../options.ts'
 import { SLOW, type MeasuredLoad } from '../../base/time/load.ts'
 import type { OwnHead } from '../trust/own-head.ts'
 import { FlushSchedule } from './flush-schedule.ts'
-import { reachOf, type Reach } from './reach.ts'
+import { Heartbeats } from './heartbeats.ts'
+import { ENOUGH_NEIGHBOURS, reachOf, type Reach } from './reach.ts'
 import type { RepairQueue } from './repair-queue.ts'
 
 /**
@@ -20,8 +21,6 @@ import type { RepairQueue } from './repair-queue.ts'
  */
 const FIRST_BEATS = 6
 const FEW_ENTRIES = 16
-/** Most periods between a beat with writes and the first heartbeat, which shows others that they missed the beat. */
-const MAX_FIRST_PERIODS = 4
 /**
  * This many writes wait neither for the next tick nor for their pace. More may not fit into one beat, and then all
  * other nodes have to sync.
@@ -54,8 +53,7 @@ export interface BroadcasterParts {
  * Publishes the beats of this node.
  *
  * - Writes go out with the next tick (`flush: 'period'`) or when `FlushSchedule` says (`flush: 'eager'`, or many writes).
- * - Without writes there are heartbeats, first after 1 period, then after 2, 4, … up to `heartbeatPeriods`. So other
- *   nodes notice a lost beat soon, and an idle node sends little. In a large cluster and under load, these times are longer.
+ * - Without writes there are heartbeats, when `Heartbeats` says.
  * - Most beats are left to few forwarders, because each copy costs its receiver as much CPU as the message itself. That includes the
  *   answers to a roll call: flooding them would cost a hub the square of the number of nodes, and an observer that misses one
  *   asks for it before its deadline.
@@ -69,18 +67,12 @@ export class Broadcaster {
   readonly #load: MeasuredLoad
   readonly #queue: RepairQueue
   readonly #schedule: FlushSchedule
+  readonly #heartbeats: Heartbeats
   #beat = 0
   /** Number of the last beat that may be a snapshot. */
   #lastFirstBeat = FIRST_BEATS
   /** The frame of the last beat. The goodbye repeats it. */
   #lastFrame: Frame<Json> | undefined
-  /**
-   * When the next heartbeat is due. A time and not a number of ticks, because ticks are skipped while the event loop
-   * is blocked.
-   */
-  #heartbeatDueAt = -Infinity
-  /** Periods between the last two heartbeats. */
-  #heartbeatPeriods = 1
   /** What the answer in the queue must do, for all that have asked. */
   #owed: { readonly kind: BeatKind; readonly restartsHeartbeats: boolean } | undefined
   /** The challenges that the answer in the queue will repeat. */
@@ -91,10 +83,14 @@ export class Broadcaster {
   #writingSince = Infinity
   /** The last beat had writes, and may have missed some nodes. */
   #mayHaveMissed = false
-  /** Heartbeats are as frequent as in a small cluster, until one is sent after this time. */
-  #calledUntil: number | undefined
   /** Writes that fill half a beat, judged by the last beat with many of them. */
   #fittingWrites = MANY_WRITES
+  /** The next beat introduces this node. */
+  #isNew = false
+  /** The few neighbours that got the last beat, if no early heartbeat follows it. */
+  #carriers: readonly NodeId[] = []
+  /** One of them has failed, so the beat is repeated as soon as there are other neighbours. */
+  #mustRepeat = false
   #stopped = false
 
   constructor(
@@ -109,29 +105,17 @@ export class Broadcaster {
     this.#load = load
     this.#queue = queue
     this.#schedule = new FlushSchedule(options, () => this.flush())
+    this.#heartbeats = new Heartbeats(options, membership, load)
   }
 
-  /** Longest time between two heartbeats, in broadcast periods. */
-  get #maxHeartbeatPeriods(): number {
-    const { up, joining } = this.#membership.counts
-    return heartbeatPeriods(this.#options, up + joining + 1)
-  }
-
-  get #presentHeartbeatPeriods(): number {
-    return this.#calledUntil === undefined ? this.#maxHeartbeatPeriods : heartbeatPeriods(this.#options)
-  }
-
-  /** Time between a beat with writes and the first heartbeat, in broadcast periods. It grows with the cluster and the load. */
-  get #minHeartbeatPeriods(): number {
-    const few = heartbeatPeriods(this.#options)
-    const periods = Math.min(MAX_FIRST_PERIODS, few, this.#maxHeartbeatPeriods / few)
-    return Math.min(periods * Math.floor(this.#load.stretch), this.#presentHeartbeatPeriods)
+  get #isLarge(): boolean {
+    return this.#heartbeats.rarity > 1
   }
 
   /** The signed head of this node's present state. */
   head(left = false): SignedHead {
     // Rounded up, so that the promise is never shorter than meant.
-    const promiseMs = Math.ceil(this.#maxHeartbeatPeriods * this.#options.broadcastPeriodMs)
+    const promiseMs = Math.ceil(this.#heartbeats.maxPeriods * this.#options.broadcastPeriodMs)
     return this.#ownHead.sign({ beat: this.#beat, promiseMs, left })
   }
 
@@ -145,30 +129,23 @@ export class Broadcaster {
     // A listener of the same tick may have closed the tracker. Nothing may follow the goodbye.
     if (this.#stopped) return
     if (this.#needsShortBeat()) this.#answer(undefined, 'urgent', false)
+    if (this.#mustRepeat && this.#options.transport.neighbours().length >= ENOUGH_NEIGHBOURS) {
+      this.#mustRepeat = false
+      this.beatOnce(0)
+    }
     if (this.#writer.pending > 0) {
       if (!this.#schedule.replacesTick) this.#flush()
       return
     }
-    const { clock, broadcastPeriodMs } = this.#options
-    const now = clock.now()
-    // The cluster may have shrunk since the last heartbeat. Then others expect the next one sooner.
-    const longestMs = (this.#presentHeartbeatPeriods - 0.5) * broadcastPeriodMs
-    this.#heartbeatDueAt = Math.min(this.#heartbeatDueAt, now + longestMs)
-    if (now < this.#heartbeatDueAt) return
-    this.#endCall(now)
-    this.#heartbeatPeriods = Math.min(
-      2 * Math.max(this.#heartbeatPeriods, this.#minHeartbeatPeriods),
-      this.#presentHeartbeatPeriods,
-    )
-    // Due half a period early. A tick may come slightly too soon, and must still send the heartbeat.
-    this.#heartbeatDueAt = now + (this.#heartbeatPeriods - 0.5) * broadcastPeriodMs
-    void this.#publish(this.#takeFrame(), this.#mayHaveMissed ? 'urgent' : 'plain')
+    if (this.#heartbeats.takeDue(this.#options.clock.now()))
+      void this.#publish(this.#takeFrame(), this.#mayHaveMissed ? 'urgent' : 'plain')
   }
 
   /** A full link drops long beats. So under load, a node that keeps writing also sends heartbeats, which are never dropped. */
   #needsShortBeat(): boolean {
     const { clock, broadcastPeriodMs } = this.#options
-    const distanceMs = (this.#presentHeartbeatPeriods / 2 - 0.5) * broadcastPeriodMs
+    const periods = this.#heartbeats.isCalled ? heartbeatPeriods(this.#options) : this.#heartbeats.maxPeriods
+    const distanceMs = (periods / 2 - 0.5) * broadcastPeriodMs
     return this.#load.stretch >= SLOW && clock.now() - this.#writingSince >= distanceMs
   }
 
@@ -194,16 +171,18 @@ export class Broadcaster {
    * Sends a beat now, because another node suspects this one. Many hints may arrive at once, so there is at most one
    * such beat per `probeTimeoutMs`, unless `downPeriodMs` leaves no time for that.
    *
-   * @param isCalled - the others take this node down if they miss the beat. So heartbeats follow as after a write
+   * @param isCalled - the others take this node down if they miss the beat. So another one follows
    */
   beatNow(isCalled: boolean): void {
     const { clock, probeTimeoutMs, downPeriodMs } = this.#options
-    if (
-      this.#stopped ||
-      clock.now() - this.#floodedAt < Math.min(probeTimeoutMs, OF_DOWN_PERIOD.step * downPeriodMs)
-    )
-      return
-    this.#answer(undefined, 'urgent', isCalled)
+    if (this.#stopped) return
+    const pauseMs = Math.min(probeTimeoutMs, OF_DOWN_PERIOD.step * downPeriodMs)
+    const waitMs = this.#floodedAt + pauseMs - clock.now()
+    if (isCalled && this.#isLarge) {
+      this.#heartbeats.called(clock.now())
+      // Only a beat after the hint tells the neighbours that they need not report.
+      this.#answer(waitMs > 0 ? waitMs : undefined, 'urgent', false)
+    } else if (waitMs <= 0) this.#answer(undefined, 'urgent', isCalled)
   }
 
   /** Repeats the number in a beat, after this time at the latest. */
@@ -213,16 +192,12 @@ export class Broadcaster {
     this.#answer(delayMs, kind, false)
   }
 
-  /** The roll is called. */
+  /** The roll is called. That costs two beats: one soon, and one that cannot be from before the call. */
   called(): void {
     const { clock, downPeriodMs } = this.#options
-    const few = heartbeatPeriods(this.#options)
-    if (this.#presentHeartbeatPeriods > few) this.beatSoon(OF_DOWN_PERIOD.step * downPeriodMs, 'plain')
-    if (this.#maxHeartbeatPeriods > few) this.#calledUntil = clock.now() + OF_DOWN_PERIOD.grace * downPeriodMs
-  }
-
-  #endCall(now: number): void {
-    if (now > (this.#calledUntil ?? now)) this.#calledUntil = undefined
+    if (!this.#isLarge) return
+    if (!this.#heartbeats.isCalled) this.beatSoon(OF_DOWN_PERIOD.step * downPeriodMs, 'plain')
+    this.#heartbeats.called(clock.now())
   }
 
   /** Publishes any gossip message of this node. */
@@ -232,19 +207,30 @@ export class Broadcaster {
   }
 
   /**
-   * Other nodes wait for a sign of life of this one. Sends a beat after at most `withinMs`, and then heartbeats as after a
-   * write.
+   * Other nodes wait for a sign of life of this one. Sends a beat after at most `withinMs`. In a small cluster, heartbeats follow as after
+   * a write.
    */
   beatSoon(withinMs: number, kind: BeatKind): void {
-    this.#answer(this.#options.random.next() * withinMs, kind, true)
+    this.#answer(this.#options.random.next() * withinMs, kind, !this.#isLarge)
+  }
+
+  /** Sends one beat to all nodes, after this time at the latest. */
+  beatOnce(delayMs: number): void {
+    this.#answer(delayMs, 'urgent', false)
+  }
+
+  /** A neighbour has not answered a probe, or its connection is lost. */
+  failed(peer: NodeId): void {
+    this.#mustRepeat ||= this.#carriers.includes(peer)
   }
 
   /** This node had no neighbour until now, so nobody has heard its last beats. */
   connected(): void {
     const { knowsCluster, stretch } = this.#load
     if (!knowsCluster) this.#lastFirstBeat = this.#beat + FIRST_BEATS
-    // A newcomer needs no early heartbeats, because `introduce` follows. If its seed is slow, it leaves out this beat too.
-    if (knowsCluster || stretch === 1) this.#answer(0, 'plain', knowsCluster)
+    // For a newcomer, `introduce` usually comes first, and takes the place of this beat. If its seed is slow, it waits for that.
+    if (knowsCluster) this.#answer(0, 'plain', true)
+    else if (stretch === 1) this.#answer(this.#options.probeTimeoutMs, 'plain', false)
   }
 
   /**
@@ -253,7 +239,8 @@ export class Broadcaster {
    */
   introduce(): void {
     this.#lastFirstBeat = this.#beat + FIRST_BEATS
-    this.beatSoon(0, 'urgent')
+    this.#isNew = true
+    this.#answer(0, 'urgent', true)
   }
 
   /** One beat answers all who have asked. */
@@ -266,7 +253,7 @@ export class Broadcaster {
       this.#owed = undefined
       if (this.#stopped) return false
       // Under load the writes go first, so that the answer is short.
-      if (this.#load.stretch >= SLOW) this.flush()
+      if (this.#load.stretch >= SLOW && !this.#isNew) this.flush()
       const answers = [...this.#challenges]
       this.#challenges.clear()
       if (owed.restartsHeartbeats || this.#writer.pending > 0) this.#flush(owed.kind, answers)
@@ -322,16 +309,22 @@ export class Broadcaster {
 
   #flush(kind: BeatKind = 'plain', answers: readonly number[] = []): void {
     const now = this.#options.clock.now()
-    this.#endCall(now)
     this.#schedule.flushed(now)
-    this.#heartbeatPeriods = this.#minHeartbeatPeriods
-    // Due with the next tick in a small cluster.
-    this.#heartbeatDueAt = now + (this.#heartbeatPeriods - 1) * this.#options.broadcastPeriodMs
+    this.#heartbeats.restart(now)
     void this.#publish(this.#takeFrame(), kind, answers)
+    // An introduction takes every path, and so does a single write while many nodes start. Their later syncs find what is still missing.
+    const isJoining = this.#isNew || this.#load.areManyStarting
+    this.#isNew = false
+    if (!isJoining || this.#heartbeats.rarity <= 2 || this.#floodedAt < now) return
+    this.#heartbeats.rest(now)
+    const neighbours = this.#options.transport.neighbours()
+    if (neighbours.length < ENOUGH_NEIGHBOURS) this.#carriers = neighbours
   }
 
   async #publish(frame: Frame<Json>, kind: BeatKind, answers: readonly number[] = []): Promise<void> {
     this.#beat++
+    this.#carriers = []
+    this.#heartbeats.sent(this.#options.clock.now())
     const reach = kind === 'plain' ? this.#reachFor(frame) : 'some'
     if (reach === 'some') this.#floodedAt = this.#options.clock.now()
     const isDelta = frame.from > 0 && frame.writes.length > 0

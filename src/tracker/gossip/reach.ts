@@ -9,7 +9,7 @@ import type { ResolvedTrackerOptions } from '../options.ts'
 export type Reach = 'all' | 'any' | 'some'
 
 /** A node with fewer neighbours is still joining, and so are those that started with it. The few forwarders miss most of them. */
-const ENOUGH_NEIGHBOURS = 3
+export const ENOUGH_NEIGHBOURS = 3
 
 export function reachOf({ transport }: ResolvedTrackerOptions, membership: Membership): Reach {
   const isUp = (node: string): boolean => membership.get(node)?.status === 'up'

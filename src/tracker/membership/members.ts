@@ -1,9 +1,10 @@
 import type { Finding } from '../../core/dial-verdict.ts'
 import type { NodeId } from '../../core/frame.ts'
+import { isLarge } from '../../core/life/evidence.ts'
 import type { Change, DialMode, Effect, Evidence, Purpose, Surroundings } from '../../core/life/evidence.ts'
 import { reasonOf, wasFoundDead, type Member } from '../../core/life/member.ts'
 import { canComeUp } from '../../core/life/return.ts'
-import { beatsRarely, openCall } from '../../core/life/silence.ts'
+import { openCall } from '../../core/life/silence.ts'
 import type { SignOfLife } from '../../core/liveness.ts'
 import type { Challenges } from '../failure-detection/challenges.ts'
 import type { Hints } from '../failure-detection/hints.ts'
@@ -33,7 +34,9 @@ export interface MembersPorts {
   readonly isOfEarlierRelease: Surroundings['isOfEarlierRelease']
   readonly rollCall: Pick<RollCall, 'isOpen' | 'lastAt' | 'request'>
   readonly runTime: Surroundings['runTime']
+  readonly load: Surroundings['load']
   readonly cameUp: (node: NodeId) => void
+  readonly restarted: (node: NodeId) => void
   /** This node hears of an incarnation for the first time. */
   readonly started: (incarnation: number, earlier: number | undefined) => void
 }
@@ -77,6 +80,7 @@ export class Members {
       held: (node) => known.replica.head(node),
       hints: ports.hints,
       rollCall: ports.rollCall,
+      load: ports.load,
       runTime: ports.runTime,
     }
   }
@@ -86,14 +90,19 @@ export class Members {
     return this.#isolation.isActive
   }
 
-  /** Whether a member that is up, and beats rarely, has not answered a roll call. */
-  get hasOpenCall(): boolean {
-    return [...this.#known.membership.all()].some(
-      (member) =>
-        member.status === 'up' &&
-        beatsRarely(member, this.#options) &&
-        openCall(member, this.#around) !== undefined,
-    )
+  hasOpenCall(member: Member): boolean {
+    return openCall(member, this.#around) !== undefined
+  }
+
+  /** Whether the member is up, and has not been heard since the roll was called. No hint has named it. */
+  isUnheard({ status, call, lastBeat }: Member): boolean {
+    return status === 'up' && call?.isNamed === false && this.#around.runTime(lastBeat.heardAt) < call.at
+  }
+
+  /** Whether a hint has called the member silent or lost, and it has not been heard since the last hint. */
+  isReported(member: Member): boolean {
+    if (!isLarge(this.#around) || openCall(member, this.#around)?.isNamed !== true) return false
+    return member.lastBeat.heardAt < this.#ports.hints.lastAt(member.node)
   }
 
   /** Takes one step in the life of a node. Returns true if its state changed. */
@@ -263,6 +272,7 @@ export class Members {
     const { node } = was
     const { event } = change
     if (event === 'up' || event === 'restarted' || event === 'purged') this.#admission.forget(node)
+    if (event === 'restarted') this.#ports.restarted(node)
     if (event === 'purged') {
       const mayBeSplit = change.reason === 'silent' || (change.reason === 'refused' && isOutnumbered)
       // Invented nodes must not take the few places of those that are dialled after a network split.

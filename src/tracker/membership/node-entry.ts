@@ -5,6 +5,9 @@ import { isRecord } from '../../base/validation.ts'
 /** Reserved topic of the entry by which a node describes itself. The key is its name. */
 export const NODE_TOPIC = '$node'
 
+/** The revision of protocol 2 that this node follows. Nodes of revision 0 need a roll call for each failure. */
+export const REVISION = 1
+
 /** How a node describes itself. */
 export interface NodeFacts {
   readonly name: string
@@ -14,6 +17,7 @@ export interface NodeFacts {
   readonly library: string
   /** Nodes before 0.3.0 do not tell it. */
   readonly downPeriodMs?: number | undefined
+  readonly revision: number
 }
 
 export const UNKNOWN_FACTS: NodeFacts = Object.freeze({
@@ -21,27 +25,30 @@ export const UNKNOWN_FACTS: NodeFacts = Object.freeze({
   addresses: [],
   zone: undefined,
   library: '',
+  revision: 0,
 })
 
 /** Largest number of addresses of a node. Without a limit, one node could fill the dial queues of all others. */
 const MAX_ADDRESSES = 32
 
-export const factsToMeta = ({ addresses, zone, library, downPeriodMs }: NodeFacts): JsonObject => ({
+export const factsToMeta = ({ addresses, zone, library, downPeriodMs, revision }: NodeFacts): JsonObject => ({
   addresses: addresses.slice(0, MAX_ADDRESSES),
   library,
+  revision,
   ...(downPeriodMs === undefined ? {} : { downPeriodMs }),
   ...(zone === undefined ? {} : { zone }),
 })
 
 /** Reads an entry of the `$node` topic. A field of the wrong type counts as absent. */
 export function readFacts({ key, meta }: Entry<Json>): NodeFacts {
-  const { addresses, zone, library, downPeriodMs } = isRecord(meta) ? meta : {}
+  const { addresses, zone, library, downPeriodMs, revision } = isRecord(meta) ? meta : {}
   return Object.freeze({
     name: key,
     addresses: readAddresses(addresses),
     zone: isString(zone) ? zone : undefined,
     library: isString(library) ? library : '',
     downPeriodMs: typeof downPeriodMs === 'number' && downPeriodMs > 0 ? downPeriodMs : undefined,
+    revision: typeof revision === 'number' ? revision : 0,
   })
 }
 

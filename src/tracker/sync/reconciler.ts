@@ -16,6 +16,10 @@ export interface OwnNodePorts {
   readonly head: () => SignedHead
   /** Whether this node was paused, and has not caught up yet. */
   readonly isBehind: () => boolean
+  /** Whether this node has finished its first sync. */
+  readonly hasJoined: () => boolean
+  /** The peer has offered these heads, and no others. */
+  readonly offered: (peer: NodeId, heads: readonly OfferedHead[]) => void
   /** This node's key signed a later head than the present one. */
   readonly refute: (incarnation: number) => void
 }
@@ -85,12 +89,19 @@ export class Reconciler {
 
   /**
    * Heads to offer to a peer: of this node, and of every owner that is up and complete here. With the head of another
-   * owner, the peer would show an old state of it.
+   * owner, the peer would show an old state of it. A node that has not answered a report is left out too, because the peer may have
+   * missed the report.
    */
   heads(): OfferedHead[] {
     const { holdings, directory } = this.#known
     const heads: OfferedHead[] = [
-      { owner: this.#selfId, head: this.#self.head(), silentMs: 0, isBehind: this.#self.isBehind() },
+      {
+        owner: this.#selfId,
+        head: this.#self.head(),
+        silentMs: 0,
+        isBehind: this.#self.isBehind(),
+        hasJoined: this.#self.hasJoined(),
+      },
     ]
     for (const { owner, head, heardAt } of this.#complete()) {
       if (!this.#isProven({ owner, head })) continue
@@ -121,10 +132,11 @@ export class Reconciler {
   }
 
   *#complete(): IterableIterator<OwnedHead & { readonly heardAt: number }> {
-    for (const { node, status, lastBeat } of this.#known.membership.all()) {
+    for (const member of this.#known.membership.all()) {
+      const { node, status, lastBeat } = member
       const head = this.#known.verified.headOf(node)
       if (status !== 'up' || head === undefined || this.#known.isBehind(node)) continue
-      yield { owner: node, head, heardAt: lastBeat.heardAt }
+      if (!this.#members.isReported(member)) yield { owner: node, head, heardAt: lastBeat.heardAt }
     }
   }
 
@@ -151,6 +163,7 @@ export class Reconciler {
   headsArrived(peer: NodeId, heads: readonly OfferedHead[]): void {
     const own = heads.find(({ owner }) => owner === this.#selfId)?.head
     this.peerReports.set(peer, { head: own, at: this.#now })
+    this.#self.offered(peer, heads)
   }
 
   /**

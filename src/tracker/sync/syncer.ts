@@ -45,6 +45,8 @@ export interface SyncerParts {
   readonly synced: (peer: NodeId, startedAt: number, isPeerBehind: boolean) => void
   /** The first sync has told who is in the cluster. */
   readonly joined: () => void
+  /** Whether both nodes have agreed to close their connection. */
+  readonly isReleased: (peer: NodeId) => boolean
   readonly report: Report
 }
 
@@ -64,6 +66,7 @@ export class Syncer {
   readonly #loop: SyncLoop
   readonly #load: MeasuredLoad
   readonly #joined: () => void
+  readonly #isReleased: SyncerParts['isReleased']
   readonly #heard: SyncerParts['heard']
   readonly #synced: SyncerParts['synced']
   readonly #abort = new AbortController()
@@ -75,7 +78,7 @@ export class Syncer {
 
   constructor(
     options: ResolvedTrackerOptions,
-    { known, reconciler, excerpts, load, heard, synced, joined, report }: SyncerParts,
+    { known, reconciler, excerpts, load, heard, synced, joined, isReleased, report }: SyncerParts,
   ) {
     this.#options = options
     this.#reconciler = reconciler
@@ -87,6 +90,7 @@ export class Syncer {
     this.#heard = heard
     this.#synced = synced
     this.#joined = joined
+    this.#isReleased = isReleased
     this.#incoming = new PQueue({ concurrency: options.maxConcurrentSyncs })
     this.#gaps = new Gaps(options, {
       isBehind: (owner) => known.isBehind(owner) || known.holdings.wanted.has(owner),
@@ -351,7 +355,7 @@ export class Syncer {
   }
 
   #failed(peer: NodeId, cause: SyncCause, error: unknown): void {
-    if (this.#abort.signal.aborted) return
+    if (this.#abort.signal.aborted || this.#isReleased(peer)) return
     this.counts.failed(peer, cause, error, this.#now)
     if (error instanceof RollcallError && PEER_FAULTS.includes(error.code)) {
       this.#report('rejected', { from: peer, code: error.code, message: error.message })

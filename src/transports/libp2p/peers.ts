@@ -94,6 +94,7 @@ export class Peers {
     return new Mesh(
       {
         id: this.#id,
+        isBorrowed: !this.#isOwnNode,
         load: this.load,
         dial: (addresses, timeoutMs) => this.connections.dial(addresses, timeoutMs),
         isConnected: (peer) => this.neighbours.isConnected(peer),
@@ -216,6 +217,7 @@ export class Peers {
   #disconnected(peer: NodeId): void {
     const clusters = this.neighbours.otherClusters(peer)
     const wasNeighbour = this.neighbours.closed(peer)
+    if (this.#events()?.isReleased?.(peer) === true) return
     const reason = clusters.length === 0 ? undefined : this.#otherClusterReason(clusters)
     this.mesh.disconnected(peer, wasNeighbour, reason)
     this.saved?.disconnected(peer)

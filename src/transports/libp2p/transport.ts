@@ -6,6 +6,7 @@ import type {
   Channel,
   ChannelPurpose,
   DialState,
+  Links,
   Liveness,
   SeedState,
   Transport,
@@ -217,6 +218,11 @@ export class Libp2pTransport implements Transport {
   /** @internal */
   demote(peer: NodeId): void {
     this.#peers.mesh.scheduler.demote(peer)
+  }
+
+  /** @internal */
+  get links(): Links {
+    return this.#peers.mesh.scheduler
   }
 
   allows(node: NodeId): boolean {

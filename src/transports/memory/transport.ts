@@ -6,6 +6,7 @@ import type {
   Channel,
   ChannelPurpose,
   DialState,
+  Links,
   Liveness,
   SeedState,
   Transport,
@@ -119,11 +120,17 @@ export class MemoryTransport implements Transport {
       isConnected: (peer) => this.#peers.has(peer),
       wasConnected: (peer) => this.#met.has(peer),
       hasNeighbours: () => this.#peers.size > 0,
+      seedsOf: (peer) => this.#seedsAt(this.#endTo(peer)?.remote.address),
       dialPeer: dial,
       resized: (isLarge) => {
         if (this.#forwarders !== undefined) this.#forwarders.isLarge = isLarge
       },
     })
+  }
+
+  /** @internal */
+  get links(): Links {
+    return this.#scheduler
   }
 
   get #load(): Load {
@@ -302,8 +309,11 @@ export class MemoryTransport implements Transport {
   }
 
   #targetsOf({ remote }: ConnectionEnd): Target[] {
-    const seeds = this.#seeds.filter(({ where }) => where === remote.address)
-    return seeds.concat(this.#scheduler.peer(remote.id) ?? [])
+    return this.#seedsAt(remote.address).concat(this.#scheduler.peer(remote.id) ?? [])
+  }
+
+  #seedsAt(address: string | undefined): Target[] {
+    return this.#seeds.filter(({ where }) => where === address)
   }
 
   #ends(): ConnectionEnd[] {
@@ -344,6 +354,7 @@ export class MemoryTransport implements Transport {
     }
     this.#peers.delete(peer)
     this.#events?.disconnected(peer, hasTimedOut)
+    if (this.#events?.isReleased?.(peer) === true) return
     this.#scheduler.disconnected(this.#targetsOf(end), true)
     void this.#redial(peer)
   }

@@ -2,7 +2,7 @@ import { backoff, jittered } from '../../base/backoff.ts'
 import type { Clock, Random, Timer } from '../../base/time/clock.ts'
 import type { Load } from '../../base/time/load.ts'
 import type { NodeId } from '../../core/frame.ts'
-import type { DialState } from '../../tracker/ports.ts'
+import type { DialState, Links } from '../../tracker/ports.ts'
 import { choosePeers } from './peer-choice.ts'
 import { PurgedDials } from './purged-dials.ts'
 import { newTarget, type Target } from './target.ts'
@@ -46,22 +46,28 @@ export interface DialRules {
   readonly largeDegree: number
   /** Dials cost nothing. So they are neither spread out nor limited. */
   readonly isFree?: boolean
+  /** The connections may have other purposes, so none is released. */
+  readonly isBorrowed?: boolean
   readonly load: () => Load
   readonly isConnected: (peer: NodeId) => boolean
   readonly wasConnected: (peer: NodeId) => boolean
   readonly hasNeighbours: () => boolean
+  /** The seeds at which a connected peer has answered. */
+  readonly seedsOf: (peer: NodeId) => readonly Target[]
   readonly dialPeer: Target['dial']
   /** The cluster has become large or small. */
   readonly resized: (isLarge: boolean) => void
 }
 
 /** Decides whom a transport dials, and when. Each target has its own back-off. */
-export class DialScheduler {
+export class DialScheduler implements Links {
   readonly #rules: DialRules
   readonly #peers = new Map<NodeId, Target>()
   /** Seeds, saved peers, and lost peers. After a network split, only the lost ones may lead to the other side. */
   readonly #standing = new Set<Target>()
   readonly #purged: PurgedDials
+  /** Crowded seeds, by the node that answered there. They are not chosen as peers. */
+  readonly #replaced = new Map<NodeId, readonly Target[]>()
   #chosen = new Set<Target>()
   readonly #running = { seed: 0, peer: 0, doubtful: 0 }
   #choosing: Timer | undefined
@@ -129,6 +135,7 @@ export class DialScheduler {
       peer.isPurged = true
     }
     this.#peers.delete(id)
+    this.reclaim(id, false)
     this.#purged.delete(id)
     this.#chooseSoon()
   }
@@ -172,6 +179,39 @@ export class DialScheduler {
     }
     for (const target of wasNeighbour && !this.#rules.hasNeighbours() ? this.#targets() : [])
       if (target.kind === 'saved' || (target.kind === 'peer' && target.failures === 0)) this.#hurry(target)
+    this.#schedule()
+  }
+
+  hurry(): void {
+    if (!this.#isLarge) return
+    this.#urgentDials = DIALS_AFTER_LOSS
+    for (const target of this.#chosen) if (target.failures === 0) this.#hurry(target)
+    this.#schedule()
+  }
+
+  isWanted(id: NodeId): boolean {
+    if (this.#rules.isBorrowed === true || this.#rules.seedsOf(id).length > 0) return true
+    return [...this.#chosen].some(({ where }) => where === id)
+  }
+
+  replace(id: NodeId): boolean {
+    const seeds = this.#rules.seedsOf(id)
+    if (!this.#isLarge || seeds.length === 0 || this.#rules.isBorrowed === true) return false
+    if (!this.#replaced.has(id)) this.#chooseSoon()
+    this.#replaced.set(id, seeds)
+    const isReady = (peer: Target): boolean => this.#isFailing(peer) || this.#rules.isConnected(peer.where)
+    return (
+      this.#choosing === undefined && [...this.#chosen].every((peer) => peer.where !== id && isReady(peer))
+    )
+  }
+
+  reclaim(id: NodeId, isUrgent: boolean): void {
+    const seeds = this.#replaced.get(id)
+    if (seeds === undefined) return
+    this.#replaced.delete(id)
+    // A dial of the node as a peer may be running.
+    const at = isUrgent ? this.#after(JITTER_MS, JITTER_MS) : this.#now + this.#backoffMs(Infinity)
+    for (const seed of seeds) if (!seed.isBusy) seed.nextAt = Math.min(seed.nextAt, at)
     this.#schedule()
   }
 
@@ -233,7 +273,10 @@ export class DialScheduler {
   #postpone(target: Target): boolean {
     if (laneOf(target) !== 'peer' || !this.#rules.hasNeighbours() || this.#rules.isFree === true) return false
     const stepMs = Math.min(MAX_SPREAD_MS, JITTER_MS * this.#peers.size) / 2
-    const { stretch, knowsCluster, untilCalmMs } = this.#rules.load()
+    const load = this.#rules.load()
+    const { knowsCluster, untilCalmMs } = load
+    // A seed that is far or busy is a reason to find other neighbours, and none to wait.
+    const stretch = load.stretchFor(target.where)
     const pauseMs = Math.max((stretch - 1) * stepMs, knowsCluster ? 0 : FIRST_SYNC_MS * stretch)
     const leftMs = Math.max(this.#grewAt + pauseMs - this.#now, untilCalmMs)
     if (leftMs <= 0 || this.#urgentDials > 0) {
@@ -276,7 +319,9 @@ export class DialScheduler {
     const kept = [...before].filter(
       ({ where, isBusy, failures }) => isConnected(where) || isBusy || failures > 0,
     )
-    this.#chosen = choosePeers([...this.#peers.values()], kept, this.#isFailing, this.#rules)
+    const isCandidate = ({ where }: Target): boolean => !this.#isLarge || !this.#replaced.has(where)
+    const peers = [...this.#peers.values()].filter(isCandidate)
+    this.#chosen = choosePeers(peers, kept.filter(isCandidate), this.#isFailing, this.#rules)
     for (const peer of this.#chosen) if (!before.has(peer)) this.#dialSoon(peer)
     this.#schedule()
   }

@@ -67,12 +67,14 @@ export interface Excerpt {
 export interface Hint {
   readonly node: string;
   readonly incarnation: number;
-  /** All nodes should send a beat soon. Not set if the node only answers late. */
+  /** All nodes should send a beat soon. */
   readonly rollCall: boolean;
-  /** With roll_call: how long the sender has not heard the node. 0: the node is lost, and not only silent. */
+  /** How long the sender has not heard the node. 0 if the node is lost, or only answers late. */
   readonly silentMs: number;
   /** Not 0: the node is down at the sender. If it lives, it repeats this number in a beat, and in a hint about itself. */
   readonly challenge: number;
+  /** A dial has proved to the sender that the node is dead. A roll call without silent_ms says the same. */
+  readonly lost: boolean;
 }
 
 /** All nodes should send a beat soon. The sender misses many nodes that seem to be reachable again. */
@@ -139,6 +141,8 @@ export interface OfferedHead {
     | undefined;
   /** Only in the sender's own head: the sender was paused, and has not caught up yet. */
   readonly behind: boolean;
+  /** Only in the sender's own head: it has finished its first sync. So it has a reason for each owner that it does not offer. */
+  readonly joined: boolean;
 }
 
 /** Where the owner itself can be asked. It is not signed. */
@@ -194,12 +198,32 @@ export interface ProbeMessage {
     | { readonly $case: "pingResult"; readonly value: PingResult }
     | { readonly $case: "proofRequest"; readonly value: ProofRequest }
     | { readonly $case: "proof"; readonly value: Proof }
+    | //
+    /** "May I close our connection?" The result repeats the number. */
+    { readonly $case: "release"; readonly value: number }
+    | { readonly $case: "releaseResult"; readonly value: ReleaseResult }
     | undefined;
   /**
    * Only in a ping or a pong, of which the latest counts. Not 0: the sender asks the receiver to watch it, and itself pings the
    * receiver when that has been silent for this time.
    */
   readonly watchMs: number;
+  /** Only in a ping or a pong. It holds until the next one. */
+  readonly neighbours: NeighbourList | undefined;
+}
+
+/** The neighbours of the sender. */
+export interface NeighbourList {
+  /** For each, the first four bytes of the SHA-256 of its id, as a big-endian number. */
+  readonly tags: readonly number[];
+  /** The sender is a hub, and has more neighbours than these. */
+  readonly more: boolean;
+}
+
+export interface ReleaseResult {
+  readonly number: number;
+  /** The sender will not take the end of the connection for a failure. */
+  readonly agreed: boolean;
 }
 
 /** "Ping this node for me." The result repeats the number. */
@@ -644,7 +668,7 @@ export const Excerpt: MessageFns<Excerpt> = {
 };
 
 function createBaseHint(): Hint {
-  return { node: "", incarnation: 0, rollCall: false, silentMs: 0, challenge: 0 };
+  return { node: "", incarnation: 0, rollCall: false, silentMs: 0, challenge: 0, lost: false };
 }
 
 export const Hint: MessageFns<Hint> = {
@@ -663,6 +687,9 @@ export const Hint: MessageFns<Hint> = {
     }
     if (message.challenge !== 0) {
       writer.uint32(40).uint64(message.challenge);
+    }
+    if (message.lost !== false) {
+      writer.uint32(48).bool(message.lost);
     }
     return writer;
   },
@@ -718,6 +745,14 @@ export const Hint: MessageFns<Hint> = {
             }
 
             message.challenge = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.lost = reader.bool();
             continue;
           }
         }
@@ -1146,7 +1181,7 @@ export const Heads: MessageFns<Heads> = {
 };
 
 function createBaseOfferedHead(): OfferedHead {
-  return { owner: "", head: undefined, silentMs: 0, referral: undefined, behind: false };
+  return { owner: "", head: undefined, silentMs: 0, referral: undefined, behind: false, joined: false };
 }
 
 export const OfferedHead: MessageFns<OfferedHead> = {
@@ -1165,6 +1200,9 @@ export const OfferedHead: MessageFns<OfferedHead> = {
     }
     if (message.behind !== false) {
       writer.uint32(40).bool(message.behind);
+    }
+    if (message.joined !== false) {
+      writer.uint32(48).bool(message.joined);
     }
     return writer;
   },
@@ -1220,6 +1258,14 @@ export const OfferedHead: MessageFns<OfferedHead> = {
             }
 
             message.behind = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.joined = reader.bool();
             continue;
           }
         }
@@ -1611,7 +1657,7 @@ export const Done: MessageFns<Done> = {
 };
 
 function createBaseProbeMessage(): ProbeMessage {
-  return { kind: undefined, watchMs: 0 };
+  return { kind: undefined, watchMs: 0, neighbours: undefined };
 }
 
 export const ProbeMessage: MessageFns<ProbeMessage> = {
@@ -1635,9 +1681,18 @@ export const ProbeMessage: MessageFns<ProbeMessage> = {
       case "proof":
         Proof.encode(message.kind.value, writer.uint32(50).fork()).join();
         break;
+      case "release":
+        writer.uint32(72).uint64(message.kind.value);
+        break;
+      case "releaseResult":
+        ReleaseResult.encode(message.kind.value, writer.uint32(82).fork()).join();
+        break;
     }
     if (message.watchMs !== 0) {
       writer.uint32(56).uint32(message.watchMs);
+    }
+    if (message.neighbours !== undefined) {
+      NeighbourList.encode(message.neighbours, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -1703,12 +1758,164 @@ export const ProbeMessage: MessageFns<ProbeMessage> = {
             message.kind = { $case: "proof", value: Proof.decode(reader, reader.uint32()) };
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.kind = { $case: "release", value: longToNumber(reader.uint64()) };
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.kind = { $case: "releaseResult", value: ReleaseResult.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 7: {
             if (tag !== 56) {
               break;
             }
 
             message.watchMs = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.neighbours = NeighbourList.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNeighbourList(): NeighbourList {
+  return { tags: [], more: false };
+}
+
+export const NeighbourList: MessageFns<NeighbourList> = {
+  encode(message: NeighbourList, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.tags.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.tags) {
+        writer.fixed32(v);
+      }
+      writer.join();
+    }
+    if (message.more !== false) {
+      writer.uint32(16).bool(message.more);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NeighbourList {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNeighbourList() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 13) {
+              message.tags.push(reader.fixed32());
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.tags.push(reader.fixed32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.more = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReleaseResult(): ReleaseResult {
+  return { number: 0, agreed: false };
+}
+
+export const ReleaseResult: MessageFns<ReleaseResult> = {
+  encode(message: ReleaseResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.number !== 0) {
+      writer.uint32(8).uint64(message.number);
+    }
+    if (message.agreed !== false) {
+      writer.uint32(16).bool(message.agreed);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReleaseResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReleaseResult() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.number = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.agreed = reader.bool();
             continue;
           }
         }

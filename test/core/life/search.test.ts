@@ -32,7 +32,7 @@ describe('a hint', () => {
   test.each([
     ['lost', 100, 10, NOW + TIMEOUT_MS],
     ['silent', 1_000, 40, NOW + TIMEOUT_MS],
-    ['late', 100, 50, NOW - TIMEOUT_MS],
+    ['late', 6, 3, NOW - TIMEOUT_MS],
   ] as const)(
     'of the kind %s spreads the dials of %i nodes over %i ms',
     (kind, up, spreadMs, unlessHeardAfter) => {

@@ -20,7 +20,7 @@ test('a silent node is asked for a beat when a third of its time is left, and ag
     'down: down',
   ])
   const { member, effects } = after(10_000)
-  expect(effects).toEqual([{ do: 'hint', kind: 'late', pauseMs: 500 }])
+  expect(effects).toEqual([{ do: 'hint', kind: 'late', pauseMs: 500, reportedPauseMs: DOWN_MS }])
   expect(dueAt(member, AROUND)).toBe(NOW + DOWN_MS / 16)
   expect(after(DOWN_MS + 1).effects).toMatchObject([{ reason: 'silent' }])
 })

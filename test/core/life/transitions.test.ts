@@ -200,16 +200,12 @@ describe('a dial', () => {
   })
 
   test.each([
-    [{}, false],
-    [{ late: NOW }, true],
-    [{ silent: NOW }, true],
-    [{ lost: NOW }, true],
-    [{ lost: NOW - 5_000 }, false],
-  ])('that proves a death is told to the others, after checks at %j', (checkedAt, wasHinted) => {
-    expect(tell(doubted(UP, { lostAt: NOW, checkedAt }), dialled('refused')).effects).toEqual([
-      { do: 'emit', event: 'down', reason: 'refused' },
-      { do: 'hint', kind: 'lost', wasHinted },
-    ])
+    ['by every node of a small cluster', 7, {}, 'dead: down hint'],
+    ['by a former neighbour in a large one', 8, { link: 'closed' }, 'dead: down hint'],
+    ['by no other node of a large one', 8, {}, 'dead: down'],
+  ] as const)('that proves a death is told %s', (_, up, doubt, outcome) => {
+    const lost = doubted(UP, { lostAt: NOW, ...doubt })
+    expect(tell(lost, dialled('refused'), counts({ up })).outcome).toBe(outcome)
   })
 
   test('that proves the death of a node that is down reports only that, and once', () => {

@@ -22,13 +22,15 @@ function setUp() {
   const options = resolveTrackerOptions({ transport, clock })
   const publish = (message: Uint8Array) => void transport.publish(message)
   const queue = new RepairQueue(options)
-  const requests = { request: () => undefined, areAnswersDue: false }
+  const rollCall = { request: () => undefined, areAnswersDue: false, isRoutine: true }
   const hints = new Hints(options, membership, {
     load: NO_LOAD,
     queue,
-    requests,
+    rollCall,
     publish,
-    call: () => undefined,
+    rankAt: () => 0,
+    sent: () => undefined,
+    isLeftToOthers: () => false,
     silenceOf: () => 1,
   })
   return { clock, transport, hints }
@@ -44,7 +46,7 @@ test('a peer that tells of many silent nodes causes only a few hints', async () 
 
 test('a node does not repeat the hints of others, even if there is one about each member', async () => {
   const { clock, transport, hints } = setUp()
-  for (const node of NODES) hints.receive({ node, incarnation: 1, rollCall: true })
+  for (const node of NODES) hints.remember('b', { node, incarnation: 1, rollCall: true })
   for (const node of NODES) hints.suspected(node)
   await clock.advance(1_000)
   expect(transport.published).toHaveLength(0)
@@ -52,6 +54,7 @@ test('a node does not repeat the hints of others, even if there is one about eac
 
 test('hints about invented nodes are forgotten', () => {
   const { hints } = setUp()
-  for (let n = 0; n < 2 * NODES.length; n++) hints.receive({ node: `x${n}`, incarnation: 1, rollCall: true })
+  for (let n = 0; n < 2 * NODES.length; n++)
+    hints.remember('b', { node: `x${n}`, incarnation: 1, rollCall: true })
   expect(hints.lastAt('x0')).toBe(-Infinity)
 })

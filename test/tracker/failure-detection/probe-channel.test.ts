@@ -18,8 +18,8 @@ test('the channel stays open between probes, and is opened again if it broke or 
       return Promise.resolve(channel)
     },
     heard: () => undefined,
-    watchMs: () => 0,
-    askedToWatch: () => undefined,
+    news: () => ({}),
+    received: () => undefined,
     delayed: () => undefined,
     rejected: () => undefined,
   })
@@ -49,8 +49,8 @@ test('if this node itself was blocked, it waits once more before a probe counts 
   const probes = new ProbeChannel(clock, {
     open: () => Promise.resolve(channel),
     heard: () => undefined,
-    watchMs: () => 0,
-    askedToWatch: () => undefined,
+    news: () => ({}),
+    received: () => undefined,
     delayed: (ms) => delays.push(ms),
     rejected: () => undefined,
   })
@@ -76,8 +76,8 @@ test('the round trip does not include the time to open the channel', async () =>
   const probes = new ProbeChannel(clock, {
     open: () => new Promise((resolve) => clock.setTimer(() => resolve(new AnsweringChannel()), 600)),
     heard: () => undefined,
-    watchMs: () => 0,
-    askedToWatch: () => undefined,
+    news: () => ({}),
+    received: () => undefined,
     delayed: () => undefined,
     rejected: () => undefined,
   })

@@ -30,6 +30,9 @@ function createProber(...peers: string[]) {
     downPeriodOf: () => options.downPeriodMs,
     unanswered: (peer) => calls.push(`unanswered ${peer}`),
     hangUp: transport.hangUp,
+    failed: () => undefined,
+    listFor: () => undefined,
+    listed: () => undefined,
     report: () => undefined,
   })
   for (const peer of peers) prober.connected(peer)

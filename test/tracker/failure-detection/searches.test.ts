@@ -58,7 +58,7 @@ describe('after a hint that a node answers late', () => {
     ['just before the hint is not checked', 900, 0],
     ['earlier is checked', 1_100, 1],
   ])('a node that sent a beat %s', async (_, agoMs, checks) => {
-    const { transport, clock, checkAlive } = await searching(40, 0)
+    const { transport, clock, checkAlive } = await searching(6, 0)
     transport.events.gossip('n0', 'relay', heartbeatOf('n0', { beat: 2 }))
     await clock.advance(agoMs)
     transport.events.gossip('relay', 'relay', hintOf(false))
@@ -66,8 +66,16 @@ describe('after a hint that a node answers late', () => {
     expect(checkAlive).toHaveBeenCalledTimes(checks)
   })
 
+  test('a node of a large cluster leaves it to the neighbours', async () => {
+    const { transport, clock, checkAlive } = await searching(40, 0)
+    transport.events.gossip('relay', 'relay', hintOf(false))
+    await clock.advance(5_000)
+    expect(checkAlive).not.toHaveBeenCalled()
+    expect(transport.published).not.toContainEqual(hintOf(false))
+  })
+
   test('a missing answer leads to a second such hint, and only a second missing one to a roll call', async () => {
-    const { transport, clock } = await searching(40, 0)
+    const { transport, clock } = await searching(6, 0)
     const rollCalls = () =>
       transport.published
         .map((each) => decodeGossip(each, WIRE_LIMITS))

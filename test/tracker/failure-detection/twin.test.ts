@@ -32,6 +32,8 @@ function startProcess(clock: VirtualClock, id: NodeId, open: (peer: NodeId) => C
     alarmPeriodOf: () => Infinity,
     unanswered: ignore,
     hangUp: ignore,
+    failed: ignore,
+    listFor: ignore,
     report: ignore,
   })
 }

@@ -7,6 +7,8 @@ import type { SeedNode } from './seed-node.ts'
 /** What the mesh needs from the rest of the transport. */
 export interface MeshNode extends SeedNode {
   readonly id: NodeId
+  /** The caller built the libp2p node. */
+  readonly isBorrowed: boolean
   readonly load: () => Load
   /** Tries the addresses in order until one answers. Never rejects. */
   dial(addresses: readonly string[], timeoutMs: number): Promise<DialResult>

@@ -31,10 +31,12 @@ export class Mesh {
       },
       random: systemRandom,
       firstBackoffMs: FIRST_BACKOFF_MS,
+      isBorrowed: node.isBorrowed,
       load: node.load,
       isConnected: (peer) => node.isConnected(peer),
       wasConnected: (peer) => book.wasConnected(peer),
       hasNeighbours: () => node.hasNeighbours(),
+      seedsOf: (peer) => this.seeds.seedsOf(peer),
       dialPeer: (peer) => this.#dialPeer(peer),
       resized: (isLarge) => node.resized(isLarge),
     })

@@ -1,0 +1,156 @@
+import { Delays } from '../../base/time/delays.ts'
+import type { MeasuredLoad } from '../../base/time/load.ts'
+import type { NodeId } from '../../core/frame.ts'
+import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
+import type { Membership } from '../../core/membership.ts'
+import { tagOf, type NeighbourList } from '../../wire/probe-message.ts'
+import type { Broadcaster } from '../gossip/broadcaster.ts'
+import type { ResolvedTrackerOptions } from '../options.ts'
+import type { Alarms } from './alarms.ts'
+import type { Hints } from './hints.ts'
+import type { NeighbourLists } from './neighbour-lists.ts'
+import type { RollCall } from './roll-call.ts'
+
+/** After the report of another node, the failed one has this part of the down period to answer. Then its other neighbours report too. */
+const ANSWER_FIRST = 1 / 20
+/** Load lengthens the wait for their reports by at most this factor. */
+const MAX_PATIENCE = 4
+
+export interface WitnessPorts {
+  readonly load: MeasuredLoad
+  readonly alarms: Pick<Alarms, 'periodOf' | 'silenceOf'>
+  readonly lists: NeighbourLists
+  readonly hints: Pick<Hints, 'suspected' | 'report' | 'reportersOf' | 'wasCalledSilent'>
+  readonly rollCall: Pick<RollCall, 'isRoutine' | 'callSoon' | 'expect'>
+  readonly broadcaster: Pick<Broadcaster, 'beatOnce'>
+  /** Sets the deadline of a node that has been silent for so long. */
+  readonly expect: (peer: NodeId, silentMs: number) => void
+  /** Whether no neighbour answers. */
+  readonly isStranded: () => boolean
+}
+
+/**
+ * Decides whether a failure in a large cluster needs a roll call. The witnesses of a failure are the neighbours of the failed node, and
+ * each of them reports it once.
+ *
+ * A node is hidden if all its neighbours have failed or are cut off, because then nobody reports its silence. But the way from here to
+ * such a node passes a failed node whose next neighbour cannot report. So if all listed neighbours of a failed node have reported,
+ * or were reported themselves, nobody is hidden behind it. Only otherwise is the roll called.
+ */
+export class Witnesses {
+  readonly #options: ResolvedTrackerOptions
+  readonly #membership: Membership
+  readonly #ports: WitnessPorts
+  readonly #delays: Delays
+  /** When another node has last reported any node. */
+  #reportedAt = -Infinity
+
+  constructor(options: ResolvedTrackerOptions, membership: Membership, ports: WitnessPorts) {
+    this.#options = options
+    this.#membership = membership
+    this.#ports = ports
+    this.#delays = new Delays(options)
+  }
+
+  get #now(): number {
+    return this.#options.clock.now()
+  }
+
+  /** The link to the peer has been silent for 2/5 of the down period. */
+  alarm(peer: NodeId): void {
+    const { alarms, lists, hints, rollCall, expect, isStranded } = this.#ports
+    const [now, member, periodMs] = [this.#now, this.#membership.get(peer), alarms.periodOf(peer)]
+    const heardAt = now - (alarms.silenceOf(peer) ?? 0)
+    const stepMs = OF_DOWN_PERIOD.step * periodMs
+    // The link is probed in each quarter of the period, so it has failed by then.
+    const callRoll = (): void =>
+      rollCall.callSoon(stepMs, heardAt, heardAt + OF_DOWN_PERIOD.answer * periodMs)
+    // The hints of this node may be left out, or wait for their budget.
+    expect(peer, now - heardAt)
+    if (member === undefined || rollCall.isRoutine || isStranded()) {
+      rollCall.expect()
+      if (member?.status === 'up' && rollCall.isRoutine) hints.suspected(peer, now - stepMs)
+      else callRoll()
+      return
+    }
+    // The hint about a death does not tell the other witnesses to report, and a node may have missed it.
+    const isLeftToOthers = lists.isLeftToOthers(peer)
+    if (!isLeftToOthers)
+      hints.report(peer, heardAt, () => !this.#hasReported(peer) || !hints.wasCalledSilent(peer), 0)
+    const list = lists.of(peer)
+    const check = (): void => {
+      const isHeard = (this.#membership.get(peer)?.lastBeat.heardAt ?? Infinity) > now
+      const isBack = isHeard || (alarms.silenceOf(peer) ?? Infinity) < this.#now - now
+      if (!isBack && this.#mayHide(list, now, hints.reportersOf(peer))) callRoll()
+    }
+    void this.#awaitReports(peer, isLeftToOthers).then(check)
+  }
+
+  /** Another node has called this one silent. If this node is a witness too, it says so. */
+  reported(peer: NodeId): void {
+    const { load, alarms, lists, hints, rollCall } = this.#ports
+    this.#reportedAt = this.#now
+    // Under load, the node is probably only slow. If it has failed, the alarm of this node will follow.
+    if (load.hasLongDelays) return
+    const silentMs = alarms.silenceOf(peer)
+    if (silentMs === undefined || lists.of(peer) === undefined || lists.isLeftToOthers(peer)) return
+    // It has just been heard here, so the report is older, or is about one link.
+    if (silentMs < Math.min(this.#options.probeTimeoutMs, OF_DOWN_PERIOD.step * alarms.periodOf(peer))) return
+    const isNeeded = (): boolean =>
+      hints.reportersOf(peer).length > 0 && !this.#hasReported(peer) && !rollCall.isRoutine
+    hints.report(peer, this.#now - silentMs, isNeeded, ANSWER_FIRST * alarms.periodOf(peer))
+  }
+
+  /** The peer has restarted before its alarm. Nobody reports a node that is up, so its earlier neighbours each send a beat instead. */
+  restarted(peer: NodeId): void {
+    const { lists, rollCall, broadcaster } = this.#ports
+    const [now, list, { downPeriodMs }] = [this.#now, lists.of(peer), this.#options]
+    if (list === undefined) return
+    if (!list.more) broadcaster.beatOnce(ANSWER_FIRST * downPeriodMs)
+    void this.#awaitReports(peer, lists.isLeftToOthers(peer)).then(() => {
+      if (this.#mayHide(list, now, [])) rollCall.callSoon(OF_DOWN_PERIOD.step * downPeriodMs, now, now)
+    })
+    lists.forget(peer)
+  }
+
+  /** Forgets the lists of former neighbours that need no alarm any more. */
+  tick(): void {
+    const { alarms, lists } = this.#ports
+    for (const peer of lists.peers())
+      if (alarms.silenceOf(peer) === undefined && this.#membership.get(peer)?.status !== 'up')
+        lists.forget(peer)
+  }
+
+  close(): void {
+    this.#delays.close()
+  }
+
+  #hasReported(peer: NodeId): boolean {
+    return this.#ports.hints.reportersOf(peer).includes(this.#options.transport.id)
+  }
+
+  /** Gives the other witnesses time to report. Those that a hub has not listed also give the listed ones time to call the roll. */
+  async #awaitReports(peer: NodeId, isLeftToOthers: boolean): Promise<void> {
+    const periodMs = Math.max(this.#options.downPeriodMs, this.#membership.get(peer)?.downPeriodMs ?? 0)
+    const stepMs = OF_DOWN_PERIOD.step * periodMs
+    // The reports of several failures wait behind each other.
+    const isBusy = (): boolean => this.#ports.load.hasLongDelays || this.#now - this.#reportedAt < stepMs / 2
+    for (let steps = 0; steps === 0 || (steps < MAX_PATIENCE && isBusy()); steps++)
+      await this.#delays.wait(stepMs)
+    if (isLeftToOthers && !this.#ports.isStranded()) await this.#delays.wait(2 * stepMs)
+  }
+
+  /** Whether a node with these neighbours may hide others. */
+  #mayHide(list: NeighbourList | undefined, since: number, reporters: readonly NodeId[]): boolean {
+    if (list === undefined || list.more) return this.#membership.counts.rare > 0
+    const known = new Set([...reporters, ...this.#options.transport.neighbours()])
+    return [...this.#membership.all()].some(
+      ({ node, status, lastBeat }) =>
+        status === 'up' &&
+        lastBeat.heardAt < since &&
+        !known.has(node) &&
+        list.tags.includes(tagOf(node)) &&
+        this.#ports.hints.reportersOf(node).length === 0,
+    )
+  }
+}

@@ -1,0 +1,195 @@
+import { describe, expect, test } from 'vitest'
+import { cluster, haveMet, SimNode } from '../../src/testing/index.ts'
+import { encodeBeatRequest, encodeHint } from '../../src/wire/gossip.ts'
+import { effort } from '../support/effort.ts'
+import { beatsBy, behind, callsIn, DOWN_MS, hintsIn, named, neighboursOf } from './large.ts'
+import { REALISTIC, settled, shows, tapGossip } from './large.ts'
+import { onSeeds, PERIOD_MS, service } from './scenario.ts'
+
+const NODES = 32
+
+test('100 nodes with little CPU stay calm when one is killed, and then ten', async () => {
+  await onSeeds(1, REALISTIC, async (net) => {
+    const nodes = await settled(net, 100, { seeds: 5 })
+    for (const { clock } of nodes) clock.limitCpu(0.06)
+    const published = tapGossip(nodes)
+    const killed: string[] = []
+    const kill = async (victims: readonly SimNode[]) => {
+      for (const victim of victims) victim.crash()
+      killed.push(...victims.map(({ name }) => name))
+      const haveSeen = () => nodes.every((node) => !node.alive || !victims.some((each) => shows(node, each)))
+      await net.until('all have seen the kills', 8_000, haveSeen, 500)
+    }
+    await kill([nodes[98]!])
+    await net.run(20_000)
+    expect(published.length).toBeLessThan(40)
+    await kill(nodes.filter((_, at) => at % 10 === 5))
+    await net.run(2 * DOWN_MS)
+    expect(named('node_down', nodes)).toEqual(killed.sort())
+    expect(named('node_suspected', nodes).filter((name) => !killed.includes(name))).toEqual([])
+  })
+})
+
+describe('one failure in a large cluster', () => {
+  test.each<[string, (node: SimNode) => void, number]>([
+    ['a kill', (node) => node.crash(), 500],
+    ['a lost host', (node) => node.net.isolate(node), DOWN_MS + PERIOD_MS],
+    ['a hang', (node) => node.stall(10 * DOWN_MS), DOWN_MS + PERIOD_MS],
+  ])('%s is reported only by the neighbours, and calls no roll', async (_, fail, withinMs) => {
+    await onSeeds(effort(3, 1), REALISTIC, async (net) => {
+      const nodes = await settled(net, NODES)
+      const failed = nodes.pop()!
+      const neighbours = neighboursOf(failed, nodes)
+      const published = tapGossip(nodes)
+      fail(failed)
+      await net.until('it is down', withinMs, () => !nodes.some((node) => shows(node, failed)), 100)
+      await net.run(DOWN_MS)
+      expect(new Set(hintsIn(published).map(({ by }) => by.name))).toEqual(
+        new Set(neighbours.map(({ name }) => name)),
+      )
+      expect(hintsIn(published).length).toBeLessThan(neighbours.length + 10)
+      expect(callsIn(published)).toEqual([])
+      expect(named('node_down', nodes)).toEqual([failed.name])
+    })
+  })
+
+  test.each([3_000, 10_000, 20_000])(
+    'a pause of %i ms costs few messages, and takes nobody down',
+    async (ms) => {
+      await onSeeds(effort(3, 1), REALISTIC, async (net) => {
+        const nodes = await settled(net, NODES)
+        const paused = nodes.at(-1)!
+        const published = tapGossip(nodes)
+        paused.stall(ms)
+        await net.run(ms + 3_000)
+        expect(nodes.flatMap(({ tracker }) => tracker.nodes().filter(({ suspicion }) => suspicion))).toEqual(
+          [],
+        )
+        await net.run(2 * DOWN_MS)
+        expect(hintsIn(published).length + beatsBy(paused, published).length).toBeLessThan(25)
+        expect(callsIn(published)).toEqual([])
+        expect(named('node_down', nodes)).toEqual([])
+      })
+    },
+  )
+
+  test('a node that was down proves its return to all without a challenge by each', async () => {
+    await onSeeds(effort(3, 1), REALISTIC, async (net) => {
+      const nodes = await settled(net, 2 * NODES)
+      nodes.at(-1)!.stall(1.5 * DOWN_MS)
+      await net.run(1.5 * DOWN_MS - 1)
+      const published = tapGossip(nodes)
+      await net.until('it is back', 3_000, () => haveMet(nodes), 100)
+      expect(hintsIn(published).length).toBeLessThan(5)
+    })
+  })
+
+  test('a node that was paused meanwhile learns of it in a sync, and asks nobody else', async () => {
+    await onSeeds(effort(3, 1), REALISTIC, async (net) => {
+      const nodes = await settled(net, 2 * NODES)
+      const paused = nodes.at(-1)!
+      const failed = nodes.findLast((node) => node !== paused && !neighboursOf(paused, nodes).includes(node))!
+      paused.stall(DOWN_MS)
+      await net.run(0.5 * DOWN_MS)
+      net.isolate(failed)
+      await net.run(0.5 * DOWN_MS)
+      const published = tapGossip(nodes.filter((node) => node !== failed))
+      await net.until('it is down', DOWN_MS, () => !shows(paused, failed), 500)
+      expect(callsIn(published)).toEqual([])
+      expect(named('node_down', [paused])).toEqual([failed.name])
+    })
+  })
+
+  test('a newcomer does not show a node that has not answered its report', async () => {
+    await onSeeds(1, REALISTIC, async (net) => {
+      const nodes = await settled(net, NODES)
+      const failed = nodes.pop()!
+      failed.stall(10 * DOWN_MS)
+      await net.run(0.9 * DOWN_MS)
+      const newcomer = await SimNode.start({ net, name: 'new', join: [nodes[0]!.address], options: {} })
+      await net.run(3_000)
+      expect(nodes.every((node) => shows(newcomer, node))).toBe(true)
+      expect(shows(newcomer, failed)).toBe(false)
+    })
+  })
+})
+
+describe('a node that is hidden behind a failed one', () => {
+  test.each<[string, (node: SimNode) => unknown]>([
+    ['is killed', (node) => node.crash()],
+    ['hangs', (node) => node.stall(10 * DOWN_MS)],
+    ['restarts at once', (node) => node.restart()],
+  ])('goes down in time when it dies, and its only neighbour %s', async (_, fail) => {
+    await onSeeds(effort(2, 1), REALISTIC, async (net) => {
+      const nodes = await cluster(NODES, { net, seeds: 1 })
+      const gateway = nodes.at(-1)!
+      const [hidden] = (await behind(gateway, nodes, ['hidden'])) as [SimNode]
+      await net.run(150_000)
+      const observers = nodes.slice(0, -1)
+      expect(observers.every((node) => shows(node, hidden))).toBe(true)
+      // Its host is lost too, so that no refused dial shows its death.
+      net.isolate(hidden)
+      hidden.crash()
+      await fail(gateway)
+      const isDown = () => !observers.some((node) => shows(node, hidden))
+      await net.until('it is down', DOWN_MS + 2 * PERIOD_MS, isDown, 500)
+      await net.run(DOWN_MS)
+      expect(named('node_down', observers)).toEqual([gateway.name, hidden.name].sort())
+    })
+  })
+})
+
+describe('all nodes answer', () => {
+  test.each([
+    [
+      'a roll call with two beats',
+      (node: SimNode) => encodeHint({ node: node.id, incarnation: 1, rollCall: true }),
+      2,
+    ],
+    ['a beat request with one beat', () => encodeBeatRequest(), 1],
+  ])('%s', async (_, messageOf, beats) => {
+    await onSeeds(1, REALISTIC, async (net) => {
+      const [caller, ...nodes] = (await settled(net, NODES)) as [SimNode, ...SimNode[]]
+      const published = tapGossip(nodes)
+      await net.run(120_000)
+      const idle = published.splice(0).length
+      await caller.transport.publish(messageOf(caller))
+      // The caller has not heard its own call, so it writes instead of an answer.
+      await net.run(10_000)
+      caller.registry.register(service('S'))
+      await net.run(110_000)
+      expect(published.length).toBeGreaterThanOrEqual(idle + 0.5 * beats * nodes.length)
+      expect(published.length).toBeLessThanOrEqual(idle + (beats + 0.1) * nodes.length)
+      expect(named('node_down', nodes)).toEqual([])
+    })
+  })
+
+  test('late, and nobody asks all for a beat', async () => {
+    await onSeeds(1, REALISTIC, async (net) => {
+      const nodes = await settled(net, 24)
+      const published = tapGossip(nodes)
+      net.setFaults(nodes, nodes, { delayMs: [600, 900] })
+      await net.run(2 * DOWN_MS)
+      expect(hintsIn(published).length).toBeGreaterThan(0)
+      expect(callsIn(published)).toEqual([])
+    })
+  })
+})
+
+test('each of 100 nodes that start together sends at most three beats, and their heartbeats are spread out', async () => {
+  await onSeeds(1, REALISTIC, async (net) => {
+    const nodes = await cluster(100, { net, seeds: 1, formWithinMs: 0 })
+    const published = tapGossip(nodes)
+    await net.until('all have met', 10_000, () => haveMet(nodes), 500)
+    for (const { registry, name } of nodes) registry.register(service(name))
+    await net.run(60_000)
+    // The seed also sends a beat for the nodes that release it.
+    expect(Math.max(...nodes.slice(1).map((node) => beatsBy(node, published).length))).toBeLessThanOrEqual(3)
+    expect(nodes.every(({ registry }) => registry.services().length === 100)).toBe(true)
+    published.length = 0
+    await net.run(240_000)
+    const inTenSeconds = ({ atMs }: { atMs: number }) =>
+      published.filter((each) => each.atMs >= atMs && each.atMs < atMs + 10_000).length
+    expect(Math.max(...published.map(inTenSeconds))).toBeLessThan(30)
+  })
+})

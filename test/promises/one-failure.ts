@@ -1,0 +1,59 @@
+import { kindOf } from '../../src/tracker/failure-detection/last-hints.ts'
+import { heartbeatPeriods } from '../../src/tracker/options.ts'
+import { calmDown, living, type World } from './calm.ts'
+import { BrokenPromise } from './checker.ts'
+import type { Recording } from './traffic.ts'
+import type { Life } from './truth.ts'
+
+/** A node with more neighbours is a hub. */
+const MOST_NEIGHBOURS = 24
+const HINTS_OF_A_NEIGHBOUR = 6
+
+/** Whether a node is a hub, or the only way between others. */
+function isDependedOn(node: Life, world: World): boolean {
+  const others = living(world)
+    .map(({ life }) => life)
+    .filter((life) => life !== node)
+  const neighboursOf = (life: Life) => others.filter((other) => life.wasConnected(other, world.now()))
+  const reached = new Set(others.slice(0, 1))
+  for (const life of reached) for (const next of neighboursOf(life)) reached.add(next)
+  return reached.size < others.length || neighboursOf(node).length > MOST_NEIGHBOURS
+}
+
+const isAsk = (hint: Recording['hints'][number]) => hint.kind === 'hint' && kindOf(hint) === 'late'
+
+/** P10: after one failure in a healthy cluster, only the neighbours of the failed node send anything. */
+export async function checkOneFailure(world: World): Promise<void> {
+  const { story, truth, checker, hosts } = world
+  const failure = story.failure!
+  await calmDown(world)
+  // The heartbeats after the start become as rare as they can.
+  await world.run(checker.settlingMs)
+  const failed = hosts[failure.host]!
+  const { id } = failed.process.inside!.registry.tracker
+  const mayCallRoll = isDependedOn(failed.life, world)
+  const others = living(world).filter((each) => each !== failed)
+  const records = others.map(({ process }) => process.inside!.traffic.record())
+  const spanMs = ('ms' in failure ? failure.ms : 0) + 2 * truth.longest('downPeriodMs')
+  await world.act(failure)
+  await world.run(spanMs)
+  if (mayCallRoll) return
+  const allHints = records.flatMap(({ hints }) => hints)
+  for (const [index, { life, process }] of others.entries()) {
+    const ownId = process.inside!.registry.tracker.id
+    const { beats, neighbours, ...record } = records[index]!
+    // Behind firewalls, a heartbeat sometimes misses a node, which then asks for one.
+    const hints = record.hints.filter(
+      (hint) => story.reach === 'all to all' || hint.node === id || !isAsk(hint),
+    )
+    const broken = (text: string) => new BrokenPromise('P10', world.now(), `${life.name} ${text}`)
+    if (hints.some((hint) => hint.kind === 'beatRequest' || hint.rollCall)) throw broken('calls all nodes')
+    if (hints.some((hint) => hint.node !== id)) throw broken('sends a hint about a healthy node')
+    const most = neighbours.has(id) ? HINTS_OF_A_NEIGHBOUR : 0
+    if (hints.length > most) throw broken(`sends ${hints.length} hints, not ${most}`)
+    const heartbeatMs = heartbeatPeriods(life.periods, story.size - 1) * life.periods.broadcastPeriodMs
+    const asked = allHints.filter((hint) => hint.node === ownId).length
+    const idle = Math.ceil(spanMs / heartbeatMs) + 1 + asked
+    if (beats > idle) throw broken(`sends ${beats} beats, not ${idle}`)
+  }
+}
