@@ -1,8 +1,10 @@
 import { forming, overloading } from './cluster/forming.ts'
 import { idleBeside } from './cluster/idle-beside.ts'
 import { idle } from './cluster/idle.ts'
+import { buildEntry } from './cluster/nodes.ts'
 import { compareWithRelease } from './cluster/release.ts'
 import { printTable } from './cluster/report.ts'
+import { slowed } from './cluster/slowed.ts'
 import { work } from './cluster/work.ts'
 import { publish } from './record/publish.ts'
 
@@ -11,6 +13,10 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   idle: async () => printTable('cluster idle', await idle()),
   'idle 24': async () => publish('cluster idle 24', await idleBeside(24)),
   'forming 50': async () => publish('cluster forming 50', await forming(50)),
+  'slowed 100': async () =>
+    publish('cluster slowed 100', await slowed(buildEntry(), { nodes: 100, slower: 3, seeds: 5 })),
+  'slowed 200': async () =>
+    publish('cluster slowed 200', await slowed(buildEntry(), { nodes: 200, slower: 10, seeds: 1 })),
   overloading: async () => console.log(await overloading()),
   work: async () => printTable('cluster work', await work()),
   release: compareWithRelease,

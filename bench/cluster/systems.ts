@@ -3,11 +3,9 @@ import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { lacksHistory } from '../../test/released/project.ts'
+import { lacksHistory, LAST_RELEASE } from '../../test/released/project.ts'
 import { buildEntry, startBuilt, startMoleculer } from './nodes.ts'
 
-/** The last release, 0.5.0. */
-const RELEASE = '74b88497'
 const SECRET = { secret: 'the secret of this benchmark' }
 /** Each question costs CPU that the nodes need. */
 const POLL_MS = 250
@@ -38,12 +36,12 @@ export const allSystems = (): System[] => [
 
 /** Builds the last release with its own script, and returns its main file. */
 export function buildRelease(): string {
-  if (lacksHistory(RELEASE))
-    throw new Error(`this clone lacks the commit ${RELEASE}: run git fetch --unshallow`)
+  if (lacksHistory(LAST_RELEASE))
+    throw new Error(`this clone lacks the commit ${LAST_RELEASE}: run git fetch --unshallow`)
   const folder = mkdtempSync(join(tmpdir(), 'rollcall-release-'))
   process.once('exit', () => rmSync(folder, { recursive: true }))
   const archive = join(folder, 'source.tar')
-  execFileSync('git', ['archive', '--output', archive, RELEASE])
+  execFileSync('git', ['archive', '--output', archive, LAST_RELEASE])
   execFileSync('tar', ['-xf', archive, '-C', folder])
   symlinkSync(resolve('node_modules'), join(folder, 'node_modules'))
   return buildEntry(folder)
