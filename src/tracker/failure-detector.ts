@@ -1,7 +1,7 @@
 import type { MeasuredLoad } from '../base/time/load.ts'
 import type { Ticker } from '../base/time/ticker.ts'
 import type { NodeId } from '../core/frame.ts'
-import { isLarge } from '../core/life/evidence.ts'
+import { isLarge, type Surroundings } from '../core/life/evidence.ts'
 import { areManyLost } from '../core/life/search.ts'
 import { beatsRarely } from '../core/life/silence.ts'
 import { allowedSilenceMs } from '../core/liveness.ts'
@@ -242,8 +242,12 @@ export class FailureDetector {
     for (const part of [this.prober, this.#alarms, this.#witnesses, this.members]) part.close()
   }
 
+  get #size(): Pick<Surroundings, 'counts' | 'fewNodes'> {
+    return { counts: this.#membership.counts, fewNodes: FEW_NODES }
+  }
+
   get #isLarge(): boolean {
-    return isLarge({ counts: this.#membership.counts, fewNodes: FEW_NODES })
+    return isLarge(this.#size)
   }
 
   /** At most once in a probe period. A later tick tells of the changes in between. */
@@ -278,7 +282,7 @@ export class FailureDetector {
     const { counts } = this.#membership
     const member = this.#membership.get(peer)
     if (member === undefined || !this.#isLarge) return
-    if (counts.silent > FEW_NODES || areManyLost({ counts, fewNodes: FEW_NODES })) return
+    if (counts.silent > FEW_NODES || areManyLost(this.#size)) return
     if (member.life.is !== 'down' && !this.members.isReported(member)) return
     const [{ heardAt, beat }, now] = [member.lastBeat, this.#options.clock.now()]
     const isNeeded = (): boolean =>

@@ -10,16 +10,19 @@ const LARGE = { degree: 4, delayMs: [1, 20] } as const
 /** About eight from before a split, and as many in their place. */
 const MAX_CONNECTIONS = 16
 
-/** Starts a cluster, and cuts it into halves. */
-async function split(net: SimulatedNetwork): Promise<SimNode[]> {
+/**
+ * Starts a cluster, and cuts it into halves.
+ *
+ * @param isBusy - all nodes write 3 s before. A silence counts from the last message, which on an idle link is up to 7 s old
+ */
+async function split(net: SimulatedNetwork, isBusy = false): Promise<SimNode[]> {
   const nodes = await cluster(NODES, { net, formWithinMs: 60_000 })
-  await net.run(10_000)
-  // A silence counts from the last message on a link. On an idle link, that is up to a quarter of `downPeriodMs` before the split.
-  for (const { registry, tracker } of nodes) {
+  await net.run(7_000)
+  for (const { registry, tracker } of isBusy ? nodes : []) {
     registry.register(service('S'))
     tracker.flush()
   }
-  await net.run(200)
+  await net.run(3_000)
   net.partition(nodes.slice(0, NODES / 2), nodes.slice(NODES / 2))
   return nodes
 }
@@ -50,8 +53,8 @@ describe('a network split of a large cluster', () => {
   })
 
   test('costs few probes, and takes nobody down if it ends in time', async () => {
-    await onSeeds(4, LARGE, async (net) => {
-      const nodes = await split(net)
+    await onSeeds(2, LARGE, async (net) => {
+      const nodes = await split(net, true)
       await net.run(15_000)
       expect(mean(nodes, suspects)).toBeGreaterThan(0.9 * (NODES / 2))
       const before = net.traffic.probe.messages

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { lacksHistory, LAST_RELEASE } from '../released/project.ts'
 import { effort } from '../support/effort.ts'
 import { failureOf } from './shorten.ts'
 import { LONG_STORIES, STORIES } from './stories.ts'
@@ -24,14 +23,10 @@ test.each(SEEDS.slice(0, effort(30, 3)))(
   },
 )
 
-/** Single failures, lost neighbourhoods, and mixes with the last release. In 113, a hint about a silence arrives late. */
-const LARGE_SEEDS = [24, 7, 9, 11, 13, 16, 18, 26, 28, 30, 31, 33, 34, 39, 42, 44, 113].slice(
-  0,
-  effort(17, 2),
-)
+/** Single failures and lost neighbourhoods. In 113, a hint about a silence arrives late. `test/released` has those with the last release. */
+const LARGE_SEEDS = [24, 13, 16, 18, 26, 28, 30, 31, 33, 34, 42, 44, 113].slice(0, effort(13, 2))
 
-test.for(LARGE_SEEDS)('they hold in the large world of seed %i', async (seed, { skip }) => {
-  skip(lacksHistory(LAST_RELEASE), 'this clone lacks the last release')
+test.each(LARGE_SEEDS)('they hold in the large world of seed %i', async (seed) => {
   expect(await failureOf(drawLargeStory(seed))).toBeUndefined()
 })
 

@@ -2,7 +2,6 @@ import { kindOf } from '../../src/tracker/failure-detection/last-hints.ts'
 import { heartbeatPeriods } from '../../src/tracker/options.ts'
 import { calmDown, living, type World } from './calm.ts'
 import { BrokenPromise } from './checker.ts'
-import type { Recording } from './traffic.ts'
 import type { Life } from './truth.ts'
 
 /** A node with more neighbours is a hub. */
@@ -19,8 +18,6 @@ function isDependedOn(node: Life, world: World): boolean {
   for (const life of reached) for (const next of neighboursOf(life)) reached.add(next)
   return reached.size < others.length || neighboursOf(node).length > MOST_NEIGHBOURS
 }
-
-const isAsk = (hint: Recording['hints'][number]) => hint.kind === 'hint' && kindOf(hint) === 'late'
 
 /** P10: after one failure in a healthy cluster, only the neighbours of the failed node send anything. */
 export async function checkOneFailure(world: World): Promise<void> {
@@ -42,16 +39,18 @@ export async function checkOneFailure(world: World): Promise<void> {
   for (const [index, { life, process }] of others.entries()) {
     const ownId = process.inside!.registry.tracker.id
     const { beats, neighbours, ...record } = records[index]!
-    // Behind firewalls, a heartbeat sometimes misses a node, which then asks for one.
+    const heartbeatMs = heartbeatPeriods(life.periods, story.size - 1) * life.periods.broadcastPeriodMs
+    // Any node asks for a heartbeat that it has missed. Behind firewalls, that also happens to those of healthy nodes.
+    const mayAskFor = (node: string) =>
+      node === id ? 2 * heartbeatMs <= life.periods.downPeriodMs : story.reach !== 'all to all'
     const hints = record.hints.filter(
-      (hint) => story.reach === 'all to all' || hint.node === id || !isAsk(hint),
+      (hint) => hint.kind !== 'hint' || kindOf(hint) !== 'late' || !mayAskFor(hint.node),
     )
     const broken = (text: string) => new BrokenPromise('P10', world.now(), `${life.name} ${text}`)
     if (hints.some((hint) => hint.kind === 'beatRequest' || hint.rollCall)) throw broken('calls all nodes')
     if (hints.some((hint) => hint.node !== id)) throw broken('sends a hint about a healthy node')
     const most = neighbours.has(id) ? HINTS_OF_A_NEIGHBOUR : 0
     if (hints.length > most) throw broken(`sends ${hints.length} hints, not ${most}`)
-    const heartbeatMs = heartbeatPeriods(life.periods, story.size - 1) * life.periods.broadcastPeriodMs
     const asked = allHints.filter((hint) => hint.node === ownId).length
     const idle = Math.ceil(spanMs / heartbeatMs) + 1 + asked
     if (beats > idle) throw broken(`sends ${beats} beats, not ${idle}`)

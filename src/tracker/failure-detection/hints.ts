@@ -16,8 +16,13 @@ type Content = Omit<Hint, 'node' | 'incarnation'>
 
 /** A random delay before a hint, ms. It saves some hints of neighbours that notice a failure together. */
 const DELAY = { perNodeMs: 2, maxMs: 100 }
-/** So many neighbours tell of a death at once. The others follow one by one if no hint comes, so many probe time-outs apart. */
-const SPEAKERS = { first: 2, apartTimeouts: 2 }
+/** So many neighbours tell of a death at once. */
+const FIRST_SPEAKERS = 2
+/**
+ * The others wait for so many probe time-outs, and speak only if no hint has come. Then the first ones have died too, or the node lives,
+ * and a new firewall refuses only this one's dials.
+ */
+const LATER_SPEAKERS = { listed: { least: 1, most: 1.5 }, unlisted: { least: 2, most: 8 } }
 /** A hint is not repeated within this time, ms. */
 const HINT_INTERVAL_MS = 5_000
 /** So many hints about late nodes within `downPeriodMs` show a network that loses packets. */
@@ -105,15 +110,18 @@ export class Hints {
   /** A dial proved that the node is dead. A hint from before its last sign of life does not count, because it was wrong. */
   #dead(node: NodeId): void {
     const { rollCall, drawChallenge, isLeftToOthers, rankAt, load } = this.#ports
-    if (isLeftToOthers(node)) return
+    const { random, probeTimeoutMs } = this.#options
     const since = this.#isLarge ? this.#heardAt(node) : this.#now
-    const turns = Math.max(0, rankAt(node) + 1 - SPEAKERS.first)
-    const waitMs = turns * SPEAKERS.apartTimeouts * this.#options.probeTimeoutMs * load.stretch
+    const { least, most } = LATER_SPEAKERS[isLeftToOthers(node) ? 'unlisted' : 'listed']
+    const delayMs =
+      rankAt(node) < FIRST_SPEAKERS && !isLeftToOthers(node)
+        ? this.#drawDelayMs()
+        : (least + (most - least) * random.next()) * probeTimeoutMs * load.stretch
     const write = ({ lossAt }: LastHints, { life }: Member): Content | undefined =>
       lossAt > since || life.is !== 'dead'
         ? undefined
         : { rollCall: rollCall.isRoutine, lost: true, challenge: drawChallenge() }
-    this.#sendSoon(node, 'lost', write, waitMs + this.#drawDelayMs(), 'lost ')
+    this.#sendSoon(node, 'lost', write, delayMs, 'lost ')
   }
 
   /** Whether a hint of a node about itself answers a hint about its death that is not older than the loss of the node. */

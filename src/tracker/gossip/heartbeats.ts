@@ -5,6 +5,11 @@ import { heartbeatPeriods, type ResolvedTrackerOptions } from '../options.ts'
 
 /** Most periods between a beat with writes and the first heartbeat, which shows others that they missed the beat. */
 const MAX_FIRST_PERIODS = 4
+/**
+ * Nodes that started together would keep sending their heartbeats together, so above 32 nodes each shortens its pauses at random while they
+ * grow. Fewer heartbeats cost less together, because gossipsub announces them in one message.
+ */
+const SPREAD_FROM_RARITY = 4
 
 /**
  * Says when the next heartbeat is due. The first one comes a period after a write, and the next after 2, 4, … periods, up to
@@ -89,8 +94,7 @@ export class Heartbeats {
     const { broadcastPeriodMs, random } = this.#options
     const before = this.#periods
     this.#periods = Math.min(periods, this.maxPeriods)
-    // Nodes that started together would otherwise send all their heartbeats together.
-    const part = this.rarity > 2 && this.#periods > before ? (1 + random.next()) / 2 : 1
+    const part = this.rarity > SPREAD_FROM_RARITY && this.#periods > before ? (1 + random.next()) / 2 : 1
     // Due half a period early. A tick may come slightly too soon, and must still send the heartbeat.
     this.#dueAt = now + (part * this.#periods - 0.5) * broadcastPeriodMs
   }
