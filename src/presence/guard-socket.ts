@@ -2,6 +2,7 @@ import { setDeadline } from '../base/time/deadline.ts'
 import { backgroundClock } from '../base/time/system.ts'
 import { argumentError, checkOption, checkOptions, hasMethods } from '../base/validation.ts'
 import { monitorOf } from './arguments.ts'
+import { LoadTime, LONG_BYTES } from './load-time.ts'
 import { checkDuration } from './options.ts'
 
 /** What `guardSocket` uses of a socket of the package `ws`. */
@@ -9,9 +10,9 @@ export interface GuardedSocket {
   readonly readyState: number
   readonly bufferedAmount: number
   send(text: string): void
-  ping(): void
+  ping(data?: string): void
   terminate(): void
-  on(event: 'error' | 'pong', listener: () => void): unknown
+  on(event: 'error' | 'pong', listener: (data?: unknown) => void): unknown
 }
 
 export interface GuardOptions {
@@ -26,8 +27,8 @@ export interface GuardOptions {
 const OPEN = 1
 /** A ping follows each so many bytes. So a client that is loading answers, although the last ping waits behind the rest. */
 const BYTES_PER_PING = 32 * 1024
-/** No ping fits inside a message. So a client gets one more period to answer for each so many bytes of a long message. */
-const BYTES_PER_PERIOD = 256 * 1024
+/** A pong repeats the data of its ping. The prefix tells our pings from those of the program. */
+const PING_PREFIX = 'rollcall '
 
 /**
  * Ends a socket of `ws` that has an error, answers no ping, or reads too slowly. Call it once for each socket. Returns a
@@ -52,20 +53,19 @@ export function guardSocket(
   let sincePing = 0
   /** Periods that have begun since the last answer. */
   let silentPeriods = 0
-  /** The periods that a slow client needs for the longest of the recent messages, and for all of them. */
-  const load = { longest: 0, left: 0 }
+  let pings = 0
+  const load = new LoadTime(pingPeriodMs)
   const ping = (): void => {
     if (socket.readyState !== OPEN) return
     sincePing = 0
-    socket.ping()
+    socket.ping(`${PING_PREFIX}${++pings}`)
   }
   const send = (text: string): void => {
+    const bytes = Buffer.byteLength(text)
+    if (sincePing > 0 && sincePing + bytes > LONG_BYTES) ping()
     socket.send(text)
-    const periods = (text.length > BYTES_PER_PING ? Buffer.byteLength(text) : text.length) / BYTES_PER_PERIOD
-    load.longest = Math.max(load.longest, Math.floor(periods))
-    // For a long message, the period that is running does not count.
-    load.left = Math.max(load.left, periods >= 1 ? 1 : 0) + periods
-    sincePing += text.length
+    load.sent(bytes, pings + 1)
+    sincePing += bytes
     if (sincePing >= BYTES_PER_PING) ping()
   }
   const sign = JSON.stringify({
@@ -77,8 +77,8 @@ export function guardSocket(
     if (heartbeat && socket.readyState === OPEN) send(sign)
   }
   const check = (): void => {
-    if (load.left-- < 1) load.longest = 0
-    if (silentPeriods++ > load.longest) {
+    load.tick()
+    if (silentPeriods++ > load.extraPeriods) {
       socket.terminate()
       return
     }
@@ -88,7 +88,11 @@ export function guardSocket(
   }
   monitorOf(socket).onClose(() => timer.cancel())
   let timer = backgroundClock.setTimer(check, pingPeriodMs)
-  socket.on('pong', () => (silentPeriods = 0))
+  socket.on('pong', (data) => {
+    silentPeriods = 0
+    const text = String(data)
+    load.answered(text.startsWith(PING_PREFIX) ? Number(text.slice(PING_PREFIX.length)) : undefined)
+  })
   socket.on('error', () => socket.terminate())
   showLife()
   return ({ json }) => {

@@ -11,6 +11,7 @@ import {
 } from '../../src/index.ts'
 import type { JsonInput } from '../../src/core/json.ts'
 import type {
+  GuardedSocket,
   KeyPresence,
   Presence,
   PresenceFetch,
@@ -61,4 +62,15 @@ interface ReleasedPresence {
 test('a presence fits its released declaration', () => {
   expectTypeOf<Presence>().toExtend<ReleasedPresence>()
   expectTypeOf<() => ReadonlyMap<string, object | null | undefined>>().toExtend<PresenceFetch>()
+})
+
+/** As 0.5.0 declares it. */
+interface ReleasedSocket extends Omit<GuardedSocket, 'ping' | 'on'> {
+  ping: () => void
+  on: (event: 'error' | 'pong', listener: () => void) => unknown
+}
+
+test('a socket whose pings have no data can still be guarded', () => {
+  expectTypeOf<ReleasedSocket>().toExtend<GuardedSocket>()
+  expectTypeOf<GuardedSocket>().toExtend<ReleasedSocket>()
 })

@@ -127,8 +127,8 @@ test.each([
   for (let sent = 0; sent < count; sent++) send({ json })
   await expect.poll(() => texts.filter((text) => text === json).length).toBe(count)
   expect(socket.readyState).toBe(WebSocket.OPEN)
+  await once(socket, 'pong')
   link.bytesPerStep = 0
-  send({ json })
   await once(socket, 'close')
 })
 
