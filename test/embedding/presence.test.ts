@@ -3,7 +3,9 @@ import { expect, test } from 'vitest'
 import { startMachine } from './machine.ts'
 import { recipe } from './recipes.ts'
 
-const SESSION = `export const userOf = ({ url }) => Number(url.split('user=')[1])`
+/** It takes a while, as a real check does. */
+const SESSION = `import { setTimeout } from 'node:timers/promises'
+export const userOf = ({ url }) => setTimeout(30, Number(url.split('user=')[1]))`
 
 /** User 1 prints what it sees, while a user with a bad key is refused, and user 2 comes and goes. */
 const VISIT = `import { EventEmitter, on, once } from 'node:events'
@@ -36,7 +38,7 @@ console.log('leaves', ...Object.keys((await next()).leaves))
 process.exit()`
 
 const README = `import { WebSocketServer } from 'ws'
-import { userOf } from './session.mjs'
+const userOf = ({ url }) => Number(url.split('user=')[1])
 ${recipe('webSocketServer.on(').replace('webSocketServer', 'new WebSocketServer({ port: 3000 })')}`
 
 test.each([

@@ -1,17 +1,23 @@
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { getEventListeners } from 'node:events'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { followPresence, shareState, type PresenceView } from '../../src/presence/browser/index.ts'
 
 // sockets/page.extra.test.ts has a real browser and real servers.
 
 let links: Link[] = []
+let window: EventTarget
 
 /** Stands for the WebSocket of a browser. */
 class Link extends EventTarget {
   readyState = 0
   readonly sent: string[] = []
 
-  constructor() {
+  readonly url: string
+
+  constructor(url: string) {
     super()
+    this.url = url
+    if (!url.startsWith('ws:')) throw new SyntaxError(`${url} is no URL`)
     links.push(this)
   }
 
@@ -28,15 +34,19 @@ class Link extends EventTarget {
     this.sent.push(text)
   }
 
-  close() {
+  close(code = 1006, reason = '') {
     this.readyState = 3
-    this.dispatchEvent(Object.assign(new Event('close'), { code: 1006, reason: '' }))
+    this.dispatchEvent(Object.assign(new Event('close'), { code, reason }))
   }
 }
 
 beforeEach(() => {
   links = []
-  vi.useFakeTimers().stubGlobal('WebSocket', Link)
+  window = new EventTarget()
+  vi.useFakeTimers()
+    .stubGlobal('WebSocket', Link)
+    .stubGlobal('addEventListener', window.addEventListener.bind(window))
+    .stubGlobal('removeEventListener', window.removeEventListener.bind(window))
 })
 afterEach(() => void vi.useRealTimers().unstubAllGlobals())
 
@@ -61,9 +71,9 @@ async function patience() {
   return seconds
 }
 
-async function openPage() {
+async function openPage(url: Parameters<typeof followPresence>[0] = 'ws://server') {
   const views: PresenceView[] = []
-  const socket = followPresence('ws://server', (view) => views.push(view))
+  const socket = followPresence(url, (view) => views.push(view))
   onTestFinished(() => socket.close())
   await accept()
   return { socket, views }
@@ -82,8 +92,8 @@ test('each change is a new view, and the last one stays while the server is lost
     { isLive: true, counts, rooms: {} },
     { isLive: true, counts, rooms: { a: users('ada') } },
     { isLive: true, counts, rooms: { a: users('constructor') } },
-    { isLive: false, counts, rooms: { a: users('constructor') } },
-    { isLive: true, counts, rooms: { a: users('bob') } },
+    { isLive: false, counts, rooms: { a: users('constructor') }, lastClose: { code: 1006, reason: '' } },
+    { isLive: true, counts: {}, rooms: { a: users('bob') } },
   ])
 })
 
@@ -163,4 +173,178 @@ test('a page waits about a second before it connects again after a short connect
   expect(links).toHaveLength(1)
   await vi.advanceTimersByTimeAsync(20)
   expect(links).toHaveLength(2)
+})
+
+test('a diff shares the users and metas that it leaves alone, and changes no earlier view', async () => {
+  const { views } = await openPage()
+  const tabs = (...refs: string[]) => ({ metas: refs.map((phx_ref) => ({ phx_ref })) })
+  tell('a', 'presence_state', { ...users('ada', '__proto__', 'eve', 'gone'), bob: tabs('1', '2') })
+  const text = JSON.stringify(views[0])
+  tell('a', 'presence_diff', {
+    joins: { eve: tabs('3') },
+    leaves: { bob: tabs('1'), ...users('gone', 'unknown') },
+  })
+  const [before, after] = views.map(({ rooms }) => rooms['a'])
+  expect(JSON.stringify(views[0])).toBe(text)
+  expect(after).toEqual({ ...users('ada', '__proto__'), eve: tabs('eve', '3'), bob: tabs('2') })
+  for (const key of ['ada', '__proto__']) expect(after[key]).toBe(before[key])
+  expect(after['bob'].metas[0]).toBe(before['bob'].metas[1])
+})
+
+test.each([
+  ['presence_state', { rooms: { new: {} }, counts: {} }],
+  ['presence_count', { rooms: {}, counts: { new: {} } }],
+])('the first %s of a connection removes all that the last one sent', async (event, fields) => {
+  const { views } = await openPage()
+  const lateDiff = () => tell('old', 'presence_diff', { joins: users('bob'), leaves: {} })
+  tell('old', 'presence_state', users('ada'))
+  tell('old', 'presence_count', { keys: 1, metas: 1 })
+  await patience()
+  lateDiff()
+  expect(views.at(-1)).toMatchObject({ isLive: false, rooms: { old: users('ada') } })
+  tell('new', event, {})
+  lateDiff()
+  expect(views.at(-1)).toEqual({ isLive: true, ...fields })
+})
+
+test.each(['presence_state', 'presence_count'])(
+  'the state is sent once more after the first %s of each connection',
+  async (event) => {
+    const { socket } = await openPage()
+    shareState(socket)('away')
+    for (const link of [0, 1]) {
+      beat(15_000)
+      links[link]!.receive('no JSON')
+      expect(links[link]!.sent).toHaveLength(1)
+      for (const topic of ['a', 'b']) tell(topic, event, {})
+      expect(links[link]!.sent).toEqual(['"away"', '"away"'])
+      await patience()
+    }
+  },
+)
+
+describe('a page in the back/forward cache', () => {
+  const fire = (type: string) => window.dispatchEvent(new Event(type))
+  const states = async () => {
+    await vi.advanceTimersByTimeAsync(10_000)
+    return links.map(({ readyState }) => readyState)
+  }
+
+  test('has no connection, and gets one each time it returns', async () => {
+    const { views } = await openPage()
+    fire('pageshow')
+    for (const closed of [[3], [3, 3]]) {
+      tell('a', 'presence_state', {})
+      fire('pagehide')
+      expect([await states(), views.at(-1)!.isLive]).toEqual([closed, false])
+      fire('pageshow')
+      expect(await states()).toEqual([...closed, 0])
+      await accept()
+    }
+  })
+
+  test.each([
+    ['close pagehide pageshow', [3]],
+    ['pagehide close pageshow', [3]],
+    ['pagehide reconnect', [3]],
+    ['pagehide reconnect pageshow', [3, 0]],
+    ['pagehide close pageshow reconnect', [3, 0]],
+    ['close reconnect pagehide', [3]],
+    ['close reconnect pagehide pageshow', [3, 0]],
+  ])('after %s, has the connections %j', async (steps, expected) => {
+    const { socket } = await openPage()
+    for (const step of steps.split(' ')) {
+      if (step === 'close' || step === 'reconnect') socket[step]()
+      else fire(step)
+    }
+    expect(await states()).toEqual(expected)
+    socket.close()
+    expect(['pagehide', 'pageshow'].flatMap((type) => getEventListeners(window, type))).toEqual([])
+  })
+})
+
+test('a handshake has 15 s, and twice as long after each time-out, until one succeeds', async () => {
+  const { socket } = await openPage()
+  const waits: number[] = []
+  async function timeOut() {
+    while (links.at(-1)!.readyState !== 0) await vi.advanceTimersToNextTimerAsync()
+    const [link, startedAt] = [links.at(-1)!, Date.now()]
+    while (link.readyState === 0) await vi.advanceTimersToNextTimerAsync()
+    waits.push(Math.round((Date.now() - startedAt) / 1_000))
+  }
+  socket.reconnect()
+  for (let count = 0; count < 6; count++) await timeOut()
+  await accept()
+  await vi.advanceTimersByTimeAsync(10_000)
+  links.at(-1)!.close()
+  await timeOut()
+  expect(waits).toEqual([15, 30, 60, 120, 240, 240, 15])
+})
+
+test('a page that is closed during a handshake stays closed', async () => {
+  const socket = followPresence('ws://server', () => undefined)
+  await vi.advanceTimersByTimeAsync(1_000)
+  socket.close()
+  await vi.advanceTimersByTimeAsync(300_000)
+  expect(links).toHaveLength(1)
+})
+
+test.each([
+  [0, 500],
+  [0.9, 1_400],
+])('with the random number %d, a page returns %i ms after it gave up a hung server', async (number, ms) => {
+  const random = vi.spyOn(Math, 'random').mockReturnValue(number)
+  onTestFinished(() => random.mockRestore())
+  const { socket } = await openPage()
+  await vi.advanceTimersByTimeAsync(30_000 + ms - 10)
+  expect(links.map(({ readyState }) => readyState)).toEqual([3])
+  await vi.advanceTimersByTimeAsync(20)
+  expect(links).toHaveLength(2)
+  socket.reconnect()
+  await vi.advanceTimersByTimeAsync(10)
+  expect(links).toHaveLength(3)
+})
+
+const ADDRESS = new URL('ws://server/a')
+
+test.each([ADDRESS, () => ADDRESS, () => Promise.resolve(ADDRESS)])('the url can be %s', async (url) => {
+  await openPage(url)
+  expect(links[0]!.url).toBe('ws://server/a')
+})
+
+test.each([
+  [undefined, /is undefined: it must be a string/, 'ROLLCALL_INVALID_ARGUMENT'],
+  [() => Promise.resolve(null), /is null: it must be a string/, 'ROLLCALL_INVALID_ARGUMENT'],
+  ['server', /server is no URL/, undefined],
+  [() => Promise.reject(new Error('no token')), /no token/, undefined],
+])('the url %s is reported once, however often it fails', async (url, message, code) => {
+  const logged = vi.spyOn(console, 'error').mockImplementation(() => undefined)
+  onTestFinished(() => logged.mockRestore())
+  const socket = followPresence(url as never, () => undefined)
+  await vi.advanceTimersByTimeAsync(60_000)
+  expect(socket.retryCount).toBeGreaterThan(3)
+  socket.close()
+  expect(
+    logged.mock.calls.map(([, error]: Error[]) => [error.message, Reflect.get(error, 'code') as unknown]),
+  ).toEqual([[expect.stringMatching(message), code]])
+})
+
+test('the view says why the last connection ended, until it is live again', async () => {
+  const { socket, views } = await openPage()
+  const lastClose = () => views.at(-1)!.lastClose
+  links[0]!.close(4001, 'token expired')
+  await accept()
+  expect(lastClose()).toEqual({ code: 4001, reason: 'token expired' })
+  tell('a', 'presence_state', {})
+  expect(lastClose()).toBeUndefined()
+  links[1]!.dispatchEvent(Object.assign(new Event('error'), { error: new Error('refused') }))
+  expect(lastClose()).toEqual({ code: 1006, reason: '' })
+  await accept()
+  links[2]!.close(1008)
+  expect(lastClose()).toEqual({ code: 1008, reason: '' })
+  await accept()
+  await patience()
+  expect(lastClose()).toEqual({ code: 1006, reason: '' })
+  socket.close()
+  expect(lastClose()).toEqual({ code: 1000, reason: '' })
 })

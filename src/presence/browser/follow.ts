@@ -1,7 +1,8 @@
-import ReconnectingWebSocket from 'partysocket/ws'
+import type ReconnectingWebSocket from 'partysocket/ws'
 import { Presence } from 'phoenix'
 import type { JsonObject } from '../../core/json.ts'
 import type { PresenceCount, PresenceDiff, PresenceState } from '../types.ts'
+import { connect } from './socket.ts'
 
 /** What a page knows. Each change makes a new object. */
 export interface PresenceView<Meta = JsonObject> {
@@ -11,6 +12,8 @@ export interface PresenceView<Meta = JsonObject> {
   readonly rooms: Readonly<Record<string, PresenceState<Meta>>>
   /** The result of `count` for each topic of `subscribeCount`. */
   readonly counts: Readonly<Record<string, PresenceCount>>
+  /** Why the last connection ended. It is absent before the first close, and while the view is live. */
+  readonly lastClose?: { readonly code: number; readonly reason: string }
 }
 
 /** A WebSocket of the package `partysocket`. `close()` stops following. */
@@ -30,48 +33,53 @@ type Message = { readonly topic: string } & (
 const PERIOD_MS = 15_000
 /** After so many periods without a message, the server counts as hung. */
 const PATIENCE = 2
+const PRESENCE_EVENTS: readonly unknown[] = ['presence_state', 'presence_diff', 'presence_count']
 
 /**
- * Opens a WebSocket to a presence, and calls `show` after each change. Connects again when the server is lost or hangs. The server
- * must send heartbeats, as `guardSocket(socket, { heartbeat: true })` does.
+ * Opens a WebSocket to a presence, and calls `show` after each change. Connects again when the server is lost or hangs, and when the
+ * page returns from the back/forward cache. The server must send heartbeats,
+ * as `guardSocket(socket, { heartbeat: true })` does.
  *
  * @param url - or a function that returns it for each connection
  * @typeParam Meta - the fields of the metas. They are not checked
  */
 export function followPresence<Meta = JsonObject>(
-  url: string | (() => string) | (() => Promise<string>),
+  url: string | URL | (() => string | URL | Promise<string | URL>),
   show: (view: PresenceView<Meta>) => void,
 ): PresenceSocket {
-  // In the CommonJS build, the default import is the whole module.
-  const { default: Socket = ReconnectingWebSocket } = ReconnectingWebSocket as {
-    default?: typeof ReconnectingWebSocket
-  }
-  // The random part spreads the pages of a lost server over time.
-  const socket = new Socket(url, [], { minReconnectionDelay: 500 + 1_000 * Math.random() })
+  const { socket, lastClose, giveUp } = connect(url)
   let view: PresenceView = { isLive: false, rooms: {}, counts: {} }
   let [periodMs, patience] = [PERIOD_MS, PATIENCE]
   let timer: ReturnType<typeof setTimeout> | undefined
 
-  const change = (fields: Partial<PresenceView>): void => {
-    view = { ...view, ...fields }
+  const change = (next: PresenceView): void => {
+    view = next
     show(view as PresenceView<Meta>)
   }
-  const setRoom = (topic: string, room: unknown): void =>
-    change({ isLive: true, rooms: { ...view.rooms, [topic]: room as PresenceState } })
-  const giveUp = (): void => {
+  /** The first list of a connection starts an empty view, because the new server may not send all the old topics. */
+  const liveView = (): PresenceView => (view.isLive ? view : { isLive: true, rooms: {}, counts: {} })
+  const setRoom = (topic: string, room: PresenceState): void => {
+    const live = liveView()
+    change({ ...live, rooms: { ...live.rooms, [topic]: room } })
+  }
+  const setCount = (topic: string, count: PresenceCount): void => {
+    const live = liveView()
+    change({ ...live, counts: { ...live.counts, [topic]: count } })
+  }
+  const onSilence = (): void => {
     // A long list on a slow link looks like silence too.
     patience *= 2
-    socket.reconnect()
+    giveUp()
   }
   const watch = (): void => {
     clearTimeout(timer)
-    timer = setTimeout(giveUp, patience * periodMs)
+    timer = setTimeout(onSilence, patience * periodMs)
   }
 
   socket.addEventListener('open', watch)
   socket.addEventListener('close', () => {
     clearTimeout(timer)
-    change({ isLive: false })
+    change({ ...view, isLive: false, lastClose: lastClose() })
   })
   socket.addEventListener('message', ({ data }) => {
     const message = parse(data)
@@ -84,24 +92,47 @@ export function followPresence<Meta = JsonObject>(
     if (message === undefined) return
     const { topic, event, payload } = message
     // Not merged with the old state: the new server may send other fields for the same metas.
-    if (event === 'presence_state') setRoom(topic, Presence.syncState({}, payload))
-    if (event === 'presence_diff' && Object.hasOwn(view.rooms, topic))
-      setRoom(topic, Presence.syncDiff(structuredClone(view.rooms[topic]) as object, payload))
-    if (event === 'presence_count') change({ isLive: true, counts: { ...view.counts, [topic]: payload } })
+    if (event === 'presence_state') setRoom(topic, Presence.syncState({}, payload) as PresenceState)
+    if (event === 'presence_diff' && view.isLive && Object.hasOwn(view.rooms, topic))
+      setRoom(topic, withDiff(view.rooms[topic] as PresenceState, payload))
+    if (event === 'presence_count') setCount(topic, payload)
   })
 
   const forget = (topic: string): void =>
-    change({ rooms: without(view.rooms, topic), counts: without(view.counts, topic) })
+    change({ ...view, rooms: without(view.rooms, topic), counts: without(view.counts, topic) })
   return Object.assign(socket, { forget })
 }
 
-/** Returns a function that sends the page's own state as JSON. The last state is sent again after each reconnect. */
+/** Returns a new room, which shares all users that the diff does not name. */
+function withDiff(room: PresenceState, diff: PresenceDiff): PresenceState {
+  const next = Object.create(null) as Record<string, object | undefined>
+  // Twice as fast as a spread or `Object.assign`.
+  for (const key of Object.keys(room)) next[key] = room[key]
+  // `syncDiff` replaces a user who joins, but changes one who leaves in place.
+  for (const key of Object.keys(diff.leaves)) if (key in next) next[key] = { ...next[key] }
+  return Presence.syncDiff(next, diff) as PresenceState
+}
+
+/**
+ * Returns a function that sends the page's own state as JSON. Each new connection gets the last state when it opens, and again
+ * with its first list.
+ */
 export function shareState(socket: ReconnectingWebSocket): (state: unknown) => void {
   let text: string | undefined
   const send = (): void => {
     if (text !== undefined && socket.readyState === socket.OPEN) socket.send(text)
   }
-  socket.addEventListener('open', send)
+  let hasList = false
+  socket.addEventListener('open', () => {
+    hasList = false
+    send()
+  })
+  // A server that awaits its check of the session does not listen yet when the socket opens.
+  socket.addEventListener('message', ({ data }) => {
+    if (hasList) return
+    hasList = PRESENCE_EVENTS.includes(parse(data)?.event)
+    if (hasList) send()
+  })
   return (state) => {
     text = JSON.stringify(state)
     send()

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { chromium, type Browser } from 'playwright-core'
+import { chromium, type Browser, type LaunchOptions } from 'playwright-core'
 
 /**
  * Where the packages of Debian install Chromium. The headless shell comes first, because it needs only half of the CPU
@@ -17,4 +17,5 @@ export const missingBrowser = (): string | undefined =>
 /** Why the browser tests are skipped. In CI they are never skipped, so a missing browser is a failure there. */
 export const skipReason = process.env['CI'] === 'true' ? undefined : missingBrowser()
 
-export const launch = (): Promise<Browser> => chromium.launch({ executablePath: PATH ?? '' })
+export const launch = (options?: LaunchOptions): Promise<Browser> =>
+  chromium.launch({ executablePath: PATH ?? '', ...options })
