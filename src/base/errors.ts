@@ -77,11 +77,11 @@ export const ERROR_CODES = {
   ROLLCALL_PRESENCE_SHOW:
     'The option show of a presence threw, or returned an invalid result. Subscribers get the meta without its fields.',
   ROLLCALL_LAST_SEEN_SCHEMA:
-    'The table of last seen does not exist, or lacks a column. The message has the SQL to run. The writer keeps trying.',
+    'The table of last seen does not exist, or lacks a column. The message has the SQL to run. The writer keeps trying. Also reported if the table changes a key.',
   ROLLCALL_LAST_SEEN_QUERY:
     'A query on the table of last seen failed. The cause is the error of the database. The writer keeps trying.',
   ROLLCALL_LAST_SEEN_LOST:
-    'The database rejected a row of last seen, or events were still unsaved at the stop. Reported by an event, never thrown.',
+    'The database rejected rows of last seen, or events were still unsaved at the stop. Reported by an event, never thrown.',
   ROLLCALL_PACKAGE_ABSENT: 'A sub-path or a command needs a package that is not installed.',
   ROLLCALL_PACKAGE_MISMATCH:
     'An installed package cannot run on this Node, or lacks an API that rollcall needs.',

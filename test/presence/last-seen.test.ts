@@ -1,14 +1,19 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Monitor } from '../../src/index.ts'
 import { createPresence } from '../../src/presence/index.ts'
-import { lastSeenSchema, readLastSeen, recordLastSeen } from '../../src/presence/postgres/index.ts'
+import {
+  lastSeenSchema,
+  readLastSeen,
+  recordLastSeen,
+  type RecordOptions,
+} from '../../src/presence/postgres/index.ts'
 import type { Row } from '../../src/presence/postgres/table.ts'
 import { cluster, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
 
 // The SQL itself is tested in sockets/writer.extra.test.ts.
 
 /** One server, whose database remembers the last row of each key, and the keys of each write. */
-async function setUp(net: SimulatedNetwork) {
+async function setUp(net: SimulatedNetwork, options?: RecordOptions) {
   const [node] = await cluster(1, { net })
   const presence = createPresence(node!.tracker)
   const rows = new Map<string, Row>()
@@ -16,6 +21,8 @@ async function setUp(net: SimulatedNetwork) {
     ending: false,
     failure: undefined as Error | undefined,
     attempts: 0,
+    /** The code of the error with which the table rejects a row. */
+    rejects: (() => undefined) as (row: Row) => string | undefined,
     writes: [] as string[][],
     query({ text, values }: { text: string; values: unknown[] }) {
       pool.attempts++
@@ -23,7 +30,10 @@ async function setUp(net: SimulatedNetwork) {
       if (text.includes('key = ANY')) return Promise.resolve({ rows: [] })
       if (text.startsWith('SELECT'))
         return Promise.resolve({ rows: [...rows.values()].filter((row) => row.online) })
+      if (text.startsWith('DO')) return Promise.reject(new Error('no plpgsql'))
       const batch = JSON.parse(values[0] as string) as Row[]
+      const code = batch.map(pool.rejects).find(Boolean)
+      if (code !== undefined) return Promise.reject(Object.assign(new Error(`bad ${code}`), { code }))
       for (const row of batch) rows.set(row.key, row)
       pool.writes.push(batch.map(({ topic, key }) => (topic === 'room' ? key : topic)))
       return Promise.resolve({ rows: [] })
@@ -31,13 +41,21 @@ async function setUp(net: SimulatedNetwork) {
   }
   const problems: string[] = []
   presence.on('problem', ({ error }) => problems.push(`${error.code} ${error.message}`))
-  const enter = (key: string) => {
+  const enter = (key: string, topic = 'room') => {
     const tab = new Monitor()
-    presence.set(tab, 'room', key)
+    presence.set(tab, topic, key)
     net.onEnd(() => tab.close())
     return tab
   }
-  return { node: node!, presence, pool, rows, problems, enter, saved: recordLastSeen(presence, pool) }
+  return {
+    node: node!,
+    presence,
+    pool,
+    rows,
+    problems,
+    enter,
+    saved: recordLastSeen(presence, pool, options),
+  }
 }
 
 test('online users cost one row a minute, however many they are, and an empty site costs none', () =>
@@ -107,6 +125,110 @@ test('without a listener, a failure is a warning of the process', () =>
     expect(warn.mock.calls).toMatchObject([[{ code: 'ROLLCALL_LAST_SEEN_QUERY', cause: pool.failure }]])
   }))
 
+describe('a rejected row', () => {
+  const guests = ({ key }: Row) => (key.startsWith('guest') ? '23503' : undefined)
+
+  test('is not tried again while its user is online, but at the leave and at the next visit', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { pool, presence, rows, problems, enter } = await setUp(net)
+      pool.rejects = guests
+      const tabs = ['guest1', 'ada', 'guest2'].map((key) => enter(key))
+      await net.run(10_000)
+      pool.attempts = 0
+      const [report] = presence.listeners('status') as ((status: Row) => void)[]
+      report({ topic: 'room', key: 'guest1', online: true, at: 1, since: 1 })
+      await net.run(180_000)
+      expect([pool.attempts, [...rows.keys()][0]]).toEqual([9, 'ada'])
+      tabs[0].close()
+      await net.run(5_000)
+      expect(problems).toEqual([
+        expect.stringMatching(/LOST the row of "guest1" in "room" and 1 more .*bad 23503$/),
+      ])
+      enter('guest1')
+      await net.run(5_000)
+      expect(problems.slice(1)).toEqual([expect.stringMatching(/"guest1" in "room" is not saved/)])
+      pool.rejects = () => undefined
+      tabs[2].close()
+      await net.run(5_000)
+      expect(rows.get('guest2')).toMatchObject({ online: false })
+      enter('guest2')
+      await net.run(5_000)
+      expect(rows.get('guest2')).toMatchObject({ online: true })
+    }))
+
+  test('is reported with the others of the same reason, also across topics', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { pool, presence, enter } = await setUp(net)
+      const problems: string[] = []
+      presence.on('problem', ({ topic, error }) => problems.push(`${topic}: ${error.message}`))
+      pool.rejects = (row) => guests(row) ?? '22001'
+      for (const topic of ['a', 'b', 'c']) enter('guest', topic)
+      enter('long')
+      await net.run(130_000)
+      expect(problems).toEqual([
+        expect.stringMatching(/^: .* 2 more .*23503$/),
+        expect.stringMatching(/^room: .*22001$/),
+      ])
+    }))
+
+  test('that would set a user offline is tried by one comparison, and holds up no later visit', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { pool, rows, problems, enter } = await setUp(net)
+      const stuck = { topic: 'room', key: 'guest', online: true, at: 1, since: 1 }
+      rows.set('guest', stuck)
+      pool.rejects = vi.fn(guests)
+      await net.run(190_000)
+      expect(vi.mocked(pool.rejects).mock.calls.filter(([{ key }]) => key === 'guest')).toHaveLength(1)
+      expect(problems).toHaveLength(1)
+      pool.rejects = () => undefined
+      enter('guest')
+      await net.run(5_000)
+      expect(rows.get('guest')).not.toBe(stuck)
+    }))
+
+  test('is forgotten if its user has left without an event on this server', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { pool, presence, rows, enter } = await setUp(net)
+      pool.rejects = guests
+      const [report] = presence.listeners('status') as ((status: Row) => void)[]
+      report({ topic: 'room', key: 'guest', online: true, at: 1, since: 1 })
+      await net.run(70_000)
+      pool.rejects = () => undefined
+      enter('guest')
+      await net.run(5_000)
+      expect(rows.get('guest')).toMatchObject({ online: true })
+    }))
+})
+
+describe('the option topics', () => {
+  test.each([[['room']], [(topic: string) => topic === 'room']])(
+    '%s keeps events and comparisons from other topics',
+    (topics) =>
+      simulate({ seed: 1 }, async (net) => {
+        const { pool, rows, enter } = await setUp(net, { topics })
+        rows.set('old', { topic: 'typing:2', key: 'old', online: true, at: 1, since: 1 })
+        enter('ada')
+        enter('bob', 'typing:1')
+        await net.run(70_000)
+        expect(pool.writes).toEqual([['ada'], ['rollcall/last-seen']])
+      }),
+  )
+
+  test.each([
+    ['throws', () => JSON.parse('') as boolean],
+    ['is async', () => Promise.reject(new Error('late'))],
+  ])('a function that %s is reported once, and the other topics are saved', (_, fail) =>
+    simulate({ seed: 1 }, async (net) => {
+      const topics = (topic: string) => topic === 'room' || (fail() as boolean)
+      const { pool, problems, enter } = await setUp(net, { topics })
+      for (const topic of ['a', 'room', 'b']) enter('ada', topic)
+      await net.run(70_000)
+      expect(pool.writes).toEqual([['ada'], ['rollcall/last-seen']])
+      expect(problems).toEqual([expect.stringMatching(/^ROLLCALL_INVALID_OPTION topics failed for "a"/)])
+    }),
+  )
+})
+
 describe('a stop', () => {
   async function stopWith(change: (pool: Awaited<ReturnType<typeof setUp>>['pool']) => unknown) {
     let result = {}
@@ -157,6 +279,8 @@ test('a wrong argument is named, and starts nothing', () =>
       [() => recordLastSeen(pool as never, pool), 'The presence is'],
       [() => recordLastSeen(presence, { connect() {} } as never), 'The pool is'],
       [() => recordLastSeen(presence, pool, { comparePeriodMs: 0 }), 'comparePeriodMs must'],
+      [() => recordLastSeen(presence, pool, { topics: 'room' as never }), 'topics must'],
+      [() => recordLastSeen(presence, pool, { topics: ['room', 7] as never }), 'topics must'],
       [() => recordLastSeen(presence, pool, typo), 'no option "tabel"'],
       [() => lastSeenSchema(typo), 'no option "tabel"'],
       [() => readLastSeen(pool, 'room', [], typo), 'no option "tabel"'],

@@ -10,6 +10,7 @@ import {
   type Tracker,
 } from '../../src/index.ts'
 import type { JsonInput } from '../../src/core/json.ts'
+import type { followPresence, PresenceView } from '../../src/presence/browser/index.ts'
 import type {
   GuardedSocket,
   KeyPresence,
@@ -73,4 +74,11 @@ interface ReleasedSocket extends Omit<GuardedSocket, 'ping' | 'on'> {
 test('a socket whose pings have no data can still be guarded', () => {
   expectTypeOf<ReleasedSocket>().toExtend<GuardedSocket>()
   expectTypeOf<GuardedSocket>().toExtend<ReleasedSocket>()
+})
+
+test('followPresence takes the URLs and views of 0.5.0', () => {
+  expectTypeOf<string | (() => string) | (() => Promise<string>)>().toExtend<
+    Parameters<typeof followPresence>[0]
+  >()
+  expectTypeOf<Pick<PresenceView, 'isLive' | 'rooms' | 'counts'>>().toExtend<PresenceView>()
 })

@@ -4,6 +4,7 @@ import { checkDuration } from '../options.ts'
 import type { Presence } from '../presence.ts'
 import type { PresenceKey } from '../types.ts'
 import { quoted, schemaOf, Table, type Queryable } from './table.ts'
+import { filterOf } from './topics.ts'
 import { Writer } from './writer.ts'
 
 export interface TableOptions {
@@ -14,6 +15,8 @@ export interface TableOptions {
 export interface RecordOptions extends TableOptions {
   /** Time between two comparisons of the table with the cluster, ms. Each reads all online rows. Default: 60,000. */
   readonly comparePeriodMs?: number | undefined
+  /** The exact names of the topics to write, or a function that chooses them. It must not be async. Default: all topics. */
+  readonly topics?: readonly string[] | ((topic: string) => boolean) | undefined
 }
 
 export interface LastSeen {
@@ -42,10 +45,11 @@ export function recordLastSeen<Topics>(
 ): () => Promise<void> {
   if (!hasMethods(presence, ['reportProblem']))
     throw argumentError('The presence', presence, 'must be a result of createPresence, of this version')
-  checkOptions(options, ['table', 'comparePeriodMs'])
+  checkOptions(options, ['table', 'comparePeriodMs', 'topics'])
   const { table, comparePeriodMs = 60_000 } = options
   checkDuration('comparePeriodMs', comparePeriodMs, 1)
-  const writer = new Writer(presence as Presence, new Table(pool, table), comparePeriodMs)
+  const isWanted = filterOf(options.topics, presence as Presence)
+  const writer = new Writer(presence as Presence, new Table(pool, table), isWanted, comparePeriodMs)
   return () => writer.saved()
 }
 

@@ -46,10 +46,30 @@ const msOf = (time: string): string => `date_part('epoch', ${time}) * 1000`
 /** Rows from before the column `since` have none. */
 const COLUMNS = `topic::text, key::text, online, ${msOf('at')} AS at, ${msOf('coalesce(since, at)')} AS since`
 
-const codeOf = (error: unknown): string => String((error as { readonly code?: unknown } | undefined)?.code)
+export const codeOf = (error: unknown): string =>
+  String((error as { readonly code?: unknown } | undefined)?.code)
 
-/** These classes of codes mean a bad value, a violated constraint, or an exception of a trigger. So a retry would fail too. */
-export const isAboutData = ({ cause }: RollcallError): boolean => /^(?:21|22|23|54|P0)/.test(codeOf(cause))
+/**
+ * Whether the fault lies in a row, so that a retry would fail too. These classes of codes mean a bad value, a violated constraint or
+ * check of a view, or an exception of a trigger.
+ */
+export const isAboutData = ({ cause }: RollcallError): boolean =>
+  /^(?:21|22|23|44|54|P0)/.test(codeOf(cause)) || isOfPolicy(cause)
+
+/** A row policy has the same code as a missing grant. `routine` tells them apart in every language, but not every client has it. */
+function isOfPolicy(error: unknown): boolean {
+  const { routine, message } = (error ?? {}) as { readonly routine?: unknown; readonly message?: unknown }
+  return (
+    routine === 'ExecWithCheckOptions' || String(message).startsWith('new row violates row-level security')
+  )
+}
+
+/** A literal that is safe in SQL whatever the text is. `decoded` reads it. */
+const hexOf = (text: string): string => `'${Buffer.from(text).toString('hex')}'`
+const decoded = (hex: string): string => `convert_from(decode(${hex}, 'hex'), 'UTF8')`
+
+const jsonOf = (rows: readonly Row[]): string =>
+  JSON.stringify(rows.map((row) => ({ ...row, at: new Date(row.at), since: new Date(row.since) })))
 
 /** PostgreSQL words one fault differently for each statement. */
 export const isSameFailure = (a: RollcallError, b: RollcallError): boolean =>
@@ -74,20 +94,47 @@ export class Table {
 
   /**
    * `since` keeps its earliest value while a user stays online, and takes the latest one for a user who has left. A correction also
-   * replaces a row with a later `at`, which a server with a fast clock has written.
+   * replaces a row with a later `at`, which a server with a fast clock has written. Returns the written rows as the table spells them.
    */
-  async save(rows: readonly Row[], isCorrection: boolean): Promise<void> {
-    const dated = rows.map((row) => ({ ...row, at: new Date(row.at), since: new Date(row.since) }))
-    await this.#query(
-      `INSERT INTO ${this.#name} AS saved (topic, key, online, at, since)
-      SELECT topic, key, online, at, since FROM json_populate_recordset(NULL::${this.#name}, $1) ORDER BY topic, key
-      ON CONFLICT (topic, key) DO UPDATE SET online = excluded.online, at = excluded.at, since = CASE
-        WHEN NOT excluded.online THEN least(greatest(saved.since, excluded.since), excluded.at)
-        WHEN saved.online THEN least(saved.since, excluded.since)
-        ELSE excluded.since END
-      WHERE saved.at <= excluded.at OR $2`,
-      [JSON.stringify(dated), isCorrection],
+  save(rows: readonly Row[], isCorrection: boolean): Promise<Pick<Row, 'topic' | 'key'>[]> {
+    return this.#query(`${this.#upsert('$1', '$2')} RETURNING topic::text, key::text`, [
+      jsonOf(rows),
+      isCorrection,
+    ])
+  }
+
+  /**
+   * Finds the rows that fail as their batch did, and saves nothing. A pool closes its connection after each error, so one block of
+   * PL/pgSQL tries them all. It returns none if it cannot run, and never rejects.
+   */
+  async findRejected(
+    rows: readonly Row[],
+    isCorrection: boolean,
+    { cause }: RollcallError,
+  ): Promise<Set<Row>> {
+    // A policy shares its code with a missing grant, but its text is the same for all rows.
+    const isSame = isOfPolicy(cause)
+      ? `SQLERRM = ${decoded(hexOf(toError(cause).message))}`
+      : `SQLSTATE = ${decoded(hexOf(codeOf(cause)))}`
+    // A block has no parameters and no result. So the rows are part of it, and it answers with the text of an error.
+    const block = `DECLARE tried_row text; row_verdicts text := '';
+      BEGIN
+        SET CONSTRAINTS ALL IMMEDIATE;
+        FOREACH tried_row IN ARRAY ARRAY[${rows.map((row) => hexOf(jsonOf([row]))).join()}] LOOP
+          BEGIN
+            ${this.#upsert(`${decoded('tried_row')}::json`, String(isCorrection))};
+            RAISE SQLSTATE 'RC000'; -- undoes the row
+          EXCEPTION WHEN OTHERS THEN row_verdicts := row_verdicts || (${isSame})::int;
+          END;
+        END LOOP;
+        RAISE 'rollcall has tried each row: %', row_verdicts;
+      END`
+    const message = await this.#query(`DO E'${block.replaceAll(/['\\]/g, '$&$&')}'`, []).then(
+      () => '',
+      (error: unknown) => toError(error).message,
     )
+    const verdicts = /each row: ([01]+)/.exec(message)?.[1] ?? ''
+    return new Set(rows.filter((_, index) => verdicts[index] === '1'))
   }
 
   online(): Promise<Row[]> {
@@ -97,14 +144,41 @@ export class Table {
   /** The time of the last comparison. 0 if there was none, or if the types of the columns cannot hold its row. */
   async comparedAt(): Promise<number> {
     try {
-      return (await this.read(COMPARISON.topic, [COMPARISON.key]))[0]?.at ?? 0
+      return (await this.#readByIndex(COMPARISON.topic, [COMPARISON.key]))[0]?.at ?? 0
     } catch (error) {
       if (isAboutData(error as RollcallError)) return 0
       throw error
     }
   }
 
-  read(topic: string, keys: readonly string[]): Promise<Row[]> {
+  /** A key or a topic that the table cannot hold has no row. */
+  async read(topic: string, keys: readonly string[]): Promise<Row[]> {
+    // No type of PostgreSQL holds a NUL.
+    if (topic.includes('\0')) return []
+    const valid = keys.filter((key) => !key.includes('\0'))
+    try {
+      return await this.#readByIndex(topic, valid)
+    } catch (error) {
+      if (!isAboutData(error as RollcallError)) throw error
+      // Such as `guest` for a uuid. Any key can be compared as text, but then all rows of the topic are read.
+      return this.#query(
+        `SELECT ${COLUMNS} FROM ${this.#name} WHERE topic::text = $1 AND key::text = ANY($2)`,
+        [topic, valid],
+      )
+    }
+  }
+
+  #upsert(json: string, isCorrection: string): string {
+    return `INSERT INTO ${this.#name} AS saved (topic, key, online, at, since)
+      SELECT topic, key, online, at, since FROM json_populate_recordset(NULL::${this.#name}, ${json}) ORDER BY topic, key
+      ON CONFLICT (topic, key) DO UPDATE SET online = excluded.online, at = excluded.at, since = CASE
+        WHEN NOT excluded.online THEN least(greatest(saved.since, excluded.since), excluded.at)
+        WHEN saved.online THEN least(saved.since, excluded.since)
+        ELSE excluded.since END
+      WHERE saved.at <= excluded.at OR ${isCorrection}`
+  }
+
+  #readByIndex(topic: string, keys: readonly string[]): Promise<Row[]> {
     return this.#query(`SELECT ${COLUMNS} FROM ${this.#name} WHERE topic = $1 AND key = ANY($2)`, [
       topic,
       keys,

@@ -5,7 +5,9 @@ import { printValue } from '../../base/validation.ts'
 import { isUserTopic } from '../arguments.ts'
 import { idOf } from '../notes.ts'
 import type { Presence } from '../presence.ts'
+import { Rejections } from './rejections.ts'
 import { COMPARISON, isAboutData, isSameFailure, type Row, type Table } from './table.ts'
+import type { TopicFilter } from './topics.ts'
 
 const BATCH_SIZE = 1_000
 /** Time in which events collect for a batch, ms. */
@@ -20,6 +22,8 @@ const sleep = (clock: Clock, ms: number): Promise<void> =>
 export class Writer {
   readonly #presence: Presence
   readonly #table: Table
+  readonly #isWanted: TopicFilter
+  readonly #rejections: Rejections
   readonly #clock: Clock
   /** For the waits that must not keep the process alive. */
   readonly #background: Clock
@@ -31,13 +35,18 @@ export class Writer {
   #failure: RollcallError | undefined
   /** The time of the last comparison could not be saved, and that was reported. */
   #isTimeFailing = false
+  /** The table has changed a key, and that was reported. */
+  #changesKeys = false
 
-  constructor(presence: Presence, table: Table, comparePeriodMs: number) {
+  constructor(presence: Presence, table: Table, isWanted: TopicFilter, comparePeriodMs: number) {
     this.#presence = presence
     this.#table = table
+    this.#isWanted = isWanted
+    this.#rejections = new Rejections(presence)
     this.#clock = presence.clock
     this.#background = inBackground(presence.clock)
     presence.on('status', ({ topic, key, online, at, since }) => {
+      if (!isWanted(topic)) return
       this.#unsaved.set(idOf({ topic, key }), { topic, key, online, at, since })
       void this.#write()
     })
@@ -57,6 +66,8 @@ export class Writer {
       await sleep(this.#background, periodMs)
       this.#mustCompare = this.#presence.authoritative
       if (this.#mustCompare) void this.#write()
+      // Another server may be the reporter by now, and then this one gets no event of their leaves.
+      else this.#rejections.forgetAbsent()
     }
   }
 
@@ -75,6 +86,7 @@ export class Writer {
         this.#failure = error
         await sleep(this.#background, RETRY_MS)
       }
+      this.#rejections.report()
     }
     this.#isWriting = false
   }
@@ -86,7 +98,11 @@ export class Writer {
       if (batch.push(row) === BATCH_SIZE) break
     }
     try {
-      await this.#save(batch, false)
+      await this.#save(
+        batch.filter((row) => !row.online || !this.#rejections.has(row)),
+        false,
+      )
+      for (const row of batch) if (!row.online) this.#rejections.delete(row)
     } catch (error) {
       for (const row of batch) if (!this.#unsaved.has(idOf(row))) this.#unsaved.set(idOf(row), row)
       throw error
@@ -102,10 +118,22 @@ export class Writer {
     const comparedAt = await this.#table.comparedAt()
     const rows = await this.#table.online()
     const at = this.#clock.wallNow()
-    const all = correctionsOf(rows, this.#presence, comparedAt, at)
-    const wrong = all.filter((row) => !this.#unsaved.has(idOf(row)))
-    while (wrong.length > 0 && isAuthoritative()) await this.#save(wrong.splice(-BATCH_SIZE), true)
+    const wrong = correctionsOf(rows, this.#presence, this.#isWanted, comparedAt, at)
+    this.#rejections.keepOnly(wrong)
+    const missing = wrong.filter(({ online }) => online)
+    // If the table changes a key, its user seems to be missing and its row seems to be left over. Saving the user reveals the row.
+    const written = await this.#correct(missing)
+    await this.#correct(wrong.filter((row) => !row.online && !written.has(idOf(row))))
     if (rows.length > 0 && isAuthoritative()) await this.#saveTimeOfComparison(at)
+  }
+
+  /** Returns the ids that the table has written. */
+  async #correct(rows: readonly Row[]): Promise<Set<string>> {
+    const due = rows.filter((row) => !this.#unsaved.has(idOf(row)) && !this.#rejections.has(row))
+    const written = new Set<string>()
+    while (due.length > 0 && this.#presence.authoritative)
+      for (const id of await this.#save(due.splice(-BATCH_SIZE), true)) written.add(id)
+    return written
   }
 
   /** A constraint or a policy may forbid this row. So it has a statement of its own, and is not tried again before the next comparison. */
@@ -122,22 +150,44 @@ export class Writer {
     }
   }
 
-  /** If PostgreSQL rejects the data, this halves the batch until it has found the bad rows, and drops those. */
-  async #save(rows: readonly Row[], isCorrection: boolean): Promise<void> {
+  /**
+   * Returns the ids that the table has written. Drops the rows that it rejects. If they cannot be found with one statement, this
+   * halves the batch until they are alone.
+   */
+  async #save(rows: readonly Row[], isCorrection: boolean, maySearch = true): Promise<string[]> {
+    if (rows.length === 0) return []
     try {
-      await this.#table.save(rows, isCorrection)
+      const written = await this.#table.save(rows, isCorrection)
+      for (const row of rows) this.#rejections.delete(row)
+      this.#checkKeys(rows, written)
+      return written.map(idOf)
     } catch (cause) {
       const error = cause as RollcallError
       if (!isAboutData(error)) throw error
+      let rejected = new Set(rows.length === 1 ? rows : [])
+      if (rows.length > 1 && maySearch) rejected = await this.#table.findRejected(rows, isCorrection, error)
+      for (const row of rejected) this.#rejections.add(row, error)
+      if (rejected.size > 0)
+        return this.#save(
+          rows.filter((row) => !rejected.has(row)),
+          isCorrection,
+        )
       const half = Math.ceil(rows.length / 2)
-      if (rows.length === 1) this.#drop(rows[0] as Row, error)
-      else for (const part of [rows.slice(0, half), rows.slice(half)]) await this.#save(part, isCorrection)
+      const first = await this.#save(rows.slice(0, half), isCorrection, false)
+      return [...first, ...(await this.#save(rows.slice(half), isCorrection, false))]
     }
   }
 
-  #drop({ topic, key }: Row, { message, cause }: RollcallError): void {
-    const text = `the row of ${printValue(key)} in ${printValue(topic)} is not saved: ${message}`
-    this.#presence.reportProblem(topic, new RollcallError('ROLLCALL_LAST_SEEN_LOST', text, { cause }))
+  #checkKeys(sent: readonly Row[], written: readonly Pick<Row, 'topic' | 'key'>[]): void {
+    if (this.#changesKeys) return
+    const ids = new Set(sent.map(idOf))
+    const changed = written.find((row) => !ids.has(idOf(row)))
+    if (changed === undefined) return
+    this.#changesKeys = true
+    const text =
+      `the table changes keys or topics: it has saved a user as ${printValue(changed.key)} in ${printValue(changed.topic)}. ` +
+      'readLastSeen returns that spelling, and each comparison writes such rows again. Track users with the spelling of the table'
+    this.#presence.reportProblem(changed.topic, new RollcallError('ROLLCALL_LAST_SEEN_SCHEMA', text))
   }
 }
 
@@ -145,13 +195,20 @@ export class Writer {
 function correctionsOf(
   onlineRows: readonly Row[],
   presence: Presence,
+  isWanted: TopicFilter,
   comparedAt: number,
   at: number,
 ): Row[] {
   const keysOf = (topic: string): Set<string> => new Set(isUserTopic(topic) ? presence.online(topic) : [])
-  const unmatched = new Map(presence.topics().map((topic) => [topic, keysOf(topic)]))
+  const unmatched = new Map(
+    presence
+      .topics()
+      .filter(isWanted)
+      .map((topic) => [topic, keysOf(topic)]),
+  )
   const corrections: Row[] = []
   for (const { topic, key, at: savedAt } of onlineRows) {
+    if (!unmatched.has(topic) && !isWanted(topic)) continue
     const keys = unmatched.get(topic) ?? keysOf(topic)
     unmatched.set(topic, keys)
     if (!keys.delete(key))

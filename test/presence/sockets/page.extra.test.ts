@@ -134,9 +134,11 @@ test.skipIf(mustSkip('the back/forward cache', missingChromium))(
     const log: string[] = []
     const verifyClient = ({ req }: { req: { url?: string } }) => req.url !== '/unauthorized'
     const sockets = new WebSocketServer({ server, verifyClient }).on('connection', (socket, { url }) => {
-      if (url === '/expired') return socket.close(4001, 'token expired')
-      socket.on('message', () => log.push(url!))
-      socket.send(JSON.stringify({ topic: url, event: 'presence_state', payload: {} }))
+      if (url === '/expired') socket.close(4001, 'token expired')
+      else
+        socket
+          .on('message', () => log.push(url!))
+          .send(JSON.stringify({ topic: url, event: 'presence_state', payload: {} }))
     })
     await once(server.listen(0, '127.0.0.1'), 'listening')
     onTestFinished(() => void server.close())

@@ -145,6 +145,104 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
     await expect.poll(count).toBe(4)
   })
 
+  const AS_APP =
+    'CREATE ROLE app; GRANT SELECT, INSERT, UPDATE ON last_seen TO app; ALTER ROLE test SET role = app'
+  const POLICY = `${AS_APP}; ALTER TABLE last_seen ENABLE ROW LEVEL SECURITY; CREATE POLICY ids ON last_seen USING (key !~ 'u')`
+
+  test.each([
+    ['the type of the column', 'ALTER TABLE last_seen ALTER key TYPE bigint USING key::bigint'],
+    ['a policy', POLICY],
+    [
+      'a deferred foreign key',
+      `CREATE TABLE users (id text PRIMARY KEY); INSERT INTO users VALUES ('1'), ('2'), (repeat('0', 32));
+      ALTER TABLE last_seen ADD FOREIGN KEY (key) REFERENCES users INITIALLY DEFERRED`,
+    ],
+  ])('guests whom %s rejects cost a few connections and one problem', async (_, change) => {
+    const { pool, presence, record, enter, sql, states, problems, statements } = await setUp()
+    await sql(change)
+    let connections = 0
+    pool.on('connect', () => connections++)
+    const saved = record(OFTEN)
+    const tab = enter('1', ...usersOf(500), '2')
+    await expect.poll(() => sql("SELECT FROM last_seen WHERE topic = 'rollcall/last-seen'")).toHaveLength(1)
+    expect([await states(), connections]).toEqual([['1 true', '2 true'], 3])
+    const count = statements.length
+    await expect.poll(() => statements.length).toBeGreaterThan(count + 5)
+    expect(connections).toBe(3)
+    tab.close()
+    await nextStatus(presence)
+    await saved()
+    expect([await states(), connections]).toEqual([['1 false', '2 false'], 5])
+    expect(problems).toEqual([
+      expect.stringMatching(/^ROLLCALL_LAST_SEEN_LOST room: the row of "u0" in "room" and 499 more/),
+    ])
+  })
+
+  test('finds the rejected rows among odd keys, in a table with an odd name', async () => {
+    const table = "$$'\\; --"
+    const { pool, presence, record, enter, problems, statements } = await setUp({
+      schema: lastSeenSchema({ table }).replace('key text', "key text CHECK (key !~ 'bad')"),
+    })
+    const saved = record({ ...NEVER, table })
+    const keys = ["');--", '$$', '\\', 'é']
+    enter("bad'", ...keys, 'bad\\')
+    await nextStatus(presence)
+    await saved()
+    expect([statements.length, problems.length]).toEqual([3, 1])
+    expect([...(await readLastSeen(pool, 'room', keys, { table })).keys()].sort()).toEqual(keys.toSorted())
+  })
+
+  test.each([
+    ['the table', 'REVOKE UPDATE ON last_seen FROM app', 'GRANT UPDATE ON last_seen TO app'],
+    [
+      'the table of a trigger',
+      `CREATE TABLE audit (key text);
+      CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit VALUES (NEW.key); RETURN NEW; END';
+      CREATE TRIGGER note AFTER INSERT ON last_seen FOR EACH ROW EXECUTE FUNCTION note()`,
+      'GRANT INSERT ON audit TO app',
+    ],
+  ])('a missing grant on %s drops no row, also beside a policy', async (_, damage, cure) => {
+    const { record, enter, sql, states, log } = await setUp()
+    await sql(`${POLICY}; ${damage}`)
+    record(NEVER)
+    enter('u1', '1', '2')
+    await expect.poll(log).toMatch(/ROLLCALL_LAST_SEEN_QUERY.*permission denied/)
+    await sql(`SET role = test; ${cure}`)
+    await expect.poll(states).toEqual(['1 true', '2 true'])
+  })
+
+  test.each([
+    ['uuid', 'ALTER TABLE last_seen ALTER key TYPE uuid USING key::uuid'],
+    [
+      'a trigger',
+      `CREATE FUNCTION low() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.key = lower(NEW.key); RETURN NEW; END';
+      CREATE TRIGGER low BEFORE INSERT ON last_seen FOR EACH ROW EXECUTE FUNCTION low()`,
+    ],
+  ])('says once that %s changes a key, and keeps its row true', async (_, change) => {
+    const key = '3f2b8c1e-0000-4000-8000-000000000017'
+    const { presence, record, enter, sql, states, sinceOf, problems, statements } = await setUp()
+    await sql(`${change}; ALTER TABLE last_seen ADD CONSTRAINT stays CHECK (online OR topic <> 'room')`)
+    record(OFTEN)
+    const tab = enter(key.toUpperCase())
+    const { since } = await nextStatus(presence)
+    await expect.poll(() => statements.length).toBeGreaterThan(12)
+    expect(await sinceOf(key)).toBe(since)
+    expect(problems).toEqual([expect.stringMatching(`^ROLLCALL_LAST_SEEN_SCHEMA room: .*"${key}"`)])
+    await sql('ALTER TABLE last_seen DROP CONSTRAINT stays')
+    tab.close()
+    await expect.poll(states).toEqual([`${key} false`])
+  })
+
+  test.each(['text', 'bigint'])('reads the other keys if a column of %s cannot hold some', async (type) => {
+    const { pool, sql } = await setUp({ schema: lastSeenSchema().replace('key text', `key ${type}`) })
+    await sql(
+      "INSERT INTO last_seen VALUES ('room', '17', true, now(), now()), ('other', '18', true, now(), now())",
+    )
+    for (const odd of ['a\0', 'guest', '9'.repeat(30)])
+      expect([...(await readLastSeen(pool, 'room', [odd, 17, 18])).keys()]).toEqual(['17'])
+    expect(await readLastSeen(pool, 'room\0', [17])).toEqual(new Map())
+  })
+
   test('gives up a statement that hangs, and tries again with the newer status', async () => {
     const { postgres, presence, pool, enter, states, log, statements } = await setUp()
     const query = (config: pg.QueryConfig & { query_timeout?: number }) =>
