@@ -56,16 +56,22 @@ const tell = (topic: string, event: string, payload: object) =>
   links.at(-1)!.receive(JSON.stringify({ topic, event, payload }))
 const beat = (periodMs: number) => tell('any', 'heartbeat', { periodMs })
 
+/** Lets time pass in steps. It fails where a loop would hang. */
+async function until(isTrue: () => boolean, stepMs: number) {
+  for (let steps = 0; steps < 1_000 && !isTrue(); steps++) await vi.advanceTimersByTimeAsync(stepMs)
+  expect(isTrue()).toBe(true)
+}
+
 /** Opens the next connection of the page. */
 async function accept() {
-  while (links.at(-1)?.readyState !== 0) await vi.advanceTimersByTimeAsync(10)
+  await until(() => links.at(-1)?.readyState === 0, 10)
   links.at(-1)!.open()
 }
 
 /** The seconds until the page gives up its connection. Then it opens the next one. */
 async function patience() {
   const [link, startedAt] = [links.at(-1)!, Date.now()]
-  while (link.readyState === 1) await vi.advanceTimersByTimeAsync(1_000)
+  await until(() => link.readyState !== 1, 1_000)
   const seconds = (Date.now() - startedAt) / 1_000
   await accept()
   return seconds
@@ -233,6 +239,7 @@ describe('a page in the back/forward cache', () => {
   test('has no connection, and gets one each time it returns', async () => {
     const { views } = await openPage()
     fire('pageshow')
+    expect(await states()).toEqual([1])
     for (const closed of [[3], [3, 3]]) {
       tell('a', 'presence_state', {})
       fire('pagehide')
@@ -267,9 +274,9 @@ test('a handshake has 15 s, and twice as long after each time-out, until one suc
   const { socket } = await openPage()
   const waits: number[] = []
   async function timeOut() {
-    while (links.at(-1)!.readyState !== 0) await vi.advanceTimersToNextTimerAsync()
+    await until(() => links.at(-1)!.readyState === 0, 10)
     const [link, startedAt] = [links.at(-1)!, Date.now()]
-    while (link.readyState === 0) await vi.advanceTimersToNextTimerAsync()
+    await until(() => link.readyState !== 0, 250)
     waits.push(Math.round((Date.now() - startedAt) / 1_000))
   }
   socket.reconnect()
@@ -347,4 +354,21 @@ test('the view says why the last connection ended, until it is live again', asyn
   expect(lastClose()).toEqual({ code: 1006, reason: '' })
   socket.close()
   expect(lastClose()).toEqual({ code: 1000, reason: '' })
+})
+
+test('the late close of a connection that was given up does not count for the next one', async () => {
+  const { views } = await openPage()
+  await patience()
+  links[0]!.close()
+  links[1]!.close(4001, 'token expired')
+  expect(views.at(-1)!.lastClose).toEqual({ code: 4001, reason: 'token expired' })
+})
+
+test('a failure of the url is reported again after a connection', async () => {
+  const logged = vi.spyOn(console, 'error').mockImplementation(() => undefined)
+  onTestFinished(() => logged.mockRestore())
+  const urls = ['bad', 'ws://server', 'bad', 'ws://server']
+  await openPage(() => urls.shift()!)
+  await patience()
+  expect(logged).toHaveBeenCalledTimes(2)
 })

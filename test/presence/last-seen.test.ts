@@ -186,18 +186,24 @@ describe('a rejected row', () => {
       expect(rows.get('guest')).not.toBe(stuck)
     }))
 
-  test('is forgotten if its user has left without an event on this server', () =>
-    simulate({ seed: 1 }, async (net) => {
-      const { pool, presence, rows, enter } = await setUp(net)
-      pool.rejects = guests
-      const [report] = presence.listeners('status') as ((status: Row) => void)[]
-      report({ topic: 'room', key: 'guest', online: true, at: 1, since: 1 })
-      await net.run(70_000)
-      pool.rejects = () => undefined
-      enter('guest')
-      await net.run(5_000)
-      expect(rows.get('guest')).toMatchObject({ online: true })
-    }))
+  test.each([true, false])(
+    'is forgotten once its user has left without an event here (authoritative: %s)',
+    (isAuthoritative) =>
+      simulate({ seed: 1 }, async (net) => {
+        const { pool, presence, rows, enter } = await setUp(net)
+        vi.spyOn(presence, 'authoritative', 'get').mockReturnValue(isAuthoritative)
+        pool.rejects = guests
+        const [report] = presence.listeners('status') as ((status: Row) => void)[]
+        const join = (key: string) => report({ topic: 'room', key, online: true, at: 1, since: 1 })
+        enter('guest who stays')
+        join('guest who left')
+        await net.run(70_000)
+        pool.rejects = () => undefined
+        for (const key of ['guest who stays', 'guest who left']) join(key)
+        await net.run(5_000)
+        expect([...rows.keys()]).toEqual(['guest who left'])
+      }),
+  )
 })
 
 describe('the option topics', () => {
