@@ -1,8 +1,7 @@
 import type { MeasuredLoad } from '../base/time/load.ts'
 import type { Ticker } from '../base/time/ticker.ts'
 import type { NodeId } from '../core/frame.ts'
-import { isLarge, type Surroundings } from '../core/life/evidence.ts'
-import { areManyLost } from '../core/life/search.ts'
+import { isLarge } from '../core/life/evidence.ts'
 import { beatsRarely } from '../core/life/silence.ts'
 import { allowedSilenceMs } from '../core/liveness.ts'
 import type { Membership } from '../core/membership.ts'
@@ -35,7 +34,7 @@ export interface FailureDetectorPorts extends Pick<MembersPorts, 'report' | 'beh
   readonly incarnation: () => number
 }
 
-/** Connects probes, alarms, hints, roll calls and challenges, and turns what they find into evidence about the members. */
+/** Connects the parts of `failure-detection`, and turns what they find into evidence about the members. */
 export class FailureDetector {
   readonly members: Members
   readonly prober: Prober
@@ -51,7 +50,6 @@ export class FailureDetector {
   readonly #witnesses: Witnesses
   readonly #omissions: Omissions
   readonly #hasEarlierNode: () => boolean
-  #toldAt = -Infinity
 
   constructor(options: ResolvedTrackerOptions, known: KnownNodes, ports: FailureDetectorPorts) {
     const { membership } = known
@@ -107,6 +105,7 @@ export class FailureDetector {
       alarms: this.#alarms,
       hints: this.#hints,
       expect: (peer, silentMs) => tell(peer, { is: 'called', silentMs, isNamed: true }),
+      isReported: (member) => this.members.isReported(member),
       isStranded: () => this.prober.isStranded,
     })
     this.releases = new SeedReleases(options, membership, {
@@ -168,7 +167,7 @@ export class FailureDetector {
   connected(peer: NodeId): void {
     this.#rollCall.connected()
     this.releases.connected(peer)
-    this.#remind(peer)
+    this.#witnesses.connected(peer)
     this.members.tell(peer, { is: 'connected' })
     this.#alarms.connected(peer)
     this.prober.connected(peer)
@@ -242,26 +241,15 @@ export class FailureDetector {
     for (const part of [this.prober, this.#alarms, this.#witnesses, this.members]) part.close()
   }
 
-  get #size(): Pick<Surroundings, 'counts' | 'fewNodes'> {
-    return { counts: this.#membership.counts, fewNodes: FEW_NODES }
-  }
-
   get #isLarge(): boolean {
-    return isLarge(this.#size)
+    return isLarge({ counts: this.#membership.counts, fewNodes: FEW_NODES })
   }
 
-  /** At most once in a probe period. A later tick tells of the changes in between. */
   #tellNeighbours(): void {
+    if (this.#membership.counts.rare === 0) return
     const { clock, probePeriodMs } = this.#options
-    if (
-      this.#membership.counts.rare === 0 ||
-      clock.now() < this.#toldAt + probePeriodMs * this.#ports.load.stretch
-    )
-      return
-    for (const peer of this.#lists.untold()) {
-      this.#toldAt = clock.now()
+    for (const peer of this.#lists.takeUntold(clock.now(), probePeriodMs * this.#ports.load.stretch))
       this.prober.tell(peer)
-    }
   }
 
   /** A hint was sent or received. Returns true if it is about an incarnation that is up here. */
@@ -272,22 +260,6 @@ export class FailureDetector {
     if (hint.rollCall) this.#rollCall.receive(silentMs)
     if (isUp && kindOf(hint) !== 'late') this.members.tell(node, { is: 'called', silentMs, isNamed: true })
     return isUp
-  }
-
-  /**
-   * A node that connects again has missed the hints about it. Only its neighbours hear it, so the report is repeated, and it answers
-   * all. After a split, a beat request does that for the whole other side.
-   */
-  #remind(peer: NodeId): void {
-    const { counts } = this.#membership
-    const member = this.#membership.get(peer)
-    if (member === undefined || !this.#isLarge) return
-    if (counts.silent > FEW_NODES || areManyLost(this.#size)) return
-    if (member.life.is !== 'down' && !this.members.isReported(member)) return
-    const [{ heardAt, beat }, now] = [member.lastBeat, this.#options.clock.now()]
-    const isNeeded = (): boolean =>
-      this.#hints.lastAt(peer) < now && this.#membership.get(peer)?.lastBeat.beat === beat
-    this.#hints.report(peer, heardAt, isNeeded)
   }
 
   #answerHint(hint: Hint): void {

@@ -16,6 +16,7 @@ export class NeighbourLists {
   /** The neighbours that have the present list of this node. */
   readonly #told = new Set<NodeId>()
   #own: NeighbourList = { tags: [], more: false }
+  #pingedAt = -Infinity
 
   constructor(transport: Pick<Transport, 'id' | 'neighbours'>) {
     this.#transport = transport
@@ -32,8 +33,12 @@ export class NeighbourLists {
     this.#own = { tags, more }
   }
 
-  untold(): NodeId[] {
-    return this.#transport.neighbours().filter((peer) => !this.#told.has(peer))
+  /** The neighbours that need a ping, because they lack the present list. There are none for `pauseMs` after a call that had some. */
+  takeUntold(now: number, pauseMs: number): NodeId[] {
+    if (now < this.#pingedAt + pauseMs) return []
+    const untold = this.#transport.neighbours().filter((peer) => !this.#told.has(peer))
+    if (untold.length > 0) this.#pingedAt = now
+    return untold
   }
 
   /** The list for a ping or a pong that goes to the peer now. Undefined if the peer has it. */

@@ -1,11 +1,14 @@
 import { Delays } from '../../base/time/delays.ts'
 import type { MeasuredLoad } from '../../base/time/load.ts'
 import type { NodeId } from '../../core/frame.ts'
+import { isLarge } from '../../core/life/evidence.ts'
+import type { Member } from '../../core/life/member.ts'
+import { areManyLost } from '../../core/life/search.ts'
 import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
 import { tagOf, type NeighbourList } from '../../wire/probe-message.ts'
 import type { Broadcaster } from '../gossip/broadcaster.ts'
-import type { ResolvedTrackerOptions } from '../options.ts'
+import { FEW_NODES, type ResolvedTrackerOptions } from '../options.ts'
 import type { Alarms } from './alarms.ts'
 import type { Hints } from './hints.ts'
 import type { NeighbourLists } from './neighbour-lists.ts'
@@ -20,11 +23,12 @@ export interface WitnessPorts {
   readonly load: MeasuredLoad
   readonly alarms: Pick<Alarms, 'periodOf' | 'silenceOf'>
   readonly lists: NeighbourLists
-  readonly hints: Pick<Hints, 'suspected' | 'report' | 'reportersOf' | 'wasCalledSilent'>
+  readonly hints: Pick<Hints, 'suspected' | 'report' | 'reportersOf' | 'wasCalledSilent' | 'lastAt'>
   readonly rollCall: Pick<RollCall, 'isRoutine' | 'callSoon' | 'expect'>
   readonly broadcaster: Pick<Broadcaster, 'beatOnce'>
   /** Sets the deadline of a node that has been silent for so long. */
   readonly expect: (peer: NodeId, silentMs: number) => void
+  readonly isReported: (member: Member) => boolean
   /** Whether no neighbour answers. */
   readonly isStranded: () => boolean
 }
@@ -99,6 +103,24 @@ export class Witnesses {
     const isNeeded = (): boolean =>
       hints.reportersOf(peer).length > 0 && !this.#hasReported(peer) && !rollCall.isRoutine
     hints.report(peer, this.#now - silentMs, isNeeded, ANSWER_FIRST * alarms.periodOf(peer))
+  }
+
+  /**
+   * A node that connects again has missed the reports about it, and only its neighbours hear it. So the report is repeated, and the node
+   * answers all. After a split, a beat request does that for the whole other side.
+   */
+  connected(peer: NodeId): void {
+    const { hints, isReported } = this.#ports
+    const [member, now] = [this.#membership.get(peer), this.#now]
+    const size = { counts: this.#membership.counts, fewNodes: FEW_NODES }
+    if (member === undefined || !isLarge(size) || areManyLost(size) || size.counts.silent > FEW_NODES) return
+    if (member.life.is !== 'down' && !isReported(member)) return
+    const { heardAt, beat } = member.lastBeat
+    hints.report(
+      peer,
+      heardAt,
+      () => hints.lastAt(peer) < now && this.#membership.get(peer)?.lastBeat.beat === beat,
+    )
   }
 
   /** The peer has restarted before its alarm. Nobody reports a node that is up, so its earlier neighbours each send a beat instead. */
