@@ -206,7 +206,7 @@ export class FailureDetector {
     const { node, challenge } = hint
     const kind = kindOf(hint)
     this.#ports.queue.heard()
-    if (node === this.#options.transport.id) this.#answerHint(hint)
+    if (node === this.#options.transport.id) this.#answerHint(author, hint)
     else if (author === node && challenge !== undefined) {
       if (this.#hints.isAnswer(hint)) this.members.tell(node, { is: 'contradicted' })
       this.#takeAnswer(node, hint.incarnation, [challenge], via)
@@ -262,12 +262,14 @@ export class FailureDetector {
     return isUp
   }
 
-  #answerHint(hint: Hint): void {
+  #answerHint(author: NodeId, hint: Hint): void {
     const { incarnation, rollCall, challenge } = hint
     const isAccused = kindOf(hint) !== 'late'
     if (rollCall) this.#rollCall.receive(hint.silentMs)
     if (incarnation !== this.#ports.incarnation()) return
     if (challenge !== undefined) this.#challenges.answerHint(hint, challenge)
+    const isFar = this.#isLarge && !this.#options.transport.neighbours().includes(author)
+    if (isFar && !isAccused && challenge === undefined) this.#ports.broadcaster.missed()
     if (isAccused || challenge === undefined) this.#ports.broadcaster.beatNow(isAccused)
   }
 

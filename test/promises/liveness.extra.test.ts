@@ -24,7 +24,7 @@ test.each(SEEDS.slice(0, effort(30, 3)))(
 )
 
 /** Single failures and lost neighbourhoods. In 113, a hint about a silence arrives late. `test/released` has those with the last release. */
-const LARGE_SEEDS = [24, 13, 16, 18, 26, 28, 30, 31, 33, 34, 42, 44, 113].slice(0, effort(13, 2))
+const LARGE_SEEDS = [24, 13, 16, 18, 26, 28, 30, 31, 33, 34, 42, 44, 45, 113].slice(0, effort(14, 2))
 
 test.each(LARGE_SEEDS)('they hold in the large world of seed %i', async (seed) => {
   expect(await failureOf(drawLargeStory(seed))).toBeUndefined()

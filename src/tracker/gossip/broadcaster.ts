@@ -91,6 +91,7 @@ export class Broadcaster {
   #carriers: readonly NodeId[] = []
   /** One of them has failed, so the beat is repeated as soon as there are other neighbours. */
   #mustRepeat = false
+  #missedAt = -Infinity
   #stopped = false
 
   constructor(
@@ -137,8 +138,10 @@ export class Broadcaster {
       if (!this.#schedule.replacesTick) this.#flush()
       return
     }
-    if (this.#heartbeats.takeDue(this.#options.clock.now()))
-      void this.#publish(this.#takeFrame(), this.#mayHaveMissed ? 'urgent' : 'plain')
+    const now = this.#options.clock.now()
+    const isMissed = now < this.#missedAt + this.#options.permdownPeriodMs
+    if (this.#heartbeats.takeDue(now))
+      void this.#publish(this.#takeFrame(), this.#mayHaveMissed || isMissed ? 'urgent' : 'plain')
   }
 
   /** A full link drops long beats. So under load, a node that keeps writing also sends heartbeats, which are never dropped. */
@@ -217,6 +220,11 @@ export class Broadcaster {
   /** Sends one beat to all nodes, after this time at the latest. */
   beatOnce(delayMs: number): void {
     this.#answer(delayMs, 'urgent', false)
+  }
+
+  /** A far node has missed the heartbeats, so the few forwarders do not reach it. That happens to a gateway, whose own dials all work. */
+  missed(): void {
+    if (!this.#heartbeats.isCalled) this.#missedAt = this.#options.clock.now()
   }
 
   /** A neighbour has not answered a probe, or its connection is lost. */
