@@ -38,7 +38,7 @@ console.log('leaves', ...Object.keys((await next()).leaves))
 process.exit()`
 
 const README = `import { WebSocketServer } from 'ws'
-const userOf = ({ url }) => Number(url.split('user=')[1])
+import { userOf } from './session.mjs'
 ${recipe('webSocketServer.on(').replace('webSocketServer', 'new WebSocketServer({ port: 3000 })')}`
 
 test.each([
