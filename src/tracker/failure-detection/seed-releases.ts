@@ -62,7 +62,7 @@ export class SeedReleases {
 
   connected(peer: NodeId): void {
     this.#agreed.delete(peer)
-    if (this.#released.delete(peer)) this.#options.transport.links?.reclaim(peer, false)
+    if (this.#released.has(peer)) this.#reclaim(peer, false)
   }
 
   /** The peer asks whether it may release this node. */
@@ -119,18 +119,26 @@ export class SeedReleases {
     const { transport, downPeriodMs } = this.#options
     const { load, rollCall, connect } = this.#ports
     const member = this.#membership.get(seed)
-    const heardAt = member?.lastBeat.heardAt ?? -Infinity
+    const isAlone = transport.neighbours().length < ENOUGH_NEIGHBOURS
+    if (member?.status !== 'up') {
+      this.#reclaim(seed, isAlone)
+      return
+    }
+    const { heardAt } = member.lastBeat
     if (heardAt >= (released.calledAt ?? Infinity)) released.calledAt = undefined
     if (rollCall.lastAt > heardAt) released.calledAt ??= rollCall.lastAt
-    const waitMs = (periodMs: number): number => OF_DOWN_PERIOD.answer * periodMs * load.stretch
-    const itsPeriodMs = Math.max(downPeriodMs, member?.downPeriodMs ?? 0)
-    const wasOnlyWay = heardAt <= released.at && this.#now > released.at + waitMs(itsPeriodMs)
-    const isUnanswered = this.#now > (released.calledAt ?? Infinity) + waitMs(downPeriodMs)
-    const isUrgent = wasOnlyWay || isUnanswered || transport.neighbours().length < ENOUGH_NEIGHBOURS
-    if (member?.status === 'up' && !isUrgent) return
+    const isOverdue = (since: number, periodMs: number): boolean =>
+      this.#now > since + OF_DOWN_PERIOD.answer * periodMs * load.stretch
+    const wasOnlyWay =
+      heardAt <= released.at && isOverdue(released.at, Math.max(downPeriodMs, member.downPeriodMs ?? 0))
     if (wasOnlyWay) this.#kept.set(seed, Infinity)
+    if (!wasOnlyWay && !isAlone && !isOverdue(released.calledAt ?? Infinity, downPeriodMs)) return
+    this.#reclaim(seed, true)
+    connect(seed)
+  }
+
+  #reclaim(seed: NodeId, isUrgent: boolean): void {
     this.#released.delete(seed)
-    transport.links?.reclaim(seed, isUrgent)
-    if (member?.status === 'up') connect(seed)
+    this.#options.transport.links?.reclaim(seed, isUrgent)
   }
 }
