@@ -212,7 +212,10 @@ export class Engine {
     this.views.close()
     this.catchingUp.close()
     this.thaw.close()
-    if (goodbye) await this.#waitAtMost(this.#options.leaveTimeoutMs, this.#broadcaster.leave())
+    if (goodbye) {
+      const leaving = Promise.all([this.#broadcaster.leave(), this.#detector.handOver()])
+      await this.#waitAtMost(this.#options.leaveTimeoutMs, leaving)
+    }
     this.#syncer.close()
     this.#detector.close()
     await this.#options.transport.stop()
@@ -389,7 +392,7 @@ export class Engine {
     this.#ports.report(event, ...payload)
   }
 
-  async #waitAtMost(ms: number, work: Promise<void>): Promise<void> {
+  async #waitAtMost(ms: number, work: Promise<unknown>): Promise<void> {
     let onTimeout: () => void = () => undefined
     const timedOut = new Promise<void>((resolve) => (onTimeout = resolve))
     const timer = this.#options.clock.setTimer(onTimeout, ms)

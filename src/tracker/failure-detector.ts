@@ -5,7 +5,7 @@ import { isLarge } from '../core/life/evidence.ts'
 import { beatsRarely } from '../core/life/silence.ts'
 import { allowedSilenceMs } from '../core/liveness.ts'
 import type { Membership } from '../core/membership.ts'
-import type { Hint, ReceivedBeat } from '../wire/gossip.ts'
+import { encodeHint, type Hint, type ReceivedBeat } from '../wire/gossip.ts'
 import type { OfferedHead } from '../wire/sync-message.ts'
 import type { Broadcaster } from './gossip/broadcaster.ts'
 import { reachOf } from './gossip/reach.ts'
@@ -214,7 +214,8 @@ export class FailureDetector {
     // A challenge alone accuses nobody. Its sender has heard the node.
     else if (kind !== 'late' || challenge === undefined) {
       this.#hints.remember(author, hint)
-      if (this.#setDeadlines(hint)) this.members.tell(node, { is: 'hinted', kind })
+      if (this.#setDeadlines(hint))
+        this.members.tell(node, { is: 'hinted', kind: hint.lost === true ? 'lost' : kind })
       if (kind === 'silent' && !hint.rollCall) this.#witnesses.reported(node)
     }
   }
@@ -235,6 +236,29 @@ export class FailureDetector {
     if (answers !== undefined) this.#takeAnswer(author, incarnation, answers, undefined)
     if (this.#membership.get(author)?.status === 'down' && this.#isLarge)
       this.prober.relays.heard(author, via, 2 * this.#hints.answerMs)
+  }
+
+  /**
+   * This node leaves, and may be the last witness of a neighbour that has just failed. So it reports each one that does not answer a
+   * last ping.
+   */
+  async handOver(): Promise<void> {
+    const { transport, leaveTimeoutMs } = this.#options
+    const report = async (node: NodeId): Promise<void> => {
+      if (
+        (await this.prober.pingThrough(node, node, leaveTimeoutMs / 2)) ||
+        !transport.neighbours().includes(node)
+      )
+        return
+      const incarnation = this.#membership.get(node)?.lastBeat.incarnation
+      const silentMs = Math.max(1, Math.ceil(this.#alarms.silenceOf(node) ?? 0))
+      if (incarnation === undefined) return
+      await this.#ports.broadcaster.send(
+        encodeHint({ node, incarnation, rollCall: this.#rollCall.isRoutine, silentMs }),
+      )
+      await transport.flush()
+    }
+    if (this.#membership.counts.rare > 0) await Promise.all(transport.neighbours().map(report))
   }
 
   close(): void {

@@ -139,6 +139,18 @@ describe('a node that is hidden behind a failed one', () => {
   })
 })
 
+test('a lost host goes down in time although all its neighbours leave a moment later', async () => {
+  await onSeeds(effort(2, 1), REALISTIC, async (net) => {
+    const nodes = await settled(net, NODES)
+    const lost = nodes.pop()!
+    const leaving = neighboursOf(lost, nodes)
+    net.isolate(lost)
+    await net.settle(Promise.all(leaving.map((node) => node.close())))
+    const isDown = () => !nodes.some((node) => node.alive && shows(node, lost))
+    await net.until('it is down', DOWN_MS, isDown, 500)
+  })
+})
+
 describe('all nodes answer', () => {
   test.each([
     [

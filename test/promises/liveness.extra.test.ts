@@ -6,8 +6,8 @@ import { drawHealthyStory, drawLargeStory, drawStory } from './story.ts'
 
 const SEEDS = Array.from({ length: effort(60, 4) }, (_, index) => 47 + index)
 
-/** A restart behind a firewall that rejects, a death with writes on a slow link, and handshakes that outlast an overload. */
-const RARE_SEEDS = [33, 268, 294].slice(0, effort(3, 0))
+/** A restart behind a firewall that rejects, a death with writes on a slow link, handshakes that outlast an overload, and a late report before a purge. */
+const RARE_SEEDS = [33, 268, 294, 164].slice(0, effort(4, 0))
 
 test.each([...SEEDS, ...RARE_SEEDS])(
   'the promises of liveness hold in the world of seed %i',

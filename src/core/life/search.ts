@@ -1,6 +1,7 @@
 import { backoff } from '../../base/backoff.ts'
 import { chain, isLarge, to, type Effect, type Step, type Surroundings } from './evidence.ts'
 import { become, withDoubt, type HintKind, type Member, type Search, type SuspicionReason } from './member.ts'
+import { beatsRarely } from './silence.ts'
 
 // The search for a node that is up, but is no neighbour, so that this node cannot probe it.
 //
@@ -122,8 +123,13 @@ const askOthers = (member: Member, search: Search, around: Surroundings): Step =
 
 function endRound(member: Member, search: Search, now: number, around: Surroundings): Step {
   const { heardAt } = member.lastBeat
-  // A node does not answer a hint if it sent a beat within `probeTimeoutMs` before.
-  const hasAnswered = heardAt >= around.hints.lastAt(member.node) - around.limits.probeTimeoutMs
+  const hintAt = around.hints.lastAt(member.node)
+  // A node with frequent heartbeats does not answer a hint if it sent a beat within `probeTimeoutMs` before.
+  const hasAnswered =
+    heardAt >=
+    (beatsRarely(member, around.limits)
+      ? Math.min(hintAt, search.since)
+      : hintAt - around.limits.probeTimeoutMs)
   return chain(hasAnswered ? trust(member) : suspect(member, 'unreachable', now), (judged) =>
     heardAt >= search.since ? to(endSearch(judged)) : pause(judged, search, around),
   )

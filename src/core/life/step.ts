@@ -155,8 +155,11 @@ function passTime(member: Member, now: number, around: Surroundings): Step {
   if (open?.isNamed === false && open.since < open.at && around.load.hasLongDelays)
     return to({ ...member, call: { ...open, since: open.at } })
   // The node may have a longer `downPeriodMs`, or its last beat may be lost. So it is asked for a beat before it goes down.
-  const reportedPauseMs = periodMs * (isWitness(member, around) ? ASK_PAUSE.witness : ASK_PAUSE.other)
-  const hint: Effect = { do: 'hint', kind: 'late', pauseMs: (downAt - ranTo) / 4, reportedPauseMs }
+  const pauseMs = (downAt - ranTo) / 4
+  const part = isWitness(member, around) ? ASK_PAUSE.witness : ASK_PAUSE.other
+  // With a short `permdownPeriodMs`, this node cannot wait for the second answer to a report.
+  const reportedPauseMs = downAt < purgeAt ? part * periodMs : pauseMs
+  const hint: Effect = { do: 'hint', kind: 'late', pauseMs, reportedPauseMs }
   return to(withDoubt(member, { askedAt: ranTo }), hint)
 }
 

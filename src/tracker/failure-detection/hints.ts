@@ -162,13 +162,10 @@ export class Hints {
    * @param delayMs - default: a short random time
    */
   report(node: NodeId, heardAt: number, isNeeded: () => boolean, delayMs = this.#drawDelayMs()): void {
-    this.#sendSoon(
-      node,
-      'silent',
-      () => (isNeeded() ? this.#silence(heardAt) : undefined),
-      delayMs,
-      'report ',
-    )
+    // A node that has missed the hint about the death can still confirm it with a dial.
+    const write = (_: LastHints, { life }: Member): Content | undefined =>
+      isNeeded() ? { ...this.#silence(heardAt), lost: life.is === 'dead' } : undefined
+    this.#sendSoon(node, 'silent', write, delayMs, 'report ')
   }
 
   #silence(heardAt: number): Content {

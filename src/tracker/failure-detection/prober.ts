@@ -271,8 +271,8 @@ export class Prober {
   }
 
   /** Pings a node through one neighbour, which may be the node itself. Resolves with true if it answers. Never rejects. */
-  async pingThrough(via: NodeId, node: NodeId): Promise<boolean> {
-    const [probes, timeoutMs] = [this.#neighbours.get(via)?.probes, this.#timeoutOf(node)]
+  async pingThrough(via: NodeId, node: NodeId, timeoutMs = this.#timeoutOf(node)): Promise<boolean> {
+    const probes = this.#neighbours.get(via)?.probes
     return (
       (await (via === node ? probes?.pingAnew(timeoutMs) : probes?.requestPing(node, timeoutMs))) ?? false
     )

@@ -181,9 +181,9 @@ export class Broadcaster {
     if (this.#stopped) return
     const pauseMs = Math.min(probeTimeoutMs, OF_DOWN_PERIOD.step * downPeriodMs)
     const waitMs = this.#floodedAt + pauseMs - clock.now()
-    if (isCalled && this.#isLarge) {
-      this.#heartbeats.called(clock.now())
-      // Only a beat after the hint tells the neighbours that they need not report.
+    if (this.#isLarge) {
+      if (isCalled) this.#heartbeats.called(clock.now())
+      // No heartbeat follows soon. Only a beat after the hint tells the neighbours that they need not suspect or report this node.
       this.#answer(waitMs > 0 ? waitMs : undefined, 'urgent', false)
     } else if (waitMs <= 0) this.#answer(undefined, 'urgent', isCalled)
   }
