@@ -1,4 +1,5 @@
 import { getEventListeners } from 'node:events'
+import { Presence } from 'phoenix'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { followPresence, shareState, type PresenceView } from '../../src/presence/browser/index.ts'
 
@@ -6,6 +7,7 @@ import { followPresence, shareState, type PresenceView } from '../../src/presenc
 
 let links: Link[] = []
 let window: EventTarget
+let document: EventTarget
 
 /** Stands for the WebSocket of a browser. */
 class Link extends EventTarget {
@@ -43,7 +45,9 @@ class Link extends EventTarget {
 beforeEach(() => {
   links = []
   window = new EventTarget()
+  document = new EventTarget()
   vi.useFakeTimers()
+    .stubGlobal('document', document)
     .stubGlobal('WebSocket', Link)
     .stubGlobal('addEventListener', window.addEventListener.bind(window))
     .stubGlobal('removeEventListener', window.removeEventListener.bind(window))
@@ -197,6 +201,27 @@ test('a diff shares the users and metas that it leaves alone, and changes no ear
   expect(after['bob'].metas[0]).toBe(before['bob'].metas[1])
 })
 
+test.each([Object.prototype, null])(
+  'a room keeps the prototype %j that phoenix gives it, whatever its keys are',
+  async (prototype) => {
+    // It depends on the version of phoenix.
+    const syncState = vi
+      .spyOn(Presence, 'syncState')
+      .mockImplementation((_, state: object) => Object.assign(Object.create(prototype) as object, state))
+    onTestFinished(() => syncState.mockRestore())
+    const { views } = await openPage()
+    tell('a', 'presence_state', users('__proto__'))
+    tell('a', 'presence_diff', { joins: users('constructor'), leaves: users('__proto__') })
+    tell('a', 'presence_diff', { joins: users('__proto__'), leaves: users('toString') })
+    for (const { rooms } of views) expect(Object.getPrototypeOf(rooms['a'])).toBe(prototype)
+    expect(views.map(({ rooms }) => Object.keys(rooms['a']))).toEqual([
+      ['__proto__'],
+      ['constructor'],
+      ['constructor', '__proto__'],
+    ])
+  },
+)
+
 test.each([
   ['presence_state', { rooms: { new: {} }, counts: {} }],
   ['presence_count', { rooms: {}, counts: { new: {} } }],
@@ -230,7 +255,9 @@ test.each(['presence_state', 'presence_count'])(
 )
 
 describe('a page in the back/forward cache', () => {
-  const fire = (type: string) => window.dispatchEvent(new Event(type))
+  const targetOf = (type: string) => (type === 'freeze' ? document : window)
+  const fire = (type: string, persisted = true) =>
+    targetOf(type).dispatchEvent(Object.assign(new Event(type), { persisted }))
   const states = async () => {
     await vi.advanceTimersByTimeAsync(10_000)
     return links.map(({ readyState }) => readyState)
@@ -250,7 +277,21 @@ describe('a page in the back/forward cache', () => {
     }
   })
 
+  test.each(['visibilitychange', 'freeze'])('sends its last messages, and closes at %s', async (last) => {
+    const { socket } = await openPage()
+    for (const type of ['pagehide', last]) targetOf(type).addEventListener(type, () => socket.send(type))
+    for (const type of ['pagehide', last]) fire(type)
+    expect(links).toMatchObject([{ sent: ['pagehide', last], readyState: 3 }])
+  })
+
+  test('differs from one that is unloaded or hidden, which leaves its socket to the browser', async () => {
+    await openPage()
+    for (const type of ['pagehide', 'visibilitychange', 'freeze']) fire(type, false)
+    expect(await states()).toEqual([1])
+  })
+
   test.each([
+    ['pagehide pageshow visibilitychange', [3, 0]],
     ['close pagehide pageshow', [3]],
     ['pagehide close pageshow', [3]],
     ['pagehide reconnect', [3]],
@@ -266,11 +307,12 @@ describe('a page in the back/forward cache', () => {
     }
     expect(await states()).toEqual(expected)
     socket.close()
-    expect(['pagehide', 'pageshow'].flatMap((type) => getEventListeners(window, type))).toEqual([])
+    const types = ['pagehide', 'pageshow', 'visibilitychange', 'freeze']
+    expect(types.flatMap((type) => getEventListeners(targetOf(type), type))).toEqual([])
   })
 })
 
-test('a handshake has 15 s, and twice as long after each time-out, until one succeeds', async () => {
+test('a handshake has 15 s, however many have timed out', async () => {
   const { socket } = await openPage()
   const waits: number[] = []
   async function timeOut() {
@@ -285,7 +327,7 @@ test('a handshake has 15 s, and twice as long after each time-out, until one suc
   await vi.advanceTimersByTimeAsync(10_000)
   links.at(-1)!.close()
   await timeOut()
-  expect(waits).toEqual([15, 30, 60, 120, 240, 240, 15])
+  expect(waits).toEqual([15, 15, 15, 15, 15, 15, 15])
 })
 
 test('a page that is closed during a handshake stays closed', async () => {

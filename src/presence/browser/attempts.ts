@@ -6,15 +6,14 @@ export interface Close {
   readonly reason: string
 }
 
-/** The time for a handshake doubles after each time-out, up to the limit that Chromium has itself. */
+/** Enough for a slow link. A longer time would delay the return after an outage that swallows handshakes. */
 const HANDSHAKE_MS = 15_000
-const MAX_HANDSHAKE_MS = 240_000
 /** What a WebSocket reports for a connection that ended without a close frame. */
 const LOST: Close = { code: 1006, reason: '' }
 
 /**
- * Opens the single connections for partysocket. By itself, partysocket has a fixed time for the handshake, hides why it cannot open
- * a URL, and reports a failed connection as a normal close.
+ * Opens the single connections for partysocket. By itself, partysocket hides why it cannot open a URL, and reports a failed
+ * connection or a handshake that timed out as a normal close.
  */
 export class Attempts {
   /** Why the latest connection has ended. */
@@ -23,7 +22,6 @@ export class Attempts {
   readonly #onTimeout: () => void
   /** Until it has ended. */
   #link: WebSocket | undefined
-  #handshakeMs = HANDSHAKE_MS
   #timer: ReturnType<typeof setTimeout> | undefined
   /** A repeat of it is not reported. */
   #failure: string | undefined
@@ -45,13 +43,9 @@ export class Attempts {
   open(url: string): WebSocket {
     const link = this.#create(url)
     this.#link = link
-    this.#timer = setTimeout(() => {
-      this.#handshakeMs = Math.min(2 * this.#handshakeMs, MAX_HANDSHAKE_MS)
-      this.#onTimeout()
-    }, this.#handshakeMs)
+    this.#timer = setTimeout(() => this.#onTimeout(), HANDSHAKE_MS)
     link.addEventListener('open', () => {
       clearTimeout(this.#timer)
-      this.#handshakeMs = HANDSHAKE_MS
       this.#failure = undefined
     })
     const end = (close?: Close): void => {

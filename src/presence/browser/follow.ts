@@ -92,7 +92,7 @@ export function followPresence<Meta = JsonObject>(
     if (message === undefined) return
     const { topic, event, payload } = message
     // Not merged with the old state: the new server may send other fields for the same metas.
-    if (event === 'presence_state') setRoom(topic, Presence.syncState({}, payload) as PresenceState)
+    if (event === 'presence_state') setRoom(topic, roomOf(payload))
     if (event === 'presence_diff' && view.isLive && Object.hasOwn(view.rooms, topic))
       setRoom(topic, withDiff(view.rooms[topic] as PresenceState, payload))
     if (event === 'presence_count') setCount(topic, payload)
@@ -103,14 +103,22 @@ export function followPresence<Meta = JsonObject>(
   return Object.assign(socket, { forget })
 }
 
+/** The version of phoenix decides whether a room has a prototype. */
+const roomOf = (state: PresenceState): PresenceState =>
+  withDiff(Presence.syncState({}, {}) as PresenceState, { joins: state, leaves: {} })
+
 /** Returns a new room, which shares all users that the diff does not name. */
 function withDiff(room: PresenceState, diff: PresenceDiff): PresenceState {
+  // It has no prototype while it changes, so that `__proto__` and `constructor` are keys like any other.
   const next = Object.create(null) as Record<string, object | undefined>
   // Twice as fast as a spread or `Object.assign`.
   for (const key of Object.keys(room)) next[key] = room[key]
   // `syncDiff` replaces a user who joins, but changes one who leaves in place.
   for (const key of Object.keys(diff.leaves)) if (key in next) next[key] = { ...next[key] }
-  return Presence.syncDiff(next, diff) as PresenceState
+  return Object.setPrototypeOf(
+    Presence.syncDiff(next, diff),
+    Object.getPrototypeOf(room) as object | null,
+  ) as PresenceState
 }
 
 /**

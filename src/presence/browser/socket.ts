@@ -1,11 +1,12 @@
 import ReconnectingWebSocket from 'partysocket/ws'
 import { Attempts, type Address, type Close } from './attempts.ts'
 
+type Listener = (event: { readonly persisted?: boolean }) => void
+type Method = 'addEventListener' | 'removeEventListener'
+type Target = Partial<Record<Method, (type: string, listener: Listener) => void>>
+
 /** What the socket uses of `window`. Node lacks it. */
-const page = globalThis as {
-  addEventListener?(type: string, listener: () => void): void
-  removeEventListener?(type: string, listener: () => void): void
-}
+const page = globalThis as unknown as Target & { readonly document?: Target }
 
 // In the CommonJS build, the default import is the whole module.
 const { default: Socket = ReconnectingWebSocket } = ReconnectingWebSocket as {
@@ -28,6 +29,7 @@ export function connect(address: Address): Connection {
   const pauseMs = 500 + 1_000 * Math.random()
   let mustPause = false
   let isHidden = false
+  let hideTimer: ReturnType<typeof setTimeout> | undefined
 
   const giveUp = (): void => {
     mustPause = true
@@ -54,23 +56,39 @@ export function connect(address: Address): Connection {
     close(code, reason)
   }
 
-  // The browser keeps the socket of a cached page open, and answers its pings. So the user would stay online.
-  const onHide = (): void => {
-    isHidden = true
+  // The page's own listeners may still send. So the socket closes at the first event after `pagehide`, whose listener is added
+  // last. Browsers differ in these events and in their order, and the timer is for one that fires none.
+  const listenAfterHide = (method: Method): void => {
+    page[method]?.('visibilitychange', onCached)
+    page.document?.[method]?.('freeze', onCached)
+    clearTimeout(hideTimer)
+    if (method === 'addEventListener') hideTimer = setTimeout(onCached, 0)
+  }
+  const onCached = (): void => {
+    listenAfterHide('removeEventListener')
     stop()
+  }
+  // The browser keeps the socket of a cached page open, and answers its pings. So the user would stay online.
+  const onHide: Listener = ({ persisted }) => {
+    if (!persisted) return
+    isHidden = true
+    if (socket.readyState === socket.OPEN) listenAfterHide('addEventListener')
+    else stop()
   }
   const onShow = (): void => {
     if (!isHidden) return
     isHidden = false
+    listenAfterHide('removeEventListener')
     socket.reconnect()
   }
-  const listen = (method: 'addEventListener' | 'removeEventListener'): void => {
+  const listen = (method: Method): void => {
     page[method]?.('pagehide', onHide)
     page[method]?.('pageshow', onShow)
   }
   listen('addEventListener')
   socket.close = (code, reason): void => {
     listen('removeEventListener')
+    listenAfterHide('removeEventListener')
     isHidden = false
     stop(code, reason)
   }
