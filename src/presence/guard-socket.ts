@@ -58,7 +58,10 @@ export function guardSocket(
   const ping = (): void => {
     if (socket.readyState !== OPEN) return
     sincePing = 0
-    socket.ping(`${PING_PREFIX}${++pings}`)
+    pings++
+    // The program's own listeners see each pong. So a ping has data only when the answer needs it.
+    if (load.hasUnconfirmed) socket.ping(`${PING_PREFIX}${pings}`)
+    else socket.ping()
   }
   const send = (text: string): void => {
     const bytes = Buffer.byteLength(text)

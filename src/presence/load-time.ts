@@ -26,6 +26,10 @@ export class LoadTime {
     this.#bytesPerPeriod = (SLOW_BYTES * Math.min(periodMs, SLOW_MS)) / SLOW_MS
   }
 
+  get hasUnconfirmed(): boolean {
+    return this.#unconfirmed.length > 0
+  }
+
   get extraPeriods(): number {
     return this.#unconfirmed.reduce((most, { periods }) => Math.max(most, periods), 0)
   }

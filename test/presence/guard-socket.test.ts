@@ -87,6 +87,23 @@ test('the time for a long message ends when a ping after it is answered, however
   expect(lifetime()).toBe(2)
 })
 
+test('a ping has data only while a long message is unconfirmed', () => {
+  const { socket, send, wait, answer } = guarded()
+  wait()
+  answer()
+  for (const kib of [64, 1_024]) send(message(kib))
+  wait()
+  answer()
+  wait()
+  expect(socket.ping.mock.calls.map(([data]) => data !== undefined)).toEqual([
+    false,
+    false,
+    true,
+    true,
+    false,
+  ])
+})
+
 test('each long message keeps its time until its own ping is answered', () => {
   const { send, answer, lifetime } = guarded()
   for (const kib of [2_048, 1_024, 512]) send(message(kib))
