@@ -128,7 +128,7 @@ test('without a listener, a failure is a warning of the process', () =>
 describe('a rejected row', () => {
   const guests = ({ key }: Row) => (key.startsWith('guest') ? '23503' : undefined)
 
-  test('is not tried again while its user is online, but at the leave and at the next visit', () =>
+  test('is tried again by each comparison, at the leave and at the next visit, and reported once a visit', () =>
     simulate({ seed: 1 }, async (net) => {
       const { pool, presence, rows, problems, enter } = await setUp(net)
       pool.rejects = guests
@@ -138,7 +138,8 @@ describe('a rejected row', () => {
       const [report] = presence.listeners('status') as ((status: Row) => void)[]
       report({ topic: 'room', key: 'guest1', online: true, at: 1, since: 1 })
       await net.run(180_000)
-      expect([pool.attempts, [...rows.keys()][0]]).toEqual([9, 'ada'])
+      // Three comparisons, each with three statements of its own. Then the batch, the search that fails here, and the two halves.
+      expect([pool.attempts, [...rows.keys()][0]]).toEqual([3 * (3 + 4), 'ada'])
       tabs[0].close()
       await net.run(5_000)
       expect(problems).toEqual([
@@ -156,6 +157,49 @@ describe('a rejected row', () => {
       expect(rows.get('guest2')).toMatchObject({ online: true })
     }))
 
+  test('is saved with its true time by the first comparison after the table is mended', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { pool, presence, rows, problems, enter } = await setUp(net)
+      const times = new Map<string, number>()
+      presence.on('status', ({ key, since }) => times.set(key, since))
+      rows.set('guest stuck', { topic: 'room', key: 'guest stuck', online: true, at: 1, since: 1 })
+      const early = enter('guest early')
+      await net.run(5_000)
+      pool.rejects = guests
+      const [brief] = ['guest brief', 'guest staying'].map((key) => enter(key))
+      await net.run(5_000)
+      for (const tab of [early, brief]) tab.close()
+      await net.run(60_000)
+      problems.length = 0
+      await net.run(120_000)
+      pool.rejects = () => undefined
+      await net.run(60_000)
+      for (const [key, since] of times)
+        expect(rows.get(key)).toMatchObject({
+          online: key === 'guest staying',
+          since: new Date(since).toJSON(),
+        })
+      expect([times.size, rows.get('guest stuck')!.online, problems]).toEqual([3, false, []])
+    }))
+
+  test.each([
+    [1_001, 1, 1_000],
+    [1, 58, 1],
+    [1, 61, 0],
+  ])('of %i users who left %i minutes before the mend, %i are saved', (count, minutes, saved) =>
+    simulate({ seed: 1 }, async (net) => {
+      const { pool, rows, enter } = await setUp(net)
+      pool.rejects = guests
+      const tabs = Array.from({ length: count }, (_, index) => enter(`guest${index}`))
+      await net.run(5_000)
+      for (const tab of tabs) tab.close()
+      await net.run(minutes * 60_000)
+      pool.rejects = () => undefined
+      await net.run(60_000)
+      expect(rows.size).toBe(saved)
+    }),
+  )
+
   test('is reported with the others of the same reason, also across topics', () =>
     simulate({ seed: 1 }, async (net) => {
       const { pool, presence, enter } = await setUp(net)
@@ -171,14 +215,14 @@ describe('a rejected row', () => {
       ])
     }))
 
-  test('that would set a user offline is tried by one comparison, and holds up no later visit', () =>
+  test('that would set a user offline is tried once by each comparison, and holds up no later visit', () =>
     simulate({ seed: 1 }, async (net) => {
       const { pool, rows, problems, enter } = await setUp(net)
       const stuck = { topic: 'room', key: 'guest', online: true, at: 1, since: 1 }
       rows.set('guest', stuck)
       pool.rejects = vi.fn(guests)
       await net.run(190_000)
-      expect(vi.mocked(pool.rejects).mock.calls.filter(([{ key }]) => key === 'guest')).toHaveLength(1)
+      expect(vi.mocked(pool.rejects).mock.calls.filter(([{ key }]) => key === 'guest')).toHaveLength(3)
       expect(problems).toHaveLength(1)
       pool.rejects = () => undefined
       enter('guest')

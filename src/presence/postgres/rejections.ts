@@ -4,13 +4,17 @@ import { idOf } from '../notes.ts'
 import type { Presence } from '../presence.ts'
 import { codeOf, type Row } from './table.ts'
 
-/**
- * The rows that the table has rejected, so that they are neither tried nor reported again. It holds one row for each such user who
- * is online, in the cluster or in the table.
- */
+/** No comparison can find out that a user without a row was here. So rejected leaves are kept, but only so many and so long. */
+const MAX_LEAVES = 1_000
+const LEAVE_MS = 3_600_000
+
+/** The rows that the table has rejected, so that only comparisons try them again, and report nothing new. */
 export class Rejections {
   readonly #presence: Presence
+  /** One for each such user who is online, in the cluster or in the table. */
   readonly #rows = new Map<string, Row>()
+  /** The events of users who have left, oldest first. */
+  readonly #leaves = new Map<string, Row>()
   /** By the code of PostgreSQL. */
   readonly #unreported = new Map<string, { readonly error: RollcallError; readonly rows: Row[] }>()
 
@@ -24,6 +28,8 @@ export class Rejections {
   }
 
   add(row: Row, error: RollcallError): void {
+    if (this.#leaves.get(idOf(row)) === row) return
+    this.#leaves.delete(idOf(row))
     const isKnown = this.#rows.has(idOf(row))
     this.#rows.set(idOf(row), row)
     if (isKnown) return
@@ -34,20 +40,40 @@ export class Rejections {
 
   delete(row: Row): void {
     this.#rows.delete(idOf(row))
+    this.#leaves.delete(idOf(row))
   }
 
-  keepOnly(rows: readonly Row[]): void {
-    const kept = rows.filter((row) => this.has(row))
-    this.#rows.clear()
-    for (const row of kept) this.#rows.set(idOf(row), row)
+  /** Takes a leave that was just tried, and keeps it if it was rejected. The next visit is reported again. */
+  endVisit(leave: Row): void {
+    if (!this.#rows.delete(idOf(leave))) return
+    this.#leaves.set(idOf(leave), leave)
+    if (this.#leaves.size > MAX_LEAVES) this.#leaves.delete(this.#leaves.keys().next().value as string)
   }
 
-  /** Forgets the users who are not online in the cluster. */
+  /** Returns the leaves to try again. Forgets the old ones, and those whose users are back. */
+  dueLeaves(): Row[] {
+    const oldest = this.#presence.clock.wallNow() - LEAVE_MS
+    const isOnline = this.#onlineTest()
+    for (const [id, leave] of this.#leaves) if (leave.at < oldest || isOnline(leave)) this.#leaves.delete(id)
+    return [...this.#leaves.values()]
+  }
+
+  /**
+   * Forgets the rows that need no correction. Returns the corrections with the `since` of their first attempt, and without those
+   * that a kept leave will make.
+   */
+  merge(corrections: readonly Row[]): Row[] {
+    const rows = corrections
+      .filter((row) => row.online || !this.#leaves.has(idOf(row)))
+      .map((row) => (this.has(row) ? { ...row, since: (this.#rows.get(idOf(row)) as Row).since } : row))
+    this.#keepOnly(rows)
+    return rows
+  }
+
+  /** Forgets the rows of users who are not online in the cluster. */
   forgetAbsent(): void {
-    const joins = [...this.#rows.values()].filter(({ online }) => online)
-    const topics = new Set(joins.map(({ topic }) => topic))
-    const keys = new Map([...topics].map((topic) => [topic, new Set(this.#presence.online(topic))]))
-    this.keepOnly(joins.filter(({ topic, key }) => keys.get(topic)?.has(key)))
+    const isOnline = this.#onlineTest()
+    this.#keepOnly([...this.#rows.values()].filter((row) => row.online && isOnline(row)))
   }
 
   /** Reports the new rows, with one problem for each reason. */
@@ -62,5 +88,21 @@ export class Rejections {
       )
     }
     this.#unreported.clear()
+  }
+
+  #keepOnly(rows: readonly Row[]): void {
+    const kept = rows.filter((row) => this.has(row))
+    this.#rows.clear()
+    for (const row of kept) this.#rows.set(idOf(row), row)
+  }
+
+  /** Reads each topic once. */
+  #onlineTest(): (row: Row) => boolean {
+    const keys = new Map<string, Set<string>>()
+    return ({ topic, key }) => {
+      const online = keys.get(topic) ?? new Set(this.#presence.online(topic))
+      keys.set(topic, online)
+      return online.has(key)
+    }
   }
 }

@@ -102,7 +102,7 @@ export class Writer {
         batch.filter((row) => !row.online || !this.#rejections.has(row)),
         false,
       )
-      for (const row of batch) if (!row.online) this.#rejections.delete(row)
+      for (const row of batch) if (!row.online) this.#rejections.endVisit(row)
     } catch (error) {
       for (const row of batch) if (!this.#unsaved.has(idOf(row))) this.#unsaved.set(idOf(row), row)
       throw error
@@ -115,11 +115,12 @@ export class Writer {
     if (!isAuthoritative()) return
     // The saved time will claim that every online row was true. So the leaves that are still waiting must be saved first.
     for (let left = this.#unsaved.size; left > 0; left -= BATCH_SIZE) await this.#saveBatch()
+    // Not as corrections, because another server may have saved a later visit.
+    await this.#save(this.#rejections.dueLeaves(), false)
     const comparedAt = await this.#table.comparedAt()
     const rows = await this.#table.online()
     const at = this.#clock.wallNow()
-    const wrong = correctionsOf(rows, this.#presence, this.#isWanted, comparedAt, at)
-    this.#rejections.keepOnly(wrong)
+    const wrong = this.#rejections.merge(correctionsOf(rows, this.#presence, this.#isWanted, comparedAt, at))
     const missing = wrong.filter(({ online }) => online)
     // If the table changes a key, its user seems to be missing and its row seems to be left over. Saving the user reveals the row.
     const written = await this.#correct(missing)
@@ -129,7 +130,7 @@ export class Writer {
 
   /** Returns the ids that the table has written. */
   async #correct(rows: readonly Row[]): Promise<Set<string>> {
-    const due = rows.filter((row) => !this.#unsaved.has(idOf(row)) && !this.#rejections.has(row))
+    const due = rows.filter((row) => !this.#unsaved.has(idOf(row)))
     const written = new Set<string>()
     while (due.length > 0 && this.#presence.authoritative)
       for (const id of await this.#save(due.splice(-BATCH_SIZE), true)) written.add(id)
@@ -151,7 +152,7 @@ export class Writer {
   }
 
   /**
-   * Returns the ids that the table has written. Drops the rows that it rejects. If they cannot be found with one statement, this
+   * Returns the ids that the table has written. Sets aside the rows that it rejects. If they cannot be found with one statement, this
    * halves the batch until they are alone.
    */
   async #save(rows: readonly Row[], isCorrection: boolean, maySearch = true): Promise<string[]> {

@@ -157,22 +157,24 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
       `CREATE TABLE users (id text PRIMARY KEY); INSERT INTO users VALUES ('1'), ('2'), (repeat('0', 32));
       ALTER TABLE last_seen ADD FOREIGN KEY (key) REFERENCES users INITIALLY DEFERRED`,
     ],
-  ])('guests whom %s rejects cost a few connections and one problem', async (_, change) => {
+  ])('guests whom %s rejects cost two connections a batch, and one problem', async (_, change) => {
     const { pool, presence, record, enter, sql, states, problems, statements } = await setUp()
     await sql(change)
     let connections = 0
     pool.on('connect', () => connections++)
-    const saved = record(OFTEN)
+    record(OFTEN)
     const tab = enter('1', ...usersOf(500), '2')
-    await expect.poll(() => sql("SELECT FROM last_seen WHERE topic = 'rollcall/last-seen'")).toHaveLength(1)
-    expect([await states(), connections]).toEqual([['1 true', '2 true'], 3])
-    const count = statements.length
-    await expect.poll(() => statements.length).toBeGreaterThan(count + 5)
-    expect(connections).toBe(3)
+    const comparisons = () =>
+      statements.filter((call) => JSON.stringify(call).includes('WHERE online')).length
+    await expect.poll(states).toEqual(['1 true', '2 true'])
+    const count = comparisons()
+    await expect.poll(comparisons).toBeGreaterThan(count + 2)
+    expect(connections).toBeLessThanOrEqual(3 + 2 * comparisons())
     tab.close()
     await nextStatus(presence)
-    await saved()
-    expect([await states(), connections]).toEqual([['1 false', '2 false'], 5])
+    await expect.poll(states).toEqual(['1 false', '2 false'])
+    // A comparison tries the leaves before it reads the table, so one more may have begun.
+    expect(connections).toBeLessThanOrEqual(5 + 2 * (comparisons() + 1))
     expect(problems).toEqual([
       expect.stringMatching(/^ROLLCALL_LAST_SEEN_LOST room: the row of "u0" in "room" and 499 more/),
     ])
