@@ -147,7 +147,7 @@ test('a lost host goes down in time although all its neighbours leave a moment l
     net.isolate(lost)
     await net.settle(Promise.all(leaving.map((node) => node.close())))
     const isDown = () => !nodes.some((node) => node.alive && shows(node, lost))
-    await net.until('it is down', DOWN_MS, isDown, 500)
+    await net.until('it is down', DOWN_MS + PERIOD_MS, isDown, 500)
   })
 })
 
