@@ -161,12 +161,7 @@ export class GlobalFetch {
         const response = await passOn(passed, send, sent)
         hasAnswered = true
         // A guard that makes a dry run, or a wrapper that collects pages, answers with another response.
-        if (
-          passed.otherQuery !== undefined &&
-          passed.otherQuery.response === response &&
-          passed.otherQuery.replaced.length > 0
-        )
-          wrapper.parameters ??= passed.otherQuery.replaced
+        if (passed.otherQuery?.response === response) noteReplaced(wrapper, passed.otherQuery.replaced)
         return response
       } catch (error) {
         passed.hasFailed = true
@@ -182,8 +177,16 @@ export class GlobalFetch {
   }
 }
 
+/** A request id is new in each call. A wrapper that sets the same value again only corrects it, as with a limit or a tenant. */
+function noteReplaced(wrapper: Wrapper, replaced: ReadonlyMap<string, string>): void {
+  const before = wrapper.lastReplaced
+  const fresh = [...replaced].filter(([name, value]) => (before?.get(name) ?? value) !== value)
+  wrapper.lastReplaced = replaced
+  if (fresh.length > 0) wrapper.parameters ??= fresh.map(([name]) => name)
+}
+
 /**
- * Whether the call has passed the wrapper already. A wrapper around the client that sets a request id gets the first call back
+ * Whether the call has passed the wrapper already. A wrapper around the client that sets a request id gets the first calls back
  * with that id, and replaces it. Later calls from it have that parameter too. A call without it must still pass the wrapper.
  */
 function comesFrom({ parameters, sendsByItself }: Wrapper, call: FetchCall): boolean {

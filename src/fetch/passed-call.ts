@@ -12,6 +12,8 @@ export interface Wrapper {
   sendsByItself?: boolean
   /** The parameters that it seems to set before it calls the client, such as a request id. */
   parameters?: readonly string[]
+  /** The values that it set in the last call that came back with another query. */
+  lastReplaced?: ReadonlyMap<string, string>
 }
 
 export interface Passed extends FetchCall {
@@ -23,7 +25,7 @@ export interface Passed extends FetchCall {
   /** The URL with which it first came back. */
   returnedAs?: string
   /** The last answer to a call that came back with another query, and the parameters that had new values. */
-  otherQuery?: { readonly response: Response; readonly replaced: readonly string[] }
+  otherQuery?: { readonly response: Response; readonly replaced: ReadonlyMap<string, string> }
   /** The wrapper has sent it, or another call, to a dispatcher. */
   isSent?: boolean
   /** The wrapper has answered or failed. A timer or a connection that it has started keeps its async context for ever. */

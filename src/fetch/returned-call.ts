@@ -69,12 +69,11 @@ const withoutValues = (query: string): string => query.replaceAll(/=[^&]*/g, '')
 
 export const parametersOf = (call: FetchCall): URLSearchParams => new URLSearchParams(queryOf(call))
 
-/** The names of the parameters of `passed` that have other values in `received`. */
-export function replacedParameters(passed: FetchCall, received: FetchCall): string[] {
+/** The parameters of `passed` that have other values in `received`, with those values. */
+export function replacedParameters(passed: FetchCall, received: FetchCall): Map<string, string> {
   const [before, after] = [parametersOf(passed), parametersOf(received)]
-  return [...before.keys()].filter(
-    (name) => after.has(name) && String(before.getAll(name)) !== String(after.getAll(name)),
-  )
+  const values = [...before.keys()].map((name) => [name, String(after.getAll(name))] as const)
+  return new Map(values.filter(([name, value]) => after.has(name) && value !== String(before.getAll(name))))
 }
 
 /** Whether the call is for the service of the dispatcher that it has. */

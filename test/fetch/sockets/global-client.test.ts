@@ -205,10 +205,10 @@ test('a call keeps its options if its client has found another client as the glo
   expect(await answerOf(later('service://Web'))).toBe('ROLLCALL_CALL_NOVERSION')
 })
 
-test.each([0, 1])('after one answer, a burst passes a queue with a nonce (URL %i)', async (at) => {
+test.each([0, 1])('after two answers, a burst passes a queue with a nonce (URL %i)', async (at) => {
   const { client, urls } = await clientOfWeb()
   replaceFetch(WRAPPERS.queue(WRAPPERS.nonce(client)))
-  await answerOf(fetch(urls[at]!))
+  for (const _ of [1, 2]) await answerOf(fetch(urls[at]!))
   const burst = Array.from({ length: 8 }, () => answerOf(fetch(urls[at]!)))
   expect(await Promise.all(burst)).toEqual(Array(8).fill('real'))
 })
@@ -268,7 +268,22 @@ test('what a client has learnt about one wrapper does not apply to the next', as
   const passes = wrappers.map(() => 0)
   for (const [at, wrapper] of wrappers.entries()) {
     replaceFetch(wrapper === real ? real : (input, init) => (passes[at]!++, wrapper(input, init)))
-    for (const _ of [1, 2]) await answerOf(client(`${urls[0]}?nonce=1`))
+    for (const _ of [1, 2, 3]) await answerOf(client(`${urls[0]}?nonce=1`))
   }
-  expect(passes).toEqual([1, 2, 1, 0])
+  expect(passes).toEqual([2, 3, 2, 0])
 })
+
+test.each([0, 1])(
+  'a wrapper that corrects a value through the client keeps getting all calls (URL %i)',
+  async (at) => {
+    const { client, urls, requests } = await clientOfWeb()
+    replaceFetch(async (url, init) =>
+      init?.method === 'DELETE'
+        ? new Response('refused')
+        : client((url as string).replace(/limit=\d+/, 'limit=100'), init),
+    )
+    for (const limit of [500, 600, 700]) await answerOf(client(`${urls[at]}?limit=${limit}`))
+    expect(await answerOf(client(`${urls[at]}?limit=5`, { method: 'DELETE' }))).toBe('refused')
+    expect(requests.map(({ url }) => url)).toEqual(Array(3).fill('/a?limit=100'))
+  },
+)
