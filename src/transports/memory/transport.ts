@@ -23,6 +23,8 @@ import { Forwarders } from './forwarders.ts'
 import type { DialOutcome, Listener, MemoryNetwork } from './network.ts'
 
 const SCHEME = '/memory/'
+/** The longest one on a link without faults. */
+const ROUND_TRIP_MS = 10
 
 export interface MemoryTransportOptions {
   /** The node id. Use the id of a stopped transport to restart that node. Default: a new id. */
@@ -233,7 +235,10 @@ export class MemoryTransport implements Transport {
   /** @internal */
   async dialAgain(peer: NodeId): Promise<boolean> {
     const outcome = await this.#dial(peer, peer)
-    return outcome === 'met' || outcome === 'connected'
+    if (outcome !== 'met' && outcome !== 'connected') return false
+    // The real transport needs one more round trip. In that time, an answer on the first connection can still arrive.
+    await new Promise<void>((resolve) => void this.#clock.setTimer(resolve, ROUND_TRIP_MS))
+    return true
   }
 
   dials(): readonly DialState[] {

@@ -1,5 +1,4 @@
 import { newMember, type Member } from '../../../src/core/life/member.ts'
-import type { Membership } from '../../../src/core/membership.ts'
 import { SeededRandom } from '../../../src/testing/random.ts'
 import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import { resolveTrackerOptions } from '../../../src/tracker/options.ts'
@@ -46,7 +45,7 @@ export function largeCluster(size: number, neighbours: readonly string[] = []) {
     counts,
     load,
     options,
-    membership: membership as Membership,
+    membership: membership as never,
   }
 }
 

@@ -64,7 +64,7 @@ describe('a node', () => {
       'whose seed has 16 neighbours',
       5,
       40,
-      (state) => (state.list = { tags: Array(16).fill(1), more: false }),
+      (state) => (state.list = { tags: Array<number>(16).fill(1), more: false }),
     ],
   ])('%s keeps its seed', async (_, neighbours, size, change) => {
     const { state, tick, calls } = setUp(neighbours, size)
@@ -75,7 +75,7 @@ describe('a node', () => {
 
   test('that was refused asks again after downPeriodMs', async () => {
     const { state, tick, calls, hangUps } = setUp()
-    Object.assign(state, { agrees: false, list: { tags: Array(17).fill(1), more: false } })
+    Object.assign(state, { agrees: false, list: { tags: Array<number>(17).fill(1), more: false } })
     await tick()
     await tick(DOWN_MS - 1)
     expect(calls).toEqual(['ask n0'])
