@@ -42,7 +42,7 @@ function mesh(
   const timeouts: number[] = []
   const failures: string[] = []
   const sizes: string[] = []
-  const load = { ...NO_LOAD }
+  const load = { ...NO_LOAD, stretchFor: (): number => load.stretch }
   let isMember = false
   let dialling = 0
   let maxDialling = 0
