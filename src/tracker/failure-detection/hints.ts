@@ -146,10 +146,11 @@ export class Hints {
     const linkHeardAt = this.#now - (silenceOf(node) ?? Infinity)
     this.#sendSoon(node, 'silent', ({ at, rollCallAt, silentSince }, { lastBeat }) => {
       if (lastBeat.heardAt > answeredAt) return undefined
+      if (!rollCall.isRoutine && this.reportersOf(node).length > 0) return undefined
       // Where beats are rare, only a neighbour knows when the silence began.
       if (areBeatsRare && linkHeardAt === -Infinity) return at > since ? undefined : { rollCall: false }
       const heardAt = areBeatsRare ? linkHeardAt : lastBeat.heardAt
-      if (!rollCall.isRoutine) return this.reportersOf(node).length > 0 ? undefined : this.#silence(heardAt)
+      if (!rollCall.isRoutine) return this.#silence(heardAt)
       // The others count the silence from a time that is too early.
       const isCorrection = areBeatsRare && heardAt > silentSince + this.#options.probePeriodMs
       return rollCallAt > since && !isCorrection ? undefined : { ...this.#silence(heardAt), rollCall: true }

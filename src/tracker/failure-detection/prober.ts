@@ -56,6 +56,8 @@ interface Neighbour {
   failingSince: number
   /** It did not answer another node, and was not heard since then. */
   isHinted: boolean
+  /** The neighbour that has last reached it for this node. In a large cluster, most others have no connection to it. */
+  reachedBy?: NodeId
   /** Undefined while a probe runs. */
   timer: Timer | undefined
   /** If the neighbour is heard after this time, its timer would wake the process only to be set again. */
@@ -256,15 +258,17 @@ export class Prober {
   /** Asks some neighbours to ping a node. Resolves with true if one of them reaches it. Never rejects. */
   async pingIndirectly(node: NodeId): Promise<boolean> {
     const candidates = [...this.#neighbours].filter(([peer, { failures }]) => peer !== node && failures === 0)
-    const chosen: ProbeChannel[] = []
-    while (chosen.length < INDIRECT_PINGS && candidates.length > 0) {
-      const [next] = candidates.splice(Math.floor(this.#options.random.next() * candidates.length), 1)
-      if (next !== undefined) chosen.push(next[1].probes)
-    }
+    const sought = this.#neighbours.get(node)
+    const known = candidates.findIndex(([peer]) => peer === sought?.reachedBy)
+    const chosen = known < 0 ? [] : candidates.splice(known, 1)
+    while (chosen.length < INDIRECT_PINGS && candidates.length > 0)
+      chosen.push(...candidates.splice(Math.floor(this.#options.random.next() * candidates.length), 1))
     return new Promise((resolve) => {
       // The first positive answer is enough, so the others are not awaited.
-      const requests = chosen.map(async (probes) => {
-        if (await probes.requestPing(node, this.#timeoutOf(node))) resolve(true)
+      const requests = chosen.map(async ([peer, { probes }]) => {
+        if (!(await probes.requestPing(node, this.#timeoutOf(node)))) return
+        if (sought !== undefined) sought.reachedBy = peer
+        resolve(true)
       })
       void Promise.all(requests).then(() => resolve(false))
     })

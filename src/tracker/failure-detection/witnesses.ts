@@ -18,6 +18,8 @@ import type { RollCall } from './roll-call.ts'
 const ANSWER_FIRST = 1 / 20
 /** Load lengthens the wait for their reports by at most this factor. */
 const MAX_PATIENCE = 4
+/** A node that waits for the reports about so many of its neighbours is probably on the small side of a split. */
+const MANY_WAITS = 4
 
 export interface WitnessPorts {
   readonly load: MeasuredLoad
@@ -48,6 +50,7 @@ export class Witnesses {
   readonly #delays: Delays
   /** When another node has last reported any node. */
   #reportedAt = -Infinity
+  #waits = 0
 
   constructor(options: ResolvedTrackerOptions, membership: Membership, ports: WitnessPorts) {
     this.#options = options
@@ -155,10 +158,13 @@ export class Witnesses {
   async #awaitReports(peer: NodeId, isLeftToOthers: boolean): Promise<void> {
     const periodMs = Math.max(this.#options.downPeriodMs, this.#membership.get(peer)?.downPeriodMs ?? 0)
     const stepMs = OF_DOWN_PERIOD.step * periodMs
-    // The reports of several failures wait behind each other.
-    const isBusy = (): boolean => this.#ports.load.hasLongDelays || this.#now - this.#reportedAt < stepMs / 2
+    // The reports of several failures wait behind each other. After a split, the missing ones never come.
+    const isBusy = (): boolean =>
+      this.#ports.load.hasLongDelays || (this.#now - this.#reportedAt < stepMs / 2 && this.#waits < MANY_WAITS)
+    this.#waits++
     for (let steps = 0; steps === 0 || (steps < MAX_PATIENCE && isBusy()); steps++)
       await this.#delays.wait(stepMs)
+    this.#waits--
     if (isLeftToOthers && !this.#ports.isStranded()) await this.#delays.wait(2 * stepMs)
   }
 

@@ -323,7 +323,7 @@ export class Broadcaster {
     // An introduction takes every path, and so does a single write while many nodes start. Their later syncs find what is still missing.
     const isJoining = this.#isNew || this.#load.areManyStarting
     this.#isNew = false
-    if (!isJoining || this.#heartbeats.rarity <= 2 || this.#floodedAt < now) return
+    if (!isJoining || !this.#heartbeats.isSparing || this.#floodedAt < now) return
     this.#heartbeats.rest(now)
     const neighbours = this.#options.transport.neighbours()
     if (neighbours.length < ENOUGH_NEIGHBOURS) this.#carriers = neighbours

@@ -6,10 +6,10 @@ import { heartbeatPeriods, type ResolvedTrackerOptions } from '../options.ts'
 /** Most periods between a beat with writes and the first heartbeat, which shows others that they missed the beat. */
 const MAX_FIRST_PERIODS = 4
 /**
- * Nodes that started together would keep sending their heartbeats together, so above 32 nodes each shortens its pauses at random while they
- * grow. Fewer heartbeats cost less together, because gossipsub announces them in one message.
+ * Above this rarity, which is that of 32 nodes, there are fewer early heartbeats. Each node also shortens its pauses at random while they
+ * grow, or nodes that started together would keep sending together. Below it, that is cheaper: gossipsub announces them in one message.
  */
-const SPREAD_FROM_RARITY = 4
+const SPARING_RARITY = 4
 
 /**
  * Says when the next heartbeat is due. The first one comes a period after a write, and the next after 2, 4, … periods, up to
@@ -45,6 +45,10 @@ export class Heartbeats {
     return this.maxPeriods / heartbeatPeriods(this.#options)
   }
 
+  get isSparing(): boolean {
+    return this.rarity > SPARING_RARITY
+  }
+
   get isCalled(): boolean {
     return this.#owedAfter !== undefined
   }
@@ -62,7 +66,7 @@ export class Heartbeats {
     // An answer leaves the times of the other heartbeats as they are.
     const answerMs = OF_DOWN_PERIOD.grace * downPeriodMs - broadcastPeriodMs / 2
     if (now < this.#dueAt) return this.isCalled && now >= this.#sentAt + answerMs
-    this.#plan(now, Math.max(2, this.rarity) * Math.max(this.#periods, this.#minPeriods))
+    this.#plan(now, (this.isSparing ? this.rarity : 2) * Math.max(this.#periods, this.#minPeriods))
     return true
   }
 
@@ -94,7 +98,7 @@ export class Heartbeats {
     const { broadcastPeriodMs, random } = this.#options
     const before = this.#periods
     this.#periods = Math.min(periods, this.maxPeriods)
-    const part = this.rarity > SPREAD_FROM_RARITY && this.#periods > before ? (1 + random.next()) / 2 : 1
+    const part = this.isSparing && this.#periods > before ? (1 + random.next()) / 2 : 1
     // Due half a period early. A tick may come slightly too soon, and must still send the heartbeat.
     this.#dueAt = now + (part * this.#periods - 0.5) * broadcastPeriodMs
   }
