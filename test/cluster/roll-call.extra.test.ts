@@ -3,11 +3,13 @@ import { cluster, SimulatedNetwork } from '../../src/testing/index.ts'
 import type { SimNode } from '../../src/testing/index.ts'
 import { encodeHint } from '../../src/wire/gossip.ts'
 import { effort } from '../support/effort.ts'
+import { callsIn, tapGossip } from './large.ts'
 import { onSeeds, service } from './scenario.ts'
 import { beatOf, heartbeatOf, observer } from './scripted.ts'
 
 /** Enough nodes that an idle one beats only every 45 to 60 s. Without a roll call, a silent one would stay up twice as long. */
 const NODES = effort(32, 24)
+const HEARTBEAT_MS = (NODES / 8) * 15_000
 const DOWN_MS = 30_000
 /** Time for a hint, and for the answers to it. */
 const CALL_MS = 15_000
@@ -54,12 +56,19 @@ describe('in a large cluster with rare heartbeats', () => {
   test('a node that hangs only briefly causes no roll call', async () => {
     await onSeeds(3, LARGE, async (net) => {
       const nodes = await idleCluster(net)
-      const before = beatsOf(nodes)
+      const countBeats = async (): Promise<number> => {
+        const before = beatsOf(nodes)
+        await net.run(ANSWERS_MS + 2_000)
+        return beatsOf(nodes) - before
+      }
+      // Heartbeats come in bunches. So the same part of the next interval is compared.
+      const usual = await countBeats()
+      await net.run(HEARTBEAT_MS - ANSWERS_MS - 2_000)
+      const published = tapGossip(nodes)
       // Its neighbours notice it, but it is not suspected yet.
       nodes[0]!.stall(2_000)
-      await net.run(ANSWERS_MS + 2_000)
-      // The node itself sends a beat, and some others send their usual heartbeats.
-      expect(beatsOf(nodes) - before).toBeLessThan(NODES / 2)
+      expect((await countBeats()) - usual).toBeLessThan(NODES / 8)
+      expect(callsIn(published)).toEqual([])
     })
   })
 
