@@ -148,14 +148,20 @@ export class Checker {
 
   /**
    * The exception of P2 for firewalls. An observer learns of one from a refused dial to a neighbour. So it cannot know of it if the
-   * node has just started, or if a cut link has made that dial time out.
+   * node has just started, or if a cut link has made that dial time out. Nor does it know of it if the two were never neighbours. Then
+   * the node must be out of reach, and another node must have announced its address.
    */
   #looksKilled(observer: Life, other: Life, at: number): boolean {
     const { story } = this.#truth
     if (story.wall !== 'rejects' || route(story, observer.host, addressOf(story, other.host)) !== undefined)
       return false
     const span = observer.lastRun(observer.periods.downPeriodMs, at)
-    return other.bornAt > span.from || this.#truth.wasCut(observer, other, span)
+    if (other.bornAt > span.from || this.#truth.wasCut(observer, other, span)) return true
+    return (
+      observer.neighbours.every(({ names }) => !names.includes(other.name)) &&
+      [...this.#truth.lives.values()].some(({ host, id }) => host === other.host && id !== other.id) &&
+      !this.#reached(observer, other, at)
+    )
   }
 
   /** The exception of P2: the node cannot answer a search, and a dial to its address reaches another node. */

@@ -120,6 +120,9 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
       own.clock.spend = (cpuMs) => {
         busyUntil = Math.max(busyUntil, clock.now()) + cpuMs / shareOf(host)
         drainedAt = Math.max(drainedAt, busyUntil)
+        for (const fault of faults)
+          if (fault.share !== undefined && fault.side.includes(host))
+            (fault.busyUntil ??= new Map()).set(host, busyUntil)
         spend(cpuMs)
       }
       const learn = transport.learn.bind(transport)

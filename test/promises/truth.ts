@@ -15,6 +15,8 @@ export interface LinkFault extends Span {
   readonly delayMs?: number
   readonly share?: number
   readonly bytesPerSecond?: number
+  /** When each slow host has done the work that it began during the fault. Until then it runs nothing else. */
+  busyUntil?: Map<number, number>
 }
 
 export const LOSS = 0.02
@@ -114,8 +116,11 @@ export class Truth {
   }
 
   #faultsMs(a: Life, b: Life, span: Span): number {
+    const isBusy = ({ from, busyUntil }: LinkFault) =>
+      [a, b].some(({ host }) => overlap({ from, to: busyUntil?.get(host) ?? from }, span) > 0)
     return this.linkFaults
-      .filter((fault) => crosses(fault, a.host, b.host) && overlap(withAftermath(fault), span) > 0)
+      .filter((fault) => crosses(fault, a.host, b.host))
+      .filter((fault) => overlap(withAftermath(fault), span) > 0 || isBusy(fault))
       .reduce(
         (ms, { kind, delayMs }) => ms + (delayMs ?? (kind === 'loss' ? LOSS_DELAY_MS : Infinity)),
         LINK_MS,
@@ -181,7 +186,8 @@ export class Truth {
   /** The end of the last overload that has begun at `at`. Until then, it may hold back any message. */
   overloadEnd(at: number): number {
     const begun = this.linkFaults.filter((fault) => isOverload(fault) && fault.from <= at)
-    return Math.max(-Infinity, ...begun.map(({ to }) => to + GOSSIP_MS))
+    const ends = begun.flatMap(({ to, busyUntil }) => [to, ...(busyUntil?.values() ?? [])])
+    return Math.max(-Infinity, ...ends) + GOSSIP_MS
   }
 
   /** What all slow and lossy links together can add to the way of a message. */
