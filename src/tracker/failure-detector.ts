@@ -295,6 +295,9 @@ export class FailureDetector {
     const isFar = this.#isLarge && !this.#options.transport.neighbours().includes(author)
     if (isFar && !isAccused && challenge === undefined) this.#ports.broadcaster.missed()
     if (isAccused || challenge === undefined) this.#ports.broadcaster.beatNow(isAccused)
+    // A node whose dial is refused just after this answer takes this one down until the next beat.
+    if (this.#isLarge && kindOf(hint) === 'lost')
+      this.#ports.broadcaster.beatOnce(this.#options.probeTimeoutMs)
   }
 
   #takeAnswer(

@@ -160,7 +160,8 @@ export class Witnesses {
     const stepMs = OF_DOWN_PERIOD.step * periodMs
     // The reports of several failures wait behind each other. After a split, the missing ones never come.
     const isBusy = (): boolean =>
-      this.#ports.load.hasLongDelays || (this.#now - this.#reportedAt < stepMs / 2 && this.#waits < MANY_WAITS)
+      this.#ports.load.hasLongDelays ||
+      (this.#now - this.#reportedAt < stepMs / 2 && this.#waits < MANY_WAITS)
     this.#waits++
     for (let steps = 0; steps === 0 || (steps < MAX_PATIENCE && isBusy()); steps++)
       await this.#delays.wait(stepMs)
