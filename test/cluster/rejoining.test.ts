@@ -162,11 +162,13 @@ describe('all nodes restart within one period', () => {
       // brings the missing data, one period later.
       // With a fifth of all packets lost, there is no strict limit. A dial times out after 3 s if three packets in a
       // row are lost (1 in 125). Four losses of a message take 2.4 s (1 in 625). If such delays meet on every path
-      // between two nodes, three periods are not enough. This happened in 2 of 8,000 runs.
-      for (const [faults, periods] of [
-        [{ delayMs: [1, 50] as const }, 2],
-        [ROUGH, 3],
+      // between two nodes, three periods are not enough. That happens in about one run of 25. A death that
+      // nobody has proved shows after the down period.
+      for (const [faults, periods, lateRuns] of [
+        [{ delayMs: [1, 50] as const }, 2, 0],
+        [ROUGH, 3, sameIdentity ? 0 : 1],
       ] as const) {
+        let late = 0
         await onSeeds(16, faults, async (net) => {
           const nodes = (await cluster(5, { net })) as Five
           for (const node of nodes) node.registry.register(service('s', { life: 1 }))
@@ -181,12 +183,14 @@ describe('all nodes restart within one period', () => {
             node.forgetEvents()
             node.registry.register(service('s', { life: 2 }))
           }
+          const dueAt = net.clock.now() + periods * PERIOD_MS
           await net.until(
             'all are up, all see all',
-            periods * PERIOD_MS,
+            periods * PERIOD_MS + 30_000,
             () =>
               haveMet(nodes) && nodes.every((node) => node.registry.lookupAll('s').length === nodes.length),
           )
+          if (net.clock.now() > dueAt) expect(++late, 'late runs').toBeLessThanOrEqual(lateRuns)
           await net.run(2 * 30_000)
           expectSame(...nodes)
           for (const node of nodes) {

@@ -24,7 +24,7 @@ function inClusterOf(nodes: number) {
 test.each([
   [4, 1, [1, 3, 7, 15, 25, 35, 45, 55]],
   [4, 3, [2, 8, 18, 28, 38, 48, 58]],
-  [32, 1, [3, 19, 59]],
+  [32, 1, [3, 11, 27, 59]],
 ])(
   'among %i nodes with a stretch of %i, heartbeats follow a write in the periods %j',
   (nodes, stretch, periods) => {

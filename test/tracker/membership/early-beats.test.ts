@@ -17,12 +17,17 @@ test('one sync closes the gap of an owner that keeps writing', async () => {
         await net.run(50)
       }
     }
+    const syncs = () => reader.registry.diagnostics().syncs
+    const frames = () => Object.values(syncs()).reduce((sum, kind) => sum + kind.frames, 0)
+    const before = frames()
     net.setFaults(writer, reader, { gossipLoss: 1 })
     await write(2)
     net.setFaults(writer, reader, {})
     await write(60)
     expect(written - reader.tracker.list('room').length).toBeLessThanOrEqual(2)
-    expect(reader.registry.diagnostics().syncs.gap.begun).toBe(1)
+    // A periodic sync may come first. Then the gap needs none of its own.
+    expect(syncs().gap.begun).toBeLessThanOrEqual(1)
+    expect(frames() - before).toBe(1)
   })
 })
 
