@@ -296,8 +296,7 @@ export class FailureDetector {
     if (isFar && !isAccused && challenge === undefined) this.#ports.broadcaster.missed()
     if (isAccused || challenge === undefined) this.#ports.broadcaster.beatNow(isAccused)
     // A node whose dial is refused just after this answer takes this one down until the next beat.
-    if (this.#isLarge && kindOf(hint) === 'lost')
-      this.#ports.broadcaster.beatOnce(this.#options.probeTimeoutMs)
+    if (this.#isLarge && hint.lost === true) this.#ports.broadcaster.beatOnce(this.#options.probeTimeoutMs)
   }
 
   #takeAnswer(
