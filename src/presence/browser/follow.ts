@@ -37,8 +37,7 @@ const PRESENCE_EVENTS: readonly unknown[] = ['presence_state', 'presence_diff', 
 
 /**
  * Opens a WebSocket to a presence, and calls `show` after each change. Connects again when the server is lost or hangs, and when the
- * page returns from the back/forward cache. The server must send heartbeats,
- * as `guardSocket(socket, { heartbeat: true })` does.
+ * page returns from the back/forward cache. The server must send heartbeats, as `guardSocket(socket, { heartbeat: true })` does.
  *
  * @param url - or a function that returns it for each connection
  * @typeParam Meta - the fields of the metas. They are not checked
