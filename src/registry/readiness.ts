@@ -4,7 +4,8 @@ import type { Tracker } from '../tracker/tracker.ts'
 /**
  * Why a node is not ready to answer lookups:
  * - `closed`: the registry is closed or closing, or its standalone node stops
- * - `joining`: it tries to reach other nodes, or has heard of some, but has met none yet. It knows only its own services
+ * - `joining`: it tries to reach other nodes, or has heard of some, but has met none yet. It knows only its own services.
+ *   With `requireSeedMajority`, also while too few nodes at its seeds accept it
  * - `isolated`: more than half of the known nodes fell silent together
  */
 export type UnreadyReason = 'closed' | 'joining' | 'isolated'
@@ -17,6 +18,8 @@ export class Readiness {
   readonly #tracker: Tracker
   /** Whether this node has ever met another. A node that is alone after that is ready: the other nodes have gone. */
   #hasMetNode: boolean
+  /** The state of `requireSeedMajority`. It is `over` once the node was ready, and without that option. */
+  #vote: 'due' | 'running' | 'over' = 'over'
   #isClosed = false
   readonly #waiters: ((isReady: boolean) => void)[] = []
   #timer: Timer | undefined
@@ -25,6 +28,10 @@ export class Readiness {
     this.#tracker = tracker
     this.#hasMetNode = tracker.nodes().length > 1
     tracker.once('node_up', this.#onNodeUp)
+    if (tracker.catchingUp.untilAccepted === undefined) return
+    this.#vote = 'due'
+    // The result must not depend on when the program first asks.
+    this.#check()
   }
 
   /** Undefined: the node is ready. */
@@ -34,11 +41,11 @@ export class Readiness {
     if (tracker.isolated) return 'isolated'
     // The program may have removed all listeners of `node_up`.
     this.#hasMetNode ||= tracker.nodes().length > 1
-    if (this.#hasMetNode) return undefined
-    const { dials, nodes, seeds } = tracker.diagnostics()
-    // A seed that has answered is not among the failing dials, but it may still turn out to be of another cluster.
-    const hasOpenSeed = seeds.some(({ own, lastFailure }) => !own && lastFailure === null)
-    return hasOpenSeed || dials.length > 0 || nodes.length > 0 ? 'joining' : undefined
+    if (this.#hasMetNode) return this.#isAccepted() ? undefined : 'joining'
+    const { dials, nodes } = tracker.diagnostics()
+    if (tracker.catchingUp.hasLeads || dials.length > 0 || nodes.length > 0) return 'joining'
+    this.#vote = 'over'
+    return undefined
   }
 
   /** Resolves with true when the node is ready, or with false when it closes before. */
@@ -57,6 +64,18 @@ export class Readiness {
 
   readonly #onNodeUp = (): void => {
     this.#hasMetNode = true
+  }
+
+  /** Starts the vote at the first call. */
+  #isAccepted(): boolean {
+    if (this.#vote === 'due') {
+      this.#vote = 'running'
+      void this.#tracker.catchingUp.untilAccepted?.().then(() => {
+        this.#vote = 'over'
+        this.#check()
+      })
+    }
+    return this.#vote === 'over'
   }
 
   #check(): void {

@@ -110,7 +110,8 @@ export class Registry extends Emitter<RegistryEvents> {
 
   /**
    * Resolves with true when this node is ready, by the rule of the route `/readyz`: it has met another node or has no other
-   * one to join, and it is not isolated. Await it before you tell a supervisor that this process is ready.
+   * one to join, and it is not isolated. With `requireSeedMajority`, enough nodes at its seeds must accept it. Await it
+   * before you tell a supervisor that this process is ready.
    *
    * It has no time limit: a node that cannot join keeps trying, and logs why. Resolves with false if the registry closes
    * first. Never rejects.

@@ -2,7 +2,7 @@ import { PROFILES, type Profile } from '../profiles.ts'
 import { printValue } from '../base/validation.ts'
 import { readSecretFile, readSecretVariable, type SecretOptions } from './secrets.ts'
 import { sourceError, variableSource, warnProcess, type Warn } from './text-file.ts'
-import { splitList, unquote } from './values.ts'
+import { splitList, switchOf, unquote } from './values.ts'
 
 /** Options of `createRegistry` and `createTracker`. An option whose variable is not set, or is empty, is absent. */
 export interface EnvOptions {
@@ -12,6 +12,7 @@ export interface EnvOptions {
   readonly listen?: readonly string[]
   readonly advertise?: readonly string[]
   readonly join?: readonly string[]
+  readonly requireSeedMajority?: boolean
   readonly profile?: Profile
   readonly identityFile?: string
   readonly stateFile?: string
@@ -32,6 +33,7 @@ export const VARIABLES = {
   listen: 'ROLLCALL_LISTEN',
   advertise: 'ROLLCALL_ADVERTISE',
   join: 'ROLLCALL_JOIN',
+  requireSeedMajority: 'ROLLCALL_REQUIRE_SEED_MAJORITY',
   profile: 'ROLLCALL_PROFILE',
   identityFile: 'ROLLCALL_IDENTITY_FILE',
   stateFile: 'ROLLCALL_STATE_FILE',
@@ -41,8 +43,8 @@ export const SECRET_VARIABLES = ['ROLLCALL_SECRET', 'ROLLCALL_SECRET_FILE'] as c
 
 /**
  * Returns the options that the environment variables `ROLLCALL_NAME`, `_ZONE`, `_CLUSTER`, `_LISTEN`, `_ADVERTISE`,
- * `_JOIN`, `_SECRET`, `_SECRET_FILE`, `_PROFILE`, `_IDENTITY_FILE` and `_STATE_FILE` set. Lists take commas. Reports what
- * is doubtful in a secret with `process.emitWarning`.
+ * `_JOIN`, `_REQUIRE_SEED_MAJORITY`, `_SECRET`, `_SECRET_FILE`, `_PROFILE`, `_IDENTITY_FILE` and `_STATE_FILE` set. Lists
+ * take commas. Reports what is doubtful in a secret with `process.emitWarning`.
  *
  * Throws `ROLLCALL_INVALID_OPTION` or `ROLLCALL_CONFIG_FILE`. An empty secret is an error, because the cluster would be
  * open to everyone.
@@ -68,20 +70,27 @@ export function readVariables(env: Env, warn: Warn): EnvOptions {
   const options = Object.entries(VARIABLES).flatMap(([option, name]) => {
     const text = textOf(env, name)
     const value = text === undefined ? [] : parse(option, name, text)
-    return value.length === 0 ? [] : [[option, value] as const]
+    return Array.isArray(value) && value.length === 0 ? [] : [[option, value] as const]
   })
   return { ...Object.fromEntries(options), ...readSecret(env, warn) }
 }
 
 const textOf = (env: Env, name: string): string | undefined => unquote(env[name] ?? '') || undefined
 
-function parse(option: string, name: string, text: string): string | readonly string[] {
+function parse(option: string, name: string, text: string): string | boolean | readonly string[] {
   if (['listen', 'advertise', 'join'].includes(option)) return splitList(text)
   if (option === 'name' || option === 'zone') return text.normalize('NFC')
+  if (option === 'requireSeedMajority') return parseSwitch(name, text)
   if (option !== 'profile') return text
   if (Object.hasOwn(PROFILES, text.toLowerCase())) return text.toLowerCase()
   const rule = `must be one of ${Object.keys(PROFILES).join(', ')}, not ${printValue(text)}`
   throw sourceError(variableSource(name), rule)
+}
+
+function parseSwitch(name: string, text: string): boolean {
+  const value = switchOf(text)
+  if (value !== undefined) return value
+  throw sourceError(variableSource(name), `must be true or false, not ${printValue(text)}`)
 }
 
 function readSecret(env: Env, warn: Warn): SecretOptions | undefined {

@@ -20,3 +20,9 @@ export const splitList = (text: string): string[] =>
     .split(/[\s,;]+/)
     .map(unquote)
     .filter((item) => item !== '')
+
+/** What a word such as `true`, `no` or `1` says. Undefined for any other text. */
+export function switchOf(word: string): boolean | undefined {
+  if (/^(?:true|yes|on|1)$/i.test(word)) return true
+  return /^(?:false|no|off|0)$/i.test(word) ? false : undefined
+}

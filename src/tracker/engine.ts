@@ -87,6 +87,8 @@ export class Engine {
   readonly #repairs: RepairQueue
   /** A broadcast period, or a part of it if verdicts cannot wait so long. */
   readonly #tickMs: number
+  /** Problems that came up during the start, when nobody could listen yet. */
+  readonly #earlyProblems: TrackerEvents['problem'][0][] = []
   #periodAt = 0
   /** Ref of this node's own `$node` entry. */
   #nodeEntryRef: number | undefined
@@ -185,8 +187,9 @@ export class Engine {
       await transport.stop()
       throw error
     }
-    this.#state = 'running'
     this.#writeNodeEntry()
+    this.#state = 'running'
+    if (this.#earlyProblems.length > 0) clock.setTimer(() => this.#reportEarlyProblems(), 0)
     // A random part of the period, so that nodes started together do not send together.
     const delayMs = random.next() * broadcastPeriodMs
     this.#periodAt = clock.now() + delayMs
@@ -386,10 +389,16 @@ export class Engine {
       const [{ code }] = payload as TrackerEvents['rejected']
       this.rejected.set(code, (this.rejected.get(code) ?? 0) + 1)
     } else if (event === 'problem') {
-      const [{ error }] = payload as TrackerEvents['problem']
-      this.#problems.set(error.code, (this.#problems.get(error.code) ?? 0) + 1)
+      const [problem] = payload as TrackerEvents['problem']
+      const { code } = problem.error
+      this.#problems.set(code, (this.#problems.get(code) ?? 0) + 1)
+      if (this.#state === 'starting') return void this.#earlyProblems.push(problem)
     }
     this.#ports.report(event, ...payload)
+  }
+
+  #reportEarlyProblems(): void {
+    for (const problem of this.#earlyProblems.splice(0)) this.#ports.report('problem', problem)
   }
 
   async #waitAtMost(ms: number, work: Promise<unknown>): Promise<void> {

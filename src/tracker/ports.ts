@@ -211,8 +211,13 @@ export interface Transport {
   dials?(): readonly DialState[]
   /** What this node was told to join. Optional, for diagnosis. */
   seeds?(): readonly SeedState[]
-  /** Whether peers of an earlier run remain whose dial has not failed. Optional: `announced` waits for them. */
+  /** Whether peers of an earlier run remain whose dial has not failed. Optional: `announced` and `whenReady` wait for them. */
   hasUntriedPeers?(): boolean
+  /**
+   * @internal Defined if it is not enough for readiness to meet any node. Resolves when enough nodes accept this one, or when
+   * the transport stops. Never rejects.
+   */
+  readonly untilAccepted?: (() => Promise<void>) | undefined
   /**
    * Whether anything accepts a connection at an address of the node, even if the node is a neighbour. Changes nothing.
    * Undefined if it cannot be checked now. Never rejects. Optional, for diagnosis.

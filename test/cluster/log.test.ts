@@ -39,6 +39,18 @@ describe('a logger gets a warning that says what to do', () => {
     })
   })
 
+  test('about a node whose machine is lost, by its name', async () => {
+    await simulate({ seed: 1 }, async (net) => {
+      const { logger, lines } = recordLog()
+      const [, , lost] = await cluster(3, { net, each: (at) => (at === 0 ? { logger } : {}) })
+      net.isolate(lost!)
+      await net.run(2 * MIN_MS)
+      expect(lines.find((line) => line.startsWith('cannot connect'))).toContain(
+        `cannot connect to ${lost!.name} (${lost!.id}): no answer`,
+      )
+    })
+  })
+
   test('about two nodes with one name', async () => {
     await simulate({ seed: 1 }, async (net) => {
       const { logger, lines } = recordLog()

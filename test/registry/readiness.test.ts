@@ -1,5 +1,6 @@
-import { expect, test } from 'vitest'
-import { cluster, simAddress, simulate, SimNode } from '../../src/testing/index.ts'
+import { describe, expect, test } from 'vitest'
+import { createRegistry } from '../../src/registry/create-registry.ts'
+import { cluster, simAddress, simulate, SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
 
 /** The results of `whenReady` so far. */
 function resultsOf({ registry }: SimNode): boolean[] {
@@ -99,4 +100,45 @@ test('a node is ready after it has met another one, which has left before anybod
     expect(a.registry.nodes()).toHaveLength(1)
     expect(await net.settle(a.registry.whenReady())).toBe(true)
   })
+})
+
+describe('if the transport asks for more than one node that accepts it', () => {
+  /** Starts the node `a`. Each call of `untilAccepted` adds the function that ends it to `votes`. */
+  async function start(net: SimulatedNetwork, seed: string) {
+    const votes: (() => void)[] = []
+    const { clock, random } = net
+    const transport = Object.assign(
+      net.transport({ id: 'a', address: simAddress('a'), join: [simAddress(seed)] }),
+      {
+        untilAccepted: () => new Promise<void>((resolve) => votes.push(resolve)),
+      },
+    )
+    const registry = await createRegistry({ transport, clock, random })
+    net.onEnd(() => void registry.close())
+    return { registry, votes }
+  }
+
+  test('the vote begins when the node has met another one, and is held once', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { registry, votes } = await start(net, 'b')
+      await net.run(10_000)
+      expect(votes).toEqual([])
+      await SimNode.start({ net, name: 'b', join: [], options: {} })
+      await net.run(10_000)
+      expect([votes.length, registry.unreadyReason]).toEqual([1, 'joining'])
+      const result = registry.whenReady()
+      votes[0]!()
+      expect(await result).toBe(true)
+      await net.run(60_000)
+      expect([votes.length, registry.unreadyReason]).toEqual([1, undefined])
+    }))
+
+  test('a node that was ready alone stays ready, although nobody had asked it', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { registry, votes } = await start(net, 'a')
+      await net.run(1_000)
+      await SimNode.start({ net, name: 'b', join: [simAddress('a')], options: {} })
+      await net.until('they have met', 10_000, () => registry.nodes().length > 1)
+      expect([registry.unreadyReason, votes]).toEqual([undefined, []])
+    }))
 })

@@ -14,6 +14,7 @@ test('each variable sets its option', () => {
       ROLLCALL_LISTEN: '0.0.0.0:7400-7407',
       ROLLCALL_ADVERTISE: '10.0.0.7:7400',
       ROLLCALL_JOIN: 'dns:rollcall:7400',
+      ROLLCALL_REQUIRE_SEED_MAJORITY: 'true',
       ROLLCALL_SECRET: KEY,
       ROLLCALL_PROFILE: 'lan',
       ROLLCALL_IDENTITY_FILE: 'C:\\My Data\\id',
@@ -26,6 +27,7 @@ test('each variable sets its option', () => {
     listen: ['0.0.0.0:7400-7407'],
     advertise: ['10.0.0.7:7400'],
     join: ['dns:rollcall:7400'],
+    requireSeedMajority: true,
     secret: KEY,
     profile: 'lan',
     identityFile: 'C:\\My Data\\id',
@@ -76,6 +78,14 @@ test.each(['lan\r', ' lan ', '"lan"', "'lan'", 'LAN'])('%j is the profile lan', 
   expect(optionsFromEnv({ ROLLCALL_PROFILE: text })).toEqual({ profile: 'lan' })
 })
 
+test.each([
+  [true, ['True', '"true"', 'yes\r', 'ON', '1']],
+  [false, ['false', "'FALSE'", 'no', 'off', ' 0 ']],
+])('a switch is %s for %j', (requireSeedMajority, texts) => {
+  for (const text of texts)
+    expect(optionsFromEnv({ ROLLCALL_REQUIRE_SEED_MAJORITY: text })).toEqual({ requireSeedMajority })
+})
+
 test('the secret can be in a file, also beside an empty variable', () => {
   const ROLLCALL_SECRET_FILE = fileWith(`# the cluster of the shop\n${KEY}\n`)
   expect(optionsFromEnv({ ROLLCALL_SECRET_FILE })).toEqual({ secret: KEY })
@@ -88,6 +98,10 @@ test.each([
   [{ ROLLCALL_SECRET: 'hunter2' }, 'ROLLCALL_SECRET has a secret that is too short'],
   [{ ROLLCALL_SECRET: '$(CLUSTER_SECRET_KEY)' }, 'ROLLCALL_SECRET has the name of another variable'],
   [{ ROLLCALL_SECRET: KEY, ROLLCALL_SECRET_FILE: 'f' }, 'ROLLCALL_SECRET and ROLLCALL_SECRET_FILE are both'],
+  [
+    { ROLLCALL_REQUIRE_SEED_MAJORITY: '10' },
+    'ROLLCALL_REQUIRE_SEED_MAJORITY must be true or false, not "10"',
+  ],
   [{ ROLLCALL_PROFILE: 'fast' }, 'ROLLCALL_PROFILE must be one of default, local, lan, wan, not "fast"'],
 ])('%j is refused', (env, message) => {
   expect(() => optionsFromEnv(env)).toThrow(message)

@@ -12,7 +12,7 @@ import { normalizeOptions } from '../../settings/normalize-options.ts'
 import { readSecretFile } from '../../settings/secrets.ts'
 import { fileSource, readBytes, sourceError, warnProcess, type Warn } from '../../settings/text-file.ts'
 import { readTokenFile, readTokenVariable } from '../../settings/tokens.ts'
-import { splitList } from '../../settings/values.ts'
+import { splitList, switchOf } from '../../settings/values.ts'
 import { isRecord, printValue } from '../../base/validation.ts'
 import { isLogLevel, LOG_LEVELS } from './agent-log.ts'
 import type { LogLevel } from './agent-log.ts'
@@ -178,9 +178,9 @@ function checkFileOptions(options: Options): void {
 }
 
 function consoleOptionsOf(value: unknown): ConsoleOptions | undefined {
-  const word = typeof value === 'string' ? value.trim() : ''
-  if (value === undefined || value === false || /^(?:false|no|off|0)$/i.test(word)) return undefined
-  if (value === true || /^(?:true|yes|on|1)$/i.test(word)) return {}
+  const isOn = typeof value === 'string' ? switchOf(value.trim()) : value
+  if (value === undefined || isOn === false) return undefined
+  if (isOn === true) return {}
   if (typeof value === 'string') return { path: value }
   throw new RollcallError(
     'ROLLCALL_INVALID_OPTION',

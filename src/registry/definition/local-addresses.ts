@@ -18,7 +18,8 @@ export function hostOf(address: string): string {
 
 /** What to do about such an address. */
 export const LOCAL_ADDRESS_ADVICE =
-  'Register an address of its host that the other nodes reach, or let register(spec, { server }) choose one'
+  'Register an address of its host that the other nodes reach, or let register(spec, { server }) choose one. ' +
+  'It chooses among the addresses of the node, so the node needs one that is not loopback'
 
 export const hostsIn = (multiaddrs: readonly string[]): string[] =>
   multiaddrs.flatMap((address) => /^\/(?:ip[46]|dns[46]?)\/([^/]+)/.exec(address)?.[1] ?? [])

@@ -36,7 +36,11 @@ export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => voi
     warn({
       kind: 'problem',
       where: `${error.code} ${where}`,
-      text: () => withAdvice(error.message.includes(where) ? '' : `${nameOf(tracker, where)}: `, error),
+      text: () => {
+        const [name, { code, message }] = [nameOf(tracker, where), error]
+        if (!message.includes(where)) return withAdvice(`${name}: `, error)
+        return withAdvice('', { code, message: message.replace(where, () => name) })
+      },
       goesOn: () => problemGoesOn(tracker, where, error.code),
     })
   }

@@ -39,10 +39,20 @@ export class CatchingUp {
 
   /** Whether the first sync is still to come. False for a node that has tried all addresses, and found nobody. */
   get isJoining(): boolean {
-    const { transport } = this.#options
     if (this.#parts.syncer.firstSyncAt !== undefined) return false
-    if (transport.neighbours().length > 0 || transport.hasUntriedPeers?.() === true) return true
+    return this.#options.transport.neighbours().length > 0 || this.hasLeads
+  }
+
+  /** Whether a seed or a saved peer has not failed. One that has answered may still turn out to be of another cluster. */
+  get hasLeads(): boolean {
+    const { transport } = this.#options
+    if (transport.hasUntriedPeers?.() === true) return true
     return (transport.seeds?.() ?? []).some(({ isOwn, lastFailure }) => !isOwn && lastFailure === undefined)
+  }
+
+  /** See `Transport.untilAccepted`. */
+  get untilAccepted(): (() => Promise<void>) | undefined {
+    return this.#options.transport.untilAccepted
   }
 
   /** Like `isJoining`, but only in the first seconds of the node. A seed whose dial has failed may answer the next one. */

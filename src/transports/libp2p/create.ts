@@ -1,4 +1,3 @@
-import { setImmediate } from '../../base/timers.ts'
 import { isLibp2pId, noIdWarning } from '../../core/node-id.ts'
 import type { AccessOptions, Transport, TransportEvents } from '../../tracker/ports.ts'
 import { topicOf } from './protocols.ts'
@@ -62,8 +61,7 @@ export async function libp2pTransport(options: Libp2pTransportOptions = {}): Pro
   return Object.assign(transport, {
     start: async (events: TransportEvents) => {
       await start(events)
-      // Later, because nobody can listen to problems before the tracker exists.
-      setImmediate(checkAllow)
+      checkAllow()
     },
     reload: (changes: AccessOptions) => {
       nodeOptions.access.change(resolveAccess(changes))

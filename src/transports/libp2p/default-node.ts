@@ -100,8 +100,8 @@ export async function defaultNodeSettings(
     privateKey,
     addresses: { listen: listen.map(multiaddrOf), announce: mesh.advertise.flat() },
     transports: [
-      withListeners(gate.transport(), listen, (where, reason) => {
-        if (mesh.advertise.length === 0) refusalListener.onRefused(where, reason, 'ROLLCALL_LOOPBACK_ONLY')
+      withListeners(gate.transport(), listen, (where, cause) => {
+        if (mesh.advertise.length === 0) refusalListener.onUnknownAddresses?.(where, cause)
       }),
     ],
     connectionEncrypters: [questions.encrypter()],

@@ -43,6 +43,13 @@ export interface MeshOptions extends DeprecatedMeshOptions {
    */
   readonly join?: string | JoinFunction | readonly (string | JoinFunction)[]
   /**
+   * If a node at the addresses of `join` refuses the cluster name or the secret of this one, this node is ready only when more
+   * of them accept it than refuse it. So new processes with the same mistake cannot make each other ready. It holds for
+   * `registry.whenReady` and `/readyz`, until the node was first ready. Leave it off if `join` also leads to another
+   * cluster. Default: false.
+   */
+  readonly requireSeedMajority?: boolean
+  /**
    * Addresses that other nodes dial, in place of the listening addresses. Needed behind NAT or in a container. With a
    * range of ports in `listen`, give the same range here: the node advertises the port that it took.
    */
@@ -138,6 +145,7 @@ export interface FromLibp2pOptions extends MeshOptions {
 export const MESH_DEFAULTS = {
   cluster: 'rollcall',
   join: [],
+  requireSeedMajority: false,
   advertise: [],
   ...DIAL_DEFAULTS,
   memberGraceMs: 10_000,
@@ -160,6 +168,7 @@ export type JoinEntry = JoinAddress | { readonly text: string; readonly find: Jo
 export interface ResolvedMesh {
   readonly cluster: string
   readonly join: readonly JoinEntry[]
+  readonly requireSeedMajority: boolean
   /** For each address, one multiaddr for each port of its range. */
   readonly advertise: readonly (readonly string[])[]
   readonly stateFile: string | undefined
@@ -239,15 +248,18 @@ const MIN_SECRET_BYTES = 16
 /** Checks the options and adds the defaults. Throws `ROLLCALL_INVALID_OPTION` or `ROLLCALL_INVALID_ADDRESS`. */
 export function resolveMeshOptions(options: MeshOptions): ResolvedMesh {
   const given = { ...MESH_DEFAULTS, ...definedOptions(withPresentNames(options, RENAMED_NETWORK_OPTIONS)) }
-  const { cluster } = given
+  const { cluster, requireSeedMajority } = given
   if (typeof cluster !== 'string') throw invalid('cluster', cluster, 'must be a string')
   if (!/^[\p{L}\p{N}._-]{1,64}$/u.test(cluster))
     throw invalid('cluster', cluster, 'must be 1 to 64 letters, digits, ".", "_" or "-"')
+  if (typeof requireSeedMajority !== 'boolean')
+    throw invalid('requireSeedMajority', requireSeedMajority, 'must be true or false')
   const ms = (option: keyof typeof MESH_DEFAULTS, min: number): number =>
     parseInteger(option, given[option] as number, min, MAX_TIMER_MS)
   return {
     cluster,
     join: parseJoin(given.join),
+    requireSeedMajority,
     advertise: parseList('advertise', given.advertise).map(parseAdvertisedAddress),
     stateFile: parsePath('stateFile', options.stateFile),
     dialTimeoutMs: ms('dialTimeoutMs', 100),

@@ -98,6 +98,7 @@ export class Peers {
         load: this.load,
         dial: (addresses, timeoutMs) => this.connections.dial(addresses, timeoutMs),
         isConnected: (peer) => this.neighbours.isConnected(peer),
+        isOfOtherCluster: (peer) => this.neighbours.otherClusters(peer).length > 0,
         hasNeighbours: () => this.neighbours.list().length > 0,
         resized: (isLarge) => {
           if (this.#isOwnNode) adaptToSize(this.#stack.pubsub, isLarge)

@@ -11,6 +11,8 @@ import type { DialFailure } from './dialling/dial-result.ts'
 export interface RefusalListener {
   /** @param code - default: `ROLLCALL_PEER_REFUSED` */
   onRefused: (where: string, reason: string, code?: RollcallErrorCode) => void
+  /** The node listens on all interfaces, but the system does not list them. */
+  onUnknownAddresses?: (where: string, cause: string) => void
 }
 
 /**
@@ -92,6 +94,14 @@ export class ProblemReports {
     this.report(where, 'loopback', 'ROLLCALL_LOOPBACK_ONLY', message)
   }
 
+  /** The node can tell others only its loopback address. It replaces `loopbackOnly`, whose advice would be wrong. */
+  unknownAddresses(where: string, cause: string): void {
+    const message =
+      `this node cannot tell others its addresses, because the system does not list them (${cause}): ` +
+      'set listen or advertise to an address of this machine. Under systemd, RestrictAddressFamilies needs AF_NETLINK'
+    this.report(where, 'loopback', 'ROLLCALL_LOOPBACK_ONLY', message)
+  }
+
   /** Another process answers at a seed with the id of this node. */
   twin(where: string): void {
     const message = `another process answers at ${where} with the id of this node: give each process an identityFile of its own, or none`
@@ -101,6 +111,14 @@ export class ProblemReports {
   /** A function of the option `join` gave no addresses, or wrong ones. */
   joinFailed(where: string, cause: string, message: string): void {
     this.report(where, cause, 'ROLLCALL_JOIN_FAILED', `the function ${where} ${message}`)
+  }
+
+  /** The option `requireSeedMajority` keeps this node from being ready. */
+  outvoted(accepting: number, refusing: number): void {
+    const message =
+      `this node is not ready, because too few nodes at its seeds accept it (accepted by ${String(accepting)}, refused by ${String(refusing)}): ` +
+      'compare the options cluster and secret with theirs. To change one of them on purpose, see docs/deployment.md'
+    this.report('requireSeedMajority', 'outvoted', 'ROLLCALL_PEER_REFUSED', message)
   }
 
   /** The libp2p node refused a connection or a message. */

@@ -47,6 +47,8 @@ export interface NodeOrigin {
 /** The `Transport` port on a node of libp2p 2 or 3. It starts and stops the parts, and passes each call to one of them. */
 export class Libp2pTransport implements Transport {
   readonly id: NodeId
+  /** @internal */
+  readonly untilAccepted: (() => Promise<void>) | undefined
 
   readonly #stack: CheckedStack
   readonly #options: ResolvedMesh
@@ -86,6 +88,7 @@ export class Libp2pTransport implements Transport {
     this.#reports = new ProblemReports((where, error) => this.#events?.problem(where, error))
     if (refusalListener !== undefined) {
       refusalListener.onRefused = (where, reason, code) => this.#reports.refused(where, reason, code)
+      refusalListener.onUnknownAddresses = (where, cause) => this.#reports.unknownAddresses(where, cause)
     }
     this.#gossip = this.#createGossip()
     this.#peers = new Peers(stack, options, {
@@ -96,6 +99,9 @@ export class Libp2pTransport implements Transport {
       reports: this.#reports,
       events: () => this.#events,
     })
+    this.untilAccepted = options.requireSeedMajority
+      ? () => this.#peers.mesh.seeds.untilMajority()
+      : undefined
     this.#watchdog = this.#createWatchdog()
     if (isOwn) this.#backlog = limitBacklog(stack.pubsub, (peer) => this.#askReceipt(peer))
   }

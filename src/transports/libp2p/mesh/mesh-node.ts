@@ -13,6 +13,8 @@ export interface MeshNode extends SeedNode {
   /** Tries the addresses in order until one answers. Never rejects. */
   dial(addresses: readonly string[], timeoutMs: number): Promise<DialResult>
   isConnected(peer: NodeId): boolean
+  /** Whether a connected peer has shown that it has another cluster name. */
+  isOfOtherCluster(peer: NodeId): boolean
   hasNeighbours(): boolean
   /** The cluster has become large or small, see `fullMeshNodes`. */
   resized(isLarge: boolean): void

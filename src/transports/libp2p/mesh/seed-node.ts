@@ -39,7 +39,7 @@ export interface SeedNode {
   arrivals(): number | undefined
   /** A seed has these addresses. Called before each dial. */
   seedResolved(endpoints: readonly Endpoint[]): void
-  readonly reports: Pick<ProblemReports, 'twin' | 'joinFailed'>
+  readonly reports: Pick<ProblemReports, 'twin' | 'joinFailed' | 'outvoted'>
 }
 
 /** What the default libp2p node has in `services.rollcall`. A node that the caller built lacks it. */

@@ -1,5 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { isIP } from 'node:net'
+import { sleep } from '../../../base/time/sleep.ts'
+import { backgroundClock } from '../../../base/time/system.ts'
 import { performance } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { SeedState } from '../../../tracker/ports.ts'
@@ -10,6 +12,7 @@ import type { PeerBook } from '../dialling/peer-book.ts'
 import type { JoinEntry, ResolvedMesh } from '../options.ts'
 import { callJoinFunction, type Found } from './join-function.ts'
 import { SeedDialler, type Answer } from './seed-dialler.ts'
+import { untilSeedMajority, type Reply } from './seed-majority.ts'
 import { findPlaces, hostByHost, inBatches, type Place } from './seed-places.ts'
 import { SeedVisits, type Visit } from './seed-visits.ts'
 import { reportFailure, type MeshNode } from './mesh-node.ts'
@@ -23,6 +26,9 @@ export interface Seed extends Target {
   readonly peers: Map<string, NodeId>
   attempts: number
 }
+
+/** No event says that a connected peer has shown its cluster. So a wait looks this often, ms. */
+const REPLY_POLL_MS = 20
 
 /** Whether an entry always means the same host. */
 const isLiteral = (entry: JoinEntry): boolean =>
@@ -134,6 +140,51 @@ export class Seeds {
   /** Whether a seed at one of these multiaddrs is being dialled. */
   isDialling(addresses: readonly string[]): boolean {
     return addresses.some((address) => this.#dialler.isDialling(address))
+  }
+
+  /** See the option `requireSeedMajority`. Also resolves when the node stops. */
+  untilMajority(): Promise<void> {
+    return untilSeedMajority(
+      {
+        clock: backgroundClock,
+        maxBackoffMs: this.#options.maxBackoffMs,
+        firstBatch: this.#options.largeDegree,
+        places: () => this.#placesOfOthers(),
+        memberAddresses: () => {
+          const listed = [...this.#book.byAddress()].filter(([, peers]) => peers.some(this.#isMember))
+          return new Set(listed.map(([address]) => address))
+        },
+        ask: (place) => this.#replyAt(place),
+        outvoted: (accepting, refusing) => this.#node.reports.outvoted(accepting, refusing),
+      },
+      this.#stopped.signal,
+    ).catch(() => undefined)
+  }
+
+  #placesOfOthers(): readonly Place[] | undefined {
+    if (this.all.some(({ attempts, failures }) => attempts + failures === 0)) return undefined
+    const others = this.all.flatMap(({ places }) => places).filter(({ own }) => own !== 'listening')
+    return [...new Map(others.map((place) => [place.address, place])).values()]
+  }
+
+  readonly #isMember = (peer: NodeId): boolean =>
+    this.#node.isNeighbour(peer) || (this.#isListed(peer) && this.#book.absenceOf(peer) === undefined)
+
+  async #replyAt(place: Place): Promise<Reply> {
+    const answer = await this.#strangers.dial(place, this.#patientMs(0), undefined)
+    if (!answer.ok) {
+      if (answer.failure === 'other-secret') return 'refuses'
+      return answer.failure === 'unreachable' && answer.isSlow !== true ? 'silent' : 'unclear'
+    }
+    const { peer } = answer
+    if (peer === this.#node.id) return 'silent'
+    const endsAt = performance.now() + this.#options.memberGraceMs
+    while (!this.#node.isNeighbour(peer) && !this.#isListed(peer)) {
+      if (this.#node.isOfOtherCluster(peer)) return 'refuses'
+      if (!this.#node.isConnected(peer) || performance.now() > endsAt) return 'unclear'
+      await sleep(backgroundClock, REPLY_POLL_MS, this.#stopped.signal)
+    }
+    return 'accepts'
   }
 
   /** Finds out where a seed leads now, and dials some of the nodes there. Never rejects. */

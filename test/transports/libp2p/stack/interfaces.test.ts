@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -33,9 +34,20 @@ test('a node keeps its addresses, and accepts others, while the system does not 
 
 test('a node starts where the system never lists its interfaces, and says what to set', async () => {
   useInterfaces()
-  const node = await startRegistry({ listen: '0.0.0.0:0' })
+  const warnings: string[] = []
+  const node = await startRegistry({ listen: '0.0.0.0:0' }, warnings)
+  await once(node.tracker, 'problem')
+  expect(warnings).toEqual([expect.stringMatching(/does not list them.*EMFILE.*AF_NETLINK/)])
   expect(node.addresses).toEqual([`/ip4/127.0.0.1/tcp/${portOf(node)}`])
   expect(node.diagnostics().problems).toEqual({ ROLLCALL_LOOPBACK_ONLY: 1 })
+})
+
+test('the advice to listen on all interfaces does not follow that about interfaces that are not listed', () => {
+  const messages: string[] = []
+  const reports = new ProblemReports((_, { message }) => messages.push(message))
+  reports.unknownAddresses('/ip4/127.0.0.1/tcp/1', 'EMFILE')
+  reports.loopbackOnly('/ip4/127.0.0.1/tcp/1')
+  expect(messages).toEqual([expect.stringContaining('EMFILE')])
 })
 
 test.each([

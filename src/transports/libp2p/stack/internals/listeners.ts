@@ -6,7 +6,7 @@ import { multiaddrOf, portsOf, type PortRange } from '../../addresses.ts'
 import { changeListeners, serverOf, type Listener, type Transports } from './tcp-server.ts'
 
 /** Receives the only address of a listener that cannot find out its others. */
-type OnLoopbackOnly = (where: string, reason: string) => void
+type OnLoopbackOnly = (where: string, cause: string) => void
 
 /**
  * Lets the listeners of libp2p's TCP transport take the first free port of a range, and never throw for their addresses.
@@ -79,11 +79,7 @@ function keepAddresses(listener: Listener, onLoopbackOnly: OnLoopbackOnly): void
       const { address, port } = server.address() as AddressInfo
       const loopback = multiaddrOf({ host: isIPv6(address) ? '::1' : '127.0.0.1', port })
       last = [multiaddr(loopback)]
-      onLoopbackOnly(
-        loopback,
-        `this node cannot tell others its addresses, because the system does not list them (${toError(error).message}): ` +
-          'set listen or advertise to an address of this machine',
-      )
+      onLoopbackOnly(loopback, toError(error).message)
       return last
     }
   }

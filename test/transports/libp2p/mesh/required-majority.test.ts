@@ -1,0 +1,112 @@
+import { expect, test } from 'vitest'
+import { createRegistry } from '../../../../src/index.ts'
+import { fromLibp2p } from '../../../../src/transports/libp2p/index.ts'
+import { serveHttp } from '../../../../src/http/index.ts'
+import { CLUSTER } from '../../../support/cluster-name.ts'
+import { freePort } from '../../../support/free-port.ts'
+import { startRegistry, untilOneCluster } from '../dialling/started-registries.ts'
+import { createV3Node, until } from '../harness.ts'
+
+const OTHER_NAME = { cluster: `${CLUSTER}-other` }
+const MISTAKES = [
+  ['cluster name', OTHER_NAME],
+  ['secret', { secret: 'the secret of last year' }],
+] as const
+
+/** Starts nodes whose seed lists all of them, as a headless service of Kubernetes does. */
+function headlessService(base = {}) {
+  const addresses: string[] = []
+  async function start(options = {}) {
+    const warnings: string[] = []
+    const all = { ...base, join: () => [...addresses], requireSeedMajority: true, ...options }
+    const listen = `127.0.0.1:${await freePort()}`
+    addresses.push(listen)
+    const node = await startRegistry({ listen, ...all }, warnings)
+    const pod = { node, warnings, isReady: false }
+    void node.whenReady().then((isReady) => (pod.isReady = isReady))
+    return pod
+  }
+  async function startReady(count: number) {
+    const pods = []
+    while (pods.length < count) {
+      pods.push(await start())
+      await pods.at(-1)!.node.whenReady()
+    }
+    return pods
+  }
+  return { addresses, start, startReady }
+}
+
+const untilOutvoted = (pods: readonly { warnings: string[] }[]) =>
+  until('they say that too few accept them', () =>
+    pods.every(({ warnings }) =>
+      warnings.some((line) => line.includes('too few nodes at its seeds accept it')),
+    ),
+  )
+
+test.each(MISTAKES)(
+  'two nodes with the same wrong %s are not ready until more nodes accept them than refuse them',
+  async (_, mistake) => {
+    const { start, startReady } = headlessService({ secret: 'the secret of this year' })
+    const good = await startReady(2)
+    const wrong = [await start(mistake), await start(mistake)]
+    await untilOneCluster(wrong.map(({ node }) => node))
+    await untilOutvoted(wrong)
+    expect(wrong.map(({ isReady }) => isReady)).toEqual([false, false])
+    const { url } = await serveHttp(wrong[0]!.node, { port: 0 })
+    const readiness = async () => (await fetch(`${url}/readyz`)).json()
+    expect(await readiness()).toEqual({ status: 'unready', why: 'joining' })
+
+    await good[0]!.node.close()
+    const late = await start(mistake)
+    await until('two that accept outweigh one that refuses', () =>
+      [...wrong, late].every((pod) => pod.isReady),
+    )
+    expect(await readiness()).toEqual({ status: 'ready' })
+    expect(await good[1]!.node.whenReady()).toBe(true)
+  },
+)
+
+test('a good node becomes ready beside a wrong one, and beside addresses that do not answer', async () => {
+  const { addresses, start, startReady } = headlessService()
+  await startReady(2)
+  await start(OTHER_NAME)
+  for (let count = 0; count < 5; count++) addresses.push(`127.0.0.1:${await freePort()}`)
+  expect(await (await start()).node.whenReady()).toBe(true)
+})
+
+test('a node does not count itself', async () => {
+  const { start, startReady } = headlessService()
+  await startReady(1)
+  const wrong = [await start(OTHER_NAME), await start(OTHER_NAME)]
+  await untilOutvoted(wrong)
+  expect(wrong[1]!.warnings.join()).toContain('(accepted by 1, refused by 1)')
+})
+
+test('without the option, it is enough to meet one node', async () => {
+  const { start, startReady } = headlessService()
+  await startReady(2)
+  const mistake = { ...OTHER_NAME, requireSeedMajority: false }
+  const wrong = [await start(mistake), await start(mistake)]
+  await until('both are ready', () => wrong.every(({ isReady }) => isReady))
+})
+
+test('the option holds for a libp2p node that the caller built', async () => {
+  const { addresses, start, startReady } = headlessService()
+  await startReady(1)
+  const other = await start({ ...OTHER_NAME, requireSeedMajority: false })
+  const options = { ...OTHER_NAME, join: [...addresses], requireSeedMajority: true }
+  const warnings: string[] = []
+  const node = await startRegistry({ transport: await fromLibp2p(await createV3Node(), options) }, warnings)
+  const result = node.whenReady()
+  await untilOneCluster([node, other.node])
+  await untilOutvoted([{ warnings }])
+  await node.close()
+  expect(await result).toBe(false)
+})
+
+test('the option must be true or false', async () => {
+  const result = createRegistry({ requireSeedMajority: 'false' as never })
+  await expect(result).rejects.toThrow(/requireSeedMajority.*must be true or false/)
+  await expect(result).rejects.toHaveProperty('code', 'ROLLCALL_INVALID_OPTION')
+})
