@@ -6,6 +6,7 @@ x-node: &node
     ROLLCALL_CLUSTER: shop
     ROLLCALL_LISTEN: 0.0.0.0:7400
     ROLLCALL_JOIN: billing:7400,orders:7400
+    ROLLCALL_REQUIRE_SEED_MAJORITY: 'true'
     ROLLCALL_SECRET_FILE: /run/secrets/rollcall
   secrets: [rollcall]
   stop_grace_period: 30s

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { readPage, snippetsOf } from './pages.ts'
 
 test.each([
-  ['docs/deployment.md', 'examples/deploy', /^(?:dockerfile|js|yaml)\n/],
+  ['docs/deployment.md', 'examples/deploy', /^(?:dockerfile|ini|js|yaml)\n/],
   ['docs/frameworks.md', 'examples/frameworks', /^ts no-run\nimport /],
 ])('%s takes its snippets from %s', (page, folder, start) => {
   const files = readdirSync(folder, { recursive: true, withFileTypes: true })

@@ -41,6 +41,8 @@ export function runShell(
     PATH: `${join(cluster.folder, 'bin')}:${process.env['PATH']}`,
     NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
     XDG_RUNTIME_DIR: machine.folder,
+    OWNER: 'root',
+    SOCKET: join(machine.folder, 'rollcall', `${machine.child.pid}.sock`),
     ...(machine === cluster.ops && { ROLLCALL_URL: machine.url, ROLLCALL_ADMIN_TOKEN: ADMIN_TOKEN }),
     ...variables,
   }

@@ -1,11 +1,11 @@
 // caller.mjs METHOD SERVICE PATH: the seed of a test. From the first instance on, it calls the service without retries.
 // SIGTERM ends the calls. Each line of output is its state.
 import { setTimeout as pause } from 'node:timers/promises'
-import { createRegistry } from 'rollcall'
+import { createRegistry, optionsFromEnv } from 'rollcall'
 import { createFetch } from 'rollcall/fetch'
 
 const [method, service, path] = process.argv.slice(2)
-const registry = await createRegistry({ listen: '127.0.0.1:7400' })
+const registry = await createRegistry({ listen: '127.0.0.1:7400', ...optionsFromEnv() })
 const fetch = createFetch(registry, { timeoutMs: 60_000 })
 const state = { isCalling: true, open: 0, paid: 0, failures: [], gone: [] }
 registry.on('service_down', ({ reason }) => state.gone.push(reason))

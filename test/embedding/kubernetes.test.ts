@@ -151,7 +151,6 @@ describe.skipIf(lacksKubelet('the test with real pods is skipped'))('examples/de
     },
   }
 
-  // The two new pods have different mistakes. With the same one, they would form a cluster of their own.
   test.each([
     ['cluster name', 'secret'],
     ['secret', 'cluster name'],
@@ -161,6 +160,30 @@ describe.skipIf(lacksKubelet('the test with real pods is skipped'))('examples/de
       `kubectl set env deployment/billing ${billing.variables}; kubectl set env deployment/proxy ${proxy.variables}`,
       { billing: billing.cause, proxy: proxy.cause },
     )
+  })
+
+  test('a scale-up during a stalled rollout adds wrong pods that find each other, but none becomes ready', async () => {
+    const old = await namesOfPods()
+    const outvoted = () =>
+      warningsSince(start.time).filter((line) => line.includes('too few nodes at its seeds'))
+    await cluster.run(`kubectl set env deployment/billing ${MISTAKES['cluster name'].variables}`)
+    await expect
+      .poll(() => warningsSince(start.time).join('\n'), SLOWLY)
+      .toMatch(MISTAKES['cluster name'].cause)
+    // Kubernetes divides the new pods between both versions.
+    await cluster.run('kubectl scale deployment billing --replicas 5')
+    await expect.poll(() => new Set(outvoted().map((line) => line.split(' ')[0])).size, SLOWLY).toBe(2)
+    const wrong = outvoted().map((line) => line.split(' ')[0])
+    const readyPods = async () =>
+      (await cluster.pods()).filter(({ isReady }) => isReady).map(({ name }) => name)
+    await expect.poll(readyPods, SLOWLY).toHaveLength(old.length + 2)
+    await expectNoFailedCall()
+    expect(await readyPods()).toEqual(expect.arrayContaining(old))
+    expect((await readyPods()).filter((name) => wrong.includes(name))).toEqual([])
+    await cluster.run(
+      'kubectl rollout undo deployment billing; kubectl scale deployment billing --replicas 2',
+    )
+    await settled()
   })
 
   test('a rollout stalls if a firewall blocks the port of the new pods', async ({ onTestFinished }) => {
@@ -195,9 +218,9 @@ describe.skipIf(lacksKubelet('the test with real pods is skipped'))('examples/de
     await settled()
   })
 
-  test('after all pods are deleted, the new ones become ready, and calls succeed again', async () => {
+  test('after all pods are deleted for a new cluster name, the new ones become ready, and calls succeed again', async () => {
     const old = await namesOfPods()
-    await cluster.run('kubectl delete pods --all --wait=false')
+    await cluster.run(recipe('kubectl patch configmap'))
     await settled()
     expect((await namesOfPods()).filter((name) => old.includes(name))).toEqual([])
     await expectCallsToRecover()

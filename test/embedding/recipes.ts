@@ -6,6 +6,7 @@ const blocks = [
   'docs/presence.md',
   'docs/upgrading.md',
   'examples/deploy/README.md',
+  'docs/deployment.md',
 ]
   .map(readPage)
   .flatMap(snippetsOf)

@@ -17,4 +17,5 @@ data:
   ROLLCALL_CLUSTER: shop
   ROLLCALL_LISTEN: 0.0.0.0:7400
   ROLLCALL_JOIN: rollcall:7400
+  ROLLCALL_REQUIRE_SEED_MAJORITY: 'true'
   ROLLCALL_SECRET_FILE: /run/secrets/rollcall/secret

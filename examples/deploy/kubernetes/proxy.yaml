@@ -5,7 +5,7 @@ metadata:
 spec:
   replicas: 2
   strategy:
-    # Several new pods with the same mistake would find each other, and become ready.
+    # New pods with the same mistake must stay fewer than the good ones.
     rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
   selector:
     matchLabels: { app: proxy }
