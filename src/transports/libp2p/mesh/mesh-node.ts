@@ -2,7 +2,7 @@ import type { Load } from '../../../base/time/load.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { Target } from '../../shared/target.ts'
 import type { DialFailure, DialResult } from '../dialling/dial-result.ts'
-import type { SeedNode } from './seed-node.ts'
+import type { SeedNode } from '../seeds/seed-node.ts'
 
 /** What the mesh needs from the rest of the transport. */
 export interface MeshNode extends SeedNode {

@@ -7,7 +7,7 @@ import type { Attempt, Target } from '../../shared/target.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
 import type { ResolvedMesh } from '../options.ts'
 import { reportFailure, type MeshNode } from './mesh-node.ts'
-import { Seeds } from './seeds.ts'
+import { Seeds } from '../seeds/seeds.ts'
 
 /** Dials seeds and known peers when the scheduler says so, and reports the failures. */
 export class Mesh {

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { VirtualClock } from '../../../../src/testing/virtual-clock.ts'
-import { untilSeedMajority, type Reply } from '../../../../src/transports/libp2p/mesh/seed-majority.ts'
-import type { Place } from '../../../../src/transports/libp2p/mesh/seed-places.ts'
+import { untilSeedMajority, type Reply } from '../../../../src/transports/libp2p/seeds/seed-majority.ts'
+import type { Place } from '../../../../src/transports/libp2p/seeds/seed-places.ts'
 
 const times = (count: number, reply: Reply | 'member') => Array.from({ length: count }, () => reply)
 

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../../core/frame.ts'
 import type { DialResult } from '../dialling/dial-result.ts'
 import type { Place } from './seed-places.ts'
-import type { MeshNode } from './mesh-node.ts'
+import type { MeshNode } from '../mesh/mesh-node.ts'
 
 /** Who answered at a place. It may be this node itself. The failure `self` means another process with its id. */
 export type Answer = DialResult & { readonly place: Place }

@@ -8,7 +8,7 @@ import type { DialResult } from '../../../../src/transports/libp2p/dialling/dial
 import { mayDial } from '../../../../src/transports/libp2p/dialling/address-kind.ts'
 import { resolveMeshOptions } from '../../../../src/transports/libp2p/options.ts'
 import { PeerBook } from '../../../../src/transports/libp2p/dialling/peer-book.ts'
-import { SavedPeers } from '../../../../src/transports/libp2p/dialling/saved-peers.ts'
+import { SavedPeers } from '../../../../src/transports/libp2p/seeds/saved-peers.ts'
 import { ProblemReports } from '../../../../src/transports/libp2p/problem-reports.ts'
 import {
   decodeState,

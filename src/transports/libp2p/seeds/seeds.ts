@@ -15,7 +15,7 @@ import { SeedDialler, type Answer } from './seed-dialler.ts'
 import { untilSeedMajority, type Reply } from './seed-majority.ts'
 import { findPlaces, hostByHost, inBatches, type Place } from './seed-places.ts'
 import { SeedVisits, type Visit } from './seed-visits.ts'
-import { reportFailure, type MeshNode } from './mesh-node.ts'
+import { reportFailure, type MeshNode } from '../mesh/mesh-node.ts'
 
 /** An entry of the `join` option. */
 export interface Seed extends Target {
