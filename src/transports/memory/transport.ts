@@ -404,22 +404,21 @@ export class MemoryTransport implements Transport {
     const { kind, where } = target
     const isConnected = (): boolean =>
       kind === 'peer' ? this.#peers.has(where) : this.#ends().some(({ remote }) => remote.address === where)
-    if (isConnected()) return 'settled'
+    if (isConnected()) return { outcome: 'settled' }
     const isPatient = this.#network.settings.realistic && this.#peers.size === 0
     const outcome = await (kind === 'peer'
       ? this.#redial(where)
       : this.#dialler.dial([where], undefined, isPatient ? seedPatience(target.failures) : 1))
-    if (isConnected()) return 'settled'
-    if (outcome === 'met' || outcome === 'connected') return 'later'
-    target.lastFailure = outcome
-    target.isSlow = outcome === 'unknown' && this.#dialler.wasAccepted(this.#known.get(where) ?? [])
+    if (isConnected()) return { outcome: 'settled' }
+    if (outcome === 'met' || outcome === 'connected') return { outcome: 'later' }
+    const isSlow = outcome === 'unknown' && this.#dialler.wasAccepted(this.#known.get(where) ?? [])
     // If the node at a seed address is known, only the node is reported.
     const isNews = kind === 'peer' ? outcome === 'unknown' : ![...this.#known.values()].flat().includes(where)
     if (target.failures === 0 && target.isPurged !== true && isNews) {
       const message = `cannot connect to ${where}: ${outcome === 'unknown' ? 'no answer' : 'the dial was refused'}`
       this.#events?.problem(where, new RollcallError('ROLLCALL_PEER_UNREACHABLE', message))
     }
-    return 'failed'
+    return { outcome: 'failed', failure: outcome, isSlow }
   }
 
   async #ping(end: ConnectionEnd): Promise<'alive' | 'unknown' | 'broken'> {

@@ -33,6 +33,9 @@ const MAX_UNPROVEN_FAILURES = 8
  */
 const LANES = { seed: Infinity, peer: 4, doubtful: 16 }
 
+/** A target as the scheduler sees it. All others only read it. */
+type OwnTarget = { -readonly [Field in keyof Target]: Target[Field] }
+
 const laneOf = ({ kind, failures }: Target): keyof typeof LANES =>
   kind === 'saved' || (kind === 'peer' && failures > 0) ? 'doubtful' : kind
 
@@ -62,13 +65,13 @@ export interface DialRules {
 /** Decides whom a transport dials, and when. Each target has its own back-off. */
 export class DialScheduler implements Links {
   readonly #rules: DialRules
-  readonly #peers = new Map<NodeId, Target>()
+  readonly #peers = new Map<NodeId, OwnTarget>()
   /** Seeds, saved peers, and lost peers. After a network split, only the lost ones may lead to the other side. */
-  readonly #standing = new Set<Target>()
+  readonly #standing = new Set<OwnTarget>()
   readonly #purged: PurgedDials
   /** Crowded seeds, by the node that answered there. They are not chosen as peers. */
-  readonly #replaced = new Map<NodeId, readonly Target[]>()
-  #chosen = new Set<Target>()
+  readonly #replaced = new Map<NodeId, readonly OwnTarget[]>()
+  #chosen = new Set<OwnTarget>()
   readonly #running = { seed: 0, peer: 0, doubtful: 0 }
   #choosing: Timer | undefined
   #timer: Timer | undefined
@@ -96,13 +99,13 @@ export class DialScheduler implements Links {
   }
 
   /** Dials a seed or a saved peer until it is removed. */
-  add(target: Target): void {
+  add(target: OwnTarget): void {
     this.#standing.add(target)
     target.nextAt = this.#now + (this.#canWait(target) ? this.#backoffMs(Infinity) : this.#yieldMs(target))
     this.#schedule()
   }
 
-  remove(target: Target): void {
+  remove(target: OwnTarget): void {
     this.#standing.delete(target)
     this.#chosen.delete(target)
   }
@@ -117,7 +120,7 @@ export class DialScheduler implements Links {
    * @param waitMs - time before the first dial, if this node has a neighbour
    */
   learn(id: NodeId, waitMs = 0): void {
-    const peer = this.#peers.get(id) ?? newTarget('peer', id, this.#rules.dialPeer)
+    const peer: OwnTarget = this.#peers.get(id) ?? newTarget('peer', id, this.#rules.dialPeer)
     this.#peers.set(id, peer)
     this.#purged.delete(id)
     peer.notBefore = this.#now + waitMs
@@ -152,7 +155,7 @@ export class DialScheduler implements Links {
    *
    * @param isFirst - it is the only one. This node was cut off, so earlier failures say nothing about the other targets
    */
-  connected(targets: readonly Target[], isFirst: boolean): void {
+  connected(targets: readonly OwnTarget[], isFirst: boolean): void {
     this.#grewAt = this.#now
     for (const target of targets) {
       if (this.#isFailing(target)) this.#chooseSoon()
@@ -167,12 +170,25 @@ export class DialScheduler implements Links {
     this.#schedule()
   }
 
-  /** The last connection closed to the node to which these targets led. */
-  disconnected(targets: readonly Target[], wasNeighbour: boolean): void {
+  /** The node to which these targets led is connected, but is no member of this cluster. */
+  rejected(targets: readonly OwnTarget[], failure: string): void {
+    for (const target of targets) {
+      target.failures = Math.max(1, target.failures)
+      target.lastFailure = failure
+    }
+  }
+
+  /**
+   * The last connection closed to the node to which these targets led.
+   *
+   * @param failure - why it had not become a neighbour
+   */
+  disconnected(targets: readonly OwnTarget[], wasNeighbour: boolean, failure?: string): void {
     if (wasNeighbour) this.#urgentDials = DIALS_AFTER_LOSS
     // A chosen peer is dialled as a peer, by the node with the lower id. The seed is only the fallback.
     const seedMs = JITTER_MS + (targets.some((target) => this.#chosen.has(target)) ? YIELD_MS.peer : 0)
     for (const target of targets) {
+      if (!wasNeighbour && failure !== undefined) target.lastFailure = failure
       if (!wasNeighbour) this.#failed(target)
       else if (target.kind === 'peer') this.#dialSoon(target)
       else target.nextAt = this.#after(seedMs, JITTER_MS)
@@ -199,7 +215,7 @@ export class DialScheduler implements Links {
     if (!this.#isLarge || seeds.length === 0 || this.#rules.isBorrowed === true) return false
     if (!this.#replaced.has(id)) this.#chooseSoon()
     this.#replaced.set(id, seeds)
-    const isReady = (peer: Target): boolean => this.#isFailing(peer) || this.#rules.isConnected(peer.where)
+    const isReady = (peer: OwnTarget): boolean => this.#isFailing(peer) || this.#rules.isConnected(peer.where)
     return (
       this.#choosing === undefined && [...this.#chosen].every((peer) => peer.where !== id && isReady(peer))
     )
@@ -228,16 +244,16 @@ export class DialScheduler implements Links {
       }))
   }
 
-  #targets(): Target[] {
+  #targets(): OwnTarget[] {
     return [...this.#standing, ...this.#chosen]
   }
 
   /** Gossip lists the other nodes, so the saved ones are only a fallback. */
-  #canWait({ kind }: Target): boolean {
+  #canWait({ kind }: OwnTarget): boolean {
     return kind === 'saved' && this.#rules.hasNeighbours()
   }
 
-  #yieldMs({ kind, where }: Target): number {
+  #yieldMs({ kind, where }: OwnTarget): number {
     return this.#rules.id < where ? 0 : YIELD_MS[kind]
   }
 
@@ -251,13 +267,13 @@ export class DialScheduler implements Links {
     return this.#now + (this.#rules.isFree === true ? 0 : ms + spreadMs * this.#rules.random.next())
   }
 
-  #hurry(target: Target): void {
+  #hurry(target: OwnTarget): void {
     if (target.nextAt === Infinity && !target.isBusy) return
     target.failures = 0
     target.nextAt = Math.min(target.nextAt, this.#after(0, JITTER_MS))
   }
 
-  #dialSoon(peer: Target): void {
+  #dialSoon(peer: OwnTarget): void {
     if (peer.failures > 0 || this.#rules.isConnected(peer.where)) return
     const spreadMs = Math.min(MAX_SPREAD_MS, JITTER_MS * (this.#isLarge ? this.#peers.size : 1))
     peer.nextAt = this.#rules.hasNeighbours()
@@ -270,7 +286,7 @@ export class DialScheduler implements Links {
    * nodes with a `stretch` of 3, it is 12 s. It also waits for other newcomers, which need the CPU for their first
    * connection. Returns true if the dial must wait.
    */
-  #postpone(target: Target): boolean {
+  #postpone(target: OwnTarget): boolean {
     if (laneOf(target) !== 'peer' || !this.#rules.hasNeighbours() || this.#rules.isFree === true) return false
     const stepMs = Math.min(MAX_SPREAD_MS, JITTER_MS * this.#peers.size) / 2
     const load = this.#rules.load()
@@ -289,10 +305,10 @@ export class DialScheduler implements Links {
     return true
   }
 
-  readonly #isFailing = ({ failures }: Target): boolean =>
+  readonly #isFailing = ({ failures }: OwnTarget): boolean =>
     failures >= (this.#rules.isFree === true ? 1 : MAX_FAILURES)
 
-  #failed(target: Target): void {
+  #failed(target: OwnTarget): void {
     const isPeer = this.#peers.get(target.where) === target
     const isUnproven = isPeer && !this.#rules.wasConnected(target.where)
     const waitMs = this.#backoffMs(this.#canWait(target) ? Infinity : target.failures)
@@ -319,14 +335,14 @@ export class DialScheduler implements Links {
     const kept = [...before].filter(
       ({ where, isBusy, failures }) => isConnected(where) || isBusy || failures > 0,
     )
-    const isCandidate = ({ where }: Target): boolean => !this.#isLarge || !this.#replaced.has(where)
+    const isCandidate = ({ where }: OwnTarget): boolean => !this.#isLarge || !this.#replaced.has(where)
     const peers = [...this.#peers.values()].filter(isCandidate)
     this.#chosen = choosePeers(peers, kept.filter(isCandidate), this.#isFailing, this.#rules)
     for (const peer of this.#chosen) if (!before.has(peer)) this.#dialSoon(peer)
     this.#schedule()
   }
 
-  #canDial(target: Target): boolean {
+  #canDial(target: OwnTarget): boolean {
     const lane = laneOf(target)
     return !target.isBusy && (this.#rules.isFree === true || this.#running[lane] < LANES[lane])
   }
@@ -347,12 +363,15 @@ export class DialScheduler implements Links {
     this.#schedule()
   }
 
-  async #attempt(target: Target): Promise<void> {
+  async #attempt(target: OwnTarget): Promise<void> {
     const lane = laneOf(target)
     this.#running[lane]++
     target.isBusy = true
     target.nextAt = Infinity
-    const outcome = await target.dial(target)
+    const { outcome, failure, isSlow, endsFailures } = await target.dial(target)
+    if (failure !== undefined) target.lastFailure = failure
+    if (isSlow !== undefined) target.isSlow = isSlow
+    if (endsFailures === true) target.failures = 0
     target.isBusy = false
     this.#running[lane]--
     target.isOwn = outcome === 'own'

@@ -26,6 +26,9 @@ export type DialResult =
       readonly isRefused?: true
     }
 
+/** A failure as the diagnostics show it. */
+export const failureText = (failure: DialFailure, message: string): string => `${failure}: ${message}`
+
 const UNREACHABLE_CODES = new Set([
   'ECONNREFUSED',
   'ETIMEDOUT',

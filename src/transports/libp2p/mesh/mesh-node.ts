@@ -1,6 +1,5 @@
 import type { Load } from '../../../base/time/load.ts'
 import type { NodeId } from '../../../core/frame.ts'
-import type { Target } from '../../shared/target.ts'
 import type { DialFailure, DialResult } from '../dialling/dial-result.ts'
 import type { SeedNode } from '../seeds/seed-node.ts'
 
@@ -24,16 +23,4 @@ export interface MeshNode extends SeedNode {
   peerUnreachable(peer: NodeId): void
   /** Problems reported for `where` are over: a neighbour is there. */
   clearProblems(where: string): void
-}
-
-/** Reports a failed dial and stores it as the last failure of the target. */
-export function reportFailure(
-  node: MeshNode,
-  target: Target,
-  where: string,
-  failure: DialFailure,
-  message: string,
-): void {
-  target.lastFailure = `${failure}: ${message}`
-  node.dialFailed(where, failure, message)
 }

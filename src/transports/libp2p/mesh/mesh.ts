@@ -4,9 +4,10 @@ import type { DialState } from '../../../tracker/ports.ts'
 import { DialScheduler } from '../../shared/dial-scheduler.ts'
 import { dialStretch, FIRST_BACKOFF_MS } from '../../shared/settings.ts'
 import type { Attempt, Target } from '../../shared/target.ts'
+import { failureText } from '../dialling/dial-result.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
 import type { ResolvedMesh } from '../options.ts'
-import { reportFailure, type MeshNode } from './mesh-node.ts'
+import type { MeshNode } from './mesh-node.ts'
 import { Seeds } from '../seeds/seeds.ts'
 
 /** Dials seeds and known peers when the scheduler says so, and reports the failures. */
@@ -68,10 +69,7 @@ export class Mesh {
 
   /** A connected peer is not a member of this cluster. The connection stays open, because the peer may still join. */
   rejected(id: NodeId, reason: string): void {
-    for (const target of this.#targetsOf(id)) {
-      target.failures = Math.max(1, target.failures)
-      target.lastFailure = `refused: ${reason}`
-    }
+    this.scheduler.rejected(this.#targetsOf(id), failureText('refused', reason))
   }
 
   /**
@@ -85,9 +83,8 @@ export class Mesh {
     reason = 'the connection closed before the peer joined the cluster',
   ): void {
     const targets = this.#targetsOf(id)
-    this.scheduler.disconnected(targets, wasNeighbour)
+    this.scheduler.disconnected(targets, wasNeighbour, failureText('refused', reason))
     for (const target of wasNeighbour ? [] : targets) {
-      target.lastFailure = `refused: ${reason}`
       // One early close is normal: two nodes dialled each other, or the peer was stopping.
       if (target.failures < 2 || target.isPurged === true) continue
       for (const where of target.kind === 'peer' ? [id] : this.seeds.addressesOf(id))
@@ -110,23 +107,23 @@ export class Mesh {
 
   async #dialPeer(peer: Target): Promise<Attempt> {
     const id = peer.where
-    if (this.#node.isConnected(id)) return 'settled'
+    if (this.#node.isConnected(id)) return { outcome: 'settled' }
     const known = this.#book.takeAddresses(id)
-    if (known === undefined) return 'later'
-    if (known.length === 0) return 'failed'
+    if (known === undefined) return { outcome: 'later' }
+    if (known.length === 0) return { outcome: 'failed' }
     // A seed dial has no node id, so libp2p would not notice that both dials go to the same node.
-    if (this.seeds.isDialling(known)) return 'failed'
+    if (this.seeds.isDialling(known)) return { outcome: 'failed' }
     const addresses = known.map((address) => `${address}/p2p/${id}`)
     const result = await this.#node.dial(
       addresses,
       this.#options.dialTimeoutMs * dialStretch(1, this.#node.load()),
     )
-    peer.isSlow = !result.ok && result.isSlow === true
-    if (result.ok || this.#node.isConnected(id)) return 'settled'
-    if (peer.isPurged !== true) reportFailure(this.#node, peer, id, result.failure, result.message)
+    const isSlow = !result.ok && result.isSlow === true
+    if (result.ok || this.#node.isConnected(id)) return { outcome: 'settled', isSlow }
+    if (peer.isPurged !== true) this.#node.dialFailed(id, result.failure, result.message)
     // That checks the addresses with a further dial. Of a purged node that is silent, it would show nothing new.
     if (peer.isPurged !== true || result.isRefused === true || result.failure === 'other-identity')
       this.#node.peerUnreachable(id)
-    return 'failed'
+    return { outcome: 'failed', failure: failureText(result.failure, result.message), isSlow }
   }
 }

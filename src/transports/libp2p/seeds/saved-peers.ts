@@ -7,11 +7,14 @@ import type { ResolvedMesh } from '../options.ts'
 import { STATE_LIMITS, type KnownPeer } from '../storage/state-file.ts'
 import { StateSaver } from '../storage/state-saver.ts'
 import { endpointOf, multiaddrOf, type Endpoint } from '../addresses.ts'
-import type { DialFailure, DialResult } from '../dialling/dial-result.ts'
+import { failureText, type DialFailure, type DialResult } from '../dialling/dial-result.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
 
 /** A peer is removed when it has been gone this long while this node had neighbours. Longer than any restart takes. */
 const GIVE_UP_MS = 600_000
+
+/** To the saved peer, or to another node at its addresses. */
+const CONNECTED: Attempt = { outcome: 'again', endsFailures: true }
 
 export interface SavedPeersPorts {
   readonly id: NodeId
@@ -180,40 +183,33 @@ export class SavedPeers {
 
   async #attempt(id: NodeId, peer: SavedPeer): Promise<Attempt> {
     this.#prune()
-    if (!this.#peers.has(id)) return 'again'
-    const outcome = await this.#dial(id, peer)
-    if (outcome === 'failed') peer.goneAt ??= performance.now()
-    if (outcome !== 'connected') return outcome
-    peer.failures = 0
-    peer.goneAt = undefined
-    return 'again'
+    if (!this.#peers.has(id)) return { outcome: 'again' }
+    const attempt = await this.#dial(id, peer)
+    if (attempt.outcome === 'failed') peer.goneAt ??= performance.now()
+    else if (attempt === CONNECTED) peer.goneAt = undefined
+    return attempt
   }
 
-  /**
-   * `connected`: to the peer, or to another node at its addresses. `later`: this node has dialled too many unproven
-   * addresses, so it did not try.
-   */
-  async #dial(id: NodeId, peer: SavedPeer): Promise<'connected' | 'failed' | 'later'> {
+  async #dial(id: NodeId, peer: SavedPeer): Promise<Attempt> {
     const endpoints = peer.addresses.map(endpointOf).filter((endpoint) => endpoint !== undefined)
     const candidates = [id, ...endpoints.flatMap((endpoint) => this.#book.peersAt(endpoint))]
-    if (candidates.some((other) => this.#ports.isConnected(other))) return 'connected'
+    if (candidates.some((other) => this.#ports.isConnected(other))) return CONNECTED
     // The mesh dials the seeds.
     const dialable = endpoints.filter(
       (endpoint) => !this.#seeds.has(multiaddrOf(endpoint)) && !this.#ports.isOwnEndpoint(endpoint),
     )
     const allowed = this.#book.takeAddresses(id, dialable.map(multiaddrOf))
-    if (allowed === undefined) return 'later'
-    if (allowed.length === 0) return 'failed'
+    // This node has dialled too many unproven addresses.
+    if (allowed === undefined) return { outcome: 'later' }
+    if (allowed.length === 0) return { outcome: 'failed' }
     const identity = peer.expectsId ? `/p2p/${id}` : ''
     const addresses = allowed.map((address) => `${address}${identity}`)
     const result = await this.#ports.dial(addresses, this.#options.dialTimeoutMs)
-    if (result.ok || this.#ports.isConnected(id)) return 'connected'
-    peer.lastFailure = `${result.failure}: ${result.message}`
-    if (result.failure === 'other-identity' && peer.expectsId) {
-      // The node restarted with another id.
-      peer.expectsId = false
-      peer.failures = 0
-    } else if (!this.#hasNeighbours()) this.#ports.dialFailed(id, result.failure, result.message)
-    return 'failed'
+    if (result.ok || this.#ports.isConnected(id)) return CONNECTED
+    // The node restarted with another id.
+    const isRestart = result.failure === 'other-identity' && peer.expectsId
+    if (isRestart) peer.expectsId = false
+    else if (!this.#hasNeighbours()) this.#ports.dialFailed(id, result.failure, result.message)
+    return { outcome: 'failed', failure: failureText(result.failure, result.message), endsFailures: isRestart }
   }
 }

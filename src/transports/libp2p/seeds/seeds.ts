@@ -8,6 +8,7 @@ import type { SeedState } from '../../../tracker/ports.ts'
 import { dialStretch, seedPatience } from '../../shared/settings.ts'
 import { newTarget, type Attempt, type Target } from '../../shared/target.ts'
 import { multiaddrOf } from '../addresses.ts'
+import { failureText, type DialFailure } from '../dialling/dial-result.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
 import type { JoinEntry, ResolvedMesh } from '../options.ts'
 import { callJoinFunction, type Found } from './join-function.ts'
@@ -15,7 +16,7 @@ import { SeedDialler, type Answer } from './seed-dialler.ts'
 import { untilSeedMajority, type Reply } from './seed-majority.ts'
 import { findPlaces, hostByHost, inBatches, type Place } from './seed-places.ts'
 import { SeedVisits, type Visit } from './seed-visits.ts'
-import { reportFailure, type MeshNode } from '../mesh/mesh-node.ts'
+import type { MeshNode } from '../mesh/mesh-node.ts'
 
 /** An entry of the `join` option. */
 export interface Seed extends Target {
@@ -37,6 +38,10 @@ const isLiteral = (entry: JoinEntry): boolean =>
 /** Whether an entry is one IP address with one port. Other entries stand for nodes that come and go. */
 const isFixed = (entry: JoinEntry): boolean =>
   'host' in entry && isIP(entry.host) !== 0 && entry.lastPort === entry.port
+
+/** The seed restarted with another node id. The next dial accepts any id. */
+const isRestart = (answer: Answer): boolean =>
+  !answer.ok && answer.failure === 'other-identity' && answer.place.peer === undefined
 
 /** What one attempt at a seed is for. */
 interface Goal {
@@ -193,30 +198,27 @@ export class Seeds {
     const { addresses, fault } = await this.#addressesIn(seed)
     const whereabouts = this.#node.whereabouts()
     const { places, unresolved } = await findPlaces(addresses, this.#node, whereabouts)
-    if (this.#stopped.signal.aborted) return 'failed'
+    if (this.#stopped.signal.aborted) return { outcome: 'failed' }
     if (fault !== undefined) this.#node.reports.joinFailed(entry.text, fault.cause, fault.message)
-    if (addresses.length === 0) {
-      seed.lastFailure = `the function ${fault?.message ?? 'returned no address'}`
-      return 'failed'
-    }
+    if (addresses.length === 0)
+      return { outcome: 'failed', failure: `the function ${fault?.message ?? 'returned no address'}` }
     this.#moveTo(seed, places)
 
     const goal = this.#node.hasNeighbours() && !isFixed(entry) ? this.#strangers : this.#connection
     const { found, answers } = await this.#search(seed, goal)
     const hasNode = found.length > 0
-    const hasFailed = this.#reportFailures(seed, answers, hasNode, whereabouts.interfaces)
+    const { hasFailed, failure } = this.#reportFailures(seed, answers, hasNode, whereabouts.interfaces)
+    const hasRestarted = answers.some(isRestart)
 
     if (hasNode) {
       // Nobody else ends the failures of a seed that leads to a node which was a neighbour before.
-      if (found.some((peer) => this.#node.isNeighbour(peer) || goal.isMetBy(peer))) {
-        seed.failures = 0
-        if (fault === undefined) this.#node.clearProblems(entry.text)
-      }
-      return isFixed(entry) ? 'settled' : 'again'
+      const works = found.some((peer) => this.#node.isNeighbour(peer) || goal.isMetBy(peer))
+      if (works && fault === undefined) this.#node.clearProblems(entry.text)
+      return { outcome: isFixed(entry) ? 'settled' : 'again', failure, endsFailures: works || hasRestarted }
     }
-    if (!hasFailed && unresolved !== undefined)
-      reportFailure(this.#node, seed, entry.text, 'unreachable', unresolved)
-    return hasFailed || unresolved !== undefined ? 'failed' : 'own'
+    if (hasFailed) return { outcome: 'failed', failure, endsFailures: hasRestarted }
+    if (unresolved === undefined) return { outcome: 'own' }
+    return { outcome: 'failed', failure: this.#report(entry.text, 'unreachable', unresolved) }
   }
 
   #addressesIn({ address: entry, failures }: Seed): Promise<Found> | Found {
@@ -303,16 +305,12 @@ export class Seeds {
   #remember(seed: Seed, answer: Answer): Answer {
     const { place } = answer
     if (answer.ok) seed.peers.set(place.address, answer.peer)
-    else if (answer.failure === 'other-identity' && place.peer === undefined) {
-      // The seed restarted with another node id. The next dial accepts any id.
-      seed.peers.delete(place.address)
-      seed.failures = 0
-    }
+    else if (isRestart(answer)) seed.peers.delete(place.address)
     return answer
   }
 
   /**
-   * Reports the failed dials that matter, and returns whether there were any. Silence at one place does not matter if a
+   * Reports the failed dials that matter, and returns the most telling one. Silence at one place does not matter if a
    * node is at another one. Nor does it matter on the host of this node, if this node is itself among the places: these
    * are the unused ports of a range, or the other addresses of its name.
    */
@@ -321,7 +319,7 @@ export class Seeds {
     answers: readonly Answer[],
     hasNode: boolean,
     interfaces: readonly string[],
-  ): boolean {
+  ): { readonly hasFailed: boolean; readonly failure: string | undefined } {
     const own = seed.places.filter(
       (place) => place.own !== undefined || seed.peers.get(place.address) === this.#node.id,
     )
@@ -329,17 +327,20 @@ export class Seeds {
     const failures = answers
       .filter((answer) => !answer.ok)
       .filter(({ failure, place }) => failure !== 'unreachable' || !(hasNode || ownHosts.has(place.host)))
-    // The most telling failure comes last, and so becomes the last failure of the seed.
     const silence = failures.find(({ failure }) => failure === 'unreachable')
-    if (silence !== undefined)
-      reportFailure(this.#node, seed, seed.address.text, 'unreachable', silence.message)
-    for (const { failure, message, place } of failures) {
-      const isRestart = failure === 'other-identity' && place.peer === undefined
-      if (failure === 'self') seed.lastFailure = message
-      else if (failure !== 'unreachable' && !isRestart)
-        reportFailure(this.#node, seed, place.where, failure, message)
+    let last = silence && this.#report(seed.address.text, 'unreachable', silence.message)
+    for (const answer of failures) {
+      const { failure, message, place } = answer
+      if (failure === 'self') last = message
+      else if (failure !== 'unreachable' && !isRestart(answer)) last = this.#report(place.where, failure, message)
     }
-    return failures.length > 0
+    return { hasFailed: failures.length > 0, failure: last }
+  }
+
+  /** Reports a failed dial, and returns its text. */
+  #report(where: string, failure: DialFailure, message: string): string {
+    this.#node.dialFailed(where, failure, message)
+    return failureText(failure, message)
   }
 
   /** Asks again who answers at a place that is not the own address of the node that answered there. */

@@ -62,7 +62,7 @@ class FakeNode {
       wasConnected: () => false,
       hasNeighbours: () => this.neighbours.length > 0,
       load: () => NO_LOAD,
-      dialPeer: () => Promise.resolve('settled'),
+      dialPeer: () => Promise.resolve({ outcome: 'settled' }),
       resized: () => undefined,
     })
     onTestFinished(() => this.scheduler.stop())
