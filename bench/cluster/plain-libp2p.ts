@@ -2,6 +2,7 @@ import { setTimeout } from 'node:timers/promises'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2p } from 'libp2p'
 import { defaultNodeSettings } from '../../src/transports/libp2p/default-node.ts'
+import { ownParts } from '../../src/transports/libp2p/origin/own-origin.ts'
 import type { NodeLike, PubsubLike } from '../../src/transports/libp2p/stack/libp2p-node.ts'
 import { topicOf } from '../../src/transports/libp2p/protocols.ts'
 import { resolveMeshOptions, resolveNodeOptions } from '../../src/transports/libp2p/options.ts'
@@ -25,9 +26,8 @@ const pubsubOf = ({ services }: NodeLike): PubsubLike => (services as { pubsub: 
 const commands = {
   async open() {
     providePromiseWithResolvers()
-    const settings = await defaultNodeSettings(resolveNodeOptions({}), mesh, {
-      onRefused: () => undefined,
-    })
+    const options = resolveNodeOptions({})
+    const settings = await defaultNodeSettings(options, mesh, ownParts(options))
     node = await createLibp2p(settings)
     await node.handle(PROBE_PROTOCOL, ({ stream }) => void stream.sink(stream.source).catch(() => undefined))
     await node.start()

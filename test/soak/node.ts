@@ -6,7 +6,7 @@ import { fromLibp2p } from '../../src/transports/libp2p/index.ts'
 import type { NodeLike } from '../../src/transports/libp2p/stack/libp2p-node.ts'
 import { resolveMeshOptions, resolveNodeOptions } from '../../src/transports/libp2p/options.ts'
 import { providePromiseWithResolvers } from '../../src/transports/libp2p/stack/polyfill.ts'
-import type { RefusalListener } from '../../src/transports/libp2p/problem-reports.ts'
+import { ownOrigin, ownParts } from '../../src/transports/libp2p/origin/own-origin.ts'
 import { checkStack } from '../../src/transports/libp2p/stack/stack-check.ts'
 import { Libp2pTransport } from '../../src/transports/libp2p/transport.ts'
 import { ANY_PORT, createLibp2p3Node, type Setup } from '../processes/node.ts'
@@ -41,10 +41,11 @@ async function onLine2(setup: Setup, cut: ReadonlySet<string>): Promise<Parts> {
   const { listen = ANY_PORT, join = [], identityFile } = setup
   const options = { ...setup.mesh, join, listen, ...(identityFile === undefined ? {} : { identityFile }) }
   const mesh = resolveMeshOptions(options)
-  const refusalListener: RefusalListener = { onRefused: () => undefined }
   providePromiseWithResolvers()
+  const nodeOptions = resolveNodeOptions(options)
+  const parts = ownParts(nodeOptions)
   const libp2p = await createLibp2p({
-    ...(await defaultNodeSettings(resolveNodeOptions(options), mesh, refusalListener)),
+    ...(await defaultNodeSettings(nodeOptions, mesh, parts)),
     connectionGater: {
       denyDialMultiaddr: () => false,
       denyInboundEncryptedConnection: (peer) => cut.has(peer.toString()),
@@ -54,7 +55,7 @@ async function onLine2(setup: Setup, cut: ReadonlySet<string>): Promise<Parts> {
   const stack = checkStack(libp2p, 'pubsub')
   return {
     libp2p: stack.node,
-    transport: new Libp2pTransport(stack, mesh, { isOwn: true, refusalListener }),
+    transport: new Libp2pTransport(ownOrigin(stack, mesh, parts), mesh),
   }
 }
 

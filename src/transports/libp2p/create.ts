@@ -1,15 +1,15 @@
-import { isLibp2pId, noIdWarning } from '../../core/node-id.ts'
-import type { AccessOptions, Transport, TransportEvents } from '../../tracker/ports.ts'
+import type { AccessOptions, Transport } from '../../tracker/ports.ts'
 import { topicOf } from './protocols.ts'
 import {
   checkStateFile,
-  resolveAccess,
   resolveMeshOptions,
   resolveNodeOptions,
   type FromLibp2pOptions,
   type Libp2pTransportOptions,
+  type ResolvedMesh,
 } from './options.ts'
-import type { RefusalListener } from './problem-reports.ts'
+import { borrowedOrigin } from './origin/borrowed-origin.ts'
+import type { OwnOrigin } from './origin/own-origin.ts'
 import { checkAllowedTopics } from './stack/internals/gossip-settings.ts'
 import { warnOfMissingFields } from './stack/internals/missing-fields.ts'
 import type { Libp2pNode } from './stack/libp2p-node.ts'
@@ -24,6 +24,18 @@ export interface ReloadableTransport extends Transport {
    * too, except to peers that `allow` no longer lists. Throws `ROLLCALL_INVALID_OPTION`, and then changes nothing.
    */
   reload(changes: AccessOptions): void
+}
+
+class DefaultTransport extends Libp2pTransport implements ReloadableTransport {
+  readonly reload: ReloadableTransport['reload']
+
+  constructor(origin: OwnOrigin, options: ResolvedMesh) {
+    super(origin, options)
+    this.reload = (changes) => {
+      origin.reload(changes)
+      this.disconnectForbidden()
+    }
+  }
 }
 
 /**
@@ -45,30 +57,7 @@ export async function libp2pTransport(options: Libp2pTransportOptions = {}): Pro
   providePromiseWithResolvers()
   // Imported here, because libp2p needs the polyfill above. Users of `fromLibp2p` never load this module.
   const { createDefaultNode } = await import('./default-node.ts')
-  const refusalListener: RefusalListener = { onRefused: () => undefined }
-  const node = await createDefaultNode(nodeOptions, mesh, refusalListener)
-  const transport = new Libp2pTransport(checkStack(node, 'pubsub'), mesh, {
-    isOwn: true,
-    refusalListener,
-    access: nodeOptions.access,
-  })
-  const checkAllow = (): void => {
-    for (const item of nodeOptions.access.rules.allow ?? [])
-      if (!isLibp2pId(item))
-        refusalListener.onRefused(item, noIdWarning('allow', item), 'ROLLCALL_INVALID_OPTION')
-  }
-  const start = transport.start.bind(transport)
-  return Object.assign(transport, {
-    start: async (events: TransportEvents) => {
-      await start(events)
-      checkAllow()
-    },
-    reload: (changes: AccessOptions) => {
-      nodeOptions.access.change(resolveAccess(changes))
-      checkAllow()
-      transport.disconnectUnless((peer) => nodeOptions.access.isAllowed(peer))
-    },
-  })
+  return new DefaultTransport(await createDefaultNode(nodeOptions, mesh), mesh)
 }
 
 /**
@@ -95,5 +84,5 @@ export async function fromLibp2p(node: Libp2pNode, options: FromLibp2pOptions = 
   warnOfMissingFields(stack.pubsub)
   await checkStateFile(mesh)
   providePromiseWithResolvers()
-  return new Libp2pTransport(stack, mesh, { isOwn: false })
+  return new Libp2pTransport(borrowedOrigin(stack, mesh), mesh)
 }

@@ -2,7 +2,7 @@ import { generateKeyPair } from '@libp2p/crypto/keys'
 import { identify } from '@libp2p/identify'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import { createLibp2p, type Libp2p, type Libp2pOptions } from 'libp2p'
+import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import {
   advertisable,
   endpointOf,
@@ -11,21 +11,16 @@ import {
   resolveListenAddress,
   withoutPeerId,
 } from './addresses.ts'
-import { advertisedBy, type Announcer } from './dialling/node-addresses.ts'
 import { loadIdentity } from './storage/identity-file.ts'
 import { checkedYamux } from './stack/internals/frame-check.ts'
 import { gossipService } from './stack/gossip-service.ts'
-import { IdentityQuestions } from './stack/internals/identity-questions.ts'
-import { InboundGate } from './stack/inbound-gate.ts'
-import type { Libp2pNode } from './stack/libp2p-node.ts'
 import { withListeners } from './stack/internals/listeners.ts'
 import type { ResolvedMesh, ResolvedNode } from './options.ts'
-import type { OwnNodeService } from './seeds/seed-node.ts'
 import { MAX_PATIENCE } from '../shared/settings.ts'
 import { provideChannelUnref } from './stack/polyfill.ts'
 import { secretProtector } from './stack/pre-shared-key.ts'
-import { SecretFallback } from './dialling/secret-fallback.ts'
-import type { RefusalListener } from './problem-reports.ts'
+import { checkStack } from './stack/stack-check.ts'
+import { ownOrigin, ownParts, type OwnOrigin, type OwnParts } from './origin/own-origin.ts'
 
 /** Time for a peer to send its first bytes. A flooded peer may let the connection wait for a second. */
 const MAX_NONCE_MS = 2_500
@@ -36,26 +31,19 @@ const MAX_IDENTIFY_BYTES = 64 * 1024
  * Builds the default libp2p node, not started: libp2p 2 over TCP with noise, yamux, identify and signed gossip.
  * Throws `ROLLCALL_IDENTITY_FILE` and `ROLLCALL_INVALID_ADDRESS`.
  */
-export async function createDefaultNode(
-  options: ResolvedNode,
-  mesh: ResolvedMesh,
-  refusalListener: RefusalListener,
-): Promise<Libp2pNode> {
+export async function createDefaultNode(options: ResolvedNode, mesh: ResolvedMesh): Promise<OwnOrigin> {
   provideChannelUnref()
-  const fallback = new SecretFallback(options.access)
-  const settings = await defaultNodeSettings(options, mesh, refusalListener, fallback)
+  const parts = ownParts(options)
+  const settings = await defaultNodeSettings(options, mesh, parts)
   // Of a range of ports, it announces the one that it took.
   const announceFilter = (addresses: Multiaddr[]): Multiaddr[] => {
     if (mesh.advertise.every((range) => range.length === 1)) return fitIdentify(addresses)
-    const ports = advertisedBy(node, mesh).map((address) => endpointOf(address)?.port)
+    const ports = origin.addresses.advertised().map((address) => endpointOf(address)?.port)
     return addresses.filter((address) => ports.includes(endpointOf(address.toString())?.port))
   }
-  const node: Libp2p = await createLibp2p({
-    ...settings,
-    addresses: { ...settings.addresses, announceFilter },
-  })
-  fallback.addTo(node)
-  return node
+  const node = await createLibp2p({ ...settings, addresses: { ...settings.addresses, announceFilter } })
+  const origin = ownOrigin(checkStack(node, 'pubsub'), mesh, parts)
+  return origin
 }
 
 /** By default, a peer refuses an identify message above 8 KiB, which is about 350 addresses. */
@@ -65,23 +53,15 @@ function fitIdentify(addresses: Multiaddr[]): Multiaddr[] {
   return addresses.filter((address) => kept.includes(withoutPeerId(address.toString())))
 }
 
-/** What the service of this package takes from libp2p. */
-interface Components {
-  readonly transportManager: { getAddrs(): readonly { toString(): string }[] }
-}
-
 /** The settings of the default libp2p node. Throws `ROLLCALL_IDENTITY_FILE` and `ROLLCALL_INVALID_ADDRESS`. */
 export async function defaultNodeSettings(
   options: ResolvedNode,
   mesh: ResolvedMesh,
-  refusalListener: RefusalListener,
-  fallback: SecretFallback = new SecretFallback(options.access),
+  { access, reports, gate, questions, fallback }: OwnParts,
 ): Promise<Libp2pOptions> {
-  const { identityFile, access } = options
+  const { identityFile } = options
   const listen = await Promise.all(options.listen.map(resolveListenAddress))
   const inbound = new WeakSet<object>()
-  const gate = new InboundGate(options, (address, reason) => refusalListener.onRefused(address, reason))
-  const questions = new IdentityQuestions()
   const key: unknown =
     identityFile === undefined ? await generateKeyPair('Ed25519') : await loadIdentity(identityFile)
   // The types of libp2p 2 do not know the latest version of its keys.
@@ -90,7 +70,7 @@ export async function defaultNodeSettings(
   const isRefused = (peer: string): boolean => {
     // A node that dials itself must find that out.
     if (access.isAllowed(peer) || peer === self) return false
-    refusalListener.onRefused(peer, 'the option allow does not list this peer')
+    reports.refused(peer, 'the option allow does not list this peer')
     return true
   }
   // libp2p's 10 s to open a stream must not overrule the options for a slower network.
@@ -101,7 +81,7 @@ export async function defaultNodeSettings(
     addresses: { listen: listen.map(multiaddrOf), announce: mesh.advertise.flat() },
     transports: [
       withListeners(gate.transport(), listen, (where, cause) => {
-        if (mesh.advertise.length === 0) refusalListener.onUnknownAddresses?.(where, cause)
+        if (mesh.advertise.length === 0) reports.unknownAddresses(where, cause)
       }),
     ],
     connectionEncrypters: [questions.encrypter()],
@@ -112,7 +92,7 @@ export async function defaultNodeSettings(
       (connection) => inbound.has(connection),
       (connection, reason) => {
         // A failed dial is reported by the mesh, with the address that was dialled.
-        if (inbound.has(connection)) refusalListener.onRefused(connection.remoteAddr.toString(), reason)
+        if (inbound.has(connection)) reports.refused(connection.remoteAddr.toString(), reason)
       },
     ),
     connectionGater: {
@@ -153,13 +133,7 @@ export async function defaultNodeSettings(
     connectionMonitor: { enabled: false },
     services: {
       identify: identify({ timeout: mesh.memberGraceMs, maxMessageSize: MAX_IDENTIFY_BYTES }),
-      pubsub: gossipService(mesh.cluster, refusalListener),
-      rollcall: (components: Components): OwnNodeService & Announcer => ({
-        gate,
-        questions,
-        // libp2p announces a public address only after AutoNAT has confirmed it, and this node has no AutoNAT.
-        ...(mesh.advertise.length === 0 && { announced: () => components.transportManager.getAddrs() }),
-      }),
+      pubsub: gossipService(mesh.cluster, reports),
     },
   }
 }

@@ -4,7 +4,6 @@ import type { Liveness, TransportEvents } from '../../tracker/ports.ts'
 import { mayDial } from './dialling/address-kind.ts'
 import { Connections } from './dialling/connections.ts'
 import { ForgottenPeers } from './dialling/forgotten-peers.ts'
-import { advertisedBy } from './dialling/node-addresses.ts'
 import { PeerBook } from './dialling/peer-book.ts'
 import { SavedPeers } from './seeds/saved-peers.ts'
 import type { Gossip } from './mesh/gossip.ts'
@@ -12,18 +11,13 @@ import { Mesh } from './mesh/mesh.ts'
 import { Neighbours, type MissingPart } from './mesh/neighbours.ts'
 import { seedNode } from './seeds/seed-node.ts'
 import { MESH_DEFAULTS, type ResolvedMesh } from './options.ts'
+import type { NodeOrigin } from './origin/node-origin.ts'
 import type { ProblemReports } from './problem-reports.ts'
-import type { Access } from './stack/access.ts'
-import { adaptToSize } from './stack/internals/gossip-settings.ts'
 import { listenToNode } from './stack/node-events.ts'
-import type { CheckedStack } from './stack/stack-check.ts'
 
 export interface PeersParts {
-  readonly isOwn: boolean
-  readonly access: Access | undefined
   readonly syncProtocol: string
   readonly gossip: Gossip
-  readonly reports: ProblemReports
   /** Undefined while the transport does not run. */
   readonly events: () => TransportEvents | undefined
 }
@@ -35,37 +29,33 @@ export class Peers {
   readonly mesh: Mesh
   readonly saved: SavedPeers | undefined
   readonly #id: NodeId
-  readonly #stack: CheckedStack
+  readonly #origin: NodeOrigin
   readonly #options: ResolvedMesh
-  readonly #access: Access | undefined
-  readonly #isOwnNode: boolean
   readonly #syncProtocol: string
   readonly #reports: ProblemReports
   readonly #events: PeersParts['events']
-  readonly #book = new PeerBook((host) => mayDial(host, advertisedBy(this.#stack.node, this.#options)))
+  readonly #book = new PeerBook((host) => mayDial(host, this.#origin.addresses.advertised()))
   readonly #forgotten: ForgottenPeers
   /** Neighbours on which the watchdog hangs up. That is no sign of their death. */
   readonly #reconnecting = new Set<NodeId>()
 
   readonly load = (): Load => this.#events()?.load ?? NO_LOAD
 
-  constructor(stack: CheckedStack, options: ResolvedMesh, parts: PeersParts) {
-    this.#id = stack.node.peerId.toString()
-    this.#stack = stack
+  constructor(origin: NodeOrigin, options: ResolvedMesh, parts: PeersParts) {
+    this.#id = origin.stack.node.peerId.toString()
+    this.#origin = origin
     this.#options = options
-    this.#access = parts.access
-    this.#isOwnNode = parts.isOwn
     this.#syncProtocol = parts.syncProtocol
-    this.#reports = parts.reports
+    this.#reports = origin.reports
     this.#events = parts.events
     this.connections = new Connections(
-      stack,
+      origin,
       this.#book,
       (address) => this.#admitsStranger(address),
       this.load,
     )
     this.neighbours = this.#createNeighbours(parts.gossip)
-    this.#forgotten = new ForgottenPeers(this.connections, this.#book, parts.isOwn)
+    this.#forgotten = new ForgottenPeers(this.connections, this.#book, !origin.isShared)
     this.mesh = this.#createMesh()
     this.saved = this.#createSavedPeers()
   }
@@ -94,16 +84,14 @@ export class Peers {
     return new Mesh(
       {
         id: this.#id,
-        isBorrowed: !this.#isOwnNode,
+        isBorrowed: this.#origin.isShared,
         load: this.load,
         dial: (addresses, timeoutMs) => this.connections.dial(addresses, timeoutMs),
         isConnected: (peer) => this.neighbours.isConnected(peer),
         isOfOtherCluster: (peer) => this.neighbours.otherClusters(peer).length > 0,
         hasNeighbours: () => this.neighbours.list().length > 0,
-        resized: (isLarge) => {
-          if (this.#isOwnNode) adaptToSize(this.#stack.pubsub, isLarge)
-        },
-        ...seedNode(this.#stack.node, this.#options, this.#reports, (peer) => this.neighbours.has(peer)),
+        resized: (isLarge) => this.#origin.resized(isLarge),
+        ...seedNode(this.#origin, (peer) => this.neighbours.has(peer)),
         dialFailed: (where, failure, message) => {
           this.#reports.dialFailed(where, failure, message, this.#book.isLearned(where))
           if (failure === 'other-identity' && this.#book.absenceOf(where) === 'refused')
@@ -129,7 +117,7 @@ export class Peers {
         scheduler: this.mesh.scheduler,
         dial: (addresses, timeoutMs) => this.connections.dial(addresses, timeoutMs),
         isConnected: (peer) => this.neighbours.isConnected(peer),
-        isOwnEndpoint: (endpoint) => this.connections.own.has(endpoint),
+        isOwnEndpoint: (endpoint) => this.#origin.addresses.has(endpoint),
         neighbours: () => this.neighbours.list(),
         dialFailed: (peer, failure, message) => this.#reports.dialFailed(peer, failure, message),
         fileFailed: (cause, message) => {
@@ -144,10 +132,10 @@ export class Peers {
 
   /** Follows the connections of the node. Returns a function that ends this. */
   listen(): () => void {
-    return listenToNode(this.#stack.node, {
+    return listenToNode(this.#origin.stack.node, {
       opened: (connection) => {
         this.#book.addConnection(connection)
-        if (this.#isOwnNode) this.connections.limit(connection)
+        if (!this.#origin.isShared) this.connections.limit(connection)
         const peer = connection.remotePeer.toString()
         if (connection.direction === 'inbound' && this.neighbours.has(peer))
           this.#events()?.connectedAgain?.(peer)
@@ -167,7 +155,7 @@ export class Peers {
     this.mesh.start()
     void this.saved?.start()
     // A node that the caller created may be connected already.
-    for (const connection of this.#stack.node.getConnections()) {
+    for (const connection of this.#origin.stack.node.getConnections()) {
       const peer = connection.remotePeer.toString()
       this.#book.addConnection(connection)
       this.neighbours.opened(peer)
@@ -211,6 +199,7 @@ export class Peers {
   }
 
   cleanUp(): void {
+    if (this.#origin.isShared) return
     this.connections.closeDuplicates(this.neighbours.list())
     this.#forgotten.cleanUp()
   }
@@ -243,7 +232,7 @@ export class Peers {
    * default name and without a secret, nothing else would keep the two apart.
    */
   #admitsStranger(address: string): boolean {
-    const { secrets = [], allow } = this.#access?.rules ?? {}
+    const { secrets = [], allow } = this.#origin.access?.rules ?? {}
     if (this.#options.cluster !== MESH_DEFAULTS.cluster || secrets.length > 0 || allow !== undefined)
       return true
     return this.mesh.seeds.has(address) || this.saved?.wasLoaded(address) === true
@@ -256,6 +245,11 @@ export class Peers {
     this.#events()?.connected(peer)
   }
 
+  /** A shared node may be in several clusters, and have connections for other purposes. Only its seeds are meant for this one. */
+  #isMeantToJoin(peer: NodeId): boolean {
+    return !this.#origin.isShared || this.mesh.nameOf(peer) !== peer
+  }
+
   #otherClusterReason(clusters: readonly string[]): string {
     const theirs = clusters.map((cluster) => JSON.stringify(cluster)).join(' and ')
     const own = JSON.stringify(this.#options.cluster)
@@ -263,30 +257,26 @@ export class Peers {
   }
 
   #otherClusterFound(peer: NodeId, clusters: readonly string[]): void {
-    const where = this.mesh.nameOf(peer)
-    // A node that the caller created may be in several clusters. Only seeds concern this one.
-    if (!this.#isOwnNode && where === peer) return
+    if (!this.#isMeantToJoin(peer)) return
     const reason = this.#otherClusterReason(clusters)
     this.mesh.rejected(peer, reason)
-    this.#reports.notMember(where, reason)
+    this.#reports.notMember(this.mesh.nameOf(peer), reason)
   }
 
   /** A peer is connected but has not become a neighbour in time. */
   async #graceExpired(peer: NodeId, missing: MissingPart): Promise<void> {
-    // A node that the caller created may have connections for other purposes. Only seeds and members concern us there.
-    const where = this.mesh.nameOf(peer)
-    const isSeed = where !== peer
+    const isMeantToJoin = this.#isMeantToJoin(peer)
     if (missing === 'not-member' || missing === 'other-version') {
       const clusters = this.neighbours.otherClusters(peer)
       if (clusters.length > 0) this.#otherClusterFound(peer, clusters)
       // Another version was reported when the peer identified itself.
-      else if (missing === 'not-member' && (this.#isOwnNode || isSeed)) {
+      else if (missing === 'not-member' && isMeantToJoin) {
         this.#reports.notMember(
-          where,
+          this.mesh.nameOf(peer),
           'the peer did not join the cluster: probably it is not a rollcall node',
         )
       }
-      if (this.#isOwnNode) this.connections.hangUp(peer, 'not a member of the cluster')
+      if (!this.#origin.isShared) this.connections.hangUp(peer, 'not a member of the cluster')
       return
     }
     // On a bad network, identify requests and gossip streams get lost, and libp2p does not retry them.
@@ -294,7 +284,7 @@ export class Peers {
     // A busy peer needs time. It should answer before the next call of this method.
     else if (await this.connections.identify(peer, (this.#options.memberGraceMs * this.load().stretch) / 2))
       return
-    const isRelevant = this.#isOwnNode || isSeed || this.#book.isLearned(peer)
+    const isRelevant = isMeantToJoin || this.#book.isLearned(peer)
     if (this.neighbours.has(peer) || !isRelevant) return
     this.connections.hangUp(
       peer,

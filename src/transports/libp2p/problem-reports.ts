@@ -5,17 +5,6 @@ import { wildcardHost } from '../../base/this-host.ts'
 import type { DialFailure } from './dialling/dial-result.ts'
 
 /**
- * Receives the connections and messages that the libp2p node refuses by itself. The node is built before the transport, so the
- * transport sets `onRefused` later.
- */
-export interface RefusalListener {
-  /** @param code - default: `ROLLCALL_PEER_REFUSED` */
-  onRefused: (where: string, reason: string, code?: RollcallErrorCode) => void
-  /** The node listens on all interfaces, but the system does not list them. */
-  onUnknownAddresses?: (where: string, cause: string) => void
-}
-
-/**
  * Addresses and node ids remembered at once; the oldest is dropped. Unknown peers can come from any number of
  * addresses.
  */
@@ -40,10 +29,11 @@ const MAY_PASS = new Set<DialFailure>(['other-secret', 'refused', 'other-identit
 export class ProblemReports {
   /** The problems seen per place since its last `clear`. A seed may fail in two ways by turns. */
   readonly #seen = new BoundedMap<string, Set<string>>(MAX_PLACES)
-  readonly #report: (where: string, error: RollcallError) => void
+  /** The transport sets it, because the libp2p node is built first. */
+  listener: (where: string, error: RollcallError) => void
 
-  constructor(report: (where: string, error: RollcallError) => void) {
-    this.#report = report
+  constructor(listener: ProblemReports['listener'] = () => undefined) {
+    this.listener = listener
   }
 
   /**
@@ -52,7 +42,7 @@ export class ProblemReports {
    * @param cause - a short id of the problem; the same cause is not reported again, even if the message differs
    */
   report(where: string, cause: string, code: RollcallErrorCode, message: string): void {
-    if (this.#isNew(where, `${code} ${cause}`)) this.#report(where, new RollcallError(code, message))
+    if (this.#isNew(where, `${code} ${cause}`)) this.listener(where, new RollcallError(code, message))
   }
 
   /** Remembers a problem. Returns false if it was seen before. */

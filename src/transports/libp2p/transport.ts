@@ -14,35 +14,17 @@ import type {
 } from '../../tracker/ports.ts'
 import { Channels } from './channels/channels.ts'
 import { topicOf } from './protocols.ts'
-import { advertisedBy } from './dialling/node-addresses.ts'
 import { Gossip } from './mesh/gossip.ts'
 import { Watchdog } from './mesh/watchdog.ts'
 import type { ResolvedMesh } from './options.ts'
+import type { NodeOrigin } from './origin/node-origin.ts'
 import { Peers } from './peers.ts'
-import { ProblemReports, type RefusalListener } from './problem-reports.ts'
-import type { Access } from './stack/access.ts'
 import { fingerprintsOf } from './stack/fingerprints.ts'
-import { limitBacklog, type Backlog } from './stack/internals/gossip-backlog.ts'
-import { isFlooding, missingLimits } from './stack/internals/gossip-settings.ts'
-import { spareHeartbeat } from './stack/internals/heartbeat.ts'
+import type { Backlog } from './stack/internals/gossip-backlog.ts'
+import { isFlooding } from './stack/internals/gossip-settings.ts'
 import { Keys } from './stack/keys.ts'
-import { startFailure, startNode, stopNode, waitAtMost } from './stack/node-lifecycle.ts'
+import { startFailure, startNode, stopNode } from './stack/node-lifecycle.ts'
 import type { CheckedStack } from './stack/stack-check.ts'
-
-/** How long `stop` may take to detach from a node that keeps running. */
-const DETACH_MS = 1_000
-
-export interface NodeOrigin {
-  /**
-   * True for a node that this package built. Only there may the transport close connections of strangers, close
-   * duplicate connections, and clean libp2p's peer store.
-   */
-  readonly isOwn: boolean
-  /** The transport sets its `onRefused`. */
-  readonly refusalListener?: RefusalListener
-  /** Default: every node is allowed. */
-  readonly access?: Access
-}
 
 /** The `Transport` port on a node of libp2p 2 or 3. It starts and stops the parts, and passes each call to one of them. */
 export class Libp2pTransport implements Transport {
@@ -52,11 +34,9 @@ export class Libp2pTransport implements Transport {
 
   readonly #stack: CheckedStack
   readonly #options: ResolvedMesh
-  readonly #access: Access | undefined
-  readonly #isOwnNode: boolean
+  readonly #origin: NodeOrigin
   readonly #keys: Keys
   readonly #channels: Channels
-  readonly #reports: ProblemReports
   readonly #gossip: Gossip
   readonly #peers: Peers
   readonly #watchdog: Watchdog
@@ -68,13 +48,12 @@ export class Libp2pTransport implements Transport {
   /** The transport stops the node only if it started it. */
   #startedNode = false
 
-  constructor(stack: CheckedStack, options: ResolvedMesh, origin: NodeOrigin) {
-    const { isOwn, refusalListener, access } = origin
+  constructor(origin: NodeOrigin, options: ResolvedMesh) {
+    const { stack, reports } = origin
     this.id = stack.node.peerId.toString()
     this.#stack = stack
     this.#options = options
-    this.#access = access
-    this.#isOwnNode = isOwn
+    this.#origin = origin
     this.#keys = new Keys(stack.privateKey, options.cluster)
     this.#channels = new Channels(
       stack,
@@ -85,25 +64,18 @@ export class Libp2pTransport implements Transport {
       },
       () => this.#backlog,
     )
-    this.#reports = new ProblemReports((where, error) => this.#events?.problem(where, error))
-    if (refusalListener !== undefined) {
-      refusalListener.onRefused = (where, reason, code) => this.#reports.refused(where, reason, code)
-      refusalListener.onUnknownAddresses = (where, cause) => this.#reports.unknownAddresses(where, cause)
-    }
+    reports.listener = (where, error) => this.#events?.problem(where, error)
     this.#gossip = this.#createGossip()
-    this.#peers = new Peers(stack, options, {
-      isOwn,
-      access,
+    this.#peers = new Peers(origin, options, {
       syncProtocol: this.#channels.protocolOf('sync'),
       gossip: this.#gossip,
-      reports: this.#reports,
       events: () => this.#events,
     })
     this.untilAccepted = options.requireSeedMajority
       ? () => this.#peers.mesh.seeds.untilMajority()
       : undefined
     this.#watchdog = this.#createWatchdog()
-    if (isOwn) this.#backlog = limitBacklog(stack.pubsub, (peer) => this.#askReceipt(peer))
+    this.#backlog = origin.limitBacklog((peer) => this.#askReceipt(peer))
   }
 
   #createGossip(): Gossip {
@@ -113,13 +85,12 @@ export class Libp2pTransport implements Transport {
         this.#watchdog.heard(author, via)
         return this.#events?.gossip(author, via, data) ?? false
       },
-      oversized: (via, bytes) => this.#reports.oversized(via, bytes, maxGossipBytes),
+      oversized: (via, bytes) => this.#origin.reports.oversized(via, bytes, maxGossipBytes),
       subscriptionChanged: (peer) => this.#peers.neighbours.update(peer),
     })
   }
 
   #createWatchdog(): Watchdog {
-    const beatIfOverdue = this.#isOwnNode ? spareHeartbeat(this.#stack.pubsub) : undefined
     return new Watchdog({
       periodMs: this.#options.watchdogPeriodMs,
       load: this.#peers.load,
@@ -128,9 +99,8 @@ export class Libp2pTransport implements Transport {
       isHealthy: (peer) => this.#gossip.isHealthy(peer),
       reconnect: (peer, reason) => this.#peers.reconnect(peer, reason),
       cleanUp: () => {
-        if (!this.#isOwnNode) return
         this.#peers.cleanUp()
-        beatIfOverdue?.()
+        this.#origin.maintain()
       },
     })
   }
@@ -159,10 +129,7 @@ export class Libp2pTransport implements Transport {
     this.#gossip.start()
     this.#peers.start()
     this.#watchdog.start()
-    if (this.#isOwnNode)
-      this.#stack.pubsub.addEventListener('gossipsub:heartbeat', () => this.#watchdog.heartbeat())
-    if (!this.#isOwnNode)
-      this.#reports.checkLimits(missingLimits(this.#stack.pubsub, topicOf(this.#options.cluster)))
+    this.#origin.started(() => this.#watchdog.heartbeat())
   }
 
   publish(message: Uint8Array): Promise<void> {
@@ -208,7 +175,7 @@ export class Libp2pTransport implements Transport {
   }
 
   addresses(): readonly string[] {
-    return advertisedBy(this.#stack.node, this.#options)
+    return this.#origin.addresses.advertised()
   }
 
   /** @param source - the node that told the addresses. Each has its own budget of dials. */
@@ -232,11 +199,11 @@ export class Libp2pTransport implements Transport {
   }
 
   allows(node: NodeId): boolean {
-    return this.#access?.isAllowed(node) ?? true
+    return this.#origin.access?.isAllowed(node) ?? true
   }
 
   get accessVersion(): number {
-    return this.#access?.version ?? 0
+    return this.#origin.access?.version ?? 0
   }
 
   sign(text: string): string {
@@ -273,14 +240,15 @@ export class Libp2pTransport implements Transport {
   }
 
   accessFingerprints(): AccessFingerprints | undefined {
-    return this.#access && fingerprintsOf(this.#access.rules, this.id)
+    const { access } = this.#origin
+    return access && fingerprintsOf(access.rules, this.id)
   }
 
   /** Closes the connections to all peers that are not allowed any more. */
-  disconnectUnless(isAllowed: (peer: NodeId) => boolean): void {
+  protected disconnectForbidden(): void {
     for (const { remotePeer } of this.#stack.node.getConnections()) {
       const peer = remotePeer.toString()
-      if (!isAllowed(peer)) this.#peers.connections.hangUp(peer, 'the option allow does not list it any more')
+      if (!this.allows(peer)) this.#peers.connections.hangUp(peer, 'the option allow does not list it any more')
     }
   }
 
@@ -309,8 +277,7 @@ export class Libp2pTransport implements Transport {
     this.#peers.stop()
     this.#channels.stop()
     this.#gossip.stop(!this.#startedNode)
-    // The caller may use the node again, with another transport.
-    if (!this.#isOwnNode) await waitAtMost(DETACH_MS, this.#channels.unlisten())
+    await this.#origin.detach(() => this.#channels.unlisten())
     if (this.#startedNode) await stopNode(this.#stack.node)
   }
 

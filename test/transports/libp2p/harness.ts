@@ -13,8 +13,6 @@ import {
 } from '../../../src/transports/libp2p/options.ts'
 import { fromLibp2p } from '../../../src/transports/libp2p/index.ts'
 import { providePromiseWithResolvers } from '../../../src/transports/libp2p/stack/polyfill.ts'
-import { checkStack } from '../../../src/transports/libp2p/stack/stack-check.ts'
-import type { RefusalListener } from '../../../src/transports/libp2p/problem-reports.ts'
 import { Libp2pTransport } from '../../../src/transports/libp2p/transport.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 
@@ -30,13 +28,8 @@ type Key3 = Awaited<ReturnType<typeof libp2p3.generateKeyPair>>
 export async function createV2(options: Libp2pTransportOptions = {}): Promise<TestTransport> {
   providePromiseWithResolvers()
   const mesh = resolveMeshOptions({ cluster: CLUSTER, ...options })
-  const refusalListener: RefusalListener = { onRefused: () => undefined }
-  const node = await createDefaultNode(resolveNodeOptions(options), mesh, refusalListener)
-  const transport = new Libp2pTransport(checkStack(node, 'pubsub'), mesh, {
-    isOwn: true,
-    refusalListener,
-  })
-  return { transport, node: node as NodeLike }
+  const origin = await createDefaultNode(resolveNodeOptions(options), mesh)
+  return { transport: new Libp2pTransport(origin, mesh), node: origin.stack.node }
 }
 
 export const SMALL_GOSSIP: Partial<libp2p3.GossipsubOpts> = {

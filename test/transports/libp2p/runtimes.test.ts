@@ -5,6 +5,8 @@ import net from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { attach, openConsole } from '../../../src/console/index.ts'
 import { Connections } from '../../../src/transports/libp2p/dialling/connections.ts'
+import { resolveMeshOptions } from '../../../src/transports/libp2p/options.ts'
+import { borrowedOrigin } from '../../../src/transports/libp2p/origin/borrowed-origin.ts'
 import { startRegistry } from './dialling/started-registries.ts'
 
 function imitate(platform: string) {
@@ -45,7 +47,8 @@ test.each([
   })
   const node = { peerId: 'self', getMultiaddrs: () => [] }
   const book = { conclusiveEndpoints: () => [{ host: '127.0.0.1', port: 1 }] }
-  expect(await new Connections({ node } as never, book as never).checkProcess('peer')).toBe(verdict)
+  const origin = borrowedOrigin({ node } as never, resolveMeshOptions({}))
+  expect(await new Connections(origin, book as never).checkProcess('peer')).toBe(verdict)
 })
 
 test('on Windows, both ends of the console say what to use instead', async () => {

@@ -12,7 +12,7 @@ import { mayDialName } from './address-kind.ts'
 import { isLoopback } from '../../../base/this-host.ts'
 import { endpointOf, multiaddrOf, peerIdOf, resolveHost, withoutPeerId } from '../addresses.ts'
 import { dialFailure, dialMessage, wasRefused, type DialResult } from './dial-result.ts'
-import { OwnAddresses } from './own-addresses.ts'
+import type { NodeOrigin } from '../origin/node-origin.ts'
 import { checkProcess, isAnyPortOpen } from './tcp-check.ts'
 import type { ConnectionLike, DialOptions } from '../stack/libp2p-node.ts'
 import type { PeerBook } from './peer-book.ts'
@@ -53,7 +53,7 @@ class TimeoutError extends Error {
 
 /** Opens, checks and closes the connections of a libp2p node. `stop` ends everything that is still waiting. */
 export class Connections {
-  readonly own: OwnAddresses
+  readonly #origin: NodeOrigin
   readonly #stack: CheckedStack
   readonly #book: PeerBook
   readonly #self: NodeId
@@ -64,17 +64,17 @@ export class Connections {
 
   /** @param admitsStranger - whether an unknown node may stay connected when it answers at this address of another one */
   constructor(
-    stack: CheckedStack,
+    origin: NodeOrigin,
     book: PeerBook,
     admitsStranger: (address: string) => boolean = () => true,
     load: () => Load = () => NO_LOAD,
   ) {
     this.#load = load
     this.#admitsStranger = admitsStranger
-    this.#stack = stack
+    this.#origin = origin
+    this.#stack = origin.stack
     this.#book = book
-    this.own = new OwnAddresses(stack.node)
-    this.#self = stack.node.peerId.toString()
+    this.#self = origin.stack.node.peerId.toString()
   }
 
   get #checkMs(): number {
@@ -185,12 +185,12 @@ export class Connections {
     const { host } = endpointOf(address) ?? { host: '' }
     // A failure ends the dial. libp2p would look the name up again, and take the thread that is left to the program.
     const found = isIP(host) === 0 ? await beforeAbort(resolveHost(host), options.signal) : []
-    if (!mayDialName(host, found, this.own.announced()))
+    if (!mayDialName(host, found, this.#origin.addresses.announced()))
       throw new Error(`${host} leads to an address that is special on each machine`)
     // libp2p looks up only the IPv4 addresses of a name in `/dns/`.
     const isOnlyIPv6 = found.length > 0 && found.every((each) => isIPv6(each))
     const target = isOnlyIPv6 ? address.replace(/^\/dns\//, '/dns6/') : address
-    return this.#stack.node.dial([multiaddr(target)], options)
+    return this.#origin.dial([multiaddr(target)], options)
   }
 
   /** Closes a new connection of a peer that has too many. Otherwise one peer could use up all of this node's. */
@@ -229,11 +229,11 @@ export class Connections {
    * @param isCheap - the result is `unknown` if something listens at its addresses. Otherwise this node connects to it.
    */
   checkProcess(peer: NodeId, isCheap = false): Promise<Liveness> {
-    const announced = this.own.announced()
+    const announced = this.#origin.addresses.announced()
     const onlyLoopback = announced.every((address) => isLoopback(endpointOf(address)?.host ?? ''))
     const endpoints = this.#book
       .conclusiveEndpoints(peer, onlyLoopback)
-      .filter((endpoint) => !this.own.has(endpoint))
+      .filter((endpoint) => !this.#origin.addresses.has(endpoint))
     const timeoutMs = this.#checkMs + (process.platform === 'win32' ? WINDOWS_REFUSAL_MS : 0)
     const until = performance.now() + timeoutMs
     return this.#withTimeout(timeoutMs, (signal) =>
@@ -264,7 +264,7 @@ export class Connections {
   async checkAddresses(peer: NodeId): Promise<boolean | undefined> {
     const addresses = this.#book.addresses(peer).length === 0 ? undefined : this.#book.takeAddresses(peer)
     if (addresses === undefined) return undefined
-    const announced = this.own.announced()
+    const announced = this.#origin.addresses.announced()
     const endpoints = addresses.flatMap((address) => endpointOf(address) ?? [])
     return this.#withTimeout(CHECK_TIMEOUT_MS, (signal) =>
       isAnyPortOpen(endpoints, signal, {

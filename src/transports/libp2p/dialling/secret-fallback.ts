@@ -1,15 +1,14 @@
 import { BoundedMap } from '../../../base/bounded-map.ts'
 import { dialFailure } from './dial-result.ts'
 import type { Access } from '../stack/access.ts'
-import type { ConnectionLike, NodeLike } from '../stack/libp2p-node.ts'
+import type { ConnectionLike } from '../stack/libp2p-node.ts'
 
 /** Addresses remembered at once; the oldest is dropped. Each stays only until a dial to it succeeds. */
 const MAX_ADDRESSES = 1_000
 
 /**
  * Dials again with each fallback secret when a peer refuses the first secret. One connection cannot try several, because
- * the peer says nothing until it has understood the dialler. It replaces `dial`, because a dial has no option for a secret.
- * No version ends this, up to libp2p 3.3.11.
+ * the peer says nothing until it has understood the dialler.
  */
 export class SecretFallback {
   readonly #access: Access
@@ -30,19 +29,15 @@ export class SecretFallback {
     return turn < secrets.length ? secrets.slice(turn, turn + 1) : secrets.slice(0, 1)
   }
 
-  /** Makes each dial of the node go through all secrets, within its own time limit. */
-  addTo(node: NodeLike): void {
-    if (this.#secrets().length <= 1) return
-    const dial = node.dial.bind(node)
-    node.dial = async (...target) => {
-      for (let left = this.#secrets().length - 1; ; left--) {
-        try {
-          const connection = await dial(...target)
-          this.#turns.delete(keyOf(connection.remoteAddr))
-          return connection
-        } catch (error) {
-          if (left === 0 || dialFailure(error) !== 'other-secret') throw error
-        }
+  /** Repeats a dial until a secret fits. All tries share its time limit. */
+  async withEachSecret(dial: () => Promise<ConnectionLike>): Promise<ConnectionLike> {
+    for (let left = this.#secrets().length - 1; ; left--) {
+      try {
+        const connection = await dial()
+        this.#turns.delete(keyOf(connection.remoteAddr))
+        return connection
+      } catch (error) {
+        if (left <= 0 || dialFailure(error) !== 'other-secret') throw error
       }
     }
   }

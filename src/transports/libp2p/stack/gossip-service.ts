@@ -1,7 +1,7 @@
 import { gossipsub, type GossipsubOpts } from '@chainsafe/libp2p-gossipsub'
 import { FORWARDERS, GOSSIP } from '../../shared/settings.ts'
 import { topicOf } from '../protocols.ts'
-import type { RefusalListener } from '../problem-reports.ts'
+import type { ProblemReports } from '../problem-reports.ts'
 import { limitControl } from './internals/control-limit.ts'
 import { openStreamsInParallel } from './internals/outbound-streams.ts'
 
@@ -22,7 +22,7 @@ const DECODE_LIMITS: NonNullable<GossipsubOpts['decodeRpcLimits']> = {
 }
 
 /** The gossipsub service of the default node, for one cluster. */
-export function gossipService(cluster: string, refusalListener: RefusalListener): GossipService {
+export function gossipService(cluster: string, reports: ProblemReports): GossipService {
   const create = gossipsub({
     ...FORWARDERS.small,
     ...GOSSIP,
@@ -60,7 +60,7 @@ export function gossipService(cluster: string, refusalListener: RefusalListener)
     openStreamsInParallel(service)
     limitControl(service, (peer) => {
       const reason = 'dropped gossip of a peer that sends far more control data than a healthy node'
-      refusalListener.onRefused(peer, reason, 'ROLLCALL_FRAME_LIMIT')
+      reports.refused(peer, reason, 'ROLLCALL_FRAME_LIMIT')
     })
     return service
   }

@@ -5,6 +5,11 @@ import { Connections } from '../../../../src/transports/libp2p/dialling/connecti
 import { PeerBook } from '../../../../src/transports/libp2p/dialling/peer-book.ts'
 import type { NodeLike } from '../../../../src/transports/libp2p/stack/libp2p-node.ts'
 import type { CheckedStack } from '../../../../src/transports/libp2p/stack/stack-check.ts'
+import { resolveMeshOptions } from '../../../../src/transports/libp2p/options.ts'
+import { borrowedOrigin } from '../../../../src/transports/libp2p/origin/borrowed-origin.ts'
+
+const connectionsOf = (node: Partial<NodeLike>) =>
+  new Connections(borrowedOrigin({ node } as CheckedStack, resolveMeshOptions({})), new PeerBook())
 
 test('when an address does not answer, there is time left to dial the others', async () => {
   const dialled: string[] = []
@@ -20,7 +25,7 @@ test('when an address does not answer, there is time left to dial the others', a
       )
     },
   }
-  const connections = new Connections({ node } as CheckedStack, new PeerBook())
+  const connections = connectionsOf(node)
   const addresses = ['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1']
   expect(await connections.dial(addresses, 400)).toEqual({ ok: true, peer: 'peer' })
   expect(dialled).toEqual(addresses)
@@ -37,7 +42,7 @@ test('an address that has answered gets the whole time for its handshake', async
   }
   const node: Partial<NodeLike> = { peerId: 'self', getMultiaddrs: () => [], dial }
   const addresses = [1, 2, 3, 4].map((n) => `/ip4/10.0.0.${n}/tcp/1`)
-  const result = new Connections({ node } as CheckedStack, new PeerBook()).dial(addresses, 4_000)
+  const result = connectionsOf(node).dial(addresses, 4_000)
   await vi.advanceTimersByTimeAsync(20_000)
   expect(await result).toEqual({ ok: true, peer: 'peer' })
 })
@@ -59,7 +64,7 @@ test('a name server that does not answer leaves time for the other addresses', a
     getMultiaddrs: () => [],
     dial: () => Promise.resolve({ remotePeer: 'peer' } as never),
   }
-  const connections = new Connections({ node } as CheckedStack, new PeerBook())
+  const connections = connectionsOf(node)
   const addresses = ['/dns/slow.example/tcp/1', '/ip4/10.0.0.2/tcp/1']
   expect(await connections.dial(addresses, 400)).toEqual({ ok: true, peer: 'peer' })
 })
@@ -75,7 +80,7 @@ test('a name with IPv6 addresses only is dialled as such', async () => {
       return Promise.resolve({ remotePeer: 'peer' } as never)
     },
   }
-  const connections = new Connections({ node } as CheckedStack, new PeerBook())
+  const connections = connectionsOf(node)
   await connections.dial(['/dns/node-1.example/tcp/1'], 400)
   expect(dialled).toEqual(['/dns6/node-1.example/tcp/1'])
 })

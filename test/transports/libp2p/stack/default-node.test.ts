@@ -2,6 +2,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { resolveMeshOptions, resolveNodeOptions } from '../../../../src/transports/libp2p/options.ts'
 import { defaultNodeSettings } from '../../../../src/transports/libp2p/default-node.ts'
+import { ownParts } from '../../../../src/transports/libp2p/origin/own-origin.ts'
 import { createV2, pubsubOf } from '../harness.ts'
 
 test('a node announces a public address at which it listens', async () => {
@@ -14,9 +15,7 @@ test('a node announces a public address at which it listens', async () => {
 test('a peer that `allow` no longer lists is refused at the end of its handshake', async () => {
   const peer = 'a peer'
   const options = resolveNodeOptions({ allow: [peer] })
-  const { connectionGater } = await defaultNodeSettings(options, resolveMeshOptions({}), {
-    onRefused: () => undefined,
-  })
+  const { connectionGater } = await defaultNodeSettings(options, resolveMeshOptions({}), ownParts(options))
   const isRefused = () => connectionGater?.denyInboundUpgradedConnection?.(peer as never, {} as never)
   expect(isRefused()).toBe(false)
   options.access.change({ allow: new Set() })
