@@ -10,11 +10,19 @@ const FACES = 'metrics|opentelemetry|console|http|cli|fetch|grpc|proxy|docker|pr
 /** It runs when the package is built, and only its result is in the package. */
 const BUILD_STEP = '^src/http/page/built-page\\.mjs$'
 
+/** The port to the members of a tracker that are not public. */
+const INTERNALS = '^src/tracker/internals\\.ts$'
+
+const USERS_OF_INTERNALS = [
+  '^src/(tracker|registry|presence)/',
+  '^src/(pile-up|console/server/console|fetch/(call|caller)|grpc/load-balancer|metrics/samples)\\.ts$',
+]
+
 const only = (from, allowed) => ({
   name: `${from}-imports-only`,
   severity: 'error',
   from: { path: `^src/${from}/`, pathNot: BUILD_STEP },
-  to: { pathNot: [`^src/${from}/`, '^src/base/', ...allowed] },
+  to: { pathNot: [`^src/${from}/`, '^src/base/', INTERNALS, ...allowed] },
 })
 
 /** The folders of the registry, the lowest first. The operations are above the core, which never imports them. */
@@ -164,6 +172,12 @@ module.exports = {
       '^src/http/streams/status\\.ts$',
       '^node_modules/(preact|eventsource-parser)/',
     ]),
+    {
+      name: 'only-these-use-the-internals-of-a-tracker',
+      severity: 'error',
+      from: { path: '^src/', pathNot: USERS_OF_INTERNALS },
+      to: { path: INTERNALS },
+    },
     {
       name: 'presence/browser-imports-nothing-of-node',
       severity: 'error',

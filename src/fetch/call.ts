@@ -15,6 +15,7 @@ import type { CallPlan } from './options.ts'
 import { retryAfterMs } from './retry-after.ts'
 import type { RetryBudget } from './retry-budget.ts'
 import { heldTooLong } from './waiting.ts'
+import { internalsOf } from '../tracker/internals.ts'
 
 export interface CallContext {
   readonly registry: Registry
@@ -140,7 +141,7 @@ export class Call {
       const [code, problem] = MISSES[result.error]
       const { closed, tracker } = this.#context.registry
       if (closed) throw new RollcallError('ROLLCALL_CLOSED')
-      throw this.#error(code, tracker.thaw.isBehind ? `${problem}. ${STILL_BEHIND}` : problem)
+      throw this.#error(code, internalsOf(tracker).thaw.isBehind ? `${problem}. ${STILL_BEHIND}` : problem)
     }
     const startedAt = performance.now()
     const options = this.#optionsOf(result.service)
@@ -164,7 +165,7 @@ export class Call {
 
   /** Whether a sync may bring an instance that this node has missed. A call waits for that once. */
   get #mayWait(): boolean {
-    return !this.#hasWaited && this.#leftMs > 0 && this.#context.registry.tracker.thaw.isBehind
+    return !this.#hasWaited && this.#leftMs > 0 && internalsOf(this.#context.registry.tracker).thaw.isBehind
   }
 
   /** Waits until this node has caught up, at most as long as an attempt would. */
@@ -181,7 +182,7 @@ export class Call {
     }
     const limitMs = Math.min(this.#request.plan.timeoutMs ?? SERVICE_DEFAULTS.timeoutMs, this.#leftMs)
     const timer = setDeadline(systemClock, end, limitMs)
-    const stopWaiting = this.#context.registry.tracker.thaw.whenOver(end)
+    const stopWaiting = internalsOf(this.#context.registry.tracker).thaw.whenOver(end)
     return { cancel }
   }
 

@@ -12,6 +12,7 @@ import type { CallPlan, ResolvedCallerOptions } from './options.ts'
 import { Pools } from './pools.ts'
 import { RetryBudget } from './retry-budget.ts'
 import { checkUndici } from './undici-api.ts'
+import { internalsOf } from '../tracker/internals.ts'
 
 /** RFC 9110, section 9.2.2. */
 const isIdempotentMethod = (method: string): boolean =>
@@ -95,7 +96,7 @@ export class Caller {
    * may be closed although Node has not read that yet.
    */
   #renewConnections(): void {
-    const { pauses } = this.#context.registry.tracker.thaw
+    const { pauses } = internalsOf(this.#context.registry.tracker).thaw
     const fetch = this.#fetchInUse()
     if ((this.#fetch === fetch && this.#pauses === pauses) || this.#closing !== undefined) return
     this.#pauses = pauses

@@ -7,6 +7,7 @@ import { endpointOf } from '../registry/definition/address.ts'
 import { Connection } from './connection.ts'
 import type { GrpcTarget } from './target.ts'
 import { WaitingPicks } from './waiting-picks.ts'
+import { internalsOf } from '../tracker/internals.ts'
 
 /** What the resolver tells the policy. An endpoint of grpc-js has no attributes for zones or weights, so the policy asks the registry. */
 export interface InstanceSource {
@@ -99,7 +100,7 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
     // No further snapshot would wake a call that waits.
     if (source === undefined || source.registry.closed)
       return new experimental.UnavailablePicker({ details: 'The registry is closed' }).pick(args)
-    const { thaw } = source.registry.tracker
+    const { thaw } = internalsOf(source.registry.tracker)
     if (thaw.pauses > this.#pauses) {
       this.#pauseTimer ??= setTimeout(() => {
         this.#pauseTimer = undefined

@@ -1,6 +1,7 @@
 import type { Timer } from '../base/time/clock.ts'
 import type { Entry, NodeId } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
+import { internalsOf } from '../tracker/internals.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { idOf } from './notes.ts'
 
@@ -34,13 +35,13 @@ export class DroppedKeys {
 
   /** Remembers the key of an entry that has left, if the node has dropped it. */
   noteLeave(entry: Entry<Json>): void {
-    if (!this.#tracker.progress.lacksEntriesOf(entry.node)) return
+    if (!internalsOf(this.#tracker).progress.lacksEntriesOf(entry.node)) return
     const entries = this.#owners.get(entry.node)?.entries ?? new Map<string, Entry<Json>>()
     this.#owners.set(entry.node, {
       entries: entries.set(idOf(entry), { ...entry, meta: NO_FIELDS }),
       isOver: false,
     })
-    this.#timer ??= this.#tracker.clock.setTimer(this.#check, this.#checkMs)
+    this.#timer ??= internalsOf(this.#tracker).clock.setTimer(this.#check, this.#checkMs)
   }
 
   noteJoin(entry: Entry<Json>): void {
@@ -65,10 +66,10 @@ export class DroppedKeys {
     const known: Entry<Json>[][] = []
     for (const [node, dropped] of this.#owners) {
       const wasOver = dropped.isOver
-      dropped.isOver = !this.#tracker.progress.lacksEntriesOf(node)
+      dropped.isOver = !internalsOf(this.#tracker).progress.lacksEntriesOf(node)
       if (wasOver && dropped.isOver && this.#owners.delete(node)) known.push([...dropped.entries.values()])
     }
-    this.#timer = this.#owners.size > 0 ? this.#tracker.clock.setTimer(this.#check, this.#checkMs) : undefined
+    this.#timer = this.#owners.size > 0 ? internalsOf(this.#tracker).clock.setTimer(this.#check, this.#checkMs) : undefined
     for (const entry of known.flat()) this.#onKnown(entry)
   }
 }

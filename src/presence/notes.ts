@@ -3,6 +3,7 @@ import { isRecord } from '../base/validation.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json, JsonObject } from '../core/json.ts'
 import { Monitor } from '../tracker/monitors/monitor.ts'
+import { internalsOf } from '../tracker/internals.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { isUserTopic } from './arguments.ts'
 
@@ -25,7 +26,7 @@ export class Notes {
 
   /** Returns the ref of the note, or undefined if there is no room for it. */
   tellOf({ topic, key, ref, meta }: Entry<Json>, more: JsonObject = {}): number | undefined {
-    if (!this.#tracker.progress.hasRoomForNote()) return undefined
+    if (!internalsOf(this.#tracker).progress.hasRoomForNote()) return undefined
     // The longest meta does not fit into another one.
     return (
       this.write({ topic, key, ref, meta, ...more }) ?? this.write({ topic, key, ref, meta: {}, ...more })
@@ -47,7 +48,7 @@ export class Notes {
   }
 
   #monitor(): Monitor {
-    const { clock } = this.#tracker
+    const { clock } = internalsOf(this.#tracker)
     if (this.#wave !== undefined && clock.now() < this.#wave.until) return this.#wave.monitor
     const monitor = new Monitor()
     this.#wave = { monitor, until: clock.now() + this.#lifeMs / 4 }

@@ -3,6 +3,7 @@ import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import type { Timer } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
+import { internalsOf } from '../tracker/internals.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { DroppedKeys } from './dropped-keys.ts'
 
@@ -68,7 +69,7 @@ export class OnlineKeys {
 
   /** An entry, without its meta, of each key of which a full node has dropped all entries. */
   dropped(): Entry<Json>[] {
-    return this.#dropped.all().filter(({ topic, key }) => !this.#tracker.has(topic, key))
+    return this.#dropped.all().filter(({ topic, key }) => !internalsOf(this.#tracker).has(topic, key))
   }
 
   /** The last entry of each key that is in its grace. */
@@ -119,7 +120,7 @@ export class OnlineKeys {
 
   /** True for an online key that neither the tracker nor the dropped entries have. */
   #hasNoEntry(entry: Entry<Json>): boolean {
-    return this.has(entry) && !this.#tracker.has(entry.topic, entry.key) && !this.#dropped.has(entry)
+    return this.has(entry) && !internalsOf(this.#tracker).has(entry.topic, entry.key) && !this.#dropped.has(entry)
   }
 
   #lastEntries(isWanted: (entries: Entries) => boolean): Entry<Json>[] {
@@ -140,7 +141,7 @@ export class OnlineKeys {
   /** Returns the entry that was held for the key until now. */
   #hold(entry: Entry<Json>): Entry<Json> | undefined {
     const earlier = this.#release(entry)
-    const leave = { entry, at: this.#tracker.clock.now() }
+    const leave = { entry, at: internalsOf(this.#tracker).clock.now() }
     this.#held.set(
       entry.topic,
       (this.#held.get(entry.topic) ?? new ChurnMap<string, Leave>()).set(entry.key, leave),
@@ -158,7 +159,7 @@ export class OnlineKeys {
   }
 
   #startWave(): Wave {
-    const { clock } = this.#tracker
+    const { clock } = internalsOf(this.#tracker)
     const startGrace = (): void => {
       this.#waveOfTurn = undefined
       wave.timer = setDeadline(clock, () => this.#expire(wave), this.#graceMs)

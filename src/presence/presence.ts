@@ -6,6 +6,7 @@ import type { Json, JsonObject } from '../core/json.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Emitter, EventQueue } from '../base/emitter.ts'
 import type { Clock } from '../base/time/clock.ts'
+import { internalsOf } from '../tracker/internals.ts'
 import { Tracker, type MetaUpdate } from '../tracker/tracker.ts'
 import type { AnyTopics, MetaOf } from '../tracker/types.ts'
 import { argumentError, checkOption, checkOptions, hasMethods, isRecord } from '../base/validation.ts'
@@ -71,7 +72,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     this.#checkOpen()
     this.#presenter = new Presenter(
       resolved,
-      tracker.clock,
+      internalsOf(tracker).clock,
       (topic, error) => this.closed || this.dispatch('problem', { topic, error }),
     )
     this.#state = new RoomState(tracker, resolved.graceMs, this.#presenter, (event, entries) => {
@@ -104,7 +105,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
 
   /** @internal */
   get clock(): Clock {
-    return this.#tracker.clock
+    return internalsOf(this.#tracker).clock
   }
 
   /** @internal For the writer of last seen, which goes on after `close`. */
@@ -153,11 +154,11 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     key: PresenceKey,
     meta: MetaIn<Topics, Topic> = {} as MetaIn<Topics, Topic>,
   ): boolean {
-    const ref = this.#tracker.monitored.get(monitorOf(connection), topic, keyOf(key))
+    const ref = internalsOf(this.#tracker).monitored.get(monitorOf(connection), topic, keyOf(key))
     if (ref === undefined) return this.track(connection, topic, key, meta)
     checkTopic(topic)
     const isSame =
-      !this.closed && isDeepStrictEqual(checkedMeta(meta), this.#tracker.progress.ownEntry(ref)?.meta)
+      !this.closed && isDeepStrictEqual(checkedMeta(meta), internalsOf(this.#tracker).progress.ownEntry(ref)?.meta)
     return isSame || this.update(connection, topic, key, () => meta)
   }
 
@@ -185,7 +186,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     if (topic !== undefined) checkTopic(topic)
     const monitor = monitorOf(connection)
     const isAll = topic === undefined && key === undefined
-    const topics = isAll ? this.#tracker.monitored.topicsOf(monitor).filter(isUserTopic) : [topic]
+    const topics = isAll ? internalsOf(this.#tracker).monitored.topicsOf(monitor).filter(isUserTopic) : [topic]
     for (const each of topics)
       this.#tracker.untrack(monitor, each, key === undefined ? undefined : keyOf(key))
   }
@@ -353,7 +354,8 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   #report(event: 'online' | 'offline', entries: readonly Entry<Json>[]): void {
     if (entries.length === 0 || this.listenerCount(event) === 0) return
     this.#events.push(() => {
-      const { id, catchingUp } = this.#tracker
+      const { id } = this.#tracker
+      const { catchingUp } = internalsOf(this.#tracker)
       const { isMine } = this.#responsibilities[event]
       // The first sync brings users who came long ago, perhaps before it brings the older claims.
       const isOldNews = event === 'online' && catchingUp.expectsFirstSync

@@ -2,6 +2,7 @@ import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import { Monitor } from '../tracker/monitors/monitor.ts'
 import type { Timer } from '../base/time/clock.ts'
+import { internalsOf } from '../tracker/internals.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { CLAIM_TOPICS } from '../tracker/trust/entry-kinds.ts'
 
@@ -35,7 +36,7 @@ export class Responsibility {
     const tracker = this.#tracker
     if (this.#claim === undefined || this.#claims.some(({ node }) => node !== tracker.id)) return false
     return (
-      tracker.clock.now() >= this.#claim.at + SPREAD_MS ||
+      internalsOf(tracker).clock.now() >= this.#claim.at + SPREAD_MS ||
       tracker
         .nodes()
         .slice(1)
@@ -47,16 +48,16 @@ export class Responsibility {
   claim(): void {
     const tracker = this.#tracker
     if (this.#claim !== undefined || tracker.closed) return
-    this.#claim = { monitor: new Monitor(), at: tracker.clock.now() }
+    this.#claim = { monitor: new Monitor(), at: internalsOf(tracker).clock.now() }
     const claim = this.#claim
     // The clock of this node may be behind.
-    const rank = Math.max(tracker.clock.wallNow(), ...this.#claims.map((other) => rankOf(other) + 1))
+    const rank = Math.max(internalsOf(tracker).clock.wallNow(), ...this.#claims.map((other) => rankOf(other) + 1))
     try {
       claim.ref = tracker.track(claim.monitor, this.#topic, 'listener', rank)
       tracker.flush()
     } catch {
       // The node writes too fast, which must not make `on` throw.
-      claim.retry = tracker.clock.setTimer(() => {
+      claim.retry = internalsOf(tracker).clock.setTimer(() => {
         this.release()
         this.claim()
       }, RETRY_MS)

@@ -1,5 +1,6 @@
 import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
+import { internalsOf } from '../tracker/internals.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { Diff } from '../tracker/types.ts'
 import { isUserTopic } from './arguments.ts'
@@ -35,12 +36,12 @@ export class RoomState {
     const sourceOf = (grace: boolean): FeedSource => ({
       rows: (topic, keys) => this.rows(topic, keys, grace),
       count: (topic) => this.count(topic, grace),
-      firstSync: () => tracker.catchingUp.firstSync(),
+      firstSync: () => internalsOf(tracker).catchingUp.firstSync(),
       show: (topic, rows) => presenter.show(topic, rows),
       fetch: presenter.fetch,
     })
-    this.subscriptions = new Subscriptions(sourceOf(false), tracker.clock)
-    this.graceSubscriptions = new Subscriptions(sourceOf(true), tracker.clock)
+    this.subscriptions = new Subscriptions(sourceOf(false), internalsOf(tracker).clock)
+    this.graceSubscriptions = new Subscriptions(sourceOf(true), internalsOf(tracker).clock)
     this.onlineKeys = new OnlineKeys(tracker, graceMs, (last, wasHeld) => {
       if (wasHeld) this.graceSubscriptions.publish({ joins: [], updates: [], leaves: [last] }, this.metas)
       report('offline', [last])
@@ -60,7 +61,7 @@ export class RoomState {
 
   count(topic: string, grace = false): PresenceCount {
     const held = grace ? (this.onlineKeys.heldIn(topic)?.size ?? 0) : 0
-    return { keys: this.#tracker.countKeys(topic) + held, metas: this.#tracker.count(topic) + held }
+    return { keys: internalsOf(this.#tracker).countKeys(topic) + held, metas: this.#tracker.count(topic) + held }
   }
 
   topics(): string[] {
@@ -68,7 +69,7 @@ export class RoomState {
   }
 
   topicsOf(key: string): string[] {
-    if (this.#isClosed) return this.topics().filter((topic) => this.#tracker.has(topic, key))
+    if (this.#isClosed) return this.topics().filter((topic) => internalsOf(this.#tracker).has(topic, key))
     if (this.#topicsByKey === undefined) {
       this.#topicsByKey = new MultiMap()
       for (const topic of this.topics()) this.#index(this.#tracker.list(topic))
@@ -110,7 +111,7 @@ export class RoomState {
 
   /** Starts the grace of a key anew. Returns the entry if the key was offline. */
   #visit(entry: Entry<Json>): Entry<Json>[] {
-    if (this.#tracker.has(entry.topic, entry.key)) return []
+    if (internalsOf(this.#tracker).has(entry.topic, entry.key)) return []
     const came = this.onlineKeys.apply([entry], [])
     // Usually the leave waits for the end of the grace. But if a full node has dropped another entry of the key, no grace starts, and
     // the leave must be sent now.
@@ -122,7 +123,7 @@ export class RoomState {
   #index(entries: readonly Entry<Json>[]): void {
     if (this.#topicsByKey === undefined) return
     for (const { topic, key } of entries) {
-      if (this.#tracker.has(topic, key)) this.#topicsByKey.add(key, topic)
+      if (internalsOf(this.#tracker).has(topic, key)) this.#topicsByKey.add(key, topic)
       else this.#topicsByKey.delete(key, topic)
     }
   }

@@ -1,6 +1,7 @@
 import type { Timer } from '../base/time/clock.ts'
 import type { Entry } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
+import { internalsOf } from '../tracker/internals.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { CLAIM_TOPICS, NOTE_TOPICS } from '../tracker/trust/entry-kinds.ts'
 import type { Diff } from '../tracker/types.ts'
@@ -26,12 +27,12 @@ export class Visits {
     this.#tracker = tracker
     this.#graceMs = graceMs
     // One period until it is sent, and one until a node that missed it has synced.
-    this.#notes = new Notes(tracker, NOTE_TOPICS.visits, 2 * tracker.options.broadcastPeriodMs + TRANSIT_MS)
+    this.#notes = new Notes(tracker, NOTE_TOPICS.visits, 2 * internalsOf(tracker).options.broadcastPeriodMs + TRANSIT_MS)
   }
 
   /** An entry of this node has left. */
   ended(entry: Entry<Json>): void {
-    const { progress } = this.#tracker
+    const { progress } = internalsOf(this.#tracker)
     if (!progress.isUnsent(entry.ref)) return
     if (this.#graceMs === 0 && this.#tracker.count(CLAIM_TOPICS.status) === 0) return
     if (!progress.isUnsent(this.#lastRef)) this.#unsent.clear()
@@ -44,7 +45,7 @@ export class Visits {
 
   /** A key that left at `leftAt` has an entry on this node again. */
   returned(leftAt: number): void {
-    const { clock, options } = this.#tracker
+    const { clock, options } = internalsOf(this.#tracker)
     const leftMs = leftAt + this.#graceMs - clock.now()
     if (this.#graceMs === 0 || leftMs > options.broadcastPeriodMs + TRANSIT_MS) return
     const delayMs = Math.max(0, leftMs - TRANSIT_MS) / 2

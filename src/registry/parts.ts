@@ -1,5 +1,6 @@
 import type { RollcallError } from '../base/errors.ts'
 import type { Clock } from '../base/time/clock.ts'
+import { internalsOf } from '../tracker/internals.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { CallTracker } from './balance/call-tracker.ts'
 import { Lookups } from './lookup/lookups.ts'
@@ -89,7 +90,7 @@ export class RegistryParts {
 
   /** The present incarnation of this node. */
   get incarnation(): number {
-    return this.#tracker.nodeInfo(this.#tracker.id)?.incarnation ?? 0
+    return internalsOf(this.#tracker).nodeInfo(this.#tracker.id)?.incarnation ?? 0
   }
 
   /** See `registry.revision`. */

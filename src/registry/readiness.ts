@@ -1,4 +1,5 @@
 import type { Timer } from '../base/time/clock.ts'
+import { internalsOf } from '../tracker/internals.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 
 /**
@@ -28,7 +29,7 @@ export class Readiness {
     this.#tracker = tracker
     this.#hasMetNode = tracker.nodes().length > 1
     tracker.once('node_up', this.#onNodeUp)
-    if (tracker.catchingUp.untilAccepted === undefined) return
+    if (internalsOf(tracker).catchingUp.untilAccepted === undefined) return
     this.#vote = 'due'
     // The result must not depend on when the program first asks.
     this.#check()
@@ -43,7 +44,7 @@ export class Readiness {
     this.#hasMetNode ||= tracker.nodes().length > 1
     if (this.#hasMetNode) return this.#isAccepted() ? undefined : 'joining'
     const { dials, nodes } = tracker.diagnostics()
-    if (tracker.catchingUp.hasLeads || dials.length > 0 || nodes.length > 0) return 'joining'
+    if (internalsOf(tracker).catchingUp.hasLeads || dials.length > 0 || nodes.length > 0) return 'joining'
     this.#vote = 'over'
     return undefined
   }
@@ -70,7 +71,7 @@ export class Readiness {
   #isAccepted(): boolean {
     if (this.#vote === 'due') {
       this.#vote = 'running'
-      void this.#tracker.catchingUp.untilAccepted?.().then(() => {
+      void internalsOf(this.#tracker).catchingUp.untilAccepted?.().then(() => {
         this.#vote = 'over'
         this.#check()
       })
@@ -82,7 +83,7 @@ export class Readiness {
     this.#timer?.cancel()
     const why = this.unreadyReason
     if (why === 'joining' || why === 'isolated')
-      this.#timer = this.#tracker.clock.setTimer(() => this.#check(), POLL_MS)
+      this.#timer = internalsOf(this.#tracker).clock.setTimer(() => this.#check(), POLL_MS)
     else for (const resolve of this.#waiters.splice(0)) resolve(why === undefined)
   }
 }

@@ -2,6 +2,7 @@ import { LOGGERS } from '../tracker/log/logger.ts'
 import { keyOfVersion, shareClass } from '../base/copies.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Emitter } from '../base/emitter.ts'
+import { internalsOf } from '../tracker/internals.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { NodeInfo } from '../tracker/types.ts'
 import { callOptionsOf } from './definition/definition.ts'
@@ -100,7 +101,7 @@ export class Registry extends Emitter<RegistryEvents> {
 
   /** True while everything known of other nodes may be old: this node is isolated, frozen, or behind after a pause. */
   get degraded(): boolean {
-    return this.frozen || this.#parts.index.nodes.isDegraded || this.tracker.thaw.isBehind
+    return this.frozen || this.#parts.index.nodes.isDegraded || internalsOf(this.tracker).thaw.isBehind
   }
 
   /** @internal Undefined: the node is ready. */

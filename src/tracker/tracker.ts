@@ -8,16 +8,12 @@ import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
 import { checkString } from './arguments.ts'
 import type { TrackerDiagnostics } from './diagnostics/diagnostics.ts'
 import { Emitter, EventQueue } from '../base/emitter.ts'
-import { Engine, type Progress } from './engine.ts'
+import { Engine } from './engine.ts'
+import { INTERNALS, type TrackerInternals } from './internals.ts'
 import { LocalWrites } from './local-writes.ts'
-import type { MonitoredEntries } from './monitors/monitored-entries.ts'
 import type { Monitor } from './monitors/monitor.ts'
 import { resolveTrackerOptions, type ResolvedTrackerOptions, type TrackerOptions } from './options.ts'
-import type { SharedTicks } from '../base/time/ticker.ts'
-import type { Clock } from '../base/time/clock.ts'
 import type { AccessOptions } from './ports.ts'
-import type { CatchingUp } from './sync/catching-up.ts'
-import type { Thaw } from './sync/thaw.ts'
 import {
   TRACKER_EVENTS,
   type CloseHook,
@@ -29,7 +25,6 @@ import {
   type TrackerEvents,
 } from './types.ts'
 import { checkOptions } from '../base/validation.ts'
-import type { Views } from './views/views.ts'
 import { TopicReaders } from './watch/topic-readers.ts'
 import type { TopicWatch, TopicWatchOptions } from './watch/types.ts'
 import { Watch } from './watch/watch.ts'
@@ -56,8 +51,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   declare readonly doubtOf: Tracker['suspicionOf']
   /** @deprecated Use `suspicionCounts`. */
   declare readonly doubted: Tracker['suspicionCounts']
-  /** @internal */
-  readonly closeHooks = new Set<CloseHook>()
+  readonly #internals: TrackerInternals
   readonly #options: ResolvedTrackerOptions
   readonly #engine: Engine
   readonly #writes: LocalWrites
@@ -77,6 +71,37 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       identityConflict: () => this.#closeAfterIdentityConflict(),
     })
     this.#writes = new LocalWrites(options, this.#engine, () => this.closed && !this.#isFinishing)
+    this.#internals = this.#createInternals()
+  }
+
+  #createInternals(): TrackerInternals {
+    const { clock, broadcastPeriodMs, downPeriodMs } = this.#options
+    const { ticks, progress, views, catchingUp, thaw, known, limits } = this.#engine
+    return {
+      clock,
+      ticks,
+      options: { broadcastPeriodMs, downPeriodMs },
+      progress,
+      views,
+      catchingUp,
+      thaw,
+      monitored: this.#writes.monitored,
+      closeHooks: new Set(),
+      nodeInfo: (node) => known.directory.infoOf(node),
+      has: (topic, key) => known.replica.has(topic, key),
+      countKeys: (topic) => known.replica.countKeys(topic),
+      limitShares: () => limits.shares,
+      attach: (dependent) => {
+        this.#dependents.add(dependent)
+        return () => void this.#dependents.delete(dependent)
+      },
+      afterEvents: (callback) => this.#events.push(guarded(callback)),
+    }
+  }
+
+  /** @internal Use `internalsOf`. */
+  get [INTERNALS](): TrackerInternals {
+    return this.#internals
   }
 
   /** @internal Use `createTracker`. */
@@ -228,11 +253,6 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     return this.#engine.known.suspicions.of(node)
   }
 
-  /** @internal A node as `nodes` returns it. Undefined for an unknown id. Cost: O(1). */
-  nodeInfo(node: NodeId): NodeInfo | undefined {
-    return this.#engine.known.directory.infoOf(node)
-  }
-
   /** Time since a node was last heard, ms. 0 for this node and for unknown nodes. Cost: O(1). Throws as `list`. */
   silenceOf(node: NodeId): number {
     checkString('node', node)
@@ -260,62 +280,6 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     return this.#engine.known.directory.all()
   }
 
-  /** @internal Whether `getByKey` has a result. Cost: O(1). */
-  has(topic: string, key: string): boolean {
-    return this.#engine.known.replica.has(topic, key)
-  }
-
-  /** @internal Number of different keys in `list`. Cost: O(1). */
-  countKeys(topic: string): number {
-    return this.#engine.known.replica.countKeys(topic)
-  }
-
-  /** @internal What each monitor tracks. */
-  get monitored(): Pick<MonitoredEntries, 'get' | 'topicsOf'> {
-    return this.#writes.monitored
-  }
-
-  /** @internal How much of each limit is in use, by its name. */
-  get limitShares(): Readonly<Record<string, number>> {
-    return this.#engine.limits.shares
-  }
-
-  /** @internal The clock of this node. */
-  get clock(): Clock {
-    return this.#options.clock
-  }
-
-  /** @internal */
-  get options(): Pick<ResolvedTrackerOptions, 'broadcastPeriodMs' | 'downPeriodMs'> {
-    const { broadcastPeriodMs, downPeriodMs } = this.#options
-    return { broadcastPeriodMs, downPeriodMs }
-  }
-
-  /** @internal */
-  get progress(): Progress {
-    return this.#engine.progress
-  }
-
-  /** @internal Asks other nodes what they believe, and answers them. */
-  get views(): Views {
-    return this.#engine.views
-  }
-
-  /** @internal Waits for the first sync, and for other nodes to have the writes of this one. */
-  get catchingUp(): CatchingUp {
-    return this.#engine.catchingUp
-  }
-
-  /** @internal Whether this node is behind after a pause of its process. */
-  get thaw(): Thaw {
-    return this.#engine.thaw
-  }
-
-  /** @internal */
-  get ticks(): SharedTicks {
-    return this.#engine.ticks
-  }
-
   /** Diagnostics of this node. Cost: proportional to the number of known nodes. */
   diagnostics(): TrackerDiagnostics {
     return this.#engine.diagnose()
@@ -341,24 +305,14 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
     transport.reload(changes)
   }
 
-  /** @internal Closes `dependent` with this tracker, and makes `close` wait for it. Returns a function that ends this. */
-  attach(dependent: { close(): Promise<void> }): () => void {
-    this.#dependents.add(dependent)
-    return () => void this.#dependents.delete(dependent)
-  }
-
-  /** @internal Calls back now, or after the events that are being dispatched. The callback must not throw. */
-  afterEvents(callback: () => void): void {
-    this.#events.push(guarded(callback))
-  }
-
   /**
    * Closes the node. Sends a goodbye first, and waits at most `leaveTimeoutMs` until the neighbours have received it.
    * Idempotent. Never rejects.
    */
   close(): Promise<void> {
-    const hooks = this.closed ? [] : [...this.closeHooks]
-    this.closeHooks.clear()
+    const { closeHooks } = this.#internals
+    const hooks = this.closed ? [] : [...closeHooks]
+    closeHooks.clear()
     const begun = hooks.map((hook) => hook())
     this.#closing ??= this.#shutDown(true, begun)
     return this.#closing

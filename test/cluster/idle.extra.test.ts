@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { cluster, simulate } from '../../src/testing/index.ts'
+import { internalsOf } from '../../src/tracker/internals.ts'
 
 const NODES = 24
 const SECONDS = 180
@@ -10,8 +11,8 @@ test('an idle node of 24 fires few timers, and reads few messages', async () => 
     await net.run(180_000)
     let timers = 0
     for (const { tracker } of nodes) {
-      const setTimer = tracker.clock.setTimer.bind(tracker.clock)
-      const spy = vi.spyOn(tracker.clock, 'setTimer')
+      const setTimer = internalsOf(tracker).clock.setTimer.bind(internalsOf(tracker).clock)
+      const spy = vi.spyOn(internalsOf(tracker).clock, 'setTimer')
       spy.mockImplementation((callback, ms) =>
         setTimer(() => {
           timers++

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { cluster, simulate, type SimNode } from '../../src/testing/index.ts'
 import type { Three } from './scenario.ts'
+import { internalsOf } from '../../src/tracker/internals.ts'
 
 const dialsOf = ({ tracker }: SimNode) => tracker.diagnostics().dials.map(({ where }) => where)
 
@@ -15,7 +16,7 @@ test.each([0, 5_000])(
       expect(dialsOf(a).includes(dead)).toBe(ms > 0)
       await c.restart({ sameIdentity: false })
       await net.run(60_000)
-      expect(a.tracker.nodeInfo(dead)).toMatchObject({ status: 'down' })
+      expect(internalsOf(a.tracker).nodeInfo(dead)).toMatchObject({ status: 'down' })
       expect([dialsOf(a), dialsOf(b)]).toEqual([[], []])
     })
   },

@@ -12,6 +12,7 @@ import {
 import { cluster, simulate, type SeededRandom, type SimNode } from '../../src/testing/index.ts'
 import { effort } from '../support/effort.ts'
 import { BrowserState, sorted } from './browser-state.ts'
+import { internalsOf } from '../../src/tracker/internals.ts'
 
 const TOPICS = ['room:a', 'room:b']
 const KEYS = ['ada', 'grace', 'linus', '__proto__', 'constructor']
@@ -73,7 +74,7 @@ class Server {
     }
     this.presence.on('problem', () => undefined)
     node.tracker.on('diff', ({ node: owner }) => {
-      if (node.tracker.progress.lacksEntriesOf(owner)) this.hasDropped = true
+      if (internalsOf(node.tracker).progress.lacksEntriesOf(owner)) this.hasDropped = true
     })
     this.presence.on('online', ({ topic, key }) => {
       if (this.#online.has(`${topic} ${key}`)) this.#faults.push(`${key} is online twice`)

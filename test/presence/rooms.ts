@@ -1,5 +1,6 @@
 import { createPresence, type Presence, type PresenceOptions } from '../../src/presence/index.ts'
 import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
+import { internalsOf } from '../../src/tracker/internals.ts'
 
 export const ROOM = 'room:lobby'
 
@@ -23,7 +24,7 @@ export const withRooms = (
   simulate({ seed: 1 }, async (net) => {
     const [a, b] = (await cluster(2, { net })) as [SimNode, SimNode]
     await net.until('both have synced', 1_000, () =>
-      [a, b].every(({ tracker }) => !tracker.catchingUp.expectsFirstSync),
+      [a, b].every(({ tracker }) => !internalsOf(tracker).catchingUp.expectsFirstSync),
     )
     await work({ net, a, b, here: createPresence(a.tracker, options), there: createPresence(b.registry) })
   })

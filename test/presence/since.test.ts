@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { SimNode } from '../../src/testing/index.ts'
 import { SETTLED_MS, withSite, type Site } from './status-site.ts'
+import { internalsOf } from '../../src/tracker/internals.ts'
 
 const statusesOf = ({ table }: Site, key: string, online: boolean) =>
   table.statuses.filter((status) => status.key === key && status.online === online)
@@ -191,7 +192,7 @@ test('the reminders of a leave during a split come to an end', () =>
     net.heal()
     await net.run(3 * SETTLED_MS)
     expect(statusesOf(site, 'ada', false).length).toBeGreaterThan(1)
-    const writes = () => nodes.map(({ id, tracker }) => tracker.progress.headOf(id).version)
+    const writes = () => nodes.map(({ id, tracker }) => internalsOf(tracker).progress.headOf(id).version)
     const before = writes()
     await net.run(2 * SETTLED_MS)
     expect(writes()).toEqual(before)

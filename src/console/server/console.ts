@@ -3,10 +3,11 @@ import type { Server } from 'node:net'
 import { resolve } from 'node:path'
 import { RollcallError } from '../../base/errors.ts'
 import type { Registry } from '../../registry/registry.ts'
+import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { argumentError, checkOptions, hasMethods } from '../../base/validation.ts'
 import { Session } from './session.ts'
-import { nounOf, trackerOf, type Subject } from '../subject.ts'
+import { isRegistry, nounOf, trackerOf, type Subject } from '../subject.ts'
 import { defaultPath, listenAt } from '../socket-file.ts'
 import type { SocketFile } from '../socket-file.ts'
 
@@ -51,7 +52,8 @@ export class Console implements AsyncDisposable {
     this.#server = server
     this.#socketFile = socketFile
     this.#sessions = sessions
-    this.#detach = subject.attach({ close: () => this.#close(`the ${nounOf(subject)} has closed`) })
+    const owner = isRegistry(subject) ? subject : internalsOf(subject)
+    this.#detach = owner.attach({ close: () => this.#close(`the ${nounOf(subject)} has closed`) })
   }
 
   /** Ends all sessions and deletes the socket. Idempotent, never rejects. */

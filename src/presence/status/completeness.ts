@@ -1,3 +1,4 @@
+import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 
 type NodeDiagnostics = ReturnType<Tracker['diagnostics']>['nodes'][number]
@@ -17,7 +18,7 @@ export class Completeness {
   /** Cost: proportional to the number of nodes. */
   get isComplete(): boolean {
     const tracker = this.#tracker
-    if (this.#wholeMs < this.#settleMs || this.#hasGap || tracker.thaw.isBehind) return false
+    if (this.#wholeMs < this.#settleMs || this.#hasGap || internalsOf(tracker).thaw.isBehind) return false
     const { alone, nodes } = tracker.diagnostics()
     return !alone && !nodes.some(mayHaveNews)
   }
@@ -27,7 +28,8 @@ export class Completeness {
   }
 
   get #hasGap(): boolean {
-    const { isolated, progress, catchingUp } = this.#tracker
+    const { isolated } = this.#tracker
+    const { progress, catchingUp } = internalsOf(this.#tracker)
     return isolated || progress.isFull() || catchingUp.isJoining
   }
 }

@@ -1,6 +1,7 @@
 import { ChurnMap } from '../../base/churn-map.ts'
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
+import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
 import type { Diff } from '../../tracker/types.ts'
@@ -30,7 +31,7 @@ export class KeyTimes {
   }
 
   get now(): number {
-    return Math.floor(this.#tracker.clock.wallNow())
+    return Math.floor(internalsOf(this.#tracker).clock.wallNow())
   }
 
   tick(): void {
@@ -60,7 +61,7 @@ export class KeyTimes {
   remindedAt(told: Json | undefined, known: number | undefined): number {
     if (typeof told !== 'number') return known ?? this.now
     const at = Math.min(Math.max(0, told), this.now)
-    return known !== undefined && at <= known + this.#tracker.options.broadcastPeriodMs ? known : at
+    return known !== undefined && at <= known + internalsOf(this.#tracker).options.broadcastPeriodMs ? known : at
   }
 
   forget(entry: Entry<Json>): void {
@@ -79,6 +80,6 @@ export class KeyTimes {
   }
 
   get #upToDateAt(): number {
-    return this.#tracker.thaw.isBehind ? this.#awakeAt : this.now
+    return internalsOf(this.#tracker).thaw.isBehind ? this.#awakeAt : this.now
   }
 }

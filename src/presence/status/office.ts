@@ -3,6 +3,7 @@ import { isRecord } from '../../base/validation.ts'
 import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
 import { Monitor } from '../../tracker/monitors/monitor.ts'
+import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { CLAIM_TOPICS } from '../../tracker/trust/entry-kinds.ts'
 
@@ -41,7 +42,7 @@ export class Office {
   constructor(tracker: Tracker) {
     this.#tracker = tracker
     // The clock of this node may be behind.
-    this.#rank = Math.max(tracker.clock.wallNow(), ...this.#claims.map(({ rank }) => rank + 1))
+    this.#rank = Math.max(internalsOf(tracker).clock.wallNow(), ...this.#claims.map(({ rank }) => rank + 1))
   }
 
   /** Whether a presence besides this one listens. */
@@ -51,7 +52,8 @@ export class Office {
 
   /** Brings the claim of this node up to date, and returns the roles. */
   review(): Roles {
-    const { id, progress } = this.#tracker
+    const { id } = this.#tracker
+    const { progress } = internalsOf(this.#tracker)
     const own = { rank: this.#rank, isFull: progress.isFull() }
     this.#write({ ...this.#own?.meta, ...own })
     const claims = this.#claims.sort(byPrecedence)
@@ -84,7 +86,7 @@ export class Office {
   }
 
   #headOf(node: NodeId): { readonly of: string; readonly version: number } {
-    const { incarnation, version } = this.#tracker.progress.headOf(node)
+    const { incarnation, version } = internalsOf(this.#tracker).progress.headOf(node)
     return { of: `${node} ${incarnation}`, version }
   }
 

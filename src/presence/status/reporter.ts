@@ -1,6 +1,7 @@
 import type { Timer } from '../../base/time/clock.ts'
 import type { Entry, NodeId } from '../../core/frame.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
+import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { CLAIM_TOPICS, NOTE_TOPICS } from '../../tracker/trust/entry-kinds.ts'
 import type { CloseHook, Diff, NodeInfo } from '../../tracker/types.ts'
@@ -60,16 +61,16 @@ export class StatusReporter {
     this.#tracker = tracker
     this.#keys = keys
     this.#report = report
-    this.#settleMs = tracker.options.downPeriodMs + graceMs
+    this.#settleMs = internalsOf(tracker).options.downPeriodMs + graceMs
     this.#times = new KeyTimes(tracker)
     this.#completeness = new Completeness(tracker, this.#settleMs)
     this.#office = new Office(tracker)
     this.#reminders = new Notes(tracker, NOTE_TOPICS.reminders, this.#settleMs)
-    this.#tick = tracker.clock.setTimer(this.#onTick, TICK_MS)
+    this.#tick = internalsOf(tracker).clock.setTimer(this.#onTick, TICK_MS)
     for (const entry of keys.all()) this.changed(entry, true)
     tracker.on('diff', this.#onDiff).on('node_recovered', this.#onRecovered)
     for (const event of OUTCOMES) tracker.on(event, this.#onOutcome)
-    tracker.closeHooks.add(this.#onNodeClosing)
+    internalsOf(tracker).closeHooks.add(this.#onNodeClosing)
     this.#schedule()
   }
 
@@ -118,7 +119,7 @@ export class StatusReporter {
   }
 
   #schedule(): void {
-    if (!this.#isClosed) this.#turn ??= this.#tracker.clock.setTimer(this.#onTurn, 0)
+    if (!this.#isClosed) this.#turn ??= internalsOf(this.#tracker).clock.setTimer(this.#onTurn, 0)
   }
 
   readonly #onDiff = (diff: Diff): void => {
@@ -225,7 +226,7 @@ export class StatusReporter {
 
   #knowsAllClaims(): boolean {
     const tracker = this.#tracker
-    if (tracker.catchingUp.expectsFirstSync) return false
+    if (internalsOf(tracker).catchingUp.expectsFirstSync) return false
     return this.#state === 'following' || this.#runTime >= SPREAD_MS || tracker.nodes().length === 1
   }
 
@@ -241,7 +242,7 @@ export class StatusReporter {
     this.#runTime += TICK_MS
     this.#times.tick()
     this.#completeness.tick(TICK_MS)
-    this.#tick = tracker.clock.setTimer(this.#onTick, TICK_MS)
+    this.#tick = internalsOf(tracker).clock.setTimer(this.#onTick, TICK_MS)
     this.#schedule()
     if (this.#leaving !== undefined && this.#runTime > this.#leaving.at + SPREAD_MS)
       this.#end(this.#office.hasOthers())
@@ -275,7 +276,7 @@ export class StatusReporter {
   #handOver(): void {
     if (this.#state === 'leaving') return
     const leaves = [...this.#keys.all(), ...this.#keys.dropped()].map((entry) => {
-      const isConnected = this.#tracker.has(entry.topic, entry.key)
+      const isConnected = internalsOf(this.#tracker).has(entry.topic, entry.key)
       return { entry, online: false, since: isConnected ? this.#times.now : this.#times.leftAt(entry) }
     })
     this.#leaving = { leaves, at: this.#runTime, wasReporting: this.#state === 'reporting' }
@@ -290,7 +291,8 @@ export class StatusReporter {
 
   readonly #onNodeClosing: CloseHook = () => {
     this.#handOver()
-    const { id, progress, catchingUp } = this.#tracker
+    const { id } = this.#tracker
+    const { progress, catchingUp } = internalsOf(this.#tracker)
     const head = progress.headOf(id)
     const isReached = (node: NodeId): boolean => catchingUp.hasReached(node, head)
     return { exchanges: this.#office.hasOthers(), finish: () => this.#end(this.#office.hasOthers(isReached)) }
@@ -299,7 +301,7 @@ export class StatusReporter {
   /** The last listener reports everybody as offline, because nobody would report that they leave. */
   #end(hasSuccessor: boolean): void {
     if (this.#isClosed) return
-    this.#tracker.closeHooks.delete(this.#onNodeClosing)
+    internalsOf(this.#tracker).closeHooks.delete(this.#onNodeClosing)
     this.#isClosed = true
     this.#tick.cancel()
     this.#turn?.cancel()

@@ -21,6 +21,7 @@ import { ResolverCounts } from './resolver-counts.ts'
 import { SelectorPool } from './selector-pool.ts'
 import { serviceList } from './service-list.ts'
 import { Waiters } from './waiters.ts'
+import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { CallTracker } from '../balance/call-tracker.ts'
 import { readEntry, SERVICE_TOPIC, type ServiceEntry } from '../definition/instance.ts'
@@ -57,7 +58,7 @@ export class Lookups implements Observer {
   constructor(parts: LookupsParts) {
     const { tracker, index, clock, random, queries, calls } = parts
     this.#parts = parts
-    this.#pool = new SelectorPool(index, queries, random, calls, this.counts, () => tracker.thaw.isBehind)
+    this.#pool = new SelectorPool(index, queries, random, calls, this.counts, () => internalsOf(tracker).thaw.isBehind)
     this.#waiters = new Waiters(clock)
   }
 

@@ -3,6 +3,7 @@ import { interfaceAddresses, kindOf } from '../../base/this-host.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import type { Warning } from '../../tracker/log/repeated-warnings.ts'
 import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
+import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { Diff, NodeInfo } from '../../tracker/types.ts'
 import { readEntry, SERVICE_TOPIC } from '../definition/instance.ts'
@@ -47,7 +48,7 @@ export class LostAddresses {
     const onPurged = ({ node }: { node: NodeInfo }): void => void this.#others.delete(node.id)
     const onDiff = ({ node, updates }: Diff): void => {
       if (!tracker.closed && updates.some(({ entry }) => entry.topic === NODE_TOPIC))
-        this.#note(tracker.nodeInfo(node))
+        this.#note(internalsOf(tracker).nodeInfo(node))
     }
     for (const node of tracker.nodes()) this.#note(node)
     tracker.on('node_up', onUp).on('node_purged', onPurged).on('diff', onDiff)
@@ -106,7 +107,7 @@ export function warnOfLostAddresses(tracker: Tracker, warn: (warning: Warning) =
         warn({ kind: 'lost_address', where: text, text: () => text, goesOn: () => faults.has(text) })
   }
   const wait = (): Timer =>
-    tracker.ticks.within(CHECK_MS.least, CHECK_MS.most, check) ?? tracker.clock.setTimer(check, CHECK_MS.most)
+    internalsOf(tracker).ticks.within(CHECK_MS.least, CHECK_MS.most, check) ?? internalsOf(tracker).clock.setTimer(check, CHECK_MS.most)
   let timer = wait()
   return () => timer.cancel()
 }

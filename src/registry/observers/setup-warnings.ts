@@ -1,6 +1,7 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
 import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
+import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { Diff, NodeInfo, TrackerEvents } from '../../tracker/types.ts'
 import { readEntry, SERVICE_TOPIC } from '../definition/instance.ts'
@@ -54,7 +55,7 @@ export function warnOfLocalAddresses(tracker: Tracker, warn: (warning: Warning) 
       if (added.length > 0) report(added, tracker.nodes())
     } else if (instances.size > 0 && updates.some(({ entry }) => entry.topic === NODE_TOPIC)) {
       // It may have other addresses.
-      reportAll(tracker.nodeInfo(node))
+      reportAll(internalsOf(tracker).nodeInfo(node))
     }
   }
   const onUp = ({ node }: TrackerEvents['node_up'][0]): void => reportAll(node)

@@ -4,6 +4,7 @@ import { Health } from '../../health/health.ts'
 import type { HealthOptions, ProbeRun } from '../../health/types.ts'
 import { monitorState, type Lease, type Monitor } from '../../tracker/monitors/monitor.ts'
 import type { Clock, Random } from '../../base/time/clock.ts'
+import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
 import { checkDrain, untilDrained, type DrainOptions } from './drain.ts'
@@ -137,7 +138,7 @@ export class RegistrationHandle implements AsyncDisposable {
    * `registry.whenReady()` first, which waits for as long as the node cannot join.
    */
   announced(): Promise<void> {
-    return this.#parts.host.tracker.catchingUp.announced(() => this.#health?.report.reason !== 'starting')
+    return internalsOf(this.#parts.host.tracker).catchingUp.announced(() => this.#health?.report.reason !== 'starting')
   }
 
   /**

@@ -6,6 +6,7 @@ import { toInstance, type ServiceEntry } from '../definition/instance.ts'
 import { FIELD_FAULTS } from '../definition/validation.ts'
 import type { Authorize } from '../api/types.ts'
 import type { ServiceChange } from '../state/service-changes.ts'
+import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 
 /** The answer about one entry. */
@@ -59,7 +60,7 @@ export class Authorizer {
   /** Converts the changes that a node made to those that readers see. */
   review(node: NodeId, changes: readonly ServiceChange[]): readonly ServiceChange[] {
     if (node === this.#tracker.id || !this.isUsed) return changes
-    const info = this.#tracker.nodeInfo(node)
+    const info = internalsOf(this.#tracker).nodeInfo(node)
     return changes.flatMap((change) => this.#review(info, change))
   }
 
@@ -67,7 +68,7 @@ export class Authorizer {
   reauthorize(): readonly ServiceChange[] {
     this.#round++
     return [...this.#present].flatMap(([node, verdicts]) => {
-      const info = this.#tracker.nodeInfo(node)
+      const info = internalsOf(this.#tracker).nodeInfo(node)
       return [...verdicts.values()].flatMap(({ entry, shown }) => this.#turn(info, shown, entry))
     })
   }
@@ -75,7 +76,7 @@ export class Authorizer {
   /** Asks again about an entry that readers saw before its node fell silent. Undefined: it is refused now. */
   reviewSilent(shown: ServiceEntry): ServiceEntry | undefined {
     const { entry } = this.#verdicts.get(shown) ?? { entry: shown }
-    return this.#ask(this.#tracker.nodeInfo(entry.node), entry).shown
+    return this.#ask(internalsOf(this.#tracker).nodeInfo(entry.node), entry).shown
   }
 
   /** Whether this entry of a node that is up is hidden. */

@@ -1,5 +1,6 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { Clock } from '../../base/time/clock.ts'
+import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { Diff } from '../../tracker/types.ts'
 import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
@@ -80,7 +81,7 @@ export class Line {
   /** Runs a cause now, or after those that are running and waiting. Never after `close`. It must not throw. */
   enqueue(cause: () => void): void {
     const { tracker } = this.#parts
-    tracker.afterEvents(() => {
+    internalsOf(tracker).afterEvents(() => {
       if (!tracker.closed) cause()
     })
   }
@@ -95,7 +96,7 @@ export class Line {
   reviewNode(node: NodeId, isLost: boolean): void {
     if (this.#isHeld) return
     const { tracker, index } = this.#parts
-    index.name(node, tracker.nodeInfo(node)?.name)
+    index.name(node, internalsOf(tracker).nodeInfo(node)?.name)
     this.#tell([...this.#suspect(node), ...(isLost ? index.forgetSilent(node) : [])])
   }
 
@@ -220,7 +221,7 @@ export class Line {
   #forgetNodes(): void {
     const { tracker, index } = this.#parts
     for (const node of new Set([...index.nodes.names.keys(), ...index.staleInstances.nodes()]))
-      this.reviewNode(node, tracker.nodeInfo(node)?.reason !== 'silent')
+      this.reviewNode(node, internalsOf(tracker).nodeInfo(node)?.reason !== 'silent')
   }
 
   #suspect(node: NodeId): Step[] {

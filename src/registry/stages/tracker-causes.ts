@@ -1,4 +1,5 @@
 import { RollcallError } from '../../base/errors.ts'
+import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import type { Diff, NodeInfo } from '../../tracker/types.ts'
 import { throwUncaught } from '../../base/uncaught.ts'
@@ -36,6 +37,6 @@ export function followTracker(
     tracker[method]('error', onError)[method]('close', onClose)
   }
   each('on')
-  tracker.thaw.onChange = (isBehind) => line.enqueue(() => line.degrade('behind', isBehind))
+  internalsOf(tracker).thaw.onChange = (isBehind) => line.enqueue(() => line.degrade('behind', isBehind))
   return () => each('off')
 }

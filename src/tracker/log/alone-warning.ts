@@ -1,4 +1,5 @@
 import type { SeedDiagnostics } from '../diagnostics/diagnostics.ts'
+import { internalsOf } from '../internals.ts'
 import type { Tracker } from '../tracker.ts'
 import type { Warning } from './repeated-warnings.ts'
 
@@ -9,7 +10,7 @@ const MAX_SEEDS = 3
 
 /** Warns when a node that was told to join stays alone, after its start or after it lost the others. Returns the end. */
 export function warnWhenAlone(tracker: Tracker, warn: (warning: Warning) => void): () => void {
-  const { clock } = tracker
+  const { clock } = internalsOf(tracker)
   const isAlone = (): boolean => tracker.diagnostics().alone
   const text = (): string => {
     const unfinished = describeFirstSync(tracker)
@@ -39,7 +40,7 @@ export const FIRST_SYNC_ADVICE =
 
 /** How far a node has come that knows no other node yet. Undefined if it is connected to none. */
 export function describeFirstSync(tracker: Tracker): string | undefined {
-  const count = tracker.views.neighbours().length
+  const count = internalsOf(tracker).views.neighbours().length
   if (count === 0) return undefined
   const { traffic, syncFailures } = tracker.diagnostics()
   const failure = syncFailures.at(-1)

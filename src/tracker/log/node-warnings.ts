@@ -1,4 +1,5 @@
 import type { RollcallError, RollcallErrorCode } from '../../base/errors.ts'
+import { internalsOf } from '../internals.ts'
 import type { Tracker } from '../tracker.ts'
 import { WARNING_SHARE } from '../trust/own-limits.ts'
 import type { TrackerEvents } from '../types.ts'
@@ -94,7 +95,7 @@ function isDialOfDeadNode(tracker: Tracker, where: string, { code, message }: Ro
   // Its successor answers at its address before it is up.
   const isExpected =
     code === 'ROLLCALL_PEER_UNREACHABLE' || message.includes('a node with another id answers')
-  const reason = isExpected ? tracker.nodeInfo(where)?.reason : undefined
+  const reason = isExpected ? internalsOf(tracker).nodeInfo(where)?.reason : undefined
   return reason === 'refused' || reason === 'replaced'
 }
 
@@ -105,7 +106,7 @@ const CONTRADICTIONS: Partial<Record<RollcallErrorCode, RegExp>> = {
 }
 
 function problemGoesOn(tracker: Tracker, where: string, code: RollcallErrorCode): boolean {
-  const share = tracker.limitShares[where] ?? 0
+  const share = internalsOf(tracker).limitShares()[where] ?? 0
   if (code === 'ROLLCALL_LIMIT_NEAR') return share >= WARNING_SHARE
   if (code === 'ROLLCALL_LIMIT_EXCEEDED') return share >= FULL_SHARE
   const dial = tracker.diagnostics().dials.find((each) => each.where === where)

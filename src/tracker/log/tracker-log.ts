@@ -1,5 +1,6 @@
 import { errorMonitor, type EventEmitter } from 'node:events'
 import { TokenBucket } from '../../base/token-bucket.ts'
+import { internalsOf } from '../internals.ts'
 import type { Tracker } from '../tracker.ts'
 import type { NodeInfo } from '../types.ts'
 import { LOGGERS, writeLine, type Logger } from './logger.ts'
@@ -12,7 +13,7 @@ const NODE_LINES = { perSecond: 10, burstSeconds: 1_000 }
 /** Writes the log of a tracker without a registry, until it closes. */
 export function logTracker(tracker: Tracker, logger: Logger): void {
   LOGGERS.set(tracker, logger)
-  const { clock } = tracker
+  const { clock } = internalsOf(tracker)
   const warnings = new RepeatedWarnings(clock, (line) => writeLine(logger, 'warn', line))
   const stop = warnOfProblems(tracker, (warning) => warnings.warn(warning))
   const lines = new TokenBucket(NODE_LINES.perSecond, NODE_LINES.burstSeconds)

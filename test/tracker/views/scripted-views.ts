@@ -7,6 +7,7 @@ import {
   type ViewMessage,
   type ViewRequest,
 } from '../../../src/wire/view-message.ts'
+import { internalsOf } from '../../../src/tracker/internals.ts'
 
 /** From now on, the node answers each request for a view with these messages. `ended` counts the broken streams. */
 export function answerWith(
@@ -14,7 +15,7 @@ export function answerWith(
   script: (request: ViewRequest) => Iterable<ViewMessage | Uint8Array>,
 ): { ended: number } {
   const counts = { ended: 0 }
-  node.tracker.views.accept = async (_peer, channel) => {
+  internalsOf(node.tracker).views.accept = async (_peer, channel) => {
     try {
       for await (const bytes of channel.messages) {
         for (const message of script(decodeViewMessage(bytes) as ViewRequest)) {

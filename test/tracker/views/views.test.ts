@@ -3,6 +3,7 @@ import { createTracker } from '../../../src/index.ts'
 import { cluster, simAddress, simulate, type SimNode } from '../../../src/testing/index.ts'
 import { encodeViewMessage, VIEW_LIMITS, viewText, type ViewMessage } from '../../../src/wire/view-message.ts'
 import { answerWith, openView, request } from './scripted-views.ts'
+import { internalsOf } from '../../../src/tracker/internals.ts'
 
 const { pageBytes, maxViewBytes } = VIEW_LIMITS
 type Four = readonly [SimNode, SimNode, SimNode, SimNode]
@@ -14,7 +15,7 @@ const scenario = (links: string, run: (nodes: Four) => Promise<void>) =>
     await run((await cluster(4, { net, seeds: 4, formWithinMs: 60_000 })) as unknown as Four)
   })
 
-const survey = (node: SimNode) => node.net.settle(node.tracker.views.survey(4_000))
+const survey = (node: SimNode) => node.net.settle(internalsOf(node.tracker).views.survey(4_000))
 const reasonsOf = async (node: SimNode): Promise<string[]> =>
   (await survey(node)).unanswered.map(({ name, reason }) => `${name} ${reason}`)
 

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { Monitor } from '../../../src/index.ts'
 import { portOf, startRegistry } from './dialling/started-registries.ts'
 import { until } from './harness.ts'
+import { internalsOf } from '../../../src/tracker/internals.ts'
 
 const PACKET_BYTES = 1_400
 /** Nothing listens there, so the nodes find no way around the link. */
@@ -72,7 +73,7 @@ test('after the wall clock jumped by a night, a new connection carries gossip', 
   link.reset()
   b.register({ name: 'Late', version: '1.0.0' })
   await until('the service arrives', () => a.lookup('Late').ok)
-  expect(a.tracker.nodeInfo(b.tracker.id)?.status).toBe('up')
+  expect(internalsOf(a.tracker).nodeInfo(b.tracker.id)?.status).toBe('up')
 })
 
 test('a link of 256 kbit/s holds a few seconds of gossip, and the lists agree after the writes', async () => {

@@ -1,5 +1,6 @@
 import { RollcallError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/time/clock.ts'
+import { internalsOf } from '../../../tracker/internals.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
 import type { Survey } from '../../../tracker/views/types.ts'
 import { checkGiven, checkOptions, checkSignal } from '../../api/check.ts'
@@ -52,8 +53,8 @@ export class Doctor {
   #startedAt = -Infinity
 
   constructor({ tracker, clock, index, line, unavailable, levers }: DoctorParts) {
-    const counts = new ServiceCounts({ index, unavailable, clock, deadlines: tracker.views.deadlines })
-    tracker.views.useServices(() =>
+    const counts = new ServiceCounts({ index, unavailable, clock, deadlines: internalsOf(tracker).views.deadlines })
+    internalsOf(tracker).views.useServices(() =>
       Promise.resolve({
         ...counts.view(),
         frozen: line.frozen,
@@ -83,7 +84,7 @@ export class Doctor {
   }
 
   #defaultTimeoutMs(): number {
-    const { periods } = this.#tracker.views
+    const { periods } = internalsOf(this.#tracker).views
     // A request gets half of the time of its survey.
     const forPeriods = pauseMsOf(periods) + 4 * periods.probeTimeoutMs + 2 * MIN_SURVEY_MS
     const forNodes = TIMEOUT_PER_NODE_MS * this.#tracker.nodes().length
@@ -102,7 +103,8 @@ export class Doctor {
 
   async #run(timeoutMs: number): Promise<Examination> {
     const clock = this.#clock
-    const { id, name, views } = this.#tracker
+    const { id, name } = this.#tracker
+    const { views } = internalsOf(this.#tracker)
     const [at, calledAt] = [clock.wallNow(), clock.now()]
     const leftMs = (): number => calledAt + timeoutMs - clock.now()
     this.#startedAt = Math.max(calledAt, Math.min(this.#startedAt + SPACING_MS, calledAt + timeoutMs / 2))
@@ -128,7 +130,7 @@ export class Doctor {
     const tracker = this.#tracker
     if (tracker.closed) throw new RollcallError('ROLLCALL_CLOSED')
     const own = ownFacts(tracker, this.#index, this.#lost.byNode())
-    const survey = await tracker.views.survey(timeoutMs)
+    const survey = await internalsOf(tracker).views.survey(timeoutMs)
     if (this.#tracker.closed) throw new RollcallError('ROLLCALL_CLOSED')
     return { ...survey, own }
   }

@@ -1,4 +1,5 @@
 import type { Clock } from '../../../base/time/clock.ts'
+import { internalsOf } from '../../../tracker/internals.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
 import type { NodeInfo } from '../../../tracker/types.ts'
 import { incarnationOf, ownerOf } from '../../definition/instance.ts'
@@ -97,7 +98,7 @@ export class Journal implements Observer {
       reason,
       node,
       nodeName,
-      incarnation: this.#ports.tracker.nodeInfo(node)?.incarnation ?? 0,
+      incarnation: internalsOf(this.#ports.tracker).nodeInfo(node)?.incarnation ?? 0,
       ...this.#stamp(STEP_BYTES + 2 * JSON.stringify(lever).length),
     })
   }
@@ -123,7 +124,7 @@ export class Journal implements Observer {
       case 'degraded':
       case 'restored': {
         const { id: node, name: nodeName } = tracker
-        const incarnation = tracker.nodeInfo(node)?.incarnation ?? 0
+        const incarnation = internalsOf(tracker).nodeInfo(node)?.incarnation ?? 0
         return { ...step, node, nodeName, incarnation, ...this.#stamp(STEP_BYTES) }
       }
       case 'stale':

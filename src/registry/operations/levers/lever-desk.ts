@@ -2,6 +2,7 @@ import type { NodeId } from '../../../core/frame.ts'
 import { isLibp2pId, noIdWarning } from '../../../core/node-id.ts'
 import { RollcallError } from '../../../base/errors.ts'
 import type { Clock, Random } from '../../../base/time/clock.ts'
+import { internalsOf } from '../../../tracker/internals.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
 import { printValue } from '../../../base/validation.ts'
 import type { Registrations } from '../../registration/registrations.ts'
@@ -158,7 +159,7 @@ export class LeverDesk implements Levers {
   #releaseElsewhere(id: string): Lever {
     const { tracker } = this.#parts
     const ended = this.#book.endedEarly(id)
-    const isOrphan = ended?.scope === 'cluster' && tracker.nodeInfo(ended.by.id)?.status !== 'up'
+    const isOrphan = ended?.scope === 'cluster' && internalsOf(tracker).nodeInfo(ended.by.id)?.status !== 'up'
     const isUnseen =
       ended === undefined && typeof id === 'string' && LEVER_ID.test(id) && !this.#book.isBarred(id)
     const isTold = (isOrphan || isUnseen) && this.#administrators.has(tracker.id) && !this.#own.has(id)

@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { createRegistry, Monitor, type FindingCode } from '../../../../src/index.ts'
 import { cluster, simulate, type ClusterOptions, type SimNode } from '../../../../src/testing/index.ts'
 import { examine, expectOnly, summariesOf } from './examined.ts'
+import { internalsOf } from '../../../../src/tracker/internals.ts'
 
 type Four = readonly [SimNode, SimNode, SimNode, SimNode]
 
@@ -150,7 +151,7 @@ test('clock-offset: names the wrong clock, even that of the asking node', () =>
 // One process has one version, so the answer is changed here. The test on real hosts runs another version.
 test('library-versions: one node runs another version', () =>
   scenario(async ([a]) => {
-    const { views } = a.registry.tracker
+    const { views } = internalsOf(a.registry.tracker)
     const survey = views.survey.bind(views)
     vi.spyOn(views, 'survey').mockImplementation(async (timeoutMs) => {
       const real = await survey(timeoutMs)

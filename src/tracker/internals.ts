@@ -1,0 +1,47 @@
+import { keyOfVersion } from '../base/copies.ts'
+import type { Clock } from '../base/time/clock.ts'
+import type { SharedTicks } from '../base/time/ticker.ts'
+import type { NodeId } from '../core/frame.ts'
+import type { Progress } from './engine.ts'
+import type { MonitoredEntries } from './monitors/monitored-entries.ts'
+import type { ResolvedTrackerOptions } from './options.ts'
+import type { CatchingUp } from './sync/catching-up.ts'
+import type { Thaw } from './sync/thaw.ts'
+import type { CloseHook, NodeInfo } from './types.ts'
+import type { Views } from './views/views.ts'
+
+/** What the other parts of this package may use of a tracker, beyond its public members. */
+export interface TrackerInternals {
+  readonly clock: Clock
+  readonly ticks: SharedTicks
+  readonly options: Pick<ResolvedTrackerOptions, 'broadcastPeriodMs' | 'downPeriodMs'>
+  readonly progress: Progress
+  /** Asks other nodes what they believe, and answers them. */
+  readonly views: Views
+  /** Waits for the first sync, and for other nodes to have the writes of this one. */
+  readonly catchingUp: CatchingUp
+  /** Whether this node is behind after a pause of its process. */
+  readonly thaw: Thaw
+  /** What each monitor tracks. */
+  readonly monitored: Pick<MonitoredEntries, 'get' | 'topicsOf'>
+  readonly closeHooks: Set<CloseHook>
+  /** A node as `nodes` returns it. Undefined for an unknown id. Cost: O(1). */
+  nodeInfo(node: NodeId): NodeInfo | undefined
+  /** Whether `getByKey` has a result. Cost: O(1). */
+  has(topic: string, key: string): boolean
+  /** Number of different keys in `list`. Cost: O(1). */
+  countKeys(topic: string): number
+  /** How much of each limit is in use, by its name. */
+  limitShares(): Readonly<Record<string, number>>
+  /** Closes `dependent` with the tracker, and makes `close` wait for it. Returns a function that ends this. */
+  attach(dependent: { close(): Promise<void> }): () => void
+  /** Calls back now, or after the events that are being dispatched. The callback must not throw. */
+  afterEvents(callback: () => void): void
+}
+
+/** The same in all copies of this version, because a tracker of one copy may be passed to another. */
+export const INTERNALS: unique symbol = keyOfVersion('internals of a tracker') as never
+
+/** The only way to the internals. `.dependency-cruiser.cjs` says who may import it. */
+export const internalsOf = (tracker: { readonly [INTERNALS]: TrackerInternals }): TrackerInternals =>
+  tracker[INTERNALS]
