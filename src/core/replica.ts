@@ -29,10 +29,6 @@ export class Replica<V> {
     return this.#owners.keys()
   }
 
-  get ownerCount(): number {
-    return this.#owners.size
-  }
-
   /** Undefined for an unknown owner. */
   state(node: NodeId): OwnerState<V> | undefined {
     return this.#owners.get(node)?.state

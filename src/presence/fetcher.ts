@@ -3,6 +3,7 @@ import type { JsonObject } from '../core/json.ts'
 import { RollcallError } from '../base/errors.ts'
 import type { Clock } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
+import { beforeAbort } from '../base/time/waits.ts'
 import { isRecord, printValue } from '../base/validation.ts'
 import { HiddenFields } from './hidden-fields.ts'
 import { group, type Fetched } from './messages.ts'
@@ -28,14 +29,11 @@ export class Fetcher {
   async run(topic: string, rows: readonly Row[]): Promise<Fetched> {
     const controller = new AbortController()
     const { signal } = controller
-    const aborted = new Promise<never>((_resolve, reject) => {
-      signal.addEventListener('abort', () => reject(signal.reason as Error))
-    })
     const late = (): void => controller.abort(failure(topic, `gave no answer within ${this.#timeoutMs} ms`))
     const timer = setDeadline(this.#clock, late, this.#timeoutMs)
     this.#running.add(controller)
     try {
-      return await Promise.race([aborted, this.#call(topic, rows, signal)])
+      return await beforeAbort(this.#call(topic, rows, signal), signal)
     } finally {
       timer.cancel()
       this.#running.delete(controller)

@@ -24,6 +24,7 @@ import { Syncer } from './sync/syncer.ts'
 import { Thaw } from './sync/thaw.ts'
 import { MeasuredLoad, type Load } from '../base/time/load.ts'
 import { Ticker, type SharedTicks } from '../base/time/ticker.ts'
+import { waitAtMost } from '../base/time/waits.ts'
 import { OwnHead } from './trust/own-head.ts'
 import { OwnLimits } from './trust/own-limits.ts'
 import type { Report, TrackerEvents } from './types.ts'
@@ -200,7 +201,7 @@ export class Engine {
 
   /** Waits at most `leaveTimeoutMs` until this node and its neighbours have each other's writes. */
   exchange(): Promise<void> {
-    return this.#waitAtMost(this.#options.leaveTimeoutMs, this.catchingUp.exchanged())
+    return waitAtMost(this.#options.clock, this.#options.leaveTimeoutMs, this.catchingUp.exchanged())
   }
 
   /**
@@ -217,7 +218,7 @@ export class Engine {
     this.thaw.close()
     if (goodbye) {
       const leaving = Promise.all([this.#broadcaster.leave(), this.#detector.handOver()])
-      await this.#waitAtMost(this.#options.leaveTimeoutMs, leaving)
+      await waitAtMost(this.#options.clock, this.#options.leaveTimeoutMs, leaving)
     }
     this.#syncer.close()
     this.#detector.close()
@@ -399,13 +400,5 @@ export class Engine {
 
   #reportEarlyProblems(): void {
     for (const problem of this.#earlyProblems.splice(0)) this.#ports.report('problem', problem)
-  }
-
-  async #waitAtMost(ms: number, work: Promise<unknown>): Promise<void> {
-    let onTimeout: () => void = () => undefined
-    const timedOut = new Promise<void>((resolve) => (onTimeout = resolve))
-    const timer = this.#options.clock.setTimer(onTimeout, ms)
-    await Promise.race([work, timedOut])
-    timer.cancel()
   }
 }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { Check } from '../../src/health/types.ts'
 import { cluster, simulate, type SimNode } from '../../src/testing/index.ts'
-import { sleep } from '../../src/base/time/sleep.ts'
+import { sleep } from '../../src/base/time/waits.ts'
 
 const MAIL = { name: 'Mail', version: '1.0.0' }
 const NEVER = new AbortController().signal

@@ -1,6 +1,7 @@
 import { RollcallError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { inBackground } from '../../base/time/system.ts'
+import { sleep } from '../../base/time/waits.ts'
 import { printValue } from '../../base/validation.ts'
 import { isUserTopic } from '../arguments.ts'
 import { idOf } from '../notes.ts'
@@ -14,9 +15,6 @@ const BATCH_SIZE = 1_000
 const COLLECT_MS = 100
 const RETRY_MS = 1_000
 const STOP_TIMEOUT_MS = 60_000
-
-const sleep = (clock: Clock, ms: number): Promise<void> =>
-  new Promise((resolve) => clock.setTimer(resolve, ms))
 
 /** Saves the `status` events of a presence, one statement at a time, and corrects the rows that are wrong nevertheless. */
 export class Writer {

@@ -1,7 +1,7 @@
 import { callAsOwner } from '../../base/owned-callbacks.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
-import { sleep } from '../../base/time/sleep.ts'
+import { sleep } from '../../base/time/waits.ts'
 import { MAX_TIMER_MS } from '../../base/validation.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
 import { numberFault } from '../definition/validation.ts'

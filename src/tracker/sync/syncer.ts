@@ -8,7 +8,7 @@ import { FEW_NODES, periodicSyncMs, wireLimits, type ResolvedTrackerOptions } fr
 import type { Timer } from '../../base/time/clock.ts'
 import type { MeasuredLoad } from '../../base/time/load.ts'
 import type { Channel } from '../ports.ts'
-import { sleep } from '../../base/time/sleep.ts'
+import { sleep } from '../../base/time/waits.ts'
 import type { Report } from '../types.ts'
 import type { Excerpts } from './excerpts.ts'
 import { Fetch, Fetches } from './fetches.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { VirtualClock } from '../../../src/testing/index.ts'
 import { CountedClock } from '../../support/counted-clock.ts'
-import { sleep } from '../../../src/base/time/sleep.ts'
+import { sleep } from '../../../src/base/time/waits.ts'
 import type { Channel } from '../../../src/tracker/ports.ts'
 import { TrafficCounter } from '../../../src/tracker/traffic-counter.ts'
 import { TimedChannel } from '../../../src/tracker/sync/timed-channel.ts'

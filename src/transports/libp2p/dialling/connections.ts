@@ -8,6 +8,7 @@ import type { Liveness } from '../../../tracker/ports.ts'
 import { setDeadline } from '../../../base/time/deadline.ts'
 import { NO_LOAD, type Load } from '../../../base/time/load.ts'
 import { systemClock } from '../../../base/time/system.ts'
+import { beforeAbort } from '../../../base/time/waits.ts'
 import { mayDialName } from './address-kind.ts'
 import { isLoopback } from '../../../base/this-host.ts'
 import { endpointOf, multiaddrOf, peerIdOf, resolveHost, withoutPeerId } from '../addresses.ts'
@@ -340,12 +341,3 @@ export class Connections {
     }
   }
 }
-
-/** Rejects with the reason of the signal if it aborts first. */
-const beforeAbort = <T>(work: Promise<T>, signal: AbortSignal): Promise<T> =>
-  new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason as Error)
-    signal.addEventListener('abort', abort, { once: true })
-    if (signal.aborted) abort()
-    work.then(resolve, reject)
-  })

@@ -1,9 +1,10 @@
+import { systemClock } from '../../../base/time/system.ts'
+import { waitAtMost } from '../../../base/time/waits.ts'
 import { OwnAddresses } from '../dialling/own-addresses.ts'
 import type { ResolvedMesh } from '../options.ts'
 import { ProblemReports } from '../problem-reports.ts'
 import { topicOf } from '../protocols.ts'
 import { missingLimits } from '../stack/internals/gossip-settings.ts'
-import { waitAtMost } from '../stack/node-lifecycle.ts'
 import type { CheckedStack } from '../stack/stack-check.ts'
 import type { NodeOrigin } from './node-origin.ts'
 
@@ -28,6 +29,6 @@ export function borrowedOrigin(stack: CheckedStack, { advertise, cluster }: Reso
     started: () => reports.checkLimits(missingLimits(pubsub, topicOf(cluster))),
     maintain: () => undefined,
     // The caller may use the node again, with another transport.
-    detach: (unlisten) => waitAtMost(DETACH_MS, unlisten()),
+    detach: (unlisten) => waitAtMost(systemClock, DETACH_MS, unlisten()),
   }
 }

@@ -1,5 +1,6 @@
 import { clearTimeout, setTimeout } from '../../../base/timers.ts'
 import { toError } from '../../../base/errors.ts'
+import { beforeAbort } from '../../../base/time/waits.ts'
 import { parseJoinAddress, type JoinAddress } from '../addresses.ts'
 import type { JoinFunction } from '../options.ts'
 
@@ -36,11 +37,11 @@ export async function callJoinFunction(
   const controller = new AbortController()
   const { signal } = controller
   const abort = (): void => controller.abort()
-  const aborted = new Promise((_, reject) => signal.addEventListener('abort', reject))
   const timer = setTimeout(abort, timeoutMs).unref()
   stopped.addEventListener('abort', abort)
   try {
-    return parseResult(await Promise.race([aborted, Promise.resolve().then(() => find({ signal }))]))
+    const found = Promise.resolve().then(() => find({ signal }))
+    return parseResult(await beforeAbort(found, signal))
   } catch (error) {
     const fault: Found['fault'] = signal.aborted
       ? { cause: 'timeout', message: `did not answer within ${String(timeoutMs)} ms` }

@@ -1,5 +1,5 @@
 import { backoff } from '../../../base/backoff.ts'
-import { sleep } from '../../../base/time/sleep.ts'
+import { sleep } from '../../../base/time/waits.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import { inBatches, type Place } from './seed-places.ts'
 

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { isIP } from 'node:net'
-import { sleep } from '../../../base/time/sleep.ts'
+import { sleep } from '../../../base/time/waits.ts'
 import { backgroundClock } from '../../../base/time/system.ts'
 import { performance } from '../../../base/timers.ts'
 import type { NodeId } from '../../../core/frame.ts'

@@ -1,6 +1,7 @@
 import { isMainThread } from 'node:worker_threads'
 import { isError } from '../../../base/realms.ts'
-import { clearTimeout, setTimeout } from '../../../base/timers.ts'
+import { systemClock } from '../../../base/time/system.ts'
+import { waitAtMost } from '../../../base/time/waits.ts'
 import { wildcardHost } from '../../../base/this-host.ts'
 import { cancelAddressUpdate } from './internals/components.ts'
 import { portsOfNodes } from './internals/listeners.ts'
@@ -10,14 +11,6 @@ import type { NodeLike } from './libp2p-node.ts'
 const CLOSE_MS = 100
 /** How long the node itself may take to stop. */
 const STOP_MS = 1_000
-
-/** Waits until the work has finished or failed, but at most `ms`. Never rejects. */
-export async function waitAtMost(ms: number, work: Promise<unknown>): Promise<void> {
-  let timer: NodeJS.Timeout | undefined
-  const timeout = new Promise<void>((resolve) => (timer = setTimeout(resolve, ms)))
-  await Promise.race([work.catch(() => undefined), timeout])
-  clearTimeout(timer)
-}
 
 /** Starts the node if it is not started. Rejects when it does not run afterwards. */
 export async function startNode(node: NodeLike): Promise<void> {
@@ -83,8 +76,8 @@ function listenFailure(cause: string): string {
 export async function stopNode(node: NodeLike): Promise<void> {
   if (node.status !== 'started') return
   const connections = node.getConnections()
-  await waitAtMost(CLOSE_MS, Promise.all(connections.map((connection) => connection.close())))
+  await waitAtMost(systemClock, CLOSE_MS, Promise.all(connections.map((connection) => connection.close())))
   for (const connection of connections) connection.abort(new Error('the node is stopping'))
-  await waitAtMost(STOP_MS, Promise.resolve(node.stop()))
+  await waitAtMost(systemClock, STOP_MS, Promise.resolve(node.stop()))
   cancelAddressUpdate(node)
 }

@@ -10,7 +10,8 @@ import {
   writeState,
   type KnownPeer,
 } from './state-file.ts'
-import { waitAtMost } from '../stack/node-lifecycle.ts'
+import { systemClock } from '../../../base/time/system.ts'
+import { waitAtMost } from '../../../base/time/waits.ts'
 
 /** Delay before the first write, because one change is usually followed by others. */
 const WRITE_DELAY_MS = 1_000
@@ -101,6 +102,7 @@ export class StateSaver {
     // Before the file was read, a write would lose its peers.
     const peers = this.#mayWrite ? this.#ports.peers() : undefined
     await waitAtMost(
+      systemClock,
       STOP_MS,
       this.#work.then(() => (peers === undefined ? undefined : this.#save(peers))),
     )
