@@ -26,7 +26,7 @@ export class Notes {
 
   /** Returns the ref of the note, or undefined if there is no room for it. */
   tellOf({ topic, key, ref, meta }: Entry<Json>, more: JsonObject = {}): number | undefined {
-    if (!internalsOf(this.#tracker).progress.hasRoomForNote()) return undefined
+    if (!internalsOf(this.#tracker).progress.canAddNote()) return undefined
     // The longest meta does not fit into another one.
     return (
       this.write({ topic, key, ref, meta, ...more }) ?? this.write({ topic, key, ref, meta: {}, ...more })

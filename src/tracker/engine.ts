@@ -46,7 +46,7 @@ export interface Progress {
   readonly isFull: () => boolean
   /** The same for one node. */
   readonly lacksEntriesOf: (node: NodeId) => boolean
-  readonly hasRoomForNote: () => boolean
+  readonly canAddNote: () => boolean
 }
 
 /**
@@ -65,7 +65,7 @@ export class Engine {
     isUnsent: (version) => version > this.#self.writer.version - this.#self.writer.pending,
     isFull: () => this.known.holdings.isFull,
     lacksEntriesOf: (node) => this.known.holdings.isMissed(node),
-    hasRoomForNote: () => this.limits.hasRoomForNote,
+    canAddNote: () => this.limits.canAddNote,
   }
   /** Number of dropped messages of peers, by error code. */
   readonly rejected = new Map<RollcallErrorCode, number>()

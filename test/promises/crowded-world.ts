@@ -15,7 +15,7 @@ const SERVICE_BYTES = 1_000
 /** The bound of M3: the pause after a try in vain, and the longest pauses between two further tries. */
 const RETURN_MS = 90_000
 
-/** Plays a story with users on each process. Checks M1 to M5 of `src/core/room.ts`, besides the promises of liveness. */
+/** Plays a story with users on each process. Checks M1 to M5 of `src/core/capacity.ts`, besides the promises of liveness. */
 export class CrowdedWorld {
   readonly #story: Story
   readonly #stage: Stage

@@ -312,15 +312,15 @@ export class Prober {
 
   /** Silence after which a neighbour is probed, ms. */
   #periodOf(peer: NodeId, neighbour: Neighbour): number {
-    const closeMs = this.#options.probePeriodMs * this.#ports.load.stretchFor(peer)
-    const periodMs = this.#isClose(peer, neighbour)
-      ? closeMs
-      : Math.max(closeMs, this.#watchers.periodOf(peer))
+    const shortMs = this.#options.probePeriodMs * this.#ports.load.stretchFor(peer)
+    const periodMs = this.#isProbedOften(peer, neighbour)
+      ? shortMs
+      : Math.max(shortMs, this.#watchers.periodOf(peer))
     return Math.min(periodMs, this.#longestPeriodMs, OTHERS_PERIOD * this.#ports.alarmPeriodOf(peer))
   }
 
   /** Whether this node has a reason of its own to probe the neighbour often. */
-  #isClose(peer: NodeId, { failures, isHinted }: Neighbour): boolean {
+  #isProbedOften(peer: NodeId, { failures, isHinted }: Neighbour): boolean {
     return peer === this.#watchers.chosen || failures > 0 || isHinted
   }
 
@@ -338,7 +338,7 @@ export class Prober {
     const drawn = PROBE_AFTER.min + (PROBE_AFTER.max - PROBE_AFTER.min) * random.next()
     const hasAsked = this.#watchers.periodOf(peer) < Infinity
     const isFirst = peer === this.#watchers.chosen && !hasAsked
-    const isSecond = hasAsked && !this.#isClose(peer, neighbour)
+    const isSecond = hasAsked && !this.#isProbedOften(peer, neighbour)
     const part = isSecond ? ASKED_PROBE_AFTER : isFirst ? PROBE_AFTER.max : drawn
     const least = isSecond ? PROBE_AFTER.max : PROBE_AFTER.min
     const [isMeasured, periodMs] = [this.#isMeasured(peer, neighbour), this.#periodOf(peer, neighbour)]

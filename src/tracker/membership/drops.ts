@@ -1,8 +1,8 @@
 import type { NodeId } from '../../core/frame.ts'
-import type { Room } from '../../core/room.ts'
+import type { Capacity } from '../../core/capacity.ts'
 
 /** How long an owner that keeps outgrowing its room needs room to spare, ms. */
-const SPARE_ROOM_MS = 600_000
+const SPARE_CAPACITY_MS = 600_000
 
 /**
  * Remembers when a full node has dropped the entries of an owner. After one drop, they are fetched again as soon as they fit. But an
@@ -10,19 +10,19 @@ const SPARE_ROOM_MS = 600_000
  * fit with room to spare for some time (hysteresis).
  */
 export class Drops {
-  readonly #last = new Map<NodeId, { readonly at: number; readonly tightLimit: keyof Room | undefined }>()
+  readonly #last = new Map<NodeId, { readonly at: number; readonly tightLimit: keyof Capacity | undefined }>()
 
   /** @param limit - the part of the room that the entries have exceeded */
-  add(node: NodeId, limit: keyof Room, now: number): void {
+  add(node: NodeId, limit: keyof Capacity, now: number): void {
     // Twice the period, because an owner may have been left out for a whole one before it was fetched again.
-    const isRepeat = now < (this.#last.get(node)?.at ?? -Infinity) + 2 * SPARE_ROOM_MS
+    const isRepeat = now < (this.#last.get(node)?.at ?? -Infinity) + 2 * SPARE_CAPACITY_MS
     this.#last.set(node, { at: now, tightLimit: isRepeat ? limit : undefined })
   }
 
   /** The part of the room of which the owner must leave some free. Undefined if it only has to fit. */
-  tightLimit(node: NodeId, now: number): keyof Room | undefined {
+  tightLimit(node: NodeId, now: number): keyof Capacity | undefined {
     const last = this.#last.get(node)
-    return last !== undefined && now < last.at + SPARE_ROOM_MS ? last.tightLimit : undefined
+    return last !== undefined && now < last.at + SPARE_CAPACITY_MS ? last.tightLimit : undefined
   }
 
   forget(node: NodeId): void {

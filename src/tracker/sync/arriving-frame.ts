@@ -7,7 +7,7 @@ import { STUB_BYTES, withStubs } from '../trust/stubs.ts'
 import { usageOf } from '../trust/usage.ts'
 
 /** Where arriving frames get their memory. */
-export interface FrameRoom {
+export interface FrameSink {
   readonly budget: MemoryBudget
   /** The frame goes on without its entries of the application. */
   overflow(): void
@@ -17,7 +17,7 @@ export interface FrameRoom {
 
 /** Collects the chunks of a frame within the memory budget. Without room, the entries of the application become stubs. */
 export class ArrivingFrame {
-  readonly #room: FrameRoom
+  readonly #sink: FrameSink
   readonly #assembler: ChunkAssembler
   /** Estimated memory of all its entries, bytes. */
   #fullBytes = 0
@@ -26,8 +26,8 @@ export class ArrivingFrame {
   /** Owner of the frame that is being dropped. */
   #dropped: NodeId | undefined
 
-  constructor(room: FrameRoom, limits: WireLimits) {
-    this.#room = room
+  constructor(sink: FrameSink, limits: WireLimits) {
+    this.#sink = sink
     this.#assembler = new ChunkAssembler(limits)
   }
 
@@ -42,7 +42,7 @@ export class ArrivingFrame {
       const excess = this.#assembler.excessOf(chunk.writes.length, messageBytes)
       const fitting = excess === undefined ? this.#fit(chunk) : undefined
       if (fitting !== undefined) return this.#assembler.add(fitting, messageBytes)
-      this.#room.refuse(owner, this.#fullBytes, excess ?? this.#room.budget.tooLarge)
+      this.#sink.refuse(owner, this.#fullBytes, excess ?? this.#sink.budget.tooLarge)
       this.#assembler.drop()
       this.release()
     }
@@ -52,21 +52,21 @@ export class ArrivingFrame {
   }
 
   release(): void {
-    this.#room.budget.release(this.#reserved, 'application')
-    this.#room.budget.release(this.#reserved, 'rest')
+    this.#sink.budget.release(this.#reserved, 'application')
+    this.#sink.budget.release(this.#reserved, 'rest')
     this.#fullBytes = 0
     this.#hasStubs = false
   }
 
   /** Undefined if not even its stubs fit. */
   #fit(chunk: ChunkMessage): ChunkMessage | undefined {
-    const { budget } = this.#room
+    const { budget } = this.#sink
     const { size, counts } = usageOf(chunk.writes)
     let rest = size.service + size.library
     this.#fullBytes += size.application + rest
     if (!this.#hasStubs && !budget.reserve(this.#reserved, 'application', size.application)) {
       this.#hasStubs = true
-      this.#room.overflow()
+      this.#sink.overflow()
       budget.release(this.#reserved, 'application')
       rest += STUB_BYTES * this.#assembler.replaceWrites(withStubs).length
     }

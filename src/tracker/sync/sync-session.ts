@@ -8,7 +8,7 @@ import { encodeChunks, encodeHeads, encodeWants, type SignedFrame } from '../../
 import { decodeSyncMessage, encodeSyncMessage } from '../../wire/sync-message.ts'
 import type { ChunkMessage, OfferedHead, SyncMessage, Want } from '../../wire/sync-message.ts'
 import type { Channel } from '../ports.ts'
-import { ArrivingFrame, type FrameRoom } from './arriving-frame.ts'
+import { ArrivingFrame, type FrameSink } from './arriving-frame.ts'
 
 /**
  * Size at which lists and frames are split, bytes. Smaller if `maxSyncChunkBytes` is. Decoding one message takes a few ms.
@@ -34,7 +34,7 @@ export const OWNERS_PER_TURN = 16
 const NOTHING = new Uint8Array()
 
 /** What a sync session needs from its node. */
-export interface SyncSource extends FrameRoom {
+export interface SyncSource extends FrameSink {
   /** Checks some signatures for `heads`. Returns true while there are more. */
   checkPending(): boolean
   /** Heads that this node offers. */

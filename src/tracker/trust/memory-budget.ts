@@ -1,4 +1,4 @@
-import { limitedBytes, noSize, type Room } from '../../core/room.ts'
+import { limitedBytes, noSize, type Capacity } from '../../core/capacity.ts'
 import { TRACKER_DEFAULTS } from '../options.ts'
 
 /** A snapshot is in memory together with the entries that it replaces. Both may fill the room so far. */
@@ -17,7 +17,7 @@ export interface Arriving {
 }
 
 /** The room of this node, and how much of it other owners take. */
-export class MemoryBudget implements Room {
+export class MemoryBudget implements Capacity {
   readonly all: number
   readonly share: number
   /** What a low limit leaves of the default one. Services of owners that are down take it first. */

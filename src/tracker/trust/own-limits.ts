@@ -2,7 +2,7 @@ import { entrySizeOf } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { Change } from '../../core/owner-state.ts'
-import { excessOf, fullestReplica, limitedBytes, roomOfLibrary, type Peers } from '../../core/room.ts'
+import { excessOf, fullestReplica, limitedBytes, capacityOfLibrary, type Peers } from '../../core/capacity.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Report } from '../types.ts'
@@ -57,12 +57,12 @@ export class OwnLimits {
   }
 
   /** Notes of presence must leave room for levers and for those of other nodes, and must not make peers see a flood. */
-  get hasRoomForNote(): boolean {
+  get canAddNote(): boolean {
     const { budget, writeRates } = this.#known
     const { size, counts } = this.#usage
     return (
       counts.library < mostOfKind('library', this.#options.maxEntriesPerNode) / 2 &&
-      size.library < roomOfLibrary(budget).share / 8 &&
+      size.library < capacityOfLibrary(budget).share / 8 &&
       writeRates.ownShare < 0.5
     )
   }

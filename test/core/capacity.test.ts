@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { excessOf, fullestReplica, holdingsOf, isFlood, noSize } from '../../src/core/room.ts'
-import type { Demand, Peers, Size } from '../../src/core/room.ts'
+import { excessOf, fullestReplica, holdingsOf, isFlood, noSize } from '../../src/core/capacity.ts'
+import type { Demand, Peers, Size } from '../../src/core/capacity.ts'
 
 const ROOM = { all: 4_000, share: 1_000 }
 const MIB = 1024 * 1024

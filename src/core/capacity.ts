@@ -6,7 +6,7 @@ export interface Size {
 }
 
 /** Bytes for the entries of all other owners, and for those of one. */
-export interface Room {
+export interface Capacity {
   readonly all: number
   readonly share: number
 }
@@ -21,17 +21,17 @@ export interface Demand {
   readonly isStranger: boolean
   /** Where its entries of the application are. */
   readonly entries: 'held' | 'arrived' | 'missing'
-  /** They keep outgrowing this part of the room. So they come back only if they fit into `WITH_SPARE_ROOM` of it. */
-  readonly tightLimit?: keyof Room | undefined
+  /** They keep outgrowing this part of the capacity. So they come back only if they fit into `WITH_SPARE_CAPACITY` of it. */
+  readonly tightLimit?: keyof Capacity | undefined
 }
 
-/** How far entries of the application may fill the room. Owners hear of each other late, so together they overshoot. */
+/** How far entries of the application may fill the capacity. Owners hear of each other late, so together they overshoot. */
 const OVERSHOOT = 1.25
 /** How far services may fill it. An owner stops before its peers refuse, and strangers leave a rest for the others. */
 const SERVICES = { written: 1.325, ofStrangers: 1.35, held: 1.4 }
 /** The same for the share of one owner. */
 const SERVICES_OF_ONE = { written: 1.125, held: 1.25 }
-const WITH_SPARE_ROOM = 7 / 8
+const WITH_SPARE_CAPACITY = 7 / 8
 /** Enough for the `$node` entries of 10,000 nodes, however low the limit is. */
 const LEAST_LIBRARY_BYTES = 8 * 1024 * 1024
 
@@ -41,12 +41,12 @@ export const noSize = (): Size => ({ application: 0, service: 0, library: 0 })
 export const limitedBytes = ({ application, service }: Size): number => application + service
 
 /**
- * Decides what a node holds of each owner. Services always stay. Entries of the application get the rest of the room, owner by
+ * Decides what a node holds of each owner. Services always stay. Entries of the application get the rest of the capacity, owner by
  * owner. `test/promises` checks these rules:
  *
  * - M1: Holding less takes no owner down or up. A partial copy has the owner's head, its services and its entries of the library.
- * - M2: Entries of the library have their own room: a quarter of the limit, and at least 8 MiB.
- * - M3: Living owners get room first, then silent ones, then dead ones. `byPrecedence` has the order among equals.
+ * - M2: Entries of the library have their own capacity: a quarter of the limit, and at least 8 MiB.
+ * - M3: Living owners get capacity first, then silent ones, then dead ones. `byPrecedence` has the order among equals.
  * - M4: An owner refuses a write above its share, or if any node would then hold more than the limit (`excessOf`).
  * - M5: A node reports each copy that becomes partial, and lists it in its diagnostics and its view.
  *
@@ -54,7 +54,7 @@ export const limitedBytes = ({ application, service }: Size): number => applicat
  */
 export function holdingsOf<Owner extends Demand>(
   owners: readonly Owner[],
-  { all, share }: Room,
+  { all, share }: Capacity,
   taken: Readonly<Size> = noSize(),
 ): Map<Owner, Holding> {
   let [services, ofStrangers] = [taken.service, 0]
@@ -69,9 +69,9 @@ export function holdingsOf<Owner extends Demand>(
   let used = taken.application
   for (const owner of owners.toSorted(byPrecedence)) {
     const bytes = owner.size.application
-    const room = owner.status === 'living' ? forLiving : all - services
-    const partOf = (limit: keyof Room): number => (owner.tightLimit === limit ? WITH_SPARE_ROOM : 1)
-    const fits = bytes === 0 || (bytes <= partOf('share') * share && used + bytes <= partOf('all') * room)
+    const capacity = owner.status === 'living' ? forLiving : all - services
+    const partOf = (limit: keyof Capacity): number => (owner.tightLimit === limit ? WITH_SPARE_CAPACITY : 1)
+    const fits = bytes === 0 || (bytes <= partOf('share') * share && used + bytes <= partOf('all') * capacity)
     if (fits) used += bytes
     holdings.set(owner, fits ? 'whole' : 'services')
   }
@@ -92,16 +92,16 @@ const byPrecedence = (a: Demand, b: Demand): number =>
   a.size.application - b.size.application
 
 /** Whether the entries that always stay grow further than any owner with the same limits would write. */
-export function isFlood({ size, isStranger }: Demand, before: Size, room: Room, others: Size): boolean {
-  const exceeds = (kind: keyof Size, { all, share }: Room): boolean =>
+export function isFlood({ size, isStranger }: Demand, before: Size, capacity: Capacity, others: Size): boolean {
+  const exceeds = (kind: keyof Size, { all, share }: Capacity): boolean =>
     size[kind] > before[kind] &&
     (size[kind] > SERVICES_OF_ONE.held * share ||
       others[kind] + size[kind] > (isStranger ? SERVICES.ofStrangers : SERVICES.held) * all)
-  return exceeds('service', room) || exceeds('library', roomOfLibrary(room))
+  return exceeds('service', capacity) || exceeds('library', capacityOfLibrary(capacity))
 }
 
-export function roomOfLibrary(room: Room): Room {
-  const all = Math.max(LEAST_LIBRARY_BYTES, room.all / 4)
+export function capacityOfLibrary(capacity: Capacity): Capacity {
+  const all = Math.max(LEAST_LIBRARY_BYTES, capacity.all / 4)
   return { all, share: all / 4 }
 }
 
@@ -116,7 +116,7 @@ export interface Peers {
 }
 
 /** What the fullest node holds of others. That is the node with the fewest entries of its own. */
-export const fullestReplica = (own: number, { size, smallest }: Peers, { all }: Room): number =>
+export const fullestReplica = (own: number, { size, smallest }: Peers, { all }: Capacity): number =>
   own + limitedBytes(size) - Math.min(own, smallest, (OVERSHOOT - 1) * all)
 
 /** The limit that an owner would exceed with `more` bytes of a kind (M4). Undefined if they fit. */
@@ -125,10 +125,10 @@ export function excessOf(
   kind: keyof Size,
   more: number,
   peers: Peers,
-  room: Room,
+  capacity: Capacity,
 ): 'own_bytes' | 'replica_bytes' | undefined {
-  const { all, share } = room
-  if (kind === 'library') return own.library + more > roomOfLibrary(room).share ? 'own_bytes' : undefined
+  const { all, share } = capacity
+  if (kind === 'library') return own.library + more > capacityOfLibrary(capacity).share ? 'own_bytes' : undefined
   const accepted = Math.min(own.application, share)
   const application = Math.min(accepted + peers.kept.application, OVERSHOOT * all)
   const isCrowding = application + own.service + peers.kept.service + more > SERVICES.written * all
@@ -138,5 +138,5 @@ export function excessOf(
   }
   const bytes = limitedBytes(own) + more
   if (bytes > share) return 'own_bytes'
-  return isCrowding || fullestReplica(bytes, peers, room) > all ? 'replica_bytes' : undefined
+  return isCrowding || fullestReplica(bytes, peers, capacity) > all ? 'replica_bytes' : undefined
 }
