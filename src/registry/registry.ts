@@ -99,7 +99,7 @@ export class Registry extends Emitter<RegistryEvents> {
     return this.#parts.line.frozen
   }
 
-  /** True while everything known of other nodes may be old: this node is isolated, frozen, or behind after a pause. */
+  /** True while everything known of other nodes may be old: this node is isolated, frozen, or behind. */
   get degraded(): boolean {
     return this.frozen || this.#parts.index.nodes.isDegraded || internalsOf(this.tracker).thaw.isBehind
   }

@@ -20,6 +20,7 @@ import type { TransportEvents } from './ports.ts'
 import { CatchingUp } from './sync/catching-up.ts'
 import { Excerpts } from './sync/excerpts.ts'
 import { Reconciler } from './sync/reconciler.ts'
+import type { StalledOwners } from './sync/stalled-owners.ts'
 import { Syncer } from './sync/syncer.ts'
 import { Thaw } from './sync/thaw.ts'
 import { MeasuredLoad, type Load } from '../base/time/load.ts'
@@ -245,6 +246,10 @@ export class Engine {
 
   get ticks(): SharedTicks {
     return this.#ticker
+  }
+
+  get stalled(): StalledOwners {
+    return this.#syncer.stalled
   }
 
   get isolated(): boolean {

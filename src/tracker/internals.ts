@@ -6,6 +6,7 @@ import type { Progress } from './engine.ts'
 import type { MonitoredEntries } from './monitors/monitored-entries.ts'
 import type { ResolvedTrackerOptions } from './options.ts'
 import type { CatchingUp } from './sync/catching-up.ts'
+import type { StalledOwners } from './sync/stalled-owners.ts'
 import type { Thaw } from './sync/thaw.ts'
 import type { CloseHook, NodeInfo } from './types.ts'
 import type { Views } from './views/views.ts'
@@ -22,6 +23,8 @@ export interface TrackerInternals {
   readonly catchingUp: CatchingUp
   /** Whether this node is behind after a pause of its process. */
   readonly thaw: Thaw
+  /** Whether this node is behind because the writes of another one do not arrive. */
+  readonly stalled: StalledOwners
   /** What each monitor tracks. */
   readonly monitored: Pick<MonitoredEntries, 'get' | 'topicsOf'>
   readonly closeHooks: Set<CloseHook>

@@ -76,7 +76,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
 
   #createInternals(): TrackerInternals {
     const { clock, broadcastPeriodMs, downPeriodMs } = this.#options
-    const { ticks, progress, views, catchingUp, thaw, known, limits } = this.#engine
+    const { ticks, progress, views, catchingUp, thaw, stalled, known, limits } = this.#engine
     return {
       clock,
       ticks,
@@ -85,6 +85,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       views,
       catchingUp,
       thaw,
+      stalled,
       monitored: this.#writes.monitored,
       closeHooks: new Set(),
       nodeInfo: (node) => known.directory.infoOf(node),

@@ -77,7 +77,7 @@ export const REGISTRY_EVENTS = Object.keys({
 
 /**
  * `isolated`: more than half of the known nodes became silent at the same time. `frozen`: see `registry.freeze`. `behind`: this
- * process was suspended or blocked, and has not synced since.
+ * process was suspended or blocked, and has not synced since. Or the writes of a living node have not arrived for `downPeriodMs`.
  */
 export type DegradedReason = 'isolated' | 'frozen' | 'behind'
 

@@ -37,6 +37,15 @@ export function followTracker(
     tracker[method]('error', onError)[method]('close', onClose)
   }
   each('on')
-  internalsOf(tracker).thaw.onChange = (isBehind) => line.enqueue(() => line.degrade('behind', isBehind))
+  const { thaw, stalled } = internalsOf(tracker)
+  const behind = new Set<object>()
+  for (const cause of [thaw, stalled]) {
+    cause.onChange = (applies) => {
+      if (applies) behind.add(cause)
+      else behind.delete(cause)
+      const isBehind = behind.size > 0
+      line.enqueue(() => line.degrade('behind', isBehind))
+    }
+  }
   return () => each('off')
 }

@@ -105,6 +105,12 @@ export class Fetches {
     return [...(this.#claims.get(owner)?.fetches ?? [])].some((fetch) => this.#isCredible(fetch, owner))
   }
 
+  /** Whether a sync for the owner has received more than a few packets. One that stops, or is very slow, is aborted. */
+  isDownloading(owner: NodeId): boolean {
+    const fetches = this.#claims.get(owner)?.fetches ?? []
+    return [...fetches].some(({ channel, isWasteful }) => !isWasteful && channel.receivedBytes >= LAP_BYTES)
+  }
+
   /** A sync has stalled after this time without a byte: when a probe counts as late, unless its link is known to be slower. */
   patienceMs({ channel }: Fetch): number {
     return Math.max((this.#options.probeTimeoutMs * this.#load.stretch) / 2, 2 * channel.longestPauseMs)

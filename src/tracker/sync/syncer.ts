@@ -14,6 +14,7 @@ import type { Excerpts } from './excerpts.ts'
 import { Fetch, Fetches } from './fetches.ts'
 import { Gaps } from './gaps.ts'
 import type { Reconciler } from './reconciler.ts'
+import { StalledOwners } from './stalled-owners.ts'
 import { SyncCounts, type SyncCause } from './sync-counts.ts'
 import { SyncLoop } from './sync-loop.ts'
 import { SyncSession, type SyncSource } from './sync-session.ts'
@@ -53,6 +54,7 @@ export interface SyncerParts {
 /** Runs the syncs that `SyncLoop` starts, and those of peers. Of these, it runs `maxConcurrentSyncs` at a time. */
 export class Syncer {
   readonly counts = new SyncCounts()
+  readonly stalled: StalledOwners
   /** When the first sync had brought all that its peer offered. */
   firstSyncAt: number | undefined
   readonly #options: ResolvedTrackerOptions
@@ -105,6 +107,7 @@ export class Syncer {
       syncWith: (owner) => this.syncWith(owner),
     })
     this.#fetches = new Fetches(options, (owner) => this.#gaps.since(owner), load)
+    this.stalled = new StalledOwners(options, known, (owner) => this.#fetches.isDownloading(owner))
     this.#loop = new SyncLoop(options, {
       load,
       gaps: this.#gaps,
@@ -170,6 +173,7 @@ export class Syncer {
   tick(): void {
     for (const owner of this.#known.holdings.wanted.keys()) this.#gaps.refer(owner, owner)
     this.#loop.look()
+    this.stalled.tick()
   }
 
   /** Runs a sync that a peer started. */

@@ -151,7 +151,7 @@ const DEGRADATIONS: Readonly<Record<DegradedStep['kind'], Readonly<Record<Degrad
   degraded: {
     isolated: 'is isolated: more than half of the other nodes became silent together',
     frozen: 'is frozen: its lookups do not follow changes',
-    behind: 'is behind: its process was suspended or blocked',
+    behind: 'is behind: its process was suspended or blocked, or the writes of another node do not arrive',
   },
   restored: {
     isolated: 'is no longer isolated',
