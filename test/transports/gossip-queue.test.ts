@@ -97,19 +97,52 @@ test('a link that was fast holds no more than the writes of a few seconds', asyn
   expect(link.heldMs).toBeLessThan(2_000)
 })
 
-test('a full link gets one beat in four seconds for a while, and then all again', async () => {
+test('a link that stays full gets one beat in four seconds', async () => {
   const { link, write } = setUp(2_000)
   link.isHeard = true
-  await write(16, 2_000, 250)
-  link.bytesPerSecond = 100e6
-  await write(40, 2_000, 250)
+  await write(48, 2_000, 250)
   link.sent.length = 0
   await write(32, 2_000, 250)
   expect(link.sent).toHaveLength(2)
-  await write(16, 2_000, 250)
+})
+
+/** Writes 10 kB a second over a fast link, which then loses all packets for 2.5 s. Returns how many beats were dropped. */
+async function outage({ clock, link, write }: ReturnType<typeof setUp>, thenMs: number, lateMs = 0) {
+  const [endsAt, before] = [clock.now() + 2_500, link.sent.length]
+  link.readsAt = (at) => Math.max(at, endsAt) + (at < endsAt + 500 ? lateMs : 0)
+  await write(25 + thenMs / 100, 1_000, 100)
+  return 25 + thenMs / 100 - (link.sent.length - before)
+}
+
+test.each([
+  [0, 500],
+  [300, 2_000],
+])('after a short outage, a fast link whose first answer is %i ms late rests for at most %i ms', async (lateMs, ms) => {
+  const setup = setUp(100e6)
+  setup.link.isHeard = true
+  await setup.write(100, 1_000, 100)
+  for (let round = 0; round < 2; round++) {
+    expect(await outage(setup, ms, lateMs)).toBeGreaterThan(0)
+    setup.link.sent.length = 0
+    await setup.write(250, 1_000, 100)
+    expect(setup.link.sent).toHaveLength(250)
+  }
+})
+
+test('a link that is found full twice in a row rests for 20 s, although it is quick while it rests', async () => {
+  const setup = setUp(100e6)
+  const { link, write } = setup
+  link.isHeard = true
+  await write(100, 1_000, 100)
+  await outage(setup, 5_000)
+  await outage(setup, 2_000)
   link.sent.length = 0
-  await write(32, 2_000, 250)
-  expect(link.sent).toHaveLength(32)
+  await write(160, 1_000, 100)
+  expect(link.sent).toHaveLength(4)
+  await write(30, 1_000, 100)
+  link.sent.length = 0
+  await write(50, 1_000, 100)
+  expect(link.sent).toHaveLength(50)
 })
 
 test.each([

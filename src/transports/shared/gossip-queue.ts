@@ -30,6 +30,11 @@ const OVERDUE_MS = 1_500
  * beat passes now and then, to show the neighbour that it needs a sync.
  */
 const REST = { ms: 20_000, beatEveryMs: 4_000 }
+/**
+ * A short outage looks like a full link too. So a first rest ends when the link confirms a beat within two round trips and
+ * `withinMs`. If the link is then found full again, it gets its whole rest. The beats of this trial use it for a `share` of the time.
+ */
+const TRIAL = { withinMs: 100, share: 1 / 4 }
 /** A link with a larger window needs no rest. It is fast, and only its reader or the start of TCP holds it back. */
 const SLOW_WINDOW_BYTES = 64 * 1024
 
@@ -71,7 +76,7 @@ export class GossipQueue<Message> {
   readonly #askedSince = new Denque<number>()
   #askedAt = -Infinity
   #isDraining = false
-  #rest = { until: -Infinity, nextBeatAt: -Infinity }
+  #rest = { until: -Infinity, nextBeatAt: -Infinity, mayEnd: false }
 
   constructor(clock: Clock, link: GossipLink<Message>) {
     this.#clock = clock
@@ -115,7 +120,10 @@ export class GossipQueue<Message> {
     // While the window grows, a beat waits for several round trips.
     if (!isOverdue(first.since, 5) && !(isSlow && isOverdue(this.#askedSince.peekFront() ?? Infinity, 2)))
       return
-    if (isSlow) this.#rest = { until: now + REST.ms, nextBeatAt: now + REST.beatEveryMs }
+    if (isSlow) {
+      const mayEnd = !this.isLinkFull
+      this.#rest = { until: now + REST.ms, nextBeatAt: now + (mayEnd ? 0 : REST.beatEveryMs), mayEnd }
+    }
     this.#dropBeats()
   }
 
@@ -131,6 +139,17 @@ export class GossipQueue<Message> {
     if (now < this.#rest.nextBeatAt || !this.#askedSince.isEmpty()) return false
     this.#rest.nextBeatAt = now + REST.beatEveryMs
     return true
+  }
+
+  get #isOnTrial(): boolean {
+    return this.#rest.mayEnd && this.#clock.now() < this.#rest.until
+  }
+
+  /** The link has confirmed a beat of the trial after this time. */
+  #judgeTrial(tookMs: number): void {
+    const now = this.#clock.now()
+    if (tookMs <= 2 * this.#window.roundTripMs + TRIAL.withinMs) this.#rest.until = now
+    else this.#rest.nextBeatAt = Math.min(this.#rest.nextBeatAt, now - tookMs + tookMs / TRIAL.share)
   }
 
   get #hasRoom(): boolean {
@@ -163,7 +182,7 @@ export class GossipQueue<Message> {
 
   get #needsReceipt(): boolean {
     const isCheckDue = this.#clock.now() - this.#askedAt >= CHECK_MS
-    const stepBytes = (isCheckDue ? WINDOW.leastBytes : this.#window.bytes) / 2
+    const stepBytes = this.#isOnTrial ? 1 : (isCheckDue ? WINDOW.leastBytes : this.#window.bytes) / 2
     return (
       !this.#isDraining &&
       this.#window.unaskedBytes >= Math.min(stepBytes, this.#askedSince.isEmpty() ? Infinity : STEP_BYTES)
@@ -171,8 +190,9 @@ export class GossipQueue<Message> {
   }
 
   async #askReceipt(): Promise<void> {
+    const [askedAt, isTrial] = [this.#clock.now(), this.#isOnTrial && this.#askedSince.isEmpty()]
     this.#askedSince.push(this.#runningMs)
-    this.#askedAt = this.#clock.now()
+    this.#askedAt = askedAt
     this.#isDraining = true
     await this.#link.drained()
     this.#isDraining = false
@@ -180,6 +200,7 @@ export class GossipQueue<Message> {
     this.#sendWaiting()
     await receipt
     this.#askedSince.shift()
+    if (isTrial && this.#isOnTrial) this.#judgeTrial(this.#clock.now() - askedAt)
     this.#sendWaiting()
     this.heard('receipt')
   }
