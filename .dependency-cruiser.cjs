@@ -100,7 +100,7 @@ module.exports = {
       '^src/registry/(diagnostics|forwarded-events)\\.ts$',
       '^src/tracker/(tracker|types|log/logger)\\.ts$',
       '^src/metrics/collect\\.ts$',
-      '^node_modules/(acorn|prom-client)/',
+      '^node_modules/(acorn|fast-string-width|prom-client)/',
       '^(node:)?(async_hooks|console|events|fs/promises|fs|module|net|os|path|readline|repl|stream|string_decoder|util|vm|worker_threads)$',
     ]),
     only('settings', [

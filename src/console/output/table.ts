@@ -1,4 +1,5 @@
 import { inspect } from 'node:util'
+import stringWidth from 'fast-string-width'
 
 /** For each column, a function that returns a cell. */
 export type Columns<T> = Readonly<Record<string, (item: T) => string>>
@@ -71,7 +72,8 @@ function narrow(columns: readonly Column[], width: number): void {
 
 const pad = (cell: string, width: number): string => cell + ' '.repeat(width - lengthOf(cell))
 
-const lengthOf = (text: string): number => Array.from(text).length
+/** The columns of a terminal that a text fills. A Chinese character or an emoji takes two, and a combining accent none. */
+const lengthOf = (text: string): number => stringWidth(text)
 
 /** Escapes every character that controls a terminal, is invisible or changes the text direction: `\u{1b}`. */
 export const printable = (text: string): string =>

@@ -14,6 +14,16 @@ test('a table aligns its columns and omits empty ones', () => {
   expect(printTable(rows, COLUMNS, 100)).toBe('name    text\na       one\nlonger')
 })
 
+test('wide characters take two columns, and combining ones none', () => {
+  const rows = ['請求書', '🚀', 'Zu\u0308rich'].map((name) => ({ name, text: 'x' }))
+  expect(printTable(rows, COLUMNS, 100).split('\n')).toEqual([
+    'name    text',
+    '請求書  x',
+    '🚀      x',
+    'Zu\u0308rich  x',
+  ])
+})
+
 test('only the longest cells move below their row, and only if the table is too wide', () => {
   const id = 'i'.repeat(52)
   const columns = { name: () => 'billing', node: (node: string) => node, lever: () => '1234abcd' }
