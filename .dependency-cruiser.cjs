@@ -163,7 +163,8 @@ module.exports = {
       REGISTRY_API,
       '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain|handle))\\.ts$',
       '^src/tracker/(ports|types|monitors/monitor)\\.ts$',
-      '^(node:)?(crypto|http|net|timers/promises)$',
+      '^node_modules/@humanwhocodes/momoa/',
+      '^(node:)?(buffer|crypto|http|net|timers/promises)$',
     ]),
     // It runs in a browser: of the rest it knows types alone.
     only('http/page/client', [

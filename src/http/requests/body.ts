@@ -1,8 +1,8 @@
+import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
+import { toError } from '../../base/errors.ts'
 import { printValue } from '../../base/validation.ts'
 import { HttpError } from '../responses/problem.ts'
-
-const UTF8 = new TextDecoder('utf-8', { fatal: true })
 
 /** Whether the headers announce a body. */
 export const hasBody = ({ headers }: IncomingMessage): boolean =>
@@ -69,11 +69,35 @@ function collect(request: IncomingMessage, maxBytes: number): Promise<Buffer> {
   })
 }
 
-function parse(bytes: Buffer): unknown {
+async function parse(bytes: Buffer): Promise<unknown> {
+  if (!isUtf8(bytes)) throw bodyError(400, 'The body must be valid JSON in UTF-8, but is not UTF-8')
+  const text = new TextDecoder().decode(bytes)
   try {
-    return JSON.parse(UTF8.decode(bytes))
-  } catch {
-    throw bodyError(400, 'The body must be valid JSON in UTF-8')
+    return JSON.parse(text)
+  } catch (error) {
+    throw bodyError(400, `The body must be valid JSON in UTF-8${await describeFault(text, error)}`)
+  }
+}
+
+/** Says where a text is not JSON. The error of `JSON.parse` often has no position, and may quote the text. */
+async function describeFault(text: string, error: unknown): Promise<string> {
+  const message = toError(error).message
+  if (message.startsWith('Unexpected end')) return ', but ends too early'
+  const position = / JSON at position (\d+)(?: \(.*\))?$/.exec(message)?.[1]
+  const offset = position === undefined ? await offsetOfFault(text) : Number(position)
+  if (offset === undefined) return ''
+  const lines = text.slice(0, offset).split('\n')
+  return `, but fails at line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`
+}
+
+/** Undefined if the text is nested too deeply to tell. */
+async function offsetOfFault(text: string): Promise<number | undefined> {
+  try {
+    const momoa = await import('@humanwhocodes/momoa')
+    momoa.parse(text)
+    return undefined
+  } catch (error) {
+    return (error as { readonly offset?: number }).offset
   }
 }
 

@@ -51,12 +51,21 @@ describe('the content type', () => {
 })
 
 describe('the content', () => {
-  test.each(['{', '{"a":1}x', "{'a':1}", '{"a":NaN}', 'undefined'])('%s is not valid JSON', async (body) => {
+  test.each([
+    ['[', 'ends too early'],
+    ['{"a":1}x', 'fails at line 1, column 8'],
+    ["{'a':1}", 'fails at line 1, column 2'],
+    ['{"a":NaN}', 'fails at line 1, column 6'],
+    ['{\n  "a": 1,\n}', 'fails at line 3, column 1'],
+    ['{\r\n  "a": [1,]\r\n}', 'fails at line 2, column 11'],
+    ['{"a":"\t"}', 'fails at line 1, column 7'],
+    ['undefined', 'fails at line 1, column 1'],
+  ])('%j is not valid JSON, and %s', async (body, fault) => {
     const reply = await put(body)
     expect([reply.status, codeIn(reply), detailIn(reply)]).toEqual([
       400,
       'ROLLCALL_HTTP_BODY',
-      'The body must be valid JSON in UTF-8',
+      `The body must be valid JSON in UTF-8, but ${fault}`,
     ])
   })
 
