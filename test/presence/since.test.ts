@@ -90,7 +90,7 @@ test.each([2_000, 20_000])('servers that start %i ms after a leave learn its tim
     for (const tab of tabs) tab.close()
     await net.run(ms)
     for (const old of nodes) {
-      serve(await SimNode.start({ net, name: `new-${old.name}`, join: [old.address], flush: 'eager' }))
+      serve(await SimNode.start({ net, name: `new-${old.name}`, join: [old.address], options: { flush: 'eager' } }))
       await net.run(2_000)
       await net.settle(old.close())
       await net.run(8_000)
@@ -172,7 +172,7 @@ test('a new server learns of a user in the grace when the reporter and its deput
     const leftAt = now()
     tab.close()
     await net.run(1_000)
-    serve(await SimNode.start({ net, name: 'new', join: [nodes[0].address], flush: 'eager' }))
+    serve(await SimNode.start({ net, name: 'new', join: [nodes[0].address], options: { flush: 'eager' } }))
     await net.run(5_000)
     await net.settle(Promise.all(nodes.map((node) => node.close())))
     await net.run(SETTLED_MS)

@@ -180,6 +180,18 @@ test('calls with one signal share one listener, and remove it', async () => {
   await expect.poll(() => getEventListeners(signal, 'abort')).toEqual([])
 })
 
+test('a signal still ends a held call after another call with that signal has ended', async () => {
+  const { client, urls } = await clientOfWeb()
+  const answers = [Promise.resolve(new Response()), new Promise<Response>(() => {})]
+  replaceFetch(() => answers.shift()!)
+  const controller = new AbortController()
+  const [ended, held] = [0, 1].map(() => client(urls[0]!, { signal: controller.signal }))
+  await ended
+  await setImmediate()
+  controller.abort(new Error('enough'))
+  await expect(held).rejects.toThrow('enough')
+})
+
 test('a wrapper that heeds the signal can reject with an error of its own', async () => {
   const { client, urls } = await clientOfWeb()
   replaceFetch(async (_, init) => {

@@ -1,8 +1,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { RollcallError } from '../../../src/base/errors.ts'
 import { createTracker } from '../../../src/create.ts'
-import { simulate, type SimulatedNetwork } from '../../../src/testing/index.ts'
+import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
 import { writeLine, type Logger } from '../../../src/tracker/log/logger.ts'
+import { warnOfProblems } from '../../../src/tracker/log/node-warnings.ts'
 import { StubTransport } from '../stub-transport.ts'
 import { nextUncaught } from '../uncaught.ts'
 
@@ -36,6 +37,23 @@ test('a tracker logs its problems, and nodes that come and go', () =>
       'info node b (b-1) is down: left',
     ])
   }))
+
+test.each([
+  ['is killed', false],
+  ['is silent', true],
+])('a failed dial of a node that %s, and is down, causes a warning: %s', (fault, isWarned) =>
+  simulate({ seed: 1 }, async (net) => {
+    const [a, b] = (await cluster(2, { net })) as [SimNode, SimNode]
+    if (fault === 'is killed') b.crash()
+    else net.isolate(b)
+    await net.until('b is down', 60_000, () => a.tracker.nodes()[1]?.status === 'down')
+    const error = new RollcallError('ROLLCALL_PEER_UNREACHABLE', `cannot connect to ${b.id}: no answer`)
+    const warnings: unknown[] = []
+    warnOfProblems(a.tracker, (warning) => warnings.push(warning))
+    for (const listener of a.tracker.listeners('problem')) listener({ where: b.id, error })
+    expect(warnings).toHaveLength(Number(isWarned))
+  }),
+)
 
 test('an identity conflict is logged, and stays uncaught without a listener', () =>
   simulate({ seed: 1 }, async (net) => {

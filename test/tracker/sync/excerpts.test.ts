@@ -19,11 +19,8 @@ describe('behind a full hub', () => {
     )
     onTestFinished(() => stage.end())
     const start = async (options = {}) => {
-      const life = new Life(`n${nodes.length}`, nodes.length, {
-        profile: 'lan',
-        maxFrameBytes: 4_096,
-        ...options,
-      })
+      const all = { profile: 'lan', maxFrameBytes: 4_096, ...options } as const
+      const life = new Life(`n${nodes.length}`, nodes.length, all, stage.now())
       await stage.start(life, life.name, () => undefined)
       await stage.run(10_000)
       return nodes.at(-1)!
