@@ -4,7 +4,7 @@ import type { FaultCluster, Member } from './fault-cluster.ts'
 import type { Samples } from './samples.ts'
 
 /**
- * Measures providers that are killed or closed, and then start again. A killed provider keeps its identity, a closed
+ * Measures providers that are killed or closed, and then start again. The benchmark `peers` times the kill itself. A killed provider keeps its identity, a closed
  * one gets a new one. Each round uses new identities, because a node that goes down six times would be `flapping`.
  *
  * @param folder - for the identity files
@@ -20,9 +20,9 @@ export async function crashes(
     const killed = await cluster.startProvider(await cluster.spawnProvider(), { identityFile })
     const next = await cluster.spawnProvider()
     await cluster.settle(killed)
-    const killedAt = await killed.child.kill()
-    samples.add('killed', killedAt, await cluster.untilReturned([cluster.stableProvider]))
-    samples.add('killed, event', killedAt, await cluster.untilDown(killed, 'refused'))
+    await killed.child.kill()
+    await cluster.untilReturned([cluster.stableProvider])
+    await cluster.untilDown(killed, 'refused')
     cluster.checkOthers([killed], 1)
     await restart(cluster, samples, 'restarted', killed, () =>
       cluster.startProvider(next, { identityFile, listen: killed.address }),

@@ -4,11 +4,6 @@ import { formatTime, markdownTable } from '../markdown.ts'
 
 /** The rows of the table: what happens, and what a caller on another node sees. */
 const ROWS = {
-  killed: [
-    'a process is killed (`kill -9`, out of memory, uncaught exception)',
-    'lookups no longer return its services: its connection broke, and its port refuses a new one',
-  ],
-  'killed, event': ['… and the event follows', '`service_down`, reason `refused`'],
   closed: ['a process closes its registry, here on SIGTERM', 'its services are removed, reason `left`'],
   restarted: [
     'a process restarts with the same `identityFile`',

@@ -72,12 +72,8 @@ const cellFor = ({ figures }: Headline, system: Figure['system']): string =>
     .map(({ value, setting }) => (setting === undefined ? value : `${value} with \`${setting}\``))
     .join(', or ') || '–'
 
-export const headlineTable = (headlines: readonly Headline[]): string =>
-  markdownTable(
-    ['less is better', ...SYSTEMS, 'processor'],
-    headlines.map((headline) => [
-      headline.what,
-      ...SYSTEMS.map((system) => cellFor(headline, system)),
-      headline.processor,
-    ]),
-  )
+export function headlineTable(headlines: readonly Headline[]): string {
+  const rows = headlines.map((headline) => [headline.what, ...SYSTEMS.map((system) => cellFor(headline, system))])
+  const processors = [...new Set(headlines.map(({ processor }) => processor))]
+  return `${markdownTable(['less is better', ...SYSTEMS], rows)}\n\nProcessor: ${processors.join(' or ')}.`
+}

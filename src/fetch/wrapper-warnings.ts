@@ -17,7 +17,7 @@ export class WrapperWarnings {
   callReturned(): void {
     this.#warn(
       'returned',
-      'A wrapper of the global fetch has called a client with the path of the call that it got from that client. Later calls may skip that wrapper.',
+      'A client passed a call to the global fetch, and a wrapper there passed it back to the same client. To avoid a loop, later calls may skip that wrapper.',
       INSIDE_CURE,
     )
   }
