@@ -1,6 +1,6 @@
 // Makes small mistakes in the source with Stryker, and lists those that no test notices. Needs Node 22.
 //
-//   npm run mutate -- src/core/life src/core/capacity.ts:48-72 test/core/life test/core/room.test.ts
+//   npm run mutate -- src/core/life src/core/capacity.ts:48-72 test/core/life test/core/capacity.test.ts
 //
 // Each argument is a file or a folder. Without a test, `src/<folder>` gets those of `test/<folder>`.
 // Stryker is no devDependency, because each install from git would download it.

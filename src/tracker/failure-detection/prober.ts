@@ -1,18 +1,14 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { RollcallError } from '../../base/errors.ts'
-import {
-  encodeProbeMessage,
-  type LinkNews,
-  type NeighbourList,
-  type ProbeMessage,
-} from '../../wire/probe-message.ts'
+import type { LinkNews, NeighbourList } from '../../wire/probe-message.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import type { Channel } from '../ports.ts'
 import { NORMAL_DELAY_MS, type SharedTicks } from '../../base/time/ticker.ts'
 import type { Report } from '../types.ts'
 import { PingRelays } from './ping-relays.ts'
-import { ProbeChannel, readProbes, type ProbeCounts } from './probe-channel.ts'
+import { answerProbes } from './probe-answers.ts'
+import { ProbeChannel, type ProbeCounts } from './probe-channel.ts'
 import { Redials, type RedialPorts } from './redials.ts'
 import { TwinSearch } from './twin-search.ts'
 import { Watchers } from './watchers.ts'
@@ -44,8 +40,6 @@ const INDIRECT_PINGS = 3
  * timeout of TCP (15 min).
  */
 const HANG_UP_PROBES = 6
-/** Requests of one peer about other nodes that are handled at the same time. The answer to further ones is no. */
-const MAX_REQUESTS = 8
 
 interface Neighbour {
   readonly probes: ProbeChannel
@@ -219,25 +213,16 @@ export class Prober {
   }
 
   /** Answers the probes of a peer until the channel ends. */
-  async answer(peer: NodeId, channel: Channel): Promise<void> {
-    let requests = 0
-    const answerFor = async (message: ProbeMessage): Promise<void> => {
-      requests++
-      const answer = await this.#answerFor(peer, message, requests <= MAX_REQUESTS)
-      requests--
-      // The peer may have closed the channel meanwhile.
-      if (answer !== undefined) await channel.send(encodeProbeMessage(answer)).catch(() => undefined)
-    }
-    const receive = async (message: ProbeMessage): Promise<void> => {
-      this.heard(peer)
-      if (message.kind === 'ping') {
-        this.#received(peer, message)
-        await channel.send(
-          encodeProbeMessage({ kind: 'pong', number: message.number, ...this.#newsFor(peer) }),
-        )
-      } else void answerFor(message)
-    }
-    await readProbes(channel, receive, (error) => this.#reject(peer, error))
+  answer(peer: NodeId, channel: Channel): Promise<void> {
+    return answerProbes(channel, {
+      heard: () => this.heard(peer),
+      received: (news) => this.#received(peer, news),
+      news: () => this.#newsFor(peer),
+      reaches: (node) => this.#reaches(node, peer),
+      agreesToRelease: () => this.#ports.agreesToRelease(peer),
+      proofFor: (request) => this.#twins.proofFor(peer, request, this.#neighbours.get(peer)?.probes),
+      rejected: (error) => this.#reject(peer, error),
+    })
   }
 
   /** Sends a ping only for what it tells. */
@@ -433,22 +418,6 @@ export class Prober {
       delayed: (ms) => this.#ports.load.observe(ms, peer),
       rejected: (error) => this.#reject(peer, error),
     })
-  }
-
-  /** Answers a question of a peer about another node. Undefined if the message is no question. */
-  async #answerFor(peer: NodeId, message: ProbeMessage, isFree: boolean): Promise<ProbeMessage | undefined> {
-    const { kind, number } = message
-    if (kind === 'pingRequest') {
-      return { kind: 'pingResult', number, alive: isFree && (await this.#reaches(message.node, peer)) }
-    }
-    if (kind === 'release')
-      return { kind: 'releaseResult', number, agreed: this.#ports.agreesToRelease(peer) }
-    if (kind !== 'proofRequest') return undefined
-    return {
-      kind: 'proof',
-      number,
-      signature: isFree ? await this.#twins.proofFor(peer, message, this.#neighbours.get(peer)?.probes) : '',
-    }
   }
 
   /** Pings a node for a peer. True for this node itself. */
