@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { internalsOf } from '../../src/tracker/internals.ts'
 import { Completeness } from '../../src/presence/status/completeness.ts'
 import { SimNode } from '../../src/testing/index.ts'
 import { SETTLED_MS, withSite, type Site } from './status-site.ts'
@@ -65,7 +66,7 @@ test('a full server is not authoritative, although it is the only listener', () 
     expect(namesOf(site)).toEqual(['a'])
     for (let at = 0; at < 100; at++) enter(other, `u${at}`)
     await net.run(SETTLED_MS)
-    expect([nodes[0].tracker.progress.isFull(), namesOf(site)]).toEqual([true, []])
+    expect([internalsOf(nodes[0].tracker).progress.isFull(), namesOf(site)]).toEqual([true, []])
   }))
 
 test('after an isolation, a server is authoritative only when the users of the others have had time to return', () =>

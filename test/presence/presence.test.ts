@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events'
 import { describe, expect, expectTypeOf, test, vi } from 'vitest'
+import { internalsOf } from '../../src/tracker/internals.ts'
 import { Monitor, type Tracker } from '../../src/index.ts'
 import { createPresence } from '../../src/presence/index.ts'
 import { CountedClock } from '../support/counted-clock.ts'
@@ -214,7 +215,7 @@ describe('close', () => {
     withRooms({}, async ({ a, here }) => {
       here.close()
       const clock = new CountedClock()
-      vi.spyOn(a.tracker, 'clock', 'get').mockReturnValue(clock)
+      vi.spyOn(internalsOf(a.tracker), 'clock', 'get').mockReturnValue(clock)
       const listeners = a.tracker.listenerCount('diff')
       const presence = createPresence(a.tracker, {
         graceMs: 5_000,

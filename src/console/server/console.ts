@@ -96,7 +96,7 @@ export async function openConsole(
   checkOptions(options, ['path', 'maxBlockMs'])
   const {
     path: given,
-    maxBlockMs = Math.min(DEFAULT_BLOCK_MS, trackerOf(subject).options.downPeriodMs / 4),
+    maxBlockMs = Math.min(DEFAULT_BLOCK_MS, internalsOf(trackerOf(subject)).options.downPeriodMs / 4),
   } = options
   if (options.maxBlockMs !== undefined && !(typeof maxBlockMs === 'number' && maxBlockMs > 0))
     throw argumentError('The option maxBlockMs', maxBlockMs, 'must be a number above 0')
