@@ -73,7 +73,10 @@ const cellFor = ({ figures }: Headline, system: Figure['system']): string =>
     .join(', or ') || '–'
 
 export function headlineTable(headlines: readonly Headline[]): string {
-  const rows = headlines.map((headline) => [headline.what, ...SYSTEMS.map((system) => cellFor(headline, system))])
+  const rows = headlines.map((headline) => [
+    headline.what,
+    ...SYSTEMS.map((system) => cellFor(headline, system)),
+  ])
   const processors = [...new Set(headlines.map(({ processor }) => processor))]
   return `${markdownTable(['less is better', ...SYSTEMS], rows)}\n\nProcessor: ${processors.join(' or ')}.`
 }

@@ -92,7 +92,12 @@ const byPrecedence = (a: Demand, b: Demand): number =>
   a.size.application - b.size.application
 
 /** Whether the entries that always stay grow further than any owner with the same limits would write. */
-export function isFlood({ size, isStranger }: Demand, before: Size, capacity: Capacity, others: Size): boolean {
+export function isFlood(
+  { size, isStranger }: Demand,
+  before: Size,
+  capacity: Capacity,
+  others: Size,
+): boolean {
   const exceeds = (kind: keyof Size, { all, share }: Capacity): boolean =>
     size[kind] > before[kind] &&
     (size[kind] > SERVICES_OF_ONE.held * share ||
@@ -128,7 +133,8 @@ export function excessOf(
   capacity: Capacity,
 ): 'own_bytes' | 'replica_bytes' | undefined {
   const { all, share } = capacity
-  if (kind === 'library') return own.library + more > capacityOfLibrary(capacity).share ? 'own_bytes' : undefined
+  if (kind === 'library')
+    return own.library + more > capacityOfLibrary(capacity).share ? 'own_bytes' : undefined
   const accepted = Math.min(own.application, share)
   const application = Math.min(accepted + peers.kept.application, OVERSHOOT * all)
   const isCrowding = application + own.service + peers.kept.service + more > SERVICES.written * all

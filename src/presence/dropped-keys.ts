@@ -69,7 +69,10 @@ export class DroppedKeys {
       dropped.isOver = !internalsOf(this.#tracker).progress.lacksEntriesOf(node)
       if (wasOver && dropped.isOver && this.#owners.delete(node)) known.push([...dropped.entries.values()])
     }
-    this.#timer = this.#owners.size > 0 ? internalsOf(this.#tracker).clock.setTimer(this.#check, this.#checkMs) : undefined
+    this.#timer =
+      this.#owners.size > 0
+        ? internalsOf(this.#tracker).clock.setTimer(this.#check, this.#checkMs)
+        : undefined
     for (const entry of known.flat()) this.#onKnown(entry)
   }
 }

@@ -120,7 +120,9 @@ export class OnlineKeys {
 
   /** True for an online key that neither the tracker nor the dropped entries have. */
   #hasNoEntry(entry: Entry<Json>): boolean {
-    return this.has(entry) && !internalsOf(this.#tracker).has(entry.topic, entry.key) && !this.#dropped.has(entry)
+    return (
+      this.has(entry) && !internalsOf(this.#tracker).has(entry.topic, entry.key) && !this.#dropped.has(entry)
+    )
   }
 
   #lastEntries(isWanted: (entries: Entries) => boolean): Entry<Json>[] {

@@ -158,7 +158,8 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     if (ref === undefined) return this.track(connection, topic, key, meta)
     checkTopic(topic)
     const isSame =
-      !this.closed && isDeepStrictEqual(checkedMeta(meta), internalsOf(this.#tracker).progress.ownEntry(ref)?.meta)
+      !this.closed &&
+      isDeepStrictEqual(checkedMeta(meta), internalsOf(this.#tracker).progress.ownEntry(ref)?.meta)
     return isSame || this.update(connection, topic, key, () => meta)
   }
 
@@ -186,7 +187,9 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     if (topic !== undefined) checkTopic(topic)
     const monitor = monitorOf(connection)
     const isAll = topic === undefined && key === undefined
-    const topics = isAll ? internalsOf(this.#tracker).monitored.topicsOf(monitor).filter(isUserTopic) : [topic]
+    const topics = isAll
+      ? internalsOf(this.#tracker).monitored.topicsOf(monitor).filter(isUserTopic)
+      : [topic]
     for (const each of topics)
       this.#tracker.untrack(monitor, each, key === undefined ? undefined : keyOf(key))
   }

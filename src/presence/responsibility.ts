@@ -51,7 +51,10 @@ export class Responsibility {
     this.#claim = { monitor: new Monitor(), at: internalsOf(tracker).clock.now() }
     const claim = this.#claim
     // The clock of this node may be behind.
-    const rank = Math.max(internalsOf(tracker).clock.wallNow(), ...this.#claims.map((other) => rankOf(other) + 1))
+    const rank = Math.max(
+      internalsOf(tracker).clock.wallNow(),
+      ...this.#claims.map((other) => rankOf(other) + 1),
+    )
     try {
       claim.ref = tracker.track(claim.monitor, this.#topic, 'listener', rank)
       tracker.flush()

@@ -61,7 +61,10 @@ export class RoomState {
 
   count(topic: string, grace = false): PresenceCount {
     const held = grace ? (this.onlineKeys.heldIn(topic)?.size ?? 0) : 0
-    return { keys: internalsOf(this.#tracker).countKeys(topic) + held, metas: this.#tracker.count(topic) + held }
+    return {
+      keys: internalsOf(this.#tracker).countKeys(topic) + held,
+      metas: this.#tracker.count(topic) + held,
+    }
   }
 
   topics(): string[] {

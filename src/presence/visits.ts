@@ -27,7 +27,11 @@ export class Visits {
     this.#tracker = tracker
     this.#graceMs = graceMs
     // One period until it is sent, and one until a node that missed it has synced.
-    this.#notes = new Notes(tracker, NOTE_TOPICS.visits, 2 * internalsOf(tracker).options.broadcastPeriodMs + TRANSIT_MS)
+    this.#notes = new Notes(
+      tracker,
+      NOTE_TOPICS.visits,
+      2 * internalsOf(tracker).options.broadcastPeriodMs + TRANSIT_MS,
+    )
   }
 
   /** An entry of this node has left. */

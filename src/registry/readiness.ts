@@ -71,10 +71,12 @@ export class Readiness {
   #isAccepted(): boolean {
     if (this.#vote === 'due') {
       this.#vote = 'running'
-      void internalsOf(this.#tracker).catchingUp.untilAccepted?.().then(() => {
-        this.#vote = 'over'
-        this.#check()
-      })
+      void internalsOf(this.#tracker)
+        .catchingUp.untilAccepted?.()
+        .then(() => {
+          this.#vote = 'over'
+          this.#check()
+        })
     }
     return this.#vote === 'over'
   }

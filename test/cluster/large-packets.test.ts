@@ -66,7 +66,8 @@ test('a sync that takes longer than the down period, but moves, does not degrade
     const events: unknown[] = []
     reader!.registry.on('degraded', (event) => events.push(event))
     const monitor = new Monitor()
-    for (let count = 0; count < 2_000; count++) owner!.tracker.track(monitor, 'room', `${count}`, { noise: noise(1_000) })
+    for (let count = 0; count < 2_000; count++)
+      owner!.tracker.track(monitor, 'room', `${count}`, { noise: noise(1_000) })
     await net.run(1.5 * DOWN_PERIOD_MS)
     expect(reader!.tracker.count('room')).toBeLessThan(2_000)
     await net.until('all have arrived', 600_000, () => reader!.tracker.count('room') === 2_000)

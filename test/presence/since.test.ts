@@ -90,7 +90,14 @@ test.each([2_000, 20_000])('servers that start %i ms after a leave learn its tim
     for (const tab of tabs) tab.close()
     await net.run(ms)
     for (const old of nodes) {
-      serve(await SimNode.start({ net, name: `new-${old.name}`, join: [old.address], options: { flush: 'eager' } }))
+      serve(
+        await SimNode.start({
+          net,
+          name: `new-${old.name}`,
+          join: [old.address],
+          options: { flush: 'eager' },
+        }),
+      )
       await net.run(2_000)
       await net.settle(old.close())
       await net.run(8_000)

@@ -117,17 +117,20 @@ async function outage({ clock, link, write }: ReturnType<typeof setUp>, thenMs: 
 test.each([
   [0, 500],
   [300, 2_000],
-])('after a short outage, a fast link whose first answer is %i ms late rests for at most %i ms', async (lateMs, ms) => {
-  const setup = setUp(100e6)
-  setup.link.isHeard = true
-  await setup.write(100, 1_000, 100)
-  for (let round = 0; round < 2; round++) {
-    expect(await outage(setup, ms, lateMs)).toBeGreaterThan(0)
-    setup.link.sent.length = 0
-    await setup.write(250, 1_000, 100)
-    expect(setup.link.sent).toHaveLength(250)
-  }
-})
+])(
+  'after a short outage, a fast link whose first answer is %i ms late rests for at most %i ms',
+  async (lateMs, ms) => {
+    const setup = setUp(100e6)
+    setup.link.isHeard = true
+    await setup.write(100, 1_000, 100)
+    for (let round = 0; round < 2; round++) {
+      expect(await outage(setup, ms, lateMs)).toBeGreaterThan(0)
+      setup.link.sent.length = 0
+      await setup.write(250, 1_000, 100)
+      expect(setup.link.sent).toHaveLength(250)
+    }
+  },
+)
 
 test('a link that is found full twice in a row rests for 20 s, although it is quick while it rests', async () => {
   const setup = setUp(100e6)

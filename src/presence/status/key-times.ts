@@ -61,7 +61,9 @@ export class KeyTimes {
   remindedAt(told: Json | undefined, known: number | undefined): number {
     if (typeof told !== 'number') return known ?? this.now
     const at = Math.min(Math.max(0, told), this.now)
-    return known !== undefined && at <= known + internalsOf(this.#tracker).options.broadcastPeriodMs ? known : at
+    return known !== undefined && at <= known + internalsOf(this.#tracker).options.broadcastPeriodMs
+      ? known
+      : at
   }
 
   forget(entry: Entry<Json>): void {

@@ -58,7 +58,14 @@ export class Lookups implements Observer {
   constructor(parts: LookupsParts) {
     const { tracker, index, clock, random, queries, calls } = parts
     this.#parts = parts
-    this.#pool = new SelectorPool(index, queries, random, calls, this.counts, () => internalsOf(tracker).thaw.isBehind)
+    this.#pool = new SelectorPool(
+      index,
+      queries,
+      random,
+      calls,
+      this.counts,
+      () => internalsOf(tracker).thaw.isBehind,
+    )
     this.#waiters = new Waiters(clock)
   }
 

@@ -107,7 +107,8 @@ export function warnOfLostAddresses(tracker: Tracker, warn: (warning: Warning) =
         warn({ kind: 'lost_address', where: text, text: () => text, goesOn: () => faults.has(text) })
   }
   const wait = (): Timer =>
-    internalsOf(tracker).ticks.within(CHECK_MS.least, CHECK_MS.most, check) ?? internalsOf(tracker).clock.setTimer(check, CHECK_MS.most)
+    internalsOf(tracker).ticks.within(CHECK_MS.least, CHECK_MS.most, check) ??
+    internalsOf(tracker).clock.setTimer(check, CHECK_MS.most)
   let timer = wait()
   return () => timer.cancel()
 }

@@ -138,7 +138,9 @@ export class RegistrationHandle implements AsyncDisposable {
    * `registry.whenReady()` first, which waits for as long as the node cannot join.
    */
   announced(): Promise<void> {
-    return internalsOf(this.#parts.host.tracker).catchingUp.announced(() => this.#health?.report.reason !== 'starting')
+    return internalsOf(this.#parts.host.tracker).catchingUp.announced(
+      () => this.#health?.report.reason !== 'starting',
+    )
   }
 
   /**

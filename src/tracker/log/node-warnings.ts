@@ -17,7 +17,8 @@ const ADVICE: Partial<Record<RollcallErrorCode, string>> = {
   ROLLCALL_FRAME_INVALID: 'Run the same version of rollcall on all nodes',
   ROLLCALL_MESSAGE_UNKNOWN: 'Run the same version of rollcall on all nodes',
   ROLLCALL_FRAME_LIMIT: 'Set the same size limits (maxFrameBytes, maxMetaBytes and others) on all nodes',
-  ROLLCALL_SYNC_FAILED: 'The node tries again. If this goes on, check the network between the two nodes, also with large packets (MTU)',
+  ROLLCALL_SYNC_FAILED:
+    'The node tries again. If this goes on, check the network between the two nodes, also with large packets (MTU)',
   ROLLCALL_SERVICE_INVALID:
     'Correct the program on that node, or run the same version of rollcall on all nodes',
   ROLLCALL_SERVICE_UNAUTHORIZED: 'If the node may publish it, change the option authorize',

@@ -248,7 +248,8 @@ export class Libp2pTransport implements Transport {
   protected disconnectForbidden(): void {
     for (const { remotePeer } of this.#stack.node.getConnections()) {
       const peer = remotePeer.toString()
-      if (!this.allows(peer)) this.#peers.connections.hangUp(peer, 'the option allow does not list it any more')
+      if (!this.allows(peer))
+        this.#peers.connections.hangUp(peer, 'the option allow does not list it any more')
     }
   }
 

@@ -53,7 +53,12 @@ export class Doctor {
   #startedAt = -Infinity
 
   constructor({ tracker, clock, index, line, unavailable, levers }: DoctorParts) {
-    const counts = new ServiceCounts({ index, unavailable, clock, deadlines: internalsOf(tracker).views.deadlines })
+    const counts = new ServiceCounts({
+      index,
+      unavailable,
+      clock,
+      deadlines: internalsOf(tracker).views.deadlines,
+    })
     internalsOf(tracker).views.useServices(() =>
       Promise.resolve({
         ...counts.view(),

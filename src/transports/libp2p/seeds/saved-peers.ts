@@ -210,6 +210,10 @@ export class SavedPeers {
     const isRestart = result.failure === 'other-identity' && peer.expectsId
     if (isRestart) peer.expectsId = false
     else if (!this.#hasNeighbours()) this.#ports.dialFailed(id, result.failure, result.message)
-    return { outcome: 'failed', failure: failureText(result.failure, result.message), endsFailures: isRestart }
+    return {
+      outcome: 'failed',
+      failure: failureText(result.failure, result.message),
+      endsFailures: isRestart,
+    }
   }
 }

@@ -45,7 +45,8 @@ export function seedNode(origin: NodeOrigin, isNeighbour: (peer: NodeId) => bool
       const advertised = own.advertised()
       const [first] = advertised
       if (first === undefined || endpoints.every(({ host }) => isLocalHost(host))) return
-      if (advertised.every((address) => isLocalHost(endpointOf(address)?.host ?? ''))) reports.loopbackOnly(first)
+      if (advertised.every((address) => isLocalHost(endpointOf(address)?.host ?? '')))
+        reports.loopbackOnly(first)
     },
     reports,
   }

@@ -332,7 +332,8 @@ export class Seeds {
     for (const answer of failures) {
       const { failure, message, place } = answer
       if (failure === 'self') last = message
-      else if (failure !== 'unreachable' && !isRestart(answer)) last = this.#report(place.where, failure, message)
+      else if (failure !== 'unreachable' && !isRestart(answer))
+        last = this.#report(place.where, failure, message)
     }
     return { hasFailed: failures.length > 0, failure: last }
   }
