@@ -9,7 +9,7 @@ import { SavedPeers } from './seeds/saved-peers.ts'
 import type { Gossip } from './mesh/gossip.ts'
 import { Mesh } from './mesh/mesh.ts'
 import { Neighbours, type MissingPart } from './mesh/neighbours.ts'
-import { seedNode } from './seeds/seed-node.ts'
+import { seedSurroundings } from './seeds/seed-node.ts'
 import { MESH_DEFAULTS, type ResolvedMesh } from './options.ts'
 import type { NodeOrigin } from './origin/node-origin.ts'
 import type { ProblemReports } from './problem-reports.ts'
@@ -91,7 +91,8 @@ export class Peers {
         isOfOtherCluster: (peer) => this.neighbours.otherClusters(peer).length > 0,
         hasNeighbours: () => this.neighbours.list().length > 0,
         resized: (isLarge) => this.#origin.resized(isLarge),
-        ...seedNode(this.#origin, (peer) => this.neighbours.has(peer)),
+        isNeighbour: (peer) => this.neighbours.has(peer),
+        ...seedSurroundings(this.#origin),
         dialFailed: (where, failure, message) => {
           this.#reports.dialFailed(where, failure, message, this.#book.isLearned(where))
           if (failure === 'other-identity' && this.#book.absenceOf(where) === 'refused')

@@ -2,7 +2,7 @@ import { BoundedMap } from '../../base/bounded-map.ts'
 import type { NodeId } from '../../core/frame.ts'
 import { RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
 import { wildcardHost } from '../../base/this-host.ts'
-import type { DialFailure } from './dialling/dial-result.ts'
+import type { DialFailure } from './dial-result.ts'
 
 /**
  * Addresses and node ids remembered at once; the oldest is dropped. Unknown peers can come from any number of

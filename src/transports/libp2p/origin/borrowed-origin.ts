@@ -1,6 +1,6 @@
 import { systemClock } from '../../../base/time/system.ts'
 import { waitAtMost } from '../../../base/time/waits.ts'
-import { OwnAddresses } from '../dialling/own-addresses.ts'
+import { OwnAddresses } from './own-addresses.ts'
 import type { ResolvedMesh } from '../options.ts'
 import { ProblemReports } from '../problem-reports.ts'
 import { topicOf } from '../protocols.ts'

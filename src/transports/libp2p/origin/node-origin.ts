@@ -1,6 +1,6 @@
 import type { NodeId } from '../../../core/frame.ts'
-import type { DialResult } from '../dialling/dial-result.ts'
-import type { OwnAddresses } from '../dialling/own-addresses.ts'
+import type { DialResult } from '../dial-result.ts'
+import type { OwnAddresses } from './own-addresses.ts'
 import type { ProblemReports } from '../problem-reports.ts'
 import type { Access } from '../stack/access.ts'
 import type { Backlog } from '../stack/internals/gossip-backlog.ts'

@@ -7,7 +7,7 @@ import type { ResolvedMesh } from '../options.ts'
 import { STATE_LIMITS, type KnownPeer } from '../storage/state-file.ts'
 import { StateSaver } from '../storage/state-saver.ts'
 import { endpointOf, multiaddrOf, type Endpoint } from '../addresses.ts'
-import { failureText, type DialFailure, type DialResult } from '../dialling/dial-result.ts'
+import { failureText, type DialFailure, type DialResult } from '../dial-result.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
 
 /** A peer is removed when it has been gone this long while this node had neighbours. Longer than any restart takes. */

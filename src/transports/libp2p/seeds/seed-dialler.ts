@@ -1,18 +1,18 @@
 import type { NodeId } from '../../../core/frame.ts'
-import type { DialResult } from '../dialling/dial-result.ts'
+import type { DialResult } from '../dial-result.ts'
 import type { Place } from './seed-places.ts'
-import type { MeshNode } from '../mesh/mesh-node.ts'
+import type { SeedNode } from './seed-node.ts'
 
 /** Who answered at a place. It may be this node itself. The failure `self` means another process with its id. */
 export type Answer = DialResult & { readonly place: Place }
 
 /** Dials the places of seeds, each only once at a time. */
 export class SeedDialler {
-  readonly #node: MeshNode
+  readonly #node: SeedNode
   /** By the address of the place. */
   readonly #running = new Map<string, Promise<DialResult>>()
 
-  constructor(node: MeshNode) {
+  constructor(node: SeedNode) {
     this.#node = node
   }
 

@@ -1,6 +1,8 @@
 import type { NodeId } from '../../../core/frame.ts'
 import { interfaceAddresses, isLocalHost } from '../../../base/this-host.ts'
+import type { Load } from '../../../base/time/load.ts'
 import { endpointOf, multiaddrOf, resolveHost, type Endpoint } from '../addresses.ts'
+import type { DialFailure, DialResult } from '../dial-result.ts'
 import type { NodeOrigin } from '../origin/node-origin.ts'
 import type { ProblemReports } from '../problem-reports.ts'
 
@@ -14,19 +16,34 @@ export interface Whereabouts {
   readonly interfaces: readonly string[]
 }
 
-/** What only the seeds need from the rest of the transport. */
-export interface SeedNode extends Pick<NodeOrigin, 'dialUnlessKnown' | 'arrivals'> {
+/** What the seeds need to know of the libp2p node and its machine. */
+export interface SeedSurroundings extends Pick<NodeOrigin, 'dialUnlessKnown' | 'arrivals'> {
   /** The IP addresses of a host now. Rejects if the name does not resolve. */
   resolveHost(host: string): Promise<readonly string[]>
   whereabouts(): Whereabouts
-  isNeighbour(peer: NodeId): boolean
   /** A seed has these addresses. Called before each dial. */
   seedResolved(endpoints: readonly Endpoint[]): void
   readonly reports: Pick<ProblemReports, 'twin' | 'joinFailed' | 'outvoted'>
 }
 
-/** The `SeedNode` of a libp2p node. */
-export function seedNode(origin: NodeOrigin, isNeighbour: (peer: NodeId) => boolean): SeedNode {
+/** What the seeds need from the rest of the transport. */
+export interface SeedNode extends SeedSurroundings {
+  readonly id: NodeId
+  readonly load: () => Load
+  /** Tries the addresses in order until one answers. Never rejects. */
+  dial(addresses: readonly string[], timeoutMs: number): Promise<DialResult>
+  isConnected(peer: NodeId): boolean
+  isNeighbour(peer: NodeId): boolean
+  /** Whether a connected peer has shown that it has another cluster name. */
+  isOfOtherCluster(peer: NodeId): boolean
+  hasNeighbours(): boolean
+  /** Reports a failed dial. `where` is a node id or the address of a seed. */
+  dialFailed(where: string, failure: DialFailure, message: string): void
+  /** Problems reported for `where` are over: a neighbour is there. */
+  clearProblems(where: string): void
+}
+
+export function seedSurroundings(origin: NodeOrigin): SeedSurroundings {
   const { addresses: own, reports } = origin
   const plain = (addresses: readonly string[]): string[] =>
     addresses.flatMap((address) => endpointOf(address) ?? []).map(multiaddrOf)
@@ -37,7 +54,6 @@ export function seedNode(origin: NodeOrigin, isNeighbour: (peer: NodeId) => bool
       advertised: plain(own.advertised()),
       interfaces: interfaceAddresses(),
     }),
-    isNeighbour,
     dialUnlessKnown: (address, isKnown, dial) => origin.dialUnlessKnown(address, isKnown, dial),
     arrivals: () => origin.arrivals(),
     // A node that listens only on loopback works, but nodes on other hosts report it as dead.

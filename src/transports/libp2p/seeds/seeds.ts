@@ -8,7 +8,7 @@ import type { SeedState } from '../../../tracker/ports.ts'
 import { dialStretch, seedPatience } from '../../shared/settings.ts'
 import { newTarget, type Attempt, type Target } from '../../shared/target.ts'
 import { multiaddrOf } from '../addresses.ts'
-import { failureText, type DialFailure } from '../dialling/dial-result.ts'
+import { failureText, type DialFailure } from '../dial-result.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
 import type { JoinEntry, ResolvedMesh } from '../options.ts'
 import { callJoinFunction, type Found } from './join-function.ts'
@@ -16,7 +16,7 @@ import { SeedDialler, type Answer } from './seed-dialler.ts'
 import { untilSeedMajority, type Reply } from './seed-majority.ts'
 import { findPlaces, hostByHost, inBatches, type Place } from './seed-places.ts'
 import { SeedVisits, type Visit } from './seed-visits.ts'
-import type { MeshNode } from '../mesh/mesh-node.ts'
+import type { SeedNode } from './seed-node.ts'
 
 /** An entry of the `join` option. */
 export interface Seed extends Target {
@@ -56,7 +56,7 @@ interface Goal {
 /** Dials the seeds and remembers which nodes answered there. */
 export class Seeds {
   readonly all: readonly Seed[]
-  readonly #node: MeshNode
+  readonly #node: SeedNode
   readonly #book: PeerBook
   readonly #options: ResolvedMesh
   readonly #isFailing: (peer: NodeId) => boolean
@@ -83,7 +83,7 @@ export class Seeds {
   }
 
   /** @param isFailing - whether the last dial of a known peer failed */
-  constructor(node: MeshNode, book: PeerBook, options: ResolvedMesh, isFailing: (peer: NodeId) => boolean) {
+  constructor(node: SeedNode, book: PeerBook, options: ResolvedMesh, isFailing: (peer: NodeId) => boolean) {
     this.#node = node
     this.#book = book
     this.#options = options

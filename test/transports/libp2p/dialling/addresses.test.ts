@@ -9,7 +9,7 @@ import {
   parseJoinAddress,
   resolveListenAddress,
 } from '../../../../src/transports/libp2p/addresses.ts'
-import { dialFailure, dialMessage } from '../../../../src/transports/libp2p/dialling/dial-result.ts'
+import { dialFailure, dialMessage } from '../../../../src/transports/libp2p/dial-result.ts'
 import { PeerBook } from '../../../../src/transports/libp2p/dialling/peer-book.ts'
 import { libp2pTransport } from '../../../../src/transports/libp2p/index.ts'
 import type { ConnectionLike } from '../../../../src/transports/libp2p/stack/libp2p-node.ts'

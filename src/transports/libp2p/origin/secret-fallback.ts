@@ -1,5 +1,5 @@
 import { BoundedMap } from '../../../base/bounded-map.ts'
-import { dialFailure } from './dial-result.ts'
+import { dialFailure } from '../dial-result.ts'
 import type { Access } from '../stack/access.ts'
 import type { ConnectionLike } from '../stack/libp2p-node.ts'
 

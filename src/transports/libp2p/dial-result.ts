@@ -1,5 +1,5 @@
-import type { NodeId } from '../../../core/frame.ts'
-import { isSecretFailure } from '../stack/secret-failures.ts'
+import type { NodeId } from '../../core/frame.ts'
+import { isSecretFailure } from './stack/secret-failures.ts'
 
 /** Why a dial failed. */
 export type DialFailure =
