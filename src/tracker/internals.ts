@@ -1,4 +1,5 @@
-import { keyOfVersion } from '../base/copies.ts'
+import { keyOfVersion, OTHER_COPY } from '../base/copies.ts'
+import { RollcallError } from '../base/errors.ts'
 import type { Clock } from '../base/time/clock.ts'
 import type { SharedTicks } from '../base/time/ticker.ts'
 import type { NodeId } from '../core/frame.ts'
@@ -45,6 +46,12 @@ export interface TrackerInternals {
 /** The same in all copies of this version, because a tracker of one copy may be passed to another. */
 export const INTERNALS: unique symbol = keyOfVersion('internals of a tracker') as never
 
-/** The only way to the internals. `.dependency-cruiser.cjs` says who may import it. */
-export const internalsOf = (tracker: { readonly [INTERNALS]: TrackerInternals }): TrackerInternals =>
-  tracker[INTERNALS]
+/**
+ * The only way to the internals. `.dependency-cruiser.cjs` says who may import it. Throws `ROLLCALL_INVALID_ARGUMENT` for a
+ * tracker of another version.
+ */
+export function internalsOf(tracker: { readonly [INTERNALS]: TrackerInternals | undefined }): TrackerInternals {
+  const internals = tracker[INTERNALS]
+  if (internals !== undefined) return internals
+  throw new RollcallError('ROLLCALL_INVALID_ARGUMENT', `the registry or tracker ${OTHER_COPY}`)
+}

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { internalsOf } from '../../src/tracker/internals.ts'
+import { INTERNALS, internalsOf } from '../../src/tracker/internals.ts'
 import { Completeness } from '../../src/presence/status/completeness.ts'
 import { SimNode } from '../../src/testing/index.ts'
 import { SETTLED_MS, withSite, type Site } from './status-site.ts'
@@ -104,9 +104,7 @@ test.each([
 ])('with missing writes of a node that is %s, this node counts as complete: %s', (status, isComplete) => {
   const tracker = {
     isolated: false,
-    progress: { isFull: () => false },
-    catchingUp: { isJoining: false },
-    thaw: { isBehind: false },
+    [INTERNALS]: { progress: { isFull: () => false }, catchingUp: { isJoining: false }, thaw: { isBehind: false } },
     diagnostics: () => ({ alone: false, nodes: [{ status, behind: true, suspicion: null }] }),
   }
   expect(new Completeness(tracker as never, 0).isComplete).toBe(isComplete)

@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest'
+import { INTERNALS } from '../../src/tracker/internals.ts'
 import { DroppedKeys } from '../../src/presence/dropped-keys.ts'
 import { VirtualClock } from '../../src/testing/virtual-clock.ts'
 
@@ -8,7 +9,7 @@ const entryOf = (key: string, node = 'b') => ({ topic: 'room', key, node, meta: 
 function setUp() {
   const clock = new VirtualClock()
   const [lacking, known] = [new Set(['b']), []]
-  const tracker = { clock, progress: { lacksEntriesOf: (node: string) => lacking.has(node) } }
+  const tracker = { [INTERNALS]: { clock, progress: { lacksEntriesOf: (node: string) => lacking.has(node) } } }
   const dropped = new DroppedKeys(tracker as never, 1_000, ({ key }) => known.push(key))
   return { clock, dropped, lacking, known }
 }

@@ -148,8 +148,6 @@ const HANDLE = {
 } satisfies Record<string, Calls>
 
 const TRACKER = {
-  has: NONE,
-  countKeys: NONE,
   track: [({ tracker }) => tracker.track({} as never, 'topic', 'other', 1)],
   update: [({ tracker }) => tracker.update({} as never, 'topic', 'key', 1)],
   untrack: [({ tracker }) => tracker.untrack({} as never)],
@@ -170,10 +168,7 @@ const TRACKER = {
   entriesOf: [({ tracker }) => tracker.entriesOf({ id: 'a' } as never)],
   nodes: NONE,
   diagnostics: NONE,
-  afterEvents: NONE,
-  attach: NONE,
   reload: withOptions(({ tracker }, changes) => tracker.reload(changes)),
-  nodeInfo: NONE,
   close: NONE,
 } satisfies Record<string, Calls>
 

@@ -91,7 +91,7 @@ export async function openConsole(
   subject: Registry | Tracker,
   options: ConsoleOptions = {},
 ): Promise<Console> {
-  if (!hasMethods(subject, ['nodes', 'attach']))
+  if (!hasMethods(subject, ['nodes', 'diagnostics']))
     throw argumentError('The registry', subject, 'must come from createRegistry or createTracker')
   checkOptions(options, ['path', 'maxBlockMs'])
   const {
