@@ -98,9 +98,10 @@ test('a link that was fast holds no more than the writes of a few seconds', asyn
 })
 
 test('a link that stays full gets one beat in four seconds', async () => {
-  const { link, write } = setUp(2_000)
+  const { queue, link, write } = setUp(2_000)
+  queue.measured(20)
   link.isHeard = true
-  await write(48, 2_000, 250)
+  await write(40, 2_000, 250)
   link.sent.length = 0
   await write(32, 2_000, 250)
   expect(link.sent).toHaveLength(2)
