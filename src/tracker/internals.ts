@@ -50,7 +50,9 @@ export const INTERNALS: unique symbol = keyOfVersion('internals of a tracker') a
  * The only way to the internals. `.dependency-cruiser.cjs` says who may import it. Throws `ROLLCALL_INVALID_ARGUMENT` for a
  * tracker of another version.
  */
-export function internalsOf(tracker: { readonly [INTERNALS]: TrackerInternals | undefined }): TrackerInternals {
+export function internalsOf(tracker: {
+  readonly [INTERNALS]: TrackerInternals | undefined
+}): TrackerInternals {
   const internals = tracker[INTERNALS]
   if (internals !== undefined) return internals
   throw new RollcallError('ROLLCALL_INVALID_ARGUMENT', `the registry or tracker ${OTHER_COPY}`)

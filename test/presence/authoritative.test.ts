@@ -104,7 +104,11 @@ test.each([
 ])('with missing writes of a node that is %s, this node counts as complete: %s', (status, isComplete) => {
   const tracker = {
     isolated: false,
-    [INTERNALS]: { progress: { isFull: () => false }, catchingUp: { isJoining: false }, thaw: { isBehind: false } },
+    [INTERNALS]: {
+      progress: { isFull: () => false },
+      catchingUp: { isJoining: false },
+      thaw: { isBehind: false },
+    },
     diagnostics: () => ({ alone: false, nodes: [{ status, behind: true, suspicion: null }] }),
   }
   expect(new Completeness(tracker as never, 0).isComplete).toBe(isComplete)

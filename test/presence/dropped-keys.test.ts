@@ -9,7 +9,9 @@ const entryOf = (key: string, node = 'b') => ({ topic: 'room', key, node, meta: 
 function setUp() {
   const clock = new VirtualClock()
   const [lacking, known] = [new Set(['b']), []]
-  const tracker = { [INTERNALS]: { clock, progress: { lacksEntriesOf: (node: string) => lacking.has(node) } } }
+  const tracker = {
+    [INTERNALS]: { clock, progress: { lacksEntriesOf: (node: string) => lacking.has(node) } },
+  }
   const dropped = new DroppedKeys(tracker as never, 1_000, ({ key }) => known.push(key))
   return { clock, dropped, lacking, known }
 }

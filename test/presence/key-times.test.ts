@@ -10,7 +10,11 @@ function setUp() {
   const world = { now: 10_000, thaw: { isBehind: false } }
   const times = new KeyTimes({
     silenceOf: () => 5_000,
-    [INTERNALS]: { clock: { wallNow: () => world.now }, thaw: world.thaw, options: { broadcastPeriodMs: 1_500 } },
+    [INTERNALS]: {
+      clock: { wallNow: () => world.now },
+      thaw: world.thaw,
+      options: { broadcastPeriodMs: 1_500 },
+    },
   } as never)
   times.came(ADA)
   world.now = 100_000
