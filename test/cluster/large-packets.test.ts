@@ -62,7 +62,7 @@ test('the writes of a node that has died are no longer missed', async () => {
 
 test('a sync that takes longer than the down period, but moves, does not degrade lookups', () =>
   simulate({ seed: 1, realistic: true, bytesPerSecond: 16_000, windowBytes: 16_384 }, async (net) => {
-    const [owner, reader] = await cluster(2, { net, maxSyncChunkBytes: 16_384, maxMetaBytes: 2_048 })
+    const [owner, reader] = await cluster(2, { net, maxSyncChunkBytes: 20_000 })
     const events: unknown[] = []
     reader!.registry.on('degraded', (event) => events.push(event))
     const monitor = new Monitor()
