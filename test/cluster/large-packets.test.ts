@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { expect, onTestFinished, test } from 'vitest'
 import { createRegistry } from '../../src/registry/create-registry.ts'
 import { MemoryNetwork, memoryTransport, simulate, cluster, VirtualClock } from '../../src/testing/index.ts'
+import type { LinkPolicy } from '../../src/testing/index.ts'
 import { SeededRandom } from '../../src/testing/random.ts'
 import { Monitor } from '../../src/tracker/monitors/monitor.ts'
 
@@ -12,12 +13,15 @@ const noise = (bytes: number) => randomBytes(bytes / 2).toString('hex')
 async function deployBehindTunnel() {
   const [clock, random] = [new VirtualClock(), new SeededRandom(1)]
   const tunnel = { maxBytes: Infinity }
-  const policy = ({ payload }) => ((payload?.length ?? 0) > tunnel.maxBytes ? [] : [1])
+  const policy: LinkPolicy = ({ payload }) => ((payload?.length ?? 0) > tunnel.maxBytes ? [] : [1])
   const network = new MemoryNetwork({ clock, random, policy })
   const start = async (id: string) => {
     const own = { clock: clock.node(), random: random.fork(id) }
     const transport = memoryTransport(network, { ...own, id, join: ['/memory/owner'] })
-    const crash = () => (own.clock.kill(), transport.crash())
+    const crash = () => {
+      own.clock.kill()
+      transport.crash()
+    }
     onTestFinished(crash)
     return { registry: await createRegistry({ ...own, transport }), crash }
   }

@@ -1,4 +1,5 @@
 import { expect } from 'vitest'
+import { internalsOf } from '../../src/tracker/internals.ts'
 import { Monitor, type Tracker } from '../../src/index.ts'
 import { createPresence } from '../../src/presence/index.ts'
 import { SeededRandom } from '../../src/testing/index.ts'
@@ -89,7 +90,7 @@ export class StatusWorld {
 
   #serve(tracker: Tracker): void {
     const { downMs, graceMs } = this.#periods
-    const [random, { clock }] = [this.#random, tracker]
+    const [random, { clock }] = [this.#random, internalsOf(tracker)]
     const server = { tracker, tabs: new Map<Monitor, string>(), endedAt: Infinity, wasKilled: false }
     this.#servers.push(server)
     const presence = createPresence(tracker, { graceMs }).on('status', (status) => {
