@@ -25,6 +25,7 @@ import { Syncer } from './sync/syncer.ts'
 import { Thaw } from './sync/thaw.ts'
 import { MeasuredLoad, type Load } from '../base/time/load.ts'
 import { Ticker, type SharedTicks } from '../base/time/ticker.ts'
+import { systemClock } from '../base/time/system.ts'
 import { waitAtMost } from '../base/time/waits.ts'
 import { OwnHead } from './trust/own-head.ts'
 import { OwnLimits } from './trust/own-limits.ts'
@@ -191,7 +192,8 @@ export class Engine {
     }
     this.#writeNodeEntry()
     this.#state = 'running'
-    if (this.#earlyProblems.length > 0) clock.setTimer(() => this.#reportEarlyProblems(), 0)
+    // The clock of a test may stand still.
+    if (this.#earlyProblems.length > 0) systemClock.setTimer(() => this.#reportEarlyProblems(), 0)
     // A random part of the period, so that nodes started together do not send together.
     const delayMs = random.next() * broadcastPeriodMs
     this.#periodAt = clock.now() + delayMs

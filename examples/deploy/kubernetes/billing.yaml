@@ -5,7 +5,7 @@ metadata:
 spec:
   replicas: 2
   strategy:
-    # New pods with the same mistake must stay fewer than the good ones.
+    # Enough new pods with the same mistake would outvote the good ones.
     rollingUpdate: { maxUnavailable: 0, maxSurge: 1 }
   selector:
     matchLabels: { app: billing }

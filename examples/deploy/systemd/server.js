@@ -7,8 +7,6 @@ import { createRegistry, optionsFromEnv } from 'rollcall'
 import { openConsole } from 'rollcall/console'
 
 const registry = await createRegistry({ name: hostname(), logger: console, ...optionsFromEnv() })
-let isRefused = false
-registry.tracker.on('problem', ({ error }) => (isRefused ||= error.code === 'ROLLCALL_PEER_REFUSED'))
 await openConsole(registry, { path: '/run/billing/console.sock' })
 
 const server = createServer((request, response) => response.end('paid'))
@@ -16,10 +14,15 @@ await once(server.listen(8080), 'listening')
 const registration = registry.register({ name: 'Billing', version: '2.1.0' }, { server })
 void registry.shutdown({ signals: ['SIGTERM', 'SIGINT'], graceMs: 20_000 })
 
-// The first host of a cluster meets nobody. It is ready after 10 s, unless another node has refused it.
-const joined = registry.whenReady()
-const alone = setTimeout(10_000, undefined, { ref: false }).then(() => !isRefused || joined)
-if (await Promise.race([joined, alone])) {
+/** The first host of a cluster meets nobody. It goes on if no seed answers after 10 s. */
+async function whenAlone() {
+  const isSilent = ({ own, lastFailure }) => own || lastFailure?.startsWith('unreachable')
+  do await setTimeout(10_000, undefined, { ref: false })
+  while (!registry.diagnostics().seeds.every(isSilent))
+  return true
+}
+
+if (await Promise.race([registry.whenReady(), whenAlone()])) {
   await registration.announced()
   execFileSync('systemd-notify', ['--ready'])
 }

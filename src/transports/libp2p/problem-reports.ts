@@ -105,10 +105,11 @@ export class ProblemReports {
 
   /** The option `requireSeedMajority` keeps this node from being ready. */
   outvoted(accepting: number, refusing: number): void {
+    const counts = `accepted by ${String(accepting)}, refused by ${String(refusing)}`
     const message =
-      `this node is not ready, because too few nodes at its seeds accept it (accepted by ${String(accepting)}, refused by ${String(refusing)}): ` +
-      'compare the options cluster and secret with theirs. To change one of them on purpose, see docs/deployment.md'
-    this.report('requireSeedMajority', 'outvoted', 'ROLLCALL_PEER_REFUSED', message)
+      `this node is not ready, because too few nodes at its seeds accept it (${counts}): compare the options cluster and secret ` +
+      'with theirs, and stop the nodes that are wrong. See "A pod that cannot join" in docs/deployment.md'
+    this.report('requireSeedMajority', counts, 'ROLLCALL_PEER_REFUSED', message)
   }
 
   /** The libp2p node refused a connection or a message. */

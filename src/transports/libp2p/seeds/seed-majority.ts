@@ -11,10 +11,9 @@ export type Reply = 'accepts' | 'refuses' | 'silent' | 'unclear'
 
 export interface SeedMajorityPorts {
   readonly clock: Clock
-  readonly maxBackoffMs: number
   /** The places to ask first. Each that accepts may become a neighbour, so there are few. */
   readonly firstBatch: number
-  /** Where the seeds lead. Undefined until each of them was looked up. */
+  /** Where the seeds lead. Undefined while that is not known. */
   places(): readonly Place[] | undefined
   /** The multiaddrs of the nodes that the cluster lists. They need no question. */
   memberAddresses(): ReadonlySet<string>
@@ -26,7 +25,8 @@ type Tally = Readonly<Record<Reply, number>>
 
 /** Time for the sync with a node that has accepted. It lists the others of its group, which then need no dial. */
 const SYNC_MS = 500
-const FIRST_PAUSE_MS = 1_000
+/** The pause between two counts. A good node should be ready soon after the wrong ones have gone. */
+const PAUSE_MS = { first: 1_000, longest: 8_000 }
 const LOOKUP_POLL_MS = 100
 /** Dials that find no member leave no connection, so the batches may grow. */
 const MAX_BATCH = 64
@@ -48,7 +48,7 @@ export async function untilSeedMajority(ports: SeedMajorityPorts, stopped: Abort
     if (wins >= winsNeeded) return
     // A process that stops during a dial looks like one with another secret.
     if (losses > 1) ports.outvoted(accepts, refuses)
-    await sleep(ports.clock, backoff(FIRST_PAUSE_MS, ports.maxBackoffMs, Math.max(0, losses - 1)), stopped)
+    await sleep(ports.clock, backoff(PAUSE_MS.first, PAUSE_MS.longest, Math.max(0, losses - 1)), stopped)
   }
 }
 

@@ -23,6 +23,8 @@ export interface Seed extends Target {
   readonly address: JoinEntry
   /** Where it led at the last attempt. */
   places: readonly Place[]
+  /** Where it led at the last attempt whose lookup did not fail. Undefined if there was none. */
+  found: readonly Place[] | undefined
   /** The nodes that answered, by the address of their place. This node may be among them. */
   readonly peers: Map<string, NodeId>
   attempts: number
@@ -94,7 +96,7 @@ export class Seeds {
     setMaxListeners(0, this.#stopped.signal)
     this.all = options.join.map((address) => {
       const target = newTarget('seed', address.text, () => this.#dial(seed))
-      const seed: Seed = { ...target, address, places: [], peers: new Map(), attempts: 0 }
+      const seed: Seed = { ...target, address, places: [], found: undefined, peers: new Map(), attempts: 0 }
       return seed
     })
   }
@@ -152,7 +154,6 @@ export class Seeds {
     return untilSeedMajority(
       {
         clock: backgroundClock,
-        maxBackoffMs: this.#options.maxBackoffMs,
         firstBatch: this.#options.largeDegree,
         places: () => this.#placesOfOthers(),
         memberAddresses: () => {
@@ -168,7 +169,9 @@ export class Seeds {
 
   #placesOfOthers(): readonly Place[] | undefined {
     if (this.all.some(({ attempts, failures }) => attempts + failures === 0)) return undefined
-    const others = this.all.flatMap(({ places }) => places).filter(({ own }) => own !== 'listening')
+    // A lookup that fails does not show that nobody is there. But one name among several may have no address yet.
+    if (this.all.length > 0 && this.all.every(({ found }) => found === undefined)) return undefined
+    const others = this.all.flatMap(({ found = [] }) => found).filter(({ own }) => own !== 'listening')
     return [...new Map(others.map((place) => [place.address, place])).values()]
   }
 
@@ -200,6 +203,7 @@ export class Seeds {
     const { places, unresolved } = await findPlaces(addresses, this.#node, whereabouts)
     if (this.#stopped.signal.aborted) return { outcome: 'failed' }
     if (fault !== undefined) this.#node.reports.joinFailed(entry.text, fault.cause, fault.message)
+    if (places.length > 0 || (fault ?? unresolved) === undefined) seed.found = places
     if (addresses.length === 0)
       return { outcome: 'failed', failure: `the function ${fault?.message ?? 'returned no address'}` }
     this.#moveTo(seed, places)

@@ -43,7 +43,9 @@ describe('a node without join that has saved a peer', () => {
     const warnings: string[] = []
     const node = await restarted('the secret of last year', warnings)
     const result = node.whenReady()
-    await until('the node names the cause', () => warnings.some((line) => line.includes('option secret')))
+    await until('the node names the cause', () =>
+      warnings.some((line) => /option secret.*the state file lists it/.test(line)),
+    )
     await node.close()
     expect(await result).toBe(false)
   })

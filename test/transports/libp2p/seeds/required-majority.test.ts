@@ -1,10 +1,13 @@
-import { expect, test } from 'vitest'
+import dns from 'node:dns/promises'
+import { syncBuiltinESMExports } from 'node:module'
+import { setImmediate } from 'node:timers/promises'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createRegistry } from '../../../../src/index.ts'
 import { fromLibp2p } from '../../../../src/transports/libp2p/index.ts'
 import { serveHttp } from '../../../../src/http/index.ts'
 import { CLUSTER } from '../../../support/cluster-name.ts'
 import { freePort } from '../../../support/free-port.ts'
-import { startRegistry, untilOneCluster } from '../dialling/started-registries.ts'
+import { portOf, startRegistry, untilOneCluster } from '../dialling/started-registries.ts'
 import { createV3Node, until } from '../harness.ts'
 
 const OTHER_NAME = { cluster: `${CLUSTER}-other` }
@@ -89,6 +92,56 @@ test('without the option, it is enough to meet one node', async () => {
   const mistake = { ...OTHER_NAME, requireSeedMajority: false }
   const wrong = [await start(mistake), await start(mistake)]
   await until('both are ready', () => wrong.every(({ isReady }) => isReady))
+})
+
+describe('a lookup of the seeds that fails does not count as the absence of refusals', () => {
+  test.each([
+    ['a function', (lookup: () => string[]) => lookup],
+    [
+      'a name',
+      (lookup: () => string[], port: number) => {
+        const spy = vi.spyOn(dns, 'lookup').mockImplementation(async () => {
+          await setImmediate()
+          return lookup().map(() => ({ address: '127.0.0.1', family: 4 })) as never
+        })
+        syncBuiltinESMExports()
+        onTestFinished(() => {
+          spy.mockRestore()
+          syncBuiltinESMExports()
+        })
+        return `pods.test:${port}`
+      },
+    ],
+  ])('with %s, at the start and later', async (_, joinBy) => {
+    const good = await startRegistry({})
+    let [isFailing, lookups] = [true, 0]
+    const lookup = () => {
+      lookups++
+      if (isFailing) throw new Error('EAI_AGAIN')
+      return [`127.0.0.1:${portOf(good)}`]
+    }
+    const warnings: string[] = []
+    const options = { ...OTHER_NAME, join: joinBy(lookup, portOf(good)), requireSeedMajority: true }
+    const node = await startRegistry(options, warnings)
+    await untilOneCluster([node, await startRegistry({ ...OTHER_NAME, join: node.addresses })])
+    // Lookups are at least 100 ms apart, and a vote without refusals would end after two counts.
+    const failFor = async (count: number) => {
+      isFailing = true
+      const end = lookups + count
+      await until('the lookups have failed', () => lookups >= end, 30_000)
+      expect(node.unreadyReason).toBe('joining')
+      isFailing = false
+    }
+    await failFor(5)
+    await untilOutvoted([{ warnings }])
+    await failFor(35)
+  })
+})
+
+test('one seed that cannot be looked up does not keep a node unready', async () => {
+  const seed = await startRegistry({})
+  const join = [...seed.addresses, () => Promise.reject(new Error('ENOTFOUND'))]
+  expect(await (await startRegistry({ join, requireSeedMajority: true })).whenReady()).toBe(true)
 })
 
 test('the option holds for a libp2p node that the caller built', async () => {

@@ -14,7 +14,6 @@ function start(replies: (Reply | 'member')[], isLookedUp = () => true) {
   const state = { isAccepted: false, askedAt: [] as number[], reports: [] as number[][], replies, clock }
   const ports = {
     clock,
-    maxBackoffMs: 8_000,
     firstBatch: 4,
     places: () => (isLookedUp() ? places : undefined),
     memberAddresses: () => new Set(replies.flatMap((reply, port) => (reply === 'member' ? `${port}` : []))),

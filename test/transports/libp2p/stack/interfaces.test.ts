@@ -2,6 +2,8 @@ import { once } from 'node:events'
 import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { createRegistry } from '../../../../src/index.ts'
+import { VirtualClock } from '../../../../src/testing/index.ts'
 import { ProblemReports } from '../../../../src/transports/libp2p/problem-reports.ts'
 import { startFailure } from '../../../../src/transports/libp2p/stack/node-lifecycle.ts'
 import { portOf, startRegistry, untilOneCluster } from '../dialling/started-registries.ts'
@@ -62,4 +64,11 @@ test.each([
   expect(messages[0]).toContain(`'${wildcard}:7400'`)
   const failure = new Error('Error: listen EADDRNOTAVAIL: address not available 10.9.9.9:7400')
   expect(startFailure(failure)).toContain(`or to ${wildcard}.`)
+})
+
+test('a problem of the start is reported also if the clock of a test stands still', async () => {
+  const registry = await createRegistry({ allow: ['billing-1'], clock: new VirtualClock() })
+  const [{ where }] = await once(registry.tracker, 'problem')
+  expect(where).toBe('billing-1')
+  await registry.close()
 })
