@@ -4,6 +4,9 @@ import { toError } from '../../base/errors.ts'
 import { printValue } from '../../base/validation.ts'
 import { HttpError } from '../responses/problem.ts'
 
+/** The search for a fault builds a syntax tree, which takes a microsecond and over 100 bytes for each character. */
+const MAX_SEARCHED_LENGTH = 8 * 1024
+
 /** Whether the headers announce a body. */
 export const hasBody = ({ headers }: IncomingMessage): boolean =>
   headers['transfer-encoding'] !== undefined || Number(headers['content-length'] ?? 0) > 0
@@ -90,8 +93,9 @@ async function describeFault(text: string, error: unknown): Promise<string> {
   return `, but fails at line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`
 }
 
-/** Undefined if the text is nested too deeply to tell. */
+/** Undefined if the text is too long, or nested too deeply. */
 async function offsetOfFault(text: string): Promise<number | undefined> {
+  if (text.length > MAX_SEARCHED_LENGTH) return undefined
   try {
     const momoa = await import('@humanwhocodes/momoa')
     momoa.parse(text)

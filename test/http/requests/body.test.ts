@@ -69,6 +69,11 @@ describe('the content', () => {
     ])
   })
 
+  test('a long body is not searched for a fault whose position the parser does not give', async () => {
+    const reply = await put(`[${'1,'.repeat(5_000)}]`)
+    expect([reply.status, detailIn(reply)]).toEqual([400, 'The body must be valid JSON in UTF-8'])
+  })
+
   test.each(['[', '{"a":', '{"metadata":{"a":'])(
     'deeply nested %s is rejected and harmless',
     async (open) => {
