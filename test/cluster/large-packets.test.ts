@@ -9,8 +9,8 @@ import { Monitor } from '../../src/tracker/monitors/monitor.ts'
 const DOWN_PERIOD_MS = 30_000
 const noise = (bytes: number) => randomBytes(bytes / 2).toString('hex')
 
-/** Two nodes with a tunnel between them, which drops large packets from the moment of a deployment on. */
-async function deployBehindTunnel() {
+/** Two nodes. All their packets pass a tunnel. */
+async function startPair() {
   const [clock, random] = [new VirtualClock(), new SeededRandom(1)]
   const tunnel = { maxBytes: Infinity }
   const policy: LinkPolicy = ({ payload }) => ((payload?.length ?? 0) > tunnel.maxBytes ? [] : [1])
@@ -28,6 +28,12 @@ async function deployBehindTunnel() {
   const [owner, { registry: reader }] = [await start('owner'), await start('reader')]
   const old = owner.registry.register({ name: 'Old', version: '1.0.0' })
   await clock.advance(10_000)
+  return { clock, tunnel, owner, reader, old, start }
+}
+
+/** The tunnel begins to drop large packets. Then the owner adds services, and removes one. */
+async function deployBehindTunnel() {
+  const { clock, tunnel, owner, reader, old } = await startPair()
   const events: string[] = []
   for (const name of ['degraded', 'restored'] as const)
     reader.on(name, ({ reason }) => events.push(`${name} ${reason}`))
@@ -62,6 +68,15 @@ test('the writes of a node that has died are no longer missed', async () => {
   owner.crash()
   await clock.advance(3_000)
   expect(reader.lookup('Old')).toMatchObject({ ok: false, degraded: false })
+})
+
+test('a newcomer whose entries do not arrive is not listed, so it degrades nobody', async () => {
+  const { clock, tunnel, reader, start } = await startPair()
+  tunnel.maxBytes = 1_400
+  const { registry } = await start('newcomer')
+  registry.register({ name: 'Web', version: '1.0.0', metadata: { build: noise(3_000) } })
+  await clock.advance(3 * DOWN_PERIOD_MS)
+  expect([reader.nodes().length, reader.degraded]).toEqual([2, false])
 })
 
 test('a sync that takes longer than the down period, but moves, does not degrade lookups', () =>

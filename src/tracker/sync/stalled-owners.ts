@@ -11,7 +11,7 @@ interface Lack {
 }
 
 /**
- * Finds living owners whose writes do not arrive. A network that drops only large packets causes that: heartbeats keep the
+ * Finds owners that are up, and whose writes do not arrive. A network that drops only large packets causes that: heartbeats keep the
  * owner up, so nothing else shows that its entries here are old.
  */
 export class StalledOwners {
@@ -33,8 +33,8 @@ export class StalledOwners {
   /** Call it once in each broadcast period. It counts these calls, so that a pause of this process does not count. */
   tick(): void {
     const lacks = new Map<NodeId, Lack>()
-    for (const { node, life } of this.#known.membership.all()) {
-      if (life.is === 'down' || life.is === 'dead' || !this.#known.isBehind(node)) continue
+    for (const { node, status } of this.#known.membership.all()) {
+      if (status !== 'up' || !this.#known.isBehind(node)) continue
       // An owner that exceeds a limit is left behind on purpose. It is suspected instead.
       if (this.#known.isRefused(node) || this.#known.suspicions.of(node) === 'flooding') continue
       lacks.set(node, this.#lackOf(node))
