@@ -85,7 +85,7 @@ export function readTrackerSamples(
       own: self?.entries ?? 0,
       remote: sum(others.map(({ entries }) => entries)),
     }),
-    limit_usage_ratio: byLabel('limit', internalsOf(tracker).limitShares()),
+    limit_usage_ratio: byLabel('limit', internalsOf(tracker).limitShares),
     topics: single(count(tracker.topics(), (topic) => !topic.startsWith('$'))),
     degraded: byLabel('reason', { isolated: Number(tracker.isolated) }),
     nodes: byLabel('status', {

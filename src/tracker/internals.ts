@@ -1,5 +1,4 @@
-import { keyOfVersion, OTHER_COPY } from '../base/copies.ts'
-import { RollcallError } from '../base/errors.ts'
+import { keyOfVersion } from '../base/copies.ts'
 import type { Clock } from '../base/time/clock.ts'
 import type { SharedTicks } from '../base/time/ticker.ts'
 import type { NodeId } from '../core/frame.ts'
@@ -36,9 +35,9 @@ export interface TrackerInternals {
   /** Number of different keys in `list`. Cost: O(1). */
   countKeys(topic: string): number
   /** How much of each limit is in use, by its name. */
-  limitShares(): Readonly<Record<string, number>>
+  readonly limitShares: Readonly<Record<string, number>>
   /** Closes `dependent` with the tracker, and makes `close` wait for it. Returns a function that ends this. */
-  attach(dependent: { close(): Promise<void> }): () => void
+  readonly attach: (dependent: { close(): Promise<void> }) => () => void
   /** Calls back now, or after the events that are being dispatched. The callback must not throw. */
   afterEvents(callback: () => void): void
 }
@@ -47,13 +46,23 @@ export interface TrackerInternals {
 export const INTERNALS: unique symbol = keyOfVersion('internals of a tracker') as never
 
 /**
- * The only way to the internals. `.dependency-cruiser.cjs` says who may import it. Throws `ROLLCALL_INVALID_ARGUMENT` for a
- * tracker of another version.
+ * The only way to the internals. `.dependency-cruiser.cjs` says who may import it. A tracker of another version stands for its own,
+ * with the members of `SHARED_WITH_OTHER_VERSIONS`.
  */
-export function internalsOf(tracker: {
+export const internalsOf = (tracker: {
   readonly [INTERNALS]: TrackerInternals | undefined
-}): TrackerInternals {
-  const internals = tracker[INTERNALS]
-  if (internals !== undefined) return internals
-  throw new RollcallError('ROLLCALL_INVALID_ARGUMENT', `the registry or tracker ${OTHER_COPY}`)
+}): TrackerInternals => tracker[INTERNALS] ?? (tracker as unknown as TrackerInternals)
+
+/** A dependency of the program may have its own rollcall. Its calls, proxy, metrics and console read these from the tracker itself. */
+const SHARED_WITH_OTHER_VERSIONS = ['attach', 'clock', 'limitShares', 'options', 'thaw'] as const
+
+export function shareWithOtherVersions(prototype: { readonly [INTERNALS]: TrackerInternals }): void {
+  for (const name of SHARED_WITH_OTHER_VERSIONS) {
+    Object.defineProperty(prototype, name, {
+      configurable: true,
+      get(this: typeof prototype): unknown {
+        return this[INTERNALS][name]
+      },
+    })
+  }
 }

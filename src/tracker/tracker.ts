@@ -9,7 +9,7 @@ import { checkString } from './arguments.ts'
 import type { TrackerDiagnostics } from './diagnostics/diagnostics.ts'
 import { Emitter, EventQueue } from '../base/emitter.ts'
 import { Engine } from './engine.ts'
-import { INTERNALS, type TrackerInternals } from './internals.ts'
+import { INTERNALS, shareWithOtherVersions, type TrackerInternals } from './internals.ts'
 import { LocalWrites } from './local-writes.ts'
 import type { Monitor } from './monitors/monitor.ts'
 import { resolveTrackerOptions, type ResolvedTrackerOptions, type TrackerOptions } from './options.ts'
@@ -44,6 +44,7 @@ export type MetaUpdate<Meta = Json, Input = Meta> = Input | ((meta: Meta) => Inp
 export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   static {
     shareClass(this, keyOfVersion('Tracker'))
+    shareWithOtherVersions(this.prototype)
     addEarlierNames(this.prototype, { doubtOf: 'suspicionOf', doubted: 'suspicionCounts' })
   }
 
@@ -91,7 +92,9 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       nodeInfo: (node) => known.directory.infoOf(node),
       has: (topic, key) => known.replica.has(topic, key),
       countKeys: (topic) => known.replica.countKeys(topic),
-      limitShares: () => limits.shares,
+      get limitShares() {
+        return limits.shares
+      },
       attach: (dependent) => {
         this.#dependents.add(dependent)
         return () => void this.#dependents.delete(dependent)

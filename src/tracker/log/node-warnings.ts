@@ -107,7 +107,7 @@ const CONTRADICTIONS: Partial<Record<RollcallErrorCode, RegExp>> = {
 }
 
 function problemGoesOn(tracker: Tracker, where: string, code: RollcallErrorCode): boolean {
-  const share = internalsOf(tracker).limitShares()[where] ?? 0
+  const share = internalsOf(tracker).limitShares[where] ?? 0
   if (code === 'ROLLCALL_LIMIT_NEAR') return share >= WARNING_SHARE
   if (code === 'ROLLCALL_LIMIT_EXCEEDED') return share >= FULL_SHARE
   const dial = tracker.diagnostics().dials.find((each) => each.where === where)
