@@ -222,7 +222,8 @@ export class Truth {
         fault.to < at &&
         neighbours.some(({ host }) => crosses(fault, host, dead.host)),
     )
-    const isDead = (name: string) => this.lives.get(name)!.diedAt < at
+    // A new neighbour has no name until its first sync.
+    const isDead = (name: string) => (this.lives.get(name)?.diedAt ?? Infinity) < at
     const backAt = neighbours.flatMap(({ neighbours: lists }) => {
       const alone = lists.findLastIndex((list) => list.at <= dead.diedAt)
       if (!lists[alone]!.names.every(isDead)) return []
