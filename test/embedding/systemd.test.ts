@@ -46,7 +46,9 @@ test('the unit of examples/deploy starts, restarts without a failed call, and fi
   // Nobody answers the first host. The starts of the second host fail more than five times in a row.
   await second.run(`mkdir /etc/systemd/system/billing.service.d
     printf '[Service]\\nExecStartPre=/usr/bin/test -e /etc/is-online\\nRestartSec=100ms' >/etc/systemd/system/billing.service.d/late.conf`)
-  await Promise.all([first.run(install), expect(second.run(install)).rejects.toThrow('billing.service')])
+  // A host name in `join` does not show at once that it means the host itself.
+  const byName = install.replace('systemctl enable', 'sed -i s/10.0.0.1:/first:/ /etc/billing/env; $&')
+  await Promise.all([first.run(byName), expect(second.run(install)).rejects.toThrow('billing.service')])
   expect(await property(first, 'ActiveState')).toBe('active')
   expect(Number(await property(second, 'NRestarts'))).toBeGreaterThan(5)
   await second.run('touch /etc/is-online')

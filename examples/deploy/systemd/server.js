@@ -16,9 +16,10 @@ void registry.shutdown({ signals: ['SIGTERM', 'SIGINT'], graceMs: 20_000 })
 
 /** The first host of a cluster meets nobody. It goes on if no seed answers after 10 s. */
 async function whenAlone() {
-  const isSilent = ({ own, lastFailure }) => own || lastFailure?.startsWith('unreachable')
+  const hasAnswered = ({ own, lastFailure }) =>
+    !own && (lastFailure === null || /^(?:refused|other-secret):/.test(lastFailure))
   do await setTimeout(10_000, undefined, { ref: false })
-  while (!registry.diagnostics().seeds.every(isSilent))
+  while (registry.diagnostics().seeds.some(hasAnswered))
   return true
 }
 
