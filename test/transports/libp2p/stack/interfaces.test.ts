@@ -68,7 +68,6 @@ test.each([
 
 test('a problem of the start is reported also if the clock of a test stands still', async () => {
   const registry = await createRegistry({ allow: ['billing-1'], clock: new VirtualClock() })
-  const [{ where }] = await once(registry.tracker, 'problem')
-  expect(where).toBe('billing-1')
+  expect(await once(registry.tracker, 'problem')).toMatchObject([{ where: 'billing-1' }])
   await registry.close()
 })
