@@ -46,8 +46,8 @@ export interface TrackerInternals {
 export const INTERNALS: unique symbol = keyOfVersion('internals of a tracker') as never
 
 /**
- * The only way to the internals. `.dependency-cruiser.cjs` says who may import it. A tracker of another version stands for its own,
- * with the members of `SHARED_WITH_OTHER_VERSIONS`.
+ * The only way to the internals. `.dependency-cruiser.cjs` says who may import it. For a tracker of another version, it
+ * returns the tracker itself. Then only the members of `SHARED_WITH_OTHER_VERSIONS` are safe to use.
  */
 export const internalsOf = (tracker: {
   readonly [INTERNALS]: TrackerInternals | undefined

@@ -11,7 +11,7 @@ export type Reply = 'accepts' | 'refuses' | 'silent' | 'unclear'
 
 export interface SeedMajorityPorts {
   readonly clock: Clock
-  /** The places to ask first. Each that accepts may become a neighbour, so there are few. */
+  /** How many places to ask first. Each that accepts may become a neighbour, so there are few. */
   readonly firstBatch: number
   /** Where the seeds lead. Undefined while that is not known. */
   places(): readonly Place[] | undefined
@@ -33,7 +33,8 @@ const MAX_BATCH = 64
 
 /** Resolves when no node at the seeds refuses this one, or when more accept it than refuse it. Rejects if it is stopped. */
 export async function untilSeedMajority(ports: SeedMajorityPorts, stopped: AbortSignal): Promise<void> {
-  // A node that refuses may miss one question, for example because it is busy. So after a doubt, one count is not enough.
+  // A node that refuses may miss one question, for example because it is busy. So after a refusal or an unclear reply, two counts
+  // in a row must succeed.
   let [wins, losses, winsNeeded] = [0, 0, 1]
   for (;;) {
     const places = ports.places()
@@ -46,7 +47,7 @@ export async function untilSeedMajority(ports: SeedMajorityPorts, stopped: Abort
     if (refuses === 0 || accepts > refuses) [wins, losses] = [wins + 1, 0]
     else [wins, losses] = [0, losses + 1]
     if (wins >= winsNeeded) return
-    // A process that stops during a dial looks like one with another secret.
+    // A process that stops during a dial looks like one with another secret. So the first lost count is not reported.
     if (losses > 1) ports.outvoted(accepts, refuses)
     await sleep(ports.clock, backoff(PAUSE_MS.first, PAUSE_MS.longest, Math.max(0, losses - 1)), stopped)
   }
