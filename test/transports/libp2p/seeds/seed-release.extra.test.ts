@@ -32,6 +32,7 @@ test('a crowded seed is released on real connections, and the cluster works on w
   seed.register({ name: 'Seeded', version: '1.0.0' })
   await expect.poll(() => others.every((each) => each.services('Seeded').length === 1), WITHIN).toBe(true)
   expect(neighboursOf(seed)).toBeLessThan(20)
-  expect(Math.min(...others.map(neighboursOf))).toBeGreaterThanOrEqual(4)
+  // The nodes that have kept the seed may still be dialling their other neighbours.
+  await expect.poll(() => Math.min(...others.map(neighboursOf)), WITHIN).toBeGreaterThanOrEqual(4)
   expect(downs).toEqual([])
 })
