@@ -76,6 +76,8 @@ export class MemoryNetwork {
   readonly #listeners = new Map<string, Listener>()
   /** A real node begins one handshake in each turn of its event loop, so its neighbours do not wait for all of them. */
   readonly #gates = new WeakMap<Listener, TurnLimiter>()
+  /** What resets each dial that a host has accepted for its process, and that the process has not answered yet. */
+  readonly #backlogs = new WeakMap<Listener, Set<() => void>>()
   #lastName = 0
 
   constructor(options: MemoryNetworkOptions = {}) {
@@ -111,11 +113,15 @@ export class MemoryNetwork {
       throw new RollcallError('ROLLCALL_START_FAILED', `${listener.address} is in use`)
     }
     this.#listeners.set(listener.address, listener)
+    this.#backlogs.set(listener, new Set())
     if (this.settings.realistic) this.#gates.set(listener, new TurnLimiter(listener.clock, 1))
   }
 
   unlisten(listener: Listener): void {
     if (this.#listeners.get(listener.address) === listener) this.#listeners.delete(listener.address)
+    const waiting = this.#backlogs.get(listener) ?? []
+    this.#backlogs.delete(listener)
+    for (const reset of waiting) reset()
   }
 
   /** Dials once. Calls `done` once, never synchronously, unless the returned timer is cancelled. */
@@ -192,7 +198,10 @@ export class MemoryNetwork {
       return
     }
     callbacks.reached()
+    const reset = (): void => callbacks.broken()
+    this.#backlogs.get(target)?.add(reset)
     const answer = (): void => {
+      if (this.#backlogs.get(target)?.delete(reset) !== true) return
       // The host of a stopped dialler aborts the connection before it is established.
       if (dial.from.state === 'stopped' || (this.settings.realistic && callbacks.isGivenUp())) return
       if (target.state !== 'running') callbacks.answer('refused')
