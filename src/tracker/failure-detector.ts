@@ -212,12 +212,7 @@ export class FailureDetector {
       this.#takeAnswer(node, hint.incarnation, [challenge], via)
     }
     // A challenge alone accuses nobody. Its sender has heard the node.
-    else if (kind !== 'late' || challenge === undefined) {
-      this.#hints.remember(author, hint)
-      if (this.#setDeadlines(hint))
-        this.members.tell(node, { is: 'hinted', kind: hint.lost === true ? 'lost' : kind })
-      if (kind === 'silent' && !hint.rollCall) this.#witnesses.reported(node)
-    }
+    else if (kind !== 'late' || challenge === undefined) this.#takeHint(author, hint)
   }
 
   /** The peer has offered these heads in a sync, and no others. */
@@ -276,6 +271,17 @@ export class FailureDetector {
       this.prober.tell(peer)
   }
 
+  #takeHint(author: NodeId, hint: Hint): void {
+    const kind = kindOf(hint)
+    // See `handOver`. One late ping is reason enough for a deadline, but not for a suspicion.
+    const isHandOver = kind === 'silent' && this.#membership.hasLeft(author, 0)
+    this.#hints.remember(isHandOver ? undefined : author, hint)
+    const isUp = this.#setDeadlines(hint)
+    if (isHandOver) return
+    if (isUp) this.members.tell(hint.node, { is: 'hinted', kind: hint.lost === true ? 'lost' : kind })
+    if (kind === 'silent' && !hint.rollCall) this.#witnesses.reported(hint.node)
+  }
+
   /** A hint was sent or received. Returns true if it is about an incarnation that is up here. */
   #setDeadlines(hint: Hint): boolean {
     const { node, silentMs } = hint
@@ -295,8 +301,8 @@ export class FailureDetector {
     const isFar = this.#isLarge && !this.#options.transport.neighbours().includes(author)
     if (isFar && !isAccused && challenge === undefined) this.#ports.broadcaster.missed()
     if (isAccused || challenge === undefined) this.#ports.broadcaster.beatNow(isAccused)
-    // A node whose dial is refused just after this answer takes this one down until the next beat.
-    if (this.#isLarge && hint.lost === true) this.#ports.broadcaster.beatOnce(this.#options.probeTimeoutMs)
+    // The answer may overtake the report, or come just before a firewall refuses a dial. Such a node needs a later beat.
+    if (this.#isLarge && isAccused) this.#ports.broadcaster.beatOnce(this.#options.probeTimeoutMs)
   }
 
   #takeAnswer(

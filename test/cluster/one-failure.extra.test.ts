@@ -151,6 +151,47 @@ test('a lost host goes down in time although all its neighbours leave a moment l
   })
 })
 
+test('a short pause causes no suspicion although a neighbour leaves meanwhile', async () => {
+  await onSeeds(effort(3, 1), REALISTIC, async (net) => {
+    const nodes = await settled(net, NODES)
+    const paused = nodes.at(-1)!
+    const leaving = neighboursOf(paused, nodes.slice(1))[0]!
+    paused.stall(2_900)
+    await net.settle(leaving.close())
+    await net.run(2 * DOWN_MS)
+    expect(named('node_suspected', nodes)).toEqual([])
+    expect(named('node_down', nodes)).toEqual([leaving.name])
+  })
+})
+
+test('a firewall that resets a connection hides the two nodes from each other only for a moment', async () => {
+  await onSeeds(1, REALISTIC, async (net) => {
+    const nodes = await settled(net, NODES)
+    for (const node of nodes.slice(-6)) {
+      const neighbour = neighboursOf(node, nodes.slice(1)).at(-1)!
+      net.reject(node, neighbour)
+      net.reject(neighbour, node)
+      node.transport.sever(neighbour.id)
+      await net.run(400)
+      expect([shows(node, neighbour), shows(neighbour, node)]).toEqual([true, true])
+      await net.run(DOWN_MS)
+    }
+  })
+})
+
+test('a node whose neighbours are all on the other side of a split finds its own side in time', async () => {
+  await onSeeds(effort(3, 1), REALISTIC, async (net) => {
+    const nodes = await settled(net, NODES)
+    const stranded = nodes.at(-1)!
+    const far = [...new Set([nodes[0]!, ...neighboursOf(stranded, nodes)])]
+    const near = nodes.filter((node) => !far.includes(node))
+    net.partition(far, near)
+    await net.until('it has found one', DOWN_MS / 2, () => neighboursOf(stranded, near).length > 0, 500)
+    await net.run(DOWN_MS)
+    expect(named('node_down', near)).toEqual(far.map(({ name }) => name).sort())
+  })
+})
+
 describe('all nodes answer', () => {
   test.each([
     [

@@ -6,8 +6,8 @@ import { drawHealthyStory, drawLargeStory, drawStory } from './story.ts'
 
 const SEEDS = Array.from({ length: effort(60, 4) }, (_, index) => 47 + index)
 
-/** A restart behind a firewall that rejects, a death with writes on a slow link, handshakes that outlast an overload, and a late report before a purge. */
-const RARE_SEEDS = [33, 268, 294, 164].slice(0, effort(4, 0))
+/** A restart behind a firewall that rejects, a death with writes on a slow link, handshakes that outlast an overload, a late report before a purge, and the kill of a hung node that is being dialled. */
+const RARE_SEEDS = [33, 268, 294, 164, 114].slice(0, effort(5, 0))
 
 test.each([...SEEDS, ...RARE_SEEDS])(
   'the promises of liveness hold in the world of seed %i',
@@ -16,12 +16,12 @@ test.each([...SEEDS, ...RARE_SEEDS])(
   },
 )
 
-test.each(SEEDS.slice(0, effort(30, 3)))(
-  'changes show in time in the healthy world of seed %i',
-  async (seed) => {
-    expect(await failureOf(drawHealthyStory(seed))).toBeUndefined()
-  },
-)
+/** In 168, the answer to a hint overtakes the hint. */
+const HEALTHY_SEEDS = [...SEEDS.slice(0, 30), 168].slice(0, effort(31, 3))
+
+test.each(HEALTHY_SEEDS)('changes show in time in the healthy world of seed %i', async (seed) => {
+  expect(await failureOf(drawHealthyStory(seed))).toBeUndefined()
+})
 
 /** Single failures and lost neighbourhoods. In 113, a hint about a silence arrives late. `test/released` has those with the last release. */
 const LARGE_SEEDS = [24, 13, 16, 18, 26, 28, 30, 31, 33, 34, 42, 44, 45, 113].slice(0, effort(14, 2))

@@ -19,8 +19,9 @@ const DELAY = { perNodeMs: 2, maxMs: 100 }
 /** So many neighbours tell of a death at once. */
 const FIRST_SPEAKERS = 2
 /**
- * The others wait for so many probe time-outs, and speak only if no hint has come. Then the first ones have died too, or the node lives,
- * and a new firewall refuses only this one's dials.
+ * The others speak a moment later, and only if no hint has come. Then the first ones have died too, or the node lives, and a new firewall
+ * refuses only this one's dials. If other nodes have just died, the hints queue up, so they wait for so many probe time-outs. The
+ * neighbours that a hub has not listed always wait.
  */
 const LATER_SPEAKERS = { listed: { least: 1, most: 1.5 }, unlisted: { least: 2, most: 8 } }
 /** A hint is not repeated within this time, ms. */
@@ -58,6 +59,8 @@ export class Hints {
   readonly #last = new BoundedMap<string, LastHints>(() => this.#membership.size + SPARE_HINTS)
   /** When the last `FREQUENT_ASKS` hints about late nodes were sent or received. Oldest first. */
   readonly #askedAt = new Array<number>(FREQUENT_ASKS).fill(-Infinity)
+  /** When the last hint about any death was sent or received. */
+  #deathAt = -Infinity
   #asks = { count: 0, until: -Infinity }
 
   constructor(options: ResolvedTrackerOptions, membership: Membership, ports: HintPorts) {
@@ -111,17 +114,26 @@ export class Hints {
   #dead(node: NodeId): void {
     const { rollCall, drawChallenge, isLeftToOthers, rankAt, load } = this.#ports
     const { random, probeTimeoutMs } = this.#options
-    const since = this.#isLarge ? this.#heardAt(node) : this.#now
-    const { least, most } = LATER_SPEAKERS[isLeftToOthers(node) ? 'unlisted' : 'listed']
-    const delayMs =
-      rankAt(node) < FIRST_SPEAKERS && !isLeftToOthers(node)
-        ? this.#drawDelayMs()
-        : (least + (most - least) * random.next()) * probeTimeoutMs * load.stretch
+    const [diedAt, since] = [this.#now, this.#isLarge ? this.#heardAt(node) : this.#now]
     const write = ({ lossAt }: LastHints, { life }: Member): Content | undefined =>
       lossAt > since || life.is !== 'dead'
         ? undefined
         : { rollCall: rollCall.isRoutine, lost: true, challenge: drawChallenge() }
-    this.#sendSoon(node, 'lost', write, delayMs, 'lost ')
+    const sendLate = ({ least, most }: typeof LATER_SPEAKERS.listed): void => {
+      const delayMs = (least + (most - least) * random.next()) * probeTimeoutMs * load.stretch
+      this.#sendSoon(node, 'lost', write, delayMs, 'lost ')
+    }
+    const writeUnlessBusy: typeof write = (last, member) => {
+      if (this.#deathAt < diedAt - probeTimeoutMs) return write(last, member)
+      sendLate(LATER_SPEAKERS.listed)
+      return undefined
+    }
+    if (isLeftToOthers(node)) sendLate(LATER_SPEAKERS.unlisted)
+    else if (rankAt(node) < FIRST_SPEAKERS) this.#sendSoon(node, 'lost', write, this.#drawDelayMs(), 'lost ')
+    else {
+      const delayMs = (this.#maxDelayMs + this.#drawDelayMs()) * load.stretch
+      this.#sendSoon(node, 'lost', writeUnlessBusy, delayMs, 'lost ')
+    }
   }
 
   /** Whether a hint of a node about itself answers a hint about its death that is not older than the loss of the node. */
@@ -201,8 +213,13 @@ export class Hints {
     return ++this.#asks.count
   }
 
-  /** A hint was sent or received. */
-  remember(author: NodeId, hint: Hint): void {
+  /**
+   * A hint was sent or received.
+   *
+   * @param author - undefined if it has left
+   */
+  remember(author: NodeId | undefined, hint: Hint): void {
+    if (kindOf(hint) === 'lost') this.#deathAt = this.#now
     if (kindOf(hint) === 'late') {
       this.#askedAt.shift()
       this.#askedAt.push(this.#now)
@@ -235,10 +252,13 @@ export class Hints {
     this.#ports.queue.add({ kind, subject: prefix + keyOf(node, incarnation), delayMs, send })
   }
 
+  get #maxDelayMs(): number {
+    const maxMs = Math.min(DELAY.maxMs, (OF_DOWN_PERIOD.step * this.#options.downPeriodMs) / 2)
+    return Math.min(maxMs, DELAY.perNodeMs * this.#membership.upCount)
+  }
+
   #drawDelayMs(): number {
-    const { downPeriodMs, random } = this.#options
-    const maxMs = Math.min(DELAY.maxMs, (OF_DOWN_PERIOD.step * downPeriodMs) / 2)
-    return Math.min(maxMs, DELAY.perNodeMs * this.#membership.upCount) * random.next()
+    return this.#maxDelayMs * this.#options.random.next()
   }
 
   /** A hint since this time shows that the node does not answer. It need not answer one that closely follows its beat. */

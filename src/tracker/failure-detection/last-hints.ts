@@ -38,11 +38,14 @@ export function kindOf({ rollCall, silentMs, lost = false }: Hint): HintKind {
   return lost || rollCall ? 'lost' : 'late'
 }
 
-/** @param heardAt - when the node of the hint was last heard here */
+/**
+ * @param author - undefined if it has left, and so is no witness any more
+ * @param heardAt - when the node of the hint was last heard here
+ */
 export function addHint(
   last: LastHints,
   hint: Hint,
-  author: NodeId,
+  author: NodeId | undefined,
   heardAt: number,
   now: number,
 ): LastHints {
@@ -51,7 +54,7 @@ export function addHint(
   const known = isFirst ? Infinity : last.silentSince
   const told = silentMs === undefined ? known : now - silentMs
   const reporters = isFirst ? [] : last.reporters
-  const isReporter = kindOf(hint) !== 'late' && reporters.length < MAX_REPORTERS
+  const isReporter = author !== undefined && kindOf(hint) !== 'late' && reporters.length < MAX_REPORTERS
   return {
     reporters: isReporter && !reporters.includes(author) ? [...reporters, author] : reporters,
     at: now,

@@ -63,6 +63,12 @@ export class Witnesses {
     return this.#options.clock.now()
   }
 
+  /** The network is probably split. One roll call then costs less than the reports of all witnesses, and a short split needs neither. */
+  get #areManyReported(): boolean {
+    const isMissing = (member: Member): boolean => member.status === 'up' && this.#ports.isReported(member)
+    return [...this.#membership.all()].filter(isMissing).length > FEW_NODES
+  }
+
   /** The link to the peer has been silent for 2/5 of the down period. */
   alarm(peer: NodeId): void {
     const { alarms, lists, hints, rollCall, expect, isStranded } = this.#ports
@@ -74,7 +80,7 @@ export class Witnesses {
       rollCall.callSoon(stepMs, heardAt, heardAt + OF_DOWN_PERIOD.answer * periodMs)
     // The hints of this node may be left out, or wait for their budget.
     expect(peer, now - heardAt)
-    if (member === undefined || rollCall.isRoutine || isStranded()) {
+    if (member === undefined || rollCall.isRoutine || isStranded() || this.#areManyReported) {
       rollCall.expect()
       if (member?.status === 'up' && rollCall.isRoutine) hints.suspected(peer, now - stepMs)
       else callRoll()
@@ -104,7 +110,10 @@ export class Witnesses {
     // It has just been heard here, so the report is older, or is about one link.
     if (silentMs < Math.min(this.#options.probeTimeoutMs, OF_DOWN_PERIOD.step * alarms.periodOf(peer))) return
     const isNeeded = (): boolean =>
-      hints.reportersOf(peer).length > 0 && !this.#hasReported(peer) && !rollCall.isRoutine
+      hints.reportersOf(peer).length > 0 &&
+      !this.#hasReported(peer) &&
+      !rollCall.isRoutine &&
+      !this.#areManyReported
     hints.report(peer, this.#now - silentMs, isNeeded, ANSWER_FIRST * alarms.periodOf(peer))
   }
 
