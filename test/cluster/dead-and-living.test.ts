@@ -52,3 +52,14 @@ test.each([8, 20])('a write of a spoke reaches all of %i nodes at once', async (
     expect(nodes.filter(({ registry }) => registry.lookup('Mail').ok)).toHaveLength(size)
   })
 })
+
+test('a dial that waits for a hung process ends at its kill, so its successor is found at once', async () => {
+  await onSeeds(3, { dialTimeoutMs: 20_000 }, async (net) => {
+    const seed = await SimNode.start({ net, name: 'seed', join: [], options: {} })
+    seed.stall(60_000)
+    const newcomer = await SimNode.start({ net, name: 'new', join: [seed.address], options: {} })
+    await net.run(1_000)
+    await seed.restart()
+    await net.until('they have met', 2_000, () => haveMet([seed, newcomer]))
+  })
+})

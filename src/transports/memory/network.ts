@@ -23,7 +23,7 @@ const signature = Buffer.alloc(64)
  * - `met`: the peer is there, but another connection with it exists or is being opened.
  * - `refused`: nothing listens at the address.
  * - `replaced`: another node listens there.
- * - `unknown`: no answer in time.
+ * - `unknown`: no answer in time, or the process was killed before it answered.
  */
 export type DialOutcome = 'connected' | 'met' | FailedDial
 
@@ -198,7 +198,7 @@ export class MemoryNetwork {
       return
     }
     callbacks.reached()
-    const reset = (): void => callbacks.broken()
+    const reset = (): void => callbacks.answer('unknown')
     this.#backlogs.get(target)?.add(reset)
     const answer = (): void => {
       if (this.#backlogs.get(target)?.delete(reset) !== true) return
