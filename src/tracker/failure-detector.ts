@@ -301,8 +301,8 @@ export class FailureDetector {
     const isFar = this.#isLarge && !this.#options.transport.neighbours().includes(author)
     if (isFar && !isAccused && challenge === undefined) this.#ports.broadcaster.missed()
     if (isAccused || challenge === undefined) this.#ports.broadcaster.beatNow(isAccused)
-    // The answer may overtake the report, or come just before a firewall refuses a dial. Such a node needs a later beat.
-    if (this.#isLarge && isAccused) this.#ports.broadcaster.beatOnce(this.#options.probeTimeoutMs)
+    // A node whose dial is refused just after this answer takes this one down until the next beat.
+    if (this.#isLarge && hint.lost === true) this.#ports.broadcaster.beatOnce(this.#options.probeTimeoutMs)
   }
 
   #takeAnswer(

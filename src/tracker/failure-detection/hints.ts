@@ -98,9 +98,10 @@ export class Hints {
     return this.#heardAt(node) < firstAt ? reporters : []
   }
 
-  /** Whether one of them has called it silent. */
-  wasCalledSilent(node: NodeId): boolean {
-    return this.reportersOf(node).length > 0 && this.#lastAbout(node).silentSince < Infinity
+  /** The latest start of its silence that they have told. Undefined if none has called it silent. */
+  silentSince(node: NodeId): number | undefined {
+    const { silentSince } = this.#lastAbout(node)
+    return this.reportersOf(node).length > 0 && silentSince < Infinity ? silentSince : undefined
   }
 
   send(node: NodeId, order: HintOrder): void {

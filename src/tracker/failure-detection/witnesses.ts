@@ -25,7 +25,7 @@ export interface WitnessPorts {
   readonly load: MeasuredLoad
   readonly alarms: Pick<Alarms, 'periodOf' | 'silenceOf'>
   readonly lists: NeighbourLists
-  readonly hints: Pick<Hints, 'suspected' | 'report' | 'reportersOf' | 'wasCalledSilent' | 'lastAt'>
+  readonly hints: Pick<Hints, 'suspected' | 'report' | 'reportersOf' | 'silentSince' | 'lastAt'>
   readonly rollCall: Pick<RollCall, 'isRoutine' | 'callSoon' | 'expect'>
   readonly broadcaster: Pick<Broadcaster, 'beatOnce'>
   /** Sets the deadline of a node that has been silent for so long. */
@@ -80,16 +80,14 @@ export class Witnesses {
       rollCall.callSoon(stepMs, heardAt, heardAt + OF_DOWN_PERIOD.answer * periodMs)
     // The hints of this node may be left out, or wait for their budget.
     expect(peer, now - heardAt)
-    if (member === undefined || rollCall.isRoutine || isStranded() || this.#areManyReported) {
+    if (member === undefined || rollCall.isRoutine || isStranded()) {
       rollCall.expect()
       if (member?.status === 'up' && rollCall.isRoutine) hints.suspected(peer, now - stepMs)
       else callRoll()
       return
     }
-    // The hint about a death does not tell the other witnesses to report, and a node may have missed it.
     const isLeftToOthers = lists.isLeftToOthers(peer)
-    if (!isLeftToOthers)
-      hints.report(peer, heardAt, () => !this.#hasReported(peer) || !hints.wasCalledSilent(peer), 0)
+    if (!isLeftToOthers) hints.report(peer, heardAt, () => this.#mustReport(peer, heardAt), 0)
     const list = lists.of(peer)
     const check = (): void => {
       const isHeard = (this.#membership.get(peer)?.lastBeat.heardAt ?? Infinity) > now
@@ -157,6 +155,14 @@ export class Witnesses {
 
   close(): void {
     this.#delays.close()
+  }
+
+  #mustReport(peer: NodeId, heardAt: number): boolean {
+    const since = this.#ports.hints.silentSince(peer)
+    // The hint about a death does not tell the other witnesses to report, and a node may have missed it.
+    if (since === undefined) return true
+    const isCorrection = heardAt > since + this.#options.probePeriodMs
+    return !this.#hasReported(peer) && (isCorrection || !this.#areManyReported)
   }
 
   #hasReported(peer: NodeId): boolean {

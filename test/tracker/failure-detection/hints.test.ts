@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { NO_LOAD } from '../../../src/base/time/load.ts'
 import type { Member } from '../../../src/core/life/member.ts'
 import type { Membership } from '../../../src/core/membership.ts'
@@ -8,6 +8,7 @@ import { RepairQueue } from '../../../src/tracker/gossip/repair-queue.ts'
 import { resolveTrackerOptions } from '../../../src/tracker/options.ts'
 import { effort } from '../../support/effort.ts'
 import { StubTransport } from '../stub-transport.ts'
+import { largeCluster } from './parts.ts'
 
 const NODES = Array.from({ length: effort(5_000, 1_000) }, (_, n) => `n${n}`)
 
@@ -57,4 +58,52 @@ test('hints about invented nodes are forgotten', () => {
   for (let n = 0; n < 2 * NODES.length; n++)
     hints.remember('b', { node: `x${n}`, incarnation: 1, rollCall: true })
   expect(hints.lastAt('x0')).toBe(-Infinity)
+})
+
+describe('the hint about a death', () => {
+  /** `n0` is found dead at 10 s. Returns how much later this node tells of it. */
+  async function delayOf({ rank = 2, isUnlisted = false, stretch = 1, hint = {}, hintAt = Infinity }) {
+    const { options, membership, clock, set } = largeCluster(100)
+    const sentAt: number[] = []
+    const hints = new Hints(options, membership, {
+      load: { ...NO_LOAD, stretch },
+      queue: new RepairQueue(options),
+      rollCall: { request: () => undefined, areAnswersDue: false, isRoutine: false },
+      drawChallenge: () => 1,
+      publish: () => void sentAt.push(clock.now() - 10_000),
+      sent: () => undefined,
+      rankAt: () => rank,
+      isLeftToOthers: () => isUnlisted,
+      silenceOf: () => 1,
+    })
+    const received = { node: 'n1', incarnation: 1, rollCall: false, lost: true, ...hint }
+    if (hintAt < Infinity) clock.setTimer(() => hints.remember('n2', received), 10_000 + hintAt)
+    await clock.advance(10_000)
+    set('n0', { status: 'down', life: { is: 'dead', reason: 'refused', since: 10_000 } })
+    hints.send('n0', { kind: 'lost' })
+    await clock.advance(30_000)
+    return sentAt
+  }
+
+  test.each([
+    ['one of the first two neighbours', { rank: 1 }, 0, 100],
+    ['one of them, although another node has died', { rank: 1, hintAt: -1 }, 0, 100],
+    ['a later neighbour', {}, 100, 200],
+    ['a later one under load', { stretch: 3 }, 300, 600],
+    ['a later one, if another node has just died', { hintAt: -1_000 }, 1_100, 1_700],
+    ['a later one, if another node dies meanwhile', { hintAt: 50 }, 1_100, 1_700],
+    ['a later one under load, if another node dies', { hintAt: 50, stretch: 3 }, 3_300, 5_100],
+    ['a later one, if another node died some time ago', { hintAt: -1_001 }, 100, 200],
+    ['a later one, if another node is only late', { hintAt: 50, hint: { lost: false } }, 100, 200],
+    ['a neighbour that a hub has not listed', { rank: 0, isUnlisted: true }, 2_000, 8_000],
+  ])('is sent in its turn by %s', async (_, situation, fromMs, toMs) => {
+    const [delayMs, ...further] = await delayOf(situation)
+    expect(delayMs).toBeGreaterThanOrEqual(fromMs)
+    expect(delayMs).toBeLessThanOrEqual(toMs)
+    expect(further).toEqual([])
+  })
+
+  test('is left out if another neighbour was quicker', async () => {
+    expect(await delayOf({ hintAt: 50, hint: { node: 'n0' } })).toEqual([])
+  })
 })

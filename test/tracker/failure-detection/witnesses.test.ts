@@ -17,7 +17,7 @@ async function setUp(list = { tags: ['a', 'n1', 'n2'].map(tagOf), more: false })
     isRoutine: false,
     isStranded: false,
     isReported: false,
-    wasCalledSilent: false,
+    silentSince: undefined as number | undefined,
     linkHeardAt: 0,
     hintAt: -Infinity,
   }
@@ -35,7 +35,7 @@ async function setUp(list = { tags: ['a', 'n1', 'n2'].map(tagOf), more: false })
       report: (peer, heardAt, isNeeded, delayMs = 50) =>
         void clock.setTimer(() => isNeeded() && calls.push(`report ${peer} heard ${heardAt}`), delayMs),
       reportersOf: (node) => reporters[node] ?? [],
-      wasCalledSilent: () => state.wasCalledSilent,
+      silentSince: () => state.silentSince,
       lastAt: () => state.hintAt,
     },
     rollCall: {
@@ -84,19 +84,32 @@ describe('the alarm', () => {
   })
 
   test.each([
-    [true, []],
-    [false, ['report n0 heard 0']],
-  ])(
-    'repeats its own report of a death unless a silence was reported: %s',
-    async (wasCalledSilent, reports) => {
-      const { witnesses, reporters, state, clock, calls } = await setUp()
-      reporters['n0'] = ['a']
-      state.wasCalledSilent = wasCalledSilent
-      witnesses.alarm('n0')
-      await clock.advance(0)
-      expect(calls.slice(1)).toEqual(reports)
-    },
-  )
+    [0, []],
+    [undefined, ['report n0 heard 0']],
+  ])('repeats its own report of a death unless a silence was reported: %s', async (silentSince, reports) => {
+    const { witnesses, reporters, state, clock, calls } = await setUp()
+    reporters['n0'] = ['a']
+    state.silentSince = silentSince
+    witnesses.alarm('n0')
+    await clock.advance(0)
+    expect(calls.slice(1)).toEqual(reports)
+  })
+
+  test.each([
+    ['8 nodes are reported', 8, 0, 1],
+    ['9 nodes are reported', 9, 0, 0],
+    ['9 nodes are reported, and the report tells almost the same silence', 9, -1_000, 0],
+    ['9 nodes are reported, and the report tells a longer silence', 9, -1_001, 1],
+    ['9 nodes are reported, but not this one', 9, undefined, 1],
+  ])('if %s, the number of its own reports is right', async (_, count, silentSince, reports) => {
+    const { witnesses, reporters, state, clock, calls, set } = await setUp()
+    reporters['n0'] = ['n1']
+    Object.assign(state, { silentSince, isReported: true })
+    for (let n = count; n < 40; n++) set(`n${n}`, DOWN)
+    witnesses.alarm('n0')
+    await clock.advance(0)
+    expect(calls.filter((call) => call.startsWith('report'))).toHaveLength(reports)
+  })
 
   test.each<[string, (world: World) => unknown, string]>([
     ['many nodes are missing', ({ state }) => (state.isRoutine = true), 'suspect n0 unless since 8250'],
@@ -144,6 +157,7 @@ test.each<[string, (world: World) => unknown, boolean]>([
   ['not if it has just heard the node', ({ state }) => (state.linkHeardAt = ALARM_MS - 999), false],
   ['not under load', ({ load }) => (load.hasLongDelays = true), false],
   ['not if the roll is called anyway', ({ state }) => (state.isRoutine = true), false],
+  ['not while many nodes are reported', ({ state }) => (state.isReported = true), false],
   ['not without a list', ({ lists }) => lists.forget('n0'), false],
   [
     'not for a hub that has not listed it',
