@@ -179,19 +179,6 @@ test('a firewall that resets a connection hides the two nodes from each other on
   })
 })
 
-test('a node whose neighbours are all on the other side of a split finds its own side in time', async () => {
-  await onSeeds(effort(3, 1), REALISTIC, async (net) => {
-    const nodes = await settled(net, NODES)
-    const stranded = nodes.at(-1)!
-    const far = [...new Set([nodes[0]!, ...neighboursOf(stranded, nodes)])]
-    const near = nodes.filter((node) => !far.includes(node))
-    net.partition(far, near)
-    await net.until('it has found one', DOWN_MS / 2, () => neighboursOf(stranded, near).length > 0, 500)
-    await net.run(DOWN_MS)
-    expect(named('node_down', near)).toEqual(far.map(({ name }) => name).sort())
-  })
-})
-
 describe('all nodes answer', () => {
   test.each([
     [

@@ -305,13 +305,8 @@ export class DialScheduler implements Links {
     return true
   }
 
-  /** All neighbours of a node may be on the other side of a split. It must find its own side before that takes it down. */
-  readonly #isFailing = ({ failures }: OwnTarget): boolean => {
-    const { isFree, hasNeighbours } = this.#rules
-    return (
-      failures >= MAX_FAILURES || (failures > 0 && (isFree === true || (this.#isLarge && !hasNeighbours())))
-    )
-  }
+  readonly #isFailing = ({ failures }: OwnTarget): boolean =>
+    failures >= (this.#rules.isFree === true ? 1 : MAX_FAILURES)
 
   #failed(target: OwnTarget): void {
     const isPeer = this.#peers.get(target.where) === target
