@@ -17,7 +17,7 @@ void registry.shutdown({ signals: ['SIGTERM', 'SIGINT'], graceMs: 20_000 })
 /** The first host of a cluster meets nobody. It goes on if no seed answers after 10 s. */
 async function whenAlone() {
   const hasAnswered = ({ own, lastFailure }) =>
-    !own && (lastFailure === null || /^(?:refused|other-secret):/.test(lastFailure))
+    !own && (lastFailure === null || /^(?:refused|other-secret|another process)/.test(lastFailure))
   do await setTimeout(10_000, undefined, { ref: false })
   while (registry.diagnostics().seeds.some(hasAnswered))
   return true
