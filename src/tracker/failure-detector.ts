@@ -273,13 +273,15 @@ export class FailureDetector {
 
   #takeHint(author: NodeId, hint: Hint): void {
     const kind = kindOf(hint)
-    // See `handOver`. One late ping is reason enough for a deadline, but not for a suspicion.
     const isHandOver = kind === 'silent' && this.#membership.hasLeft(author, 0)
     this.#hints.remember(isHandOver ? undefined : author, hint)
     const isUp = this.#setDeadlines(hint)
-    if (isHandOver) return
-    if (isUp) this.members.tell(hint.node, { is: 'hinted', kind: hint.lost === true ? 'lost' : kind })
-    if (kind === 'silent' && !hint.rollCall) this.#witnesses.reported(hint.node)
+    const check = (): void => {
+      if (isUp) this.members.tell(hint.node, { is: 'hinted', kind: hint.lost === true ? 'lost' : kind })
+      if (kind === 'silent' && !hint.rollCall) this.#witnesses.reported(hint.node)
+    }
+    if (isHandOver) this.#witnesses.handedOver(hint.node, check)
+    else check()
   }
 
   /** A hint was sent or received. Returns true if it is about an incarnation that is up here. */

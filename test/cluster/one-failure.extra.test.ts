@@ -139,15 +139,22 @@ describe('a node that is hidden behind a failed one', () => {
   })
 })
 
-test('a lost host goes down in time although all its neighbours leave a moment later', async () => {
+test('a lost host is avoided, and goes down in time, although all its neighbours leave a moment later', async () => {
   await onSeeds(effort(2, 1), REALISTIC, async (net) => {
     const nodes = await settled(net, NODES)
     const lost = nodes.pop()!
     const leaving = neighboursOf(lost, nodes)
     net.isolate(lost)
     await net.settle(Promise.all(leaving.map((node) => node.close())))
-    const isDown = () => !nodes.some((node) => node.alive && shows(node, lost))
-    await net.until('it is down', DOWN_MS + PERIOD_MS, isDown, 500)
+    const staying = nodes.filter(({ alive }) => alive)
+    await net.run(DOWN_MS / 2)
+    expect(staying.filter((node) => !named('node_suspected', [node]).includes(lost.name))).toEqual([])
+    await net.until(
+      'it is down',
+      DOWN_MS / 2 + PERIOD_MS,
+      () => !staying.some((node) => shows(node, lost)),
+      500,
+    )
   })
 })
 
@@ -164,20 +171,23 @@ test('a short pause causes no suspicion although a neighbour leaves meanwhile', 
   })
 })
 
-test('a firewall that resets a connection hides the two nodes from each other only for a moment', async () => {
-  await onSeeds(1, REALISTIC, async (net) => {
-    const nodes = await settled(net, NODES)
-    for (const node of nodes.slice(-6)) {
-      const neighbour = neighboursOf(node, nodes.slice(1)).at(-1)!
-      net.reject(node, neighbour)
-      net.reject(neighbour, node)
-      node.transport.sever(neighbour.id)
-      await net.run(400)
-      expect([shows(node, neighbour), shows(neighbour, node)]).toEqual([true, true])
-      await net.run(DOWN_MS)
-    }
-  })
-})
+test.each([1, 3])(
+  'a firewall that resets %i connections of a node hides it only for a moment',
+  async (links) => {
+    await onSeeds(1, REALISTIC, async (net) => {
+      const nodes = await settled(net, NODES)
+      for (const node of nodes.slice(-6)) {
+        const cut = neighboursOf(node, nodes.slice(1)).slice(-links)
+        net.reject(node, cut)
+        net.reject(cut, node)
+        for (const { id } of cut) node.transport.sever(id)
+        await net.run(400)
+        expect(cut.filter((other) => shows(node, other) && shows(other, node))).toHaveLength(links)
+        await net.run(DOWN_MS)
+      }
+    })
+  },
+)
 
 describe('all nodes answer', () => {
   test.each([

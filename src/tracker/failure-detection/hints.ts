@@ -59,8 +59,8 @@ export class Hints {
   readonly #last = new BoundedMap<string, LastHints>(() => this.#membership.size + SPARE_HINTS)
   /** When the last `FREQUENT_ASKS` hints about late nodes were sent or received. Oldest first. */
   readonly #askedAt = new Array<number>(FREQUENT_ASKS).fill(-Infinity)
-  /** When the last hint about any death was sent or received. */
-  #deathAt = -Infinity
+  /** The last hint of another node about any death. */
+  #death: { readonly at: number; readonly author?: NodeId | undefined } = { at: -Infinity }
   #asks = { count: 0, until: -Infinity }
 
   constructor(options: ResolvedTrackerOptions, membership: Membership, ports: HintPorts) {
@@ -125,7 +125,9 @@ export class Hints {
       this.#sendSoon(node, 'lost', write, delayMs, 'lost ')
     }
     const writeUnlessBusy: typeof write = (last, member) => {
-      if (this.#deathAt < diedAt - probeTimeoutMs) return write(last, member)
+      // If the node itself tells of deaths, a firewall has cut several of its links.
+      const { at, author } = this.#death
+      if (at < diedAt - probeTimeoutMs || author === node) return write(last, member)
       sendLate(LATER_SPEAKERS.listed)
       return undefined
     }
@@ -220,7 +222,8 @@ export class Hints {
    * @param author - undefined if it has left
    */
   remember(author: NodeId | undefined, hint: Hint): void {
-    if (kindOf(hint) === 'lost') this.#deathAt = this.#now
+    if (kindOf(hint) === 'lost' && author !== this.#options.transport.id)
+      this.#death = { at: this.#now, author }
     if (kindOf(hint) === 'late') {
       this.#askedAt.shift()
       this.#askedAt.push(this.#now)

@@ -20,6 +20,8 @@ const ANSWER_FIRST = 1 / 20
 const MAX_PATIENCE = 4
 /** A node that waits for the reports about so many of its neighbours is probably on the small side of a split. */
 const MANY_WAITS = 4
+/** As many probe time-outs as a neighbour waits before it suspects a node. */
+const HAND_OVER_TIMEOUTS = 3
 
 export interface WitnessPorts {
   readonly load: MeasuredLoad
@@ -113,6 +115,15 @@ export class Witnesses {
       !rollCall.isRoutine &&
       !this.#areManyReported
     hints.report(peer, this.#now - silentMs, isNeeded, ANSWER_FIRST * alarms.periodOf(peer))
+  }
+
+  /** A node that left has reported the peer after one late ping. Other reports take several, so this one counts only after as long. */
+  handedOver(peer: NodeId, check: () => void): void {
+    const { load, isReported } = this.#ports
+    void this.#delays.wait(HAND_OVER_TIMEOUTS * this.#options.probeTimeoutMs * load.stretch).then(() => {
+      const member = this.#membership.get(peer)
+      if (member !== undefined && isReported(member)) check()
+    })
   }
 
   /**

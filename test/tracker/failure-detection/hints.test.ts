@@ -62,7 +62,14 @@ test('hints about invented nodes are forgotten', () => {
 
 describe('the hint about a death', () => {
   /** `n0` is found dead at 10 s. Returns how much later this node tells of it. */
-  async function delayOf({ rank = 2, isUnlisted = false, stretch = 1, hint = {}, hintAt = Infinity }) {
+  async function delayOf({
+    rank = 2,
+    isUnlisted = false,
+    stretch = 1,
+    hint = {},
+    hintAt = Infinity,
+    by = 'n2',
+  }) {
     const { options, membership, clock, set } = largeCluster(100)
     const sentAt: number[] = []
     const hints = new Hints(options, membership, {
@@ -77,7 +84,7 @@ describe('the hint about a death', () => {
       silenceOf: () => 1,
     })
     const received = { node: 'n1', incarnation: 1, rollCall: false, lost: true, ...hint }
-    if (hintAt < Infinity) clock.setTimer(() => hints.remember('n2', received), 10_000 + hintAt)
+    if (hintAt < Infinity) clock.setTimer(() => hints.remember(by, received), 10_000 + hintAt)
     await clock.advance(10_000)
     set('n0', { status: 'down', life: { is: 'dead', reason: 'refused', since: 10_000 } })
     hints.send('n0', { kind: 'lost' })
@@ -94,6 +101,8 @@ describe('the hint about a death', () => {
     ['a later one, if another node dies meanwhile', { hintAt: 50 }, 1_100, 1_700],
     ['a later one under load, if another node dies', { hintAt: 50, stretch: 3 }, 3_300, 5_100],
     ['a later one, if another node died some time ago', { hintAt: -1_001 }, 100, 200],
+    ['a later one that has told of another death', { hintAt: 50, by: 'a' }, 100, 200],
+    ['a later one, if the node itself tells of a death', { hintAt: 50, by: 'n0' }, 100, 200],
     ['a later one, if another node is only late', { hintAt: 50, hint: { lost: false } }, 100, 200],
     ['a neighbour that a hub has not listed', { rank: 0, isUnlisted: true }, 2_000, 8_000],
   ])('is sent in its turn by %s', async (_, situation, fromMs, toMs) => {

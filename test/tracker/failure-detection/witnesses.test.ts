@@ -211,3 +211,22 @@ test('the list of a former neighbour stays until its alarm is over, and the node
   witnesses.tick()
   expect([...lists.peers()]).toEqual(['n0', 'n6'])
 })
+
+test.each<[string, (world: World) => unknown, number[]]>([
+  ['after three probe time-outs', () => {}, [3_000]],
+  ['later under load', ({ load }) => (load.stretch = 2), [6_000]],
+  [
+    'not if the node answers',
+    ({ clock, state }) => clock.setTimer(() => (state.isReported = false), 2_999),
+    [],
+  ],
+  ['not if the node is gone', ({ members }) => members.delete('n0'), []],
+])('the report of a node that has left is checked %s', async (_, change, expected) => {
+  const world = await setUp()
+  world.state.isReported = true
+  change(world)
+  const checks: number[] = []
+  world.witnesses.handedOver('n0', () => checks.push(world.clock.now() - ALARM_MS))
+  await world.clock.advance(DOWN_MS)
+  expect(checks).toEqual(expected)
+})
