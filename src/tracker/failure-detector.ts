@@ -303,8 +303,9 @@ export class FailureDetector {
     const isFar = this.#isLarge && !this.#options.transport.neighbours().includes(author)
     if (isFar && !isAccused && challenge === undefined) this.#ports.broadcaster.missed()
     if (isAccused || challenge === undefined) this.#ports.broadcaster.beatNow(isAccused)
-    // A node whose dial is refused just after this answer takes this one down until the next beat.
-    if (this.#isLarge && hint.lost === true) this.#ports.broadcaster.beatOnce(this.#options.probeTimeoutMs)
+    // Some nodes need a later beat: the answer may overtake the report, and a firewall may refuse a dial just after it.
+    const needsLaterBeat = hint.lost === true || (isAccused && !rollCall)
+    if (this.#isLarge && needsLaterBeat) this.#ports.broadcaster.beatOnce(this.#options.probeTimeoutMs)
   }
 
   #takeAnswer(

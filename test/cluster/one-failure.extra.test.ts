@@ -171,6 +171,20 @@ test('a short pause causes no suspicion although a neighbour leaves meanwhile', 
   })
 })
 
+test('a blocked observer avoids a hung node, although it reads its last beat and the reports together', async () => {
+  await onSeeds(effort(2, 1), { ...REALISTIC, cpuShare: 1 }, async (net) => {
+    const nodes = await settled(net, 20)
+    const hung = nodes.pop()!
+    const observer = nodes.findLast((node) => !neighboursOf(hung, nodes).includes(node))!
+    observer.stall(7_000)
+    hung.registry.register(service('S'))
+    await net.run(1_600)
+    hung.stall(10 * DOWN_MS)
+    await net.run(20_000)
+    expect(named('node_suspected', [observer])).toEqual([hung.name])
+  })
+})
+
 test.each([1, 3])(
   'a firewall that resets %i connections of a node hides it only for a moment',
   async (links) => {

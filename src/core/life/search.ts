@@ -53,9 +53,6 @@ export function checkHint(member: Member, kind: HintKind, now: number, around: S
   // If a late node hangs, its neighbours soon send a hint of another kind.
   if (lastAt > now || (kind === 'late' && (isLarge(around) || around.hints.areAsksFrequent)))
     return to(member)
-  // Its answer may have overtaken the hint. If it has failed just after that beat, its other neighbours will say so.
-  if (kind === 'silent' && isLarge(around) && now - member.lastBeat.heardAt < around.limits.probeTimeoutMs)
-    return to(member)
   // The last hint may have been a lie, and this one may be true. So the dial is late, but not left out.
   const ms = Math.max(0, lastAt + CHECK_INTERVAL_MS - now)
   const spreadMs = SPREAD_MS[kind] * Math.min(MAX_SPREAD_NODES, around.counts.up)

@@ -53,15 +53,6 @@ describe('a hint', () => {
     expect(hinted(second.member, 'late').effects).toMatchObject([{ ms: 0 }])
   })
 
-  test.each([
-    ['silent', 100, TIMEOUT_MS - 1, 'up:'],
-    ['silent', 100, TIMEOUT_MS, 'up: wait'],
-    ['silent', 4, 0, 'up: wait'],
-    ['lost', 100, 0, 'up: wait'],
-  ] as const)('of the kind %s, among %i nodes and %i ms after a beat: %s', (kind, up, ms, outcome) => {
-    expect(hinted(heard(UP, NOW - ms), kind, counts({ all: up, up })).outcome).toBe(outcome)
-  })
-
   test('about a late node is ignored while there are many', () => {
     const frequent = { hints: { ...AROUND.hints, areAsksFrequent: true } }
     expect([hinted(UP, 'late', frequent).outcome, hinted(UP, 'lost', frequent).outcome]).toEqual([
