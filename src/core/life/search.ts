@@ -1,7 +1,7 @@
 import { backoff } from '../../base/backoff.ts'
 import { chain, isLarge, to, type Effect, type Step, type Surroundings } from './evidence.ts'
 import { become, withDoubt, type HintKind, type Member, type Search, type SuspicionReason } from './member.ts'
-import { beatsRarely } from './silence.ts'
+import { beatsRarely, OF_DOWN_PERIOD } from './silence.ts'
 
 // The search for a node that is up, but is no neighbour, so that this node cannot probe it.
 //
@@ -130,9 +130,16 @@ function endRound(member: Member, search: Search, now: number, around: Surroundi
     (beatsRarely(member, around.limits)
       ? Math.min(hintAt, search.since)
       : hintAt - around.limits.probeTimeoutMs)
+  if (!hasAnswered && mayStillAnswer(member, now, around)) return pause(member, search, around)
   return chain(hasAnswered ? trust(member) : suspect(member, 'unreachable', now), (judged) =>
     heardAt >= search.since ? to(endSearch(judged)) : pause(judged, search, around),
   )
+}
+
+/** A node that has just sent a beat may hold back its answer. With longer periods than this node, it may do so for longer than a round. */
+function mayStillAnswer({ downPeriodMs = 0, lastBeat }: Member, now: number, around: Surroundings): boolean {
+  const dueAt = lastBeat.heardAt + OF_DOWN_PERIOD.step * downPeriodMs + around.hints.answerMs
+  return isLarge(around) && downPeriodMs > around.limits.downPeriodMs && now < dueAt
 }
 
 function pause(member: Member, search: Search, { limits }: Surroundings): Step {

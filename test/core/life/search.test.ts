@@ -3,7 +3,7 @@ import type { Finding } from '../../../src/core/dial-verdict.ts'
 import type { Purpose } from '../../../src/core/life/evidence.ts'
 import type { HintKind, Member, Search } from '../../../src/core/life/member.ts'
 import { AROUND, CONNECTED, counts, doubted, DOWN, heard, SUSPECTED, tell, UP } from './cases.ts'
-import { HEARD_AT, NOW, PROBE_MS, TIMEOUT_MS } from './cases.ts'
+import { DOWN_MS, HEARD_AT, NOW, PROBE_MS, TIMEOUT_MS } from './cases.ts'
 
 const SINCE = NOW - 1_000
 const MANY_LOST = counts({ all: 100, searched: 9 })
@@ -63,6 +63,19 @@ describe('a hint', () => {
 })
 
 describe('a search', () => {
+  test.each([
+    [100, 32_000, 4_699, 'up: wait'],
+    [100, 32_000, 4_700, 'suspected: suspected wait'],
+    [100, DOWN_MS, 1_500, 'suspected: suspected wait'],
+    [4, 32_000, 1_500, 'suspected: suspected wait'],
+  ])(
+    'among %i nodes, for one with a down period of %i ms that was heard %i ms ago: %s',
+    (up, downPeriodMs, ms, outcome) => {
+      const member = searched(heard({ ...UP, downPeriodMs }, NOW - ms), 'calling')
+      expect(waited(member, { ...counts({ all: up, up }), ...hintedAt(NOW - 700) }).outcome).toBe(outcome)
+    },
+  )
+
   test.each([
     ['15 are asked about', counts({ asked: 15, searched: 8 }), 'up: ping', 'up: ping'],
     ['16 are asked about', counts({ asked: 16 }), 'up: wait', 'up:'],
