@@ -1,5 +1,6 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { cluster, haveMet, SimNode } from '../../src/testing/index.ts'
+import { MemoryTransport } from '../../src/transports/memory/transport.ts'
 import { encodeBeatRequest, encodeHint } from '../../src/wire/gossip.ts'
 import { effort } from '../support/effort.ts'
 import { beatsBy, behind, callsIn, DOWN_MS, hintsIn, named, neighboursOf } from './large.ts'
@@ -182,6 +183,26 @@ test('a blocked observer avoids a hung node, although it reads its last beat and
     hung.stall(10 * DOWN_MS)
     await net.run(20_000)
     expect(named('node_suspected', [observer])).toEqual([hung.name])
+  })
+})
+
+test('a report that reaches one node long after it was answered takes nobody down', async () => {
+  using start = vi.spyOn(MemoryTransport.prototype, 'start')
+  await onSeeds(effort(2, 1), REALISTIC, async (net) => {
+    const nodes = await settled(net, NODES)
+    const accused = nodes.pop()!
+    const [reporter] = neighboursOf(accused, nodes) as [SimNode]
+    const observer = nodes.findLast((node) => !neighboursOf(accused, nodes).includes(node))!
+    const published = tapGossip([accused])
+    await net.until('it has just sent a heartbeat', 10 * DOWN_MS, () => published.length > 0, 500)
+    await net.run(2_000)
+    const { incarnation } = accused.tracker.nodes()[0]!
+    const hint = { node: accused.id, incarnation, rollCall: false, silentMs: 12_000 }
+    const via = observer.transport.neighbours()[0]!
+    const [events] = start.mock.calls[start.mock.contexts.indexOf(observer.transport)]!
+    events.gossip(reporter.id, via, encodeHint(hint))
+    await net.run(2 * DOWN_MS)
+    expect(named('node_down', nodes)).toEqual([])
   })
 })
 

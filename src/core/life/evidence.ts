@@ -62,10 +62,16 @@ export type Evidence =
 
 /**
  * A hint to send. It is left out if another node sent one after `since`, or within `pauseMs`. A node that is about to go down has
- * `reportedPauseMs` too. It counts in a large cluster, while the node has not answered the report of a neighbour.
+ * `reportedPauseMs` too. It counts in a large cluster, while the node has not answered the report of a neighbour. Shortly before
+ * the end it also has `askedWithinMs`: the neighbours should have asked within that time.
  */
 export type HintOrder =
-  | { readonly kind: 'late'; readonly pauseMs: number; readonly reportedPauseMs?: number }
+  | {
+      readonly kind: 'late'
+      readonly pauseMs: number
+      readonly reportedPauseMs?: number
+      readonly askedWithinMs?: number
+    }
   | { readonly kind: 'silent'; readonly since?: number }
   | { readonly kind: 'lost' }
 

@@ -13,6 +13,7 @@ import type { RollCall } from './roll-call.ts'
 
 /** What a hint says besides its node. */
 type Content = Omit<Hint, 'node' | 'incarnation'>
+type LateOrder = Extract<HintOrder, { kind: 'late' }>
 
 /** A random delay before a hint, ms. It saves some hints of neighbours that notice a failure together. */
 const DELAY = { perNodeMs: 2, maxMs: 100 }
@@ -107,7 +108,7 @@ export class Hints {
   send(node: NodeId, order: HintOrder): void {
     if (order.kind === 'lost') this.#dead(node)
     else if (order.kind === 'silent') this.suspected(node, order.since)
-    else if (order.reportedPauseMs !== undefined) this.#askOverdue(node, order.pauseMs, order.reportedPauseMs)
+    else if (order.reportedPauseMs !== undefined) this.#askOverdue(node, order)
     else this.ask(node, order.pauseMs)
   }
 
@@ -194,11 +195,14 @@ export class Hints {
   }
 
   /** Asks a node that is about to go down. */
-  #askOverdue(node: NodeId, pauseMs: number, reportedPauseMs: number): void {
+  #askOverdue(node: NodeId, { pauseMs, reportedPauseMs, askedWithinMs }: LateOrder): void {
     // Suspected nodes are probably cut off. A request for them would be in vain, and would block the one after the split.
     const isTrusted = this.#membership.get(node)?.life.is === 'up'
     if (isTrusted && this.#countAsk() > FEW_NODES) this.#ports.rollCall.request()
-    if (this.#isLarge && this.reportersOf(node).length > 0) this.ask(node, reportedPauseMs)
+    // The neighbours of a silent node ask it. If none has, the report was probably delayed, and is long answered.
+    const { askedAt, lossAt, firstAt } = this.#lastAbout(node)
+    const isStale = askedWithinMs !== undefined && askedAt < this.#now - askedWithinMs && lossAt < firstAt
+    if (this.#isLarge && this.reportersOf(node).length > 0 && !isStale) this.ask(node, reportedPauseMs)
     else this.#askUnlessAsked(node, this.#now - pauseMs)
   }
 

@@ -10,6 +10,8 @@ export interface LastHints {
   readonly at: number
   /** The first of those that the node has not answered. */
   readonly firstAt: number
+  /** The last one that only asked for a beat. */
+  readonly askedAt: number
   /** The last one that called all nodes. */
   readonly rollCallAt: number
   /** The last one that said that the node is lost. */
@@ -25,6 +27,7 @@ export interface LastHints {
 export const NO_HINTS: LastHints = {
   at: -Infinity,
   firstAt: -Infinity,
+  askedAt: -Infinity,
   rollCallAt: -Infinity,
   lossAt: -Infinity,
   silentSince: Infinity,
@@ -59,6 +62,7 @@ export function addHint(
     reporters: isReporter && !reporters.includes(author) ? [...reporters, author] : reporters,
     at: now,
     firstAt: isFirst ? now : last.firstAt,
+    askedAt: kindOf(hint) === 'late' ? now : last.askedAt,
     rollCallAt: rollCall ? now : last.rollCallAt,
     lossAt: kindOf(hint) === 'lost' ? now : last.lossAt,
     silentSince: known === Infinity ? told : Math.max(known, told),
