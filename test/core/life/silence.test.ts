@@ -25,6 +25,12 @@ test('a silent node is asked for a beat when a third of its time is left, and ag
   expect(after(DOWN_MS + 1).effects).toMatchObject([{ reason: 'silent' }])
 })
 
+test('in the last eighth of its time, it is asked unless that was done in the last third', () => {
+  const after = (ms: number) => tell(heard(UP, NOW - ms), { is: 'time' }).effects[0]
+  expect(after(10_499)).not.toHaveProperty('askedWithinMs')
+  expect(after(10_500)).toHaveProperty('askedWithinMs', 4_000)
+})
+
 test('a returning node that stays silent is down again', () => {
   const after = (ms: number) => tell(heard(RETURNING, NOW - ms), { is: 'time' }).outcome
   expect([after(DOWN_MS), after(DOWN_MS + 1)]).toEqual(['returning:', 'down:'])

@@ -60,6 +60,53 @@ test('hints about invented nodes are forgotten', () => {
   expect(hints.lastAt('x0')).toBe(-Infinity)
 })
 
+function inLargeCluster({ rank = 0, isUnlisted = false, stretch = 1 } = {}) {
+  const { options, membership, clock, set } = largeCluster(100)
+  const sentAt: number[] = []
+  const hints = new Hints(options, membership, {
+    load: { ...NO_LOAD, stretch },
+    queue: new RepairQueue(options),
+    rollCall: { request: () => undefined, areAnswersDue: false, isRoutine: false },
+    drawChallenge: () => 1,
+    publish: () => void sentAt.push(clock.now()),
+    sent: () => undefined,
+    rankAt: () => rank,
+    isLeftToOthers: () => isUnlisted,
+    silenceOf: () => 1,
+  })
+  return { hints, clock, set, sentAt }
+}
+
+test.each([
+  ['nobody has asked it', undefined, 10_000, 1],
+  ['there is time left', undefined, undefined, 0],
+  ['a neighbour has asked it', {}, 10_000, 0],
+  ['a neighbour has asked it, but long ago', {}, 9_999, 1],
+  ['its death was reported', { lost: true }, 9_999, 0],
+])('a reported node is about to go down, and %s', async (_, further, askedWithinMs, asks) => {
+  const { hints, clock, sentAt } = inLargeCluster()
+  const about = { node: 'n0', incarnation: 1, rollCall: false }
+  await clock.advance(10_000)
+  hints.remember('n1', { ...about, silentMs: 4_000 })
+  if (further !== undefined) hints.remember('n1', { ...about, ...further })
+  await clock.advance(10_000)
+  hints.send('n0', { kind: 'late', pauseMs: 500, reportedPauseMs: 30_000, askedWithinMs })
+  await clock.advance(1_000)
+  expect(sentAt).toHaveLength(asks)
+})
+
+test('a node that has left is no reporter, and a death tells no silence', async () => {
+  const { hints, clock } = inLargeCluster()
+  const about = { node: 'n0', incarnation: 1, rollCall: false }
+  await clock.advance(10_000)
+  hints.remember(undefined, { ...about, silentMs: 4_000 })
+  expect([hints.reportersOf('n0'), hints.silentSince('n0')]).toEqual([[], undefined])
+  hints.remember('n1', { ...about, silentMs: 3_000 })
+  expect([hints.reportersOf('n0'), hints.silentSince('n0')]).toEqual([['n1'], 7_000])
+  hints.remember('n1', { ...about, node: 'n5', lost: true })
+  expect(hints.silentSince('n5')).toBeUndefined()
+})
+
 describe('the hint about a death', () => {
   /** `n0` is found dead at 10 s. Returns how much later this node tells of it. */
   async function delayOf({
@@ -70,26 +117,14 @@ describe('the hint about a death', () => {
     hintAt = Infinity,
     by = 'n2',
   }) {
-    const { options, membership, clock, set } = largeCluster(100)
-    const sentAt: number[] = []
-    const hints = new Hints(options, membership, {
-      load: { ...NO_LOAD, stretch },
-      queue: new RepairQueue(options),
-      rollCall: { request: () => undefined, areAnswersDue: false, isRoutine: false },
-      drawChallenge: () => 1,
-      publish: () => void sentAt.push(clock.now() - 10_000),
-      sent: () => undefined,
-      rankAt: () => rank,
-      isLeftToOthers: () => isUnlisted,
-      silenceOf: () => 1,
-    })
+    const { hints, clock, set, sentAt } = inLargeCluster({ rank, isUnlisted, stretch })
     const received = { node: 'n1', incarnation: 1, rollCall: false, lost: true, ...hint }
     if (hintAt < Infinity) clock.setTimer(() => hints.remember(by, received), 10_000 + hintAt)
     await clock.advance(10_000)
     set('n0', { status: 'down', life: { is: 'dead', reason: 'refused', since: 10_000 } })
     hints.send('n0', { kind: 'lost' })
     await clock.advance(30_000)
-    return sentAt
+    return sentAt.map((at) => at - 10_000)
   }
 
   test.each([
