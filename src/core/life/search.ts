@@ -22,6 +22,8 @@ const MAX_SPREAD_NODES = 400
 const MAX_ASKED = 16
 /** A search dials after 1, 2, 4, … probe periods, and then always after this many. */
 const MAX_PAUSE_PERIODS = 8
+/** A node holds back an answer for at most its `probeTimeoutMs`, which it does not tell. That of every profile is shorter than this, ms. */
+const MAX_HELD_MS = 5_000
 
 export function suspect(member: Member, why: SuspicionReason, now: number): Step {
   if (member.life.is !== 'up') return to(member)
@@ -138,7 +140,8 @@ function endRound(member: Member, search: Search, now: number, around: Surroundi
 
 /** A node that has just sent a beat may hold back its answer. With longer periods than this node, it may do so for longer than a round. */
 function mayStillAnswer({ downPeriodMs = 0, lastBeat }: Member, now: number, around: Surroundings): boolean {
-  const dueAt = lastBeat.heardAt + OF_DOWN_PERIOD.step * downPeriodMs + around.hints.answerMs
+  const heldMs = Math.min(MAX_HELD_MS, OF_DOWN_PERIOD.step * downPeriodMs)
+  const dueAt = lastBeat.heardAt + heldMs + around.hints.answerMs
   return isLarge(around) && downPeriodMs > around.limits.downPeriodMs && now < dueAt
 }
 
