@@ -229,13 +229,14 @@ function comeUp(was: Member, downPeriodMs: number | undefined, now: number, arou
   return to(member, { do: 'emit', event: 'up' }, ...checkFirewall(member, around))
 }
 
-function weighFirewallCheck(member: Member, found: Finding, now: number): Member {
+function weighFirewallCheck(member: Member, found: Finding, now: number, { load }: Surroundings): Member {
   const { doubt, ignoredFindings } = member
   if (found === 'refused') {
     const absence = ignoredFindings.includes(found) ? doubt.absence : { found, since: now }
     return withDoubt(member, { absence, firewallCheckedAt: now })
   }
-  if (doubt.firewallCheckedAt === undefined) return member
+  // At a slow node, a dial can time out before its refusal is read.
+  if (doubt.firewallCheckedAt === undefined || (found === 'unknown' && load.hasLongDelays)) return member
   return {
     ...withDoubt(member, { firewallCheckedAt: undefined }),
     ignoredFindings: ignoredFindings.filter((each) => each !== 'refused'),
@@ -253,7 +254,7 @@ function weighFirewallCheck(member: Member, found: Finding, now: number): Member
  */
 function weighDial(was: Member, found: Finding, purpose: Purpose, now: number, around: Surroundings): Step {
   const { node, life, doubt, ignoredFindings } = was
-  if (purpose === 'firewall') return to(weighFirewallCheck(was, found, now))
+  if (purpose === 'firewall') return to(weighFirewallCheck(was, found, now, around))
   const hasTimedOut = doubt.timedOutAt !== undefined && doubt.timedOutAt >= was.lastBeat.heardAt
   // A silence backs a finding that is new, but not one on a path that has always led nowhere.
   const isSilent = was.status !== 'up' || isUnheard(was)

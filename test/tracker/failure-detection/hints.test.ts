@@ -95,6 +95,28 @@ test.each([
   expect(sentAt).toHaveLength(asks)
 })
 
+test.each([
+  ['has only been asked', {}, 10_000, 1],
+  ['is reported', { silentMs: 4_000 }, 10_000, 0],
+  ['was reported long ago', { silentMs: 4_000 }, 30_001, 1],
+])('an overdue node %s', async (_, hint, agoMs, asks) => {
+  const { hints, clock, sentAt } = inLargeCluster()
+  await clock.advance(10_000)
+  hints.remember('n1', { node: 'n0', incarnation: 1, rollCall: false, ...hint })
+  await clock.advance(agoMs)
+  hints.send('n0', { kind: 'late', pauseMs: 500, reportedPauseMs: 30_000 })
+  await clock.advance(1_000)
+  expect(sentAt).toHaveLength(asks)
+})
+
+test('invented reporters take only limited memory', async () => {
+  const { hints, clock } = inLargeCluster()
+  await clock.advance(1)
+  for (const author of NODES)
+    hints.remember(author, { node: 'n0', incarnation: 1, rollCall: false, silentMs: 1 })
+  expect(hints.reportersOf('n0')).toHaveLength(64)
+})
+
 test('a node that has left is no reporter, and a death tells no silence', async () => {
   const { hints, clock } = inLargeCluster()
   const about = { node: 'n0', incarnation: 1, rollCall: false }
