@@ -23,8 +23,8 @@ test.each(HEALTHY_SEEDS)('changes show in time in the healthy world of seed %i',
   expect(await failureOf(drawHealthyStory(seed))).toBeUndefined()
 })
 
-/** Single failures and lost neighbourhoods. In 113, a hint about a silence arrives late. `test/released` has those with the last release. */
-const LARGE_SEEDS = [24, 13, 16, 18, 26, 28, 30, 31, 33, 34, 42, 44, 45, 113].slice(0, effort(14, 2))
+/** Single failures and lost neighbourhoods. In 113, a hint about a silence arrives late. In 160, missing heartbeats end the time of a reported node. `test/released` has those with the last release. */
+const LARGE_SEEDS = [24, 13, 16, 18, 26, 28, 30, 31, 33, 34, 42, 44, 45, 113, 160].slice(0, effort(15, 2))
 
 test.each(LARGE_SEEDS)('they hold in the large world of seed %i', async (seed) => {
   expect(await failureOf(drawLargeStory(seed))).toBeUndefined()

@@ -25,8 +25,13 @@ test('a silent node is asked for a beat when a third of its time is left, and ag
   expect(after(DOWN_MS + 1).effects).toMatchObject([{ reason: 'silent' }])
 })
 
-test('in the last eighth of its time, it is asked unless that was done in the last third', () => {
-  const after = (ms: number) => tell(heard(UP, NOW - ms), { is: 'time' }).effects[0]
+test('in the last eighth of the time that a report gives, it is asked unless that was done in the last third', () => {
+  const after = (ms: number, heardMs = 20_000) => {
+    const call = { at: NOW - 8_000, until: NOW - 5_000, since: NOW - ms, isNamed: true }
+    return tell({ ...heard(RARE, NOW - heardMs), call }, { is: 'time' }).effects[0]
+  }
+  expect(after(8_000, 49_000)).toMatchObject({ do: 'hint' })
+  expect(after(8_000, 49_000)).not.toHaveProperty('askedWithinMs')
   expect(after(10_499)).not.toHaveProperty('askedWithinMs')
   expect(after(10_500)).toHaveProperty('askedWithinMs', 4_000)
 })
