@@ -159,7 +159,7 @@ function passTime(member: Member, now: number, around: Surroundings): Step {
   const part = isWitness(member, around) ? ASK_PAUSE.witness : ASK_PAUSE.other
   // With a short `permdownPeriodMs`, this node cannot wait for the second answer to a report.
   const reportedPauseMs = downAt < purgeAt ? part * periodMs : pauseMs
-  // Missing heartbeats may end its time before its neighbours ask it.
+  // A report may be stale, so the node is asked once more. But if overdue heartbeats set an earlier deadline, the report changes nothing.
   const isDueToCall = downAt >= (open?.since ?? Infinity) + periodMs
   const isLastChance = isDueToCall && downAt - ranTo <= OF_DOWN_PERIOD.step * periodMs
   const last = isLastChance ? { askedWithinMs: OF_DOWN_PERIOD.ask * periodMs } : {}
