@@ -1,8 +1,10 @@
 import { setTimeout } from 'node:timers/promises'
 import { queryObjects } from 'node:v8'
 import type { Registry } from '../../src/index.ts'
+import type { Ticker } from '../../src/base/time/ticker.ts'
 import { OwnerState } from '../../src/core/owner-state.ts'
 import { RegistrationHandle } from '../../src/registry/registration/handle.ts'
+import { internalsOf } from '../../src/tracker/internals.ts'
 import { MonitorState } from '../../src/tracker/monitors/monitor-state.ts'
 import { FramedChannel } from '../../src/transports/libp2p/channels/framed-channel.ts'
 import type { NodeLike } from '../../src/transports/libp2p/stack/libp2p-node.ts'
@@ -34,7 +36,12 @@ export async function sample(registry: Registry, libp2p: NodeLike, neighbours: n
     connections.push(open.length)
     streams.push(tally(open.flatMap((each) => each.streams.map(({ protocol }) => protocol ?? 'none yet'))))
     const all = tally(process.getActiveResourcesInfo())
-    resources.push({ ...all, TCPSocketWrap: Math.max(0, (all['TCPSocketWrap'] ?? 0) - open.length) })
+    resources.push({
+      ...all,
+      TCPSocketWrap: Math.max(0, (all['TCPSocketWrap'] ?? 0) - open.length),
+      // Chance decides whether the next probe of a neighbour waits for a tick or for a timer. Only the sum is steady.
+      Timeout: (all['Timeout'] ?? 0) + (internalsOf(registry.tracker).ticks as Ticker).plannedCount,
+    })
   }
   const objects: Tally = {}
   for (const [name, type] of Object.entries(CLASSES)) {

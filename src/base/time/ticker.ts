@@ -54,6 +54,11 @@ export class Ticker implements SharedTicks {
     return { cancel: () => void this.#planned.delete(work) }
   }
 
+  /** How much work waits for a tick instead of a timer. */
+  get plannedCount(): number {
+    return this.#planned.size
+  }
+
   /** How late the next tick is already, ms. Negative before it is due. */
   get lateMs(): number {
     return this.#clock.now() - this.#dueAt
