@@ -220,7 +220,7 @@ export interface Transport {
   readonly untilAccepted?: (() => Promise<void>) | undefined
   /**
    * Whether anything accepts a connection at an address of the node, even if the node is a neighbour. Changes nothing.
-   * Undefined if it cannot be checked now. Never rejects. Optional, for diagnosis.
+   * Undefined if it cannot be checked now. Never rejects. Optional, for diagnosis, and to confirm that a firewall is gone.
    */
   checkAddresses?(peer: NodeId): Promise<boolean | undefined>
   /** Undefined if the transport does not control who may connect. Optional, for diagnosis. */

@@ -272,3 +272,19 @@ test('a kill is seen at once if a firewall has refused dials only at the start o
     expect(infoOf(a, c)).toMatchObject({ status: 'down', reason: 'refused' })
   })
 })
+
+test('a node that is often blocked also learns that a firewall is gone', async () => {
+  await onSeeds(5, { realistic: true }, async (net) => {
+    net.reject(['a', 'b'].map(simAddress), simAddress('c'))
+    const [a, b, c] = (await cluster(3, { net })) as Three
+    await net.run(5_000)
+    for (let ms = 0; ms < 5 * DOWN_MS; ms += 2_500) {
+      if (ms === DOWN_MS) net.heal()
+      ;(ms % 5_000 === 0 ? a : b).stall(1_500)
+      await net.run(2_500)
+    }
+    c.crash()
+    await net.run(1_000)
+    for (const each of [a, b]) expect(infoOf(each, c)).toMatchObject({ status: 'down', reason: 'refused' })
+  })
+})

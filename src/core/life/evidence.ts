@@ -81,8 +81,13 @@ export type Change =
   | { readonly event: 'dead'; readonly reason: Absence }
   | { readonly event: 'down' | 'purged'; readonly reason: DownReason }
 
-/** `port` only asks whether anything listens. `queued` connects like `now`, but waits while many dials run. */
-export type DialMode = 'port' | 'now' | 'queued'
+/**
+ * - `port`: only asks whether the dial is refused
+ * - `accepted`: like `port`, but also tells an accepted dial, which counts as `alive`, from one that has timed out
+ * - `now`: connects
+ * - `queued`: connects, but waits while many dials run
+ */
+export type DialMode = 'port' | 'accepted' | 'now' | 'queued'
 
 /** What the driver must do. The results of `dial`, `ping`, `ask`, `challenge`, `wait` and `admit` come back as evidence. */
 export type Effect =

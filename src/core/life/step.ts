@@ -182,7 +182,9 @@ function hearDirectly(member: Member, now: number, around: Surroundings): Step {
   )
   if (now - firewallCheckedAt < around.limits.downPeriodMs) return trusted
   // The firewall may be gone.
-  return chain(trusted, (next) => to(withDoubt(next, { firewallCheckedAt: now }), FIREWALL_CHECK))
+  return chain(trusted, (next) =>
+    to(withDoubt(next, { firewallCheckedAt: now }), { ...FIREWALL_CHECK, mode: 'accepted' }),
+  )
 }
 
 function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundings): Step {
@@ -231,14 +233,14 @@ function comeUp(was: Member, downPeriodMs: number | undefined, now: number, arou
   return to(member, { do: 'emit', event: 'up' }, ...checkFirewall(member, around))
 }
 
-function weighFirewallCheck(member: Member, found: Finding, now: number, { load }: Surroundings): Member {
+function weighFirewallCheck(member: Member, found: Finding, now: number): Member {
   const { doubt, ignoredFindings } = member
   if (found === 'refused') {
     const absence = ignoredFindings.includes(found) ? doubt.absence : { found, since: now }
     return withDoubt(member, { absence, firewallCheckedAt: now })
   }
-  // At a slow node, a dial can time out before its refusal is read.
-  if (doubt.firewallCheckedAt === undefined || (found === 'unknown' && load.hasLongDelays)) return member
+  // A dial can time out before its refusal is read, and a firewall may drop some packets instead of rejecting them.
+  if (doubt.firewallCheckedAt === undefined || found === 'unknown') return member
   return {
     ...withDoubt(member, { firewallCheckedAt: undefined }),
     ignoredFindings: ignoredFindings.filter((each) => each !== 'refused'),
@@ -256,7 +258,7 @@ function weighFirewallCheck(member: Member, found: Finding, now: number, { load 
  */
 function weighDial(was: Member, found: Finding, purpose: Purpose, now: number, around: Surroundings): Step {
   const { node, life, doubt, ignoredFindings } = was
-  if (purpose === 'firewall') return to(weighFirewallCheck(was, found, now, around))
+  if (purpose === 'firewall') return to(weighFirewallCheck(was, found, now))
   const hasTimedOut = doubt.timedOutAt !== undefined && doubt.timedOutAt >= was.lastBeat.heardAt
   // A silence backs a finding that is new, but not one on a path that has always led nowhere.
   const isSilent = was.status !== 'up' || isUnheard(was)

@@ -1,5 +1,6 @@
 import PQueue from 'p-queue'
 import type { Finding } from '../../core/dial-verdict.ts'
+import type { NodeId } from '../../core/frame.ts'
 import type { DialMode } from '../../core/life/evidence.ts'
 import type { Member } from '../../core/life/member.ts'
 import type { Transport } from '../ports.ts'
@@ -22,6 +23,7 @@ export class Dials {
 
   /** Queued dials of one member share a result. Undefined if too many wait. Never rejects. */
   dial({ node, lastBeat }: Member, mode: DialMode): Promise<Finding> | undefined {
+    if (mode === 'accepted') return this.#checkAccepted(node)
     const dial = (): Promise<Finding> => this.#transport.checkAlive(node, mode === 'port')
     if (mode !== 'queued') return dial()
     const key = `${node}/${lastBeat.incarnation}`
@@ -31,5 +33,12 @@ export class Dials {
       this.#queued.set(key, this.#queue.add(run, { throwOnTimeout: true }))
     }
     return this.#queued.get(key)
+  }
+
+  /** A transport that cannot check addresses does not tell time-outs apart. There, every dial that is not refused counts as accepted. */
+  async #checkAccepted(node: NodeId): Promise<Finding> {
+    const found = await this.#transport.checkAlive(node, true)
+    if (found !== 'unknown') return found
+    return (await (this.#transport.checkAddresses?.(node) ?? true)) === true ? 'alive' : 'unknown'
   }
 }

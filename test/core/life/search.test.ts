@@ -194,17 +194,3 @@ describe('a search', () => {
     expect(waited(searched(UP, 'pinging'), CONNECTED).doubt).toEqual({})
   })
 })
-
-test.each([
-  ['unknown', true, ['refused']],
-  ['unknown', false, []],
-  ['alive', true, []],
-] as const)(
-  'a check of a known firewall finds %s, and this node is slow: %s',
-  (found, hasLongDelays, ignored) => {
-    const member = doubted({ ...UP, ignoredFindings: ['refused'] }, { firewallCheckedAt: SINCE })
-    expect(dialled(member, 'firewall', { load: { hasLongDelays } }, found).member.ignoredFindings).toEqual(
-      ignored,
-    )
-  },
-)

@@ -161,7 +161,9 @@ describe('a connection', () => {
       { firewallCheckedAt: NOW },
     ])
     expect(tell(walled(1), dialled('refused', 'firewall')).doubt).toEqual({ firewallCheckedAt: NOW })
-    const { member, doubt } = tell(walled(1), dialled('unknown', 'firewall'))
+    expect(later.effects).toEqual([{ do: 'dial', mode: 'accepted', purpose: 'firewall' }])
+    expect(tell(walled(1), dialled('unknown', 'firewall')).member).toEqual(walled(1))
+    const { member, doubt } = tell(walled(1), dialled('alive', 'firewall'))
     expect([member.ignoredFindings, doubt]).toEqual([['replaced'], {}])
   })
 })

@@ -27,3 +27,19 @@ test('all queued dials get their turn, and only those of one incarnation share i
   await Promise.all(Array.from({ length: 100 }, async (_, n) => dials.dial(member('b', n % 50), 'queued')))
   expect(checkAlive).toHaveBeenCalledTimes(50)
 })
+
+test.each([
+  ['refused', async () => true, 'refused'],
+  ['unknown', async () => true, 'alive'],
+  ['unknown', async () => false, 'unknown'],
+  ['unknown', async () => undefined, 'unknown'],
+  ['unknown', undefined, 'alive'],
+] as const)(
+  'a dial that is %s counts as accepted only if that is confirmed: %#',
+  async (found, checkAddresses, result) => {
+    const transport = Object.assign(new StubTransport(), { checkAddresses })
+    const checkAlive = vi.spyOn(transport, 'checkAlive').mockResolvedValue(found)
+    expect(await new Dials(transport).dial(member('b'), 'accepted')).toBe(result)
+    expect(checkAlive.mock.calls).toEqual([['b', true]])
+  },
+)
