@@ -35,10 +35,14 @@ export class Dials {
     return this.#queued.get(key)
   }
 
-  /** A transport that cannot check addresses does not tell time-outs apart. There, every dial that is not refused counts as accepted. */
+  /** If the transport cannot check the addresses, every dial that is not refused counts as accepted. */
   async #checkAccepted(node: NodeId): Promise<Finding> {
     const found = await this.#transport.checkAlive(node, true)
     if (found !== 'unknown') return found
-    return (await (this.#transport.checkAddresses?.(node) ?? true)) === true ? 'alive' : 'unknown'
+    try {
+      return (await this.#transport.checkAddresses?.(node)) === false ? 'unknown' : 'alive'
+    } catch {
+      return 'alive'
+    }
   }
 }

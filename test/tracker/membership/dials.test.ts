@@ -32,10 +32,11 @@ test.each([
   ['refused', async () => true, 'refused'],
   ['unknown', async () => true, 'alive'],
   ['unknown', async () => false, 'unknown'],
-  ['unknown', async () => undefined, 'unknown'],
+  ['unknown', async () => undefined, 'alive'],
+  ['unknown', () => Promise.reject(new Error('not implemented')), 'alive'],
   ['unknown', undefined, 'alive'],
 ] as const)(
-  'a dial that is %s counts as accepted only if that is confirmed: %#',
+  'a dial that is %s counts as accepted unless a check of the addresses fails: %#',
   async (found, checkAddresses, result) => {
     const transport = Object.assign(new StubTransport(), { checkAddresses })
     const checkAlive = vi.spyOn(transport, 'checkAlive').mockResolvedValue(found)

@@ -267,7 +267,7 @@ export class Connections {
     if (addresses === undefined) return undefined
     const announced = this.#origin.addresses.announced()
     const endpoints = addresses.flatMap((address) => endpointOf(address) ?? [])
-    return this.#withTimeout(CHECK_TIMEOUT_MS, (signal) =>
+    return this.#withTimeout(this.#checkMs, (signal) =>
       isAnyPortOpen(endpoints, signal, {
         mayDialName: (host, found) => mayDialName(host, found, announced),
         mayRepeat: (endpoint) => this.#book.takeRepeatedDial(peer, endpoint),
