@@ -1,6 +1,8 @@
 import dns from 'node:dns/promises'
 import { syncBuiltinESMExports } from 'node:module'
+import net from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { NO_LOAD } from '../../../../src/base/time/load.ts'
 import { Connections } from '../../../../src/transports/libp2p/dialling/connections.ts'
 import { PeerBook } from '../../../../src/transports/libp2p/dialling/peer-book.ts'
 import type { NodeLike } from '../../../../src/transports/libp2p/stack/libp2p-node.ts'
@@ -46,6 +48,31 @@ test('an address that has answered gets the whole time for its handshake', async
   await vi.advanceTimersByTimeAsync(20_000)
   expect(await result).toEqual({ ok: true, peer: 'peer' })
 })
+
+test.each([
+  [1, false],
+  [3, true],
+])(
+  'with a stretch of %i, an address that accepts after 1.5 s passes its check: %s',
+  async (stretch, isAccepted) => {
+    const connect = vi.spyOn(net, 'connect').mockImplementation(() => {
+      const socket = new net.Socket()
+      setTimeout(() => socket.emit('connect'), 1_500)
+      return socket
+    })
+    syncBuiltinESMExports()
+    onTestFinished(() => {
+      connect.mockRestore()
+      syncBuiltinESMExports()
+    })
+    const node = { peerId: 'self', getMultiaddrs: () => [] }
+    const addresses = () => ['/ip4/127.0.0.1/tcp/1']
+    const book = { addresses, takeAddresses: addresses }
+    const origin = borrowedOrigin({ node } as never, resolveMeshOptions({}))
+    const connections = new Connections(origin, book as never, undefined, () => ({ ...NO_LOAD, stretch }))
+    expect(await connections.checkAddresses('peer')).toBe(isAccepted)
+  },
+)
 
 /** Replaces the answer of the name server until the end of the test. */
 function answerLookups(answer: Promise<readonly object[]>): void {
