@@ -25,6 +25,12 @@ test('a silent node is asked for a beat when a third of its time is left, and ag
   expect(after(DOWN_MS + 1).effects).toMatchObject([{ reason: 'silent' }])
 })
 
+test('a node that is purged as soon as it is down is asked as often after a report as without one', () => {
+  const limits = { ...AROUND.limits, permdownPeriodMs: DOWN_MS }
+  const { effects } = tell(heard(UP, NOW - 10_000), { is: 'time' }, { limits })
+  expect(effects).toMatchObject([{ pauseMs: 500, reportedPauseMs: 500 }])
+})
+
 test('in the last eighth of the time that a report gives, it is asked unless that was done in the last third', () => {
   const after = (ms: number, heardMs = 20_000) => {
     const call = { at: NOW - 8_000, until: NOW - 5_000, since: NOW - ms, isNamed: true }

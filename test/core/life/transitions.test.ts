@@ -141,6 +141,8 @@ describe('a connection', () => {
     expect(tell(JOINING, { is: 'admitted' }, CONNECTED).effects).toContainEqual(check)
     expect(tell(DOWN, { is: 'connected' }, CONNECTED).effects).toEqual([])
     expect(tell(UP, dialled('unknown', 'firewall')).doubt).toEqual({})
+    const outlived: Member = { ...UP, ignoredFindings: ['refused'] }
+    expect(tell(outlived, dialled('alive', 'firewall')).member).toEqual(outlived)
     const refused = tell(UP, dialled('refused', 'firewall'), CONNECTED)
     expect(refused.doubt).toEqual({ ...refusedSince(NOW), firewallCheckedAt: NOW })
     const { member } = tell(refused.member, { is: 'heardDirectly' }, CONNECTED)

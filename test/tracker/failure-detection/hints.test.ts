@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { NO_LOAD } from '../../../src/base/time/load.ts'
 import type { Member } from '../../../src/core/life/member.ts'
 import type { Membership } from '../../../src/core/membership.ts'
@@ -63,10 +63,11 @@ test('hints about invented nodes are forgotten', () => {
 function inLargeCluster({ rank = 0, isUnlisted = false, stretch = 1 } = {}) {
   const { options, membership, clock, set } = largeCluster(100)
   const sentAt: number[] = []
+  const request = vi.fn()
   const hints = new Hints(options, membership, {
     load: { ...NO_LOAD, stretch },
     queue: new RepairQueue(options),
-    rollCall: { request: () => undefined, areAnswersDue: false, isRoutine: false },
+    rollCall: { request, areAnswersDue: false, isRoutine: false },
     drawChallenge: () => 1,
     publish: () => void sentAt.push(clock.now()),
     sent: () => undefined,
@@ -74,7 +75,7 @@ function inLargeCluster({ rank = 0, isUnlisted = false, stretch = 1 } = {}) {
     isLeftToOthers: () => isUnlisted,
     silenceOf: () => 1,
   })
-  return { hints, clock, set, sentAt }
+  return { hints, clock, set, sentAt, request }
 }
 
 test.each([
@@ -97,6 +98,7 @@ test.each([
 
 test.each([
   ['has only been asked', {}, 10_000, 1],
+  ['has just been asked', {}, 499, 0],
   ['is reported', { silentMs: 4_000 }, 10_000, 0],
   ['was reported long ago', { silentMs: 4_000 }, 30_001, 1],
 ])('an overdue node %s', async (_, hint, agoMs, asks) => {
@@ -107,6 +109,42 @@ test.each([
   hints.send('n0', { kind: 'late', pauseMs: 500, reportedPauseMs: 30_000 })
   await clock.advance(1_000)
   expect(sentAt).toHaveLength(asks)
+})
+
+test.each([
+  [8, 'up', 0],
+  [9, 'up', 1],
+  [9, 'suspected', 0],
+] as const)('%i overdue nodes that are %s cause %i beat requests', (count, is, requests) => {
+  const { hints, set, request } = inLargeCluster()
+  for (const node of NODES.slice(0, count)) {
+    set(node, { life: { is, upAt: 0, since: 0, why: 'unanswered' } })
+    hints.send(node, { kind: 'late', pauseMs: 500, reportedPauseMs: 30_000 })
+  }
+  expect(request).toHaveBeenCalledTimes(requests)
+})
+
+test('the latest start of a silence counts, in whatever order the hints come', async () => {
+  const { hints, clock } = inLargeCluster()
+  await clock.advance(10_000)
+  for (const told of [{ silentMs: 3_000 }, { silentMs: 5_000 }, { lost: true }])
+    hints.remember('n1', { node: 'n0', incarnation: 1, rollCall: false, ...told })
+  expect(hints.silentSince('n0')).toBe(7_000)
+})
+
+test('a node answers the last challenge about it, unless it was lost again since', async () => {
+  const { hints, clock, set } = inLargeCluster()
+  const about = { node: 'n0', incarnation: 1, rollCall: false }
+  const answers = (lostAt: number) => {
+    set('n0', { doubt: { lostAt } })
+    return [7, 8].map((challenge) => hints.isAnswer({ ...about, challenge }))
+  }
+  await clock.advance(1_000)
+  hints.remember('n1', { ...about, lost: true, challenge: 7 })
+  await clock.advance(1_000)
+  hints.remember('n2', about)
+  expect(answers(1_000)).toEqual([true, false])
+  expect(answers(1_001)).toEqual([false, false])
 })
 
 test('invented reporters take only limited memory', async () => {

@@ -26,6 +26,9 @@ test('all queued dials get their turn, and only those of one incarnation share i
   const dials = new Dials(transport)
   await Promise.all(Array.from({ length: 100 }, async (_, n) => dials.dial(member('b', n % 50), 'queued')))
   expect(checkAlive).toHaveBeenCalledTimes(50)
+  await dials.dial(member('b'), 'queued')
+  expect(checkAlive).toHaveBeenCalledTimes(51)
+  expect(checkAlive).toHaveBeenLastCalledWith('b', false)
 })
 
 test.each([
