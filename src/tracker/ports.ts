@@ -200,6 +200,8 @@ export interface Transport {
   checkAlive(peer: NodeId, isCheap?: boolean): Promise<Liveness>
   /** @internal Opens a further connection to a neighbour, and closes it again. Resolves with true if it answered. Never rejects. */
   dialAgain?(peer: NodeId): Promise<boolean>
+  /** @internal Like `checkAddresses`, but it waits as long as `checkAlive`, which allows for a slow link. */
+  isAccepting?(peer: NodeId): Promise<boolean | undefined>
   /** @internal */
   readonly links?: Links
   /** Closes all connections to a neighbour that no longer answers. The transport then dials it again. */
@@ -220,7 +222,7 @@ export interface Transport {
   readonly untilAccepted?: (() => Promise<void>) | undefined
   /**
    * Whether anything accepts a connection at an address of the node, even if the node is a neighbour. Changes nothing.
-   * Undefined if it cannot be checked now. Never rejects. Optional, for diagnosis, and to confirm that a firewall is gone.
+   * Undefined if it cannot be checked now. Never rejects. Optional, for diagnosis.
    */
   checkAddresses?(peer: NodeId): Promise<boolean | undefined>
   /** Undefined if the transport does not control who may connect. Optional, for diagnosis. */

@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { queryObjects } from 'node:v8'
 import type { Registry } from '../../src/index.ts'
-import type { Ticker } from '../../src/base/time/ticker.ts'
+import { Ticker } from '../../src/base/time/ticker.ts'
 import { OwnerState } from '../../src/core/owner-state.ts'
 import { RegistrationHandle } from '../../src/registry/registration/handle.ts'
 import { internalsOf } from '../../src/tracker/internals.ts'
@@ -27,6 +27,8 @@ type Tally = Record<string, number>
 
 /** Measures what the process uses after garbage collection. This blocks the event loop several times. */
 export async function sample(registry: Registry, libp2p: NodeLike, neighbours: number): Promise<Sample> {
+  const { ticks } = internalsOf(registry.tracker)
+  if (!(ticks instanceof Ticker)) throw new Error('the ticks of the tracker are not those of a Ticker')
   const resources: Tally[] = []
   const streams: Tally[] = []
   const connections: number[] = []
@@ -40,7 +42,7 @@ export async function sample(registry: Registry, libp2p: NodeLike, neighbours: n
       ...all,
       TCPSocketWrap: Math.max(0, (all['TCPSocketWrap'] ?? 0) - open.length),
       // Chance decides whether the next probe of a neighbour waits for a tick or for a timer. Only the sum is steady.
-      Timeout: (all['Timeout'] ?? 0) + (internalsOf(registry.tracker).ticks as Ticker).plannedCount,
+      Timeout: (all['Timeout'] ?? 0) + ticks.plannedCount,
     })
   }
   const objects: Tally = {}

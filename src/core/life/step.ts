@@ -118,6 +118,7 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
 }
 
 const FIREWALL_CHECK: Effect = { do: 'dial', mode: 'port', purpose: 'firewall' }
+const FIREWALL_RECHECK: Effect = { do: 'dial', mode: 'accepted', purpose: 'firewall' }
 const dial = (purpose: Purpose): Effect => ({ do: 'dial', mode: 'queued', purpose })
 const ask = (pauseMs: number): Effect => ({ do: 'hint', kind: 'late', pauseMs })
 const down = (reason: DownReason): Effect => ({ do: 'emit', event: 'down', reason })
@@ -182,9 +183,7 @@ function hearDirectly(member: Member, now: number, around: Surroundings): Step {
   )
   if (now - firewallCheckedAt < around.limits.downPeriodMs) return trusted
   // The firewall may be gone.
-  return chain(trusted, (next) =>
-    to(withDoubt(next, { firewallCheckedAt: now }), { ...FIREWALL_CHECK, mode: 'accepted' }),
-  )
+  return chain(trusted, (next) => to(withDoubt(next, { firewallCheckedAt: now }), FIREWALL_RECHECK))
 }
 
 function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundings): Step {

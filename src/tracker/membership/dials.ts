@@ -39,10 +39,6 @@ export class Dials {
   async #checkAccepted(node: NodeId): Promise<Finding> {
     const found = await this.#transport.checkAlive(node, true)
     if (found !== 'unknown') return found
-    try {
-      return (await this.#transport.checkAddresses?.(node)) === false ? 'unknown' : 'alive'
-    } catch {
-      return 'alive'
-    }
+    return (await this.#transport.isAccepting?.(node)) === false ? 'unknown' : 'alive'
   }
 }

@@ -223,6 +223,11 @@ export class Libp2pTransport implements Transport {
     return this.#peers.connections.dialAgain(peer, this.#options.dialTimeoutMs)
   }
 
+  /** @internal */
+  isAccepting(peer: NodeId): Promise<boolean | undefined> {
+    return this.#peers.connections.checkAddresses(peer, true)
+  }
+
   dials(): readonly DialState[] {
     return this.#peers.mesh.dials()
   }

@@ -258,6 +258,11 @@ export class MemoryTransport implements Transport {
     return this.#dial(peer, '')?.then((outcome) => outcome === 'replaced')
   }
 
+  /** @internal */
+  isAccepting(peer: NodeId): Promise<boolean | undefined> {
+    return this.checkAddresses(peer)
+  }
+
   hangUp(peer: NodeId): void {
     this.sever(peer)
   }

@@ -32,16 +32,15 @@ test('all queued dials get their turn, and only those of one incarnation share i
 })
 
 test.each([
-  ['refused', async () => true, 'refused'],
-  ['unknown', async () => true, 'alive'],
-  ['unknown', async () => false, 'unknown'],
-  ['unknown', async () => undefined, 'alive'],
-  ['unknown', () => Promise.reject(new Error('not implemented')), 'alive'],
+  ['refused', () => Promise.resolve(true), 'refused'],
+  ['unknown', () => Promise.resolve(true), 'alive'],
+  ['unknown', () => Promise.resolve(false), 'unknown'],
+  ['unknown', () => Promise.resolve(undefined), 'alive'],
   ['unknown', undefined, 'alive'],
 ] as const)(
   'a dial that is %s counts as accepted unless a check of the addresses fails: %#',
-  async (found, checkAddresses, result) => {
-    const transport = Object.assign(new StubTransport(), { checkAddresses })
+  async (found, isAccepting, result) => {
+    const transport = Object.assign(new StubTransport(), { isAccepting })
     const checkAlive = vi.spyOn(transport, 'checkAlive').mockResolvedValue(found)
     expect(await new Dials(transport).dial(member('b'), 'accepted')).toBe(result)
     expect(checkAlive.mock.calls).toEqual([['b', true]])

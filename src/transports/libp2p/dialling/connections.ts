@@ -261,13 +261,15 @@ export class Connections {
   /**
    * Whether anything listens at an address of the peer. It costs no handshake. False if this node may dial none of them.
    * Undefined if the peer has no address, or if this node has dialled too many unproven addresses.
+   *
+   * @param isPatient - waits longer under load. A diagnosis does not, because it must report in a fixed time
    */
-  async checkAddresses(peer: NodeId): Promise<boolean | undefined> {
+  async checkAddresses(peer: NodeId, isPatient = false): Promise<boolean | undefined> {
     const addresses = this.#book.addresses(peer).length === 0 ? undefined : this.#book.takeAddresses(peer)
     if (addresses === undefined) return undefined
     const announced = this.#origin.addresses.announced()
     const endpoints = addresses.flatMap((address) => endpointOf(address) ?? [])
-    return this.#withTimeout(this.#checkMs, (signal) =>
+    return this.#withTimeout(isPatient ? this.#checkMs : CHECK_TIMEOUT_MS, (signal) =>
       isAnyPortOpen(endpoints, signal, {
         mayDialName: (host, found) => mayDialName(host, found, announced),
         mayRepeat: (endpoint) => this.#book.takeRepeatedDial(peer, endpoint),

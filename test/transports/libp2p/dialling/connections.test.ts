@@ -49,30 +49,25 @@ test('an address that has answered gets the whole time for its handshake', async
   expect(await result).toEqual({ ok: true, peer: 'peer' })
 })
 
-test.each([
-  [1, false],
-  [3, true],
-])(
-  'with a stretch of %i, an address that accepts after 1.5 s passes its check: %s',
-  async (stretch, isAccepted) => {
-    const connect = vi.spyOn(net, 'connect').mockImplementation(() => {
-      const socket = new net.Socket()
-      setTimeout(() => socket.emit('connect'), 1_500)
-      return socket
-    })
+test('under load, only a patient check waits for an address that accepts after 1.5 s', async () => {
+  const connect = vi.spyOn(net, 'connect').mockImplementation(() => {
+    const socket = new net.Socket()
+    setTimeout(() => socket.emit('connect'), 1_500)
+    return socket
+  })
+  syncBuiltinESMExports()
+  onTestFinished(() => {
+    connect.mockRestore()
     syncBuiltinESMExports()
-    onTestFinished(() => {
-      connect.mockRestore()
-      syncBuiltinESMExports()
-    })
-    const node = { peerId: 'self', getMultiaddrs: () => [] }
-    const addresses = () => ['/ip4/127.0.0.1/tcp/1']
-    const book = { addresses, takeAddresses: addresses }
-    const origin = borrowedOrigin({ node } as never, resolveMeshOptions({}))
-    const connections = new Connections(origin, book as never, undefined, () => ({ ...NO_LOAD, stretch }))
-    expect(await connections.checkAddresses('peer')).toBe(isAccepted)
-  },
-)
+  })
+  const node = { peerId: 'self', getMultiaddrs: () => [] }
+  const addresses = () => ['/ip4/127.0.0.1/tcp/1']
+  const book = { addresses, takeAddresses: addresses }
+  const origin = borrowedOrigin({ node } as never, resolveMeshOptions({}))
+  const connections = new Connections(origin, book as never, undefined, () => ({ ...NO_LOAD, stretch: 3 }))
+  const checks = [connections.checkAddresses('peer'), connections.checkAddresses('peer', true)]
+  expect(await Promise.all(checks)).toEqual([false, true])
+})
 
 /** Replaces the answer of the name server until the end of the test. */
 function answerLookups(answer: Promise<readonly object[]>): void {
