@@ -1,5 +1,6 @@
 // caller.mjs METHOD SERVICE PATH: the seed of a test. From the first instance on, it calls the service without retries.
-// SIGTERM ends the calls. Each line of output is its state.
+// With HOLD_CALLS, they begin only at SIGUSR2. SIGTERM ends them. Each line of output is its state.
+import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
 import { createRegistry, optionsFromEnv } from 'rollcall'
 import { createFetch } from 'rollcall/fetch'
@@ -9,6 +10,7 @@ const registry = await createRegistry({ listen: '127.0.0.1:7400', ...optionsFrom
 const fetch = createFetch(registry, { timeoutMs: 60_000 })
 const state = { isCalling: true, open: 0, paid: 0, failures: [], gone: [] }
 registry.on('service_down', ({ reason }) => state.gone.push(reason))
+const mayCall = process.env.HOLD_CALLS && once(process, 'SIGUSR2')
 process.on('SIGTERM', () => (state.isCalling = false))
 setInterval(() => {
   const [ready, nodes] = [registry.lookupAll(service).length, registry.nodes().length]
@@ -26,6 +28,7 @@ async function call() {
 }
 
 await registry.waitFor(service, '>= 1.0.0', { timeoutMs: 600_000 })
+await mayCall
 while (state.isCalling) {
   if (state.open < 20) void call()
   await pause(100)

@@ -36,8 +36,8 @@ const newApp = () =>
     'billing-3.mjs': BILLING.replace('2.1.0', '3.0.0').replace('paid', 'three'),
   })
 
-async function startOthers(machine: Machine) {
-  const load = await startLoad(machine, 'GET Orders /')
+async function startOthers(machine: Machine, runtime?: string) {
+  const load = await startLoad(machine, 'GET Orders /', runtime)
   for (const major of [2, 3]) await machine.start(`node billing-${major}.mjs`)
   return load
 }
@@ -64,8 +64,12 @@ test('a built app calls the versions that it asks for, and stops without a lost 
 
 test('next dev keeps one node and one instance over edits', async () => {
   const machine = await newApp()
-  const load = await startOthers(machine)
+  const load = await startOthers(machine, 'HOLD_CALLS=1 node')
   const dev = await machine.start(`${JOIN} next dev`)
+  await expect.poll(dev.log).toContain('Ready')
+  // `next dev` compiles a page at its first request. On a busy machine, that takes longer than a call may take.
+  await machine.run('curl -sSf 127.0.0.1:3000/{,versions}')
+  await load.begin()
   await load.sees(1)
   await load.expectNoLoss()
   for (let edit = 1; edit <= 3; edit++) {

@@ -1,15 +1,35 @@
 import { defineConfig } from 'vitest/config'
 
+/**
+ * Their compilers need whole cores. Beside the containers of other tests, a development server can block its event loop for
+ * so long that its node goes down.
+ */
+const COMPILING = ['test/embedding/{next,frameworks}.test.ts']
+
 /** These tests need root and the built package, and download their tools. So `npm test` leaves them out. */
 export default defineConfig({
   test: {
-    include: ['test/embedding/*.test.ts'],
     globalSetup: ['test/embedding/tools.setup.ts'],
     setupFiles: ['test/install/folders.setup.ts'],
     testTimeout: 600_000,
     hookTimeout: 120_000,
     expect: { poll: { timeout: 90_000, interval: 100 } },
-    // The test with real pods mostly waits. It has the largest file, so it starts first, and three others run beside it.
-    maxWorkers: 4,
+    projects: [
+      {
+        extends: true,
+        // The test with real pods mostly waits. It has the largest file, so it starts first, and three others run beside it.
+        test: {
+          name: 'running',
+          include: ['test/embedding/*.test.ts'],
+          exclude: COMPILING,
+          maxWorkers: 4,
+          sequence: { groupOrder: 0 },
+        },
+      },
+      {
+        extends: true,
+        test: { name: 'compiling', include: COMPILING, maxWorkers: 2, sequence: { groupOrder: 1 } },
+      },
+    ],
   },
 })
