@@ -25,8 +25,11 @@ import {
 } from './expectations.ts'
 import { describeFaults } from './suite.ts'
 
-/** Longest time until hosts disconnect after a split: the pause before the first probe, and all unanswered probes. */
-const PARTED_MS = PROBE_MS + HANG_UP_AFTER * PROBE_MS + SLACK_MS
+/**
+ * Longest time until a host disconnects after a split: the pause before the first probe, and all unanswered probes. Delays
+ * during a busy start lengthen both for some seconds, even if the machine is idle by then.
+ */
+const partedMs = (stretch = 1): number => stretch * (PROBE_MS + HANG_UP_AFTER * PROBE_MS) + SLACK_MS
 
 const kinds = (observer: Host, of: Host): string[] => observer.eventsOf(of).map(({ kind }) => kind)
 
@@ -37,7 +40,7 @@ describeFaults('partitions', () => {
     const [a, ...others] = await cluster({ tracker: { permdownPeriodMs: 2 * DOWN_MS } })
     const all = [a, ...others]
     await partition([a], others)
-    await expectDisconnected([a], others, PARTED_MS)
+    await expectDisconnected([a], others, partedMs(await a.child.ask('stretch')))
     await expectSame([a], [a], DOWN_MS + PERIOD_MS + SLACK_MS)
     await expectSame(others)
     await a.child.waitFor('isolated')

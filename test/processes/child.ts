@@ -1,6 +1,7 @@
 import { closeSync, openSync, writeSync } from 'node:fs'
 import { setImmediate as turn, setTimeout } from 'node:timers/promises'
 import type { RegistrationHandle, Registry, ServicePatch, ServiceSpec, Transport } from '../../src/index.ts'
+import type { Load } from '../../src/base/time/load.ts'
 import { takeLongestBlockMs } from './longest-block.ts'
 import { openNode, type Setup } from './node.ts'
 import { monotonicNow, serve, standAlone, reportEvent, waitedForCpuMs } from './child-protocol.ts'
@@ -14,6 +15,7 @@ let isWell = true
 
 let registry: Registry | undefined
 let transport: Transport | undefined
+let load: Load | undefined
 /** The active resources of the process before it has a registry. */
 let resourcesBefore: readonly string[] = []
 const registrations = new Map<string, RegistrationHandle>()
@@ -21,6 +23,16 @@ const registrations = new Map<string, RegistrationHandle>()
 function opened(): Registry {
   if (registry === undefined) throw new Error('not open')
   return registry
+}
+
+/** Keeps the measure of load that the tracker gives to its transport. */
+function keepLoad(made: Transport): Transport {
+  const start = made.start.bind(made)
+  made.start = (events) => {
+    load = events.load
+    return start(events)
+  }
+  return made
 }
 
 /** Reports every event to the parent. */
@@ -65,7 +77,7 @@ const commands = {
   /** Starts the registry. */
   async open(setup: Setup) {
     resourcesBefore = process.getActiveResourcesInfo()
-    const opening = openNode(setup, (made) => made)
+    const opening = openNode(setup, keepLoad)
     const node = await opening
     registry = node.registry
     transport = node.transport
@@ -167,6 +179,9 @@ const commands = {
   },
 
   neighbours: () => transport?.neighbours(),
+
+  /** The factor by which recent delays lengthen the waits of the node. Undefined if the registry created the transport. */
+  stretch: () => load?.stretch,
 
   /** All nodes that are up and all services, one per line. */
   view: (): string[] => [
