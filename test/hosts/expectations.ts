@@ -61,13 +61,8 @@ export async function expectConnected(among: readonly Host[], deadlineMs?: numbe
 }
 
 /** Waits until no host of the first group has a connection with a host of the second. */
-export async function expectDisconnected(
-  ones: readonly Host[],
-  others: readonly Host[],
-  deadlineMs?: number,
-): Promise<void> {
-  for (const one of ones)
-    for (const other of others) await waitForLink(one, other, { wanted: false, deadlineMs })
+export async function expectDisconnected(ones: readonly Host[], others: readonly Host[]): Promise<void> {
+  for (const one of ones) for (const other of others) await waitForLink(one, other, { wanted: false })
 }
 
 /** Whether the first host has a connection with the second. */

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { wait, print } from '../processes/cluster.ts'
 import { until } from '../processes/fleet.ts'
 import { monotonicNow } from '../processes/child-protocol.ts'
+import { startStopwatch } from '../support/stopwatch.ts'
 import {
   DIAL_MS,
   DOWN_MS,
@@ -20,16 +21,26 @@ import {
   expectSame,
   expectWritten,
   expectConnected,
-  expectDisconnected,
   write,
 } from './expectations.ts'
 import { describeFaults } from './suite.ts'
 
 /**
- * Longest time until a host disconnects after a split: the pause before the first probe, and all unanswered probes. Delays
- * during a busy start lengthen both for some seconds, even if the machine is idle by then.
+ * Waits until a host has hung up on others that it cannot reach. That takes the pause before the first probe, and all
+ * unanswered probes. Delays lengthen both for some seconds, even if the machine is idle by then.
  */
-const partedMs = (stretch = 1): number => stretch * (PROBE_MS + HANG_UP_AFTER * PROBE_MS) + SLACK_MS
+async function expectHungUp(host: Host, others: readonly Host[]): Promise<void> {
+  const elapsedMs = startStopwatch()
+  let stretch = 1
+  const hasHungUp = async (): Promise<boolean> => {
+    stretch = Math.max(stretch, (await host.child.ask('stretch'))!)
+    const connected = await Promise.all(others.map((other) => areConnected(host, other)))
+    if (!connected.includes(true)) return true
+    expect(elapsedMs()).toBeLessThan(stretch * (PROBE_MS + HANG_UP_AFTER * PROBE_MS) + SLACK_MS)
+    return false
+  }
+  await until(hasHungUp, { what: `${host.name} hangs up` })
+}
 
 const kinds = (observer: Host, of: Host): string[] => observer.eventsOf(of).map(({ kind }) => kind)
 
@@ -40,7 +51,7 @@ describeFaults('partitions', () => {
     const [a, ...others] = await cluster({ tracker: { permdownPeriodMs: 2 * DOWN_MS } })
     const all = [a, ...others]
     await partition([a], others)
-    await expectDisconnected([a], others, partedMs(await a.child.ask('stretch')))
+    await expectHungUp(a, others)
     await expectSame([a], [a], DOWN_MS + PERIOD_MS + SLACK_MS)
     await expectSame(others)
     await a.child.waitFor('isolated')
@@ -139,6 +150,7 @@ describeFaults('partitions', () => {
       await write(b, { round })
       await expectWritten(all, a, { round }, RELAYED_MS)
       await expectWritten(all, b, { round }, RELAYED_MS)
+      if (round === 1) await expectHungUp(a, [b])
     }
     expect(await areConnected(a, b)).toBe(false)
     expectNobodyDown(all)
