@@ -52,7 +52,7 @@ export class Observer {
     this.members = new Members(resolved, known, {
       rollCall: { isOpen: false, lastAt: -Infinity, request: () => undefined },
       runTime: (at) => at,
-      load: { hasLongDelays: false },
+      load: {},
       cameUp: () => undefined,
       restarted: () => undefined,
       started: () => undefined,

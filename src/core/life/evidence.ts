@@ -123,7 +123,7 @@ export interface Surroundings {
     lastAt(node: NodeId): number
   }
   readonly rollCall: { readonly isOpen: boolean; readonly lastAt: number }
-  readonly load: { readonly hasLongDelays: boolean }
+  readonly load: { readonly longDelayAt?: number | undefined }
   /** A time on the clock that counts only while this node runs. */
   readonly runTime: (at: number) => number
 }

@@ -152,8 +152,11 @@ function passTime(member: Member, now: number, around: Surroundings): Step {
   if (ranTo > downAt) return to(become(member, { is: 'down', reason: 'silent', since: now }), down('silent'))
   if (ranTo <= askAt) return to(member)
   // The answers to a roll call come late to a slow node, and to ask again would make it slower. So it gives them a whole down period.
+  // Delays from before the silence do not explain it.
   const open = openCall(member, around)
-  if (open?.isNamed === false && open.since < open.at && around.load.hasLongDelays)
+  const { longDelayAt } = around.load
+  const slowAt = longDelayAt === undefined ? -Infinity : around.runTime(longDelayAt)
+  if (open?.isNamed === false && open.since < open.at && slowAt > open.since)
     return to({ ...member, call: { ...open, since: open.at } })
   // The node may have a longer `downPeriodMs`, or its last beat may be lost. So it is asked for a beat before it goes down.
   const pauseMs = (downAt - ranTo) / 4

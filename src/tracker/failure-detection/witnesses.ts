@@ -96,7 +96,7 @@ export class Witnesses {
       const isBack = isHeard || (alarms.silenceOf(peer) ?? Infinity) < this.#now - now
       if (!isBack && this.#mayHide(list, now, hints.reportersOf(peer))) callRoll()
     }
-    void this.#awaitReports(peer, isLeftToOthers).then(check)
+    void this.#awaitReports(peer, heardAt, isLeftToOthers).then(check)
   }
 
   /** Another node has called this one silent. If this node is a witness too, it says so. */
@@ -150,7 +150,7 @@ export class Witnesses {
     const [now, list, { downPeriodMs }] = [this.#now, lists.of(peer), this.#options]
     if (list === undefined) return
     if (!list.more) broadcaster.beatOnce(ANSWER_FIRST * downPeriodMs)
-    void this.#awaitReports(peer, lists.isLeftToOthers(peer)).then(() => {
+    void this.#awaitReports(peer, -Infinity, lists.isLeftToOthers(peer)).then(() => {
       if (this.#mayHide(list, now, [])) rollCall.callSoon(OF_DOWN_PERIOD.step * downPeriodMs, now, now)
     })
     lists.forget(peer)
@@ -180,13 +180,17 @@ export class Witnesses {
     return this.#ports.hints.reportersOf(peer).includes(this.#options.transport.id)
   }
 
-  /** Gives the other witnesses time to report. Those that a hub has not listed also give the listed ones time to call the roll. */
-  async #awaitReports(peer: NodeId, isLeftToOthers: boolean): Promise<void> {
+  /**
+   * Gives the other witnesses time to report. Those that a hub has not listed also give the listed ones time to call the roll.
+   *
+   * @param since - earlier delays do not lengthen the wait
+   */
+  async #awaitReports(peer: NodeId, since: number, isLeftToOthers: boolean): Promise<void> {
     const periodMs = Math.max(this.#options.downPeriodMs, this.#membership.get(peer)?.downPeriodMs ?? 0)
     const stepMs = OF_DOWN_PERIOD.step * periodMs
     // The reports of several failures wait behind each other. After a split, the missing ones never come.
     const isBusy = (): boolean =>
-      this.#ports.load.hasLongDelays ||
+      (this.#ports.load.longDelayAt ?? -Infinity) > since ||
       (this.#now - this.#reportedAt < stepMs / 2 && this.#waits < MANY_WAITS)
     this.#waits++
     for (let steps = 0; steps === 0 || (steps < MAX_PATIENCE && isBusy()); steps++)

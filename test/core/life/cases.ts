@@ -21,7 +21,7 @@ export const AROUND: Surroundings = {
   held: () => ({ incarnation: 1, version: 0 }),
   hints: { answerMs: 700, areAsksFrequent: false, lastAt: () => -Infinity },
   rollCall: { isOpen: false, lastAt: -Infinity },
-  load: { hasLongDelays: false },
+  load: {},
   runTime: (at) => at,
 }
 export const CONNECTED = { isNeighbour: () => true }

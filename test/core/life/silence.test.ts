@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Member } from '../../../src/core/life/member.ts'
 import { beatsRarely, call, deadlines, dueAt, openCall } from '../../../src/core/life/silence.ts'
+import { step } from '../../../src/core/life/step.ts'
 import { AROUND, counts, DOWN, heard, RETURNING, tell, UP } from './cases.ts'
 import { DOWN_MS, HEARD_AT, NOW, PURGE_MS } from './cases.ts'
 
@@ -87,6 +88,19 @@ test.each([
   for (const called of calls) member = call(member, { is: 'called', ...called }, 20_000, AROUND)
   expect(deadlines(member, AROUND).downAt).toBe(20_000 - ms + DOWN_MS)
 })
+
+test.each([
+  ['during the silence', 15_201, 20_000],
+  ['before the silence', 15_200, 15_200],
+  ['never', undefined, 15_200],
+])(
+  'a called node gets a whole period only from an observer that is slow: delays %s',
+  (_, longDelayAt, since) => {
+    const called = call(RARE, { is: 'called' }, 20_000, AROUND)
+    const { member } = step(called, { is: 'time' }, 24_000, { ...AROUND, load: { longDelayAt } })
+    expect(member.call?.since).toBe(since)
+  },
+)
 
 test('a sign of life answers a call a quarter of the own down period later', () => {
   const { member } = tell(promising(25_000, 4_000), { is: 'called' })

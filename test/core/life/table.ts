@@ -23,7 +23,7 @@ export class Table extends Membership {
       held: () => undefined,
       hints: { answerMs: 1, areAsksFrequent: false, lastAt: () => -Infinity },
       rollCall: { isOpen: false, lastAt: -Infinity },
-      load: { hasLongDelays: false },
+      load: {},
       runTime: (at) => at - Math.max(0, Math.min(at, this.pause.to) - this.pause.from),
     }
   }

@@ -124,7 +124,8 @@ describe('the alarm', () => {
   })
 
   test.each<[string, (world: World) => unknown, number]>([
-    ['under load', ({ load }) => (load.hasLongDelays = true), 4],
+    ['under load', ({ load, clock }) => (load.longDelayAt = clock.now()), 4],
+    ['after load that ended before the silence', ({ load }) => (load.longDelayAt = -DOWN_MS), 1],
     ['for a node with a longer period', ({ set }) => set('n0', { downPeriodMs: 3 * DOWN_MS }), 3],
     [
       'while other reports arrive',
