@@ -102,6 +102,12 @@ test.each([
   },
 )
 
+test('an observer that stays slow still asks a called node before it goes down', () => {
+  const around = { ...AROUND, load: { longDelayAt: 23_000 } }
+  const { member } = step(call(RARE, { is: 'called' }, 20_000, around), { is: 'time' }, 24_000, around)
+  expect(step(member, { is: 'time' }, 28_001, around).effects).toMatchObject([{ do: 'hint' }])
+})
+
 test('a sign of life answers a call a quarter of the own down period later', () => {
   const { member } = tell(promising(25_000, 4_000), { is: 'called' })
   expect([999, 1_000].map((ms) => openCall(heard(member, NOW + ms), AROUND)?.at)).toEqual([NOW, undefined])

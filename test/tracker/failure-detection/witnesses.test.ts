@@ -231,3 +231,9 @@ test.each<[string, (world: World) => unknown, number[]]>([
   await world.clock.advance(DOWN_MS)
   expect(checks).toEqual(expected)
 })
+
+test('after the restart of a neighbour, a node without load waits only one step before it calls the roll', async () => {
+  const world = await setUp()
+  world.witnesses.restarted('n0')
+  expect([await world.hasCalledAfter(STEP_MS - 1), await world.hasCalledAfter(1)]).toEqual([false, true])
+})
