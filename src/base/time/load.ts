@@ -107,7 +107,7 @@ export class MeasuredLoad implements Load {
     return this.#forDelays >= SLOW
   }
 
-  /** When it has last measured a long delay, if it is still slow. `stretch` stays high for up to half a minute after that. */
+  /** The time of the last long delay. Undefined unless `hasLongDelays`, which can stay true long after the delays have ended. */
   get longDelayAt(): number | undefined {
     return this.hasLongDelays ? this.#longDelayAt : undefined
   }

@@ -152,7 +152,7 @@ function passTime(member: Member, now: number, around: Surroundings): Step {
   if (ranTo > downAt) return to(become(member, { is: 'down', reason: 'silent', since: now }), down('silent'))
   if (ranTo <= askAt) return to(member)
   // The answers to a roll call come late to a slow node, and to ask again would make it slower. So it gives them a whole down period.
-  // Delays from before the silence do not explain it.
+  // Only delays during the silence count, because earlier ones cannot have held an answer back.
   const open = openCall(member, around)
   const { longDelayAt } = around.load
   const slowAt = longDelayAt === undefined ? -Infinity : around.runTime(longDelayAt)
