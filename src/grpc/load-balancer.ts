@@ -1,5 +1,5 @@
 import { connectivityState, experimental, status, type ChannelOptions } from '@grpc/grpc-js'
-import { clearTimeout, setTimeout } from '../base/timers.ts'
+import { clearTimeout, setImmediate, setTimeout } from '../base/timers.ts'
 import type { ServicePick } from '../registry/api/lookups.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
@@ -111,11 +111,13 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
       return new experimental.UnavailablePicker({ details: 'The registry is closed' }).pick(args)
     const { thaw } = internalsOf(source.registry.tracker)
     if (thaw.pauses > this.#pauses) {
-      this.#pauseTimer ??= setTimeout(() => {
+      const resume = (): void => {
         this.#pauseTimer = undefined
         this.#pauses = thaw.pauses
-        this.#update()
-      }, AFTER_PAUSE_MS)
+        if (this.#source !== undefined) this.#update()
+      }
+      // In a busy process, the timer can fire before Node has read its sockets. An immediate comes after that.
+      this.#pauseTimer ??= setTimeout(() => setImmediate(resume), AFTER_PAUSE_MS)
       return new experimental.QueuePicker(this).pick(args)
     }
     const { keyHeader } = source.target

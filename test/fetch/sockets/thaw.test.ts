@@ -11,6 +11,8 @@ import { addServer, LONG_MS, registerWeb, says } from '../servers.ts'
 
 const FROZEN_MS = 60_000
 
+const block = (ms: number) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
+
 /** The nodes are simulated, and the calls are real. `thaw` ends before any timer of the caller has fired. */
 const withCluster = (story: (world: Awaited<ReturnType<typeof worldOn>>) => Promise<void>) =>
   simulate({ seed: 1 }, async (net) => story(await worldOn(net)))
@@ -76,25 +78,29 @@ const CLIENTS = {
 describe.each(Object.entries(CLIENTS))('the first call of %s after a thaw', (kind, clientOf) => {
   const add = kind === 'grpc' ? addGrpc : addHttp
 
-  test.each(['replaced', 'new'])('reaches an instance that is %s', (change) =>
-    withCluster(async ({ net, caller, callee, freeze, thaw }) => {
-      const call = await clientOf(caller.registry)
-      const stop = change === 'replaced' ? await add(callee.registry, 'old') : undefined
-      await net.run(5_000)
-      if (stop !== undefined) expect(await call()).toBe('old')
-      await freeze()
-      await add(callee.registry, 'new')
-      await thaw()
-      stop?.()
-      const acquire = vi.spyOn(caller.registry, 'acquire')
-      const answer = call().catch((error: unknown) => error)
-      // The second choice follows the failure of the old instance.
-      await expect
-        .poll(() => acquire.mock.calls.length)
-        .toBeGreaterThan(stop === undefined || kind === 'grpc' ? 0 : 1)
-      await net.run(10_000)
-      expect(await answer).toBe('new')
-    }),
+  test.each(['replaced', 'replaced, although the caller is blocked', 'new'])(
+    'reaches an instance that is %s',
+    (change) =>
+      withCluster(async ({ net, caller, callee, freeze, thaw }) => {
+        const call = await clientOf(caller.registry)
+        const stop = change === 'new' ? undefined : await add(callee.registry, 'old')
+        await net.run(5_000)
+        if (stop !== undefined) expect(await call()).toBe('old')
+        await freeze()
+        await add(callee.registry, 'new')
+        await thaw()
+        stop?.()
+        const acquire = vi.spyOn(caller.registry, 'acquire')
+        const answer = call().catch((error: unknown) => error)
+        // The timers of the client are then due before Node has read that the old connection is closed.
+        if (change.endsWith('blocked')) process.nextTick(block, 100)
+        // The second choice follows the failure of the old instance.
+        await expect
+          .poll(() => acquire.mock.calls.length)
+          .toBeGreaterThan(stop === undefined || kind === 'grpc' ? 0 : 1)
+        await net.run(10_000)
+        expect(await answer).toBe('new')
+      }),
   )
 })
 
