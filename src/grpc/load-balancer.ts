@@ -116,8 +116,9 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
         this.#pauses = thaw.pauses
         if (this.#source !== undefined) this.#update()
       }
-      // In a busy process, the timer can fire before Node has read its sockets. An immediate comes after that.
-      this.#pauseTimer ??= setTimeout(() => setImmediate(resume), AFTER_PAUSE_MS)
+      // In a busy process, the timer can fire before Node has read its sockets. It reads them before the first immediate, and
+      // reports those that have closed before the second.
+      this.#pauseTimer ??= setTimeout(() => setImmediate(() => setImmediate(resume)), AFTER_PAUSE_MS)
       return new experimental.QueuePicker(this).pick(args)
     }
     const { keyHeader } = source.target
