@@ -110,11 +110,13 @@ test.each([
   expect(world.sent).toHaveLength(rollCall ? 1 : 0)
   await clock.advance(ms)
   expect(world.sent).toEqual([{ kind: 'hint', node: 'a', incarnation: 1, rollCall: false, challenge: 7 }])
+  expect(world.answers).toMatchObject([{ challenge: 7 }])
 })
 
 test.each([
   ['a node of the other side', 'b', 9, ['all']],
   ['a node that is up', 'c', 9, []],
+  ['an unknown node', 'new', 9, []],
   ['one of a few that are down', 'b', 8, []],
 ])('the beat requests of %s cause the right challenges', async (_, author, silent, sent) => {
   const { challenges, challenge } = setUp({ b: DOWN, c: { is: 'up' } }, { up: 40, silent })
@@ -154,6 +156,14 @@ describe('after a split with two large sides', () => {
     expect(challenges.isHealing).toBe(false)
   })
 
+  test('a node that has closed answers none', async () => {
+    const { clock, challenges, world } = setUp(LIVES, { up: 8, silent: 9 })
+    challenges.receiveRequest('c', 1)
+    challenges.close()
+    await clock.advance(30_000)
+    expect(world.answers).toEqual([])
+  })
+
   test('the wait for a missing one grows with the load, and ends when most nodes are back', async () => {
     const counts = { up: 8, silent: 9 }
     const { clock, challenges, world } = setUp(LIVES, counts)
@@ -181,5 +191,6 @@ describe('after a split with two large sides', () => {
 test('the request of a node behind a short split shows that it is healing', () => {
   const { challenges, world } = setUp({}, { up: 40, silent: 0 })
   challenges.receiveRequest('reported')
-  expect([world.requests, challenges.isHealing]).toEqual([1, true])
+  challenges.cameUp()
+  expect([world.requests, world.answers, challenges.isHealing]).toEqual([1, [], true])
 })

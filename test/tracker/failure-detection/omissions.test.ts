@@ -22,9 +22,11 @@ test('a node that a peer leaves out must give a sign of life, unless it is down 
 })
 
 test('a peer that has not joined, or is not up here, shows nothing', () => {
-  const { find, set } = setUp()
+  const { find, set, members } = setUp()
   expect(find('n1')).toEqual([])
   set('n0', DOWN)
+  expect(find()).toEqual([])
+  members.delete('n0')
   expect(find()).toEqual([])
 })
 
@@ -53,11 +55,12 @@ test('while many nodes start, only a node that has just lost a connection compar
 
 test('a peer that is just back from a split may leave out the whole side', async () => {
   const { clock, find, set } = setUp()
-  set('n0', { life: { is: 'up', upAt: 0 } })
+  await clock.advance(DOWN_MS)
+  set('n0', { life: { is: 'up', upAt: DOWN_MS - 1 } })
   for (const node of names(6, 'm')) set(node)
   expect(find()).toHaveLength(8)
   set('m6')
   expect(find()).toEqual([])
-  await clock.advance(DOWN_MS / 2)
+  await clock.advance(DOWN_MS / 2 - 1)
   expect(find()).toHaveLength(9)
 })

@@ -122,6 +122,11 @@ describe('the alarm', () => {
       ({ state }) => (state.isCalledByReports = true),
       'suspect n0 unless since 8250',
     ],
+    [
+      'the node is down in a small cluster',
+      ({ state, set }) => [set('n0', DOWN), (state.isCalledByReports = true)],
+      'roll 0 to 7500',
+    ],
     ['no neighbour answers', ({ state }) => (state.isStranded = true), 'roll 0 to 7500'],
     ['the node has left', ({ members }) => members.delete('n0'), 'roll 0 to 7500'],
   ])('calls the roll at once if %s', async (_, change, call) => {
@@ -196,6 +201,7 @@ test.each<[string, (world: World) => unknown, boolean]>([
 test.each<[string, (world: World) => unknown, boolean]>([
   ['it is reported', () => {}, true],
   ['it is down', ({ set, state }) => [set('n0', DOWN), (state.isReported = false)], true],
+  ['it is unknown', ({ members }) => members.delete('n0'), false],
   ['it is healthy', ({ state }) => (state.isReported = false), false],
   ['another node was quicker', ({ state }) => (state.hintAt = ALARM_MS), false],
   ['many nodes are down', ({ counts }) => (counts.silent = 9), false],
@@ -205,6 +211,7 @@ test.each<[string, (world: World) => unknown, boolean]>([
   const world = await setUp()
   world.state.isReported = true
   change(world)
+  world.witnesses.tick()
   world.witnesses.connected('n0')
   await world.clock.advance(100)
   expect(world.calls).toEqual(isRepeated ? ['report n0 heard 0'] : [])
@@ -228,6 +235,7 @@ test('a node that leaves relies on two other witnesses that are up and stay', as
   expect([stay(), stay('n9'), stay('n2')]).toEqual([true, true, false])
   set('n1', DOWN)
   expect(stay()).toBe(false)
+  expect(witnesses.doOthersStay('n9', new Set())).toBe(false)
 })
 
 test('the list of a former neighbour stays until its alarm is over, and the node is down', async () => {
