@@ -3,6 +3,8 @@ import type { Figures, Stage } from './stage.ts'
 
 /** Longer than `downPeriodMs` and `maxBackoffMs`, so that the repairs after an event count too. */
 const AFTER_MS = 45_000
+/** A rollout goes on after this time. An overloaded cluster then shows in the figures, and does not end the benchmark. */
+const READY_WITHIN_MS = 300_000
 
 type Verdict = 'trusted' | 'suspected' | 'down'
 type Sides = readonly (readonly [observers: readonly SimNode[], others: readonly SimNode[]])[]
@@ -70,7 +72,8 @@ async function rollout(stage: Stage): Promise<Figures> {
     const batch = old.slice(first, first + quarter)
     const ready: Promise<unknown>[] = []
     while (ready.length < batch.length) ready.push((await stage.start()).registry.whenReady())
-    await net.settle(Promise.all(ready), 300_000)
+    const limit = new Promise<void>((resolve) => void net.clock.setTimer(resolve, READY_WITHIN_MS))
+    await net.settle(Promise.race([Promise.all(ready), limit]), 2 * READY_WITHIN_MS)
     for (const node of batch) void node.close()
   }
   const { running } = stage
