@@ -106,7 +106,8 @@ export type Effect =
 
 /** What a step may read besides its member. Reading changes nothing. */
 export interface Surroundings {
-  readonly limits: LivenessLimits & { readonly probePeriodMs: number; readonly probeTimeoutMs: number }
+  readonly limits: LivenessLimits &
+    Readonly<Record<'broadcastPeriodMs' | 'probePeriodMs' | 'probeTimeoutMs', number>>
   readonly counts: Readonly<Counts>
   /** Whether dials have proved so many deaths within the last down period that `haveManyDied`. */
   readonly mayLackWitnesses: () => boolean

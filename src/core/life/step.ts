@@ -174,7 +174,10 @@ function passTime(member: Member, now: number, around: Surroundings): Step {
   const reportedPauseMs = downAt < purgeAt ? part * periodMs : pauseMs
   // A report may be stale, so the node is asked once more. But if overdue heartbeats set an earlier deadline, the report changes nothing.
   const isDueToCall = downAt >= (open?.since ?? Infinity) + periodMs
-  const isLastChance = isDueToCall && downAt - ranTo <= OF_DOWN_PERIOD.step * periodMs
+  // At the next tick, it may be too late for an answer. But in a split the neighbours ask late themselves, and must come first.
+  const stepMs = OF_DOWN_PERIOD.step * periodMs
+  const tickMs = isSplit ? 0 : Math.min(stepMs, around.limits.broadcastPeriodMs)
+  const isLastChance = isDueToCall && downAt - ranTo <= stepMs + tickMs
   const last = isLastChance ? { askedWithinMs: OF_DOWN_PERIOD.ask * periodMs } : {}
   const hint: Effect = { do: 'hint', kind: 'late', pauseMs, reportedPauseMs, ...last }
   return to(withDoubt(member, { askedAt: ranTo }), hint)

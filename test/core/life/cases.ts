@@ -9,6 +9,7 @@ export const DOWN_AT = NOW - 1_000
 
 export const AROUND: Surroundings = {
   limits: {
+    broadcastPeriodMs: 600,
     probePeriodMs: PROBE_MS,
     probeTimeoutMs: TIMEOUT_MS,
     downPeriodMs: DOWN_MS,

@@ -69,6 +69,11 @@ describe('a neighbour that has not answered a call', () => {
     expect(asks(SUSPECTED, 3_000, 'split')).toMatchObject([{ reportedPauseMs: DOWN_MS / 4 }])
   })
 
+  test('is asked by other nodes than its neighbours only in the last eighth, in a split', () => {
+    expect(asks(SUSPECTED, 1_501, 'split')[0]).not.toHaveProperty('askedWithinMs')
+    expect(asks(SUSPECTED, 1_500, 'split')[0]).toHaveProperty('askedWithinMs')
+  })
+
   test('is asked sooner without a split, a suspicion or a report', () => {
     const others = [
       asks(SUSPECTED, 3_001, 'large'),

@@ -32,15 +32,15 @@ test('a node that is purged as soon as it is down is asked as often after a repo
   expect(effects).toMatchObject([{ pauseMs: 500, reportedPauseMs: 500 }])
 })
 
-test('in the last eighth of the time that a report gives, it is asked unless that was done in the last third', () => {
+test('from one tick before the last eighth of the time that a report gives, it is asked unless that was done in the last third', () => {
   const after = (ms: number, heardMs = 20_000) => {
     const call = { at: NOW - 8_000, until: NOW - 5_000, since: NOW - ms, isNamed: true }
     return tell({ ...heard(RARE, NOW - heardMs), call }, { is: 'time' }).effects[0]
   }
   expect(after(8_000, 49_000)).toMatchObject({ do: 'hint' })
   expect(after(8_000, 49_000)).not.toHaveProperty('askedWithinMs')
-  expect(after(10_499)).not.toHaveProperty('askedWithinMs')
-  expect(after(10_500)).toHaveProperty('askedWithinMs', 4_000)
+  expect(after(9_899)).not.toHaveProperty('askedWithinMs')
+  expect(after(9_900)).toHaveProperty('askedWithinMs', 4_000)
 })
 
 test('a returning node that stays silent is down again', () => {
