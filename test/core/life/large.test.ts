@@ -27,7 +27,7 @@ const CLUSTERS = {
 test.each([
   ['large', 'up:'],
   ['large, after many deaths', 'up: wait'],
-])('a hint about a late node is checked only if it may have no witness: %s', (cluster, outcome) => {
+] as const)('a hint about a late node is checked only if it may have no witness: %s', (cluster, outcome) => {
   expect(tell(UP, { is: 'hinted', kind: 'late' }, CLUSTERS[cluster]).outcome).toBe(outcome)
 })
 
@@ -57,7 +57,7 @@ test.each([
 })
 
 describe('a neighbour that has not answered a call', () => {
-  const asks = (member: Member, leftMs: number, cluster: string, isNamed = true) => {
+  const asks = (member: Member, leftMs: number, cluster: keyof typeof CLUSTERS, isNamed = true) => {
     const since = NOW + leftMs - DOWN_MS
     const call = { at: since, until: NOW, since, isNamed }
     return tell({ ...heard(member, since), call }, { is: 'time' }, { ...CLUSTERS[cluster], ...CONNECTED })
@@ -87,7 +87,7 @@ describe('a neighbour that has not answered a call', () => {
     ['large, after many deaths', DOWN_MS / 6],
     ['small, after many deaths', 500],
     ['large', 500],
-  ])('is asked less often if all nodes suspect it and ask: %s', (cluster, pauseMs) => {
+  ] as const)('is asked less often if all nodes suspect it and ask: %s', (cluster, pauseMs) => {
     expect(asks(SUSPECTED, 2_000, cluster)).toMatchObject([{ pauseMs }])
     expect(asks(UP, 2_000, cluster)).toMatchObject([{ pauseMs: 500 }])
   })
