@@ -1,3 +1,4 @@
+import { BoundedMap } from '../../base/bounded-map.ts'
 import type { RollcallError, RollcallErrorCode } from '../../base/errors.ts'
 import { internalsOf } from '../internals.ts'
 import type { Tracker } from '../tracker.ts'
@@ -31,10 +32,19 @@ const ADVICE: Partial<Record<RollcallErrorCode, string>> = {
 /** A limit refuses the entry that does not fit, so a little of it stays free. */
 const FULL_SHARE = 0.99
 
+/** Peers whose failed sync is remembered. */
+const MAX_FAILED_PEERS = 256
+
 /** Warns of the problems that a node has with its peers and the network. Returns a function that ends this. */
 export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => void): () => void {
+  const failedPeers = new BoundedMap<string, true>(MAX_FAILED_PEERS)
   const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void => {
     if (isDialOfDeadNode(tracker, where, error)) return
+    // A peer that stops can end a sync before its goodbye arrives. A fault of the network makes the next sync fail too.
+    if (error.code === 'ROLLCALL_SYNC_FAILED' && !failedPeers.has(where)) {
+      failedPeers.set(where, true)
+      return
+    }
     warn({
       kind: 'problem',
       where: `${error.code} ${where}`,

@@ -55,6 +55,30 @@ test.each([
   }),
 )
 
+test('each failed sync is a problem, but only a repeated one with the same peer is logged', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const { logger, lines } = recordLog()
+    const transport = Object.assign(new StubTransport('a'), {
+      open: () => Promise.reject(new Error('unexpected end of input')),
+    })
+    const tracker = await createTracker({ transport, clock: net.clock, random: net.random, logger })
+    net.onEnd(() => void tracker.close())
+    const problems: string[] = []
+    tracker.on('problem', ({ where }) => problems.push(where))
+    const failSync = async (peer: string) => {
+      const before = problems.length
+      transport.events!.connected(peer)
+      await net.until('the sync fails', 60_000, () => problems.length > before)
+      transport.events!.disconnected(peer)
+    }
+    await failSync('b')
+    await failSync('c')
+    expect(lines).toEqual([])
+    await failSync('b')
+    expect(problems).toEqual(['b', 'c', 'b'])
+    expect(lines).toEqual([expect.stringMatching(/^warn b: unexpected end of input.*MTU/)])
+  }))
+
 test('an identity conflict is logged, and stays uncaught without a listener', () =>
   simulate({ seed: 1 }, async (net) => {
     const { logger, lines } = recordLog()
