@@ -22,6 +22,8 @@ const BUSY = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 2
 const EXTRA = ['test/**/*.extra.test.ts']
 /** Tests that measure the heap, so they cannot share a process with others. */
 const HEAP = ['test/**/*.heap.test.ts']
+/** Simulations in which some nodes run an earlier release. They start git to get it, and then keep a core busy. */
+const MIXED = ['test/released/promises.extra.test.ts']
 /** Folders of tests that build networks out of network namespaces. They need root. */
 const HOSTS = ['test/hosts/**/*.test.ts']
 /** Folders of tests that look at the status page with a browser. */
@@ -107,11 +109,13 @@ export default defineConfig(({ mode }) => {
         simulated('unit', ['test/**/*.test.ts'], EXTRA),
         simulated('extra-unit', EXTRA),
         { extends: true, test: { name: 'heap', include: HEAP, ...CPU_BOUND } },
+        { extends: true, test: { name: 'mixed', include: MIXED, ...CPU_BOUND } },
         real('hosts', HOSTS, BUSY),
         real(
           'extra-sockets',
           SOCKETS.map((glob) => glob.replace('.test.ts', '.extra.test.ts')),
           BUSY,
+          MIXED,
         ),
         real('sockets', SOCKETS, WAITING, EXTRA),
         real('browser', BROWSER, BUSY),

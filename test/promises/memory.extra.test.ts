@@ -20,7 +20,6 @@ describe.each([0, 0.5, 0.93, 1, 1.5, 3].map((fullness, at) => [fullness, 1_000 *
   (fullness, firstSeed) => {
     test.each(Array.from({ length: SEEDS }, (_, at) => firstSeed + at + 1))(
       'story %i keeps all promises',
-      { timeout: 120_000 },
       async (seed) => {
         const world = new CrowdedWorld(drawStory(seed, SCALE), fullness)
         await expect(world.play()).resolves.toBeUndefined()
@@ -43,7 +42,7 @@ describe.each([...new Set(REACHES)])('with seeds that stay full, in the layout "
   test.each<[string, Story['steps']]>([
     ['is new', [{ atMs: 20_000, do: 'replace', host: 5, keepsId: false, options }]],
     ['returns after a split', writeInSplit],
-  ])('a node that %s gets all services', { timeout: 120_000 }, async (_, steps) => {
+  ])('a node that %s gets all services', async (_, steps) => {
     const layout = { size: 6, reach, hubs: 1, wall: 'drops' } as const
     const all = Array.from({ length: layout.size }, () => options)
     await expect(
@@ -53,7 +52,6 @@ describe.each([...new Set(REACHES)])('with seeds that stay full, in the layout "
 
   test.each(Array.from({ length: SEEDS }, (_, at) => 7_001 + at))(
     'story %i keeps all promises',
-    { timeout: 120_000 },
     async (seed) => {
       await expect(
         play({ ...drawStory(seed, { ...SCALE, sizes: [[4, 10]] }), reach }),

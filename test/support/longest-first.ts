@@ -14,7 +14,7 @@ const LONG: readonly string[] = [
   'test/promises/stories.extra.test.ts',
   'test/promises/memory.extra.test.ts',
   'test/cluster/slow-splits.extra.test.ts',
-  'test/released/promises.extra.test.ts',
+  'test/cluster/hostile.extra.test.ts',
   'test/released/cluster.extra.test.ts',
   'test/processes/bad-releases.extra.test.ts',
   'test/processes/rolling.extra.test.ts',

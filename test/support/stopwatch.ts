@@ -8,6 +8,9 @@ import { setTimeout } from 'node:timers'
  */
 const LOST = 0.8
 
+/** CI names the file of a control group here, so that the waits of its background work do not extend the deadlines. */
+const PRESSURE = process.env['ROLLCALL_TEST_PRESSURE'] ?? '/proc/pressure/cpu'
+
 /**
  * Starts a stopwatch for busy machines. The returned function gives the ms since the start, without most of the time in
  * which some process waited for a CPU. So a deadline is strict on an idle machine, and fair on a busy one.
@@ -45,7 +48,7 @@ export function timeoutSignal(ms: number): AbortSignal {
  */
 function waitedMs(): number {
   try {
-    const [, micros] = /^some .*total=(\d+)/m.exec(readFileSync('/proc/pressure/cpu', 'utf8')) ?? []
+    const [, micros] = /^some .*total=(\d+)/m.exec(readFileSync(PRESSURE, 'utf8')) ?? []
     return Number(micros ?? 0) / 1_000
   } catch {
     return 0

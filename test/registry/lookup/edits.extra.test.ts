@@ -128,10 +128,11 @@ describe('a lookup after each change', () => {
         return ms
       }
       await cpuMsOf(500)
-      await expect
-        .poll(async () => (await cpuMsOf(5_000)) / (await cpuMsOf(500)), { timeout: 20_000 })
-        .toBeLessThan(15)
+      // A garbage collection can spoil a single measurement.
+      let ratio = Infinity
+      for (let tries = 0; tries < 10 && ratio >= 15; tries++)
+        ratio = (await cpuMsOf(5_000)) / (await cpuMsOf(500))
+      expect(ratio).toBeLessThan(15)
     },
-    30_000,
   )
 })

@@ -170,4 +170,4 @@ test('under random writes, kills, splits, levers, freezes and listeners, all rea
     for (const key of ['stale', 'past', 'reactions'] as const) covered[key] += counts[key]
   })
   for (const count of Object.values(covered)) expect(count).toBeGreaterThan(10)
-}, 120_000)
+})

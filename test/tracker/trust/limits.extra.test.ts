@@ -18,15 +18,14 @@ async function pair(net: SimulatedNetwork, first: object, second: object): Promi
   return (await cluster(2, { net, names: ['peer', 'chat'], each })) as [SimNode, SimNode]
 }
 
-test('the default limits hold 200,000 entries, which all reconnect at once', { timeout: 120_000 }, () =>
+test('the default limits hold 200,000 entries, which all reconnect at once', () =>
   simulate({ seed: 1, record: ['rejected', 'node_suspected'] }, async (net) => {
     const [peer, chat] = await pair(net, {}, {})
     fill(chat, 200_000).close()
     fill(chat, 200_000)
     await net.until('the peer has all', 10_000, () => peer.tracker.count('room') === 200_000)
     expect(peer.events()).toEqual([])
-  }),
-)
+  }))
 
 describe('a node that is full', () => {
   const limits = { administrators: ['peer-1'], maxEntriesPerNode: 20, maxWritesPerSecond: 2 }
