@@ -33,6 +33,12 @@ const timeLoss = (stage: Stage, ms: number, sides: Sides): Promise<Figures> =>
 const timeReturn = (stage: Stage): Promise<Figures> =>
   stage.time(AFTER_MS, { back: judged([[stage.running, stage.running]], 'trusted') })
 
+const timeReplacement = (stage: Stage, old: readonly SimNode[]): Promise<Figures> =>
+  stage.time(AFTER_MS, {
+    down: judged([[stage.running, old]], 'down'),
+    back: judged([[stage.running, stage.running]], 'trusted'),
+  })
+
 function kill(stage: Stage, dead: readonly SimNode[]): Promise<Figures> {
   for (const node of dead) node.crash()
   return timeLoss(stage, AFTER_MS, [[stage.running, dead]])
@@ -76,11 +82,21 @@ async function rollout(stage: Stage): Promise<Figures> {
     await net.settle(Promise.race([Promise.all(ready), limit]), 2 * READY_WITHIN_MS)
     for (const node of batch) void node.close()
   }
-  const { running } = stage
-  return stage.time(AFTER_MS, {
-    down: judged([[running, old]], 'down'),
-    back: judged([[running, running]], 'trusted'),
-  })
+  return timeReplacement(stage, old)
+}
+
+/** The same on a fixed schedule. So it lasts as long in a slow cluster as in a fast one, and their messages can be compared. */
+async function timedRollout(stage: Stage): Promise<Figures> {
+  const { net, nodes, withoutSeeds: old } = stage
+  const quarter = Math.ceil(nodes.length / 4)
+  for (let first = 0; first < old.length; first += quarter) {
+    if (first > 0) await net.run(15_000)
+    const batch = old.slice(first, first + quarter)
+    for (let count = batch.length; count > 0; count--) await stage.start()
+    await net.run(20_000)
+    for (const node of batch) void node.close()
+  }
+  return timeReplacement(stage, old)
 }
 
 async function losePackets(stage: Stage): Promise<Figures> {
@@ -97,6 +113,7 @@ export const EVENTS = {
   // Two thirds of the nodes, with all seeds.
   kills: (stage) => kill(stage, stage.nodes.slice(0, Math.round((2 * stage.nodes.length) / 3))),
   rollout,
+  'timed-rollout': timedRollout,
   'split-15s': (stage) => split(stage, 15_000),
   'split-25s': (stage) => split(stage, 25_000),
   'split-60s': (stage) => split(stage, 60_000),

@@ -51,8 +51,8 @@ export class FailureDetector {
   readonly #witnesses: Witnesses
   readonly #omissions: Omissions
   readonly #hasEarlierNode: () => boolean
-  /** Whether the last beat of a node was left to few forwarders. */
-  readonly #hasManyPaths = new BoundedMap<NodeId, boolean>(() => 2 * this.#membership.size)
+  /** Whether the last beat of a node took every path, although the node was no newcomer. */
+  readonly #floods = new BoundedMap<NodeId, boolean>(() => 2 * this.#membership.size)
 
   constructor(options: ResolvedTrackerOptions, known: KnownNodes, ports: FailureDetectorPorts) {
     const { membership } = known
@@ -243,7 +243,7 @@ export class FailureDetector {
 
   /** Call it after the replica has taken the beat. */
   receiveBeat(author: NodeId, via: NodeId, { incarnation, answers, fewForwarders }: ReceivedBeat): void {
-    this.#hasManyPaths.set(author, fewForwarders === true)
+    this.#floods.set(author, fewForwarders !== true && !isYoung(incarnation, this.#options.clock.wallNow()))
     if (answers !== undefined) this.#takeAnswer(author, incarnation, answers, undefined)
     if (this.#membership.get(author)?.status === 'down' && this.#isLarge)
       this.prober.relays.heard(author, via, 2 * this.#hints.answerMs + this.#challenges.patienceMs)
@@ -285,14 +285,17 @@ export class FailureDetector {
     return this.#membership.get(peer) === undefined && reachOf(this.#options, this.#membership) !== 'some'
   }
 
-  /** Whether a far node may depend on a gateway. Such a node floods its beats. Under load, so do many newcomers. */
+  /** Whether a far node may depend on a gateway. Such a node floods its beats. So does a released seed, and under load many do. */
   get #mayHaveSpokes(): boolean {
     const neighbours = this.#options.transport.neighbours()
     return (
       this.#ports.load.stretch === 1 &&
       [...this.#membership.all()].some(
         ({ node, status }) =>
-          status === 'up' && !neighbours.includes(node) && this.#hasManyPaths.get(node) !== true,
+          status === 'up' &&
+          !neighbours.includes(node) &&
+          this.#floods.get(node) === true &&
+          !this.releases.isReleased(node),
       )
     )
   }

@@ -1,4 +1,7 @@
 import { expect, test } from 'vitest'
+import { EVENTS } from '../../bench/events/events.ts'
+import { Stage } from '../../bench/events/stage.ts'
+import * as testing from '../../src/testing/index.ts'
 import { cluster, simulate } from '../../src/testing/index.ts'
 import { behind, DOWN_MS, hintsIn, neighboursOf, REALISTIC, settled, shows, tapGossip } from './large.ts'
 import { onSeeds } from './scenario.ts'
@@ -72,5 +75,14 @@ test('a node behind a gateway goes down in time when half of the cluster stops w
     for (const node of nodes.splice(5, 10)) void node.close()
     await net.run(DOWN_MS + 2_000)
     expect(nodes.filter((node) => shows(node, hidden!)).length).toBe(0)
+  })
+})
+
+test('nobody calls the roll in a rollout, although newcomers and released seeds flood their beats', async () => {
+  await Stage.play(testing, { size: 40, seed: 1, cpuShare: Infinity }, async (stage) => {
+    const published = tapGossip(stage.nodes)
+    const figures = await EVENTS['timed-rollout'](stage)
+    expect(hintsIn(published).map(({ by }) => by.name)).toEqual([])
+    return figures
   })
 })
