@@ -3,10 +3,9 @@ import { EVENTS } from '../../bench/events/events.ts'
 import { Stage } from '../../bench/events/stage.ts'
 import * as testing from '../../src/testing/index.ts'
 
-// A slow rollout lasts longer, and so has more idle heartbeats. Its newcomers also send a beat while they wait for their first sync.
 test.each([
   ['hang', 1.2],
-  ['rollout', 1.5],
+  ['timed-rollout', 1],
 ] as const)(
   'a %s costs a slow cluster at most %d times the messages of a fast one',
   async (event, factor) => {
@@ -16,3 +15,23 @@ test.each([
     expect(slow['messages']).toBeLessThanOrEqual(factor * fast['messages']!)
   },
 )
+
+test('seeds with a tenth of a core get through a rollout of 40 nodes, and none is connected to all', async () => {
+  const figures = await Stage.play(testing, { size: 40, seed: 18, cpuShare: 0.1 }, async (stage) => {
+    let neighbours = 0
+    const look = () => {
+      neighbours = Math.max(
+        neighbours,
+        ...stage.running.map(({ transport }) => transport.neighbours().length),
+      )
+      stage.net.clock.setTimer(look, 1_000)
+    }
+    look()
+    await EVENTS.rollout(stage)
+    return { neighbours }
+  })
+  expect(figures['false downs']).toBe(0)
+  expect(figures['messages']).toBeLessThan(5 * 37)
+  // The 16 that a seed keeps, and two batches of newcomers.
+  expect(figures['neighbours']).toBeLessThanOrEqual(36)
+})

@@ -87,6 +87,8 @@ export class Broadcaster {
   #fittingWrites = MANY_WRITES
   /** From then on, the first sync is slow. Infinity unless this node waits for it. */
   #firstSyncDueAt = Infinity
+  /** When this node got its first neighbour. */
+  #connectedAt: number | undefined
   /** The next beat introduces this node. */
   #isNew = false
   /** The few neighbours that got the last beat, if no early heartbeat follows it. */
@@ -115,6 +117,16 @@ export class Broadcaster {
     return this.#heartbeats.rarity > 1
   }
 
+  /**
+   * A newcomer that sees delays leaves its periodic beats to the introduction, which would repeat them. It waits for half the time of a
+   * heartbeat at most, because the first sync may never come.
+   */
+  get #awaitsIntroduction(): boolean {
+    const { clock, broadcastPeriodMs } = this.#options
+    if (this.#load.knowsCluster || this.#load.stretch === 1 || this.#connectedAt === undefined) return false
+    return clock.now() < this.#connectedAt + (heartbeatPeriods(this.#options) / 2) * broadcastPeriodMs
+  }
+
   /** The signed head of this node's present state. */
   head(left = false): SignedHead {
     // Rounded up, so that the promise is never shorter than meant.
@@ -130,7 +142,7 @@ export class Broadcaster {
   /** Called once per broadcast period. */
   tick(): void {
     // A listener of the same tick may have closed the tracker. Nothing may follow the goodbye.
-    if (this.#stopped) return
+    if (this.#stopped || this.#awaitsIntroduction) return
     if (this.#needsShortBeat()) this.#answer(undefined, 'urgent', false)
     if (this.#mustRepeat && this.#options.transport.neighbours().length >= ENOUGH_NEIGHBOURS) {
       this.#mustRepeat = false
@@ -237,6 +249,7 @@ export class Broadcaster {
   /** This node had no neighbour until now, so nobody has heard its last beats. */
   connected(): void {
     const { knowsCluster, stretch } = this.#load
+    this.#connectedAt ??= this.#options.clock.now()
     if (!knowsCluster) {
       this.#lastFirstBeat = this.#beat + FIRST_BEATS
       this.#firstSyncDueAt = this.#options.clock.now() + this.#options.probeTimeoutMs / 2
@@ -265,7 +278,8 @@ export class Broadcaster {
     }
     const send = (): boolean => {
       this.#owed = undefined
-      if (this.#stopped) return false
+      const isNeedless = this.#awaitsIntroduction && owed.kind === 'plain' && this.#challenges.size === 0
+      if (this.#stopped || isNeedless) return false
       // Under load the writes go first, so that the answer is short.
       if (this.#load.stretch >= SLOW && !this.#isNew) this.flush()
       const answers = [...this.#challenges]

@@ -79,7 +79,7 @@ export class DialScheduler implements Links {
   #exceedsFullMesh = false
   /** When this node last got a neighbour, or dialled a further one. */
   #grewAt = -Infinity
-  /** Dials that need not wait for load to end, because a neighbour was lost. */
+  /** Dials that need not wait for load to end, because a neighbour was lost or a node has left. */
   #urgentDials = 0
 
   constructor(rules: DialRules) {
@@ -136,6 +136,8 @@ export class DialScheduler implements Links {
       this.remove(peer)
       // For a dial that is still running.
       peer.isPurged = true
+      // In a rollout, newcomers keep coming while the old nodes take their connections with them. To wait would leave only the seeds.
+      if (this.#exceedsFullMesh && this.#urgentDials < this.#rules.largeDegree) this.#urgentDials++
     }
     this.#peers.delete(id)
     this.reclaim(id, false)
@@ -184,7 +186,7 @@ export class DialScheduler implements Links {
    * @param failure - why it had not become a neighbour
    */
   disconnected(targets: readonly OwnTarget[], wasNeighbour: boolean, failure?: string): void {
-    if (wasNeighbour) this.#urgentDials = DIALS_AFTER_LOSS
+    if (wasNeighbour) this.#urgentDials = Math.max(this.#urgentDials, DIALS_AFTER_LOSS)
     // A chosen peer is dialled as a peer, by the node with the lower id. The seed is only the fallback.
     const seedMs = JITTER_MS + (targets.some((target) => this.#chosen.has(target)) ? YIELD_MS.peer : 0)
     for (const target of targets) {
