@@ -1,4 +1,3 @@
-import { BoundedMap } from '../base/bounded-map.ts'
 import type { MeasuredLoad } from '../base/time/load.ts'
 import type { Ticker } from '../base/time/ticker.ts'
 import type { NodeId } from '../core/frame.ts'
@@ -25,6 +24,7 @@ import { Omissions } from './failure-detection/omissions.ts'
 import { Prober } from './failure-detection/prober.ts'
 import { RollCall } from './failure-detection/roll-call.ts'
 import { SeedReleases } from './failure-detection/seed-releases.ts'
+import { Spokes } from './failure-detection/spokes.ts'
 import { Witnesses } from './failure-detection/witnesses.ts'
 
 export interface FailureDetectorPorts extends Pick<MembersPorts, 'report' | 'behind'> {
@@ -51,8 +51,7 @@ export class FailureDetector {
   readonly #witnesses: Witnesses
   readonly #omissions: Omissions
   readonly #hasEarlierNode: () => boolean
-  /** Whether the last beat of a node took every path, although the node was no newcomer. */
-  readonly #floods = new BoundedMap<NodeId, boolean>(() => 2 * this.#membership.size)
+  readonly #spokes: Spokes
 
   constructor(options: ResolvedTrackerOptions, known: KnownNodes, ports: FailureDetectorPorts) {
     const { membership } = known
@@ -67,10 +66,8 @@ export class FailureDetector {
     this.#options = options
     this.#ports = ports
     this.#membership = membership
-    this.#alarms = new Alarms(options, membership, ticker, (peer) => {
-      // A goodbye can come after the end of the connection, and a node that has lost most neighbours first has to dial others.
-      if (!this.#isDispensable(peer) || this.#mayHaveSpokes) this.#witnesses.alarm(peer)
-    })
+    this.#alarms = new Alarms(options, membership, ticker, (peer) => this.#alarm(peer))
+    this.#spokes = new Spokes(options, membership)
     this.#lists = new NeighbourLists(options.transport)
     this.#omissions = new Omissions(options, membership, load)
     this.#hasEarlierNode = () =>
@@ -243,7 +240,7 @@ export class FailureDetector {
 
   /** Call it after the replica has taken the beat. */
   receiveBeat(author: NodeId, via: NodeId, { incarnation, answers, fewForwarders }: ReceivedBeat): void {
-    this.#floods.set(author, fewForwarders !== true && !isYoung(incarnation, this.#options.clock.wallNow()))
+    this.#spokes.heard(author, fewForwarders === true)
     if (answers !== undefined) this.#takeAnswer(author, incarnation, answers, undefined)
     if (this.#membership.get(author)?.status === 'down' && this.#isLarge)
       this.prober.relays.heard(author, via, 2 * this.#hints.answerMs + this.#challenges.patienceMs)
@@ -276,7 +273,14 @@ export class FailureDetector {
   }
 
   close(): void {
-    for (const part of [this.prober, this.#alarms, this.#witnesses, this.#challenges, this.members])
+    for (const part of [
+      this.prober,
+      this.#alarms,
+      this.#witnesses,
+      this.#spokes,
+      this.#challenges,
+      this.members,
+    ])
       part.close()
   }
 
@@ -285,19 +289,13 @@ export class FailureDetector {
     return this.#membership.get(peer) === undefined && reachOf(this.#options, this.#membership) !== 'some'
   }
 
-  /** Whether a far node may depend on a gateway. Such a node floods its beats. So does a released seed, and under load many do. */
-  get #mayHaveSpokes(): boolean {
-    const neighbours = this.#options.transport.neighbours()
-    return (
-      this.#ports.load.stretch === 1 &&
-      [...this.#membership.all()].some(
-        ({ node, status }) =>
-          status === 'up' &&
-          !neighbours.includes(node) &&
-          this.#floods.get(node) === true &&
-          !this.releases.isReleased(node),
-      )
-    )
+  #alarm(peer: NodeId): void {
+    const heardAt = this.#options.clock.now() - (this.#alarms.silenceOf(peer) ?? 0)
+    const raise = (): void => this.#witnesses.alarm(peer, heardAt)
+    // A goodbye can come after the end of the connection, and a node that has lost most neighbours first has to dial others.
+    if (!this.#isDispensable(peer)) raise()
+    // Under load, most nodes flood their beats, and the checks would be late.
+    else if (this.#ports.load.stretch === 1) void this.#spokes.check(raise)
   }
 
   get #isLarge(): boolean {

@@ -67,16 +67,19 @@ test('a gateway that stops reports the failed nodes behind it, although they are
   })
 })
 
-test('a node behind a gateway goes down in time when half of the cluster stops with that gateway', async () => {
-  await onSeeds(2, REALISTIC, async (net) => {
-    const nodes = await settled(net, 19)
-    const [hidden] = await behind(nodes[5]!, nodes, ['hidden'])
-    await net.run(120_000)
-    for (const node of nodes.splice(5, 10)) void node.close()
-    await net.run(DOWN_MS + 2_000)
-    expect(nodes.filter((node) => shows(node, hidden!)).length).toBe(0)
-  })
-})
+test.each([120_000, 10_000])(
+  'a node that is behind a gateway for %i ms goes down in time when half of the cluster stops with that gateway',
+  async (ageMs) => {
+    await onSeeds(2, REALISTIC, async (net) => {
+      const nodes = await settled(net, 19)
+      const [hidden] = await behind(nodes[5]!, nodes, ['hidden'])
+      await net.run(ageMs)
+      for (const node of nodes.splice(5, 10)) void node.close()
+      await net.run(DOWN_MS + 2_000)
+      expect(nodes.filter((node) => shows(node, hidden!)).length).toBe(0)
+    })
+  },
+)
 
 test('nobody calls the roll in a rollout, although newcomers and released seeds flood their beats', async () => {
   await Stage.play(testing, { size: 40, seed: 1, cpuShare: Infinity }, async (stage) => {

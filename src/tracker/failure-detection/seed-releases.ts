@@ -60,10 +60,6 @@ export class SeedReleases {
   /** Whether both nodes have just agreed to close their connection. */
   readonly isAgreed = (peer: NodeId): boolean => this.#now < (this.#agreed.get(peer) ?? -Infinity)
 
-  isReleased(seed: NodeId): boolean {
-    return this.#released.has(seed)
-  }
-
   connected(peer: NodeId): void {
     this.#agreed.delete(peer)
     if (this.#released.has(peer)) this.#reclaim(peer, false)

@@ -83,10 +83,9 @@ export class Witnesses {
   }
 
   /** The link to the peer has been silent for 2/5 of the down period. */
-  alarm(peer: NodeId): void {
+  alarm(peer: NodeId, heardAt: number): void {
     const { alarms, lists, hints, rollCall, expect, isStranded } = this.#ports
     const [now, member, periodMs] = [this.#now, this.#membership.get(peer), alarms.periodOf(peer)]
-    const heardAt = now - (alarms.silenceOf(peer) ?? 0)
     const stepMs = OF_DOWN_PERIOD.step * periodMs
     // The link is probed in each quarter of the period, so it has failed by then.
     const callRoll = (): void =>

@@ -87,8 +87,8 @@ export class Broadcaster {
   #fittingWrites = MANY_WRITES
   /** From then on, the first sync is slow. Infinity unless this node waits for it. */
   #firstSyncDueAt = Infinity
-  /** When this node got its first neighbour. */
-  #connectedAt: number | undefined
+  /** When this node got its first neighbour, and the number of its last beat before that. */
+  #connected: { readonly at: number; readonly beat: number } | undefined
   /** The next beat introduces this node. */
   #isNew = false
   /** The few neighbours that got the last beat, if no early heartbeat follows it. */
@@ -123,8 +123,10 @@ export class Broadcaster {
    */
   get #awaitsIntroduction(): boolean {
     const { clock, broadcastPeriodMs } = this.#options
-    if (this.#load.knowsCluster || this.#load.stretch === 1 || this.#connectedAt === undefined) return false
-    return clock.now() < this.#connectedAt + (heartbeatPeriods(this.#options) / 2) * broadcastPeriodMs
+    if (this.#load.knowsCluster || this.#load.stretch === 1 || this.#connected === undefined) return false
+    // The others must not keep entries that have changed since.
+    if (this.#beat > this.#connected.beat && this.#writer.pending > 0) return false
+    return clock.now() < this.#connected.at + (heartbeatPeriods(this.#options) / 2) * broadcastPeriodMs
   }
 
   /** The signed head of this node's present state. */
@@ -249,7 +251,7 @@ export class Broadcaster {
   /** This node had no neighbour until now, so nobody has heard its last beats. */
   connected(): void {
     const { knowsCluster, stretch } = this.#load
-    this.#connectedAt ??= this.#options.clock.now()
+    this.#connected ??= { at: this.#options.clock.now(), beat: this.#beat }
     if (!knowsCluster) {
       this.#lastFirstBeat = this.#beat + FIRST_BEATS
       this.#firstSyncDueAt = this.#options.clock.now() + this.#options.probeTimeoutMs / 2

@@ -68,7 +68,7 @@ type World = Awaited<ReturnType<typeof setUp>>
 describe('the alarm', () => {
   test('reports the node, and calls the roll if one of its neighbours stays silent', async () => {
     const { witnesses, calls, hasCalledAfter } = await setUp()
-    witnesses.alarm('n0')
+    witnesses.alarm('n0', 0)
     expect([await hasCalledAfter(STEP_MS - 1), await hasCalledAfter(1)]).toEqual([false, true])
     expect(calls).toEqual(['expect n0 12000', 'report n0 heard 0', 'roll 0 to 7500'])
   })
@@ -84,7 +84,7 @@ describe('the alarm', () => {
     ['this node closes', ({ witnesses }) => witnesses.close()],
   ])('calls no roll if %s', async (_, change) => {
     const world = await setUp()
-    world.witnesses.alarm('n0')
+    world.witnesses.alarm('n0', 0)
     change(world)
     expect(await world.hasCalledAfter(DOWN_MS)).toBe(false)
   })
@@ -96,7 +96,7 @@ describe('the alarm', () => {
     const { witnesses, reporters, state, clock, calls } = await setUp()
     reporters['n0'] = ['a']
     state.silentSince = silentSince
-    witnesses.alarm('n0')
+    witnesses.alarm('n0', 0)
     await clock.advance(0)
     expect(calls.slice(1)).toEqual(reports)
   })
@@ -111,7 +111,7 @@ describe('the alarm', () => {
     const { witnesses, reporters, state, clock, calls } = await setUp()
     reporters['n0'] = ['n1']
     Object.assign(state, { silentSince, reported: count })
-    witnesses.alarm('n0')
+    witnesses.alarm('n0', 0)
     await clock.advance(0)
     expect(calls.filter((call) => call.startsWith('report'))).toHaveLength(reports)
   })
@@ -132,7 +132,7 @@ describe('the alarm', () => {
   ])('calls the roll at once if %s', async (_, change, call) => {
     const world = await setUp()
     change(world)
-    world.witnesses.alarm('n0')
+    world.witnesses.alarm('n0', 0)
     await world.clock.advance(DOWN_MS)
     expect(world.calls).toEqual(['expect n0 12000', 'expect all', call])
   })
@@ -140,7 +140,7 @@ describe('the alarm', () => {
   test('in a split, calls the roll at once, and sends a report that is no further call', async () => {
     const { witnesses, counts, clock, calls } = await setUp()
     counts.searched = 9
-    witnesses.alarm('n0')
+    witnesses.alarm('n0', 0)
     await clock.advance(DOWN_MS)
     expect(calls).toEqual(['expect n0 12000', 'expect all', 'roll 0 to 7500', 'report n0 heard 0'])
   })
@@ -164,7 +164,7 @@ describe('the alarm', () => {
   ])('waits longer %s', async (_, change, steps) => {
     const world = await setUp()
     change(world)
-    world.witnesses.alarm('n0')
+    world.witnesses.alarm('n0', 0)
     expect([await world.hasCalledAfter(steps * STEP_MS - 1), await world.hasCalledAfter(1)]).toEqual([
       false,
       true,

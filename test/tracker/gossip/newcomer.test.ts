@@ -44,12 +44,17 @@ test('a slow newcomer waits for its first sync, but only for half the time of a 
   expect(beats()).toBeGreaterThan(0)
 })
 
-test('a slow newcomer still sends when the program flushes', async () => {
+test('a slow newcomer still sends when the program flushes, and then holds back no change', async () => {
   const { registry, beats, run } = await newcomer({ isSlow: true })
   await run(1)
   expect(beats()).toBe(0)
   registry.tracker.flush()
   expect(beats()).toBe(1)
+  await run(1, 2_000)
+  expect(beats()).toBe(1)
+  registry.register(service('other'))
+  await run(1, 2_000)
+  expect(beats()).toBe(2)
 })
 
 test('a slow newcomer still sends eager writes', async () => {

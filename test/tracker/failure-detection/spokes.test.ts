@@ -1,0 +1,53 @@
+import { expect, test, vi } from 'vitest'
+import { VirtualClock } from '../../../src/testing/index.ts'
+import { Spokes } from '../../../src/tracker/failure-detection/spokes.ts'
+
+function world(answer: Promise<boolean | undefined> | undefined) {
+  const clock = new VirtualClock()
+  const members = ['far', 'open', 'near', 'meshed'].map((node) => ({ node, status: 'up' }))
+  members.push({ node: 'down', status: 'down' })
+  const isAccepting = vi.fn((node: string) => (node === 'open' ? Promise.resolve(true) : answer))
+  const transport = { neighbours: () => ['near'], ...(answer && { isAccepting }) }
+  const options = { clock, transport, probeTimeoutMs: 1_000 }
+  const spokes = new Spokes(options as never, { size: members.length, all: () => members } as never)
+  spokes.heard('meshed', true)
+  spokes.heard('far', false)
+  const found = vi.fn<() => void>()
+  void spokes.check(found)
+  return { clock, spokes, members, isAccepting, found }
+}
+
+test.each([
+  ['accepts', Promise.resolve(true), 0],
+  ['refuses', Promise.resolve(false), 1],
+  ['has no address', Promise.resolve(undefined), 1],
+  ['never answers', new Promise<boolean>(() => undefined), 1],
+  ['cannot be checked by this transport', undefined, 1],
+])('a far node that floods its beats and %s', async (_, answer, times) => {
+  const { clock, found } = world(answer)
+  await clock.advance(1_000)
+  expect(found).toHaveBeenCalledTimes(times)
+})
+
+test('checks that overlap dial each doubtful node once, and a later one dials again', async () => {
+  const { clock, spokes, isAccepting, found } = world(Promise.resolve(true))
+  void spokes.check(found)
+  await clock.advance(1_000)
+  expect(isAccepting.mock.calls.flat()).toEqual(['far', 'open'])
+  void spokes.check(found)
+  expect(isAccepting).toHaveBeenCalledTimes(4)
+})
+
+test('a node that leaves during the check is not found', async () => {
+  const { clock, members, found } = world(Promise.resolve(false))
+  members.shift()
+  await clock.advance(1_000)
+  expect(found).not.toHaveBeenCalled()
+})
+
+test('nothing is found after the close', async () => {
+  const { clock, spokes, found } = world(Promise.resolve(false))
+  spokes.close()
+  await clock.advance(1_000)
+  expect(found).not.toHaveBeenCalled()
+})
