@@ -38,8 +38,10 @@ export async function emptyFolder(): Promise<string> {
   return folder
 }
 
-/** Returns the path of the packed package. `dist` is built already. */
+/** Returns the path of the packed package. It packs `dist`, unless `ROLLCALL_TEST_TARBALL` names the file. */
 export async function pack(): Promise<string> {
+  const packed = process.env['ROLLCALL_TEST_TARBALL']
+  if (packed !== undefined) return packed
   const folder = await emptyFolder()
   await shell('.', 'npm pack --ignore-scripts --pack-destination "$folder"', { folder })
   return join(folder, (await readdir(folder))[0]!)

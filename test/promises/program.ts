@@ -49,9 +49,18 @@ export class Program {
     })
   }
 
-  /** Reads the lists, and reports them. */
-  look(): void {
-    const listed = new Set(this.#registry.nodes().map(({ name }) => name))
+  /**
+   * Reads the lists, and reports them.
+   *
+   * @param neighbours - the simulation has their ids at hand. To read them from the diagnostics would take a tenth of its time
+   */
+  look(
+    neighbours: readonly string[] = this.#registry
+      .diagnostics()
+      .nodes.flatMap(({ id, neighbour }) => (neighbour ? id : [])),
+  ): void {
+    const nodes = this.#registry.nodes()
+    const listed = new Set(nodes.map(({ name }) => name))
     for (const [id, about] of this.#names)
       if (!listed.has(about) && this.#names.delete(id)) this.#report({ is: 'purged', about })
     const names = this.#registry
@@ -62,8 +71,10 @@ export class Program {
     if (names.join() !== told.join())
       this.#report({ is: 'disagreement', text: `lists ${names.join()}, but its events say ${told.join()}` })
     this.#report({ is: 'services', names })
-    const { nodes } = this.#registry.diagnostics()
-    this.#report({ is: 'neighbours', names: nodes.filter((node) => node.neighbour).map(({ name }) => name) })
+    this.#report({
+      is: 'neighbours',
+      names: nodes.filter(({ id }) => neighbours.includes(id)).map(({ name }) => name),
+    })
   }
 
   #follow({ id, name }: { id: string; name: string }, isUp: boolean): void {

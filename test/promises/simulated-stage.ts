@@ -149,7 +149,7 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
         kill,
         inside: { registry, traffic },
         offer: (service, bytes) => program.offer(service, bytes),
-        look: () => program.look(),
+        look: () => program.look(transport.neighbours()),
         pause: (ms) => own.clock.stall(ms),
         close: async () => {
           const closing = { isDone: false }
