@@ -102,6 +102,11 @@ export class MeasuredLoad implements Load {
     return this.#forStarts > 1
   }
 
+  /** Whether measured delays raise `stretch` at all. */
+  get hasDelays(): boolean {
+    return this.#forDelays > 1
+  }
+
   /** Whether the node is slow by its measured delays alone. */
   get hasLongDelays(): boolean {
     return this.#forDelays >= SLOW

@@ -123,7 +123,7 @@ export class Broadcaster {
    */
   get #awaitsIntroduction(): boolean {
     const { clock, broadcastPeriodMs } = this.#options
-    if (this.#load.knowsCluster || this.#load.stretch === 1 || this.#connected === undefined) return false
+    if (this.#load.knowsCluster || !this.#load.hasDelays || this.#connected === undefined) return false
     // The others must not keep entries that have changed since.
     if (this.#beat > this.#connected.beat && this.#writer.pending > 0) return false
     return clock.now() < this.#connected.at + (heartbeatPeriods(this.#options) / 2) * broadcastPeriodMs
