@@ -22,7 +22,7 @@ import { kindOf } from './failure-detection/last-hints.ts'
 import { NeighbourLists } from './failure-detection/neighbour-lists.ts'
 import { Omissions } from './failure-detection/omissions.ts'
 import { Prober } from './failure-detection/prober.ts'
-import { RollCall } from './failure-detection/roll-call.ts'
+import { encodeCall, RollCall } from './failure-detection/roll-call.ts'
 import { SeedReleases } from './failure-detection/seed-releases.ts'
 import { Spokes } from './failure-detection/spokes.ts'
 import { Witnesses } from './failure-detection/witnesses.ts'
@@ -248,7 +248,8 @@ export class FailureDetector {
 
   /**
    * This node leaves, and may be the last witness of a neighbour that has just failed. So it reports each one that does not answer a
-   * last ping. Under load most answers are late, so it then leaves that to the other witnesses, if enough of them stay.
+   * last ping. Under load most answers are late, so it then leaves that to the other witnesses, if enough of them stay. Without load, it
+   * calls the roll if a neighbour that answers is left with no witness.
    *
    * @param leaving - the nodes whose goodbyes arrive meanwhile
    */
@@ -269,7 +270,13 @@ export class FailureDetector {
       )
       await transport.flush()
     }
-    if (reliesOnReports(this.#membership.counts)) await Promise.all(transport.neighbours().map(report))
+    if (!reliesOnReports(this.#membership.counts)) return
+    await Promise.all(transport.neighbours().map(report))
+    const isAbandoned = (node: NodeId): boolean =>
+      !silent.has(node) && this.#witnesses.isAbandoned(node, leaving)
+    if (this.#ports.load.stretch > 1 || !transport.neighbours().some(isAbandoned)) return
+    await this.#ports.broadcaster.send(encodeCall(transport.id, { silentMs: 1 }))
+    await transport.flush()
   }
 
   close(): void {

@@ -15,6 +15,9 @@ const ANSWER_MS_PER_NODE = 2
 /** No node has this incarnation. So a hint about it calls all, and accuses none. */
 const NOBODY = 1
 
+export const encodeCall = (caller: NodeId, content: Pick<Hint, 'silentMs'>): Uint8Array =>
+  encodeHint({ node: caller, incarnation: NOBODY, rollCall: true, ...content })
+
 export interface RollCallPorts {
   readonly load: MeasuredLoad
   readonly queue: RepairQueue
@@ -158,8 +161,7 @@ export class RollCall {
       const content = write()
       if (content === undefined) return false
       this.receive(content.silentMs)
-      const node = this.#options.transport.id
-      this.#ports.publish(encodeHint({ node, incarnation: NOBODY, rollCall: true, ...content }))
+      this.#ports.publish(encodeCall(this.#options.transport.id, content))
       return true
     }
     this.#ports.queue.add({ kind: 'call', subject, delayMs, send })

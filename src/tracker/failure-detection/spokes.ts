@@ -4,6 +4,9 @@ import type { NodeId } from '../../core/frame.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 
+/** A port has this part of the down period to accept. A longer wait would delay the roll call beyond its deadline. */
+const ACCEPT_WITHIN = 1 / 30
+
 /**
  * Finds out whether a far node depends on a gateway. Such a node floods its beats. So do newcomers and seeds in a rollout, but their
  * ports accept a connection from here.
@@ -26,15 +29,15 @@ export class Spokes {
     this.#hasManyPaths.set(author, hasFewForwarders)
   }
 
-  /** Calls back after `probeTimeoutMs` if there is such a node. Does nothing while an earlier check runs. */
+  /** Calls back if there is such a node. Does nothing while an earlier check runs. */
   async check(found: () => void): Promise<void> {
     if (this.#isChecking) return
-    const { transport, probeTimeoutMs } = this.#options
+    const { transport, downPeriodMs } = this.#options
     const unreached = new Set(this.#candidates())
     for (const node of unreached)
       void transport.isAccepting?.(node).then((accepts) => accepts === true && unreached.delete(node))
     this.#isChecking = true
-    await this.#delays.wait(probeTimeoutMs)
+    await this.#delays.wait(ACCEPT_WITHIN * downPeriodMs)
     this.#isChecking = false
     if (this.#candidates().some((node) => unreached.has(node))) found()
   }

@@ -142,6 +142,16 @@ export class Witnesses {
     return areEnoughWitnesses([...this.#membership.all()].filter(stays).length)
   }
 
+  /** Whether the peer stays, and all its neighbours have left or are leaving. Nobody would report it before it has found new ones. */
+  isAbandoned(peer: NodeId, leaving: ReadonlySet<NodeId>): boolean {
+    const list = this.#ports.lists.of(peer)
+    if (list === undefined || list.more || leaving.has(peer) || this.#membership.get(peer)?.status !== 'up')
+      return false
+    return ![...this.#membership.all()].some(
+      ({ node, status }) => status !== 'down' && !leaving.has(node) && list.tags.includes(tagOf(node)),
+    )
+  }
+
   /** A node that left has reported the peer after one late ping. Other reports take several, so this one counts only after as long. */
   handedOver(peer: NodeId, check: () => void): void {
     const { load, isReported } = this.#ports

@@ -8,7 +8,7 @@ function world(answer: Promise<boolean | undefined> | undefined) {
   members.push({ node: 'down', status: 'down' })
   const isAccepting = vi.fn((node: string) => (node === 'open' ? Promise.resolve(true) : answer))
   const transport = { neighbours: () => ['near'], ...(answer && { isAccepting }) }
-  const options = { clock, transport, probeTimeoutMs: 1_000 }
+  const options = { clock, transport, downPeriodMs: 30_000 }
   const spokes = new Spokes(options as never, { size: members.length, all: () => members } as never)
   spokes.heard('meshed', true)
   spokes.heard('far', false)
