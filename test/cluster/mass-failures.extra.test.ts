@@ -90,14 +90,16 @@ test('nobody calls the roll in a rollout, although newcomers and released seeds 
   })
 })
 
-test('a node that hangs just after all its neighbours have left goes down in time', async () => {
+test('a node that hangs just after all its neighbours have left goes down in time, and not earlier', async () => {
   await onSeeds(2, REALISTIC, async (net) => {
     const nodes = await settled(net, 34)
     const last = nodes.pop()!
     const leaving = neighboursOf(last, nodes)
     const staying = nodes.filter((node) => !leaving.includes(node))
     void Promise.all(leaving.map((node) => node.close())).then(() => last.stall(10 * DOWN_MS))
-    await net.run(DOWN_MS + 2_000)
+    await net.run(DOWN_MS - 500)
+    expect(staying.filter((node) => !shows(node, last)).length).toBe(0)
+    await net.run(2_500)
     expect(staying.filter((node) => shows(node, last)).length).toBe(0)
   })
 })

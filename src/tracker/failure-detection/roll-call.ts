@@ -151,8 +151,16 @@ export class RollCall {
     const pauseMs = Math.max(0, this.#calledAt + OF_DOWN_PERIOD.answer * downPeriodMs - connectedAt)
     // At a slow node, the answers are probably only late.
     this.#queueCall('repeated call', pauseMs + (random.next() * this.#stepMs) / 2, () =>
-      this.#calledAt > connectedAt || load.hasLongDelays || !isUnanswered() ? undefined : {},
+      this.#calledAt > connectedAt || load.hasLongDelays || !isUnanswered()
+        ? undefined
+        : this.#silenceSoFar(),
     )
+  }
+
+  /** A call without a time stands for the silence of an alarm. That would bring the deadline of a shorter silence forward. */
+  #silenceSoFar(): Pick<Hint, 'silentMs'> {
+    const silentMs = Math.ceil(this.#now - this.#told.since)
+    return silentMs > 0 && silentMs < OF_DOWN_PERIOD.alarm * this.#options.downPeriodMs ? { silentMs } : {}
   }
 
   /** @param write - returns undefined if the call is no longer needed when it has its turn */

@@ -9,6 +9,7 @@ import {
   areManyDown,
   areManyLost,
   areManyReported,
+  haveManyDied,
   isLarge,
   isOnSmallSide,
   reliesOnReports,
@@ -142,14 +143,21 @@ export class Witnesses {
     return areEnoughWitnesses([...this.#membership.all()].filter(stays).length)
   }
 
-  /** Whether the peer stays, and all its neighbours have left or are leaving. Nobody would report it before it has found new ones. */
+  /**
+   * Whether the peer stays, and all its neighbours have left or are leaving. Nobody would report it before it has found new ones. When much
+   * of the cluster stops, one neighbour is not enough, because both may fail.
+   */
   isAbandoned(peer: NodeId, leaving: ReadonlySet<NodeId>): boolean {
     const list = this.#ports.lists.of(peer)
     if (list === undefined || list.more || leaving.has(peer) || this.#membership.get(peer)?.status !== 'up')
       return false
-    return ![...this.#membership.all()].some(
-      ({ node, status }) => status !== 'down' && !leaving.has(node) && list.tags.includes(tagOf(node)),
+    const staying = [...this.#membership.all()].filter(
+      ({ node, status }) => status !== 'down' && !leaving.has(node),
     )
+    const witnesses = staying.filter(({ node }) => list.tags.includes(tagOf(node))).length
+    return haveManyDied(leaving.size + 1, { up: staying.length })
+      ? !areEnoughWitnesses(witnesses)
+      : witnesses === 0
   }
 
   /** A node that left has reported the peer after one late ping. Other reports take several, so this one counts only after as long. */
