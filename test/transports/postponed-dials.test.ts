@@ -53,5 +53,5 @@ test('a node saves up no dials from earlier goodbyes', async () => {
   const peer = dialled.pop()!
   scheduler.learn(peer)
   await clock.advance(20_000)
-  expect(dialled).not.toContain(peer)
+  expect(dialled).toHaveLength(3)
 })

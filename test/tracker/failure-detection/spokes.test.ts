@@ -51,3 +51,12 @@ test('nothing is found after the close', async () => {
   await clock.advance(1_000)
   expect(found).not.toHaveBeenCalled()
 })
+
+test('a port has time to accept over a slow link', async () => {
+  let accept!: (accepts: boolean) => void
+  const { clock, found } = world(new Promise<boolean>((resolve) => (accept = resolve)))
+  await clock.advance(900)
+  accept(true)
+  await clock.advance(1_000)
+  expect(found).not.toHaveBeenCalled()
+})

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { VirtualClock } from '../../../src/testing/index.ts'
 import { service } from '../../cluster/scenario.ts'
 import { observer } from '../../cluster/scripted.ts'
-import { decodeGossip, encodeBeatRequest } from '../../../src/wire/gossip.ts'
+import { decodeGossip, encodeBeatRequest, encodeHint } from '../../../src/wire/gossip.ts'
 import { WIRE_LIMITS } from '../../../src/wire/limits.ts'
 
 /** A node with a pending write, whose first neighbour never opens a sync. A slow one blocks for 1 s, 200 ms after they connect. */
@@ -72,4 +72,25 @@ test('a slow newcomer still answers a challenge', async () => {
   transport.events.gossip('b', 'b', encodeBeatRequest(7))
   await run(2, 2_000)
   expect(beats()).toBeGreaterThan(0)
+})
+
+test('a slow newcomer still answers a hint about itself', async () => {
+  const { registry, transport, beats, run } = await newcomer({ isSlow: true })
+  await run(1, 2_000)
+  const { incarnation } = registry.diagnostics().self
+  transport.events.gossip('b', 'b', encodeHint({ node: 'a', incarnation, rollCall: false }))
+  await run(1)
+  expect(beats()).toBeGreaterThan(0)
+})
+
+test('a slow node without a neighbour keeps beating', async () => {
+  const clock = new VirtualClock()
+  const own = clock.node()
+  const { registry, transport } = await observer({ clock: own })
+  onTestFinished(() => own.kill())
+  registry.register(service('web'))
+  transport.published.length = 0
+  own.stall(3_000)
+  await clock.advance(4_000)
+  expect(transport.published).not.toEqual([])
 })
