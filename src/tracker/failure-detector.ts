@@ -67,8 +67,8 @@ export class FailureDetector {
     this.#ports = ports
     this.#membership = membership
     this.#alarms = new Alarms(options, membership, ticker, (peer) => this.#alarm(peer))
-    this.#spokes = new Spokes(options, membership)
     this.#lists = new NeighbourLists(options.transport)
+    this.#spokes = new Spokes(options, membership, this.#lists)
     this.#omissions = new Omissions(options, membership, load)
     this.#hasEarlierNode = () =>
       [...membership.all()].some(
@@ -302,7 +302,7 @@ export class FailureDetector {
     // A goodbye can come after the end of the connection, and a node that has lost most neighbours first has to dial others.
     if (!this.#isDispensable(peer)) raise()
     // Under load, most nodes flood their beats, and the checks would be late.
-    else if (this.#ports.load.stretch === 1) void this.#spokes.check(raise)
+    else if (this.#ports.load.stretch === 1) void this.#spokes.check(heardAt, raise)
   }
 
   get #isLarge(): boolean {

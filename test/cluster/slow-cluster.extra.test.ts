@@ -16,22 +16,26 @@ test.each([
   },
 )
 
-test('seeds with a tenth of a core get through a rollout of 40 nodes, and none is connected to all', async () => {
-  const figures = await Stage.play(testing, { size: 40, seed: 18, cpuShare: 0.1 }, async (stage) => {
-    let neighbours = 0
-    const look = () => {
-      neighbours = Math.max(
-        neighbours,
-        ...stage.running.map(({ transport }) => transport.neighbours().length),
-      )
-      stage.net.clock.setTimer(look, 1_000)
-    }
-    look()
-    await EVENTS.rollout(stage)
-    return { neighbours }
-  })
-  expect(figures['false downs']).toBe(0)
-  expect(figures['messages']).toBeLessThan(5 * 37)
-  // The 16 that a seed keeps, and two batches of newcomers.
-  expect(figures['neighbours']).toBeLessThanOrEqual(36)
-})
+// With seed 1, a node looks for gateways while the seeds are too busy to accept in time.
+test.each([1, 18])(
+  'a slow rollout of 40 nodes calls no roll, and no seed has all as neighbours (%d)',
+  async (seed) => {
+    const figures = await Stage.play(testing, { size: 40, seed, cpuShare: 0.1 }, async (stage) => {
+      let neighbours = 0
+      const look = () => {
+        neighbours = Math.max(
+          neighbours,
+          ...stage.running.map(({ transport }) => transport.neighbours().length),
+        )
+        stage.net.clock.setTimer(look, 1_000)
+      }
+      look()
+      await EVENTS.rollout(stage)
+      return { neighbours }
+    })
+    expect(figures['false downs']).toBe(0)
+    expect(figures['messages']).toBeLessThan(5 * 37)
+    // The 16 that a seed keeps, and two batches of newcomers.
+    expect(figures['neighbours']).toBeLessThanOrEqual(36)
+  },
+)

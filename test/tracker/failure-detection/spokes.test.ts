@@ -1,20 +1,28 @@
 import { expect, test, vi } from 'vitest'
 import { VirtualClock } from '../../../src/testing/index.ts'
 import { Spokes } from '../../../src/tracker/failure-detection/spokes.ts'
+import { tagOf } from '../../../src/wire/probe-message.ts'
 
 function world(answer: Promise<boolean | undefined> | undefined) {
   const clock = new VirtualClock()
-  const members = ['far', 'open', 'near', 'meshed'].map((node) => ({ node, status: 'up' }))
-  members.push({ node: 'down', status: 'down' })
+  const leftAt = clock.now() - 12_000
+  const members = ['far', 'open', 'near', 'meshed', 'listed', 'heard', 'down'].map((node) => ({
+    node,
+    status: node === 'down' ? 'down' : 'up',
+    lastBeat: { heardAt: leftAt + (node === 'heard' ? 7_000 : 5_000) },
+  }))
+  const lists = {
+    of: (peer: string) => (peer === 'near' ? { tags: [tagOf('listed')], more: false } : undefined),
+  }
   const isAccepting = vi.fn((node: string) => (node === 'open' ? Promise.resolve(true) : answer))
-  const transport = { neighbours: () => ['near'], ...(answer && { isAccepting }) }
+  const transport = { neighbours: () => ['near', 'without list'], ...(answer && { isAccepting }) }
   const options = { clock, transport, downPeriodMs: 30_000 }
-  const spokes = new Spokes(options as never, { size: members.length, all: () => members } as never)
+  const spokes = new Spokes(options as never, { size: members.length, all: () => members } as never, lists)
   spokes.heard('meshed', true)
   spokes.heard('far', false)
   const found = vi.fn<() => void>()
-  void spokes.check(found)
-  return { clock, spokes, members, isAccepting, found }
+  void spokes.check(leftAt, found)
+  return { clock, spokes, members, isAccepting, leftAt, found }
 }
 
 test.each([
@@ -30,11 +38,11 @@ test.each([
 })
 
 test('checks that overlap dial each doubtful node once, and a later one dials again', async () => {
-  const { clock, spokes, isAccepting, found } = world(Promise.resolve(true))
-  void spokes.check(found)
+  const { clock, spokes, isAccepting, leftAt, found } = world(Promise.resolve(true))
+  void spokes.check(leftAt, found)
   await clock.advance(1_000)
   expect(isAccepting.mock.calls.flat()).toEqual(['far', 'open'])
-  void spokes.check(found)
+  void spokes.check(leftAt, found)
   expect(isAccepting).toHaveBeenCalledTimes(4)
 })
 
