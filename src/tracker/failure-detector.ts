@@ -300,7 +300,7 @@ export class FailureDetector {
     const heardAt = this.#options.clock.now() - (this.#alarms.silenceOf(peer) ?? 0)
     const raise = (): void => this.#witnesses.alarm(peer, heardAt)
     // A goodbye can come after the end of the connection, and a node that has lost most neighbours first has to dial others.
-    if (!this.#isDispensable(peer)) raise()
+    if (!this.#isDispensable(peer) || this.#witnesses.hasShrunk) raise()
     // Under load, most nodes flood their beats, and the checks would be late.
     else if (this.#ports.load.stretch === 1) void this.#spokes.check(heardAt, raise)
   }

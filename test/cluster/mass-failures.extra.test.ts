@@ -103,3 +103,17 @@ test('a node that hangs just after all its neighbours have left goes down in tim
     expect(staying.filter((node) => shows(node, last)).length).toBe(0)
   })
 })
+
+test('two neighbours that hang after half of the cluster has left one by one go down in time', async () => {
+  await simulate({ ...REALISTIC, seed: 1 }, async (net) => {
+    const nodes = await settled(net, 34)
+    const around = (group: typeof nodes) => new Set(group.flatMap((node) => neighboursOf(node, nodes)))
+    const pairs = nodes.flatMap((node) => neighboursOf(node, nodes).map((other) => [node, other]))
+    const pair = pairs.sort((a, b) => around(a).size - around(b).size)[0]!
+    const staying = [...new Set([...around(pair), ...nodes])].filter((node) => !pair.includes(node))
+    for (const node of staying.splice(0, 16).reverse()) await net.settle(node.close())
+    for (const node of pair) node.stall(10 * DOWN_MS)
+    await net.run(DOWN_MS + 2_000)
+    expect(pair.filter((lost) => staying.some((node) => shows(node, lost))).length).toBe(0)
+  })
+})

@@ -67,6 +67,8 @@ export class Witnesses {
   #waits = 0
   /** The last tick at which many nodes were down. While a split heals, the present number is soon too low to show it. */
   #splitAt = -Infinity
+  /** The last tick at which the cluster had each number of members. */
+  readonly #sizes = new Map<number, number>()
 
   constructor(options: ResolvedTrackerOptions, membership: Membership, ports: WitnessPorts) {
     this.#options = options
@@ -81,6 +83,12 @@ export class Witnesses {
 
   get #areManyReported(): boolean {
     return areManyReported(this.#ports.countReported())
+  }
+
+  /** Whether so much of the cluster has gone within a down period that a group of nodes may have lost all its witnesses. */
+  get hasShrunk(): boolean {
+    const [{ counts }, since] = [this.#membership, this.#now - this.#options.downPeriodMs]
+    return [...this.#sizes].some(([size, at]) => at > since && haveManyDied(size - counts.all, counts))
   }
 
   /** The link to the peer has been silent for 2/5 of the down period. */
@@ -143,21 +151,14 @@ export class Witnesses {
     return areEnoughWitnesses([...this.#membership.all()].filter(stays).length)
   }
 
-  /**
-   * Whether the peer stays, and all its neighbours have left or are leaving. Nobody would report it before it has found new ones. When much
-   * of the cluster stops, one neighbour is not enough, because both may fail.
-   */
+  /** Whether the peer stays, and all its neighbours have left or are leaving. Nobody would report it before it has found new ones. */
   isAbandoned(peer: NodeId, leaving: ReadonlySet<NodeId>): boolean {
     const list = this.#ports.lists.of(peer)
     if (list === undefined || list.more || leaving.has(peer) || this.#membership.get(peer)?.status !== 'up')
       return false
-    const staying = [...this.#membership.all()].filter(
-      ({ node, status }) => status !== 'down' && !leaving.has(node),
+    return ![...this.#membership.all()].some(
+      ({ node, status }) => status !== 'down' && !leaving.has(node) && list.tags.includes(tagOf(node)),
     )
-    const witnesses = staying.filter(({ node }) => list.tags.includes(tagOf(node))).length
-    return haveManyDied(leaving.size + 1, { up: staying.length })
-      ? !areEnoughWitnesses(witnesses)
-      : witnesses === 0
   }
 
   /** A node that left has reported the peer after one late ping. Other reports take several, so this one counts only after as long. */
@@ -206,6 +207,7 @@ export class Witnesses {
 
   tick(): void {
     const { alarms, lists, hangUp } = this.#ports
+    this.#sizes.set(this.#membership.counts.all, this.#now)
     if (areManyDown(this.#membership.counts)) this.#splitAt = this.#now
     // Load makes the prober hang up late. A connection that outlasts a split would deliver all old reports, and each would be answered.
     const silent = this.#options.transport

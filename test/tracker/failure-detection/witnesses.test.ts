@@ -238,22 +238,34 @@ test('a node that leaves relies on two other witnesses that are up and stay', as
   expect(witnesses.doOthersStay('n9', new Set())).toBe(false)
 })
 
-test('a neighbour that stays is abandoned without a witness, and with only one if many nodes leave', async () => {
+test('a neighbour that stays is abandoned without a witness', async () => {
   const { witnesses, lists, set } = await setUp()
   const isAbandoned = (...leaving: string[]) => witnesses.isAbandoned('n0', new Set(leaving))
-  const many = Array.from({ length: 12 }, (_, at) => `n${10 + at}`)
   expect([isAbandoned('n1'), isAbandoned('n1', 'n2'), isAbandoned('n0', 'n1', 'n2')]).toEqual([
     false,
     true,
     false,
   ])
-  expect([isAbandoned('n9', ...many), isAbandoned('n1', ...many)]).toEqual([false, true])
   set('n1', DOWN)
   expect(isAbandoned('n2')).toBe(true)
   // Without a list, a hub, down, and unknown.
   lists.receive('n4', { tags: [], more: true })
   for (const node of ['n1', 'stranger']) lists.receive(node, { tags: [], more: false })
   expect(['n3', 'n4', 'n1', 'stranger'].filter((node) => witnesses.isAbandoned(node, new Set()))).toEqual([])
+})
+
+test('a cluster has shrunk for a down period after more than a third has gone, also in several steps', async () => {
+  const { witnesses, counts, clock } = await setUp()
+  const hasShrunkAt = (size: number) => {
+    Object.assign(counts, { all: size, up: size })
+    witnesses.tick()
+    return witnesses.hasShrunk
+  }
+  expect([20, 39, 30, 26, 25].map(hasShrunkAt)).toEqual([false, false, false, false, true])
+  await clock.advance(DOWN_MS - 1)
+  expect(hasShrunkAt(25)).toBe(true)
+  await clock.advance(1)
+  expect(hasShrunkAt(25)).toBe(false)
 })
 
 test('the list of a former neighbour stays until its alarm is over, and the node is down', async () => {
