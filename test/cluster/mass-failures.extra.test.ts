@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { EVENTS } from '../../bench/events/events.ts'
 import { Stage } from '../../bench/events/stage.ts'
 import * as testing from '../../src/testing/index.ts'
-import { cluster, simulate } from '../../src/testing/index.ts'
+import { cluster, SimNode, simulate } from '../../src/testing/index.ts'
 import { behind, DOWN_MS, hintsIn, neighboursOf, REALISTIC, settled, shows, tapGossip } from './large.ts'
 import { onSeeds } from './scenario.ts'
 
@@ -104,15 +104,18 @@ test('a node that hangs just after all its neighbours have left goes down in tim
   })
 })
 
-test('two neighbours that hang after half of the cluster has left one by one go down in time', async () => {
+test('two neighbours that hang while half of the cluster is replaced go down in time', async () => {
   await simulate({ ...REALISTIC, seed: 1 }, async (net) => {
     const nodes = await settled(net, 34)
+    // So the nodes leave and join between two ticks.
+    await net.run(500)
     const around = (group: typeof nodes) => new Set(group.flatMap((node) => neighboursOf(node, nodes)))
     const pairs = nodes.flatMap((node) => neighboursOf(node, nodes).map((other) => [node, other]))
     const pair = pairs.sort((a, b) => around(a).size - around(b).size)[0]!
     const staying = [...new Set([...around(pair), ...nodes])].filter((node) => !pair.includes(node))
     for (const node of staying.splice(0, 16).reverse()) await net.settle(node.close())
     for (const node of pair) node.stall(10 * DOWN_MS)
+    for (let at = 0; at < 16; at++) await SimNode.start({ net, name: `new${at}`, join: [staying[0]!.address] })
     await net.run(DOWN_MS + 2_000)
     expect(pair.filter((lost) => staying.some((node) => shows(node, lost))).length).toBe(0)
   })

@@ -67,8 +67,9 @@ export class Witnesses {
   #waits = 0
   /** The last tick at which many nodes were down. While a split heals, the present number is soon too low to show it. */
   #splitAt = -Infinity
-  /** The last tick at which the cluster had each number of members. */
+  /** When the cluster last had each number of members. */
   readonly #sizes = new Map<number, number>()
+  #shrunkAt = -Infinity
 
   constructor(options: ResolvedTrackerOptions, membership: Membership, ports: WitnessPorts) {
     this.#options = options
@@ -85,10 +86,9 @@ export class Witnesses {
     return areManyReported(this.#ports.countReported())
   }
 
-  /** Whether so much of the cluster has gone within a down period that a group of nodes may have lost all its witnesses. */
+  /** Whether so many nodes have just gone that a group may have lost all its witnesses. New nodes do not make up for that. */
   get hasShrunk(): boolean {
-    const [{ counts }, since] = [this.#membership, this.#now - this.#options.downPeriodMs]
-    return [...this.#sizes].some(([size, at]) => at > since && haveManyDied(size - counts.all, counts))
+    return this.#now < this.#shrunkAt + this.#options.downPeriodMs
   }
 
   /** The link to the peer has been silent for 2/5 of the down period. */
@@ -207,7 +207,7 @@ export class Witnesses {
 
   tick(): void {
     const { alarms, lists, hangUp } = this.#ports
-    this.#sizes.set(this.#membership.counts.all, this.#now)
+    this.noteSize()
     if (areManyDown(this.#membership.counts)) this.#splitAt = this.#now
     // Load makes the prober hang up late. A connection that outlasts a split would deliver all old reports, and each would be answered.
     const silent = this.#options.transport
@@ -218,6 +218,15 @@ export class Witnesses {
     for (const peer of lists.peers())
       if (alarms.silenceOf(peer) === undefined && this.#membership.get(peer)?.status !== 'up')
         lists.forget(peer)
+  }
+
+  /** Call it also when a node comes up, because the cluster may be back at its size by the next tick. */
+  noteSize(): void {
+    const [{ counts }, now] = [this.#membership, this.#now]
+    this.#sizes.set(counts.all, now)
+    for (const [size, at] of this.#sizes)
+      if (at <= now - this.#options.downPeriodMs) this.#sizes.delete(size)
+      else if (haveManyDied(size - counts.all, counts)) this.#shrunkAt = now
   }
 
   close(): void {

@@ -254,7 +254,7 @@ test('a neighbour that stays is abandoned without a witness', async () => {
   expect(['n3', 'n4', 'n1', 'stranger'].filter((node) => witnesses.isAbandoned(node, new Set()))).toEqual([])
 })
 
-test('a cluster has shrunk for a down period after more than a third has gone, also in several steps', async () => {
+test('a cluster has shrunk for a down period after more than a third has gone, also if new nodes come', async () => {
   const { witnesses, counts, clock } = await setUp()
   const hasShrunkAt = (size: number) => {
     Object.assign(counts, { all: size, up: size })
@@ -263,7 +263,7 @@ test('a cluster has shrunk for a down period after more than a third has gone, a
   }
   expect([20, 39, 30, 26, 25].map(hasShrunkAt)).toEqual([false, false, false, false, true])
   await clock.advance(DOWN_MS - 1)
-  expect(hasShrunkAt(25)).toBe(true)
+  expect(hasShrunkAt(30)).toBe(true)
   await clock.advance(1)
   expect(hasShrunkAt(25)).toBe(false)
 })
