@@ -46,7 +46,8 @@ export const areManyOverdue = (overdue: number): boolean => overdue > FEW_NODES
  * More than a third of the cluster has just died, so some node has probably died with all its witnesses. Any node whose dial it refuses
  * then asks for it. Up to three deaths hide nobody, because a node has more neighbours.
  */
-export const haveManyDied = (justDied: number, { up }: Counts): boolean => justDied > Math.max(3, up / 2)
+export const haveManyDied = (justDied: number, { up }: Pick<Counts, 'up'>): boolean =>
+  justDied > Math.max(3, up / 2)
 
 /** Whether each report of a failure calls the roll. That costs nothing in a small cluster, and nodes before 0.6.0 rely on it. */
 export const doReportsCallRoll = (counts: Counts, hasEarlierNode: () => boolean): boolean =>

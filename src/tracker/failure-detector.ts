@@ -170,7 +170,6 @@ export class FailureDetector {
       cameUp: (node) => {
         this.#alarms.update(node)
         this.#challenges.cameUp()
-        this.#witnesses.noteSize()
       },
       restarted: (node) => this.#witnesses.restarted(node),
       started: (incarnation, earlier = -Infinity) => {

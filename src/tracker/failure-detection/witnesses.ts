@@ -67,7 +67,7 @@ export class Witnesses {
   #waits = 0
   /** The last tick at which many nodes were down. While a split heals, the present number is soon too low to show it. */
   #splitAt = -Infinity
-  /** When the cluster last had each number of members. */
+  /** The last tick at which the cluster had each size. */
   readonly #sizes = new Map<number, number>()
   #shrunkAt = -Infinity
 
@@ -86,7 +86,7 @@ export class Witnesses {
     return areManyReported(this.#ports.countReported())
   }
 
-  /** Whether so many nodes have just gone that a group may have lost all its witnesses. New nodes do not make up for that. */
+  /** Whether so many nodes have just gone that a group may have lost all its witnesses. */
   get hasShrunk(): boolean {
     return this.#now < this.#shrunkAt + this.#options.downPeriodMs
   }
@@ -207,7 +207,7 @@ export class Witnesses {
 
   tick(): void {
     const { alarms, lists, hangUp } = this.#ports
-    this.noteSize()
+    this.#noteSize()
     if (areManyDown(this.#membership.counts)) this.#splitAt = this.#now
     // Load makes the prober hang up late. A connection that outlasts a split would deliver all old reports, and each would be answered.
     const silent = this.#options.transport
@@ -220,17 +220,20 @@ export class Witnesses {
         lists.forget(peer)
   }
 
-  /** Call it also when a node comes up, because the cluster may be back at its size by the next tick. */
-  noteSize(): void {
-    const [{ counts }, now] = [this.#membership, this.#now]
-    this.#sizes.set(counts.all, now)
-    for (const [size, at] of this.#sizes)
-      if (at <= now - this.#options.downPeriodMs) this.#sizes.delete(size)
-      else if (haveManyDied(size - counts.all, counts)) this.#shrunkAt = now
-  }
-
   close(): void {
     this.#delays.close()
+  }
+
+  /** A node that has just come up does not count, because it has not yet taken the place of a witness. */
+  #noteSize(): void {
+    const [now, { downPeriodMs }] = [this.#now, this.#options]
+    let { up } = this.#membership.counts
+    for (const { life } of this.#membership.all())
+      if (life.is === 'up' && life.upAt > now - OF_DOWN_PERIOD.step * downPeriodMs) up--
+    this.#sizes.set(up, now)
+    for (const [size, at] of this.#sizes)
+      if (at <= now - downPeriodMs) this.#sizes.delete(size)
+      else if (haveManyDied(size - up, { up })) this.#shrunkAt = now
   }
 
   #mustReport(peer: NodeId, heardAt: number): boolean {

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { NeighbourLists } from '../../../src/tracker/failure-detection/neighbour-lists.ts'
 import { Witnesses } from '../../../src/tracker/failure-detection/witnesses.ts'
 import { tagOf } from '../../../src/wire/probe-message.ts'
-import { DOWN, DOWN_MS, largeCluster } from './parts.ts'
+import { DOWN, DOWN_MS, largeCluster, names } from './parts.ts'
 
 const STEP_MS = DOWN_MS / 8
 const ALARM_MS = 12_000
@@ -266,6 +266,17 @@ test('a cluster has shrunk for a down period after more than a third has gone, a
   expect(hasShrunkAt(30)).toBe(true)
   await clock.advance(1)
   expect(hasShrunkAt(25)).toBe(false)
+})
+
+test.each([
+  [STEP_MS - 1, true],
+  [STEP_MS, false],
+])('a third of the cluster was replaced %i ms ago, so it counts as shrunk: %s', async (ageMs, hasShrunk) => {
+  const { witnesses, set, clock } = await setUp()
+  witnesses.tick()
+  for (const node of names(14)) set(node, { life: { is: 'up', upAt: clock.now() - ageMs } })
+  witnesses.tick()
+  expect(witnesses.hasShrunk).toBe(hasShrunk)
 })
 
 test('the list of a former neighbour stays until its alarm is over, and the node is down', async () => {
