@@ -6,6 +6,7 @@ import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import { Hints } from '../../../src/tracker/failure-detection/hints.ts'
 import { RepairQueue } from '../../../src/tracker/gossip/repair-queue.ts'
 import { resolveTrackerOptions } from '../../../src/tracker/options.ts'
+import type { Hint } from '../../../src/wire/gossip.ts'
 import { effort } from '../../support/effort.ts'
 import { StubTransport } from '../stub-transport.ts'
 import { largeCluster } from './parts.ts'
@@ -209,5 +210,47 @@ describe('the hint about a death', () => {
 
   test('is left out if another neighbour was quicker', async () => {
     expect(await delayOf({ hintAt: 50, hint: { node: 'n0' } })).toEqual([])
+  })
+})
+
+describe('a suspicion in a large cluster', () => {
+  const plain = {
+    silentMs: 5_000 as number | undefined,
+    isSlow: false,
+    isUnlisted: false,
+    callsRoll: false,
+    hint: undefined as Partial<Hint> | undefined,
+  }
+  const [report, call] = [[{ rollCall: false, silentMs: 5_000 }], [{ rollCall: true, silentMs: 5_000 }]]
+
+  test.each<[string, Partial<typeof plain>, Partial<Hint>[]]>([
+    ['is reported by a neighbour', {}, report],
+    ['is reported by a slow neighbour', { isSlow: true }, report],
+    ['is not reported twice', { hint: { silentMs: 1 } }, []],
+    ['is left to the neighbours that a hub lists', { isUnlisted: true }, []],
+    ['calls the roll where reports do', { callsRoll: true, isUnlisted: true, hint: { silentMs: 1 } }, call],
+    ['makes a far node ask', { silentMs: undefined }, [{ rollCall: false }]],
+    ['does not make a far node ask again', { silentMs: undefined, hint: {} }, []],
+    ['does not make a slow far node ask', { silentMs: undefined, isSlow: true }, []],
+  ])('%s', async (_, change, expected) => {
+    const { silentMs, isSlow, isUnlisted, callsRoll, hint } = { ...plain, ...change }
+    const { options, membership, clock } = largeCluster(100)
+    const sent: Hint[] = []
+    const hints = new Hints({ ...options, random: { next: () => 0 } }, membership, {
+      load: { stretch: 1, hasLongDelays: isSlow },
+      queue: new RepairQueue(options),
+      rollCall: { request: () => {}, areAnswersDue: false, isCalledByReports: callsRoll },
+      drawChallenge: () => 1,
+      publish: () => {},
+      sent: (each) => void sent.push(each),
+      rankAt: () => 0,
+      isLeftToOthers: () => isUnlisted,
+      silenceOf: () => silentMs,
+    })
+    await clock.advance(20_000)
+    if (hint) hints.remember('n1', { node: 'n0', incarnation: 1, rollCall: false, ...hint })
+    hints.suspected('n0')
+    await clock.advance(1_000)
+    expect(sent).toEqual(expected.map((each) => ({ node: 'n0', incarnation: 1, ...each })))
   })
 })

@@ -161,3 +161,9 @@ test('the ping of a returning node ends after two time-outs if the neighbour bet
   await clock.advance(10_000)
   expect(await result).toEqual([false, 2_000])
 })
+
+test('a ping through a node that is no neighbour any more fails at once', async () => {
+  const { prober } = createProber('b')
+  prober.disconnected('b')
+  expect(await prober.pingThrough('b', 'returning')).toBe(false)
+})

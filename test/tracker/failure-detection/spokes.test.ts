@@ -3,9 +3,10 @@ import { VirtualClock } from '../../../src/testing/index.ts'
 import { Spokes } from '../../../src/tracker/failure-detection/spokes.ts'
 import { tagOf } from '../../../src/wire/probe-message.ts'
 
-function world(answer: Promise<boolean | undefined> | undefined) {
+async function world(answer: Promise<boolean | undefined> | undefined) {
   const clock = new VirtualClock()
-  const leftAt = clock.now() - 12_000
+  const leftAt = clock.now()
+  await clock.advance(12_000)
   const members = ['far', 'open', 'near', 'meshed', 'listed', 'heard', 'down'].map((node) => ({
     node,
     status: node === 'down' ? 'down' : 'up',
@@ -32,13 +33,13 @@ test.each([
   ['never answers', new Promise<boolean>(() => undefined), 1],
   ['cannot be checked by this transport', undefined, 1],
 ])('a far node that floods its beats and %s', async (_, answer, times) => {
-  const { clock, found } = world(answer)
+  const { clock, found } = await world(answer)
   await clock.advance(1_000)
   expect(found).toHaveBeenCalledTimes(times)
 })
 
 test('checks that overlap dial each doubtful node once, and a later one dials again', async () => {
-  const { clock, spokes, isAccepting, leftAt, found } = world(Promise.resolve(true))
+  const { clock, spokes, isAccepting, leftAt, found } = await world(Promise.resolve(true))
   void spokes.check(leftAt, found)
   await clock.advance(1_000)
   expect(isAccepting.mock.calls.flat()).toEqual(['far', 'open'])
@@ -47,14 +48,14 @@ test('checks that overlap dial each doubtful node once, and a later one dials ag
 })
 
 test('a node that leaves during the check is not found', async () => {
-  const { clock, members, found } = world(Promise.resolve(false))
+  const { clock, members, found } = await world(Promise.resolve(false))
   members.shift()
   await clock.advance(1_000)
   expect(found).not.toHaveBeenCalled()
 })
 
 test('nothing is found after the close', async () => {
-  const { clock, spokes, found } = world(Promise.resolve(false))
+  const { clock, spokes, found } = await world(Promise.resolve(false))
   spokes.close()
   await clock.advance(1_000)
   expect(found).not.toHaveBeenCalled()
@@ -62,7 +63,7 @@ test('nothing is found after the close', async () => {
 
 test('a port has time to accept over a slow link', async () => {
   let accept!: (accepts: boolean) => void
-  const { clock, found } = world(new Promise<boolean>((resolve) => (accept = resolve)))
+  const { clock, found } = await world(new Promise<boolean>((resolve) => (accept = resolve)))
   await clock.advance(900)
   accept(true)
   await clock.advance(1_000)
