@@ -3,7 +3,17 @@ import { EVENTS } from '../../bench/events/events.ts'
 import { Stage } from '../../bench/events/stage.ts'
 import * as testing from '../../src/testing/index.ts'
 import { cluster, SimNode, simulate } from '../../src/testing/index.ts'
-import { behind, DOWN_MS, hintsIn, neighboursOf, REALISTIC, settled, shows, tapGossip } from './large.ts'
+import {
+  behind,
+  callsIn,
+  DOWN_MS,
+  hintsIn,
+  neighboursOf,
+  REALISTIC,
+  settled,
+  shows,
+  tapGossip,
+} from './large.ts'
 import { onSeeds } from './scenario.ts'
 
 // In these seeds, a peer loses its place among the chosen ones after a failed dial, or during it.
@@ -35,21 +45,28 @@ test('after 8 of 12 nodes are killed, the others avoid also those that died with
   })
 })
 
-test('a node that stops with all its neighbours has left everywhere, and nobody is reported', async () => {
-  await onSeeds(2, REALISTIC, async (net) => {
-    const nodes = await settled(net, 20)
-    const leaving = [nodes.at(-1)!, ...neighboursOf(nodes.at(-1)!, nodes)]
-    const published = tapGossip(nodes)
-    for (const { clock } of nodes) clock.limitCpu(0.06)
-    await net.settle(Promise.all(leaving.map((node) => node.close())))
-    await net.run(20_000)
-    for (const node of nodes.filter(({ alive }) => alive))
-      expect(node.events('node_down').map(({ payload }) => payload[0].reason)).toEqual(
-        leaving.map(() => 'left'),
-      )
-    expect(hintsIn(published).map(({ by, ...hint }) => [by.name, hint])).toEqual([])
-  })
-})
+// Among 20 nodes, that is more than a third of the cluster, so the roll is called.
+test.each([
+  [20, 1],
+  [34, 0],
+])(
+  'one of %i nodes that stops with all its neighbours has left, and none is reported',
+  async (size, calls) => {
+    await onSeeds(2, REALISTIC, async (net) => {
+      const nodes = await settled(net, size)
+      const leaving = [nodes.at(-1)!, ...neighboursOf(nodes.at(-1)!, nodes)]
+      const published = tapGossip(nodes)
+      for (const { clock } of nodes) clock.limitCpu(0.06)
+      await net.settle(Promise.all(leaving.map((node) => node.close())))
+      await net.run(20_000)
+      for (const node of nodes.filter(({ alive }) => alive))
+        expect(node.events('node_down').map(({ payload }) => payload[0].reason)).toEqual(
+          leaving.map(() => 'left'),
+        )
+      expect([hintsIn(published).length, callsIn(published).length]).toEqual([calls, calls])
+    })
+  },
+)
 
 test('a gateway that stops reports the failed nodes behind it, although they are neighbours of each other', async () => {
   await onSeeds(1, REALISTIC, async (net) => {

@@ -217,6 +217,7 @@ describe('a suspicion in a large cluster', () => {
   const plain = {
     silentMs: 5_000 as number | undefined,
     isSlow: false,
+    heardAt: 0,
     isUnlisted: false,
     callsRoll: false,
     hint: undefined as Partial<Hint> | undefined,
@@ -226,6 +227,8 @@ describe('a suspicion in a large cluster', () => {
   test.each<[string, Partial<typeof plain>, Partial<Hint>[]]>([
     ['is reported by a neighbour', {}, report],
     ['is reported by a slow neighbour', { isSlow: true }, report],
+    ['is reported despite a beat that was on its way', { heardAt: 21_000 }, report],
+    ['is not reported after an answer', { heardAt: 21_001 }, []],
     ['is not reported twice', { hint: { silentMs: 1 } }, []],
     ['is left to the neighbours that a hub lists', { isUnlisted: true }, []],
     ['calls the roll where reports do', { callsRoll: true, isUnlisted: true, hint: { silentMs: 1 } }, call],
@@ -233,8 +236,8 @@ describe('a suspicion in a large cluster', () => {
     ['does not make a far node ask again', { silentMs: undefined, hint: {} }, []],
     ['does not make a slow far node ask', { silentMs: undefined, isSlow: true }, []],
   ])('%s', async (_, change, expected) => {
-    const { silentMs, isSlow, isUnlisted, callsRoll, hint } = { ...plain, ...change }
-    const { options, membership, clock } = largeCluster(100)
+    const { silentMs, heardAt, isSlow, isUnlisted, callsRoll, hint } = { ...plain, ...change }
+    const { options, membership, clock, set } = largeCluster(100)
     const sent: Hint[] = []
     const hints = new Hints({ ...options, random: { next: () => 0 } }, membership, {
       load: { stretch: 1, hasLongDelays: isSlow },
@@ -249,6 +252,7 @@ describe('a suspicion in a large cluster', () => {
     })
     await clock.advance(20_000)
     if (hint) hints.remember('n1', { node: 'n0', incarnation: 1, rollCall: false, ...hint })
+    set('n0', { heardAt })
     hints.suspected('n0')
     await clock.advance(1_000)
     expect(sent).toEqual(expected.map((each) => ({ node: 'n0', incarnation: 1, ...each })))
