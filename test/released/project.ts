@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { installPackage, madeOnce } from '../support/bundled.ts'
 
-export const LAST_RELEASE = 'bb45c113'
+export const LAST_RELEASE = 'f28e9b70'
 
 const run = promisify(execFile)
 
