@@ -3,6 +3,8 @@ import type { Figures, Stage } from './stage.ts'
 
 /** Longer than `downPeriodMs` and `maxBackoffMs`, so that the repairs after an event count too. */
 const AFTER_MS = 45_000
+/** Long enough to show a lost node that stays up far beyond `downPeriodMs`. */
+const OVERDUE_MS = 90_000
 /** A rollout goes on after this time. An overloaded cluster then shows in the figures, and does not end the benchmark. */
 const READY_WITHIN_MS = 300_000
 
@@ -99,6 +101,41 @@ async function timedRollout(stage: Stage): Promise<Figures> {
   return timeReplacement(stage, old)
 }
 
+/** A second set of workers starts, and then the first one stops within moments. Every eighth host is switched off before its goodbye. */
+async function blueGreen(stage: Stage): Promise<Figures> {
+  const { net, withoutSeeds: blue } = stage
+  for (let count = blue.length; count > 0; count--) await stage.start()
+  await net.run(5_000)
+  await net.until(
+    'all list all',
+    READY_WITHIN_MS,
+    judged([[stage.nodes, stage.nodes]], 'trusted', 'suspected'),
+    500,
+  )
+  for (const [index, node] of blue.entries()) {
+    if (index % 8 === 1) {
+      net.isolate(node)
+      node.crash()
+    } else void node.close().then(() => net.isolate(node))
+    await net.run(25)
+  }
+  return timeLoss(stage, OVERDUE_MS, [[stage.running, blue]])
+}
+
+/** Three more nodes reach the cluster only through a gateway, which then stops cleanly. */
+async function stoppedGateway(stage: Stage): Promise<Figures> {
+  const [near, gateways] = [stage.nodes.slice(0, -1), stage.nodes.slice(-1)]
+  const site: SimNode[] = []
+  while (site.length < 3) {
+    site.push(await stage.start(gateways))
+    stage.net.partition(site, near)
+  }
+  await stage.net.run(60_000)
+  stage.isOutOfReach = (observer, node) => site.includes(observer) !== site.includes(node)
+  for (const gateway of gateways) void gateway.close()
+  return timeLoss(stage, OVERDUE_MS, [[near, site]])
+}
+
 async function losePackets(stage: Stage): Promise<Figures> {
   const { net, nodes } = stage
   net.setFaults(nodes, nodes, { loss: 0.3 })
@@ -114,6 +151,8 @@ export const EVENTS = {
   kills: (stage) => kill(stage, stage.nodes.slice(0, Math.round((2 * stage.nodes.length) / 3))),
   rollout,
   'timed-rollout': timedRollout,
+  'blue-green': blueGreen,
+  gateway: stoppedGateway,
   'split-15s': (stage) => split(stage, 15_000),
   'split-25s': (stage) => split(stage, 25_000),
   'split-60s': (stage) => split(stage, 60_000),

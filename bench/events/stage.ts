@@ -77,10 +77,12 @@ export class Stage {
     return this.nodes.slice(SEEDS)
   }
 
-  /** Starts a node with one service. */
-  async start(): Promise<SimNode> {
+  /** Starts a node with one service. It joins the seeds, unless it has gateways. */
+  async start(gateways?: readonly SimNode[]): Promise<SimNode> {
     const { SimNode: Node, simAddress } = this.#testing
-    const join = Array.from({ length: SEEDS }, (_, index) => simAddress(`n${index}`))
+    const join =
+      gateways?.map(({ address }) => address) ??
+      Array.from({ length: SEEDS }, (_, index) => simAddress(`n${index}`))
     const node = await Node.start({ net: this.net, name: `n${this.nodes.length}`, join, options: {} })
     const { registry, tracker, transport } = node
     this.nodes.push(node)
