@@ -18,6 +18,7 @@ const BENCHES = [
   'proxy',
   'docker',
   'rollout',
+  'stories',
   'cluster',
   'faults',
   'peers',

@@ -39,6 +39,7 @@ export type { RegisterOptions } from './registry/registration/registrations.ts'
 export type { RegistryDiagnostics } from './registry/diagnostics.ts'
 export type { Registry } from './registry/registry.ts'
 export type { RegistrationHandle, RenewOptions, SetStateOptions } from './registry/registration/handle.ts'
+export type { WhenReadyOptions } from './registry/registration/observation.ts'
 export type { ShutdownOptions } from './registry/registration/shutdown.ts'
 export type { ServiceEvent } from './registry/subscription.ts'
 export type { Compat } from './registry/versions/requirement.ts'
@@ -117,6 +118,7 @@ export type {
   Severity,
   UnansweredNode,
   View,
+  ViewedCalls,
   ViewedLever,
   ViewedNode,
   ViewedOptions,

@@ -10,6 +10,7 @@ x-node: &node
     ROLLCALL_SAFE_ROLLOUTS: 'true'
     ROLLCALL_ADMINISTRATORS: ${ROLLCALL_ADMINISTRATORS:-}
     ROLLCALL_SECRET_FILE: /run/secrets/rollcall
+    OBSERVE_MS: ${OBSERVE_MS:-5000}
   secrets: [rollcall]
   stop_grace_period: 30s
   read_only: true

@@ -15,7 +15,7 @@ for service in "$@"; do
   if ! docker compose up --wait --no-recreate --scale "$service=$((2 * ${#old[@]}))" "$service"; then
     # If the new containers stayed, those of the next attempt could join them in place of the cluster.
     for id in $(docker compose ps --all --quiet "$service"); do
-      [[ " ${old[*]} " == *" $id "* ]] || { docker logs --tail 20 "$id"; docker rm --force "$id"; }
+      [[ " ${old[*]} " == *" $id "* ]] || { docker logs --tail 20 "$id"; docker stop "$id"; docker rm "$id"; }
     done
     echo "The new containers of $service did not become ready. The old ones keep running." >&2
     exit 1

@@ -18,6 +18,6 @@ export async function serve(service, handle, health) {
   await once(server.listen(8080), 'listening')
   const registration = registry.register(service, { server, health })
   void registry.shutdown({ signals: ['SIGTERM', 'SIGINT'], graceMs: 20_000 })
-  // An old container is stopped when this one is ready. So its probes must have passed, and the callers must know it.
-  isReady = await registration.whenReady()
+  // An old container is stopped when this one is ready. So it must first serve real calls. OBSERVE_MS=0 skips that.
+  isReady = await registration.whenReady({ observeMs: Number(process.env.OBSERVE_MS ?? 5_000) })
 }

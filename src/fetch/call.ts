@@ -214,8 +214,11 @@ export class Call {
     const running = this.#running
     if (running === undefined) return undefined
     running.status = status
-    if (status >= 500 && status <= 599) running.pick.note?.('server-error')
-    else running.pick.endTrial?.()
+    if (status >= 500 && status <= 599) {
+      running.pick.note?.('server-error')
+      // The caller may never read the body.
+      running.pick.report(outcomeOf(status))
+    } else running.pick.endTrial?.()
     if (status < 429 || !this.#request.isRepeatable) return undefined
     const askedMs = retryAfterMs(retryAfter, Date.now())
     const isWorthIt = isUnavailable(status) || (status === 429 && askedMs !== undefined)
@@ -317,8 +320,8 @@ export class Call {
     const isCutShort = why === 'timeout' && this.#leftMs <= 1 && !hadItsTime
     // The instance must have had most of the caller's time. An earlier attempt or a slow upload may have used it up.
     const wasSilent = status === undefined && this.#isFresh && waitingSince - startedAt < ms / 2
-    if (wasSilent && (isCutShort || error?.name === 'TimeoutError')) pick.note?.('overdue')
-    if (why === 'answered' || outcomeOf(status) === 'error') pick.report(outcomeOf(status))
+    if (wasSilent && (isCutShort || why === 'aborted')) pick.note?.(isCutShort ? 'overdue' : 'abandoned')
+    if (why === 'answered') pick.report(outcomeOf(status))
     else if (why === 'aborted' || isCutShort || isExcused) pick.release()
     else pick.report('error')
     const { incarnation = 0, revision } = pick

@@ -34,7 +34,7 @@ export interface RegistryBehaviour {
   readonly prerelease?: PrereleasePolicy | undefined
   /**
    * Keeps a broken new version from taking all calls of this process. `minShare` defaults to 0.5, every server error counts
-   * against its instance, and a lower version takes over while all instances of the highest one are outliers or have weight 0.
+   * against its instance, and an instance or version is avoided while it does clearly worse than the others that match.
    */
   readonly safeRollouts?: boolean | undefined
   /**

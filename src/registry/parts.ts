@@ -3,7 +3,6 @@ import type { Clock } from '../base/time/clock.ts'
 import { internalsOf } from '../tracker/internals.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { CallTracker } from './balance/call-tracker.ts'
-import { FailingVersions } from './balance/failing-versions.ts'
 import { Lookups } from './lookup/lookups.ts'
 import type { QueryContext } from './lookup/query.ts'
 import { Announcer } from './observers/announcer.ts'
@@ -63,9 +62,8 @@ export class RegistryParts {
     const audit = (this.#audit = new AuditTrail({ tracker, clock, nodes: index.nodes, outlet }))
     const core = { ...options, tracker, epoch, index, line, authorizer, overrides, audit, outlet }
 
-    const versions = new FailingVersions((failing) => log.failingVersion(failing))
     this.calls = new CallTracker({
-      versions,
+      warnings: log,
       clock,
       rules: options.outliers,
       isGone: (service) => core.index.get(service) === undefined,
@@ -94,7 +92,7 @@ export class RegistryParts {
     const journal = (this.journal = new Journal(core))
     const unavailable = (this.unavailable = new UnavailableServices(index, clock))
     this.levers = new LeverDesk({ ...core, overlay: overrides, journal, registrations })
-    this.doctor = new Doctor({ ...core, unavailable, versions, levers: this.levers })
+    this.doctor = new Doctor({ ...core, unavailable, calls: this.calls.recent, levers: this.levers })
   }
 
   /** The present incarnation of this node. */

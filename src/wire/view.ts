@@ -63,6 +63,19 @@ export interface ViewedLever {
   readonly leftMs: number
 }
 
+/** The latest calls of one node to one version of a service: at most 200, from the last five minutes. */
+export interface ViewedCalls {
+  readonly service: string
+  readonly version: string
+  readonly calls: number
+  /** Calls with a server error, a broken connection or a time-out. */
+  readonly failures: number
+  /** Further calls, which the caller aborted before a response began. */
+  readonly abandoned: number
+  /** The version fails all calls of the node, or has done clearly worse than another and has not recovered. */
+  readonly failing: boolean
+}
+
 /** What a node says about itself and the cluster. */
 export interface View {
   readonly name: string
@@ -83,6 +96,10 @@ export interface View {
   readonly services: readonly ViewedService[]
   /** The levers that act only on this node. */
   readonly levers: readonly ViewedLever[]
+  /** What the node calls, the worst first. Missing if it runs a release before 0.8.0. */
+  readonly calls?: readonly ViewedCalls[]
+  /** Number of rows that did not fit into `calls`. */
+  readonly omittedCalls?: number
   /** Number of rows that did not fit into the view. */
   readonly omitted: { readonly nodes: number; readonly services: number; readonly levers: number }
 }
@@ -136,6 +153,15 @@ const service = objectOf<ViewedService>({
   unavailableMs: orNull(amount),
 })
 
+const called = objectOf<ViewedCalls>({
+  service: text,
+  version: text,
+  calls: amount,
+  failures: amount,
+  abandoned: amount,
+  failing: flag,
+})
+
 const timedView = objectOf<TimedView>({
   view: objectOf<View>({
     name: text,
@@ -151,6 +177,8 @@ const timedView = objectOf<TimedView>({
     nodes: listOf(node),
     services: listOf(service),
     levers: listOf(objectOf<ViewedLever>({ id: text, effect: text, reason: text, leftMs: amount })),
+    calls: optional(listOf(called)),
+    omittedCalls: optional(amount),
     omitted: objectOf({ nodes: amount, services: amount, levers: amount }),
   }),
   wallMs: amount,
@@ -163,7 +191,10 @@ const SPARE_BYTES = 32
 /** Encodes a view in at most `maxBytes`. Leaves out the last rows of each list, and counts them in `omitted`. */
 export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
   const { view } = timed
-  const facts = { ...timed, view: { ...view, neighbours: [], nodes: [], services: [], levers: [] } }
+  const facts = {
+    ...timed,
+    view: { ...view, neighbours: [], nodes: [], services: [], levers: [], calls: [] },
+  }
   let room = maxBytes - SPARE_BYTES - utf8Length(JSON.stringify(facts))
   /** The first rows that fit into a share of the room that is left. */
   const take = <Row>(rows: readonly Row[], share: number): readonly Row[] => {
@@ -179,6 +210,11 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
   }
   const neighbours = take(view.neighbours, 1 / 3)
   const levers = take(view.levers, 1 / 3)
+  const calls = take(view.calls ?? [], 1 / 4)
+  const ofCalls = view.calls && {
+    calls,
+    omittedCalls: (view.omittedCalls ?? 0) + view.calls.length - calls.length,
+  }
   const nodes = take(view.nodes, 1 / 2)
   const services = take(view.services, 1)
   const omitted = {
@@ -187,7 +223,7 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
     levers: view.omitted.levers + view.levers.length - levers.length,
   }
   return new TextEncoder().encode(
-    JSON.stringify({ ...timed, view: { ...view, neighbours, nodes, services, levers, omitted } }),
+    JSON.stringify({ ...timed, view: { ...view, neighbours, nodes, services, levers, omitted, ...ofCalls } }),
   )
 }
 

@@ -11,7 +11,17 @@ const billing = (rest: string) => [
 
 /** Commands for the image of the example, which run a bad release of Billing. */
 export const ANSWERS_500 = billing('(_, response) => response.writeHead(500).end()')
+export const ROUTE_FAILS = billing(
+  '({ url }, response) => response.writeHead(url === "/invoices/8" ? 500 : 200).end("paid")',
+)
 export const PROBE_FAILS = billing('() => {}, { readiness() { throw new Error("no database") } }')
+
+export const STALLED =
+  /Billing 2\.2\.0 holds up the rollout.*: \d+ of its last \d+ requests failed \(the last at "\/invoices\/8"/
+
+/** A script that calls the route that `ROUTE_FAILS` breaks, through a proxy, until the file `calling` is removed. */
+export const callBrokenRoute = (proxy: string) =>
+  `touch calling; while [ -e calling ]; do curl -s --noproxy '*' -m 5 ${proxy}/invoices/8 || true; sleep 0.1; done >/dev/null 2>&1 </dev/null & true`
 
 interface Deployment {
   platform: 'Docker Compose' | 'Kubernetes' | 'systemd'

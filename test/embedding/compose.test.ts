@@ -2,7 +2,14 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { RealEngine } from '../docker/real-engine.ts'
 import { emptyFolder, pack, shell, USER_ENV } from '../install/project.ts'
-import { ANSWERS_500, followBadRollout, PROBE_FAILS } from './bad-rollout.ts'
+import {
+  ANSWERS_500,
+  callBrokenRoute,
+  followBadRollout,
+  PROBE_FAILS,
+  ROUTE_FAILS,
+  STALLED,
+} from './bad-rollout.ts'
 import { recipe } from './recipes.ts'
 
 /** Starts an engine with the image `base`. Returns a function that runs a script in a copy of the example. */
@@ -58,6 +65,11 @@ test('every container of examples/deploy is replaced under load, and no call fai
   await release({ command: PROBE_FAILS, healthcheck: { start_period: '10s' } })
   await expect(run(recipe('replace.sh'))).rejects.toThrow(/no database.*did not become ready/s)
   expect(await containers()).toEqual(old)
+  await run(callBrokenRoute('127.0.0.1:8080'))
+  await release({ command: ROUTE_FAILS, healthcheck: { start_period: '20s' } })
+  await expect(run(recipe('replace.sh'))).rejects.toThrow(STALLED)
+  expect(await containers()).toEqual(old)
+  await run('rm calling')
   // The example has started without an administrator. The new containers get its id.
   await run(recipe('/secrets/admin'))
   await run('rm compose.override.yaml; : >exits')
@@ -88,7 +100,7 @@ test('every container of examples/deploy is replaced under load, and no call fai
 
   await run(recipe('--wait admin'))
   await release({ command: ANSWERS_500 })
-  await run('docker compose up --wait --no-recreate --scale billing=2 billing')
+  await run('OBSERVE_MS=0 docker compose up --wait --no-recreate --scale billing=2 billing')
   await followBadRollout({
     platform: 'Docker Compose',
     run,

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { shell } from '../install/project.ts'
-import { ANSWERS_500, followBadRollout, PROBE_FAILS } from './bad-rollout.ts'
+import { callBrokenRoute, followBadRollout, PROBE_FAILS, ROUTE_FAILS, STALLED } from './bad-rollout.ts'
 import { Cluster, lacksKubelet } from './kubernetes/cluster.ts'
 import { shopImage } from './kubernetes/images.ts'
 import { recipe } from './recipes.ts'
@@ -19,8 +19,8 @@ const podOf = async (app: string) => (await cluster.pods()).find((pod) => pod.ap
 const signal = (name: string, { container }) =>
   cluster.run(`ctr --namespace k8s.io tasks kill --signal ${name} ${container}`)
 
-const releaseBilling = (command: string[], minReadySeconds = 0) => {
-  const spec = { minReadySeconds, template: { spec: { containers: [{ name: 'billing', command }] } } }
+const releaseBilling = (command: string[]) => {
+  const spec = { template: { spec: { containers: [{ name: 'billing', command }] } } }
   return cluster.run(`kubectl patch deployment billing --patch '${JSON.stringify({ spec })}'`)
 }
 
@@ -93,18 +93,22 @@ describe.skipIf(lacksKubelet('the test with real pods is skipped'))('examples/de
     await expectCallsToRecover()
   })
 
-  test('the runbook for a bad rollout works', async ({ onTestFinished }) => {
+  test('a release with one broken route stalls, and the runbook takes it out', async ({ onTestFinished }) => {
     onTestFinished(async () => {
       await cluster.run('kubectl delete statefulset admin --cascade=foreground')
     })
-    // The long wait keeps the rollout at its first pod.
-    await releaseBilling(ANSWERS_500, 500)
+    const old = await namesOfPods()
+    await cluster.run(callBrokenRoute(`${(await podOf('proxy')).address}:8080`))
+    await releaseBilling(ROUTE_FAILS)
+    await expect
+      .poll(() => warningsSince(start.time).filter((line) => STALLED.test(line)).length, SLOWLY)
+      .toBeGreaterThan(2)
+    expect((await cluster.pods()).filter(({ isReady }) => isReady).map(({ name }) => name)).toEqual(old)
     await followBadRollout({
       platform: 'Kubernetes',
       run: (script) => cluster.run(script),
       onOtherNode: (args) => `kubectl exec deploy/orders -- node_modules/.bin/rollcall ${args}`,
-      rollBack: (script) =>
-        cluster.run(`${script}; kubectl patch deployment billing --patch '{"spec":{"minReadySeconds":0}}'`),
+      rollBack: (script) => cluster.run(`${script}; rm calling`),
     })
     await settled()
     await expectCallsToRecover()

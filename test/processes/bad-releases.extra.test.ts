@@ -118,16 +118,18 @@ test.concurrent.for([
 )
 
 test.concurrent.for(['500', '503', 'hang'])(
-  'a release with the fault "%s" loses few calls, and the caller names it',
+  'a release with the fault "%s" stalls, loses few calls, and the caller names it',
   async (fault, context) => {
     const { expect } = context
-    const { registry, warnings, seen, replace, untilCalls } = await deployment(context)
-    await replace(2, fault)
-    await untilCalls(400)
+    const { registry, warnings, seen, old, replace, untilCalls } = await deployment(context)
+    void replace(3, fault)
+    await expect.poll(() => seen.log).toContain('Billing 1.0.1 holds up the rollout')
+    await untilCalls(800)
+    expect(old).toHaveLength(3)
     const trials = registry.history('Billing').filter(({ kind }) => kind === 'outlier_ended').length
     // Five errors find an instance out, and the other callers may be waiting for it by then.
-    expect(seen.failures).toBeLessThanOrEqual(2 * (5 + CALLERS - 1) + trials)
-    expect(trials).toBeLessThanOrEqual(2 * 7)
+    expect(seen.failures).toBeLessThanOrEqual(5 + CALLERS - 1 + trials)
+    expect(trials).toBeLessThanOrEqual(7)
     expect(warnings.filter((line) => line.includes('calls to Billing 1.0.1 have all failed'))).toHaveLength(1)
     expect((await registry.examine()).findings.map(({ code }) => code)).toContain('failing-version')
   },

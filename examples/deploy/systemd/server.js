@@ -23,4 +23,6 @@ async function whenAlone() {
   return true
 }
 
-if (await Promise.race([registration.whenReady(), whenAlone()])) execFileSync('systemd-notify', ['--ready'])
+const observeMs = Number(process.env.OBSERVE_MS ?? 5_000)
+if (await Promise.race([registration.whenReady({ observeMs }), whenAlone()]))
+  execFileSync('systemd-notify', ['--ready'])

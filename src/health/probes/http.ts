@@ -26,8 +26,10 @@ export interface HttpProbeOptions {
 }
 
 const DEFAULT_HEADER = 'x-rollcall-instance'
-/** Some servers refuse a request without them. */
-const REQUEST_HEADERS = { accept: '*/*', 'user-agent': 'node' }
+/** It keeps a probe out of the requests that `registration.whenReady` counts. */
+export const PROBE_HEADER = 'x-rollcall-probe'
+/** Some servers refuse a request without the first two. */
+const REQUEST_HEADERS = { accept: '*/*', 'user-agent': 'node', [PROBE_HEADER]: '1' }
 /** A body may be endless. These bounds leave room for a report or a front page. */
 const MAX_BODY_BYTES = 1_048_576
 const MAX_BODY_MS = 1_000

@@ -41,25 +41,39 @@ const viewedService = object({
   unavailableMs: orNull(ms),
 })
 
-const view = object({
-  id: text,
-  name: text,
-  zone: orNull(text),
-  library: text,
-  addresses: listOf(text),
-  options,
-  head,
-  isolated: flag,
-  frozen: flag,
-  stalledMs: ms,
-  neighbours: listOf(text),
-  nodes: listOf(viewedNode),
-  services: listOf(viewedService),
-  levers: listOf(object({ id: text, effect: text, reason: text, leftMs: ms })),
-  omitted: object({ nodes: count, services: count, levers: count }),
-  clockOffsetMs: { type: 'number' },
-  roundTripMs: ms,
-})
+const view = object(
+  {
+    id: text,
+    name: text,
+    zone: orNull(text),
+    library: text,
+    addresses: listOf(text),
+    options,
+    head,
+    isolated: flag,
+    frozen: flag,
+    stalledMs: ms,
+    neighbours: listOf(text),
+    nodes: listOf(viewedNode),
+    services: listOf(viewedService),
+    levers: listOf(object({ id: text, effect: text, reason: text, leftMs: ms })),
+    calls: listOf(
+      object({
+        service: text,
+        version: text,
+        calls: count,
+        failures: count,
+        abandoned: count,
+        failing: flag,
+      }),
+    ),
+    omittedCalls: count,
+    omitted: object({ nodes: count, services: count, levers: count }),
+    clockOffsetMs: { type: 'number' },
+    roundTripMs: ms,
+  },
+  ['calls', 'omittedCalls'],
+)
 
 const finding = object(
   {

@@ -148,11 +148,12 @@ export interface ServiceSelector<Service = string> {
 export type CallOutcome = 'ok' | 'error'
 
 /**
- * What a client has seen of a call, whatever outcome it reports. With `safeRollouts`, both count as errors.
+ * What a client has seen of a call, whatever outcome it reports. With `safeRollouts`, all count as errors.
  * - `server-error`: a status from 500 to 599, or its equivalent in gRPC
- * - `overdue`: the caller's own time limit ended before a response began
+ * - `overdue`: `deadlineMs` ended before a response began
+ * - `abandoned`: the caller aborted the call before a response began
  */
-export type CallSymptom = 'server-error' | 'overdue'
+export type CallSymptom = 'server-error' | 'overdue' | 'abandoned'
 
 /** A selected instance, with one call to it in flight. */
 export interface ServicePick<Service = string>

@@ -1,12 +1,30 @@
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Instance } from '../api/types.ts'
 import type { CallOutcome, CallSymptom } from '../api/lookups.ts'
-import type { FailingVersions, Matching } from './failing-versions.ts'
-import { afterError, NO_STREAK } from './outlier.ts'
-import type { OutlierRules, Streak } from './outlier.ts'
+import { Comparison } from './comparison.ts'
+import { pauseMsOf, type OutlierRules } from './outlier.ts'
+import { RecentCalls, type CallWarnings } from './recent-calls.ts'
+import { addFailure, addSuccess, MIN_FAILURES, type Failure, type Trouble, type Troubles } from './trouble.ts'
+import type { Result, VersionCalls } from './version-calls.ts'
 
 /** Further services are counted together, as `other`, until they get the place of one that is gone. */
 const MAX_COUNTED_SERVICES = 1_024
+/** An outlier that recovers after a longer pause may show the end of a shared outage. Shorter pauses end soon anyway. */
+const SHORT_PAUSE_MS = 2_000
+
+/** The lookup that chose the instance of a call. */
+export interface Matching {
+  /** `text` is its requirement. */
+  readonly query: { readonly text: string | undefined }
+  /** All instances that it matches now, the highest version first. */
+  all(): readonly Instance[]
+}
+
+/** Why an instance is avoided: its failures in a row, its share of failures, or that of its version. */
+interface Cause {
+  readonly kind: Failure
+  readonly rule: 'row' | 'share' | 'version'
+}
 
 /** Calls of this process to one instance. */
 export interface CallRecord {
@@ -16,7 +34,14 @@ export interface CallRecord {
   readonly version: string
   /** Calls in flight. */
   pending: number
-  streak: Streak
+  /** Reported errors since the last success, without those of an outlier. Only a registry without `safeRollouts` needs it. */
+  errors: number
+  /** How often it was avoided since the last success. */
+  avoidances: number
+  /** Only with `safeRollouts`. */
+  readonly troubles: Troubles
+  /** Why it was avoided last. */
+  cause: Cause | undefined
   /** Set while the instance is an outlier. */
   timer: Timer | undefined
   /**
@@ -24,6 +49,8 @@ export interface CallRecord {
    * an instance that hangs would get calls for a whole time-out.
    */
   trial: 'due' | 'running' | undefined
+  /** The last test call ended without a result. */
+  wasTrialReleased: boolean
   /** The instance is gone. If it comes back, it gets a new record. */
   isForgotten: boolean
 }
@@ -36,7 +63,7 @@ export type Outliers = Pick<CallTracker, 'outliers' | 'isOutlier'>
 interface CallTrackerParts {
   readonly clock: Clock
   readonly rules: OutlierRules
-  readonly versions?: FailingVersions
+  readonly warnings?: CallWarnings
   /** Whether a service has no instances. Default: all have some. */
   readonly isGone?: (service: string) => boolean
   /** An instance of this service became an outlier, or is no longer one. */
@@ -50,12 +77,15 @@ interface CallTrackerParts {
 export class CallTracker {
   /** Reported results since the start, by service. */
   readonly outcomes = new Map<string, Counts>()
+  readonly recent: RecentCalls
   readonly #parts: CallTrackerParts
   readonly #records = new Map<string, CallRecord>()
   #outliers = 0
+  #results = 0
 
   constructor(parts: CallTrackerParts) {
     this.#parts = parts
+    this.recent = new RecentCalls(parts.warnings)
   }
 
   /** Number of instances with a record. */
@@ -77,21 +107,8 @@ export class CallTracker {
   }
 
   /** Starts a call to an instance. Pass the returned record to `end`. */
-  begin({ id, name, version }: Instance): CallRecord {
-    let record = this.#records.get(id)
-    if (record === undefined) {
-      record = {
-        id,
-        name,
-        version,
-        pending: 0,
-        streak: NO_STREAK,
-        timer: undefined,
-        trial: undefined,
-        isForgotten: false,
-      }
-      this.#records.set(id, record)
-    }
+  begin(instance: Instance): CallRecord {
+    const record = this.#recordOf(instance)
     record.pending++
     if (record.trial === 'due') {
       record.trial = 'running'
@@ -106,21 +123,22 @@ export class CallTracker {
     reported: CallOutcome | undefined,
     symptom: CallSymptom | undefined,
     matching: Matching,
+    key: string | undefined,
   ): void {
-    const { rules, versions } = this.#parts
-    const outcome = symptom !== undefined && rules.safeRollouts ? 'error' : reported
+    const outcome = symptom !== undefined && this.#parts.rules.safeRollouts ? 'error' : reported
     record.pending--
-    if (outcome !== undefined) this.#outcomesOf(record.name)[outcome]++
+    // Users who leave now and then must not raise the error rate in the metrics.
+    const isStray =
+      symptom === 'abandoned' && (record.troubles.abandoned?.failuresInRow ?? 0) + 1 < MIN_FAILURES
+    if (outcome !== undefined && !isStray) this.#outcomesOf(record.name)[outcome]++
     if (symptom === 'server-error') this.#outcomesOf(record.name).serverErrors++
     if (record.isForgotten) return
-    if (outcome === 'ok') {
-      record.streak = NO_STREAK
-      this.#readmit(record)
-    } else if (outcome === 'error') this.#fail(record)
-    else this.endTrial(record)
-    if (record.pending === 0 && record.streak === NO_STREAK) this.#records.delete(record.id)
-    if (outcome === 'error' || symptom !== undefined) versions?.failed(record, matching)
-    else if (outcome === 'ok') versions?.succeeded(record)
+    if (outcome === 'ok') this.#succeed(record, matching)
+    else if (outcome === undefined) this.#release(record)
+    else if (!this.#parts.rules.safeRollouts) this.#countError(record)
+    const kind = symptom === undefined ? reported : symptom === 'abandoned' ? symptom : 'error'
+    if (kind !== undefined) this.#addResult(record, kind, matching, key)
+    if (isBlank(record)) this.#records.delete(record.id)
   }
 
   endTrial(record: CallRecord): void {
@@ -138,6 +156,28 @@ export class CallTracker {
 
   clear(): void {
     for (const id of this.#records.keys()) this.forget(id)
+  }
+
+  #recordOf({ id, name, version }: Instance): CallRecord {
+    let record = this.#records.get(id)
+    if (record === undefined) {
+      record = {
+        id,
+        name,
+        version,
+        pending: 0,
+        errors: 0,
+        avoidances: 0,
+        troubles: { error: undefined, abandoned: undefined },
+        cause: undefined,
+        timer: undefined,
+        trial: undefined,
+        wasTrialReleased: false,
+        isForgotten: false,
+      }
+      this.#records.set(id, record)
+    }
+    return record
   }
 
   #outcomesOf(service: string): Counts {
@@ -161,14 +201,122 @@ export class CallTracker {
     return false
   }
 
-  #fail(record: CallRecord): void {
-    // Ignore calls that started before, and calls made because there was no other instance.
-    if (record.timer !== undefined && record.trial !== 'running') return
-    const { rules } = this.#parts
-    const { streak, avoidMs } = afterError(record.streak, rules)
-    record.streak = streak
+  #succeed(record: CallRecord, matching: Matching): void {
+    const { avoidances, cause } = record
+    record.errors = record.avoidances = 0
+    // What fails a share of its calls also has successes in flight.
+    if (cause?.rule === 'row' || !isPaused(record)) this.#readmit(record)
+    if (
+      cause?.rule === 'row' &&
+      avoidances > 0 &&
+      pauseMsOf(this.#parts.rules, avoidances - 1) > SHORT_PAUSE_MS
+    )
+      this.#retest(matching.all(), (other) => other.cause?.rule === 'row')
+  }
+
+  /** A test without a result is repeated, but only once: a client that reports only errors must get its instance back. */
+  #release(record: CallRecord): void {
+    if (record.trial !== 'running') return
+    this.#readmit(record, record.wasTrialReleased ? undefined : 'due')
+    record.wasTrialReleased = true
+  }
+
+  /** The whole rule without `safeRollouts`. */
+  #countError(record: CallRecord): void {
+    if (!isPaused(record) && ++record.errors >= this.#parts.rules.outlierErrors)
+      this.#pause(record, { kind: 'error', rule: 'row' }, record.avoidances++)
+  }
+
+  #addResult(record: CallRecord, kind: Result['kind'], matching: Matching, key: string | undefined): void {
+    const result = { order: this.#results++, at: this.#parts.clock.now(), instance: record.id, key, kind }
+    const calls = this.recent.of(record.name, record.version)
+    calls.add(result)
+    if (matching.query.text === undefined) this.recent.calledWithoutRequirement(calls)
+    if (kind === 'ok') {
+      addSuccess(record.troubles, result)
+      addSuccess(calls.troubles, result)
+    } else if (record.trial === 'running' || !calls.isFaultOfKey(result))
+      this.#fail(record, kind, result, calls, matching)
+  }
+
+  #fail(record: CallRecord, kind: Failure, result: Result, calls: VersionCalls, matching: Matching): void {
+    const { safeRollouts, outlierErrors } = this.#parts.rules
+    const own = safeRollouts ? addFailure(record.troubles, kind, result, false) : undefined
+    // A row of one instance counts once for its version. So a crash or a broken host does not make a bad release.
+    const testsVersion = record.trial === 'running' && record.cause?.rule === 'version'
+    const isRepeat = (own?.failuresInRow ?? record.errors) > 1 && !testsVersion
+    const ofVersion = addFailure(calls.troubles, kind, result, isRepeat)
+    const versions = this.recent.versionsOf(record.name)
+    const comparison = new Comparison(kind, result, matching.all(), versions, this.#records)
+    // Of long polls, the abandoned ones end first.
+    if (kind === 'error' || record.pending === 0)
+      this.recent.blame(record, ofVersion, comparison, safeRollouts && outlierErrors < Infinity)
+    if (own === undefined) return
+    this.#reviewVersions(comparison)
+    this.#judge(record, own, ofVersion, comparison)
+  }
+
+  /** The rule with `safeRollouts`: avoids the instance, or its whole version, if that does clearly worse than its peers. */
+  #judge(record: CallRecord, own: Trouble, ofVersion: Trouble, comparison: Comparison): void {
+    const { outlierErrors } = this.#parts.rules
+    const { kind, instances } = comparison
+    const hasRow = own.failuresInRow >= outlierErrors
+    const isRowWorse = hasRow && comparison.isRowWorse(own)
+    // Nobody does better than an instance that fails all calls, so there is nothing to gain from avoiding others.
+    if (hasRow && !isRowWorse && kind === 'error')
+      this.#retest(
+        this.#outliers > 0 ? instances : [record],
+        ({ cause }) => cause?.kind === kind && cause.rule !== 'version',
+      )
+    if (isPaused(record)) return
+    if (isRowWorse) this.#pause(record, { kind, rule: 'row' }, record.avoidances++)
+    else if (own.failures >= outlierErrors && comparison.isInstanceWorse(record, own))
+      this.#pause(record, { kind, rule: 'share' }, Math.max(record.avoidances++, own.avoidances++))
+    else if (
+      ofVersion.failures >= outlierErrors &&
+      comparison.isVersionWorse(record.version, ofVersion) &&
+      comparison.isWidespread(record, ofVersion)
+    ) {
+      const round = ofVersion.avoidances++
+      const all = comparison.instancesOf(record.version).map((each) => this.#recordOf(each))
+      for (const each of [record, ...all])
+        if (!isPaused(each)) this.#pause(each, { kind, rule: 'version' }, round)
+    } else if (record.trial !== undefined) {
+      // A test that its caller cancels does not show whether the errors have ended.
+      this.#readmit(record, record.cause?.kind === kind ? undefined : 'due')
+    }
+  }
+
+  /** Ends the pause of each version whose peers now fail alike, or are gone. */
+  #reviewVersions(comparison: Comparison): void {
+    for (const version of comparison.versions) {
+      const trouble = comparison.troubleOf(version)
+      if (trouble === undefined || trouble.avoidances === 0 || comparison.isVersionWorse(version, trouble))
+        continue
+      trouble.avoidances = 0
+      this.#retest(comparison.instancesOf(version), (other) => other.cause?.rule === 'version')
+    }
+  }
+
+  /** Ends the pauses of some instances, and lets their back-offs begin anew. */
+  #retest(instances: readonly Pick<Instance, 'id'>[], isChosen: (record: CallRecord) => boolean): void {
+    for (const { id } of instances) {
+      const record = this.#records.get(id)
+      if (record === undefined || !isChosen(record)) continue
+      record.avoidances = 0
+      if (isPaused(record)) this.#readmit(record, this.#trialAfterPause)
+    }
+  }
+
+  get #trialAfterPause(): 'due' | undefined {
+    return this.#parts.rules.safeRollouts ? 'due' : undefined
+  }
+
+  #pause(record: CallRecord, cause: Cause, round: number): void {
+    record.cause = cause
     record.trial = undefined
-    if (avoidMs !== undefined) this.#avoid(record, avoidMs, rules.safeRollouts ? 'due' : undefined)
+    record.wasTrialReleased = false
+    this.#avoid(record, pauseMsOf(this.#parts.rules, round), this.#trialAfterPause)
   }
 
   #avoid(record: CallRecord, ms: number, trialAfterwards: 'due' | undefined): void {
@@ -189,3 +337,9 @@ export class CallTracker {
     this.#parts.changed(record.name, record.id, false)
   }
 }
+
+/** The calls that end during a pause began before it, or had no other instance. They do not lengthen it. */
+const isPaused = ({ timer, trial }: CallRecord): boolean => timer !== undefined && trial !== 'running'
+
+const isBlank = ({ pending, errors, timer, trial, troubles }: CallRecord): boolean =>
+  pending + errors === 0 && (timer ?? trial ?? troubles.error ?? troubles.abandoned) === undefined

@@ -3,8 +3,7 @@ import { argumentError } from '../api/check.ts'
 import { incarnationOf } from '../definition/instance.ts'
 import type { Instance } from '../api/types.ts'
 import type { CallOutcome, CallSymptom, LookupResult, ServicePick } from '../api/lookups.ts'
-import type { CallRecord, CallTracker } from './call-tracker.ts'
-import type { Matching } from './failing-versions.ts'
+import type { CallRecord, CallTracker, Matching } from './call-tracker.ts'
 
 const isOutcome = (value: unknown): boolean => value === 'ok' || value === 'error'
 
@@ -19,11 +18,19 @@ export class AcquiredPick implements ServicePick {
   readonly revision: number
   readonly #calls: CallTracker
   readonly #matching: Matching
+  readonly #key: string | undefined
   #symptom: CallSymptom | undefined
   /** Undefined after the release, and for a miss. */
   #record: CallRecord | undefined
 
-  constructor(result: LookupResult, revision: number, calls: CallTracker, matching: Matching) {
+  constructor(
+    result: LookupResult,
+    revision: number,
+    calls: CallTracker,
+    matching: Matching,
+    key: string | undefined,
+  ) {
+    this.#key = key
     this.#matching = matching
     this.revision = revision
     this.result = result
@@ -63,6 +70,6 @@ export class AcquiredPick implements ServicePick {
   #end(outcome: CallOutcome | undefined): void {
     const record = this.#record
     this.#record = undefined
-    if (record !== undefined) this.#calls.end(record, outcome, this.#symptom, this.#matching)
+    if (record !== undefined) this.#calls.end(record, outcome, this.#symptom, this.#matching, this.#key)
   }
 }

@@ -73,7 +73,7 @@ export class Selector implements ServiceSelector {
 
   acquire(key: string | undefined = this.query.key, tried?: readonly Pick<Instance, 'id'>[]): ServicePick {
     const result = (tried === undefined ? undefined : this.#nextUntried(key, tried)) ?? this.next(key)
-    return new AcquiredPick(result, this.#index.revisionOf(this.query.name), this.#calls, this)
+    return new AcquiredPick(result, this.#index.revisionOf(this.query.name), this.#calls, this, key)
   }
 
   /** Undefined if no other instance matches. Cost: one pass over the service. */

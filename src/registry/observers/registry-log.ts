@@ -9,7 +9,8 @@ import type { Clock } from '../../base/time/clock.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { describeFailure } from '../../health/describe-failure.ts'
 import type { ProbeRun } from '../../health/types.ts'
-import { describeFailing, FAILING_VERSION_ADVICE, type FailingVersion } from '../balance/failing-versions.ts'
+import type { FailingVersion } from '../balance/comparison.ts'
+import { FAILING_VERSION_ADVICE } from '../balance/recent-calls.ts'
 import { describeReason } from '../definition/describe-reason.ts'
 import { incarnationOf } from '../definition/instance.ts'
 import { withPosition, type LogPosition } from './log-position.ts'
@@ -117,8 +118,31 @@ export class RegistryLog {
     else this.#writeAboutService(instance, text)
   }
 
-  failingVersion(failing: FailingVersion): void {
-    this.#warnAnyway(`${describeFailing(failing)}. ${FAILING_VERSION_ADVICE}`, 'ROLLCALL_CALL_FAILED')
+  failingVersion(service: string, version: string, { own, peer, peerVersion }: FailingVersion): void {
+    const calls = `the last ${Math.round(own.calls)} calls to ${service} ${version}`
+    const failed =
+      own.failures === own.calls
+        ? `${calls} have all failed`
+        : `about ${Math.round(own.failures)} of ${calls} have failed`
+    const other =
+      peer.calls === 0
+        ? `the lower version ${peerVersion} matches too`
+        : `${peerVersion} has failed ${peer.failures} of ${peer.calls}`
+    this.#warnAnyway(`${failed}, and ${other}. ${FAILING_VERSION_ADVICE}`, 'ROLLCALL_CALL_FAILED')
+  }
+
+  mixedMajors(service: string, versions: readonly string[]): void {
+    const message = `calls without a requirement have reached two major versions of ${service}: ${versions.join(' and ')}`
+    this.#warnAnyway(
+      `${message}. Give each call or route a requirement, or '>= 0.0.0' if any version will do`,
+      'ROLLCALL_INVALID_REQUIREMENT',
+    )
+  }
+
+  /** A line of `registration.whenReady` about the requests of an instance. */
+  observed(instance: Instance, level: 'info' | 'warn', text: string): void {
+    if (level === 'warn') this.#warnAnyway(`${who(instance)} ${text}`, 'ROLLCALL_CALL_FAILED')
+    else this.#write(level, `${who(instance)} ${text}`)
   }
 
   readyWithoutEntries(waitedMs: number, why: string): void {

@@ -1,3 +1,4 @@
+import type { Server } from 'node:net'
 import type { JsonObject } from '../../core/json.ts'
 import { RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
 import { Health } from '../../health/health.ts'
@@ -6,8 +7,10 @@ import { monitorState, type Lease, type Monitor } from '../../tracker/monitors/m
 import type { Clock, Random } from '../../base/time/clock.ts'
 import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
-import { argumentError, checkOptions } from '../api/check.ts'
+import { argumentError, checkOptions, isRecord } from '../api/check.ts'
 import { checkDrain, untilDrained, type DrainOptions } from './drain.ts'
+import type { RegistryLog } from '../observers/registry-log.ts'
+import { untilProven, WHEN_READY_FIELDS, type WhenReadyOptions } from './observation.ts'
 import { untilServing } from './serving.ts'
 import { SERVICE_TOPIC, stateOf, toInstance } from '../definition/instance.ts'
 import type { ServiceMeta } from '../definition/instance.ts'
@@ -21,6 +24,9 @@ export interface RegistrationHost {
   readonly tracker: Tracker
   readonly clock: Clock
   readonly random: Random
+  readonly log: Pick<RegistryLog, 'observed' | 'uselessOption'>
+  /** The option `server` of a registration. */
+  readonly serverOf: (registration: RegistrationHandle) => Server | undefined
   /** See `registry.whenReady`. */
   readonly isNodeReady: () => boolean
   /** Zone of the node, for services without one. */
@@ -142,9 +148,36 @@ export class RegistrationHandle implements AsyncDisposable {
    * to the other nodes. Await it before you tell a supervisor that this process is ready.
    *
    * It has no time limit, so a rollout stalls at a process that cannot join, or whose probe fails. Resolves with false if
-   * the registration ends first. Never rejects.
+   * the registration ends first.
+   *
+   * With `observeMs`, it then waits for that time, and until few enough of the latest requests to its `server` have failed.
+   * It rejects only with `ROLLCALL_INVALID_ARGUMENT`: for a wrong option, or if there is no HTTP server to observe.
    */
-  whenReady(): Promise<boolean> {
+  whenReady(options?: WhenReadyOptions): Promise<boolean> {
+    const { clock, log, serverOf } = this.#parts.host
+    const given = isRecord(options) ? Object.keys(options).filter((name) => options[name] !== undefined) : []
+    if (options === undefined || !WHEN_READY_FIELDS.some((name) => given.includes(name))) {
+      // No error, because this method ignored its arguments until 0.7.0.
+      if (given.length > 0)
+        log.uselessOption(
+          `whenReady ignores ${given.join(', ')}: its options are ${WHEN_READY_FIELDS.join(', ')}`,
+        )
+      return this.#untilServing()
+    }
+    return untilProven(
+      {
+        clock,
+        server: serverOf(this),
+        timeoutMs: this.instance.timeoutMs,
+        ended: this.#endSignal,
+        untilServing: () => this.#untilServing(),
+        log: (level, text) => log.observed(this.instance, level, text),
+      },
+      options,
+    )
+  }
+
+  #untilServing(): Promise<boolean> {
     const { tracker, isNodeReady } = this.#parts.host
     const isReady = (): boolean => stateOf(this.#published) === 'ready' && isNodeReady()
     return (this.#gettingReady ??= untilServing(tracker, isReady, this.#endSignal).finally(() => {

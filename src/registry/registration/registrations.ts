@@ -62,7 +62,7 @@ export class Registrations {
   // monitors of callers alive.
   readonly #registrations = new Set<RegistrationHandle>()
   /** The registrations with the option `server`, each with what must happen at its end. */
-  readonly #served = new Map<RegistrationHandle, () => void>()
+  readonly #served = new Map<RegistrationHandle, { readonly server: Server; readonly end: () => void }>()
   /** Their servers, until these close. */
   readonly #servers = new Map<Server, ServerCloser>()
   readonly #addresses: ServerAddresses
@@ -80,9 +80,10 @@ export class Registrations {
       flushAfterTurn: () => this.#flushAfterTurn(),
       isIgnored: (name, probe) =>
         this.#ignored.some((spec) => spec.service === name && (spec.probe ?? probe) === probe),
+      serverOf: (registration) => this.#served.get(registration)?.server,
       ended: (registration) => {
         this.#registrations.delete(registration)
-        this.#served.get(registration)?.()
+        this.#served.get(registration)?.end()
         this.#served.delete(registration)
       },
     }
@@ -140,10 +141,11 @@ export class Registrations {
         { monitor, health: options.health },
       )
       if (address !== undefined) this.#addresses.add(registration, address)
-      this.#served.set(registration, () => {
+      const end = (): void => {
         this.#addresses.delete(registration)
         monitor.close()
-      })
+      }
+      this.#served.set(registration, { server, end })
       if (!this.#servers.has(server))
         this.#servers.set(
           server,

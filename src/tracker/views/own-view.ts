@@ -6,6 +6,8 @@ import type { NodeDiagnostics, TrackerDiagnostics } from '../diagnostics/diagnos
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { ServicesView, View, ViewedNode, ViewedOptions } from './types.ts'
 
+const MAX_CALL_ROWS = 100
+
 /** What the view of this node is made of. */
 export interface ViewSources {
   readonly diagnostics: TrackerDiagnostics
@@ -18,7 +20,7 @@ export interface ViewSources {
 export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): View {
   const { name, zone = null, transport } = options
   const { self, nodes, lateTicks } = sources.diagnostics
-  const { frozen, services, levers, omitted, administrators } = sources.services
+  const { frozen, services, levers, omitted, administrators, calls = [] } = sources.services
   const rows = nodes.map((node) => rowOf(node, sources.dials.get(node.id) ?? null))
   return {
     name,
@@ -34,6 +36,8 @@ export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): 
     nodes: rows.sort((a, b) => rankOf(a) - rankOf(b)),
     services,
     levers,
+    calls: calls.slice(0, MAX_CALL_ROWS),
+    omittedCalls: Math.max(0, calls.length - MAX_CALL_ROWS),
     omitted: { nodes: 0, services: omitted, levers: 0 },
   }
 }

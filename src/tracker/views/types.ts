@@ -2,7 +2,14 @@ import type { NodeId } from '../../core/frame.ts'
 import type { ViewRefusal } from '../../wire/view-message.ts'
 import type { View } from '../../wire/view.ts'
 
-export type { View, ViewedLever, ViewedNode, ViewedOptions, ViewedService } from '../../wire/view.ts'
+export type {
+  View,
+  ViewedCalls,
+  ViewedLever,
+  ViewedNode,
+  ViewedOptions,
+  ViewedService,
+} from '../../wire/view.ts'
 
 /** The view of one node, and what the asking node measured. */
 export interface ExaminedNode extends View {
@@ -44,7 +51,7 @@ export interface Survey {
 }
 
 /** The part of a view that the registry knows. `omitted`: number of further services. */
-export type ServicesView = Pick<View, 'frozen' | 'services' | 'levers'> & {
+export type ServicesView = Pick<View, 'frozen' | 'services' | 'levers' | 'calls'> & {
   readonly omitted: number
   readonly administrators: readonly NodeId[]
 }

@@ -73,6 +73,31 @@ test('if all are outliers, the highest version with a weight is used', async () 
   expect(chosen()).toEqual([1])
 })
 
+test.each([
+  [undefined, 1],
+  ['>= 0.0.0', 0],
+])(
+  'calls with the requirement %s that reach several majors cause %i warnings',
+  async (requirement, count) => {
+    const { registry, warnings } = await setUp(['1.0.0', '1.1.0', '2.0.0', '3.0.0'])
+    for (let done = 0; done < 20; done++) registry.acquire('Billing', requirement).report('ok')
+    expect(warnings).toEqual(Array(count).fill(expect.stringContaining('two major versions of Billing')))
+  },
+)
+
+test.each([
+  ['2.0.0', {}, [0]],
+  ['1.0.0', {}, [1]],
+  ['2.0.0', { outlierErrors: Infinity }, [1]],
+])(
+  'beside %s, with %j, the calls of a 2.1.0 that fails every second one go to %j',
+  async (lower, options, places) => {
+    const { registry, chosen } = await setUp([lower, '2.1.0'], options)
+    for (let done = 0; done < 10; done++) registry.acquire('Billing').report(done % 2 === 0 ? 'ok' : 'error')
+    expect(chosen()).toEqual(places)
+  },
+)
+
 test('without the option, the highest version keeps all lookups', async () => {
   const { chosen, eject } = await setUp(['1.0.0', '1.0.0', { version: '1.0.1', weight: 0 }], {
     safeRollouts: undefined,
@@ -105,13 +130,17 @@ describe('one call tests an instance after its pause', () => {
     expect(chosen()).toEqual([0])
   })
 
-  test.each(['succeeds', 'is released', 'never ends'])(
+  test.each(['succeeds', 'is released twice', 'never ends'])(
     'the instance gets all its calls if that one %s',
     async (end) => {
       const { trial, clock, chosen, pick, registry } = await onTrial()
       if (end === 'succeeds') trial.report('ok')
-      else if (end === 'is released') trial.release()
-      else await clock.advance(60_000)
+      else if (end === 'is released twice') {
+        trial.release()
+        const second = pick(1)
+        expect(chosen()).toEqual([0])
+        second.release()
+      } else await clock.advance(60_000)
       pick(1)
       expect(chosen()).toEqual([0, 1])
       await clock.advance(120_000)
@@ -164,22 +193,22 @@ describe('a version that fails all its calls', () => {
     ])
   })
 
-  test('is no finding once the lower version has gone', async () => {
+  test('stays a finding when the lower version has gone', async () => {
     const { call, findings, handles, registry } = await caller(['1.0.0', '1.0.1'])
     call(1, 'ok')
     call(5, 'error')
     handles[0]!.unregister()
-    expect(await findings()).toEqual([])
+    expect(await findings()).toMatchObject([{ code: 'failing-version' }])
     const last = registry.acquire('Billing')
     handles[1]!.setState('unready')
     last.report('error')
     expect(registry.lookup('Billing').ok).toBe(false)
   })
 
-  test('is not reported if no lower version matches the calls', async () => {
+  test('is a finding, but is not logged, if no lower version matches the calls', async () => {
     const { call, warnings, findings } = await caller(['1.0.0', '2.0.0'])
     call(50, 'error', '~> 2.0')
-    expect([warnings, await findings()]).toEqual([[], []])
+    expect([warnings, await findings()]).toMatchObject([[], [{ code: 'failing-version' }]])
   })
 
   test.each([

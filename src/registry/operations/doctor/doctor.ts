@@ -6,11 +6,11 @@ import type { Survey } from '../../../tracker/views/types.ts'
 import { checkGiven, checkOptions, checkSignal } from '../../api/check.ts'
 import { freeze } from '../../../tracker/diagnostics/diagnostics.ts'
 import { viewOfLever } from '../../api/describe-lever.ts'
-import type { FailingVersions } from '../../balance/failing-versions.ts'
+import type { RecentCalls } from '../../balance/recent-calls.ts'
 import type { LeverDesk } from '../levers/lever-desk.ts'
 import { findProblems } from './findings.ts'
 import { pauseMsOf, type Observation } from './look.ts'
-import { ownFacts } from './own-facts.ts'
+import { instancesOf, ownFacts } from './own-facts.ts'
 import { ServiceCounts } from './service-counts.ts'
 import type { Examination, ExamineOptions } from './types.ts'
 import { LostAddresses } from '../../observers/lost-addresses.ts'
@@ -37,7 +37,7 @@ export interface DoctorParts {
   readonly line: Pick<Line, 'frozen'>
   readonly unavailable: UnavailableServices
   readonly levers: LeverDesk
-  readonly versions: FailingVersions
+  readonly calls: RecentCalls
 }
 
 /**
@@ -49,13 +49,12 @@ export class Doctor {
   readonly #tracker: Tracker
   readonly #clock: Clock
   readonly #index: ServiceIndex
-  readonly #versions: FailingVersions
   readonly #lost: LostAddresses
   /** By timeout. Callers with the same timeout share one examination. */
   readonly #running = new Map<number, Promise<Examination>>()
   #startedAt = -Infinity
 
-  constructor({ tracker, clock, index, line, unavailable, levers, versions }: DoctorParts) {
+  constructor({ tracker, clock, index, line, unavailable, levers, calls }: DoctorParts) {
     const counts = new ServiceCounts({
       index,
       unavailable,
@@ -65,6 +64,7 @@ export class Doctor {
     internalsOf(tracker).views.useServices(() =>
       Promise.resolve({
         ...counts.view(),
+        calls: calls.view(clock.now(), (service, version) => instancesOf(index, service, version).length),
         frozen: line.frozen,
         levers: levers
           .list()
@@ -76,7 +76,6 @@ export class Doctor {
     this.#tracker = tracker
     this.#clock = clock
     this.#index = index
-    this.#versions = versions
     this.#lost = new LostAddresses(tracker)
     this.close = this.#lost.followNodes()
   }
@@ -138,7 +137,7 @@ export class Doctor {
   async #survey(timeoutMs: number): Promise<Observation> {
     const tracker = this.#tracker
     if (tracker.closed) throw new RollcallError('ROLLCALL_CLOSED')
-    const own = ownFacts(tracker, this.#index, this.#lost.byNode(), this.#versions.list())
+    const own = ownFacts(tracker, this.#index, this.#lost.byNode())
     const survey = await internalsOf(tracker).views.survey(timeoutMs)
     if (this.#tracker.closed) throw new RollcallError('ROLLCALL_CLOSED')
     return { ...survey, own }

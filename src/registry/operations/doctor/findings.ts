@@ -1,3 +1,4 @@
+import { CALL_CHECKS } from './call-checks.ts'
 import { LINK_CHECKS } from './link-checks.ts'
 import { Look, type Observation } from './look.ts'
 import { NODE_CHECKS } from './node-checks.ts'
@@ -6,7 +7,14 @@ import { REPLICA_CHECKS } from './replica-checks.ts'
 import { SETUP_CHECKS } from './setup-checks.ts'
 import { FINDING_CODES, type Finding, type Severity } from './types.ts'
 
-const CHECKS = [...NODE_CHECKS, ...LINK_CHECKS, ...REPLICA_CHECKS, ...SETUP_CHECKS, ...OWN_CHECKS]
+const CHECKS = [
+  ...NODE_CHECKS,
+  ...LINK_CHECKS,
+  ...REPLICA_CHECKS,
+  ...SETUP_CHECKS,
+  ...OWN_CHECKS,
+  ...CALL_CHECKS,
+]
 const SEVERITIES: readonly Severity[] = ['critical', 'warning', 'info']
 const MAX_FINDINGS_PER_CODE = 20
 const MAX_EVIDENCE = 8

@@ -1,5 +1,4 @@
 import { describeSeed, FIRST_SYNC_ADVICE } from '../../../tracker/log/alone-warning.ts'
-import { describeFailing, FAILING_VERSION_ADVICE } from '../../balance/failing-versions.ts'
 import { instanceId, type ServiceEntry } from '../../definition/instance.ts'
 import { LOCAL_ADDRESS_ADVICE } from '../../definition/local-addresses.ts'
 import { groupBy, type Check, type Look } from './look.ts'
@@ -85,27 +84,5 @@ const strandedNode: Check = (earlier, { own, views: [self] }) => {
   ]
 }
 
-const failingVersion: Check = (_, later) =>
-  (later.own?.failingVersions ?? []).map((failing) => {
-    const nodes = [...new Set(failing.instances.map(({ node }) => node))]
-    return {
-      code: 'failing-version',
-      severity: 'warning',
-      summary: `${short(failing.name)} ${short(failing.version)} fails all calls of ${named(later, later.views[0]?.id ?? '')}`,
-      evidence: [describeFailing(failing), ...nodes.map((node) => `it runs on ${named(later, node)}`)],
-      cause: 'The release is broken in a way that its probes do not notice.',
-      advice: `${FAILING_VERSION_ADVICE}.`,
-      nodes,
-      service: failing.name,
-      runbook: 'bad-rollout',
-    }
-  })
-
 /** Checks of what only the asking node knows. */
-export const OWN_CHECKS: readonly Check[] = [
-  alone,
-  localInstance,
-  strandedInstance,
-  strandedNode,
-  failingVersion,
-]
+export const OWN_CHECKS: readonly Check[] = [alone, localInstance, strandedInstance, strandedNode]

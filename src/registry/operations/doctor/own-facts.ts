@@ -3,7 +3,6 @@ import { describeFirstSync } from '../../../tracker/log/alone-warning.ts'
 import type { SeedDiagnostics } from '../../../tracker/diagnostics/diagnostics.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
 import type { NodeInfo } from '../../../tracker/types.ts'
-import type { FailingVersion } from '../../balance/failing-versions.ts'
 import type { ServiceEntry } from '../../definition/instance.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
 import { hostOf, hostsIn, isLocalAddress, onOtherHosts } from '../../definition/local-addresses.ts'
@@ -22,15 +21,17 @@ export interface OwnFacts {
   readonly strandedInstances: readonly ServiceEntry[]
   /** IP addresses that this node advertises, and that its host has lost. */
   readonly lostHosts: readonly string[]
-  readonly failingVersions: readonly FailingVersion[]
+  readonly instancesOf: (service: string, version: string) => readonly ServiceEntry[]
 }
+
+export const instancesOf = (index: ServiceIndex, service: string, version: string): ServiceEntry[] =>
+  index.get(service)?.entries.filter(({ meta }) => meta.version === version) ?? []
 
 /** Cost: proportional to all instances. */
 export function ownFacts(
   tracker: Tracker,
   index: ServiceIndex,
   lost: ReadonlyMap<NodeId, readonly string[]>,
-  failingVersions: readonly FailingVersion[],
 ): OwnFacts {
   const { alone, seeds, dials } = tracker.diagnostics()
   const nodesElsewhere = onOtherHosts(tracker.nodes(), tracker.addresses)
@@ -52,7 +53,7 @@ export function ownFacts(
     localInstances,
     strandedInstances,
     lostHosts,
-    failingVersions,
+    instancesOf: (service, version) => instancesOf(index, service, version),
     unfinishedSync,
   }
 }

@@ -6,6 +6,7 @@ export type {
   NoAnswerReason,
   UnansweredNode,
   View,
+  ViewedCalls,
   ViewedLever,
   ViewedNode,
   ViewedOptions,

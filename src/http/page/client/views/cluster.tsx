@@ -6,9 +6,10 @@ import { graphOf, type GraphNode } from '../data/graph.ts'
 import { hrefOf } from '../data/route.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Empty, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
+import { Calls } from './calls.tsx'
 import { DoctorControl, Findings } from './findings.tsx'
 
-/** The findings of the doctor, and a picture of the connections. */
+/** The findings of the doctor, a picture of the connections, and the calls. */
 export function ClusterView(): VNode {
   const { value: examination, isRunning } = usePage().doctor
   const waiting = (
@@ -24,16 +25,30 @@ export function ClusterView(): VNode {
           {examination === undefined ? (
             waiting
           ) : examination.findings.length === 0 ? (
-            <Empty>
-              <Tag tone="good">healthy</Tag> The doctor found nothing wrong.
-            </Empty>
+            <NoFindings examination={examination} />
           ) : (
             <Findings findings={examination.findings} />
           )}
         </Panel>
         <Panel title="Connections">{examination ? <Picture examination={examination} /> : waiting}</Panel>
       </div>
+      {examination && (
+        <Panel title="Calls">
+          <Calls examination={examination} />
+        </Panel>
+      )}
     </>
+  )
+}
+
+function NoFindings({ examination }: { readonly examination: Examination }): VNode {
+  const unknown = examination.views.filter(({ calls }) => calls === undefined).length
+  return (
+    <Empty>
+      {unknown === 0 ? <Tag tone="good">healthy</Tag> : <Tag tone="neutral">unknown</Tag>} The doctor found
+      nothing wrong.
+      {unknown > 0 && ` It cannot see the calls of ${counted(unknown, 'node')} with a release before 0.8.0.`}
+    </Empty>
   )
 }
 

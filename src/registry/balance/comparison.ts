@@ -1,0 +1,187 @@
+import type { Instance } from '../api/types.ts'
+import { compareVersions, versionOf } from '../versions/version.ts'
+import {
+  MIN_FAILURES,
+  type Failure,
+  type Moment,
+  type Tally,
+  type Trouble,
+  type Troubles,
+} from './trouble.ts'
+import { failsAlike, failsAll, isClearlyWorse, isRowWorse, isVersionWorse, isWidespread } from './verdict.ts'
+import { OUTDATED_MS, type Result, type VersionCalls } from './version-calls.ts'
+
+/** Failures within this time may be one burst of bad requests, which no other version had the chance to get. */
+const BURST_MS = 1_000
+/** A row is compared with a sample of so many instances, so that an outage of a large service stays cheap. */
+const SAMPLED_PEERS = 50
+const NO_CALLS: Tally = { calls: 0, failures: 0 }
+
+/** A version whose calls fail, and a matching one that does better. */
+export interface FailingVersion {
+  readonly own: Tally
+  readonly peer: Tally
+  readonly peerVersion: string
+}
+
+type Subject = Pick<Instance, 'id' | 'version'>
+/** By instance. An outlier has a timer. */
+type Records = ReadonlyMap<
+  string,
+  { readonly pending: number; readonly troubles: Troubles; readonly timer: unknown }
+>
+
+interface Index {
+  readonly ids: ReadonlySet<string>
+  readonly byVersion: ReadonlyMap<string, readonly Instance[]>
+}
+
+/** A lookup returns the same list until its service changes. */
+const indexes = new WeakMap<readonly Instance[], Index>()
+
+function indexOf(instances: readonly Instance[]): Index {
+  const known = indexes.get(instances)
+  if (known !== undefined) return known
+  const byVersion = new Map(instances.map(({ version }): [string, Instance[]] => [version, []]))
+  for (const instance of instances) byVersion.get(instance.version)?.push(instance)
+  const index = { ids: new Set(instances.map(({ id }) => id)), byVersion }
+  indexes.set(instances, index)
+  return index
+}
+
+/** Collects the facts for the verdicts after one failed call. Only instances that its lookup matches are peers. It changes nothing. */
+export class Comparison {
+  readonly kind: Failure
+  readonly instances: readonly Instance[]
+  /** The highest first. */
+  readonly versions: readonly string[]
+  readonly #result: Result
+  readonly #calls: ReadonlyMap<string, VersionCalls>
+  readonly #records: Records
+  readonly #index: Index
+
+  constructor(
+    kind: Failure,
+    result: Result,
+    instances: readonly Instance[],
+    calls: ReadonlyMap<string, VersionCalls>,
+    records: Records,
+  ) {
+    this.kind = kind
+    this.instances = instances
+    this.#index = indexOf(instances)
+    this.versions = [...this.#index.byVersion.keys()]
+    this.#result = result
+    this.#calls = calls
+    this.#records = records
+  }
+
+  instancesOf(version: string): readonly Instance[] {
+    return this.#index.byVersion.get(version) ?? []
+  }
+
+  troubleOf(version: string): Trouble | undefined {
+    return this.#calls.get(version)?.troubles[this.kind]
+  }
+
+  /** Whether any peer does better than this row of failures. One is enough, because most instances may be broken. */
+  isRowWorse(own: Trouble): boolean {
+    const { instance, order } = this.#result
+    const step = Math.ceil(this.instances.length / SAMPLED_PEERS)
+    const peers = this.instances.filter((peer, at) => (at + order) % step === 0 && peer.id !== instance)
+    if (peers.length === 0) return this.kind === 'error'
+    return peers.some(({ id, version }) => {
+      const { pending = 0, troubles, timer } = this.#records.get(id) ?? {}
+      if (timer !== undefined) return false
+      const trouble = troubles?.[this.kind]
+      const isOutdated = trouble !== undefined && this.#result.at - trouble.last.at > OUTDATED_MS
+      if (!isOutdated && !isRowWorse(own, trouble)) return false
+      if (this.kind === 'error' || pending === 0) return true
+      // A peer that holds long polls must have answered one.
+      const { calls, failures } = this.#tally(version, own.rowStart, (other) => other === id)
+      return calls > failures
+    })
+  }
+
+  /** Whether it fails more often than the others of its version. With hash keys they serve other users, so that proves nothing. */
+  isInstanceWorse(instance: Subject, own: Trouble): boolean {
+    return this.#result.key === undefined && isClearlyWorse(own, this.#siblings(instance, own))
+  }
+
+  isWidespread(instance: Subject, ofVersion: Trouble): boolean {
+    return isWidespread(ofVersion, this.#siblings(instance, ofVersion))
+  }
+
+  /** Another major is no peer here: it may only seem better because it answers 404. */
+  isVersionWorse(version: string, own: Trouble): boolean {
+    return this.#peers(version, own.first).some(
+      ({ peer, peerVersion }) =>
+        versionOf(peerVersion).major === versionOf(version).major &&
+        isVersionWorse(own, peer, compareVersions(peerVersion, version) < 0) &&
+        this.#canTakeCalls(peerVersion),
+    )
+  }
+
+  /** Whether there are other versions, and all fail about as often. */
+  isShared(version: string, own: Trouble): boolean {
+    const peers = this.#peers(version, own.first)
+    return peers.length > 0 && peers.every(({ peer }) => failsAlike(own, peer))
+  }
+
+  /** Whether a higher version fails at the same times. Then this one may get nothing but the bad requests. */
+  isStandIn(version: string, { rowStart, failuresInRow }: Trouble): boolean {
+    return this.#peers(version, rowStart).some(
+      ({ peer, peerVersion }) =>
+        compareVersions(peerVersion, version) > 0 &&
+        (peer.failures >= failuresInRow / 2 || (this.troubleOf(peerVersion)?.failuresInRow ?? 0) > 0),
+    )
+  }
+
+  /** The proof that the version of this instance is at fault. */
+  proofAgainst(instance: Subject, trouble: Trouble): FailingVersion | undefined {
+    const isTotal = this.#failsAll(instance.version, trouble)
+    const [own, from] = isTotal ? [rowOf(trouble), trouble.rowStart] : [trouble, trouble.first]
+    if (own.failures <= MIN_FAILURES || this.#result.at - from.at < BURST_MS) return undefined
+    const better = this.#peers(instance.version, from).find(({ peer }) => isClearlyWorse(own, peer))
+    return better && (isTotal || this.isWidespread(instance, trouble)) ? { own, ...better } : undefined
+  }
+
+  /** Less than a proof: the version fails all calls, and a lower one has failed none, perhaps for lack of calls. */
+  suspicionOf(version: string, trouble: Trouble): FailingVersion | undefined {
+    if (this.kind !== 'error' || !this.#failsAll(version, trouble)) return undefined
+    const lower = this.#peers(version, trouble.rowStart).find(
+      ({ peer, peerVersion }) => peer.failures === 0 && compareVersions(peerVersion, version) < 0,
+    )
+    return lower && { own: rowOf(trouble), ...lower }
+  }
+
+  #canTakeCalls(version: string): boolean {
+    return this.instancesOf(version).some(
+      ({ id, weight }) => weight > 0 && this.#records.get(id)?.timer === undefined,
+    )
+  }
+
+  #failsAll(version: string, { failuresInRow }: Trouble): boolean {
+    const { length } = this.instancesOf(version)
+    return length > 0 && failsAll(failuresInRow, length)
+  }
+
+  #peers(version: string, from: Moment): Omit<FailingVersion, 'own'>[] {
+    return this.versions
+      .filter((other) => other !== version)
+      .map((peerVersion) => ({
+        peerVersion,
+        peer: this.#tally(peerVersion, from, (id) => this.#index.ids.has(id)),
+      }))
+  }
+
+  #siblings({ id, version }: Subject, { first }: Trouble): Tally {
+    return this.#tally(version, first, (other) => other !== id && this.#index.ids.has(other))
+  }
+
+  #tally(version: string, from: Moment, counts: (instance: string) => boolean): Tally {
+    return this.#calls.get(version)?.tally(this.kind, from, this.#result, counts) ?? NO_CALLS
+  }
+}
+
+const rowOf = ({ failuresInRow }: Trouble): Tally => ({ calls: failuresInRow, failures: failuresInRow })

@@ -1,0 +1,82 @@
+/**
+ * How a call can fail. `abandoned`: its caller gave up before a response began. The two kinds are counted and compared
+ * separately, so that users who leave cannot hide errors.
+ */
+export const FAILURES = ['error', 'abandoned'] as const
+export type Failure = (typeof FAILURES)[number]
+
+export interface Tally {
+  readonly calls: number
+  readonly failures: number
+}
+
+/** When a call ended: its place among all calls of this process, and the time in ms. */
+export interface Moment {
+  readonly order: number
+  readonly at: number
+}
+
+/** The calls to an instance or a version, from a first failure until it has recovered. */
+export interface Trouble extends Tally {
+  readonly first: Moment
+  calls: number
+  failures: number
+  last: Moment
+  failuresInRow: number
+  /** The first of `failuresInRow`. */
+  rowStart: Moment
+  successesInRow: number
+  /** How often it was avoided for its share of failures. */
+  avoidances: number
+  /** Of a version. `proven`: by a comparison. `excused`: it only gets the calls that a higher version fails too. */
+  blame: 'proven' | 'excused' | undefined
+}
+
+export type Troubles = Record<Failure, Trouble | undefined>
+
+/** Fewer failures say nothing about their share. */
+export const MIN_FAILURES = 5
+/** About so many of the latest calls count. */
+export const WINDOW = 200
+/** Trouble ends after 100 successes in a row, or after so many that 7 failures were due. Chance does that once in 1,000 times. */
+const RECOVERY = { successes: 100, dueFailures: 7 }
+
+export const rateOf = ({ calls, failures }: Tally): number => (calls === 0 ? 0 : failures / calls)
+
+/** @param isRepeat - it only lengthens the row, and does not raise the share of failures */
+export function addFailure(troubles: Troubles, kind: Failure, now: Moment, isRepeat: boolean): Trouble {
+  const trouble = (troubles[kind] ??= {
+    calls: 0,
+    failures: 0,
+    first: now,
+    last: now,
+    failuresInRow: 0,
+    rowStart: now,
+    successesInRow: 0,
+    avoidances: 0,
+    blame: undefined,
+  })
+  if (trouble.failuresInRow++ === 0) trouble.rowStart = now
+  trouble.last = now
+  if (isRepeat) return trouble
+  const kept = trouble.calls > WINDOW ? WINDOW / trouble.calls : 1
+  trouble.calls = trouble.calls * kept + 1
+  trouble.failures = trouble.failures * kept + 1
+  trouble.successesInRow = 0
+  return trouble
+}
+
+export function addSuccess(troubles: Troubles, now: Moment): void {
+  troubles.error &&= afterSuccess(troubles.error, now)
+  troubles.abandoned &&= afterSuccess(troubles.abandoned, now)
+}
+
+function afterSuccess(trouble: Trouble, now: Moment): Trouble | undefined {
+  trouble.calls++
+  trouble.last = now
+  trouble.failuresInRow = 0
+  const successes = ++trouble.successesInRow
+  const due =
+    trouble.failures < MIN_FAILURES ? 0 : (successes * trouble.failures) / (trouble.calls - successes)
+  return successes >= RECOVERY.successes || due >= RECOVERY.dueFailures ? undefined : trouble
+}

@@ -1,0 +1,56 @@
+import { MIN_FAILURES, rateOf, type Tally, type Trouble } from './trouble.ts'
+
+// Whether an instance or a version does clearly worse than its peers. Pure. The tally of a peer always covers the time of
+// the trouble, so a bad request or a shared outage shows on both sides.
+
+/** Chance exceeds this G statistic once in 30,000 comparisons. It is so strict because each failure causes a comparison. */
+const CLEAR = 16
+/** A row of failures that a peer would have less often than this is no chance. */
+const UNLIKELY_ROW = 1e-4
+/** Added to the calls of a peer, so that its first failure does not look like a rate of 100 %. */
+const ASSUMED_SUCCESSES = 8
+/** So many failures show that a peer has the same problem. */
+const SHARED_FAILURES = 3
+/** What is expected of a version that gets no calls. */
+const USUAL: Tally = { calls: 1_000, failures: 20 }
+const MAX_NEEDED_ROW = 20
+
+/** Whether it fails more than twice as often as the peer, and a G-test rules out chance. */
+export function isClearlyWorse(own: Tally, peer: Tally): boolean {
+  if (own.failures < MIN_FAILURES || rateOf(own) <= 2 * rateOf(peer)) return false
+  const both = { calls: own.calls + peer.calls, failures: own.failures + peer.failures }
+  return 2 * (logLikelihood(own) + logLikelihood(peer) - logLikelihood(both)) >= CLEAR
+}
+
+function logLikelihood({ calls, failures }: Tally): number {
+  const term = (count: number): number => (count > 0 ? count * Math.log(count / calls) : 0)
+  return term(failures) + term(calls - failures)
+}
+
+export const failsAlike = (own: Tally, peer: Tally): boolean =>
+  peer.failures >= SHARED_FAILURES && rateOf(own) <= 2 * rateOf(peer)
+
+/** Whether the row of failures of an instance would be a surprise at a peer. */
+export const isRowWorse = (own: Trouble, peer: Trouble | undefined): boolean =>
+  peer === undefined ||
+  (peer.failuresInRow < SHARED_FAILURES &&
+    (peer.failures / (peer.calls + ASSUMED_SUCCESSES)) ** Math.max(MIN_FAILURES, own.failuresInRow) <
+      UNLIKELY_ROW)
+
+/**
+ * Whether calls should go from a version to its peer. A lower version often gets no calls, and the only way to compare it is
+ * to give it some. So unusually many failures are enough, until the peer fails alike.
+ */
+export function isVersionWorse(own: Trouble, peer: Tally, isPeerLower: boolean): boolean {
+  if (isClearlyWorse(own, peer)) return true
+  const isWorthTrying = isPeerLower && (own.avoidances > 0 || peer.calls < own.calls / 2)
+  return isWorthTrying && isClearlyWorse(own, USUAL) && !failsAlike(own, peer)
+}
+
+/** Whether the trouble of a version is more than that of one instance. `siblings`: the calls to its other instances. */
+export const isWidespread = (version: Tally, siblings: Tally): boolean =>
+  siblings.calls === 0 || rateOf(siblings) >= rateOf(version) / 3
+
+/** Whether a version fails every call. It takes more with more instances, because a crash fails several calls at once. */
+export const failsAll = (failuresInRow: number, instances: number): boolean =>
+  failuresInRow >= Math.min(MAX_NEEDED_ROW, MIN_FAILURES * Math.max(1, instances))

@@ -1,0 +1,58 @@
+import type { ExaminedNode, ViewedCalls } from '../../../tracker/views/types.ts'
+import { FAILING_VERSION_ADVICE } from '../../balance/recent-calls.ts'
+import { failsAll } from '../../balance/verdict.ts'
+import { nameOf, namesOf, short } from '../../observers/words.ts'
+import { groupBy, type Check, type Look } from './look.ts'
+
+interface Row extends ViewedCalls {
+  readonly caller: ExaminedNode
+}
+
+/** The rows of each version that fails for one caller, or for many that each have too few calls to tell. */
+function failingVersions({ views }: Look): Map<string, Row[]> {
+  const all = views.flatMap((caller) => (caller.calls ?? []).map((row) => ({ ...row, caller })))
+  const isFailing = (rows: readonly Row[]): boolean =>
+    rows.some(({ failing }) => failing) ||
+    (rows.every(({ calls, failures }) => calls === failures && !failsAll(failures, 1)) &&
+      failsAll(
+        rows.reduce((sum, { failures }) => sum + failures, 0),
+        Infinity,
+      ))
+  return new Map(
+    groupBy(all, ({ service, version }) => `${version} ${service}`).filter(([, rows]) => isFailing(rows)),
+  )
+}
+
+const describeRow = ({ caller, calls, failures, abandoned }: Row): string =>
+  `${nameOf(caller)}: ${failures} of its last ${calls} calls failed${abandoned > 0 ? `, and it gave up on ${abandoned}` : ''}`
+
+const failingVersion: Check = (earlier, later) => {
+  const before = failingVersions(earlier)
+  const unknown = later.views.filter(({ calls }) => calls === undefined)
+  return [...failingVersions(later)].flatMap(([key, rows]) => {
+    const affected = rows.filter(({ failures, abandoned }) => failures + abandoned > 0)
+    if (!before.has(key) || affected[0] === undefined) return []
+    const { service, version } = affected[0]
+    const nodes = [...new Set(later.own?.instancesOf(service, version).map(({ node }) => node))]
+    return {
+      code: 'failing-version',
+      severity: 'warning',
+      summary: `${short(service)} ${short(version)} fails calls of ${namesOf(affected.map(({ caller }) => caller))}`,
+      evidence: [
+        ...affected.map(describeRow),
+        ...(unknown.length > 0
+          ? [`unknown, because of an earlier release: the calls of ${namesOf(unknown)}`]
+          : []),
+        ...nodes.map((id) => `it runs on ${nameOf(later.viewOf(id) ?? { id, name: '' })}`),
+      ],
+      cause: 'The release, or something that it needs, is broken in a way that its probes do not notice.',
+      advice: `${FAILING_VERSION_ADVICE}.`,
+      nodes,
+      service,
+      runbook: 'bad-rollout',
+    }
+  })
+}
+
+/** Checks of the calls that nodes have made. */
+export const CALL_CHECKS: readonly Check[] = [failingVersion]

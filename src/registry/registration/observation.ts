@@ -1,0 +1,121 @@
+import type { Server } from 'node:net'
+import { RollcallError } from '../../base/errors.ts'
+import type { Clock } from '../../base/time/clock.ts'
+import { sleep } from '../../base/time/waits.ts'
+import { MAX_TIMER_MS } from '../../base/validation.ts'
+import { argumentError, checkGiven, checkOptions } from '../api/check.ts'
+import { MIN_FAILURES } from '../balance/trouble.ts'
+import { numberFault } from '../definition/validation.ts'
+import { ServedRequests, type RequestCounts } from './served-requests.ts'
+
+/** Options of `registration.whenReady`. */
+export interface WhenReadyOptions {
+  /** How long the instance must serve real requests after its announcement, ms. 0 switches the observation off. */
+  readonly observeMs?: number | undefined
+  /** The share of the latest 200 requests that may get a 5xx or no response, from 0 to 1. One always may. Default 0.05. */
+  readonly maxErrorRate?: number | undefined
+  /** The paths whose requests do not count. Default: those that end in a usual name, such as `/healthz` or `/readyz`. */
+  readonly probePaths?: readonly string[] | undefined
+}
+
+export const WHEN_READY_FIELDS = ['observeMs', 'maxErrorRate', 'probePaths'] as const
+
+const POLL_MS = 100
+const LOG_MS = 10_000
+/** An open request may hang, or be a long poll. Its caller shows which, by giving up after the `timeoutMs` of the service. */
+const OPEN_REQUESTS = { spareMs: 1_000, atMostMs: 10_000 }
+
+interface Observed {
+  readonly clock: Clock
+  readonly server: Server | undefined
+  readonly timeoutMs: number
+  readonly ended: AbortSignal
+  /** Resolves as `whenReady` does without options. */
+  readonly untilServing: () => Promise<boolean>
+  readonly log: (level: 'info' | 'warn', text: string) => void
+}
+
+/** See `RegistrationHandle.whenReady`. */
+export async function untilProven(observed: Observed, options: WhenReadyOptions): Promise<boolean> {
+  const { server, untilServing } = observed
+  const { observeMs, maxErrorRate } = readOptions(options)
+  if (observeMs === 0 || observed.ended.aborted) return untilServing()
+  // An HTTP/2 server that handles streams itself would change its behaviour if it got a listener for requests.
+  if (server === undefined || server.listenerCount('request') === 0) {
+    const message =
+      'the option observeMs needs an HTTP server with a request handler: pass it to register as the option server'
+    throw new RollcallError('ROLLCALL_INVALID_ARGUMENT', message)
+  }
+  const requests = new ServedRequests(server, options.probePaths, observed.clock)
+  try {
+    if (await untilServing()) await observe(observed, requests, observeMs, maxErrorRate)
+    // A probe may have failed meanwhile.
+    return await untilServing()
+  } finally {
+    requests.stop()
+  }
+}
+
+async function observe(
+  { clock, timeoutMs, ended, log }: Observed,
+  served: ServedRequests,
+  observeMs: number,
+  maxErrorRate: number,
+): Promise<void> {
+  const isTooMany = (failures: number, requests: number): boolean =>
+    failures > 1 && failures / requests > maxErrorRate
+  log('info', `observes its requests for ${observeMs} ms`)
+  await sleep(clock, observeMs, ended).catch(() => undefined)
+  const openUntil = clock.now() + Math.min(timeoutMs + OPEN_REQUESTS.spareMs, OPEN_REQUESTS.atMostMs)
+  let logAt = clock.now()
+  while (!ended.aborted) {
+    const counts = served.count()
+    const { requests, failures, open } = counts
+    // The only caller of a broken route soon avoids the instance, and the requests of the others would hide its failures.
+    const hurt = served
+      .countByCaller()
+      .find((each) => each.failures >= MIN_FAILURES && each.failures / each.requests > 2 * maxErrorRate)
+    const isFailing = hurt !== undefined || isTooMany(failures, requests)
+    const mayHang = open > 0 && (requests === 0 || isTooMany(failures + open, requests + open))
+    if (!isFailing && !(mayHang && clock.now() < openUntil)) {
+      log(
+        'info',
+        `has passed: ${requests + open === 0 ? 'it had no request, so it is untested' : describe(counts)}`,
+      )
+      return
+    }
+    if (clock.now() >= logAt) {
+      log(
+        isFailing ? 'warn' : 'info',
+        `holds up the rollout${hurt ? ` for the caller ${hurt.caller}` : ''}: ${describe(hurt ?? counts)}. maxErrorRate is ${maxErrorRate}`,
+      )
+      logAt = clock.now() + LOG_MS
+    }
+    await sleep(clock, POLL_MS, ended).catch(() => undefined)
+  }
+}
+
+function describe({ requests, failures, open, lastFailedPath }: RequestCounts): string {
+  const where =
+    lastFailedPath === undefined ? '' : ` (the last at ${JSON.stringify(lastFailedPath.slice(0, 100))})`
+  return `${failures} of its last ${requests} requests failed${where}, and ${open} wait for a response`
+}
+
+function readOptions(options: WhenReadyOptions): { observeMs: number; maxErrorRate: number } {
+  checkOptions(options, WHEN_READY_FIELDS)
+  const { observeMs, maxErrorRate = 0.05, probePaths } = options
+  if (observeMs === undefined)
+    throw argumentError(
+      'The option observeMs',
+      observeMs,
+      'must be given together with maxErrorRate or probePaths',
+    )
+  checkGiven('observeMs', observeMs, (ms) => numberFault(ms, 0, MAX_TIMER_MS))
+  checkGiven('maxErrorRate', maxErrorRate, (rate) => numberFault(rate, 0, 1))
+  checkGiven('probePaths', probePaths, (paths) =>
+    Array.isArray(paths) && paths.every((path) => typeof path === 'string' && path.startsWith('/'))
+      ? undefined
+      : 'must be a list of paths that begin with /',
+  )
+  return { observeMs, maxErrorRate }
+}

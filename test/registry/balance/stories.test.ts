@@ -1,0 +1,41 @@
+import { describe, expect, test } from 'vitest'
+import { play } from './play.ts'
+import { STORIES } from './stories.ts'
+import { createRegistry } from '../../../src/index.ts'
+
+describe.each([33, 1_000])('with a call every %i ms', (gapMs) => {
+  test.each([
+    ['one route fails', 30, 51, 1, {}],
+    ['one route fails on the first new instance', 20, 34, 1, {}],
+    ['one route fails, and users leave', 30, 51, 1, {}],
+    ['a database is back after 35 s', 0, 17, 0, {}],
+    ['a database is back after 80 s of 503', 0, 11, 0, { safeRollouts: false }],
+    ['a database is back during a rollout', 0, 34, 0, {}],
+    ['a bad user sends bursts', 0, 26, 0, {}],
+    ['a bad user sends bursts', 0, 50, 0, { balance: 'hash' }],
+    ['a bad user during a rollout', 0, 60, 0, {}],
+    ['a bad user sends bursts during a rollout', 0, 55, 0, {}],
+    ['a release hangs, and the client gives up', 40, 50, 1, {}],
+    ['test calls are cancelled', 40, 35, 1, {}],
+    ['a release fails all calls', 30, 50, 1, {}],
+    ['four of six are broken', 60, 50, 0, {}],
+    ['one new instance is broken', 15, 25, 0, {}],
+    ['one fails half, and one all', 40, 26, 0, {}],
+    ['long polls, and users leave', 0, 52, 0, {}],
+    ['a good release, and 2 % fail', 20, 20, 0, {}],
+  ] as const)(
+    '%s: at most %i fail, the load stays within %i, and %i warn (%j)',
+    async (name, failed, load, warnings, setup) => {
+      const figures = await play({ createRegistry }, STORIES[name], {
+        safeRollouts: true,
+        balance: 'weighted',
+        gapMs,
+        seed: 1,
+        ...setup,
+      })
+      expect(figures.failed).toBeLessThanOrEqual(failed)
+      expect(figures.load).toBeLessThanOrEqual(load)
+      expect(figures.warnings).toBe(warnings)
+    },
+  )
+})

@@ -1,0 +1,94 @@
+interface Request {
+  /** Since the start of the story, ms. It is negative while the caller warms up. */
+  readonly at: number
+  /** The place of the instance in `versions`. */
+  readonly instance: number
+  readonly isNew: boolean
+  /** A random number from 0 to 1. */
+  readonly chance: number
+}
+
+export interface Story {
+  /** One for each instance. Those of `NEW` register when the story begins. */
+  readonly versions: readonly string[]
+  /** A `poll` is answered after 4 s, and takes no capacity. */
+  readonly answer: (request: Request) => number | 'hang' | 'poll'
+  /** After how many ms the caller aborts a call. That counts as a failed call only at an instance that hangs. */
+  readonly leavesAfter?: (request: Request) => number
+  /** After one in so many calls, one user sends a burst of requests that get a 500 everywhere. They are not counted. */
+  readonly badUser?: { readonly every: number; readonly burst: number }
+  readonly ignoresErrorPages?: boolean
+  /** Failures count from this time on, and the load from 3 s later. */
+  readonly outageMs?: number
+}
+
+export const NEW = '1.0.1'
+const fleet = (old: number, fresh = 0): string[] => [
+  ...Array<string>(old).fill('1.0.0'),
+  ...Array<string>(fresh).fill(NEW),
+]
+const failsIf =
+  (fails: (request: Request) => boolean, how: number | 'hang' = 500): Story['answer'] =>
+  (request) =>
+    request.at >= 0 && fails(request) ? how : 200
+const works = (): number => 200
+const route = failsIf(({ isNew, chance }) => isNew && chance < 0.2)
+const broken = failsIf(({ isNew }) => isNew)
+const hangs = failsIf(({ isNew }) => isNew, 'hang')
+const someLeave = ({ chance }: Request): number => (chance > 0.7 ? 5 : Infinity)
+
+/** The first instance reconnects a second before the others. */
+const outage = (versions: string[], outageMs: number, status: number): Story => ({
+  versions,
+  outageMs,
+  answer: failsIf(({ at, instance }) => at < outageMs - (instance === 0 ? 1_000 : 0), status),
+})
+
+export const STORIES = {
+  'one route fails': { versions: fleet(2, 2), answer: route },
+  'one route fails on the first new instance': { versions: fleet(3, 1), answer: route },
+  'one route fails, and users leave': { versions: fleet(2, 2), answer: route, leavesAfter: someLeave },
+  'one route fails, and 2 % of all calls': {
+    versions: fleet(2, 2),
+    answer: failsIf(({ isNew, chance }) => chance < (isNew ? 0.22 : 0.02)),
+  },
+  'a database is back after 35 s': outage(fleet(6), 35_000, 500),
+  'a database is back after 80 s of 503': outage(fleet(10), 80_000, 503),
+  'a database is back during a rollout': {
+    ...outage(fleet(3, 3), 35_000, 500),
+    answer: failsIf(({ at }) => at > 5_000 && at < 35_000),
+  },
+  'a bad user': { versions: fleet(4), answer: works, badUser: { every: 2, burst: 5 } },
+  'a bad user sends bursts': { versions: fleet(4), answer: works, badUser: { every: 40, burst: 20 } },
+  'a bad user during a rollout': { versions: fleet(2, 2), answer: works, badUser: { every: 3, burst: 1 } },
+  'a bad user sends bursts during a rollout': {
+    versions: fleet(2, 2),
+    answer: works,
+    badUser: { every: 40, burst: 20 },
+  },
+  'error pages are not read': { versions: fleet(2, 2), answer: broken, ignoresErrorPages: true },
+  'a release hangs': { versions: fleet(2, 2), answer: hangs },
+  'a release hangs, and the client gives up': {
+    versions: fleet(2, 2),
+    answer: hangs,
+    leavesAfter: ({ isNew }) => (isNew ? 700 : Infinity),
+  },
+  'test calls are cancelled': { versions: fleet(3, 1), answer: hangs, leavesAfter: someLeave },
+  'a release fails all calls': { versions: fleet(2, 2), answer: broken },
+  'four of six are broken': { versions: fleet(6), answer: failsIf(({ instance }) => instance < 4, 503) },
+  'one new instance is broken': {
+    versions: fleet(1, 5),
+    answer: failsIf(({ instance }) => instance === 1, 503),
+  },
+  'one fails half, and one all': {
+    versions: fleet(6),
+    answer: failsIf(({ instance, chance }) => instance === 0 || (instance === 1 && chance < 0.5), 503),
+  },
+  'long polls, and users leave': {
+    versions: fleet(2, 2),
+    answer: () => 'poll',
+    leavesAfter: ({ chance }) => chance * 10_000,
+  },
+  'a good release, and 2 % fail': { versions: fleet(1, 5), answer: failsIf(({ chance }) => chance < 0.02) },
+  'a good release, and 10 % fail': { versions: fleet(1, 5), answer: failsIf(({ chance }) => chance < 0.1) },
+} satisfies Record<string, Story>
