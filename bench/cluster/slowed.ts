@@ -86,7 +86,7 @@ export async function slowed(entry: string, { nodes, slower, seeds }: Setup): Pr
   const one = await kill(all.slice(-2, -1))
   await wait(AFTER_KILL_S)
   const tenth = await kill(all.filter((_, at) => at % 10 === 5))
-  // Nodes that are hidden or slow go down only after `downPeriodMs`. A roll call would come within this time.
+  // Nodes that are hidden or slow go down only after `downPeriodMs`.
   await wait(AFTER_KILL_S)
   noteWrong()
   await fleet.end()

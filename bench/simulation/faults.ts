@@ -1,6 +1,6 @@
 import { agree, form, networkFor, secondsUntil, type Row } from './cluster.ts'
 
-/** Separates the split from the roll call after the deaths: one `downPeriodMs`. */
+/** Separates the split from the repairs after the deaths: one `downPeriodMs`. */
 const PAUSE_MS = 30_000
 const LOSSY_MS = 600_000
 

@@ -1,4 +1,5 @@
 import type { NodeId, SignedHead } from './frame.ts'
+import { AgeTable } from './life/age-table.ts'
 import type { Evidence, Step, Surroundings } from './life/evidence.ts'
 import { newMember, reasonOf, wasFoundDead, type Member } from './life/member.ts'
 import { beatsRarely, dueAt } from './life/silence.ts'
@@ -18,7 +19,8 @@ export interface Transition extends Step {
 
 /** The table of members, and of those that are gone. `step` decides about each, and the caller runs the effects. */
 export class Membership {
-  readonly counts: Counts = { all: 0, joining: 0, up: 0, rare: 0, silent: 0, asked: 0, searched: 0 }
+  readonly counts: Counts = { all: 0, joining: 0, up: 0, rare: 0, silent: 0, searched: 0 }
+  readonly ages: AgeTable
   readonly #limits: MembershipLimits
   readonly #members = new Map<NodeId, Member>()
   readonly #retired: RetiredTable
@@ -28,13 +30,28 @@ export class Membership {
   #recentDeaths: { readonly count: number; readonly from: number; readonly until: number } | undefined
 
   /** @param hasMet - whether a node was ever connected to this one. Default: all were */
-  constructor(limits: MembershipLimits, hasMet: (node: NodeId) => boolean = () => true) {
+  constructor(
+    limits: MembershipLimits,
+    hasMet: (node: NodeId) => boolean = () => true,
+    ages = new AgeTable(() => []),
+  ) {
+    this.ages = ages
     this.#limits = limits
     this.#retired = new RetiredTable(limits.maxNodes, hasMet)
   }
 
   get(node: NodeId): Member | undefined {
     return this.#members.get(node)
+  }
+
+  /** When any node has last heard the member, as far as this one knows. */
+  heardAt({ node, lastBeat }: Member): number {
+    return Math.max(lastBeat.heardAt, this.ages.livedAt(node))
+  }
+
+  /** A deadline may have come closer without a step. */
+  reconsider(): void {
+    this.#dueAt = -Infinity
   }
 
   all(): IterableIterator<Member> {
@@ -133,7 +150,9 @@ export class Membership {
     this.#dueAt = Infinity
     for (const member of this.#members.values()) {
       // A member that changes now was due. So the next call visits all again, also those that the limit leaves out.
-      this.#dueAt = Math.min(this.#dueAt, dueAt(member, around))
+      const at = dueAt(member, around)
+      this.#dueAt = Math.min(this.#dueAt, at)
+      if (around.runTime(now) < at) continue
       const transition = this.apply(member.node, { is: 'time' }, now, around)
       if (transition === undefined || transition.effects.length === 0) continue
       if (transitions.push(transition) >= limit) break
@@ -176,9 +195,12 @@ export class Membership {
 
   #set(member: Member): void {
     const was = this.#members.get(member.node)
+    this.ages.follow(member)
     if (was !== undefined) this.#count(was, -1)
-    if (was?.life !== member.life && (was?.life.is === 'dead' || member.life.is === 'dead'))
+    if (was?.life !== member.life && (was?.life.is === 'dead' || member.life.is === 'dead')) {
       this.#recentDeaths = undefined
+      this.reconsider()
+    }
     if (member.life.is === 'gone') {
       const { incarnation, beat } = member.lastBeat
       this.#members.delete(member.node)
@@ -190,13 +212,11 @@ export class Membership {
   }
 
   #count(member: Member, change: 1 | -1): void {
-    const { search } = member.doubt
     this.counts.all += change
     if (member.life.is === 'joining') this.counts.joining += change
     if (member.status === 'up' && beatsRarely(member, this.#limits)) this.counts.rare += change
     if (member.status === 'up') this.counts.up += change
     else if (reasonOf(member) === 'silent') this.counts.silent += change
-    if (search !== undefined && search.round > 0) this.counts.searched += change
-    else if (search?.cause === 'late' || search?.cause === 'silent') this.counts.asked += change
+    if (member.doubt.search !== undefined) this.counts.searched += change
   }
 }

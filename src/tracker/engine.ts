@@ -127,6 +127,7 @@ export class Engine {
       behind,
       load,
       queue,
+      sync: (peer) => this.#syncer.catchUp(peer),
       ticker: this.#ticker,
       broadcaster: this.#broadcaster,
       incarnation: () => this.#self.writer.incarnation,
@@ -220,10 +221,7 @@ export class Engine {
     this.catchingUp.close()
     this.thaw.close()
     if (goodbye) {
-      const leaving = Promise.all([
-        this.#broadcaster.leave(),
-        this.#detector.handOver(this.#receiver.leaving),
-      ])
+      const leaving = Promise.all([this.#broadcaster.leave(), this.#detector.leave(this.#receiver.leaving)])
       await waitAtMost(this.#options.clock, this.#options.leaveTimeoutMs, leaving)
     }
     this.#syncer.close()
@@ -278,6 +276,7 @@ export class Engine {
       },
       members: this.known.membership.all(),
       nameOf: (node) => this.known.directory.factsOf(node).name,
+      silenceOf: (node) => this.known.directory.silenceOf(node),
       headOf: (node) => this.known.replica.head(node),
       isBehind: (node) => this.known.isBehind(node),
       leftOutOf: (node) => this.known.holdings.leftOutOf(node),
@@ -347,7 +346,7 @@ export class Engine {
 
   #receiveBeat(author: NodeId, via: NodeId, beat: ReceivedBeat): void {
     this.#entries.receiveBeat(author, via, beat, this.#excerpts.receive(author, beat))
-    this.#detector.receiveBeat(author, via, beat)
+    this.#detector.receiveBeat(author, beat)
     if (this.known.membership.get(author) !== undefined) this.#broadcaster.heard(author, beat)
   }
 

@@ -229,7 +229,7 @@ export const wireLimits = (options: ResolvedTrackerOptions): WireLimits => ({
  *
  * In a small cluster the time between them is at most half of `downPeriodMs`, so that one lost heartbeat does not take
  * the node down. In a larger one it grows with the number of nodes, up to a quarter of `permdownPeriodMs`. So each node
- * receives about as many heartbeats as in a small cluster. The neighbours of a node report its silence sooner, see `Witnesses`.
+ * receives about as many heartbeats as in a small cluster. The age of a node shows its silence sooner, see `AgeExchange`.
  */
 export function heartbeatPeriods(
   options: Pick<

@@ -1,4 +1,5 @@
 import type { Beat, NodeId, SignedHead } from '../core/frame.ts'
+import type { HintKind } from '../core/life/member.ts'
 import type { Json } from '../core/json.ts'
 import { checkCount, checkRange, checkWireName, decodeBytes, unknownKind } from './check.ts'
 import { encodeBytes } from './encode.ts'
@@ -138,4 +139,9 @@ function readBeat(wire: WireBeat, limits: WireLimits): GossipMessage {
     ...(excerpt !== undefined && { excerpt: decodeExcerpt(excerpt, to, limits) }),
     ...decodeWrites(wire.writes, from, to, limits),
   }
+}
+
+export function kindOf({ rollCall, silentMs, lost = false }: Hint): HintKind {
+  if (silentMs !== undefined) return 'silent'
+  return lost || rollCall ? 'lost' : 'late'
 }

@@ -1,4 +1,6 @@
 import type { NodeId } from '../core/frame.ts'
+import { MAX_PROBE_BYTES } from '../core/scale.ts'
+import { checkAges, type Ages } from './ages.ts'
 import { checkCount, checkWireName, decodeBytes, unknownKind } from './check.ts'
 import { encodeBytes } from './encode.ts'
 import { ProbeMessage as WireProbeMessage } from './generated/rollcall.ts'
@@ -21,6 +23,7 @@ export interface LinkNews {
   readonly watchMs?: number
   /** Present if they have changed. */
   readonly neighbours?: NeighbourList | undefined
+  readonly ages?: Ages | undefined
 }
 
 /**
@@ -40,8 +43,6 @@ export type ProbeMessage =
   /** `signature` is base64, or empty if there is no proof. */
   | { readonly kind: 'proof'; readonly number: number; readonly signature: string }
 
-/** Far above the size of today's messages, so that later versions may add fields. */
-const MAX_PROBE_BYTES = 1_024
 const MAX_NONCE_BYTES = 64
 
 /** The text that a node signs to prove that it is alive. It differs from the text of every head. */
@@ -51,8 +52,9 @@ export function encodeProbeMessage(message: ProbeMessage): Uint8Array {
   const watchMs = 'watchMs' in message ? Math.ceil(message.watchMs) : 0
   const list = 'neighbours' in message ? message.neighbours : undefined
   const neighbours = list && { tags: [...list.tags], more: list.more }
+  const ages = 'ages' in message ? message.ages : undefined
   return encodeBytes((writer) =>
-    WireProbeMessage.encode({ kind: toWire(message), watchMs, neighbours }, writer),
+    WireProbeMessage.encode({ kind: toWire(message), watchMs, neighbours, ages }, writer),
   )
 }
 
@@ -84,7 +86,7 @@ function toWire(message: ProbeMessage): NonNullable<WireProbeMessage['kind']> {
  * Throws `RollcallError` only: `ROLLCALL_FRAME_INVALID`, `ROLLCALL_FRAME_LIMIT` or `ROLLCALL_MESSAGE_UNKNOWN`.
  */
 export function decodeProbeMessage(bytes: Uint8Array): ProbeMessage {
-  const { kind, watchMs, neighbours } = decodeBytes(bytes, MAX_PROBE_BYTES, (reader) =>
+  const { kind, watchMs, neighbours, ages } = decodeBytes(bytes, MAX_PROBE_BYTES, (reader) =>
     WireProbeMessage.decode(reader),
   )
   if (kind === undefined) throw unknownKind('unknown kind of probe message')
@@ -94,7 +96,13 @@ export function decodeProbeMessage(bytes: Uint8Array): ProbeMessage {
     checkWireName('node', message.node, WIRE_LIMITS.maxOwnerBytes)
   if (message.kind === 'proofRequest') checkWireName('nonce', message.nonce, MAX_NONCE_BYTES)
   if (message.kind !== 'ping' && message.kind !== 'pong') return message
-  return { ...message, ...(watchMs > 0 && { watchMs }), ...(neighbours !== undefined && { neighbours }) }
+  if (ages !== undefined) checkAges(ages)
+  return {
+    ...message,
+    ...(ages !== undefined && { ages }),
+    ...(watchMs > 0 && { watchMs }),
+    ...(neighbours !== undefined && { neighbours }),
+  }
 }
 
 function fromWire(kind: NonNullable<WireProbeMessage['kind']>): ProbeMessage {

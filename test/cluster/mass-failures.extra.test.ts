@@ -3,17 +3,7 @@ import { EVENTS } from '../../bench/events/events.ts'
 import { Stage } from '../../bench/events/stage.ts'
 import * as testing from '../../src/testing/index.ts'
 import { cluster, SimNode, simulate } from '../../src/testing/index.ts'
-import {
-  behind,
-  callsIn,
-  DOWN_MS,
-  hintsIn,
-  neighboursOf,
-  REALISTIC,
-  settled,
-  shows,
-  tapGossip,
-} from './large.ts'
+import { behind, DOWN_MS, hintsIn, neighboursOf, REALISTIC, settled, shows, tapGossip } from './large.ts'
 import { onSeeds } from './scenario.ts'
 
 // In these seeds, a peer loses its place among the chosen ones after a failed dial, or during it.
@@ -45,13 +35,9 @@ test('after 8 of 12 nodes are killed, the others avoid also those that died with
   })
 })
 
-// Among 20 nodes, that is more than a third of the cluster, so the roll is called.
-test.each([
-  [20, 1],
-  [34, 0],
-])(
+test.each([20, 34])(
   'one of %i nodes that stops with all its neighbours has left, and none is reported',
-  async (size, calls) => {
+  async (size) => {
     await onSeeds(2, REALISTIC, async (net) => {
       const nodes = await settled(net, size)
       const leaving = [nodes.at(-1)!, ...neighboursOf(nodes.at(-1)!, nodes)]
@@ -63,12 +49,12 @@ test.each([
         expect(node.events('node_down').map(({ payload }) => payload[0].reason)).toEqual(
           leaving.map(() => 'left'),
         )
-      expect([hintsIn(published).length, callsIn(published).length]).toEqual([calls, calls])
+      expect(hintsIn(published)).toHaveLength(0)
     })
   },
 )
 
-test('a gateway that stops reports the failed nodes behind it, although they are neighbours of each other', async () => {
+test('failed nodes go down in time although their gateway stops under load', async () => {
   await onSeeds(1, REALISTIC, async (net) => {
     const nodes = await settled(net, 17)
     const site = await behind(nodes[5]!, nodes, ['s1', 's2', 's3'])

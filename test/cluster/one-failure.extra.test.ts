@@ -45,10 +45,8 @@ describe('one failure in a large cluster', () => {
       fail(failed)
       await net.until('it is down', withinMs, () => !nodes.some((node) => shows(node, failed)), 100)
       await net.run(DOWN_MS)
-      expect(new Set(hintsIn(published).map(({ by }) => by.name))).toEqual(
-        new Set(neighbours.map(({ name }) => name)),
-      )
-      expect(hintsIn(published).length).toBeLessThan(neighbours.length + 10)
+      expect(hintsIn(published).filter(({ by }) => !neighbours.includes(by))).toHaveLength(0)
+      expect(hintsIn(published).length).toBeLessThan(10)
       expect(callsIn(published)).toEqual([])
       expect(named('node_down', nodes)).toEqual([failed.name])
     })
@@ -85,7 +83,7 @@ describe('one failure in a large cluster', () => {
     })
   })
 
-  test('a node that was paused meanwhile learns of it in a sync, and asks nobody else', async () => {
+  test('a node that was paused meanwhile learns of it by its age, and asks nobody else', async () => {
     await onSeeds(effort(3, 1), REALISTIC, async (net) => {
       const nodes = await settled(net, 2 * NODES)
       const paused = nodes.at(-1)!
@@ -95,13 +93,13 @@ describe('one failure in a large cluster', () => {
       net.isolate(failed)
       await net.run(0.5 * DOWN_MS)
       const published = tapGossip(nodes.filter((node) => node !== failed))
-      await net.until('it is down', DOWN_MS, () => !shows(paused, failed), 500)
+      await net.until('it is down', DOWN_MS + PERIOD_MS, () => !shows(paused, failed), 500)
       expect(callsIn(published)).toEqual([])
       expect(named('node_down', [paused])).toEqual([failed.name])
     })
   })
 
-  test('a newcomer does not show a node that has not answered its report', async () => {
+  test('a newcomer does not show a node that the others suspect', async () => {
     await onSeeds(1, REALISTIC, async (net) => {
       const nodes = await settled(net, NODES)
       const failed = nodes.pop()!

@@ -27,10 +27,10 @@ async function heal(beforeHeal: (nodes: SimNode[]) => void) {
   return { backMs, answers, reports: reportsIn(published), messages: published.length }
 }
 
-test('a slow cluster heals a split with no more messages than a fast one, and one answer of each node', async () => {
+test('a slow cluster heals a split with no more messages than a fast one, and no challenge', async () => {
   const [fast, slow] = [await heal(() => undefined), await heal((nodes) => slowDown(nodes, 0.1))]
   expect(fast.backMs).toBeLessThan(500)
-  expect([fast.reports, slow.reports, slow.answers]).toEqual([0, 0, 30])
+  expect([fast.reports, slow.reports, slow.answers]).toEqual([0, 0, 0])
   expect(slow.messages).toBeLessThanOrEqual(fast.messages)
 })
 

@@ -134,8 +134,7 @@ const STEPS: Record<string, (membership: Table, node: string, now: number, beat:
     membership.markUp(node, { incarnation, version: 0 }, now)
   },
   touch: (membership, node, now) => membership.tell(node, { is: 'heardDirectly' }, now),
-  call: (membership, node, now) => membership.tell(node, { is: 'called' }, now),
-  name: (membership, node, now) => membership.tell(node, { is: 'called', silentMs: 5, isNamed: true }, now),
+  age: (membership, node, now) => membership.tell(node, { is: 'lived', at: now, via: 'c' }, now),
   refuse: (membership, node, now) => membership.markDead(node, 'refused', now),
   answer: (membership, node, now) => membership.answer(node, now),
   forget: (membership, node) => membership.tell(node, { is: 'removed', reason: 'silent' }, 0),

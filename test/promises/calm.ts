@@ -104,15 +104,10 @@ export async function checkFreshness(world: World): Promise<void> {
   await world.act({ do: 'kill', host: last })
   await within(story.reach === 'all to all' ? 500 : silentMs, 'a kill', (observer) => !hasWrite(observer))
   if (story.size < 4) return
-  // The roll call after the kill must be over.
+  // The repairs after the kill must be over.
   await world.run(2 * silentMs)
 
   if (story.reach === 'chain of sites') {
-    // A goodbye causes a roll call only at a node that has failed to dial others. After a restart, it tries any of them.
-    await world.act({ do: 'restart', host: 0, keepsId: true, options: story.options[0]! })
-    await world.run(checker.settlingMs)
-    const { dials } = hosts[0]!.process.inside!.registry.diagnostics()
-    if (!truth.living.some(({ name }) => dials.some(({ where }) => where === name))) return
     const gateway = hosts.findLastIndex((_, host) => seedsOf(story, host).includes(0))
     const beyond = living(world).filter((each) => each.life.host > gateway)
     hosts[gateway]!.life.diedAt = world.now()

@@ -1,6 +1,6 @@
 import { addressOf, route } from './layout.ts'
 import type { Report } from './program.ts'
-import type { Life, Truth } from './truth.ts'
+import { GOSSIP_MS, type Life, type Truth } from './truth.ts'
 
 export class BrokenPromise extends Error {
   readonly promise: string
@@ -121,11 +121,16 @@ export class Checker {
     const hasRun = (ms: number, since: number) =>
       observer.lastRun(ms + this.#slackMs, at).from > Math.max(since, upAt)
     if (!hasRun(boundMs, dead.diedAt)) return
-    const extraMs =
-      downAt === undefined && !this.#hasWitness(observer, dead) ? this.#truth.longest('downPeriodMs') : 0
-    // A hint tells when a neighbour heard it, and both messages take their time.
-    const hintsMs = Math.max(hintDelayMs, 2 * this.#truth.slownessMs({ from: dead.diedAt, to: at }))
-    const hintAt = this.#truth.story.size > 8 ? this.#truth.heldHintAt(dead, at) : -Infinity
+    const needsReports = this.#truth.story.size > 8 && (this.#truth.story.earlier?.hosts.length ?? 0) > 0
+    // Without its neighbours, the last beat of the dead may need a further round of gossip, and no report may come at all.
+    const isAlone = this.#truth.story.size > 8 && downAt === undefined && !this.#hasWitness(observer, dead)
+    const extraMs = isAlone ? (needsReports ? this.#truth.longest('downPeriodMs') : GOSSIP_MS) : 0
+    // A report tells when a neighbour heard it, and both messages take their time.
+    const hintsMs = Math.max(
+      needsReports ? hintDelayMs : 0,
+      2 * this.#truth.slownessMs({ from: dead.diedAt, to: at }),
+    )
+    const hintAt = needsReports ? this.#truth.heldHintAt(dead, at) : -Infinity
     const lastAt = Math.max(hintAt, this.#truth.lastMessageAt(dead, observer), this.#truth.overloadEnd(at))
     if (!hasRun(boundMs + extraMs + hintsMs, lastAt)) return
     const text = `${observer.name} still ${downAt === undefined ? 'shows' : 'knows'} ${dead.name}, which died at ${Math.round(dead.diedAt)} ms`
@@ -143,9 +148,8 @@ export class Checker {
       throw new BrokenPromise('P1', at, `${observer.name} still shows ${other.name} behind a split`)
   }
 
-  /** In a large cluster, a neighbour of the dead must be able to tell the observer. */
+  /** Whether a neighbour of the dead can reach the observer. */
   #hasWitness(observer: Life, dead: Life): boolean {
-    if (this.#truth.story.size <= 8) return true
     const { downPeriodMs } = dead.periods
     const delays = this.#truth.delaysFrom(observer, { from: dead.diedAt, to: dead.diedAt + downPeriodMs })
     return [...delays].some(([life, ms]) => ms < downPeriodMs / 8 && life.wasConnected(dead, dead.diedAt))

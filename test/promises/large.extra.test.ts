@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { effort } from '../support/effort.ts'
 import { failureOf } from './shorten.ts'
-import { drawLargeStory } from './story.ts'
+import { drawAgesStory, drawLargeStory } from './story.ts'
 
 /** Single failures and lost neighbourhoods. In 113, a hint about a silence arrives late. In 160, missing heartbeats end the time of a reported node. `test/released` has those with earlier releases. */
 const LARGE_SEEDS = [24, 13, 16, 18, 26, 28, 30, 31, 33, 34, 42, 44, 45, 113, 160].slice(0, effort(15, 2))
@@ -9,3 +9,10 @@ const LARGE_SEEDS = [24, 13, 16, 18, 26, 28, 30, 31, 33, 34, 42, 44, 45, 113, 16
 test.each(LARGE_SEEDS)('the promises hold in the large world of seed %i', async (seed) => {
   expect(await failureOf(drawLargeStory(seed))).toBeUndefined()
 })
+
+test.each([1, 2, 3, 4].slice(0, effort(4, 1)))(
+  'the promises hold with the faulty clocks and equal tags of seed %i',
+  async (seed) => {
+    expect(await failureOf(drawAgesStory(seed))).toBeUndefined()
+  },
+)

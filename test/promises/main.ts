@@ -2,7 +2,7 @@ import { parseArgs } from 'node:util'
 import { play } from './play.ts'
 import { REAL, realStage } from './real-stage.ts'
 import { failureOf } from './shorten.ts'
-import { drawHealthyStory, drawLargeStory, drawStory, tell } from './story.ts'
+import { drawAgesStory, drawHealthyStory, drawLargeStory, drawStory, tell } from './story.ts'
 
 // Plays new seeds for `--minutes`, or only the one of `--seed`. `--real` uses processes in network namespaces.
 const { values } = parseArgs({
@@ -21,6 +21,7 @@ async function realFailureOf(seed: number): Promise<string | undefined> {
 const simulatedFailureOf = async (seed: number): Promise<string | undefined> =>
   (await failureOf(drawStory(seed))) ??
   (seed % 3 === 0 ? await failureOf(drawHealthyStory(seed)) : undefined) ??
+  (seed % 4 === 0 ? await failureOf(drawAgesStory(seed)) : undefined) ??
   (seed % 5 === 0 ? failureOf(drawLargeStory(seed)) : undefined)
 
 let [seed, failures] = [first, 0]

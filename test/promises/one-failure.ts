@@ -1,4 +1,4 @@
-import { kindOf } from '../../src/tracker/failure-detection/last-hints.ts'
+import { kindOf } from '../../src/wire/gossip.ts'
 import { heartbeatPeriods } from '../../src/tracker/options.ts'
 import { calmDown, living, type World } from './calm.ts'
 import { BrokenPromise } from './checker.ts'

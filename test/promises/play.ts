@@ -9,12 +9,15 @@ import { periodsOf, type Action, type Options, type Story } from './story.ts'
 import type { RepairTraffic } from './traffic.ts'
 import { isOverload, Life, Truth, type LinkFault } from './truth.ts'
 
+/** They have the same first tag in the lowest incarnation that a simulation can start with. */
+export const IDS_WITH_ONE_TAG = ['t15281', 't57350']
+
 export interface Process {
   /** Only in the simulation. */
   readonly inside?: { readonly registry: Registry; readonly traffic: RepairTraffic }
   offer(service: string, bytes?: number): void
   look(): void
-  pause(ms: number): void
+  pause(ms: number, stops?: 'monotonic' | 'both'): void
   kill(): Promise<void> | void
   close(): Promise<void>
 }
@@ -163,14 +166,14 @@ class World {
       if (!this.#runs(life)) return
       const ms = action.do === 'pause' ? action.ms : action.ms + this.#stage.slackMs
       life.pauses.push({ from: now, to: now + ms })
-      process.pause(ms)
+      process.pause(ms, action.stops)
       this.#after(action.ms, () => action.do === 'hangAndKill' && end('kill'))
     } else if (action.do !== 'write') {
       if (action.do === 'loseHost' && host.outage === undefined)
         await this.#beginFault(
           (host.outage = { kind: 'split', side: [action.host], from: now, to: Infinity }),
         )
-      await end('kill')
+      await end(action.do === 'close' && this.#runs(life) ? 'close' : 'kill')
     } else if (this.#runs(life)) this.#write(life, process, action.bytes)
   }
 
@@ -184,7 +187,9 @@ class World {
     if (before?.outage !== undefined) await this.#endFault(before.outage)
     const life = new Life(`h${host}p${this.#truth.lives.size}`, host, options, this.#stage.now())
     this.#truth.lives.set(life.name, life)
-    const identity = keepsId ? before!.identity : life.name
+    const twin =
+      before === undefined ? IDS_WITH_ONE_TAG[this.#story.equalTags?.indexOf(host) ?? -1] : undefined
+    const identity = keepsId ? before!.identity : (twin ?? life.name)
     life.id = identity
     const process = await this.#stage.start(life, identity, (report, at) =>
       this.#reports.push([life, report, at]),

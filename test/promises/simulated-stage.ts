@@ -11,8 +11,9 @@ import {
 } from '../../src/testing/index.ts'
 import type { ConnectionEnd } from '../../src/transports/memory/connection.ts'
 import { releasedProject } from '../released/project.ts'
+import { FaultyClock } from './faulty-clock.ts'
 import { addressOf, route, seedsOf } from './layout.ts'
-import type { Stage } from './play.ts'
+import { IDS_WITH_ONE_TAG, type Stage } from './play.ts'
 import { Program } from './program.ts'
 import type { Story } from './story.ts'
 import { RepairTraffic } from './traffic.ts'
@@ -133,7 +134,11 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
         `/memory/${route(story, host, addressOf(story, hostAt(address))) ?? `${hostAt(address)}${WALL}`}`
       transport.learn = (peer, addresses) => learn(peer, addresses.map(leadsTo))
       transport.addresses = () => [`/memory/${addressOf(story, host)}`]
-      const all = { ...options, ...own, name, transport }
+      const faulty = story.speeds && new FaultyClock(own.clock, story.speeds[host]!)
+      // The first random number is the last digit of the incarnation.
+      const firstNumbers = IDS_WITH_ONE_TAG.includes(id) ? [0] : []
+      const next = () => firstNumbers.pop() ?? own.random.next()
+      const all = { ...options, clock: faulty ?? own.clock, random: { next }, name, transport }
       const registry = await (story.earlier?.hosts.includes(host) === true
         ? createEarlier(story.earlier.release, all)
         : createRegistry(all))
@@ -150,7 +155,10 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
         inside: { registry, traffic },
         offer: (service, bytes) => program.offer(service, bytes),
         look: () => program.look(transport.neighbours()),
-        pause: (ms) => own.clock.stall(ms),
+        pause: (ms, stops) => {
+          own.clock.stall(ms)
+          if (stops !== undefined) faulty!.stop(ms, stops)
+        },
         close: async () => {
           const closing = { isDone: false }
           void registry.close().then(() => (closing.isDone = true))

@@ -1,4 +1,4 @@
-import type { Options, Step, Story } from './story.ts'
+import { blueGreen, type Options, type Step, type Story } from './story.ts'
 
 const story = (size: number, steps: Step[], more: Partial<Story> = {}): Story => ({
   seed: 1,
@@ -81,6 +81,8 @@ export const LONG_STORIES: Record<string, Story> = {
       ]),
     ]),
   ),
+  'hosts are lost in a blue-green switch': story(40, blueGreen(story(40, []), 15_000, 1_500), { hubs: 2 }),
+  'the gateway of a site stops': story(24, [], { reach: 'chain of sites', triesFreshness: true }),
   'a small cluster loses a beat': story(4, [], { triesFreshness: true }),
   'all nodes of a large cluster lack CPU time, and one is killed': story(24, [
     {

@@ -11,12 +11,13 @@ type Hosts = readonly number[]
 
 /** Each action ends by itself, so a story without some of them is still a story. */
 export type Action =
-  | { do: 'write' | 'kill' | 'loseHost'; host: number; bytes?: number }
+  | { do: 'write' | 'kill' | 'close' | 'loseHost'; host: number; bytes?: number }
   /** The host fails together with all its neighbours, so nobody sees it fail. */
   | { do: 'failWithNeighbours'; host: number; how: 'kill' | 'loseHost' }
   /** The open connections of the host go silent for good, and new ones work. */
   | { do: 'restartNat'; host: number }
-  | { do: 'pause' | 'hangAndKill'; host: number; ms: number }
+  /** With `stops`, the machine is suspended, and these clocks stand still. */
+  | { do: 'pause' | 'hangAndKill'; host: number; ms: number; stops?: 'monotonic' | 'both' }
   | { do: 'restart' | 'replace'; host: number; keepsId: boolean; options: Options }
   /** With `peer`, only the links to that host. */
   | { do: 'split' | 'cutOneWay' | 'loss'; side: Hosts; peer?: number; ms: number }
@@ -39,6 +40,10 @@ export interface Story extends Layout {
   readonly jobs?: { readonly of: 'reader' | 'writer'; readonly ms: number; readonly bytes: number }
   /** After the steps, one node of the calm cluster fails, and the messages of the others are counted. */
   readonly failure?: Action & { host: number }
+  /** The speed of the clock of each host. Only such clocks can stop. */
+  readonly speeds?: readonly number[]
+  /** The first processes on these two hosts have the same tag in the ages. */
+  readonly equalTags?: Hosts
   /** The processes on these hosts run an earlier release. */
   readonly earlier?: { readonly hosts: Hosts; readonly release: string }
 }
@@ -215,6 +220,54 @@ export function drawLargeStory(seed: number): Story {
     ...story,
     steps,
     earlier: { hosts: hosts.filter(() => random.chance(share)), release: random.pick(EARLIER_RELEASES) },
+  }
+}
+
+/** The second half of the workers starts. Then the first half stops, and every fifth of its hosts is switched off before its goodbye. */
+export function blueGreen(
+  { size, options }: Pick<Story, 'size' | 'options'>,
+  atMs: number,
+  overlapMs: number,
+): Step[] {
+  const workers = [...options.keys()].slice(2)
+  const [blue, green] = [workers.slice(0, size / 2), workers.slice(size / 2)]
+  return [
+    ...green.map((host): Step => ({ atMs: 0, do: 'close', host })),
+    ...green.map((host): Step => ({ atMs, do: 'restart', host, keepsId: false, options: options[host]! })),
+    ...blue.map((host): Step => ({
+      atMs: atMs + overlapMs,
+      do: host % 5 === 3 ? 'loseHost' : 'close',
+      host,
+    })),
+  ]
+}
+
+/** A cluster that relies on ages. Its clocks drift, two tags collide, and a machine is suspended while a host is lost. */
+export function drawAgesStory(seed: number): Story {
+  const story = drawStory(seed, { ...SIMULATED, sizes: [[12, 26]] })
+  const random = new SeededRandom(seed).fork('ages')
+  const hosts = [...story.options.keys()]
+  const take = () => hosts.splice(Math.floor(random.next() * hosts.length), 1)[0]!
+  const [lost, twin, suspended] = [take(), take(), take()]
+  const time = (least: number, most: number) =>
+    Math.round(random.between(least, most) * periodsOf(story.options[lost]!).downPeriodMs)
+  const atMs = time(1, 3)
+  const steps: Step[] = [
+    { atMs, do: 'loseHost', host: lost },
+    {
+      atMs,
+      do: 'pause',
+      host: suspended,
+      ms: time(0.1, 2),
+      stops: random.pick(['monotonic', 'both'] as const),
+    },
+    ...random.pick([story.steps, story.steps, blueGreen(story, time(3, 4), time(0.2, 1))]),
+  ]
+  return {
+    ...story,
+    speeds: story.options.map(() => random.pick([1, 1.0005, 1.009])),
+    equalTags: [lost, twin],
+    steps: steps.sort((a, b) => a.atMs - b.atMs),
   }
 }
 

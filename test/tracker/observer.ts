@@ -50,11 +50,17 @@ export class Observer {
     const behind = (owner: NodeId, via: NodeId) => this.behind.push([owner, via])
     const { known } = this
     this.members = new Members(resolved, known, {
-      rollCall: { isOpen: false, lastAt: -Infinity, request: () => undefined },
+      requests: { isOpen: false, send: () => undefined },
       runTime: (at) => at,
-      load: {},
-      cameUp: () => undefined,
-      restarted: () => undefined,
+      load: { stretch: 1 },
+      ages: {
+        cover: () => false,
+        livedAt: () => -Infinity,
+        silentSince: () => Infinity,
+        areManyOverdue: () => false,
+      },
+      isReported: () => false,
+      changed: () => undefined,
       started: () => undefined,
       report,
       behind,
@@ -64,7 +70,7 @@ export class Observer {
         pingThrough: (_, node) => Promise.resolve(this.answersPings.has(node)),
       },
       challenges: { patienceMs: 0, send: (node) => this.asked.push(node) },
-      isOfEarlierRelease: () => false,
+      mayIgnoreChallenges: () => false,
       hints: {
         answerMs: resolved.probeTimeoutMs,
         areAsksFrequent: false,

@@ -81,7 +81,7 @@ test('invalid fields, unknown kinds and long messages have different codes', () 
   expect(proofCode('a', '')).toBe('ROLLCALL_FRAME_INVALID')
   expect(proofCode('a', 'x'.repeat(65))).toBe('ROLLCALL_FRAME_LIMIT')
   expect(codeOf(() => decodeProbeMessage(Uint8Array.of(0x7a, 0)))).toBe('ROLLCALL_MESSAGE_UNKNOWN')
-  expect(codeOf(() => decodeProbeMessage(new Uint8Array(1_025)))).toBe('ROLLCALL_FRAME_LIMIT')
+  expect(codeOf(() => decodeProbeMessage(new Uint8Array(128 * 1_024 + 1)))).toBe('ROLLCALL_FRAME_LIMIT')
 })
 
 test('damaged messages decode to a valid message or throw one of three codes', () => {

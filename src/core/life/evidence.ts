@@ -21,21 +21,12 @@ export interface Answered {
   readonly syncWith: NodeId | undefined
 }
 
-/**
- * The node must give a sign of life: a hint has named it, or the roll is called. `silentMs`: how long a neighbour has not heard this node
- * if `isNamed`, and otherwise another one.
- */
-export interface Called {
-  readonly is: 'called'
-  readonly silentMs?: number | undefined
-  readonly isNamed?: boolean
-}
-
 /** All that this node can learn about the life of another one. */
 export type Evidence =
-  | Called
   | Answered
   | { readonly is: 'time' }
+  /** An age that `via` has sent shows that it lived at this time. */
+  | { readonly is: 'lived'; readonly at: number; readonly via: NodeId }
   | { readonly is: 'beat'; readonly sign: SignOfLife }
   /** It sent something over a connection, it answered a neighbour, it contradicted a hint about its death. */
   | { readonly is: 'heardDirectly' | 'reached' | 'contradicted' }
@@ -61,18 +52,9 @@ export type Evidence =
   /** It has signed a goodbye for this incarnation, which may be a later one. */
   | { readonly is: 'left'; readonly incarnation: number }
 
-/**
- * A hint to send. It is left out if another node sent one after `since`, or within `pauseMs`. A node that is about to go down has
- * `reportedPauseMs` too. It counts in a large cluster, while the node has not answered the report of a neighbour. Shortly before
- * the end it also has `askedWithinMs`: the neighbours should have asked within that time.
- */
+/** A hint to send. It is left out if another node sent one after `since`, or within `pauseMs`. `isDue`: the node is about to go down. */
 export type HintOrder =
-  | {
-      readonly kind: 'late'
-      readonly pauseMs: number
-      readonly reportedPauseMs?: number
-      readonly askedWithinMs?: number
-    }
+  | { readonly kind: 'late'; readonly pauseMs: number; readonly isDue?: true }
   | { readonly kind: 'silent'; readonly since?: number }
   | { readonly kind: 'lost' }
 
@@ -109,23 +91,31 @@ export interface Surroundings {
   readonly limits: LivenessLimits &
     Readonly<Record<'broadcastPeriodMs' | 'probePeriodMs' | 'probeTimeoutMs', number>>
   readonly counts: Readonly<Counts>
-  /** Whether dials have proved so many deaths within the last down period that `haveManyDied`. */
-  readonly mayLackWitnesses: () => boolean
+  /** Whether dials have proved so many deaths within the last down period that some may have gone unnoticed. */
+  readonly haveManyDied: () => boolean
   readonly isNeighbour: (node: NodeId) => boolean
-  /** Whether it runs a release before 0.4.0, which does not answer every challenge. */
-  readonly isOfEarlierRelease: (node: NodeId) => boolean
-  /** The number of members that are up, and have not answered a report. */
-  readonly countReported: () => number
+  readonly mayIgnoreChallenges: (node: NodeId) => boolean
+  readonly ages: {
+    /** Whether the ages of the node arrive as long as it can be reached. A small cluster needs none. */
+    cover(node: NodeId): boolean
+    /** -Infinity if no age has arrived. */
+    livedAt(node: NodeId): number
+    /** The run time since which nobody has heard the member. */
+    silentSince(member: Member): number
+    areManyOverdue(): boolean
+  }
   /** The head of the node in the replica. */
   readonly held: (node: NodeId) => Head | undefined
+  /** The number of the last beat whose writes the replica has. A sync brings the head of a node before its writes. */
+  readonly heldBeat: (node: NodeId) => number
   readonly hints: {
     readonly answerMs: number
     readonly areAsksFrequent: boolean
     lastAt(node: NodeId): number
   }
   readonly challenges: { readonly patienceMs: number }
-  readonly rollCall: { readonly isOpen: boolean; readonly lastAt: number }
-  readonly load: { readonly longDelayAt?: number | undefined }
+  readonly requests: { readonly isOpen: boolean }
+  readonly load: { readonly stretch: number }
   /** A time on the clock that counts only while this node runs. */
   readonly runTime: (at: number) => number
 }

@@ -18,7 +18,7 @@ export type DownReason = 'silent' | 'refused' | 'left' | 'replaced' | 'disallowe
  *
  * - `unanswered`: it is connected, but answers no probes, neither of this node nor of others
  * - `unreachable`: its connection was lost, a dial is neither accepted nor refused, and other nodes do not reach it
- *   either
+ *   either. Or, in a cluster of more than 8 nodes, nobody has heard it for about half of `downPeriodMs`
  * - `flooding`: it exceeds `maxWritesPerSecond`, `maxEntriesPerNode` or `maxReplicaBytes` of this node. Its last state
  *   stays until it is within the limits again
  */
@@ -34,11 +34,11 @@ export type HintKind = 'late' | 'silent' | 'lost'
  * | ------------------- | ----------- | ------------------------------------------------------------------------- |
  * | unknown             | `joining`   | it is heard for the first time                                            |
  * | `joining`           | `up`        | the replica has all its writes, and nodes with its name have been dialled |
- * | `up`                | `suspected` | probes or a search get no answer, or it exceeds a limit                   |
+ * | `up`                | `suspected` | probes or a search get no answer, its age is high, or it exceeds a limit  |
  * | `suspected`         | `up`        | it answers, or is within the limits again                                 |
  * | `up`, `suspected`   | `down`      | it is silent for too long                                                 |
  * | any                 | `dead`      | a dial proves its death                                                   |
- * | `down`, `dead`      | `returning` | it answers a ping, a dial or a challenge (`return.ts`)                    |
+ * | `down`, `dead`      | `returning` | an age or an answer shows that it has lived since (`return.ts`)           |
  * | `returning`         | `up`        | the replica has all its writes                                            |
  * | `returning`         | `down`      | it is silent again                                                        |
  * | any                 | `joining`   | a higher incarnation is heard                                             |
@@ -49,6 +49,7 @@ export type Life =
   /** It has not been up yet. */
   | { readonly is: 'joining' }
   | { readonly is: 'up'; readonly upAt: number }
+  /** A sign of life after `since` ends the suspicion. */
   | { readonly is: 'suspected'; readonly upAt: number; readonly since: number; readonly why: SuspicionReason }
   /** It is hidden, but its death is not proven. */
   | { readonly is: 'down'; readonly reason: 'silent' | Absence; readonly since: number }
@@ -67,24 +68,12 @@ export type Life =
 export interface Search {
   /** It waits for: the answer to a hint of anybody, the pings of neighbours, the answer to its own hint, a timer, a dial. */
   readonly is: 'listening' | 'pinging' | 'calling' | 'pausing' | 'dialling'
-  /** A hint, the end of its connection, or a hint while too many others are searched for. */
-  readonly cause: 'late' | 'silent' | 'disconnected' | 'manyLost'
+  /** A hint, or the end of its connection. */
+  readonly cause: 'late' | 'silent' | 'disconnected'
   /** A sign of life since this time ends the search. */
   readonly since: number
   /** Number of pauses so far. */
   readonly round: number
-}
-
-/** The roll calls that a node has not answered. Times are run times of this node. */
-export interface Call {
-  /** When the first one came. */
-  readonly at: number
-  /** The silence of the node counts from here at the latest. */
-  readonly since: number
-  /** A sign of life after this time answers them. */
-  readonly until: number
-  /** A hint has named this node. Then the silence of another node says nothing about it. */
-  readonly isNamed: boolean
 }
 
 /** The pings and challenges that ask a hidden node whether it lives. */
@@ -108,7 +97,6 @@ export interface Member {
   readonly status: 'joining' | 'up' | 'down'
   /** Its own option. Known once it has been up. */
   readonly downPeriodMs: number | undefined
-  readonly call: Call | undefined
   readonly doubt: Doubt
   /** What dials found although the node lived on, for example because a firewall refused them. Such a finding proves nothing any more. */
   readonly ignoredFindings: readonly Absence[]
@@ -140,7 +128,6 @@ const NEW = {
   life: { is: 'joining' },
   status: 'joining',
   downPeriodMs: undefined,
-  call: undefined,
   doubt: {},
   ignoredFindings: [],
 } as const

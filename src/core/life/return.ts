@@ -1,5 +1,5 @@
 import type { NodeId } from '../frame.ts'
-import { areManyDown, mayConnectToAll } from '../scale.ts'
+import { areMany, mayConnectToAll } from '../scale.ts'
 import { chain, to, type Answered, type Effect, type Step, type Surroundings } from './evidence.ts'
 import { become, clearLoss, withDoubt, type Member } from './member.ts'
 import { deadlines } from './silence.ts'
@@ -7,9 +7,11 @@ import { deadlines } from './silence.ts'
 // How a node that is down or dead comes back (P3).
 //
 // A stalled link or a paused relay can deliver the beats of a node long after its death, and nothing shows their age. So a beat,
-// or an offer in a sync, is only a reason to ask. The node returns when it answers something that this node sent after it went
-// down. The cheapest question comes first: a ping through the neighbour that delivered the news. If that neighbour has no
-// connection to the node, a challenge follows, which every node of the cluster has to forward.
+// or an offer in a sync, proves nothing. A silent node returns when an age shows that it has lived since it went down.
+//
+// A small cluster has no ages, and an unsigned age must not undo a proven death. In these cases, the node must answer something that
+// this node has sent since. The cheapest question comes first: a ping through the neighbour that delivered the news. If that neighbour
+// has no connection to the node, a challenge follows, which every node of the cluster has to forward.
 
 const DIAL: Effect = { do: 'dial', mode: 'queued', purpose: 'return' }
 
@@ -30,6 +32,30 @@ export function canComeUp(member: Member, now: number, around: Surroundings): bo
   return isComplete && isHeardLately(member, now, around)
 }
 
+const isSilent = ({ life }: Member): boolean => life.is === 'down' && life.reason === 'silent'
+
+/** The node has lived at this time. It is up at `via`, which has no later beat of it. */
+export function considerAge(
+  member: Member,
+  livedAt: number,
+  via: NodeId,
+  now: number,
+  around: Surroundings,
+): Step {
+  const syncWith = around.heldBeat(member.node) < member.lastBeat.beat ? via : undefined
+  return isSilent(member)
+    ? takeAnswer(member, { is: 'answered', askedAt: livedAt, syncWith }, now, around)
+    : to(member)
+}
+
+/** An age is probably on its way. If none comes in the time of an answer, the node gets a challenge. */
+const awaitAge = (member: Member, now: number, around: Surroundings): Step =>
+  to(
+    isWorthAsking(member, now, around) && !member.doubt.questions
+      ? noteQuestion(member, false, now, around)
+      : member,
+  )
+
 /** `via` has delivered a beat of the node. */
 export function considerBeat(member: Member, via: NodeId, now: number, around: Surroundings): Step {
   const { node, life } = member
@@ -39,6 +65,7 @@ export function considerBeat(member: Member, via: NodeId, now: number, around: S
     const synced = canComeUp(member, now, around) ? to(member, { do: 'sync', via: peer }) : to(member)
     return peer === via ? synced : chain(synced, (next) => pingMeanwhile(next, via, now, around))
   }
+  if (isSilent(member) && around.ages.cover(node)) return awaitAge(member, now, around)
   if (!isWorthAsking(member, now, around)) return to(member)
   // A firewall that refused its dials may be gone. In a small cluster, the two nodes should be neighbours again.
   const dial = life.is === 'dead' && mayConnectToAll(around.counts) ? [DIAL] : []
@@ -58,12 +85,15 @@ export function considerOffer(member: Member, via: NodeId, now: number, around: 
       : considerOffer(become(member, { is: 'down', reason, since }), via, now, around)
   }
   if (isAwaited(member)) return to(member, { do: 'admit' })
+  const aged = considerAge(member, around.ages.livedAt(node), via, now, around)
+  if (aged.member !== member) return aged
   if (via === node) return ping(member, node, undefined, now, around)
+  if (isSilent(member) && around.ages.cover(node)) return awaitAge(member, now, around)
   const asked = isWorthAsking(member, now, around) ? ping(member, via, via, now, around) : undefined
   if (life.is === 'dead' && !mayConnectToAll(around.counts)) return asked ?? to(member, askForBeat(around))
   // After a split, each node would otherwise connect to each node of the other side.
-  const areMany = areManyDown(around.counts) || around.rollCall.isOpen
-  if (areMany && !around.isNeighbour(node))
+  const isOneOfMany = areMany(around.counts.silent) || around.requests.isOpen
+  if (isOneOfMany && !around.isNeighbour(node))
     return asked ?? (isQuestionOpen(member, now, around) ? to(member) : to(member, { do: 'requestBeats' }))
   return chain(asked ?? to(member), (next) => to(next, DIAL))
 }
@@ -95,7 +125,7 @@ export function challenge(was: Member, isRepeat: boolean, now: number, around: S
   const { node, life, lastBeat } = was
   if (life.is !== 'down' && life.is !== 'dead') return to(was)
   const member = noteQuestion(was, isRepeat, now, around)
-  if (!around.isOfEarlierRelease(node)) return to(member, { do: 'challenge' })
+  if (!around.mayIgnoreChallenges(node)) return to(member, { do: 'challenge' })
   // It may be unable to answer. Then it must keep beating for a whole down period, while held-back beats arrive all at once.
   return lastBeat.heardAt > (was.doubt.questions?.firstAt ?? now) + around.limits.downPeriodMs
     ? takeAnswer(was, { is: 'answered', askedAt: now, syncWith: undefined }, now, around)

@@ -1,34 +1,32 @@
 import { backoff } from '../../base/backoff.ts'
-import { areManyLost, areManyReported, isLarge, mayConnectToAll } from '../scale.ts'
+import { areMany, isLarge, mayConnectToAll } from '../scale.ts'
 import { chain, to, type Effect, type Step, type Surroundings } from './evidence.ts'
 import { become, withDoubt, type HintKind, type Member, type Search, type SuspicionReason } from './member.ts'
-import { beatsRarely, OF_DOWN_PERIOD } from './silence.ts'
+import { beatsRarely, isTooOld, OF_DOWN_PERIOD } from './silence.ts'
 
 // The search for a node that is up, but is no neighbour, so that this node cannot probe it.
 //
 // It begins when the connection to the node was lost, or a hint has named it, and a dial has proved nothing. This node then waits for
 // the node's answer to the hint, asks up to three neighbours to ping it, and sends a hint of its own. In a large cluster, it sends
-// that hint only if it has just lost the connection. If nothing answers, the node is suspected as `unreachable`. The search then repeats
-// with a back-off, until the node is heard or is down.
+// that hint only if it has just lost the connection. If nothing answers, the node is suspected as `unreachable`. Where ages arrive, they tell
+// when it is back. Elsewhere the search repeats with a back-off, until the node is heard or is down.
 //
-// After a network split, each node misses many others. To ask about each of them would cost the square of their number. So with more
-// than `FEW_NODES` searches, they send no pings and no hints, and dial only former neighbours.
+// After a network split, each node misses many others. To ask about each of them would cost the square of their number. So the
+// searches then send no pings and no hints.
 
 /** What others say causes one dial of each kind in this time, ms. Anybody can say it. */
 export const CHECK_INTERVAL_MS = 5_000
 /** The dials after a hint are spread over this time for each node that is up, ms. */
 const SPREAD_MS: Record<HintKind, number> = { lost: 0.1, silent: 0.1, late: 0.5 }
 const MAX_SPREAD_NODES = 400
-/** Nodes that others are asked about at the same time because of hints. */
-const MAX_ASKED = 16
 /** A search dials after 1, 2, 4, … probe periods, and then always after this many. */
 const MAX_PAUSE_PERIODS = 8
 /** A node holds back an answer for at most its `probeTimeoutMs`, which it does not tell. That of every profile is shorter than this, ms. */
 const MAX_HELD_MS = 5_000
 
-export function suspect(member: Member, why: SuspicionReason, now: number): Step {
+export function suspect(member: Member, why: SuspicionReason, since: number): Step {
   if (member.life.is !== 'up') return to(member)
-  const suspected = become(member, { is: 'suspected', upAt: member.life.upAt, since: now, why })
+  const suspected = become(member, { is: 'suspected', upAt: member.life.upAt, since, why })
   return to(suspected, { do: 'emit', event: 'suspected', reason: why })
 }
 
@@ -42,8 +40,12 @@ export function trust(member: Member, ofFlooding = false): Step {
 export const isMissing = ({ status, node }: Member, around: Surroundings): boolean =>
   status === 'up' && !around.isNeighbour(node)
 
-const isLeftToWitnesses = (around: Surroundings): boolean =>
-  isLarge(around.counts) && !around.mayLackWitnesses()
+/** When any node has last heard the member. */
+export const heardAt = ({ node, lastBeat }: Member, { ages }: Surroundings): number =>
+  Math.max(lastBeat.heardAt, ages.livedAt(node))
+
+export const isSplit = ({ ages, counts }: Surroundings): boolean =>
+  ages.areManyOverdue() || areMany(counts.searched)
 
 export const endSearch = (member: Member): Member => withDoubt(member, { search: undefined })
 
@@ -53,7 +55,7 @@ export function checkHint(member: Member, kind: HintKind, now: number, around: S
   const lastAt = checkedAt?.[kind] ?? now - CHECK_INTERVAL_MS
   if (around.isNeighbour(member.node)) return to(member, { do: 'probe' })
   // If a late node hangs, its neighbours soon send a hint of another kind.
-  if (lastAt > now || (kind === 'late' && (isLeftToWitnesses(around) || around.hints.areAsksFrequent)))
+  if (lastAt > now || (kind === 'late' && (isLarge(around.counts) || around.hints.areAsksFrequent)))
     return to(member)
   // The last hint may have been a lie, and this one may be true. So the dial is late, but not left out.
   const ms = Math.max(0, lastAt + CHECK_INTERVAL_MS - now)
@@ -68,29 +70,30 @@ export function checkHint(member: Member, kind: HintKind, now: number, around: S
 const mayConnect = ({ doubt }: Member, { counts }: Surroundings): boolean =>
   doubt.link === 'closed' || mayConnectToAll(counts)
 
-/** A refusal proves a death only after a lost connection. Without one, a split must not make each node dial the whole other side. */
+/** A refusal proves a death only after a lost connection. Without one, the nodes of a large cluster must not all dial. */
 export const isWorthDialling = (member: Member, around: Surroundings): boolean =>
-  mayConnect(member, around) || member.doubt.lostAt !== undefined || !areManyReported(around.countReported())
+  mayConnect(member, around) || member.doubt.lostAt !== undefined
 
 /** A dial proved nothing. A search that is running goes on, unless the node has answered it. */
 export function beginSearch(member: Member, cause: Search['cause'], now: number, around: Surroundings): Step {
   const running = member.doubt.search
   if (!isMissing(member, around) || (running && member.lastBeat.heardAt < running.since)) return to(member)
   const search: Search = { is: 'pinging', cause, since: now, round: 0 }
-  if (cause === 'disconnected') return ping(member, search)
-  if (around.counts.asked < MAX_ASKED && !areManyLost(around.counts))
-    return listen(member, search, now, around)
-  return cause === 'late' ? to(member) : listen(member, { ...search, cause: 'manyLost' }, now, around)
+  if (cause !== 'disconnected') return listen(member, search, now, around)
+  // If this node has hung up itself, its probes have already done what a search would do.
+  return member.doubt.lostAt === undefined && around.ages.cover(member.node)
+    ? to(member)
+    : ping(member, search)
 }
 
 /** What the present stage waited for is over, and has not found the node. */
 export function continueSearch(member: Member, search: Search, now: number, around: Surroundings): Step {
   if (member.doubt.search !== search) return to(member)
-  if (!isMissing(member, around)) return to(endSearch(member))
-  const { heardAt } = member.lastBeat
+  if (!isMissing(member, around) || isTooOld(member, now, around)) return to(endSearch(member))
+  const lastAt = heardAt(member, around)
   switch (search.is) {
     case 'listening':
-      return heardAt >= search.since ? trust(endSearch(member)) : askOthers(member, search, around)
+      return lastAt >= search.since ? trust(endSearch(member)) : askOthers(member, search, around)
     case 'pinging':
       return chain(to(member, ...hintsOf(search, around)), (hinted) =>
         wait(hinted, { ...search, is: 'calling' }, around.hints.answerMs),
@@ -98,26 +101,20 @@ export function continueSearch(member: Member, search: Search, now: number, arou
     case 'calling':
       return endRound(member, search, now, around)
     case 'pausing': {
-      if (heardAt >= around.hints.lastAt(member.node)) return trust(endSearch(member))
+      if (lastAt >= around.hints.lastAt(member.node)) return trust(endSearch(member))
       const next: Search = { is: 'dialling', cause: 'silent', since: now, round: search.round }
-      const mode = mayConnect(member, around) ? 'now' : 'port'
-      if (mode === 'port' && (areManyLost(around.counts) || around.mayLackWitnesses()))
-        return endRound(member, next, now, around)
-      if (!isWorthDialling(member, around)) return listen(member, next, now, around)
-      return to(withDoubt(member, { search: next }), { do: 'dial', mode, purpose: next })
+      if (!mayConnect(member, around)) return listen(member, next, now, around)
+      return to(withDoubt(member, { search: next }), { do: 'dial', mode: 'now', purpose: next })
     }
     case 'dialling':
-      return (areManyLost(around.counts) ? endRound : listen)(member, { ...search, since: now }, now, around)
+      return listen(member, { ...search, since: now }, now, around)
   }
 }
 
 function hintsOf({ cause, since }: Search, around: Surroundings): Effect[] {
   // Hints from the time when it was connected do not count.
   if (cause === 'disconnected') return [{ do: 'hint', kind: 'silent', since }]
-  if (isLarge(around.counts))
-    return cause === 'late' && around.mayLackWitnesses()
-      ? [{ do: 'hint', kind: 'late', pauseMs: CHECK_INTERVAL_MS }]
-      : []
+  if (isLarge(around.counts)) return []
   // This node may only have missed the answer of a late one. That is no reason to call it silent.
   if (cause === 'late') return [{ do: 'hint', kind: 'late', pauseMs: around.limits.probeTimeoutMs }]
   return [{ do: 'hint', kind: 'silent' }]
@@ -130,20 +127,24 @@ function listen(member: Member, search: Search, now: number, around: Surrounding
 }
 
 const askOthers = (member: Member, search: Search, around: Surroundings): Step =>
-  search.cause === 'manyLost' ? pause(member, search, around) : ping(member, { ...search, is: 'pinging' })
+  isSplit(around)
+    ? wait(member, { ...search, is: 'calling' }, around.hints.answerMs)
+    : ping(member, { ...search, is: 'pinging' })
 
 function endRound(member: Member, search: Search, now: number, around: Surroundings): Step {
-  const { heardAt } = member.lastBeat
+  const lastAt = heardAt(member, around)
   const hintAt = around.hints.lastAt(member.node)
   // A node with frequent heartbeats does not answer a hint if it sent a beat within `probeTimeoutMs` before.
   const hasAnswered =
-    heardAt >=
+    lastAt >=
     (beatsRarely(member, around.limits)
       ? Math.min(hintAt, search.since)
       : hintAt - around.limits.probeTimeoutMs)
   if (!hasAnswered && mayStillAnswer(member, now, around)) return pause(member, search, around)
   return chain(hasAnswered ? trust(member) : suspect(member, 'unreachable', now), (judged) =>
-    heardAt >= search.since ? to(endSearch(judged)) : pause(judged, search, around),
+    lastAt >= search.since || (!hasAnswered && around.ages.cover(member.node))
+      ? to(endSearch(judged))
+      : pause(judged, search, around),
   )
 }
 

@@ -1,6 +1,6 @@
 import { judgeDial, type Absence, type Finding } from '../dial-verdict.ts'
 import { updateLastBeat, type SignOfLife } from '../liveness.ts'
-import { areManyLost, areManyReported, isLarge } from '../scale.ts'
+import { isLarge } from '../scale.ts'
 import {
   chain,
   to,
@@ -12,26 +12,39 @@ import {
 } from './evidence.ts'
 import { become, newMember, ignoreFinding, reasonOf, clearLoss, withDoubt } from './member.ts'
 import type { DownReason, Member } from './member.ts'
-import { canComeUp, challenge, considerBeat, considerDial, considerOffer, takeAnswer } from './return.ts'
+import {
+  canComeUp,
+  challenge,
+  considerAge,
+  considerBeat,
+  considerDial,
+  considerOffer,
+  takeAnswer,
+} from './return.ts'
 import {
   beginSearch,
   CHECK_INTERVAL_MS,
   checkHint,
   continueSearch,
   endSearch,
+  heardAt,
   isMissing,
+  isSplit,
   isWorthDialling,
   suspect,
   trust,
 } from './search.ts'
-import { call, deadlines, OF_DOWN_PERIOD, openCall, repeatQuestionAt } from './silence.ts'
+import { deadlines, isTooOld, OF_DOWN_PERIOD, repeatQuestionAt } from './silence.ts'
 
 /** The only place in which the life of a member changes. It has no clock, socket or promise. */
 export function step(member: Member, evidence: Evidence, now: number, around: Surroundings): Step {
   const { life, status, lastBeat, doubt } = member
   switch (evidence.is) {
-    case 'called':
-      return to(call(member, evidence, now, around))
+    case 'lived':
+      if (life.is !== 'suspected') return considerAge(member, evidence.at, evidence.via, now, around)
+      return evidence.at > life.since && !isTooOld(member, now, around)
+        ? trust(endSearch(member))
+        : to(member)
     case 'time':
       return passTime(member, now, around)
     case 'beat':
@@ -39,7 +52,7 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
     case 'heardDirectly':
       return hearDirectly(member, now, around)
     case 'reached':
-      return trust(member)
+      return isTooOld(member, now, around) ? to(member) : trust(member)
     case 'contradicted':
       return life.is === 'dead' ? to(member) : to(clearLoss(member))
     case 'delivered':
@@ -54,9 +67,7 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
       return canComeUp(member, now, around) ? comeUp(member, evidence.downPeriodMs, now, around) : to(member)
     case 'connected': {
       const found = hearDirectly(withDoubt(member, { link: undefined, search: undefined }), now, around)
-      // The other lost nodes may be back too.
-      const request: Effect[] = doubt.search && areManyLost(around.counts) ? [{ do: 'requestBeats' }] : []
-      return to(found.member, ...found.effects, ...request, ...checkFirewall(member, around))
+      return to(found.member, ...found.effects, ...checkFirewall(member, around))
     }
     case 'hangingUp':
       return to(withDoubt(member, { link: 'closing' }))
@@ -85,16 +96,13 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
       if (lastBeat.heardAt > evidence.unlessHeardAfter || !isMissing(member, around)) return to(member)
       if (evidence.kind === 'silent' && !isWorthDialling(member, around))
         return beginSearch(member, 'silent', now, around)
-      // After many deaths, the sender of the hint has dialled already.
-      if (evidence.kind === 'late' && isLarge(around.counts) && around.mayLackWitnesses())
-        return beginSearch(member, 'late', now, around)
       // Not queued, because other hints must not hide a death. The transport limits dials of unproven addresses.
       return to(member, { do: 'dial', mode: 'port', purpose: evidence.kind })
     case 'dialled':
       return weighDial(member, evidence.found, evidence.purpose, now, around)
     case 'pinged': {
       const { isReached, purpose } = evidence
-      return isReached && purpose === doubt.search
+      return isReached && purpose === doubt.search && !isTooOld(member, now, around)
         ? trust(endSearch(member))
         : continueSearch(member, purpose, now, around)
     }
@@ -104,9 +112,10 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
       )
     case 'lastProbe':
     case 'unanswered':
-      if (life.is !== 'up' || Math.max(lastBeat.heardAt, life.upAt) >= evidence.askedAt) return to(member)
+      if (life.is !== 'up' || Math.max(heardAt(member, around), life.upAt) >= evidence.askedAt)
+        return to(member)
       if (evidence.is === 'lastProbe')
-        return areManyReported(around.countReported()) ? to(member) : to(member, ask(now - evidence.askedAt))
+        return isSplit(around) ? to(member) : to(member, ask(now - evidence.askedAt))
       return chain(suspect(member, 'unanswered', now), (next) => to(next, { do: 'hint', kind: 'silent' }))
     case 'flooding':
       return suspect(member, 'flooding', now)
@@ -140,15 +149,11 @@ const checkFirewall = ({ node, status, ignoredFindings }: Member, around: Surrou
 const isRecent = (at: number | undefined, now: number): boolean =>
   at !== undefined && now - at < CHECK_INTERVAL_MS
 
-/** Whether this node is a neighbour of the member, or has lost its connection to it. */
-const isWitness = ({ node, doubt }: Member, around: Surroundings): boolean =>
+const isOrWasNeighbour = ({ node, doubt }: Member, around: Surroundings): boolean =>
   around.isNeighbour(node) || doubt.link !== undefined || doubt.search?.cause === 'disconnected'
-/** A node that has not answered a report is not asked for so long after the last hint, as parts of the down period. So only its neighbours ask it: twice, and in a split once. */
-const ASK_PAUSE = { witness: 1 / 6, split: 1 / 4, other: 1 }
-
 function passTime(member: Member, now: number, around: Surroundings): Step {
   const { life, status } = member
-  const { askAt, downAt, purgeAt, periodMs } = deadlines(member, around)
+  const { suspectAt, askAt, downAt, purgeAt, periodMs } = deadlines(member, around)
   const ranTo = around.runTime(now)
   if (ranTo > purgeAt) return purge(member, reasonOf(member) ?? 'silent')
   if (life.is === 'returning' && ranTo > downAt)
@@ -156,31 +161,20 @@ function passTime(member: Member, now: number, around: Surroundings): Step {
   if (status !== 'up')
     return ranTo >= repeatQuestionAt(member) ? challenge(member, true, now, around) : to(member)
   if (ranTo > downAt) return to(become(member, { is: 'down', reason: 'silent', since: now }), down('silent'))
-  if (ranTo <= askAt) return to(member)
-  // The answers to a roll call come late to a slow node, and to ask again would make it slower. So it gives them a whole down period.
-  // Only delays during the silence count, because earlier ones cannot have held an answer back.
-  const open = openCall(member, around)
-  const { longDelayAt } = around.load
-  const slowAt = longDelayAt === undefined ? -Infinity : around.runTime(longDelayAt)
-  if (open?.isNamed === false && open.since < open.at && slowAt > open.since)
-    return to({ ...member, call: { ...open, since: open.at } })
-  const isSplit = areManyLost(around.counts) && open?.isNamed === true && isUnheard(member)
-  if (isSplit && downAt - ranTo > ASK_PAUSE.split * periodMs) return to(member)
+  const isSilent = ranTo > suspectAt
+  // Ages take some time to arrive. So one from shortly before this moment also ends the suspicion.
+  const judged = isSilent
+    ? suspect(member, 'unreachable', now - OF_DOWN_PERIOD.exchange * periodMs)
+    : to(member)
+  if (ranTo <= askAt || (isSilent && around.ages.areManyOverdue())) return judged
   // The node may have a longer `downPeriodMs`, or its last beat may be lost. So it is asked for a beat before it goes down.
-  const isHidden = isUnheard(member) && isLarge(around.counts) && around.mayLackWitnesses()
-  const pauseMs = isHidden ? ASK_PAUSE.witness * periodMs : (downAt - ranTo) / 4
-  const part = isWitness(member, around) ? ASK_PAUSE[isSplit ? 'split' : 'witness'] : ASK_PAUSE.other
-  // With a short `permdownPeriodMs`, this node cannot wait for the second answer to a report.
-  const reportedPauseMs = downAt < purgeAt ? part * periodMs : pauseMs
-  // A report may be stale, so the node is asked once more. But if overdue heartbeats set an earlier deadline, the report changes nothing.
-  const isDueToCall = downAt >= (open?.since ?? Infinity) + periodMs
-  // At the next tick, it may be too late for an answer. But in a split the neighbours ask late themselves, and must come first.
-  const stepMs = OF_DOWN_PERIOD.step * periodMs
-  const tickMs = isSplit ? 0 : Math.min(stepMs, around.limits.broadcastPeriodMs)
-  const isLastChance = isDueToCall && downAt - ranTo <= stepMs + tickMs
-  const last = isLastChance ? { askedWithinMs: OF_DOWN_PERIOD.ask * periodMs } : {}
-  const hint: Effect = { do: 'hint', kind: 'late', pauseMs, reportedPauseMs, ...last }
-  return to(withDoubt(member, { askedAt: ranTo }), hint)
+  // If it is silent for everybody, its neighbours ask twice. The others ask only if there was no hint during the silence.
+  const silentPauseMs = isOrWasNeighbour(member, around) ? periodMs / 6 : now - heardAt(member, around)
+  const isMissedByAll = isSilent || (isUnheard(member) && around.ages.cover(member.node))
+  const pauseMs = isMissedByAll ? silentPauseMs : (downAt - ranTo) / 4
+  return chain(judged, (next) =>
+    to(withDoubt(next, { askedAt: ranTo }), { do: 'hint', kind: 'late', pauseMs, isDue: true }),
+  )
 }
 
 function purge(member: Member, reason: DownReason): Step {
@@ -227,7 +221,9 @@ function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundin
   // A search accepts any beat after the last hint. In a large cluster, its next round or the next beat may be many seconds away.
   const endsSearch =
     isLarge(around.counts) && !around.isNeighbour(node) && sign.heardAt >= around.hints.lastAt(node)
-  return sign.direct || isAnswer || endsSearch ? trust(member) : to(member)
+  return (sign.direct || isAnswer || endsSearch) && !isTooOld(member, now, around)
+    ? trust(member)
+    : to(member)
 }
 
 /** A sign of life ends a loss, unless it comes so soon that it may be from before it. */
@@ -240,9 +236,6 @@ function endLoss(member: Member, { limits }: Surroundings): Member {
 function comeUp(was: Member, downPeriodMs: number | undefined, now: number, around: Surroundings): Step {
   let member: Member = { ...was, downPeriodMs }
   if (reasonOf(was) === 'replaced') member = ignoreFinding(member, 'replaced')
-  const answeredAt =
-    around.rollCall.lastAt + OF_DOWN_PERIOD.answer * (downPeriodMs ?? around.limits.downPeriodMs)
-  if (was.lastBeat.heardAt < answeredAt) member = call(member, { is: 'called' }, now, around)
   if (was.status === 'down') member = withDoubt(member, { link: undefined })
   member = become(member, { is: 'up', upAt: now })
   return to(member, { do: 'emit', event: 'up' }, ...checkFirewall(member, around))
@@ -322,7 +315,7 @@ function die(member: Member, found: Absence, now: number, around: Surroundings):
   // It may live on another host with the same address.
   if (status === 'joining') return challenge(dead, false, now, around)
   if (status !== 'up') return to(dead, ...reportDeath(member, found))
-  if (isLarge(around.counts) && !isWitness(member, around)) return to(dead, down(found))
+  if (isLarge(around.counts) && !isOrWasNeighbour(member, around)) return to(dead, down(found))
   return to(dead, down(found), { do: 'hint', kind: 'lost' })
 }
 

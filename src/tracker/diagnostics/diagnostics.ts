@@ -162,6 +162,7 @@ export interface DiagnosticSources {
   readonly self: SelfDiagnostics
   readonly members: Iterable<Member>
   readonly nameOf: (node: NodeId) => string
+  readonly silenceOf: (node: NodeId) => number
   readonly headOf: (node: NodeId) => HeadDiagnostics | undefined
   readonly isBehind: (node: NodeId) => boolean
   readonly leftOutOf: (node: NodeId) => number | undefined
@@ -219,6 +220,7 @@ function nodeOf(
   {
     now,
     nameOf,
+    silenceOf,
     headOf,
     isBehind,
     leftOutOf,
@@ -239,7 +241,7 @@ function nodeOf(
     name: nameOf(node),
     status,
     reason: reason ?? null,
-    silentMs: toTenths(now - lastBeat.heardAt),
+    silentMs: toTenths(silenceOf(node)),
     head: headDiagnostics(headOf(node)),
     latest: { incarnation: lastBeat.incarnation, version: latest },
     behind: isBehind(node),

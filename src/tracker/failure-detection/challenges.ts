@@ -5,13 +5,11 @@ import type { NodeId } from '../../core/frame.ts'
 import type { Member } from '../../core/life/member.ts'
 import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
-import { areBothSidesLarge, areManyDown, isLarge } from '../../core/scale.ts'
-import { encodeBeatRequest, encodeHint, type Hint } from '../../wire/gossip.ts'
+import { isLarge } from '../../core/scale.ts'
+import { encodeBeatRequest, encodeHint, kindOf, type Hint } from '../../wire/gossip.ts'
 import type { Broadcaster } from '../gossip/broadcaster.ts'
 import type { RepairQueue } from '../gossip/repair-queue.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
-import { ChallengeRound } from './challenge-round.ts'
-import { kindOf } from './last-hints.ts'
 
 /** A beat repeats only so many different numbers, which keeps it short. */
 const NUMBERS = 2 ** 32
@@ -30,9 +28,7 @@ export interface ChallengePorts {
   readonly load: Load
   readonly queue: RepairQueue
   readonly broadcaster: Pick<Broadcaster, 'send' | 'answerChallenge'>
-  readonly isOfEarlierRelease: (node: NodeId) => boolean
-  /** Whether it is one of many nodes that were just reported. */
-  readonly isBehindSplit: (node: NodeId) => boolean
+  readonly mayIgnoreChallenges: (node: NodeId) => boolean
   /** A beat request of this author needs a beat. */
   readonly requested: (author: NodeId) => void
 }
@@ -51,8 +47,6 @@ export class Challenges {
   readonly #answers: TokenBucket
   #requestedAt = -Infinity
   #answerAt = -Infinity
-  #healedAt = -Infinity
-  #round: ChallengeRound | undefined
 
   constructor(options: ResolvedTrackerOptions, membership: Membership, ports: ChallengePorts) {
     const stepSeconds = (OF_DOWN_PERIOD.step * options.downPeriodMs) / 1_000
@@ -75,11 +69,6 @@ export class Challenges {
     return steps * OF_DOWN_PERIOD.step * this.#options.downPeriodMs
   }
 
-  /** Whether all nodes are answering the beat requests after a split. Meanwhile, no other request for a sign of life is needed. */
-  get isHealing(): boolean {
-    return this.#round !== undefined || this.#now < this.#healedAt + this.patienceMs
-  }
-
   /** A new number, for a message that is sent now. */
   draw(): number {
     const number = 1 + Math.floor(this.#options.random.next() * (NUMBERS - 1))
@@ -99,8 +88,8 @@ export class Challenges {
 
   /** Challenges a node that is down, unless it returns first. */
   send(node: NodeId): void {
-    const { queue, broadcaster, isOfEarlierRelease } = this.#ports
-    if (!isOfEarlierRelease(node)) this.#waiting.add(node)
+    const { queue, broadcaster, mayIgnoreChallenges } = this.#ports
+    if (!mayIgnoreChallenges(node)) this.#waiting.add(node)
     const send = (): boolean => {
       const isOneOfMany = this.#waiting.delete(node) && this.#waiting.size >= FEW_CHALLENGES
       const member = this.#membership.get(node)
@@ -113,51 +102,9 @@ export class Challenges {
     queue.add({ kind: 'challenge', subject: `challenge ${node}`, delayMs: this.#collectMs(), send })
   }
 
-  /**
-   * A beat request from the other side shows that a split has ended. All observers then send their challenges together, so that one
-   * beat answers them. If each waited for the beats, a slow cluster would answer them one by one.
-   */
   receiveRequest(author: NodeId, challenge: number | undefined): void {
-    const { counts } = this.#membership
-    const hasHealed = areManyDown(counts) && this.#membership.get(author)?.life.is === 'down'
-    const isOfRound = (hasHealed || challenge !== undefined) && areBothSidesLarge(counts)
-    if (isOfRound && !this.isHealing) this.#round = this.#beginRound()
-    if (!this.isHealing && this.#ports.isBehindSplit(author)) this.#healedAt = this.#now
-    this.#round?.add(author, challenge, this.#options.probeTimeoutMs * this.#ports.load.stretch)
-    if (this.#round === undefined) this.#ports.requested(author)
-    if (hasHealed) this.#challengeAllOnce()
-    if (this.#round === undefined && challenge !== undefined) this.#answer(challenge)
-  }
-
-  /** A node has come up. If most are back, they have not needed a challenge, and the missing observers will send none. */
-  cameUp(): void {
-    if (!areManyDown(this.#membership.counts)) this.#round?.endIn(0)
-  }
-
-  close(): void {
-    this.#round?.cancel()
-  }
-
-  #beginRound(): ChallengeRound {
-    const { clock, downPeriodMs, transport } = this.#options
-    const observers = [...this.#membership.all()].flatMap(({ node, life }) =>
-      life.is === 'dead' ? [] : node,
-    )
-    return new ChallengeRound(clock, observers, OF_DOWN_PERIOD.grace * downPeriodMs, (challenges) => {
-      this.#round = undefined
-      this.#healedAt = this.#now
-      this.#ports.requested(transport.id)
-      for (const challenge of challenges) this.#answer(challenge)
-    })
-  }
-
-  #challengeAllOnce(): void {
-    const send = (): boolean => {
-      if (this.#isRequestOpen) return false
-      this.#challengeAll()
-      return true
-    }
-    this.#ports.queue.add({ kind: 'challenge', subject: 'challenge all', send })
+    this.#ports.requested(author)
+    if (challenge !== undefined) this.#answer(challenge)
   }
 
   /** Another node has challenged this one, or all nodes. */
@@ -195,14 +142,14 @@ export class Challenges {
   #challengeAll(): void {
     const challenge = this.draw()
     this.#requestedAt = this.#now
-    if (this.#round === undefined) this.#ports.requested(this.#options.transport.id)
+    this.#ports.requested(this.#options.transport.id)
     void this.#ports.broadcaster.send(encodeBeatRequest(challenge))
   }
 
   /** False if the node has returned, or if its answer to the last beat request would count and may still come. */
   #needsChallenge({ node, life }: Member): boolean {
     if (life.is !== 'down' && life.is !== 'dead') return false
-    return !this.#isRequestOpen || this.#requestedAt < life.since || this.#ports.isOfEarlierRelease(node)
+    return !this.#isRequestOpen || this.#requestedAt < life.since || this.#ports.mayIgnoreChallenges(node)
   }
 
   #collectMs(): number {

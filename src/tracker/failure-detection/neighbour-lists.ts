@@ -7,7 +7,7 @@ export const MAX_LISTED = 24
 /** A hub lists only so many, its oldest ones. So its list rarely changes, and few nodes speak about it. */
 const LISTED_BY_HUB = 8
 
-/** Neighbours tell each other who their other neighbours are. So when one fails, the others know who may be hidden behind it. */
+/** Neighbours tell each other who their other neighbours are. That shows a crowded seed, and who should speak first when a node fails. */
 export class NeighbourLists {
   readonly #transport: Pick<Transport, 'id' | 'neighbours'>
   readonly #ownTag: number
@@ -16,7 +16,6 @@ export class NeighbourLists {
   /** The neighbours that have the present list of this node. */
   readonly #told = new Set<NodeId>()
   #own: NeighbourList = { tags: [], more: false }
-  #pingedAt = -Infinity
 
   constructor(transport: Pick<Transport, 'id' | 'neighbours'>) {
     this.#transport = transport
@@ -33,12 +32,9 @@ export class NeighbourLists {
     this.#own = { tags, more }
   }
 
-  /** The neighbours that need a ping, because they lack the present list. There are none for `pauseMs` after a call that had some. */
-  takeUntold(now: number, pauseMs: number): NodeId[] {
-    if (now < this.#pingedAt + pauseMs) return []
-    const untold = this.#transport.neighbours().filter((peer) => !this.#told.has(peer))
-    if (untold.length > 0) this.#pingedAt = now
-    return untold
+  /** The neighbours that lack the present list. */
+  untold(): NodeId[] {
+    return this.#transport.neighbours().filter((peer) => !this.#told.has(peer))
   }
 
   /** The list for a ping or a pong that goes to the peer now. Undefined if the peer has it. */
@@ -66,8 +62,10 @@ export class NeighbourLists {
   readonly rankAt = (peer: NodeId): number =>
     Math.max(0, this.#lists.get(peer)?.tags.indexOf(this.#ownTag) ?? 0)
 
-  peers(): IterableIterator<NodeId> {
-    return this.#lists.keys()
+  /** Forgets the lists of former neighbours, unless they are still needed. */
+  prune(isNeeded: (peer: NodeId) => boolean): void {
+    for (const peer of this.#lists.keys())
+      if (!isNeeded(peer) && !this.#transport.neighbours().includes(peer)) this.forget(peer)
   }
 
   forget(peer: NodeId): void {

@@ -1,12 +1,11 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { RollcallError } from '../../base/errors.ts'
-import type { LinkNews, NeighbourList } from '../../wire/probe-message.ts'
+import type { LinkNews } from '../../wire/probe-message.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import type { Channel } from '../ports.ts'
 import { NORMAL_DELAY_MS, type SharedTicks } from '../../base/time/ticker.ts'
 import type { Report } from '../types.ts'
-import { PingRelays } from './ping-relays.ts'
 import { answerProbes } from './probe-answers.ts'
 import { ProbeChannel, type ProbeCounts } from './probe-channel.ts'
 import { Redials, type RedialPorts } from './redials.ts'
@@ -44,6 +43,8 @@ const HANG_UP_PROBES = 6
 interface Neighbour {
   readonly probes: ProbeChannel
   heardAt: number
+  /** When this node last sent it a ping or a pong, or tried to. */
+  toldAt: number
   /** Unanswered probes in a row. */
   failures: number
   /** When the first of them was sent. */
@@ -70,17 +71,15 @@ export interface ProberPorts extends Pick<RedialPorts, 'load' | 'downPeriodOf'> 
   readonly lastProbe: (peer: NodeId, askedAt: number) => void
   /** The peer answers neither this node nor others. `askedAt`: time of the first unanswered probe. */
   readonly unanswered: (peer: NodeId, askedAt: number) => void
-  /** The down period by which the silence of the peer raises an alarm. */
-  readonly alarmPeriodOf: (peer: NodeId) => number
+  /** The link must carry a ping within this time, even if the peer is heard, ms. */
+  readonly exchangeMsOf: (peer: NodeId) => number
   /** The peer has not answered for so long that a new connection is worth a try. */
   readonly hangUp: (peer: NodeId) => void
-  /** How much longer than a probe the ping of a node may take, because that node is returning, ms. */
-  readonly patienceFor: (node: NodeId) => number
   /** A probe has stayed unanswered. */
   readonly failed: (peer: NodeId) => void
-  /** The neighbours of this node, if the peer should get them with the ping or pong that is sent now. */
-  readonly listFor: (peer: NodeId) => NeighbourList | undefined
-  readonly listed: (peer: NodeId, list: NeighbourList) => void
+  /** What the ping or pong tells that is sent now. */
+  readonly newsFor: (peer: NodeId) => LinkNews
+  readonly received: (peer: NodeId, news: LinkNews) => void
   /** Whether the peer may close its connection to this node. */
   readonly agreesToRelease: (peer: NodeId) => boolean
   readonly report: Report
@@ -94,7 +93,6 @@ export interface ProberPorts extends Pick<RedialPorts, 'load' | 'downPeriodOf'> 
  * are longer.
  */
 export class Prober {
-  readonly relays: PingRelays
   readonly #options: ResolvedTrackerOptions
   readonly #ports: ProberPorts
   readonly #neighbours = new Map<NodeId, Neighbour>()
@@ -105,7 +103,6 @@ export class Prober {
   constructor(options: ResolvedTrackerOptions, ports: ProberPorts) {
     this.#options = options
     this.#ports = ports
-    this.relays = new PingRelays(options.clock)
     this.#twins = new TwinSearch(options)
     this.#watchers = new Watchers(options.transport.id)
     this.#redials = new Redials(options, {
@@ -144,6 +141,7 @@ export class Prober {
     const neighbour: Neighbour = {
       probes: this.#channelTo(peer),
       heardAt: this.#now,
+      toldAt: this.#now,
       failures: 0,
       failingSince: Infinity,
       isHinted: false,
@@ -220,16 +218,11 @@ export class Prober {
       heard: () => this.heard(peer),
       received: (news) => this.#received(peer, news),
       news: () => this.#newsFor(peer),
-      reaches: (node) => this.#reaches(node, peer),
+      reaches: (node) => this.#reaches(node),
       agreesToRelease: () => this.#ports.agreesToRelease(peer),
       proofFor: (request) => this.#twins.proofFor(peer, request, this.#neighbours.get(peer)?.probes),
       rejected: (error) => this.#reject(peer, error),
     })
-  }
-
-  /** Sends a ping only for what it tells. */
-  sendNews(peer: NodeId): void {
-    void this.#neighbours.get(peer)?.probes.ping(this.#timeoutOf(peer))
   }
 
   /** See `SeedReleases`. */
@@ -262,20 +255,11 @@ export class Prober {
   }
 
   /** Pings a node through one neighbour, which may be the node itself. Resolves with true if it answers. Never rejects. */
-  async pingThrough(via: NodeId, node: NodeId, limitMs?: number): Promise<boolean> {
-    const [probes, patienceMs] = [this.#neighbours.get(via)?.probes, this.#ports.patienceFor(node)]
-    const timeoutMs = limitMs ?? this.#timeoutOf(node) + patienceMs
-    if (probes === undefined) return false
-    if (via === node) return await probes.pingAnew(timeoutMs)
-    const result = probes.requestPing(node, timeoutMs)
-    if (patienceMs === 0) return await result
-    // The patience is for the node, and not for a neighbour that hangs.
-    return new Promise((resolve) => {
-      const check = (): void =>
-        void probes.ping(this.#timeoutOf(via)).then((lives) => lives || resolve(false))
-      const timer = this.#options.clock.setTimer(check, this.#timeoutOf(via))
-      void result.then(resolve).finally(() => timer.cancel())
-    })
+  async pingThrough(via: NodeId, node: NodeId, timeoutMs = this.#timeoutOf(node)): Promise<boolean> {
+    const probes = this.#neighbours.get(via)?.probes
+    return (
+      (await (via === node ? probes?.pingAnew(timeoutMs) : probes?.requestPing(node, timeoutMs))) ?? false
+    )
   }
 
   close(): void {
@@ -292,13 +276,14 @@ export class Prober {
     const neighbour = this.#neighbours.get(peer)
     const watchMs =
       neighbour !== undefined && this.#watchers.takeRequestFor(peer) ? this.#periodOf(peer, neighbour) : 0
-    return { watchMs, neighbours: this.#ports.listFor(peer) }
+    if (neighbour !== undefined) neighbour.toldAt = this.#now
+    return { watchMs, ...this.#ports.newsFor(peer) }
   }
 
-  #received(peer: NodeId, { watchMs, neighbours }: LinkNews): void {
-    if (neighbours !== undefined) this.#ports.listed(peer, neighbours)
+  #received(peer: NodeId, news: LinkNews): void {
+    this.#ports.received(peer, news)
     const beforeMs = this.#watchers.periodOf(peer)
-    if (this.#neighbours.has(peer)) this.#watchers.setPeriod(peer, watchMs)
+    if (this.#neighbours.has(peer)) this.#watchers.setPeriod(peer, news.watchMs)
     if (this.#watchers.periodOf(peer) < beforeMs) this.#reschedule(peer)
   }
 
@@ -313,7 +298,7 @@ export class Prober {
     const periodMs = this.#isProbedOften(peer, neighbour)
       ? shortMs
       : Math.max(shortMs, this.#watchers.periodOf(peer))
-    return Math.min(periodMs, this.#longestPeriodMs, OTHERS_PERIOD * this.#ports.alarmPeriodOf(peer))
+    return Math.min(periodMs, this.#longestPeriodMs, this.#ports.exchangeMsOf(peer))
   }
 
   /** Whether this node has a reason of its own to probe the neighbour often. */
@@ -340,10 +325,13 @@ export class Prober {
     const least = isSecond ? PROBE_AFTER.max : PROBE_AFTER.min
     const [isMeasured, periodMs] = [this.#isMeasured(peer, neighbour), this.#periodOf(peer, neighbour)]
     const since = isMeasured ? this.#now : neighbour.heardAt
-    const msUntil = (share: number): number => Math.max(0, since + share * periodMs - this.#now)
+    const exchangeAt = (share: number): number => neighbour.toldAt + share * this.#ports.exchangeMsOf(peer)
+    const msUntil = (share: number): number =>
+      Math.max(0, Math.min(since + share * periodMs, exchangeAt(share)) - this.#now)
     const probeIfSilent = (): void => {
       const isHeard = this.#now - neighbour.heardAt < least * this.#periodOf(peer, neighbour)
-      if (isHeard && !this.#isMeasured(peer, neighbour)) this.#scheduleProbe(peer, neighbour)
+      if (isHeard && this.#now + 1 < exchangeAt(least) && !this.#isMeasured(peer, neighbour))
+        this.#scheduleProbe(peer, neighbour)
       else void this.#probe(peer, neighbour)
     }
     const withTick = isSecond
@@ -385,6 +373,7 @@ export class Prober {
   async #probe(peer: NodeId, neighbour: Neighbour): Promise<void> {
     const { clock, probePeriodMs, probeTimeoutMs } = this.#options
     neighbour.timer = undefined
+    neighbour.toldAt = this.#now
     const [askedAt, timeoutMs] = [this.#now, this.#timeoutOf(peer)]
     // If this probe stays unanswered, the node is suspected, unless another node reaches it.
     const isLast = neighbour.failures >= SUSPECT_AFTER - 1 && !this.#areMostSilent()
@@ -433,9 +422,8 @@ export class Prober {
   }
 
   /** Pings a node for a peer. True for this node itself. */
-  async #reaches(node: NodeId, asker: NodeId): Promise<boolean> {
+  async #reaches(node: NodeId): Promise<boolean> {
     if (node === this.#options.transport.id) return true
-    if (!this.#neighbours.has(node)) return this.relays.ask(node, asker, (via) => this.pingThrough(via, node))
     const answered = await this.pingThrough(node, node)
     if (!answered) this.check(node)
     return answered

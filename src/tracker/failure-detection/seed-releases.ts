@@ -1,12 +1,12 @@
 import type { Load } from '../../base/time/load.ts'
 import type { NodeId } from '../../core/frame.ts'
+import type { Member } from '../../core/life/member.ts'
 import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { Broadcaster } from '../gossip/broadcaster.ts'
 import { ENOUGH_NEIGHBOURS, reachOf } from '../gossip/reach.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import { MAX_LISTED, type NeighbourLists } from './neighbour-lists.ts'
-import type { RollCall } from './roll-call.ts'
 
 /** A seed keeps so many neighbours, which is twice as many as other nodes have. */
 const KEPT_BY_SEED = 16
@@ -16,17 +16,12 @@ const CLOSE_WITHIN_TIMEOUTS = 4
 export interface SeedReleasePorts {
   readonly load: Load
   readonly lists: Pick<NeighbourLists, 'of'>
-  readonly rollCall: Pick<RollCall, 'lastAt'>
+  /** Whether the seed has fallen silent together with other nodes, as in a network split. */
+  readonly isCutOff: (seed: Member) => boolean
   readonly broadcaster: Pick<Broadcaster, 'floodBeatWithin'>
   /** Resolves with true if the peer agrees. Never rejects. */
   readonly ask: (peer: NodeId) => Promise<boolean>
   readonly connect: (peer: NodeId) => void
-}
-
-interface Released {
-  readonly at: number
-  /** The first roll call since the seed was last heard. */
-  calledAt?: number | undefined
 }
 
 /**
@@ -42,7 +37,8 @@ export class SeedReleases {
   readonly #ports: SeedReleasePorts
   /** Until when the end of the connection to a peer is no failure. */
   readonly #agreed = new Map<NodeId, number>()
-  readonly #released = new Map<NodeId, Released>()
+  /** When each seed was released. */
+  readonly #released = new Map<NodeId, number>()
   /** Until when a seed is not asked. */
   readonly #kept = new Map<NodeId, number>()
   #isAsking = false
@@ -80,7 +76,7 @@ export class SeedReleases {
     for (const peer of this.#agreed.keys()) if (!this.isAgreed(peer)) this.#agreed.delete(peer)
     for (const peer of this.#kept.keys())
       if (this.#membership.get(peer) === undefined) this.#kept.delete(peer)
-    for (const [seed, released] of this.#released) this.#reclaimIfNeeded(seed, released)
+    for (const [seed, at] of this.#released) this.#reclaimIfNeeded(seed, at)
     // In a smaller cluster no seed is a hub, and the connections that replace it would cost more than they save.
     if (this.#membership.upCount <= MAX_LISTED) return
     const spare = this.#options.transport.neighbours().filter((peer) => this.#isSpare(peer))
@@ -106,7 +102,7 @@ export class SeedReleases {
       return
     }
     this.#agree(seed)
-    this.#released.set(seed, { at: this.#now })
+    this.#released.set(seed, this.#now)
     transport.hangUp(seed, 'this node has enough other neighbours')
   }
 
@@ -115,24 +111,19 @@ export class SeedReleases {
     this.#agreed.set(peer, this.#now + CLOSE_WITHIN_TIMEOUTS * timeoutMs)
   }
 
-  #reclaimIfNeeded(seed: NodeId, released: Released): void {
+  #reclaimIfNeeded(seed: NodeId, releasedAt: number): void {
     const { transport, downPeriodMs } = this.#options
-    const { load, rollCall, connect } = this.#ports
+    const { load, isCutOff, connect } = this.#ports
     const member = this.#membership.get(seed)
     const isAlone = transport.neighbours().length < ENOUGH_NEIGHBOURS
     if (member?.status !== 'up') {
       this.#reclaim(seed, isAlone)
       return
     }
-    const { heardAt } = member.lastBeat
-    if (heardAt >= (released.calledAt ?? Infinity)) released.calledAt = undefined
-    if (rollCall.lastAt > heardAt) released.calledAt ??= rollCall.lastAt
-    const isOverdue = (since: number, periodMs: number): boolean =>
-      this.#now > since + OF_DOWN_PERIOD.answer * periodMs * load.stretch
-    const wasOnlyWay =
-      heardAt <= released.at && isOverdue(released.at, Math.max(downPeriodMs, member.downPeriodMs ?? 0))
+    const waitMs = OF_DOWN_PERIOD.exchange * Math.max(downPeriodMs, member.downPeriodMs ?? 0) * load.stretch
+    const wasOnlyWay = member.lastBeat.heardAt <= releasedAt && this.#now > releasedAt + waitMs
     if (wasOnlyWay) this.#kept.set(seed, Infinity)
-    if (!wasOnlyWay && !isAlone && !isOverdue(released.calledAt ?? Infinity, downPeriodMs)) return
+    if (!wasOnlyWay && !isAlone && !isCutOff(member)) return
     this.#reclaim(seed, true)
     connect(seed)
   }

@@ -54,11 +54,11 @@ export interface BroadcasterParts {
  *
  * - Writes go out with the next tick (`flush: 'period'`) or when `FlushSchedule` says (`flush: 'eager'`, or many writes).
  * - Without writes there are heartbeats, when `Heartbeats` says.
- * - Most beats are left to few forwarders, because each copy costs its receiver as much CPU as the message itself. That includes the
- *   answers to a roll call: flooding them would cost a hub the square of the number of nodes, and an observer that misses one
- *   asks for it before its deadline.
+ * - Most beats are left to few forwarders, because each copy costs its receiver as much CPU as the message itself.
  */
 export class Broadcaster {
+  /** When the last beat was sent that a full link does not drop. */
+  heartbeatAt = -Infinity
   readonly #options: ResolvedTrackerOptions
   readonly #writer: Writer<Json>
   readonly #ownHead: OwnHead
@@ -113,7 +113,7 @@ export class Broadcaster {
     this.#heartbeats = new Heartbeats(options, membership, load)
   }
 
-  get #hasRareHeartbeats(): boolean {
+  get hasRareHeartbeats(): boolean {
     return this.#heartbeats.rarity > 1
   }
 
@@ -163,8 +163,7 @@ export class Broadcaster {
   /** A full link drops long beats. So under load, a node that keeps writing also sends heartbeats, which are never dropped. */
   #needsShortBeat(): boolean {
     const { clock, broadcastPeriodMs } = this.#options
-    const periods = this.#heartbeats.isCalled ? heartbeatPeriods(this.#options) : this.#heartbeats.maxPeriods
-    const distanceMs = (periods / 2 - 0.5) * broadcastPeriodMs
+    const distanceMs = (this.#heartbeats.maxPeriods / 2 - 0.5) * broadcastPeriodMs
     return this.#load.stretch >= SLOW && clock.now() - this.#writingSince >= distanceMs
   }
 
@@ -190,18 +189,17 @@ export class Broadcaster {
    * Sends a beat now, because another node suspects this one. Many hints may arrive at once, so there is at most one
    * such beat per `probeTimeoutMs`, unless `downPeriodMs` leaves no time for that.
    *
-   * @param isCalled - the others take this node down if they miss the beat. So another one follows
+   * @param isAccused - the hint calls this node silent or lost. In a small cluster, early heartbeats then follow
    */
-  answerHint(isCalled: boolean): void {
+  answerHint(isAccused: boolean): void {
     const { clock, probeTimeoutMs, downPeriodMs } = this.#options
     if (this.#stopped) return
     const pauseMs = Math.min(probeTimeoutMs, OF_DOWN_PERIOD.step * downPeriodMs)
     const waitMs = this.#floodedAt + pauseMs - clock.now()
-    if (this.#hasRareHeartbeats) {
-      if (isCalled) this.#heartbeats.called(clock.now())
-      // No heartbeat follows soon. Only a beat after the hint tells the neighbours that they need not suspect or report this node.
+    if (this.hasRareHeartbeats) {
+      // No heartbeat follows soon. Only a beat after the hint tells the neighbours that they need not suspect this node.
       this.#answer(waitMs > 0 ? waitMs : undefined, 'urgent', false)
-    } else if (waitMs <= 0) this.#answer(undefined, 'urgent', isCalled)
+    } else if (waitMs <= 0) this.#answer(undefined, 'urgent', isAccused)
   }
 
   /** Repeats the number in a beat, after this time at the latest. */
@@ -209,14 +207,6 @@ export class Broadcaster {
     if (this.#challenges.size < Math.min(MAX_ANSWERS, this.#options.maxFrameBytes / 8))
       this.#challenges.add(challenge)
     this.#answer(delayMs, kind, false)
-  }
-
-  /** The roll is called. That costs two beats: one soon, and one that cannot be from before the call. */
-  called(): void {
-    const { clock, downPeriodMs } = this.#options
-    if (!this.#hasRareHeartbeats) return
-    if (!this.#heartbeats.isCalled) this.beatAtRandomWithin(OF_DOWN_PERIOD.step * downPeriodMs, 'plain')
-    this.#heartbeats.called(clock.now())
   }
 
   /** Publishes any gossip message of this node. */
@@ -230,7 +220,7 @@ export class Broadcaster {
    * a write.
    */
   beatAtRandomWithin(withinMs: number, kind: BeatKind): void {
-    this.#answer(this.#options.random.next() * withinMs, kind, !this.#hasRareHeartbeats)
+    this.#answer(this.#options.random.next() * withinMs, kind, !this.hasRareHeartbeats)
   }
 
   /** Sends one beat to all nodes, after this time at the latest. */
@@ -240,7 +230,7 @@ export class Broadcaster {
 
   /** A far node has missed the heartbeats, so the few forwarders do not reach it. That happens to a gateway, whose own dials all work. */
   missed(): void {
-    if (!this.#heartbeats.isCalled) this.#missedAt = this.#options.clock.now()
+    this.#missedAt = this.#options.clock.now()
   }
 
   /** A neighbour has not answered a probe, or its connection is lost. */
@@ -355,7 +345,7 @@ export class Broadcaster {
     this.#beat++
     this.#carriers = []
     const now = this.#options.clock.now()
-    this.#heartbeats.sent(now)
+    if (frame.writes.length === 0 || this.#load.stretch < SLOW) this.heartbeatAt = now
     // The cluster may be large and busy. The introduction will repeat this beat, so no early heartbeats need to.
     if (now >= this.#firstSyncDueAt) this.#heartbeats.rest(now)
     const reach = kind === 'plain' ? this.#reachFor(frame) : 'some'

@@ -1,5 +1,4 @@
 import type { Load } from '../../base/time/load.ts'
-import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
 import { heartbeatPeriods, type ResolvedTrackerOptions } from '../options.ts'
 
@@ -24,9 +23,6 @@ export class Heartbeats {
   #dueAt = -Infinity
   /** Periods between the last two heartbeats. */
   #periods = 1
-  #sentAt = -Infinity
-  /** The others wait for a beat that is sent after this time. */
-  #owedAfter: number | undefined
 
   constructor(options: ResolvedTrackerOptions, membership: Membership, load: Load) {
     this.#options = options
@@ -49,10 +45,6 @@ export class Heartbeats {
     return this.rarity > SPARING_RARITY
   }
 
-  get isCalled(): boolean {
-    return this.#owedAfter !== undefined
-  }
-
   get #minPeriods(): number {
     const periods = Math.min(MAX_FIRST_PERIODS, heartbeatPeriods(this.#options), this.rarity)
     return Math.min(periods * Math.floor(this.#load.stretch), this.maxPeriods)
@@ -60,12 +52,10 @@ export class Heartbeats {
 
   /** Whether a heartbeat is due with this tick. If so, it counts as sent. */
   takeDue(now: number): boolean {
-    const { broadcastPeriodMs, downPeriodMs } = this.#options
+    const { broadcastPeriodMs } = this.#options
     // The cluster may have shrunk since the last heartbeat. Then others expect the next one sooner.
     this.#dueAt = Math.min(this.#dueAt, now + (this.maxPeriods - 0.5) * broadcastPeriodMs)
-    // An answer leaves the times of the other heartbeats as they are.
-    const answerMs = OF_DOWN_PERIOD.grace * downPeriodMs - broadcastPeriodMs / 2
-    if (now < this.#dueAt) return this.isCalled && now >= this.#sentAt + answerMs
+    if (now < this.#dueAt) return false
     this.#plan(now, (this.isSparing ? this.rarity : 2) * Math.max(this.#periods, this.#minPeriods))
     return true
   }
@@ -80,18 +70,6 @@ export class Heartbeats {
   /** No early heartbeats follow the last beat. */
   rest(now: number): void {
     this.#plan(now, Infinity)
-  }
-
-  /** The others take this node down unless they get a beat that cannot be from before their call. */
-  called(now: number): void {
-    // The caller of this method sends the first answer.
-    if (!this.isCalled) this.#sentAt = now
-    this.#owedAfter = now + (OF_DOWN_PERIOD.answer + OF_DOWN_PERIOD.step) * this.#options.downPeriodMs
-  }
-
-  sent(now: number): void {
-    this.#sentAt = now
-    if (now > (this.#owedAfter ?? now)) this.#owedAfter = undefined
   }
 
   #plan(now: number, periods: number): void {

@@ -67,14 +67,14 @@ export class Directory {
       status: status === 'up' ? 'up' : 'down',
       reason: reasonOf(member),
       incarnation: lastBeat.incarnation,
-      silentMs: this.#clock.now() - lastBeat.heardAt,
+      silentMs: this.#clock.now() - this.#membership.heardAt(member),
     })
   }
 
   /** Time since the node was last heard, ms. 0 for this node and for unknown nodes. */
   silenceOf(node: NodeId): number {
     const member = this.#membership.get(node)
-    return member === undefined ? 0 : this.#clock.now() - member.lastBeat.heardAt
+    return member === undefined ? 0 : this.#clock.now() - this.#membership.heardAt(member)
   }
 
   factsOf(node: NodeId): NodeFacts {

@@ -1,8 +1,10 @@
 import type { NodeId } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
+import { AgeTable } from '../../core/life/age-table.ts'
 import { Membership } from '../../core/membership.ts'
 import { NO_HEAD } from '../../core/owner-state.ts'
 import { Replica } from '../../core/replica.ts'
+import { tagsOf } from '../../wire/ages.ts'
 import { Suspicions } from './suspicions.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import { MemoryBudget } from '../trust/memory-budget.ts'
@@ -42,7 +44,7 @@ export class KnownNodes {
     const { hasMet } = this.acquaintances
     // As many owners that are gone as owners that are here.
     this.signedHeads = new SignedHeads(transport, 2 * maxNodes, hasMet)
-    this.membership = new Membership(options, hasMet)
+    this.membership = new Membership(options, hasMet, new AgeTable(tagsOf))
     this.suspicions = new Suspicions(options, this.membership)
     this.directory = new Directory(transport.id, clock, this.replica, this.membership, this.suspicions)
     this.holdings = new Holdings(options, this, report)

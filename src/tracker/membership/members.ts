@@ -3,13 +3,12 @@ import type { NodeId } from '../../core/frame.ts'
 import type { Change, DialMode, Effect, Evidence, Purpose, Surroundings } from '../../core/life/evidence.ts'
 import { reasonOf, wasFoundDead, type Member } from '../../core/life/member.ts'
 import { canComeUp } from '../../core/life/return.ts'
-import { openCall } from '../../core/life/silence.ts'
 import type { SignOfLife } from '../../core/liveness.ts'
 import { haveManyDied, isLarge } from '../../core/scale.ts'
+import type { BeatRequests } from '../failure-detection/beat-requests.ts'
 import type { Challenges } from '../failure-detection/challenges.ts'
 import type { Hints } from '../failure-detection/hints.ts'
 import type { Prober } from '../failure-detection/prober.ts'
-import type { RollCall } from '../failure-detection/roll-call.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import { Delays } from '../../base/time/delays.ts'
 import type { Report } from '../types.ts'
@@ -31,12 +30,13 @@ export interface MembersPorts {
   readonly hints: Surroundings['hints'] & Pick<Hints, 'send'>
   readonly prober: Pick<Prober, 'check' | 'pingIndirectly' | 'pingThrough'>
   readonly challenges: Pick<Challenges, 'send' | 'patienceMs'>
-  readonly isOfEarlierRelease: Surroundings['isOfEarlierRelease']
-  readonly rollCall: Pick<RollCall, 'isOpen' | 'lastAt' | 'request'>
+  readonly mayIgnoreChallenges: Surroundings['mayIgnoreChallenges']
+  readonly requests: Pick<BeatRequests, 'isOpen' | 'send'>
+  readonly ages: Surroundings['ages']
+  readonly isReported: (member: Member) => boolean
   readonly runTime: Surroundings['runTime']
   readonly load: Surroundings['load']
-  readonly cameUp: (node: NodeId) => void
-  readonly restarted: (node: NodeId) => void
+  readonly changed: (was: Member, event: Change['event']) => void
   /** This node hears of an incarnation for the first time. */
   readonly started: (incarnation: number, earlier: number | undefined) => void
 }
@@ -74,18 +74,19 @@ export class Members {
     this.#around = {
       limits: options,
       counts: known.membership.counts,
-      mayLackWitnesses: () =>
+      haveManyDied: () =>
         haveManyDied(
           known.membership.countDeadSince(clock.now() - options.downPeriodMs),
           known.membership.counts,
         ),
       isNeighbour: (node) => this.#conflicts.isNeighbour(node),
-      isOfEarlierRelease: ports.isOfEarlierRelease,
-      countReported: () => this.countReported(),
+      mayIgnoreChallenges: ports.mayIgnoreChallenges,
+      ages: ports.ages,
       held: (node) => known.replica.head(node),
+      heldBeat: (node) => known.verified.headOf(node)?.beat ?? -1,
       hints: ports.hints,
       challenges: ports.challenges,
-      rollCall: ports.rollCall,
+      requests: ports.requests,
       load: ports.load,
       runTime: ports.runTime,
     }
@@ -96,24 +97,10 @@ export class Members {
     return this.#isolation.isActive
   }
 
-  hasOpenCall(member: Member): boolean {
-    return openCall(member, this.#around) !== undefined
-  }
-
-  /** Whether the member is up, and has not been heard since the roll was called. No hint has named it. */
-  isUnheard({ status, call, lastBeat }: Member): boolean {
-    return status === 'up' && call?.isNamed === false && this.#around.runTime(lastBeat.heardAt) < call.at
-  }
-
-  /** Whether a hint has called the member silent or lost, and it has not been heard since the last hint. */
-  isReported(member: Member): boolean {
-    if (!isLarge(this.#around.counts) || openCall(member, this.#around)?.isNamed !== true) return false
-    return member.lastBeat.heardAt < this.#ports.hints.lastAt(member.node)
-  }
-
-  countReported(): number {
-    return [...this.#known.membership.all()].filter((each) => each.status === 'up' && this.isReported(each))
-      .length
+  /** In a large cluster, whether the member is up but answers nobody. */
+  isProbablyGone(member: Member): boolean {
+    const isUnheard = member.life.is === 'suspected' && member.life.why !== 'flooding'
+    return isLarge(this.#around.counts) && (isUnheard || this.#ports.isReported(member))
   }
 
   /** Takes one step in the life of a node. Returns true if its state changed. */
@@ -225,7 +212,7 @@ export class Members {
   /** @param isOutnumbered - this node has lost at least half of the cluster */
   #run(was: Member, effect: Effect, isOutnumbered: boolean): void {
     const { node } = was
-    const { hints, challenges, prober, rollCall, behind } = this.#ports
+    const { hints, challenges, prober, requests, behind } = this.#ports
     if (effect.do === 'emit') this.#emit(was, effect, isOutnumbered)
     else if (effect.do === 'hint') hints.send(node, effect)
     else if (effect.do === 'challenge') challenges.send(node)
@@ -244,7 +231,7 @@ export class Members {
     else if (effect.do === 'wait') {
       const spreadMs = effect.spreadMs === 0 ? 0 : effect.spreadMs * this.#options.random.next()
       void this.#delays.wait(effect.ms + spreadMs).then(() => this.#tellResult(was, effect.next))
-    } else rollCall.request()
+    } else requests.send()
   }
 
   /** The result of an effect says nothing about a later incarnation. */
@@ -283,7 +270,7 @@ export class Members {
     const { node } = was
     const { event } = change
     if (event === 'up' || event === 'restarted' || event === 'purged') this.#admission.forget(node)
-    if (event === 'restarted') this.#ports.restarted(node)
+    this.#ports.changed(was, event)
     if (event === 'purged') {
       const mayBeSplit = change.reason === 'silent' || (change.reason === 'refused' && isOutnumbered)
       // Invented nodes must not take the few places of those that are dialled after a network split.
@@ -297,7 +284,6 @@ export class Members {
     if (event !== 'up') return
     if (predecessor !== undefined) this.#forgetIfReplaced(predecessor)
     if (wasFoundDead(was)) this.#options.transport.learn(node, this.#known.directory.factsOf(node).addresses)
-    this.#ports.cameUp(node)
     void this.#reportNameConflicts(node)
   }
 

@@ -5,8 +5,8 @@ import { isRecord } from '../../base/validation.ts'
 /** Reserved topic of the entry by which a node describes itself. The key is its name. */
 export const NODE_TOPIC = '$node'
 
-/** The revision of protocol 2 that this node follows. Nodes of revision 0 need a roll call for each failure. */
-export const REVISION = 1
+/** The revision of protocol 2 that this node follows. Nodes of a lower one send no ages. */
+export const REVISION = 2
 
 /** How a node describes itself. */
 export interface NodeFacts {

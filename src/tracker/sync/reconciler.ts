@@ -89,8 +89,8 @@ export class Reconciler {
 
   /**
    * Heads to offer to a peer: of this node, and of every owner that is up and complete here. With the head of another
-   * owner, the peer would show an old state of it. A node that has not answered a report is left out too, because the peer may have
-   * missed the report.
+   * owner, the peer would show an old state of it. A node that is probably gone is left out too, because a new peer would
+   * trust it.
    */
   heads(): OfferedHead[] {
     const { holdings, directory } = this.#known
@@ -133,10 +133,11 @@ export class Reconciler {
 
   *#complete(): IterableIterator<OwnedHead & { readonly heardAt: number }> {
     for (const member of this.#known.membership.all()) {
-      const { node, status, lastBeat } = member
+      const { node, status } = member
       const head = this.#known.verified.headOf(node)
       if (status !== 'up' || head === undefined || this.#known.isBehind(node)) continue
-      if (!this.#members.isReported(member)) yield { owner: node, head, heardAt: lastBeat.heardAt }
+      if (!this.#members.isProbablyGone(member))
+        yield { owner: node, head, heardAt: this.#known.membership.heardAt(member) }
     }
   }
 

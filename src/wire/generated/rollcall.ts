@@ -209,7 +209,27 @@ export interface ProbeMessage {
    */
   readonly watchMs: number;
   /** Only in a ping or a pong. It holds until the next one. */
-  readonly neighbours: NeighbourList | undefined;
+  readonly neighbours:
+    | NeighbourList
+    | undefined;
+  /** Only in a ping or a pong. */
+  readonly ages: Ages | undefined;
+}
+
+/** How long ago each node was last known to live. */
+export interface Ages {
+  /** Not 0. Names the clock of the sender, and changes when that clock has stood still or has started anew. */
+  readonly epoch: number;
+  /** The monotonic clock of the sender. */
+  readonly clockMs: number;
+  /** The epoch in the last message of the receiver. 0 if there was none. */
+  readonly receiverEpoch: number;
+  /** The least that the clock of the receiver shows now. */
+  readonly receiverClockMs: number;
+  /** The unit of the ages. At least 1. */
+  readonly unitMs: number;
+  /** Eight bytes for each node, big-endian: its tag (4), its age (2), and the mark of its last beat (2). */
+  readonly rows: Uint8Array;
 }
 
 /** The neighbours of the sender. */
@@ -1657,7 +1677,7 @@ export const Done: MessageFns<Done> = {
 };
 
 function createBaseProbeMessage(): ProbeMessage {
-  return { kind: undefined, watchMs: 0, neighbours: undefined };
+  return { kind: undefined, watchMs: 0, neighbours: undefined, ages: undefined };
 }
 
 export const ProbeMessage: MessageFns<ProbeMessage> = {
@@ -1693,6 +1713,9 @@ export const ProbeMessage: MessageFns<ProbeMessage> = {
     }
     if (message.neighbours !== undefined) {
       NeighbourList.encode(message.neighbours, writer.uint32(66).fork()).join();
+    }
+    if (message.ages !== undefined) {
+      Ages.encode(message.ages, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -1788,6 +1811,115 @@ export const ProbeMessage: MessageFns<ProbeMessage> = {
             }
 
             message.neighbours = NeighbourList.decode(reader, reader.uint32());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.ages = Ages.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAges(): Ages {
+  return { epoch: 0, clockMs: 0, receiverEpoch: 0, receiverClockMs: 0, unitMs: 0, rows: new Uint8Array(0) };
+}
+
+export const Ages: MessageFns<Ages> = {
+  encode(message: Ages, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.epoch !== 0) {
+      writer.uint32(13).fixed32(message.epoch);
+    }
+    if (message.clockMs !== 0) {
+      writer.uint32(17).double(message.clockMs);
+    }
+    if (message.receiverEpoch !== 0) {
+      writer.uint32(29).fixed32(message.receiverEpoch);
+    }
+    if (message.receiverClockMs !== 0) {
+      writer.uint32(33).double(message.receiverClockMs);
+    }
+    if (message.unitMs !== 0) {
+      writer.uint32(40).uint32(message.unitMs);
+    }
+    if (message.rows.length !== 0) {
+      writer.uint32(50).bytes(message.rows);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Ages {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAges() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 13) {
+              break;
+            }
+
+            message.epoch = reader.fixed32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.clockMs = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 29) {
+              break;
+            }
+
+            message.receiverEpoch = reader.fixed32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.receiverClockMs = reader.double();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.unitMs = reader.uint32();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.rows = reader.bytes();
             continue;
           }
         }

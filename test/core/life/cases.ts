@@ -15,20 +15,37 @@ export const AROUND: Surroundings = {
     downPeriodMs: DOWN_MS,
     permdownPeriodMs: PURGE_MS,
   },
-  counts: { all: 4, up: 4, rare: 0, silent: 0, asked: 0, searched: 0 },
+  counts: { all: 4, up: 4, rare: 0, silent: 0, searched: 0 },
   isNeighbour: () => false,
-  isOfEarlierRelease: () => false,
-  mayLackWitnesses: () => false,
+  mayIgnoreChallenges: () => false,
+  haveManyDied: () => false,
   held: () => ({ incarnation: 1, version: 0 }),
-  countReported: () => 0,
+  heldBeat: () => 1,
+  ages: {
+    cover: () => false,
+    livedAt: () => -Infinity,
+    silentSince: () => Infinity,
+    areManyOverdue: () => false,
+  },
   hints: { answerMs: 700, areAsksFrequent: false, lastAt: () => -Infinity },
-  rollCall: { isOpen: false, lastAt: -Infinity },
-  load: {},
+  requests: { isOpen: false },
+  load: { stretch: 1 },
   challenges: { patienceMs: 0 },
   runTime: (at) => at,
 }
 export const CONNECTED = { isNeighbour: () => true }
 export const counts = (some: Partial<Surroundings['counts']>) => ({ counts: { ...AROUND.counts, ...some } })
+
+/** A large cluster, in which the member was last known to live at this time. */
+export const aged = (livedAt: number, areManyOverdue = false) => ({
+  ...counts({ all: 40, up: 40 }),
+  ages: {
+    cover: () => true,
+    livedAt: () => livedAt,
+    silentSince: ({ lastBeat }: Member) => Math.max(lastBeat.heardAt, livedAt),
+    areManyOverdue: () => areManyOverdue,
+  },
+})
 
 const inState = (status: Member['status'], life: Life): Member => ({
   ...newMember('b', { incarnation: 1, beat: 1, promiseMs: 1_000, heardAt: HEARD_AT }),

@@ -1,96 +1,119 @@
 import { describe, expect, test } from 'vitest'
 import type { Member } from '../../../src/core/life/member.ts'
-import {
-  AROUND,
-  CONNECTED,
-  counts,
-  doubted,
-  DOWN,
-  DOWN_MS,
-  heard,
-  NOW,
-  SUSPECTED,
-  tell,
-  UP,
-} from './cases.ts'
+import { dueAt } from '../../../src/core/life/silence.ts'
+import { aged, AROUND, CONNECTED, counts, DEAD, doubted, DOWN, DOWN_AT, DOWN_MS } from './cases.ts'
+import { heard, NOW, SUSPECTED, tell, UP } from './cases.ts'
 
-const MAY_LACK_WITNESSES = { mayLackWitnesses: () => true }
 const LARGE = counts({ all: 40, up: 40 })
-const CLUSTERS = {
-  large: LARGE,
-  'large, after many deaths': { ...LARGE, ...MAY_LACK_WITNESSES },
-  'small, after many deaths': MAY_LACK_WITNESSES,
-  split: { ...counts({ all: 40, up: 40, searched: 9 }), countReported: () => 9 },
-  'just split': { ...LARGE, countReported: () => 9 },
+const TIME = { is: 'time' } as const
+/** Its last heartbeat is 20 s old, and allows 50 s. */
+const RARE: Member = {
+  ...UP,
+  downPeriodMs: DOWN_MS,
+  lastBeat: { ...UP.lastBeat, promiseMs: 25_000, heardAt: NOW - 20_000 },
 }
 
-test.each([
-  ['large', 'up:'],
-  ['large, after many deaths', 'up: wait'],
-] as const)('a hint about a late node is checked only if it may have no witness: %s', (cluster, outcome) => {
-  expect(tell(UP, { is: 'hinted', kind: 'late' }, CLUSTERS[cluster]).outcome).toBe(outcome)
-})
-
-test.each([
-  ['silent', 'large', 'dial'],
-  ['silent', 'just split', 'ping'],
-  ['silent', 'large, after many deaths', 'dial'],
-  ['late', 'just split', 'dial'],
-  ['late', 'large, after many deaths', 'ping'],
-  ['late', 'small, after many deaths', 'dial'],
-] as const)('the check of a %s node (%s) begins with a %s', (kind, cluster, effect) => {
-  const { outcome, doubt } = tell(UP, { is: 'checkDue', kind, unlessHeardAfter: NOW }, CLUSTERS[cluster])
-  expect([outcome, doubt.search?.cause]).toEqual([`up: ${effect}`, effect === 'ping' ? kind : undefined])
-})
-
-test.each([
-  ['late', 'large', []],
-  ['silent', 'large, after many deaths', []],
-  ['late', 'large, after many deaths', [{ do: 'hint', kind: 'late', pauseMs: 5_000 }]],
-] as const)('the failed ping of a %s node (%s) sends the hints %j', (cause, cluster, hints) => {
-  const search = { is: 'pinging', cause, since: NOW, round: 0 } as const
-  const pinged = { is: 'pinged', isReached: false, purpose: search } as const
-  expect(tell(doubted(UP, { search }), pinged, CLUSTERS[cluster]).effects).toMatchObject([
-    ...hints,
-    { do: 'wait' },
-  ])
-})
-
-describe('a neighbour that has not answered a call', () => {
-  const asks = (member: Member, leftMs: number, cluster: keyof typeof CLUSTERS, isNamed = true) => {
-    const since = NOW + leftMs - DOWN_MS
-    const call = { at: since, until: NOW, since, isNamed }
-    return tell({ ...heard(member, since), call }, { is: 'time' }, { ...CLUSTERS[cluster], ...CONNECTED })
-      .effects
-  }
-
-  test('is asked only in the last quarter of its time, if a split explains its silence', () => {
-    expect(asks(SUSPECTED, 3_001, 'split')).toEqual([])
-    expect(asks(SUSPECTED, 3_000, 'split')).toMatchObject([{ reportedPauseMs: DOWN_MS / 4 }])
-  })
-
-  test('is asked by other nodes than its neighbours only in the last eighth, in a split', () => {
-    expect(asks(SUSPECTED, 1_501, 'split')[0]).not.toHaveProperty('askedWithinMs')
-    expect(asks(SUSPECTED, 1_500, 'split')[0]).toHaveProperty('askedWithinMs')
-  })
-
-  test('is asked sooner without a split, a suspicion or a report', () => {
-    const others = [
-      asks(SUSPECTED, 3_001, 'large'),
-      asks(UP, 3_001, 'split'),
-      asks(SUSPECTED, 3_001, 'split', false),
-    ]
-    for (const effects of others) expect(effects).toMatchObject([{ reportedPauseMs: DOWN_MS / 6 }])
-  })
-
+describe('a node with rare heartbeats', () => {
   test.each([
-    ['large, after many deaths', DOWN_MS / 6],
-    ['small, after many deaths', 500],
-    ['large', 500],
-  ] as const)('is asked less often if all nodes suspect it and ask: %s', (cluster, pauseMs) => {
-    expect(asks(SUSPECTED, 2_000, cluster)).toMatchObject([{ pauseMs }])
-    expect(asks(UP, 2_000, cluster)).toMatchObject([{ pauseMs: 500 }])
+    [5_400, {}, 'up:'],
+    [5_401, {}, 'suspected: suspected'],
+    [8_001, {}, 'suspected: suspected hint'],
+    [DOWN_MS + 1, {}, 'down: down'],
+    [6_400, { load: { stretch: 3 } }, 'up:'],
+    [6_401, { load: { stretch: 3 } }, 'suspected: suspected'],
+    [6_901, { load: { stretch: 9 } }, 'suspected: suspected'],
+    [DOWN_MS + 1, { load: { stretch: 9 } }, 'down: down'],
+    [3_000, { haveManyDied: () => true }, 'up:'],
+    [3_001, { haveManyDied: () => true }, 'suspected: suspected'],
+  ])('and an age of %i ms, with %o, is %s', (ageMs, around, outcome) => {
+    expect(tell(RARE, TIME, { ...aged(NOW - ageMs), ...around }).outcome).toBe(outcome)
   })
+
+  test('is due for the suspicion, and then for the question', () => {
+    const around = { ...AROUND, ...aged(NOW) }
+    expect([RARE, { ...RARE, life: SUSPECTED.life }].map((each) => dueAt(each, around) - NOW)).toEqual([
+      5_400, 8_000,
+    ])
+  })
+
+  test('is asked by its neighbours, by others only without a hint, and by nobody in a split', () => {
+    const asks = (around: object) => tell(RARE, TIME, around).effects.slice(1)
+    expect(asks({ ...aged(NOW - 9_000), ...CONNECTED })).toMatchObject([{ pauseMs: DOWN_MS / 6 }])
+    expect(asks(aged(NOW - 9_000))).toMatchObject([{ pauseMs: 9_000 }])
+    expect(asks(aged(NOW - 9_000, true))).toEqual([])
+  })
+
+  test('is asked and goes down when its heartbeats are missing, whatever its age', () => {
+    const after = (ms: number) => tell(heard(RARE, NOW - ms), TIME, aged(NOW, true)).outcome
+    expect([46_000, 46_001, 50_001].map(after)).toEqual(['up:', 'up: hint', 'down: down'])
+  })
+
+  test('that has just come up has time for its first age', () => {
+    const after = (ms: number) =>
+      tell({ ...RARE, life: { is: 'up', upAt: NOW - ms } }, TIME, aged(-Infinity)).outcome
+    expect([2_400, 2_401, 9_001].map(after)).toEqual(['up:', 'suspected: suspected', 'down: down'])
+  })
+
+  test('that is suspected for its age is trusted again with a young one, and not on the word of a neighbour', () => {
+    const { member } = tell(RARE, TIME, aged(NOW - 7_000))
+    const after = (at: number) => tell(member, { is: 'lived', at, via: 'c' }, aged(at)).outcome
+    expect([NOW - 3_000, NOW - 2_999].map(after)).toEqual(['suspected:', 'up: recovered'])
+    expect(tell(member, { is: 'reached' }, aged(NOW - 7_000)).outcome).toBe('suspected:')
+  })
+})
+
+describe('a node that is down', () => {
+  test.each([
+    ['has lived since', DOWN, DOWN_AT, 'returning: admit'],
+    [
+      'has lived since, and written',
+      { ...DOWN, lastBeat: { ...DOWN.lastBeat, beat: 2 } },
+      DOWN_AT,
+      'returning: sync',
+    ],
+    ['has lived only before', DOWN, DOWN_AT - 1, 'down:'],
+    ['was proven dead', DEAD, NOW, 'dead:'],
+    [
+      'was proven dead, and has failed to return',
+      { ...DEAD, life: { ...DEAD.life, is: 'down' } },
+      NOW,
+      'down:',
+    ],
+  ])('and %s', (_, member, at, outcome) => {
+    expect(tell(member, { is: 'lived', at, via: 'c' }, aged(at)).outcome).toBe(outcome)
+  })
+
+  test('returns with the sync that follows its age', () => {
+    expect(tell(DOWN, { is: 'offered', via: 'c' }, aged(NOW)).outcome).toBe('returning: admit')
+  })
+
+  test.each(['delivered', 'offered'] as const)('and is %s gets a challenge only if no age follows', (is) => {
+    const { member, outcome } = tell(heard(DOWN, NOW), { is, via: 'c' }, aged(0))
+    expect(outcome).toBe('down:')
+    expect(tell(member, TIME, { ...aged(0), runTime: (at) => at + 700 }).outcome).toBe('down: challenge')
+  })
+})
+
+test('a far node is dialled only after a lost connection, and pinged only while few are overdue', () => {
+  const check = { is: 'checkDue', kind: 'silent', unlessHeardAfter: NOW } as const
+  expect(tell(UP, { is: 'hinted', kind: 'late' }, aged(0)).outcome).toBe('up:')
+  expect(tell(doubted(UP, { lostAt: NOW }), check, aged(0)).outcome).toBe('up: dial')
+  expect(tell(UP, check, aged(0)).outcome).toBe('up: ping')
+  expect(tell(UP, check, aged(0, true)).outcome).toBe('up: wait')
+})
+
+test('the search for a far node sends no hint, and ends with the suspicion', () => {
+  const search = { is: 'pinging', cause: 'silent', since: NOW, round: 0 } as const
+  const around = { ...aged(0), hints: { ...AROUND.hints, lastAt: () => NOW } }
+  const { member, outcome } = tell(
+    doubted(UP, { search }),
+    { is: 'pinged', isReached: false, purpose: search },
+    around,
+  )
+  expect(outcome).toBe('up: wait')
+  expect(tell(member, { is: 'waited', search: member.doubt.search! }, around).outcome).toBe(
+    'suspected: suspected',
+  )
 })
 
 test('a forwarded beat after the last hint ends a new suspicion, unless the node is a neighbour', () => {

@@ -61,7 +61,7 @@ describe.each([
 
   test('and of an earlier release is also dialled, and returns when it has kept beating for a down period', () => {
     const after = (ms: number) =>
-      tell(asked(beating, NOW - ms), { is: 'notReached' }, { isOfEarlierRelease: () => true }).outcome
+      tell(asked(beating, NOW - ms), { is: 'notReached' }, { mayIgnoreChallenges: () => true }).outcome
     expect([after(DOWN_MS), after(DOWN_MS + 1)]).toEqual([`${state}: challenge dial`, 'returning: admit'])
     expect(tell(asked(beating, 0), { is: 'notReached' }).outcome).toBe(`${state}: challenge`)
   })
@@ -144,7 +144,7 @@ test('a beat from before the last question causes no further one', () => {
 })
 
 test('the down period that a node of an earlier release must beat for counts from the first question', () => {
-  const earlier = { isOfEarlierRelease: () => true }
+  const earlier = { mayIgnoreChallenges: () => true }
   const { member } = tell(asked(heard(DOWN, NOW), NOW - DOWN_MS), { is: 'notReached' }, earlier)
   expect(tell(heard(member, NOW + 1), { is: 'notReached' }, earlier).outcome).toBe('returning: admit')
   expect(tell(heard(DOWN, NOW), { is: 'notReached' }, earlier).outcome).toBe('down: challenge dial')

@@ -80,9 +80,8 @@ describe('a search', () => {
   )
 
   test.each([
-    ['15 are asked about', counts({ asked: 15, searched: 8 }), 'up: ping', 'up: ping'],
-    ['16 are asked about', counts({ asked: 16 }), 'up: wait', 'up:'],
-    ['many are lost', MANY_LOST, 'up: wait', 'up:'],
+    ['8 are searched for', counts({ searched: 8 }), 'up: ping', 'up: ping'],
+    ['many are lost', MANY_LOST, 'up: wait', 'up: wait'],
   ])('asks the neighbours only about few nodes: %s', (_, around, ofSilent, ofLate) => {
     expect([dialled(UP, 'silent', around).outcome, dialled(UP, 'late', around).outcome]).toEqual([
       ofSilent,
@@ -161,12 +160,8 @@ describe('a search', () => {
       effects: [{ do: 'dial', mode: 'now', purpose }],
       doubt: { search: purpose },
     })
-    expect(after(UP, counts({ all: 8 })).effects).toMatchObject([{ mode: 'port' }])
-    const split = { ...counts({ all: 20 }), countReported: () => 9 }
-    expect(after(UP, split).outcome).toBe('up: wait')
-    expect(after(doubted(UP, { lostAt: NOW }), split).effects).toMatchObject([{ mode: 'port' }])
+    expect(after(UP, counts({ all: 8 })).outcome).toBe('up: wait')
     expect(after(FORMER_NEIGHBOUR, MANY_LOST).effects).toMatchObject([{ mode: 'now' }])
-    expect(after(UP, MANY_LOST).outcome).toBe('suspected: suspected wait')
     expect(after(SUSPECTED, hintedAt(HEARD_AT)).outcome).toBe('up: recovered')
   })
 
@@ -186,15 +181,9 @@ describe('a search', () => {
     expect([after(SUSPECTED)?.do, after(UP, 0)?.do]).toEqual(['wait', 'wait'])
   })
 
-  test('ends with a connection, which asks for beats if many are lost', () => {
+  test('ends with a connection', () => {
     const member = searched(FORMER_NEIGHBOUR, 'pausing')
-    const connected = (each: Member, around = {}) => tell(each, { is: 'connected' }, around)
-    expect(connected(member).doubt).toEqual({})
-    expect(
-      [connected(member, MANY_LOST), connected(member), connected(UP, MANY_LOST)].map(
-        ({ outcome }) => outcome,
-      ),
-    ).toEqual(['up: requestBeats', 'up:', 'up:'])
+    expect(tell(member, { is: 'connected' }).doubt).toEqual({})
     expect(waited(searched(UP, 'pinging'), CONNECTED).doubt).toEqual({})
   })
 })

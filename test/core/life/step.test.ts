@@ -13,10 +13,10 @@ const SIGN = { incarnation: 1, beat: 1, promiseMs: 1_000, heardAt: 0, direct: fa
 const noise = (now: number): Evidence[] => [
   ...FINDINGS.map((found) => ({ is: 'dialled', found, purpose: 'transport' }) as const),
   ...FINDINGS.map((found) => ({ is: 'dialled', found, purpose: 'conflict' }) as const),
-  ...(
-    ['called', 'reached', 'contradicted', 'admitted', 'hangingUp', 'flooding', 'withinLimits'] as const
-  ).map((is) => ({ is })),
-  { is: 'called', silentMs: now, isNamed: true },
+  ...(['reached', 'contradicted', 'admitted', 'hangingUp', 'flooding', 'withinLimits'] as const).map(
+    (is) => ({ is }),
+  ),
+  { is: 'lived', at: now, via: 'c' },
   { is: 'dialled', found: 'refused', purpose: 'firewall' },
   { is: 'hinted', kind: 'late' },
   { is: 'hinted', kind: 'silent' },
@@ -135,7 +135,7 @@ test('after any evidence, the events are in order, silence ends the node in time
     expect(['up', ...run.events.map(({ event }) => event)].join(' '), `seed ${seed}`).toMatch(
       /^(up (suspected recovered )*(suspected )?down (dead )?)+purged$/,
     )
-    expect(Object.values(run.table.counts), `seed ${seed}`).toEqual([0, 0, 0, 0, 0, 0, 0])
+    expect(Object.values(run.table.counts), `seed ${seed}`).toEqual([0, 0, 0, 0, 0, 0])
     for (const state of run.states) states.add(state)
   }
   expect([...states].sort().join(' ')).toBe(
@@ -150,7 +150,7 @@ test('isolation counts the nodes that may still live, however many crashed or va
     const run = new Run(seed, [...crashed, ...living, ...named('vanished', (seed >> 2) % 4)])
     run.pass(2 * DOWN_MS, (now, node) => (node.startsWith('vanished') ? noise(now) : signs(now)))
     for (const node of crashed) run.table.markDead(node, 'refused', run.now)
-    run.pass(DOWN_MS + PERIOD_MS, () => [{ is: 'called' }, { is: 'hangingUp' }])
+    run.pass(DOWN_MS + PERIOD_MS, () => [{ is: 'hangingUp' }])
     expect(run.table.countSilent(run.now), `seed ${seed}`).toEqual({
       known: living.length,
       silent: living.length,

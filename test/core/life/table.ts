@@ -3,6 +3,7 @@ import type { Head } from '../../../src/core/frame.ts'
 import type { Evidence, Surroundings } from '../../../src/core/life/evidence.ts'
 import type { SignOfLife } from '../../../src/core/liveness.ts'
 import { Membership, type MembershipLimits, type Transition } from '../../../src/core/membership.ts'
+import { AROUND } from './cases.ts'
 
 export const eventsOf = (step: Transition | undefined): string[] =>
   step?.effects.flatMap((effect) => (effect.do === 'emit' ? effect.event : [])) ?? []
@@ -18,13 +19,14 @@ export class Table extends Membership {
       limits: { ...limits, probePeriodMs: 1, probeTimeoutMs: 1 },
       counts: this.counts,
       isNeighbour: () => false,
-      isOfEarlierRelease: () => false,
-      mayLackWitnesses: () => false,
+      mayIgnoreChallenges: () => false,
+      haveManyDied: () => false,
       held: () => undefined,
-      countReported: () => 0,
+      heldBeat: () => 1,
+      ages: AROUND.ages,
       hints: { answerMs: 1, areAsksFrequent: false, lastAt: () => -Infinity },
-      rollCall: { isOpen: false, lastAt: -Infinity },
-      load: {},
+      requests: { isOpen: false },
+      load: { stretch: 1 },
       challenges: { patienceMs: 0 },
       runTime: (at) => at - Math.max(0, Math.min(at, this.pause.to) - this.pause.from),
     }

@@ -238,14 +238,12 @@ test('if many nodes may be back, one request for beats replaces the dials', () =
   const offer = (around: object) => tell(DOWN, { is: 'offered', via: 'c' }, around)
   expect(offer(counts({ silent: 8 })).effects).toEqual([{ do: 'dial', mode: 'queued', purpose: 'return' }])
   expect(offer(counts({ silent: 9 })).outcome).toBe('down: requestBeats')
-  expect(offer({ rollCall: { isOpen: true } }).outcome).toBe('down: requestBeats')
+  expect(offer({ requests: { isOpen: true } }).outcome).toBe('down: requestBeats')
   expect(offer({ ...counts({ silent: 9 }), ...CONNECTED }).outcome).toBe('down: dial')
 })
 
-test('a node that comes up ignores a further replacement, is no former neighbour, and must answer a recent call', () => {
-  const admit = (member: Member, calledAt = -Infinity) =>
-    tell(member, { is: 'admitted', downPeriodMs: 4_000 }, { rollCall: { isOpen: true, lastAt: calledAt } })
-      .member
+test('a node that comes up ignores a further replacement, and is no former neighbour', () => {
+  const admit = (member: Member) => tell(member, { is: 'admitted', downPeriodMs: 4_000 }).member
   expect(admit({ ...DOWN, life: { is: 'returning', reason: 'replaced', since: 0 } }).ignoredFindings).toEqual(
     ['replaced'],
   )
@@ -253,7 +251,6 @@ test('a node that comes up ignores a further replacement, is no former neighbour
   expect([RETURNING, JOINING].map((member) => admit(doubted(member, { link: 'closed' })).doubt.link)).toEqual(
     [undefined, 'closed'],
   )
-  expect([1_000, 999].map((ms) => admit(RETURNING, HEARD_AT - ms).call?.at)).toEqual([undefined, NOW])
 })
 
 test('a goodbye and a removal give their reason', () => {

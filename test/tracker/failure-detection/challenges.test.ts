@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { NO_LOAD } from '../../../src/base/time/load.ts'
 import { SeededRandom, VirtualClock } from '../../../src/testing/index.ts'
 import { Challenges } from '../../../src/tracker/failure-detection/challenges.ts'
@@ -26,8 +26,7 @@ function setUp(lives: Record<string, object> = {}, counts = { up: 4, silent: 0 }
         send: (bytes) => world.sent.push(decodeGossip(bytes, options)),
         answerChallenge: (challenge, delayMs, kind) => world.answers.push({ challenge, delayMs, kind }),
       },
-      isOfEarlierRelease: (node) => node === 'old',
-      isBehindSplit: (node) => node === 'reported',
+      mayIgnoreChallenges: (node) => node === 'old',
       requested: () => world.requests++,
     },
   )
@@ -114,83 +113,15 @@ test.each([
 })
 
 test.each([
-  ['a node of the other side', 'b', 9, ['all']],
-  ['a node that is up', 'c', 9, []],
-  ['an unknown node', 'new', 9, []],
-  ['one of a few that are down', 'b', 8, []],
-])('the beat requests of %s cause the right challenges', async (_, author, silent, sent) => {
-  const { challenges, challenge } = setUp({ b: DOWN, c: { is: 'up' } }, { up: 40, silent })
-  challenges.receiveRequest(author)
-  challenges.receiveRequest(author)
-  expect(await challenge([], 0)).toEqual(sent)
-})
-
-test.each([
   [1, 8_500],
   [9, 24_000],
 ])(
   'in a large cluster with a stretch of %i, a beat request stands in for challenges for %i ms',
   async (stretch, ms) => {
-    const { clock, challenges, challenge, world } = setUp({ b: DOWN }, { up: 40, silent: 9 })
+    const { clock, challenge, world } = setUp({ b: DOWN, c: DOWN, d: DOWN }, { up: 40, silent: 9 })
+    expect(await challenge(['b', 'c', 'd'], 200)).toEqual(['all'])
     world.load.stretch = stretch
-    challenges.receiveRequest('b')
     await clock.advance(ms - 2_000)
-    expect([await challenge(['b'], 2_000), await challenge(['b'], 2_000)]).toEqual([['all'], ['b']])
+    expect([await challenge(['b'], 2_000), await challenge(['b'], 2_000)]).toEqual([[], ['b']])
   },
 )
-
-describe('after a split with two large sides', () => {
-  const LIVES = { b: DOWN, c: { is: 'up' }, d: { ...DOWN, is: 'dead' } }
-
-  test('the challenges are answered together when each living node has sent one', async () => {
-    const { clock, challenges, world } = setUp(LIVES, { up: 8, silent: 9 })
-    challenges.receiveRequest('c', 1)
-    await clock.advance(900)
-    expect([world.answers, world.requests, challenges.isHealing]).toEqual([[], 0, true])
-    challenges.receiveRequest('b', 2)
-    await clock.advance(0)
-    expect([world.answers, world.requests]).toMatchObject([[{ challenge: 1 }, { challenge: 2 }], 1])
-    challenges.receiveRequest('b', 3)
-    expect(world.answers).toHaveLength(3)
-    await clock.advance(7_500)
-    expect(challenges.isHealing).toBe(false)
-  })
-
-  test('a node that has closed answers none', async () => {
-    const { clock, challenges, world } = setUp(LIVES, { up: 8, silent: 9 })
-    challenges.receiveRequest('c', 1)
-    challenges.close()
-    await clock.advance(30_000)
-    expect(world.answers).toEqual([])
-  })
-
-  test('the wait for a missing one grows with the load, and ends when most nodes are back', async () => {
-    const counts = { up: 8, silent: 9 }
-    const { clock, challenges, world } = setUp(LIVES, counts)
-    world.load.stretch = 3
-    challenges.receiveRequest('b', 1)
-    challenges.cameUp()
-    await clock.advance(2_900)
-    expect(world.answers).toEqual([])
-    counts.silent--
-    challenges.cameUp()
-    await clock.advance(0)
-    expect(world.answers).toHaveLength(1)
-  })
-
-  test.each([
-    ['a plain request of this side', 'c', undefined, 8],
-    ['a challenge on a small side', 'b', 1, 7],
-  ])('%s waits for nothing', (_, author, challenge, up) => {
-    const { challenges, world } = setUp(LIVES, { up, silent: 9 })
-    challenges.receiveRequest(author, challenge)
-    expect([world.requests > 0, challenges.isHealing]).toEqual([true, false])
-  })
-})
-
-test('the request of a node behind a short split shows that it is healing', () => {
-  const { challenges, world } = setUp({}, { up: 40, silent: 0 })
-  challenges.receiveRequest('reported')
-  challenges.cameUp()
-  expect([world.requests, world.answers, challenges.isHealing]).toEqual([1, [], true])
-})

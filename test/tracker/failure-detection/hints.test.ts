@@ -6,7 +6,7 @@ import { VirtualClock } from '../../../src/testing/virtual-clock.ts'
 import { Hints } from '../../../src/tracker/failure-detection/hints.ts'
 import { RepairQueue } from '../../../src/tracker/gossip/repair-queue.ts'
 import { resolveTrackerOptions } from '../../../src/tracker/options.ts'
-import type { Hint } from '../../../src/wire/gossip.ts'
+import { encodeHint, type Hint } from '../../../src/wire/gossip.ts'
 import { effort } from '../../support/effort.ts'
 import { StubTransport } from '../stub-transport.ts'
 import { largeCluster } from './parts.ts'
@@ -18,22 +18,26 @@ function setUp() {
   const clock = new VirtualClock()
   const transport = new StubTransport('a')
   const get: Membership['get'] = () =>
-    ({ status: 'down', life: { is: 'down' }, lastBeat: { incarnation: 1 } }) as Member
-  const stub: Partial<Membership> = { size: NODES.length, upCount: 1, get, counts: { rare: 0 } as never }
+    ({ status: 'down', life: { is: 'down' }, lastBeat: { incarnation: 1, heardAt: -5_000 } }) as Member
+  const stub: Partial<Membership> = {
+    size: NODES.length,
+    upCount: 1,
+    get,
+    heardAt: () => -5_000,
+    counts: { rare: 0 } as never,
+  }
   const membership = stub as Membership
   const options = resolveTrackerOptions({ transport, clock })
-  const publish = (message: Uint8Array) => void transport.publish(message)
+  const publish = (hint: Hint) => void transport.publish(encodeHint(hint))
   const queue = new RepairQueue(options)
-  const rollCall = { request: () => undefined, areAnswersDue: false, isCalledByReports: true }
   const hints = new Hints(options, membership, {
     load: NO_LOAD,
     queue,
-    rollCall,
+    requests: { areAnswersDue: false },
     publish,
     rankAt: () => 0,
-    sent: () => undefined,
     isLeftToOthers: () => false,
-    silenceOf: () => 1,
+    haveAges: () => false,
   })
   return { clock, transport, hints }
 }
@@ -49,7 +53,7 @@ test('a peer that tells of many silent nodes causes only a few hints', async () 
 test('a node does not repeat the hints of others, even if there is one about each member', async () => {
   const { clock, transport, hints } = setUp()
   for (const node of NODES) hints.remember('b', { node, incarnation: 1, rollCall: true })
-  for (const node of NODES) hints.suspected(node)
+  for (const node of NODES) hints.send(node, { kind: 'silent' })
   await clock.advance(1_000)
   expect(transport.published).toHaveLength(0)
 })
@@ -61,53 +65,32 @@ test('hints about invented nodes are forgotten', () => {
   expect(hints.lastAt('x0')).toBe(-Infinity)
 })
 
-function inLargeCluster({ rank = 0, isUnlisted = false, stretch = 1 } = {}) {
+function inLargeCluster({ rank = 0, isUnlisted = false, stretch = 1, haveAges = true } = {}) {
   const { options, membership, clock, set } = largeCluster(100)
   const sentAt: number[] = []
   const request = vi.fn()
   const hints = new Hints(options, membership, {
     load: { ...NO_LOAD, stretch },
     queue: new RepairQueue(options),
-    rollCall: { request, areAnswersDue: false, isCalledByReports: false },
+    requests: { send: request, areAnswersDue: false },
     drawChallenge: () => 1,
     publish: () => void sentAt.push(clock.now()),
-    sent: () => undefined,
     rankAt: () => rank,
     isLeftToOthers: () => isUnlisted,
-    silenceOf: () => 1,
+    haveAges: () => haveAges,
   })
   return { hints, clock, set, sentAt, request }
 }
 
 test.each([
-  ['nobody has asked it', undefined, 10_000, 1],
-  ['there is time left', undefined, undefined, 0],
-  ['a neighbour has asked it', {}, 10_000, 0],
-  ['a neighbour has asked it, but long ago', {}, 9_999, 1],
-  ['its death was reported', { lost: true }, 9_999, 0],
-])('a reported node is about to go down, and %s', async (_, further, askedWithinMs, asks) => {
-  const { hints, clock, sentAt } = inLargeCluster()
-  const about = { node: 'n0', incarnation: 1, rollCall: false }
-  await clock.advance(10_000)
-  hints.remember('n1', { ...about, silentMs: 4_000 })
-  if (further !== undefined) hints.remember('n1', { ...about, ...further })
-  await clock.advance(10_000)
-  hints.send('n0', { kind: 'late', pauseMs: 500, reportedPauseMs: 30_000, askedWithinMs })
-  await clock.advance(1_000)
-  expect(sentAt).toHaveLength(asks)
-})
-
-test.each([
   ['has only been asked', {}, 10_000, 1],
   ['has just been asked', {}, 499, 0],
-  ['is reported', { silentMs: 4_000 }, 10_000, 0],
-  ['was reported long ago', { silentMs: 4_000 }, 30_001, 1],
 ])('an overdue node %s', async (_, hint, agoMs, asks) => {
   const { hints, clock, sentAt } = inLargeCluster()
   await clock.advance(10_000)
   hints.remember('n1', { node: 'n0', incarnation: 1, rollCall: false, ...hint })
   await clock.advance(agoMs)
-  hints.send('n0', { kind: 'late', pauseMs: 500, reportedPauseMs: 30_000 })
+  hints.send('n0', { kind: 'late', pauseMs: 500, isDue: true })
   await clock.advance(1_000)
   expect(sentAt).toHaveLength(asks)
 })
@@ -120,17 +103,9 @@ test.each([
   const { hints, set, request } = inLargeCluster()
   for (const node of NODES.slice(0, count)) {
     set(node, { life: { is, upAt: 0, since: 0, why: 'unanswered' } })
-    hints.send(node, { kind: 'late', pauseMs: 500, reportedPauseMs: 30_000 })
+    hints.send(node, { kind: 'late', pauseMs: 500, isDue: true })
   }
   expect(request).toHaveBeenCalledTimes(requests)
-})
-
-test('the latest start of a silence counts, in whatever order the hints come', async () => {
-  const { hints, clock } = inLargeCluster()
-  await clock.advance(10_000)
-  for (const told of [{ silentMs: 3_000 }, { silentMs: 5_000 }, { lost: true }])
-    hints.remember('n1', { node: 'n0', incarnation: 1, rollCall: false, ...told })
-  expect(hints.silentSince('n0')).toBe(7_000)
 })
 
 test('a node answers the last challenge about it, unless it was lost again since', async () => {
@@ -146,26 +121,6 @@ test('a node answers the last challenge about it, unless it was lost again since
   hints.remember('n2', about)
   expect(answers(1_000)).toEqual([true, false])
   expect(answers(1_001)).toEqual([false, false])
-})
-
-test('invented reporters take only limited memory', async () => {
-  const { hints, clock } = inLargeCluster()
-  await clock.advance(1)
-  for (const author of NODES)
-    hints.remember(author, { node: 'n0', incarnation: 1, rollCall: false, silentMs: 1 })
-  expect(hints.reportersOf('n0')).toHaveLength(64)
-})
-
-test('a node that has left is no reporter, and a death tells no silence', async () => {
-  const { hints, clock } = inLargeCluster()
-  const about = { node: 'n0', incarnation: 1, rollCall: false }
-  await clock.advance(10_000)
-  hints.remember(undefined, { ...about, silentMs: 4_000 })
-  expect([hints.reportersOf('n0'), hints.silentSince('n0')]).toEqual([[], undefined])
-  hints.remember('n1', { ...about, silentMs: 3_000 })
-  expect([hints.reportersOf('n0'), hints.silentSince('n0')]).toEqual([['n1'], 7_000])
-  hints.remember('n1', { ...about, node: 'n5', lost: true })
-  expect(hints.silentSince('n5')).toBeUndefined()
 })
 
 describe('the hint about a death', () => {
@@ -213,48 +168,35 @@ describe('the hint about a death', () => {
   })
 })
 
-describe('a suspicion in a large cluster', () => {
-  const plain = {
-    silentMs: 5_000 as number | undefined,
-    isSlow: false,
-    heardAt: 0,
-    isUnlisted: false,
-    callsRoll: false,
-    hint: undefined as Partial<Hint> | undefined,
-  }
-  const [report, call] = [[{ rollCall: false, silentMs: 5_000 }], [{ rollCall: true, silentMs: 5_000 }]]
+test.each([
+  ['is told', {}, 1],
+  ['is told despite a beat that was on its way', { heardAt: 21_000 }, 1],
+  ['is not told after an answer', { heardAt: 21_001 }, 0],
+  ['is not told twice', { hint: { silentMs: 1 } }, 0],
+  ['is told after a question', { hint: {} }, 1],
+  ['is left to the neighbours that a hub lists', { isUnlisted: true }, 0],
+])('a suspicion in a large cluster %s', async (_, { heardAt, hint, isUnlisted }, count) => {
+  const { hints, clock, set, sentAt } = inLargeCluster({ isUnlisted })
+  await clock.advance(10_000)
+  if (hint) hints.remember('n1', { node: 'n0', incarnation: 1, rollCall: false, ...hint })
+  await clock.advance(10_000)
+  set('n0', { heardAt })
+  hints.send('n0', { kind: 'silent' })
+  await clock.advance(1_000)
+  expect(sentAt).toHaveLength(count)
+})
 
-  test.each<[string, Partial<typeof plain>, Partial<Hint>[]]>([
-    ['is reported by a neighbour', {}, report],
-    ['is reported by a slow neighbour', { isSlow: true }, report],
-    ['is reported despite a beat that was on its way', { heardAt: 21_000 }, report],
-    ['is not reported after an answer', { heardAt: 21_001 }, []],
-    ['is not reported twice', { hint: { silentMs: 1 } }, []],
-    ['is left to the neighbours that a hub lists', { isUnlisted: true }, []],
-    ['calls the roll where reports do', { callsRoll: true, isUnlisted: true, hint: { silentMs: 1 } }, call],
-    ['makes a far node ask', { silentMs: undefined }, [{ rollCall: false }]],
-    ['does not make a far node ask again', { silentMs: undefined, hint: {} }, []],
-    ['does not make a slow far node ask', { silentMs: undefined, isSlow: true }, []],
-  ])('%s', async (_, change, expected) => {
-    const { silentMs, heardAt, isSlow, isUnlisted, callsRoll, hint } = { ...plain, ...change }
-    const { options, membership, clock, set } = largeCluster(100)
-    const sent: Hint[] = []
-    const hints = new Hints({ ...options, random: { next: () => 0 } }, membership, {
-      load: { stretch: 1, hasLongDelays: isSlow },
-      queue: new RepairQueue(options),
-      rollCall: { request: () => {}, areAnswersDue: false, isCalledByReports: callsRoll },
-      drawChallenge: () => 1,
-      publish: () => {},
-      sent: (each) => void sent.push(each),
-      rankAt: () => 0,
-      isLeftToOthers: () => isUnlisted,
-      silenceOf: () => silentMs,
-    })
-    await clock.advance(20_000)
-    if (hint) hints.remember('n1', { node: 'n0', incarnation: 1, rollCall: false, ...hint })
-    set('n0', { heardAt })
-    hints.suspected('n0')
-    await clock.advance(1_000)
-    expect(sent).toEqual(expected.map((each) => ({ node: 'n0', incarnation: 1, ...each })))
-  })
+test.each([
+  [{ kind: 'silent' }, true, [3, 7]],
+  [{ kind: 'late', pauseMs: 1 }, true, [4, 8]],
+  [{ kind: 'late', pauseMs: 1, isDue: true }, true, [6, 12]],
+  [{ kind: 'silent' }, false, [6, 12]],
+])('the whole cluster sends few early hints where ages arrive: %j, %s', async (order, haveAges, counts) => {
+  const { hints, clock, sentAt } = inLargeCluster({ haveAges })
+  hints.remember('n1', { node: 'n99', incarnation: 1, rollCall: false, silentMs: 1 })
+  for (const [round, count] of counts.entries()) {
+    for (const node of NODES.slice(6 * round, 6 * round + 6)) hints.send(node, order)
+    await clock.advance(15_100)
+    expect(sentAt).toHaveLength(count)
+  }
 })

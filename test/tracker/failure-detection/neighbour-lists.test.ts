@@ -32,14 +32,7 @@ test('a hub lists its oldest neighbours, so further ones cost only their own mes
   expect(peers.map((peer) => lists.takeListFor(peer))[0]).toEqual({ tags: names(8).map(tagOf), more: true })
   add('n25')
   lists.changed('n20')
-  expect(lists.takeUntold(0, 0)).toEqual(['n20', 'n25'])
-})
-
-test('the pings for a list are a pause apart, and the first is at once', () => {
-  const { lists, add } = connectedTo(0)
-  expect(lists.takeUntold(0, 1_000)).toEqual([])
-  add('n0')
-  expect([10, 1_009, 1_010].map((now) => lists.takeUntold(now, 1_000))).toEqual([['n0'], [], ['n0']])
+  expect(lists.untold()).toEqual(['n20', 'n25'])
 })
 
 test.each([
@@ -54,6 +47,13 @@ test.each([
     lists.receive('n0', { tags: listed.map(tagOf), more })
     expect([lists.rankAt('n0'), lists.isLeftToOthers('n0')]).toEqual([rank, isLeft])
     lists.forget('n0')
-    expect([lists.rankAt('n0'), lists.isLeftToOthers('n0'), [...lists.peers()]]).toEqual([0, false, []])
+    expect([lists.rankAt('n0'), lists.isLeftToOthers('n0')]).toEqual([0, false])
   },
 )
+
+test('the list of a former neighbour stays only while it is needed', () => {
+  const { lists } = connectedTo(1)
+  for (const peer of names(3)) lists.receive(peer, { tags: [], more: false })
+  lists.prune((peer) => peer === 'n1')
+  expect(names(3).filter((peer) => lists.of(peer))).toEqual(['n0', 'n1'])
+})

@@ -26,10 +26,13 @@ export function largeCluster(size: number, neighbours: readonly string[] = []) {
       ...fields,
     })
   for (const node of names(size)) set(node)
-  const counts = { all: size, joining: 0, up: size, rare: size, silent: 0, asked: 0, searched: 0 }
+  const counts = { all: size, joining: 0, up: size, rare: size, silent: 0, searched: 0 }
   const membership = {
     counts,
+    size,
     upCount: size,
+    heardAt: ({ lastBeat }: Member) => lastBeat.heardAt,
+    reconsider: () => {},
     get: (node: string) => members.get(node),
     all: () => members.values(),
   }

@@ -26,14 +26,13 @@ function createProber(...peers: string[]) {
     answersOthers: (peer) => calls.push(`answers others ${peer}`),
     late: (peer) => late.push(peer),
     lastProbe: () => undefined,
-    patienceFor: (node) => (node === 'returning' ? 7_500 : 0),
-    alarmPeriodOf: () => Infinity,
+    exchangeMsOf: () => Infinity,
     downPeriodOf: () => options.downPeriodMs,
     unanswered: (peer) => calls.push(`unanswered ${peer}`),
     hangUp: transport.hangUp,
     failed: () => undefined,
-    listFor: () => undefined,
-    listed: () => undefined,
+    newsFor: () => ({}),
+    received: () => undefined,
     report: () => undefined,
   })
   for (const peer of peers) prober.connected(peer)
@@ -154,12 +153,12 @@ test('an answer counts only for the open question with its number and kind', asy
   expect(await Promise.all([expired, open, answered])).toEqual([false, false, true])
 })
 
-test('the ping of a returning node ends after two time-outs if the neighbour between them hangs', async () => {
+test('the ping of a returning node ends after its time-out if the neighbour between them hangs', async () => {
   const { clock, prober, channels } = createProber('b', 'c')
   channels.get('b')!.answers = false
   const result = prober.pingThrough('b', 'returning').then((isReached) => [isReached, clock.now()])
   await clock.advance(10_000)
-  expect(await result).toEqual([false, 2_000])
+  expect(await result).toEqual([false, 1_000])
 })
 
 test('a ping through a node that is no neighbour any more fails at once', async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { decodeGossip, encodeBeatRequest, encodeHint } from '../../../src/wire/gossip.ts'
+import { decodeGossip, encodeHint } from '../../../src/wire/gossip.ts'
 import { WIRE_LIMITS } from '../../../src/wire/limits.ts'
 import { beatOf, heartbeatOf, observer } from '../../cluster/scripted.ts'
 
@@ -24,16 +24,16 @@ async function searching(size: number, lost: number) {
 }
 
 test.each([
-  ['connects to it in a small cluster', 4, false],
-  ['only checks its port in a large cluster', 40, true],
-])('the search for a hinted node %s', async (_, size, isCheap) => {
+  ['connects to it in a small cluster', 4, ['n0', false]],
+  ['does not dial it again in a large cluster', 40, undefined],
+])('the search for a hinted node %s', async (_, size, dial) => {
   const { clock, checkAlive } = await searching(size, 1)
   await clock.advance(10_000)
-  expect(checkAlive).toHaveBeenLastCalledWith('n0', isCheap)
+  expect(checkAlive.mock.lastCall).toEqual(dial)
 })
 
 test('a beat ends the search', async () => {
-  const { transport, clock, checkAlive } = await searching(40, 1)
+  const { transport, clock, checkAlive } = await searching(4, 1)
   await clock.advance(1_000)
   checkAlive.mockClear()
   transport.events.gossip('n0', 'relay', heartbeatOf('n0', { beat: 2 }))
@@ -41,14 +41,10 @@ test('a beat ends the search', async () => {
   expect(checkAlive).not.toHaveBeenCalled()
 })
 
-test('if many nodes are lost, none is dialled again, and the return of one asks all for a beat', async () => {
-  const { transport, clock, checkAlive } = await searching(40, 30)
+test('if many nodes are lost, none is dialled again', async () => {
+  const { clock, checkAlive } = await searching(40, 30)
   await clock.advance(10_000)
   expect(checkAlive).not.toHaveBeenCalled()
-  transport.events.connected('n39')
-  expect(transport.published).not.toContainEqual(encodeBeatRequest())
-  transport.events.connected('n0')
-  expect(transport.published).toContainEqual(encodeBeatRequest())
 })
 
 describe('after a hint that a node answers late', () => {

@@ -12,7 +12,7 @@ function setUp(neighbours = 5, size = 40) {
     isWanted: false,
     blocked: [] as string[],
     list: { tags: [] as number[], more: true },
-    lastAt: -Infinity,
+    isCutOff: false,
   }
   const links = {
     isWanted: () => state.isWanted,
@@ -24,7 +24,7 @@ function setUp(neighbours = 5, size = 40) {
   const releases = new SeedReleases(world.options, world.membership, {
     load: world.load as never,
     lists: { of: (peer) => (peer === 'n0' ? state.list : undefined) },
-    rollCall: state,
+    isCutOff: () => state.isCutOff,
     broadcaster: { floodBeatWithin: (ms) => void calls.push(`beat in ${ms}`) },
     ask: (peer) => Promise.resolve(calls.push(`ask ${peer}`) > 0 && state.agrees),
     connect: (peer) => void calls.push(`connect ${peer}`),
@@ -95,17 +95,11 @@ describe('a node', () => {
     expect(calls).toEqual(['reclaim n0 at once', 'connect n0'])
   })
 
-  test('dials a seed that does not answer a roll call, and waits longer under load', async () => {
-    const { tick, calls, state, set, load } = await released()
-    state.lastAt = 2_000
-    await tick(2_000)
-    set('n0', { heardAt: 3_000 })
+  test('dials a seed that is cut off', async () => {
+    const { tick, calls, state } = await released()
     await tick(DOWN_MS)
-    state.lastAt = 32_000
-    load.stretch = 2
-    await tick(DOWN_MS / 2)
     expect(calls).toEqual([])
-    state.lastAt = 47_000
+    state.isCutOff = true
     await tick(1)
     expect(calls).toEqual(['reclaim n0 at once', 'connect n0'])
   })

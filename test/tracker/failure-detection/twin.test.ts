@@ -29,12 +29,11 @@ function startProcess(clock: VirtualClock, id: NodeId, open: (peer: NodeId) => C
     late: ignore,
     lastProbe: ignore,
     downPeriodOf: () => 30_000,
-    patienceFor: () => 0,
-    alarmPeriodOf: () => Infinity,
+    exchangeMsOf: () => Infinity,
     unanswered: ignore,
     hangUp: ignore,
     failed: ignore,
-    listFor: ignore,
+    newsFor: () => ({}),
     report: ignore,
   })
 }

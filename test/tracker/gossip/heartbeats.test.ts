@@ -13,7 +13,6 @@ function inClusterOf(nodes: number) {
     const sent: number[] = []
     while (period < last)
       if (heartbeats.takeDue(++period * PERIOD_MS)) {
-        heartbeats.sent(period * PERIOD_MS)
         sent.push(period)
       }
     return sent
@@ -40,16 +39,6 @@ test('among 100 nodes, the first long pause is shortened at random, and the late
   heartbeats.rest(0)
   const [first = 0, second] = sentUntil(250)
   expect([first > 62 && first < 125, second]).toEqual([true, first + 125])
-})
-
-test('a call adds one heartbeat after half of downPeriodMs, and more only while calls go on', () => {
-  const { heartbeats, sentUntil } = inClusterOf(32)
-  heartbeats.rest(0)
-  sentUntil(5)
-  heartbeats.called(5 * PERIOD_MS)
-  expect(sentUntil(8)).toEqual([])
-  heartbeats.called(8 * PERIOD_MS)
-  expect(sentUntil(90)).toEqual([15, 25, 40, 80])
 })
 
 test('the next heartbeat comes sooner when the cluster has shrunk', () => {

@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { isError } from '../../../base/realms.ts'
 import type { NodeId } from '../../../core/frame.ts'
+import { MAX_PROBE_BYTES } from '../../../core/scale.ts'
 import { RollcallError } from '../../../base/errors.ts'
 import type { Channel, ChannelPurpose } from '../../../tracker/ports.ts'
 import { systemClock } from '../../../base/time/system.ts'
@@ -103,7 +104,9 @@ export class Channels {
     const paced =
       purpose === 'probe' ? stream : new PacedStream(stream, askReceipt, systemClock, links?.isLinkFull(peer))
     // A probe stream stays open for the next question, and the prober times the answers.
-    const limits = { ...this.#limits, mayBeIdle: purpose === 'probe' }
+    const mayBeIdle = purpose === 'probe'
+    const maxMessageBytes = Math.max(this.#limits.maxMessageBytes, mayBeIdle ? MAX_PROBE_BYTES : 0)
+    const limits = { ...this.#limits, mayBeIdle, maxMessageBytes }
     const channel = new FramedChannel(paced, limits, () => links?.heard(peer))
     this.#open.add(channel)
     void channel.done.then(() => this.#open.delete(channel))

@@ -1,13 +1,16 @@
-import type { Timer } from '../../base/time/clock.ts'
-import type { Ticker } from '../../base/time/ticker.ts'
-import type { NodeId } from '../../core/frame.ts'
-import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
-import type { Membership } from '../../core/membership.ts'
-import { reliesOnReports } from '../../core/scale.ts'
-import type { ResolvedTrackerOptions } from '../options.ts'
+import type { Timer } from '../../../base/time/clock.ts'
+import type { Ticker } from '../../../base/time/ticker.ts'
+import type { NodeId } from '../../../core/frame.ts'
+import type { Membership } from '../../../core/membership.ts'
+import type { ResolvedTrackerOptions } from '../../options.ts'
+import { MIN_PERIOD_MS } from '../age-exchange.ts'
+import { CALL } from './calls.ts'
 
-/** No neighbour makes this node watch it more closely than the profile `local` does, ms. */
-const MIN_PERIOD_MS = 800
+interface AlarmPorts {
+  readonly ticker: Ticker
+  readonly areNeeded: () => boolean
+  readonly raise: (peer: NodeId, heardAt: number) => void
+}
 
 interface Link {
   heardAt: number
@@ -15,39 +18,29 @@ interface Link {
   timer?: Timer | undefined
 }
 
-/**
- * Where heartbeats are rare, the cluster relies on the neighbours of a node to tell of its silence. Each link raises an
- * alarm when it has been silent for a fixed time, whatever the probes say, and also if it has closed.
- */
+/** Each link raises an alarm when it has been silent for a fixed time, whatever the probes say, and also if it has closed. */
 export class Alarms {
   readonly #options: ResolvedTrackerOptions
   readonly #membership: Membership
-  readonly #ticker: Ticker
-  readonly #raise: (peer: NodeId) => void
+  readonly #ports: AlarmPorts
   readonly #links = new Map<NodeId, Link>()
 
-  constructor(
-    options: ResolvedTrackerOptions,
-    membership: Membership,
-    ticker: Ticker,
-    raise: (peer: NodeId) => void,
-  ) {
+  constructor(options: ResolvedTrackerOptions, membership: Membership, ports: AlarmPorts) {
     this.#options = options
     this.#membership = membership
-    this.#ticker = ticker
-    this.#raise = raise
+    this.#ports = ports
   }
 
   /** The shorter down period of both nodes, because third nodes may have it too. Infinity if nobody relies on alarms. */
   periodOf(peer: NodeId): number {
     const itsMs = Math.max(MIN_PERIOD_MS, this.#membership.get(peer)?.downPeriodMs ?? Infinity)
-    return reliesOnReports(this.#membership.counts) ? Math.min(this.#options.downPeriodMs, itsMs) : Infinity
+    return this.#ports.areNeeded() ? Math.min(this.#options.downPeriodMs, itsMs) : Infinity
   }
 
   /** How long ago the peer may have last sent something over its link. Undefined if there is none. */
   silenceOf(peer: NodeId): number | undefined {
     const link = this.#links.get(peer)
-    return link && this.#options.clock.now() - this.#ticker.arrivalOf(link.heardAt)
+    return link && this.#options.clock.now() - this.#ports.ticker.arrivalOf(link.heardAt)
   }
 
   connected(peer: NodeId): void {
@@ -60,7 +53,7 @@ export class Alarms {
     const link = this.#links.get(peer)
     if (link === undefined) return
     link.heardAt = this.#options.clock.now()
-    if (link.timer === undefined) this.#check(peer, link)
+    if (link.timer === undefined && this.#ports.areNeeded()) this.#check(peer, link)
   }
 
   disconnected(peer: NodeId): void {
@@ -86,16 +79,16 @@ export class Alarms {
 
   #check(peer: NodeId, link: Link): void {
     const { clock } = this.#options
-    const { runTime } = this.#ticker
-    const leftMs = runTime(link.heardAt) + OF_DOWN_PERIOD.alarm * this.periodOf(peer) - runTime(clock.now())
+    const { runTime } = this.#ports.ticker
+    const leftMs = runTime(link.heardAt) + CALL.alarm * this.periodOf(peer) - runTime(clock.now())
     link.timer?.cancel()
     const check = (): void => this.#check(peer, link)
     // Most links are heard again before the last tick, and so never need a timer.
     link.timer =
       leftMs >= 1 && leftMs < Infinity
-        ? (this.#ticker.within(0, leftMs, check) ?? clock.setTimer(check, leftMs))
+        ? (this.#ports.ticker.within(0, leftMs, check) ?? clock.setTimer(check, leftMs))
         : undefined
-    if (leftMs < 1) this.#raise(peer)
+    if (leftMs < 1) this.#ports.raise(peer, this.#ports.ticker.arrivalOf(link.heardAt))
     if (link.timer === undefined && link.isClosed) this.forget(peer)
   }
 }

@@ -1,0 +1,105 @@
+import type { NodeId } from '../frame.ts'
+import type { Life, Member } from './member.ts'
+
+/** Ages of unknown nodes are passed on too, because a gateway may know fewer nodes than those behind it. Anybody can invent them. */
+const MAX_UNKNOWN = 256
+
+export interface Age {
+  readonly tags: readonly number[]
+  /** The first of them that no other member has. */
+  tag: number | undefined
+  /** Undefined if no member has the tag. */
+  member: Member | undefined
+  /** Copies of its fields. Members have many shapes, which makes a loop over them several times slower. */
+  life: Life['is'] | undefined
+  beat: number
+  downPeriodMs: number
+  /** The node has certainly lived at this time. */
+  livedAt: number
+  /** The neighbour that has told so. */
+  via: NodeId | undefined
+}
+
+function copy(member: Member, row: Age): void {
+  row.member = member
+  row.life = member.life.is
+  row.beat = member.lastBeat.beat
+  row.downPeriodMs = member.downPeriodMs ?? 0
+}
+
+/** When each node was last known to live. Every probe changes most rows, so they are changed in place, and cost no `step`. */
+export class AgeTable {
+  readonly #tagsOf: (node: NodeId, incarnation: number) => readonly number[]
+  readonly #all = new Set<Age>()
+  readonly #byNode = new Map<NodeId, Age>()
+  readonly #byTag = new Map<number, readonly Age[]>()
+
+  constructor(tagsOf: (node: NodeId, incarnation: number) => readonly number[]) {
+    this.#tagsOf = tagsOf
+  }
+
+  get all(): ReadonlySet<Age> {
+    return this.#all
+  }
+
+  livedAt(node: NodeId): number {
+    return this.#byNode.get(node)?.livedAt ?? -Infinity
+  }
+
+  /** Whether a member has the tag. */
+  isTaken(tag: number): boolean {
+    return this.#byTag.get(tag)?.[0]?.member !== undefined
+  }
+
+  /** The row of a tag, which is added if there is room. Undefined if two members share the tag. */
+  rowOf(tag: number): Age | undefined {
+    const rows = this.#byTag.get(tag)
+    if (rows !== undefined) return rows.length === 1 ? rows[0] : undefined
+    return this.#all.size - this.#byNode.size < MAX_UNKNOWN ? this.#add([tag], undefined) : undefined
+  }
+
+  /** Call it with each change of a member. */
+  follow(member: Member): void {
+    const { node, life, lastBeat } = member
+    const row = this.#byNode.get(node)
+    if (life.is !== 'gone' && row?.member?.lastBeat.incarnation === lastBeat.incarnation) {
+      copy(member, row)
+      return
+    }
+    if (row !== undefined) this.delete(row)
+    if (life.is === 'gone') return
+    const tags = this.#tagsOf(node, lastBeat.incarnation)
+    const unknown = tags.flatMap((tag) => this.#byTag.get(tag) ?? []).filter((each) => !each.member)
+    for (const each of unknown) this.delete(each)
+    this.#byNode.set(node, this.#add(tags, member, unknown[0]?.livedAt))
+  }
+
+  delete(row: Age): void {
+    this.#all.delete(row)
+    if (row.member !== undefined) this.#byNode.delete(row.member.node)
+    for (const tag of row.tags) this.#index(tag, this.#byTag.get(tag)?.filter((each) => each !== row) ?? [])
+  }
+
+  #add(tags: readonly number[], member: Member | undefined, livedAt = -Infinity): Age {
+    const row: Age = {
+      tags,
+      tag: undefined,
+      member,
+      life: undefined,
+      beat: 0,
+      downPeriodMs: 0,
+      livedAt,
+      via: undefined,
+    }
+    if (member !== undefined) copy(member, row)
+    this.#all.add(row)
+    for (const tag of tags) this.#index(tag, (this.#byTag.get(tag) ?? []).concat(row))
+    return row
+  }
+
+  #index(tag: number, rows: readonly Age[]): void {
+    if (rows.length === 0) this.#byTag.delete(tag)
+    else this.#byTag.set(tag, rows)
+    for (const row of rows) row.tag = row.tags.find((each) => this.#byTag.get(each)?.length === 1)
+  }
+}

@@ -1,0 +1,256 @@
+import type { Timer } from '../../base/time/clock.ts'
+import type { Load } from '../../base/time/load.ts'
+import type { SharedTicks } from '../../base/time/ticker.ts'
+import { TokenBucket } from '../../base/token-bucket.ts'
+import type { NodeId } from '../../core/frame.ts'
+import type { Age } from '../../core/life/age-table.ts'
+import type { Evidence } from '../../core/life/evidence.ts'
+import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
+import type { Membership } from '../../core/membership.ts'
+import { isLarge, mayConnectToAll } from '../../core/scale.ts'
+import {
+  beatMark,
+  DEAD_MARK,
+  encodeRows,
+  NO_MARK,
+  readRows,
+  tagsOf,
+  type AgeRow,
+  type Ages,
+} from '../../wire/ages.ts'
+import type { ResolvedTrackerOptions } from '../options.ts'
+import { DRIFT, LinkClocks } from './link-clocks.ts'
+import { MissedBeats } from './missed-beats.ts'
+
+/** No member makes this node probe more often than the down period of the profile `local` does, ms. */
+export const MIN_PERIOD_MS = 800
+/** Pings for news in one probe period, on a node without load. Twice as many may go out at once. */
+const EXTRA_PINGS = 16
+
+export interface AgePorts {
+  readonly load: Load
+  readonly ticks: SharedTicks
+  readonly incarnation: () => number
+  readonly beat: () => number
+  /** Resolves when the peer has answered a new ping, or its time is over. */
+  readonly ping: (peer: NodeId) => Promise<unknown>
+  readonly sync: (peer: NodeId) => void
+  readonly weigh: (node: NodeId, evidence: Evidence) => void
+}
+
+/**
+ * Writes the ages into pings and pongs, and reads those of the neighbours.
+ *
+ * Where nodes have many paths to each other, the usual probes spread an age within a few seconds. Along a chain of gateways, each
+ * link could add a quarter of the down period. So when a node is overdue, this one pings the neighbour that last told of it. And
+ * when it gets news of an overdue node, it pings each neighbour to which it has sent the overdue age.
+ */
+export class AgeExchange {
+  /** Members that were up and overdue at the last look. */
+  overdue = 0
+  readonly #options: ResolvedTrackerOptions
+  readonly #membership: Membership
+  readonly #ports: AgePorts
+  readonly #clocks: LinkClocks
+  readonly #missed: MissedBeats
+  readonly #budget: TokenBucket
+  /** Neighbours that have sent ages on their present connection, and when they last got some. Others may refuse a long probe. */
+  readonly #readers = new Map<NodeId, number>()
+  /** Neighbours that are to get a ping, and those that have not answered the last one yet. */
+  readonly #untold = new Set<NodeId>()
+  readonly #pinged = new Set<NodeId>()
+  #own: { readonly incarnation: number; readonly tags: readonly number[] } | undefined
+  #periodMs: number
+  #lookTimer: Timer | undefined
+  #pingTimer: Timer | undefined
+  #isClosed = false
+
+  constructor(options: ResolvedTrackerOptions, membership: Membership, ports: AgePorts) {
+    const seconds = options.probePeriodMs / 1_000
+    this.#options = options
+    this.#membership = membership
+    this.#ports = ports
+    this.#clocks = new LinkClocks(options, ports.incarnation(), () => this.spread())
+    this.#missed = new MissedBeats(options, ports)
+    this.#budget = new TokenBucket(EXTRA_PINGS / seconds, 2 * seconds)
+    this.#periodMs = options.downPeriodMs
+  }
+
+  /** In a small cluster, the heartbeats are frequent enough. */
+  get isNeeded(): boolean {
+    return isLarge(this.#membership.counts) || !mayConnectToAll(this.#membership.counts)
+  }
+
+  /**
+   * The down period that the links must serve. Between two nodes the longer one counts, and any link may be on their way. So this is
+   * the second shortest of the cluster.
+   */
+  get periodMs(): number {
+    return this.isNeeded ? this.#periodMs : Infinity
+  }
+
+  get #ownTags(): readonly number[] {
+    const incarnation = this.#ports.incarnation()
+    if (this.#own?.incarnation !== incarnation)
+      this.#own = { incarnation, tags: tagsOf(this.#options.transport.id, incarnation) }
+    return this.#own.tags
+  }
+
+  connected(peer: NodeId): void {
+    this.#pingSoon([peer])
+  }
+
+  disconnected(peer: NodeId): void {
+    this.#readers.delete(peer)
+    this.#untold.delete(peer)
+  }
+
+  /** For the ping or pong that goes to the peer now. */
+  write(peer: NodeId): Ages {
+    const now = this.#options.clock.now()
+    const stamps = this.#clocks.stampsFor(peer, now)
+    this.#untold.delete(peer)
+    const isReader = this.#readers.has(peer)
+    if (isReader) this.#readers.set(peer, now)
+    return Object.assign(stamps, encodeRows(isReader ? this.#rows(now) : []))
+  }
+
+  read(peer: NodeId, ages: Ages): void {
+    const [now, ownTags] = [this.#options.clock.now(), this.#ownTags]
+    const sentAt = this.#clocks.read(peer, ages, now)
+    if (!this.#readers.has(peer) && this.#options.transport.neighbours().includes(peer))
+      this.#readers.set(peer, Infinity)
+    if (!this.isNeeded || ages.rows.length === 0) return
+    // The link has stalled, and works again. The next answer will be fresh.
+    if (now - sentAt > OF_DOWN_PERIOD.exchange * this.#periodMs) this.#pingSoon([peer])
+    if (sentAt === -Infinity) return
+    let overdueSince = Infinity
+    readRows(ages, (tag, ageMs, mark) => {
+      const row = tag === ownTags[0] || tag === ownTags[1] ? undefined : this.#membership.ages.rowOf(tag)
+      if (row !== undefined)
+        overdueSince = Math.min(overdueSince, this.#take(row, sentAt - ageMs, mark, peer, now))
+    })
+    if (overdueSince === Infinity) return
+    for (const [other, toldAt] of this.#readers)
+      if (other !== peer && toldAt > overdueSince) this.#pingSoon([other])
+  }
+
+  /** Sends the ages to all neighbours now. */
+  spread(): void {
+    this.#pingSoon([...this.#readers.keys()])
+  }
+
+  /** Looks for overdue nodes: now, and then at least eight times in a down period while ages are needed. */
+  watch(): void {
+    if (this.#lookTimer !== undefined || this.#isClosed) return
+    // News of a node that is almost overdue may have to cross several links before the node is suspected.
+    const isClose = this.#look(this.#options.clock.now()) > OF_DOWN_PERIOD.exchange
+    if (!this.isNeeded) return
+    const again = (): void => {
+      this.#lookTimer = undefined
+      this.watch()
+    }
+    const ms = OF_DOWN_PERIOD.step * this.#periodMs * (isClose ? 1 / 2 : 1)
+    this.#lookTimer = this.#ports.ticks.within(1, ms + 1, again) ?? this.#options.clock.setTimer(again, ms)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#lookTimer?.cancel()
+    this.#pingTimer?.cancel()
+    this.#missed.close()
+  }
+
+  #rows(now: number): AgeRow[] {
+    const [table, ownTags, { epochAt }] = [this.#membership.ages, this.#ownTags, this.#clocks]
+    const ownTag = ownTags.find((tag) => !table.isTaken(tag))
+    const rows: AgeRow[] = ownTag === undefined ? [] : [[ownTag, 0, beatMark(this.#ports.beat())]]
+    for (const row of table.all) {
+      const { livedAt } = row
+      const tag = row.tag === ownTags[0] ? row.tags[1] : row.tag
+      if (tag === undefined || livedAt < epochAt || now - livedAt > this.#periodOf(row)) continue
+      rows.push([tag, (1 + DRIFT) * (now - livedAt), this.#markOf(row)])
+    }
+    return rows
+  }
+
+  #markOf(row: Age): number {
+    if (row.life === 'dead') return DEAD_MARK
+    return row.life === 'up' && !this.#missed.has(row) ? beatMark(row.beat) : NO_MARK
+  }
+
+  /** If that is good news of an overdue node, returns since when the node was overdue, and otherwise Infinity. */
+  #take(row: Age, livedAt: number, mark: number, peer: NodeId, now: number): number {
+    const { member, life, livedAt: before } = row
+    const overdueMs = OF_DOWN_PERIOD.overdue * this.#periodOf(row)
+    const isFresher = now - livedAt <= overdueMs || livedAt > before + OF_DOWN_PERIOD.step * this.#periodMs
+    const isNews = now - before > overdueMs && before > -Infinity && isFresher
+    if (livedAt > before) {
+      row.livedAt = livedAt
+      row.via = peer
+    }
+    const isCurrent = this.#missed.compare(row, mark, peer, isNews, now)
+    if (member !== undefined && (life === 'suspected' || (life === 'down' && isCurrent))) {
+      // This node has missed the hint about a death, perhaps because its own neighbours died too.
+      const isLost = mark === DEAD_MARK && now - row.livedAt > overdueMs && member.doubt.lostAt === undefined
+      this.#ports.weigh(
+        member.node,
+        isLost ? { is: 'hinted', kind: 'lost' } : { is: 'lived', at: livedAt, via: peer },
+      )
+    }
+    return isNews ? before + overdueMs : Infinity
+  }
+
+  /** The shortest time after which any observer takes the node down. */
+  #periodOf({ downPeriodMs }: Age): number {
+    return Math.max(this.#periodMs, downPeriodMs)
+  }
+
+  /** Returns the highest age of a trusted member, as a part of its period. */
+  #look(now: number): number {
+    const ownMs = this.#options.downPeriodMs
+    let [shortestMs, secondMs, highest] = [ownMs, Infinity, 0]
+    this.overdue = 0
+    for (const row of this.#membership.ages.all) {
+      const { life, livedAt, via, downPeriodMs } = row
+      const age = (now - livedAt) / this.#periodOf(row)
+      if (life === undefined && age > 1) this.#membership.ages.delete(row)
+      if (life !== 'up' && life !== 'suspected') continue
+      const itsMs = Math.max(Math.min(MIN_PERIOD_MS, ownMs), downPeriodMs || ownMs)
+      secondMs = Math.min(secondMs, Math.max(shortestMs, itsMs))
+      shortestMs = Math.min(shortestMs, itsMs)
+      if (life === 'up' && age < 1) highest = Math.max(highest, age)
+      if (age <= OF_DOWN_PERIOD.overdue) continue
+      this.overdue++
+      if (age < 1 - OF_DOWN_PERIOD.ask && via !== undefined && this.#readers.has(via)) this.#pingSoon([via])
+    }
+    this.#periodMs = secondMs === Infinity ? ownMs : secondMs
+    return highest
+  }
+
+  #pingSoon(peers: readonly NodeId[], delayMs = 0): void {
+    if (!this.isNeeded || this.#isClosed) return
+    for (const peer of peers) this.#untold.add(peer)
+    if (this.#untold.size > 0) this.#pingTimer ??= this.#options.clock.setTimer(() => this.#ping(), delayMs)
+  }
+
+  #ping(): void {
+    const now = this.#options.clock.now()
+    // Nodes with a shorter down period need more pings of this one.
+    const cost = this.#ports.load.stretch * Math.min(1, this.#periodMs / this.#options.downPeriodMs)
+    this.#pingTimer = undefined
+    for (const peer of this.#untold) {
+      if (this.#pinged.has(peer)) continue
+      if (!this.#budget.take(cost, now)) {
+        this.#pingSoon([], Math.ceil(this.#budget.waitMs(cost, now)))
+        return
+      }
+      this.#untold.delete(peer)
+      this.#pinged.add(peer)
+      void this.#ports.ping(peer).then(() => {
+        this.#pinged.delete(peer)
+        this.#pingSoon([])
+      })
+    }
+  }
+}

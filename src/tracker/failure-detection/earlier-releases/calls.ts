@@ -1,0 +1,85 @@
+import type { MeasuredLoad } from '../../../base/time/load.ts'
+import type { Ticker } from '../../../base/time/ticker.ts'
+import type { NodeId } from '../../../core/frame.ts'
+import type { Member } from '../../../core/life/member.ts'
+import { downPeriodOf } from '../../../core/life/silence.ts'
+import type { Membership } from '../../../core/membership.ts'
+import type { ResolvedTrackerOptions } from '../../options.ts'
+
+/** The times of reports and roll calls, as parts of the down period. */
+export const CALL = {
+  /** The neighbours of a node report it after this silence. */
+  alarm: 2 / 5,
+  /** A called node has at least this time, however long a hint says that it is silent. */
+  grace: 1 / 2,
+  /** An earlier beat is no answer, because it may be from before the call. */
+  answer: 1 / 4,
+} as const
+
+/** Times are run times of this node. */
+interface Call {
+  /** When the first unanswered call came. */
+  readonly at: number
+  /** The silence of the node counts from here at the latest. */
+  since: number
+  /** A sign of life after this time is an answer. */
+  readonly until: number
+  /** A report has named this node. Then the silence of another node says nothing about it. */
+  readonly isNamed: boolean
+}
+
+/** The reports and roll calls that each member has yet to answer. */
+export class Calls {
+  readonly #options: ResolvedTrackerOptions
+  readonly #membership: Membership
+  readonly #runTime: Ticker['runTime']
+  readonly #calls = new Map<NodeId, Call>()
+
+  constructor(options: ResolvedTrackerOptions, membership: Membership, { runTime }: Ticker) {
+    this.#options = options
+    this.#membership = membership
+    this.#runTime = runTime
+  }
+
+  of(member: Member): Call | undefined {
+    const call = this.#calls.get(member.node)
+    return call !== undefined && this.#heardAt(member) < call.until ? call : undefined
+  }
+
+  /** Whether the member is up, and has not been heard at all since it was called. */
+  isUnheard(member: Member): boolean {
+    return member.status === 'up' && this.#heardAt(member) < (this.of(member)?.at ?? -Infinity)
+  }
+
+  /** The earliest silence that a roll call tells counts for all. For a node that reports name, the latest one counts. */
+  add(member: Member, silentMs: number | undefined, isNamed: boolean, grace: number = CALL.grace): void {
+    const periodMs = downPeriodOf(member, { limits: this.#options, counts: this.#membership.counts })
+    const [ranTo, open] = [this.#runTime(this.#options.clock.now()), this.of(member)]
+    const at = open?.at ?? ranTo
+    const until = ranTo + CALL.answer * (member.downPeriodMs ?? periodMs)
+    // A report of a death does not tell when that was, and may come from a node that was paused.
+    const assumed = Math.min(open?.since ?? Infinity, ranTo - CALL.alarm * periodMs)
+    const told = Math.max(at - (1 - grace) * periodMs, silentMs === undefined ? assumed : ranTo - silentMs)
+    this.#calls.set(
+      member.node,
+      open?.isNamed === true
+        ? { ...open, until, since: isNamed ? Math.max(open.since, told) : open.since }
+        : { at, until, isNamed, since: isNamed ? told : Math.min(told, open?.since ?? told) },
+    )
+    this.#membership.reconsider()
+  }
+
+  /** Forgets answered calls. The answers to a roll call come late to a slow node, so that gives them a whole down period. */
+  tick({ longDelayAt }: MeasuredLoad): void {
+    for (const [node, call] of this.#calls) {
+      const member = this.#membership.get(node)
+      if (member?.status !== 'up' || this.of(member) === undefined) this.#calls.delete(node)
+      else if (!call.isNamed && longDelayAt !== undefined && this.#runTime(longDelayAt) > call.since)
+        call.since = call.at
+    }
+  }
+
+  #heardAt(member: Member): number {
+    return this.#runTime(this.#membership.heardAt(member))
+  }
+}

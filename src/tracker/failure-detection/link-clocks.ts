@@ -1,0 +1,89 @@
+import { BoundedMap } from '../../base/bounded-map.ts'
+import type { NodeId } from '../../core/frame.ts'
+import type { Ages } from '../../wire/ages.ts'
+import type { ResolvedTrackerOptions } from '../options.ts'
+
+/** The speeds of two clocks may differ by this part. NTP changes a speed by at most a twentieth of it. */
+export const DRIFT = 0.01
+/** A stop of the clock for this part of the down period is ignored. It delays a verdict by no more than that. */
+const SHORT_STOP = 1 / 32
+const REMEMBERED_PEERS = 1_024
+
+type Stamps = Omit<Ages, 'rows' | 'unitMs'>
+
+/** The clock of a peer showed `clockMs` at some moment between `sentAt` and `readAt` on the clock of this node. */
+interface Reading extends Pick<Stamps, 'epoch' | 'clockMs'> {
+  readonly sentAt: number
+  readonly readAt: number
+}
+
+/**
+ * Dates the messages of neighbours, so that a late one makes no node look younger than it is.
+ *
+ * Each message has the clock of its sender. The receiver adds the time that passes from then on, and so knows the least that this
+ * clock can show. It writes that into its own messages. Every delay makes the estimate earlier, and none makes it later.
+ *
+ * That fails if a clock stops, as in a suspended machine: all that the node knew looks fresh when it wakes up. It notices the stop
+ * when the wall clock or the clock of a peer has leapt ahead. It then begins a new epoch, in which earlier times do not count.
+ */
+export class LinkClocks {
+  readonly #options: Pick<ResolvedTrackerOptions, 'clock' | 'downPeriodMs'>
+  readonly #onNewEpoch: () => void
+  /** A reading outlives its connection, because the neighbours hang up on a suspended node. */
+  readonly #readings = new BoundedMap<NodeId, Reading>(REMEMBERED_PEERS)
+  #epoch: number
+  #epochAt = -Infinity
+  #wallOffsetMs = Infinity
+
+  /** @param seed - differs between two processes with the same id */
+  constructor(
+    options: Pick<ResolvedTrackerOptions, 'clock' | 'downPeriodMs'>,
+    seed: number,
+    onNewEpoch: () => void,
+  ) {
+    this.#options = options
+    this.#epoch = 1 + (seed % 2 ** 31)
+    this.#onNewEpoch = onNewEpoch
+  }
+
+  /** An earlier time must not be passed on. */
+  get epochAt(): number {
+    return this.#epochAt
+  }
+
+  stampsFor(peer: NodeId, now: number): Stamps {
+    this.#checkWallClock(now)
+    const { epoch = 0, clockMs = 0, readAt = now } = this.#readings.get(peer) ?? {}
+    const receiverClockMs = clockMs + (1 - DRIFT) * (now - readAt)
+    return { epoch: this.#epoch, clockMs: now, receiverEpoch: epoch, receiverClockMs }
+  }
+
+  /** Returns the earliest time at which the message may have been sent, which is -Infinity if its sender could not tell. */
+  read(peer: NodeId, { epoch, clockMs, receiverEpoch, receiverClockMs }: Stamps, now: number): number {
+    this.#checkWallClock(now)
+    const last = this.#readings.get(peer)
+    const claimedAt = receiverEpoch === this.#epoch ? receiverClockMs : -Infinity
+    const isComparable = last?.epoch === epoch && last.sentAt >= this.#epochAt
+    const expectedAt = isComparable ? last.sentAt + (1 - DRIFT) * (clockMs - last.clockMs) : -Infinity
+    const earliestAt = Math.max(claimedAt, expectedAt)
+    const hasStopped = earliestAt > now + SHORT_STOP * this.#options.downPeriodMs
+    const sentAt = hasStopped ? -Infinity : Math.min(now, earliestAt)
+    this.#readings.set(peer, { epoch, clockMs, sentAt, readAt: now })
+    // The peer may lie. With one epoch after the other, this node would pass on no ages at all.
+    if (hasStopped && now > this.#epochAt + this.#options.downPeriodMs / 2) this.#beginEpoch(now)
+    return sentAt
+  }
+
+  #checkWallClock(now: number): void {
+    const { clock, downPeriodMs } = this.#options
+    const beforeMs = this.#wallOffsetMs
+    this.#wallOffsetMs = clock.wallNow() - now
+    if (this.#wallOffsetMs > beforeMs + SHORT_STOP * downPeriodMs) this.#beginEpoch(now)
+  }
+
+  #beginEpoch(now: number): void {
+    this.#epoch++
+    this.#epochAt = now
+    this.#onNewEpoch()
+  }
+}

@@ -1,0 +1,89 @@
+import { expect, test } from 'vitest'
+import { LinkClocks } from '../../../src/tracker/failure-detection/link-clocks.ts'
+
+/** Two nodes that have exchanged messages at 0. The clock of b is 500 s ahead. */
+function pair() {
+  const [a, b] = [0, 500_000].map((now) => {
+    const node = { now, wall: 0, epochs: 0 }
+    const clocks = new LinkClocks(
+      { clock: { wallNow: () => node.wall }, downPeriodMs: 32_000 },
+      now,
+      () => node.epochs++,
+    )
+    const send = () => clocks.stampsFor('peer', node.now)
+    return Object.assign(node, { clocks, send, read: (stamps) => clocks.read('peer', stamps, node.now) })
+  })
+  const pass = (ms, nodes = [a, b]) =>
+    nodes.forEach((node) => Object.assign(node, { now: node.now + ms, wall: node.wall + ms }))
+  expect([b.read(a.send()), a.read(b.send())]).toEqual([-Infinity, 0])
+  return { a, b, pass }
+}
+
+test('a message is dated before it was sent, however late it arrives', () => {
+  const { a, b, pass } = pair()
+  pass(1_000)
+  const [toA, toB] = [b.send(), a.send()]
+  pass(60_000)
+  expect([a.read(toA), b.read(toB), a.epochs]).toEqual([990, 500_990, 0])
+})
+
+test('a late question does not make its answer look old', () => {
+  const { a, b, pass } = pair()
+  const ping = a.send()
+  pass(10_000)
+  b.read(ping)
+  expect(a.read(b.send())).toBe(9_900)
+})
+
+test.each([false, true])('a node notices that its clock has stopped (it asks first: %s)', (asksFirst) => {
+  const { a, b, pass } = pair()
+  const waiting = b.send()
+  pass(1_100, [b])
+  if (asksFirst) b.read(a.send())
+  expect([a.read(b.send()), a.read(waiting), a.epochs, a.clocks.epochAt]).toEqual([
+    -Infinity,
+    -Infinity,
+    1,
+    0,
+  ])
+  b.read(a.send())
+  expect([a.read(b.send()), b.epochs]).toEqual([0, 0])
+})
+
+test('a short stop dates no message in the future', () => {
+  const { a, b, pass } = pair()
+  pass(1_000, [b])
+  expect([a.read(b.send()), a.epochs]).toEqual([0, 0])
+})
+
+test.each([
+  [1_001, 1],
+  [1_000, 0],
+  [-60_000, 0],
+])('a leap of the wall clock by %i ms begins %i epochs', (ms, epochs) => {
+  const { a, b, pass } = pair()
+  pass(100)
+  a.wall += ms
+  expect([a.read(b.send()), a.epochs]).toEqual([epochs > 0 ? -Infinity : 99, epochs])
+  b.wall += ms
+  b.send()
+  expect(b.epochs).toBe(epochs)
+})
+
+test('the new clock of a restarted peer is no sign of a stop', () => {
+  const { a } = pair()
+  expect([a.read({ epoch: 7, clockMs: 1e9, receiverEpoch: 0, receiverClockMs: 0 }), a.epochs]).toEqual([
+    -Infinity,
+    0,
+  ])
+})
+
+test('a peer that lies about the clocks begins at most two epochs in a down period', () => {
+  const { a, b, pass } = pair()
+  for (let second = 0; second < 32; second++) {
+    b.read(a.send())
+    a.read({ ...b.send(), receiverClockMs: 1e9 })
+    pass(1_000)
+  }
+  expect(a.epochs).toBe(2)
+})
