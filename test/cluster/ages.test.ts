@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import { cluster, haveMet, SimNode, simulate } from '../../src/testing/index.ts'
+import { cluster, haveMet, SimNode, simulate, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { AgeExchange } from '../../src/tracker/failure-detection/age-exchange.ts'
 import { beatMark, DEAD_MARK, encodeRows, tagsOf } from '../../src/wire/ages.ts'
 import { behind, DOWN_MS, hintsIn, named, REALISTIC, shows, tapGossip } from './large.ts'
@@ -8,7 +8,7 @@ import { PERIOD_MS, service } from './scenario.ts'
 const WORLD = { ...REALISTIC, seed: 1 }
 const NODES = 16
 
-async function formed(net) {
+async function formed(net: SimulatedNetwork) {
   const nodes = await cluster(NODES, { net })
   await net.run(DOWN_MS)
   return nodes
@@ -16,7 +16,7 @@ async function formed(net) {
 
 describe('a member that lies about ages', () => {
   /** Starts a member that changes the ages in each of its probes. */
-  async function startLiar(net, nodes, lie) {
+  async function startLiar(net: SimulatedNetwork, nodes: SimNode[], lie: object) {
     const write = Reflect.get(AgeExchange.prototype, 'write')
     const liar = await SimNode.start({
       net,
@@ -28,7 +28,7 @@ describe('a member that lies about ages', () => {
     const lies = { count: 0 }
     const spy = vi.spyOn(AgeExchange.prototype, 'write').mockImplementation(function (peer) {
       const ages = write.call(this, peer)
-      if (ages.rows.length === 0 || ages.rows.readInt32BE(0) !== own) return ages
+      if (ages.rows.length === 0 || Buffer.from(ages.rows).readInt32BE(0) !== own) return ages
       lies.count++
       return { ...ages, ...lie }
     })
@@ -36,13 +36,13 @@ describe('a member that lies about ages', () => {
     await net.until('it has lied to all', DOWN_MS, () => lies.count > 2 * NODES, 500)
   }
 
-  function rowOf({ id, registry }, ageMs, mark = beatMark(1)) {
+  function rowOf({ id, registry }: SimNode, ageMs: number, mark = beatMark(1)) {
     return [tagsOf(id, registry.diagnostics().self.incarnation)[0], ageMs, mark]
   }
 
   test.each([
-    ['old and dead', (nodes) => encodeRows(nodes.map((node) => rowOf(node, 1e6, DEAD_MARK)))],
-    ['young, with later beats', (nodes) => encodeRows(nodes.map((node) => rowOf(node, 0, 9_999)))],
+    ['old and dead', (nodes: SimNode[]) => encodeRows(nodes.map((node) => rowOf(node, 1e6, DEAD_MARK)))],
+    ['young, with later beats', (nodes: SimNode[]) => encodeRows(nodes.map((node) => rowOf(node, 0, 9_999)))],
     ['suspended', () => ({ receiverClockMs: 1e12 })],
   ])('takes nobody down by calling all %s', async (_, lie) => {
     await simulate(WORLD, async (net) => {

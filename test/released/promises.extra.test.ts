@@ -20,7 +20,7 @@ for (const seed of [9, 11, 39]) {
 
 const OLD = 23
 const LAN = { profile: 'lan' }
-const loseHost = (atMs) => ({ atMs, do: 'loseHost', host: 9 })
+const loseHost = (atMs: number) => ({ atMs, do: 'loseHost', host: 9 })
 const CHANGES = {
   'a host is lost just before the last earlier node leaves': [
     loseHost(15_000),

@@ -1,14 +1,22 @@
 import { expect, test } from 'vitest'
 import { VirtualClock } from '../../src/testing/index.ts'
-import { beatMark, encodeRows, isLaterMark, readRows, tagsOf } from '../../src/wire/ages.ts'
+import {
+  beatMark,
+  encodeRows,
+  isLaterMark,
+  readRows,
+  tagsOf,
+  type AgeRow,
+  type Ages,
+} from '../../src/wire/ages.ts'
 import { decodeProbeMessage, encodeProbeMessage } from '../../src/wire/probe-message.ts'
 import { IDS_WITH_ONE_TAG } from '../promises/play.ts'
 import { codeOf } from './codes.ts'
 
-function sent(rows, fields = {}) {
+function sent(rows: AgeRow[], fields = {}) {
   const ages = { epoch: 1, clockMs: 5, receiverEpoch: 2, receiverClockMs: 7, ...encodeRows(rows), ...fields }
-  const read = []
-  readRows(decodeProbeMessage(encodeProbeMessage({ kind: 'ping', number: 1, ages })).ages, (...row) =>
+  const read: AgeRow[] = []
+  readRows(decodeProbeMessage(encodeProbeMessage({ kind: 'ping', number: 1, ages })).ages as Ages, (...row) =>
     read.push(row),
   )
   return read

@@ -4,7 +4,7 @@ import { DOWN_MS, largeCluster } from './parts.ts'
 
 const NOW = 60_000
 
-async function called(...calls) {
+async function called(...calls: [number?, boolean?][]) {
   const { options, membership, members, clock, set } = largeCluster(40)
   const table = new Calls(options, membership, { runTime: (at) => at })
   set('n0', { downPeriodMs: DOWN_MS })
@@ -40,5 +40,8 @@ test.each([
 
 test('a sign of life answers a call a quarter of the down period later', async () => {
   const { set, open } = await called([])
-  expect([7_499, 7_500].map((ms) => set('n0', { heardAt: NOW + ms }) && open()?.at)).toEqual([NOW, undefined])
+  set('n0', { heardAt: NOW + 7_499 })
+  expect(open()?.at).toBe(NOW)
+  set('n0', { heardAt: NOW + 7_500 })
+  expect(open()).toBeUndefined()
 })

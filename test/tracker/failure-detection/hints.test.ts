@@ -168,7 +168,7 @@ describe('the hint about a death', () => {
   })
 })
 
-test.each([
+test.each<[string, { heardAt?: number; hint?: object; isUnlisted?: boolean }, number]>([
   ['is told', {}, 1],
   ['is told despite a beat that was on its way', { heardAt: 21_000 }, 1],
   ['is not told after an answer', { heardAt: 21_001 }, 0],

@@ -11,9 +11,13 @@ function pair() {
       () => node.epochs++,
     )
     const send = () => clocks.stampsFor('peer', node.now)
-    return Object.assign(node, { clocks, send, read: (stamps) => clocks.read('peer', stamps, node.now) })
+    return Object.assign(node, {
+      clocks,
+      send,
+      read: (stamps: ReturnType<typeof send>) => clocks.read('peer', stamps, node.now),
+    })
   })
-  const pass = (ms, nodes = [a, b]) =>
+  const pass = (ms: number, nodes = [a, b]) =>
     nodes.forEach((node) => Object.assign(node, { now: node.now + ms, wall: node.wall + ms }))
   expect([b.read(a.send()), a.read(b.send())]).toEqual([-Infinity, 0])
   return { a, b, pass }

@@ -35,7 +35,7 @@ export class Calls {
   readonly #runTime: Ticker['runTime']
   readonly #calls = new Map<NodeId, Call>()
 
-  constructor(options: ResolvedTrackerOptions, membership: Membership, { runTime }: Ticker) {
+  constructor(options: ResolvedTrackerOptions, membership: Membership, { runTime }: Pick<Ticker, 'runTime'>) {
     this.#options = options
     this.#membership = membership
     this.#runTime = runTime
@@ -70,7 +70,7 @@ export class Calls {
   }
 
   /** Forgets answered calls. The answers to a roll call come late to a slow node, so that gives them a whole down period. */
-  tick({ longDelayAt }: MeasuredLoad): void {
+  tick({ longDelayAt }: Pick<MeasuredLoad, 'longDelayAt'>): void {
     for (const [node, call] of this.#calls) {
       const member = this.#membership.get(node)
       if (member?.status !== 'up' || this.of(member) === undefined) this.#calls.delete(node)

@@ -1,0 +1,189 @@
+import { describe, expect, test } from 'vitest'
+import { AgeTable } from '../../../src/core/life/age-table.ts'
+import { AgeExchange } from '../../../src/tracker/failure-detection/age-exchange.ts'
+import {
+  beatMark,
+  DEAD_MARK,
+  encodeRows,
+  NO_MARK,
+  readRows,
+  tagsOf,
+  type AgeRow,
+} from '../../../src/wire/ages.ts'
+import { DOWN, DOWN_MS, largeCluster, names } from './parts.ts'
+
+const tag = (node: string) => tagsOf(node, 1)[0]!
+const SUSPECTED = { life: { is: 'suspected', upAt: 0, since: 0, why: 'unreachable' } } as const
+
+/** The neighbours `n0`, `n1`, … have exchanged ages with this node at 0. The member `far` was alive then. */
+function setUp(neighbours = 3) {
+  const world = largeCluster(40, names(neighbours))
+  const { clock } = world
+  const table = new AgeTable(tagsOf)
+  const set: typeof world.set = (node, fields) => table.follow(world.set(node, fields).get(node)!)
+  const load = { stretch: 1, untilCalmMs: 0 }
+  const done: string[] = []
+  Object.assign(world.membership, { ages: table })
+  const exchange = new AgeExchange(world.options, world.membership, {
+    load,
+    ticks: { within: () => undefined },
+    incarnation: () => 1,
+    beat: () => 7,
+    ping: (peer) => Promise.resolve(done.push(`ping ${peer}`)),
+    sync: (peer) => done.push(`sync ${peer}`),
+    weigh: (node, { is }) => done.push(`${is} ${node}`),
+  })
+  const { epoch } = exchange.write('n0')
+  const tell = (peer: string, { node = 'far', ageMs = 0, mark = beatMark(1), sentAt = clock.now() } = {}) =>
+    exchange.read(peer, {
+      epoch: 1,
+      clockMs: sentAt,
+      receiverEpoch: epoch,
+      receiverClockMs: sentAt,
+      ...encodeRows([[tag(node), ageMs, mark]]),
+    })
+  const rowsFor = (peer: string) => {
+    const rows: AgeRow[] = []
+    readRows(exchange.write(peer), (...row) => rows.push(row))
+    return rows
+  }
+  const after = (ms: number) => clock.advance(ms).then(() => done.splice(0))
+  set('far')
+  for (const peer of world.peers) {
+    tell(peer)
+    rowsFor(peer)
+  }
+  return { ...world, set, load, table, exchange, tell, rowsFor, after }
+}
+
+test('a node sends its own age, and the lowest of each other one for a down period', async () => {
+  const { tell, rowsFor, after, table, exchange } = setUp()
+  await after(3_000)
+  tell('n0', { ageMs: 1_000 })
+  tell('n1', { ageMs: 2_000 })
+  tell('n1', { node: 'a' })
+  tell('n1', { node: 'unknown' })
+  const own = [tag('a'), 0, beatMark(7)]
+  exchange.watch()
+  expect(rowsFor('n0')).toEqual([own, [tag('far'), 1_010, beatMark(1)], [tag('unknown'), 0, NO_MARK]])
+  await after(DOWN_MS + 4_000)
+  expect([rowsFor('n0'), table.all.size]).toEqual([[own], 1])
+})
+
+test('a new connection gets a ping, and rows only when it has sent ages', async () => {
+  const { exchange, tell, rowsFor, after } = setUp()
+  exchange.disconnected('n0')
+  exchange.connected('n0')
+  tell('stranger')
+  expect([await after(0), rowsFor('n0'), rowsFor('n0'), rowsFor('stranger')]).toEqual([
+    ['ping n0'],
+    [],
+    [],
+    [],
+  ])
+})
+
+test('a probe from a stalled link makes nobody younger, and is followed by a ping', async () => {
+  const { tell, table, after } = setUp()
+  await after(8_000)
+  tell('n0', { sentAt: 100 })
+  expect([table.livedAt('far'), await after(0)]).toEqual([100, ['ping n0']])
+})
+
+test('a node whose clock has stopped passes on no earlier age, and asks all neighbours', async () => {
+  const { tell, rowsFor, after } = setUp(2)
+  await after(1)
+  tell('n0', { sentAt: 60_000 })
+  expect([await after(0), rowsFor('n1').length]).toEqual([['ping n0', 'ping n1'], 1])
+})
+
+test('it asks the source of an overdue age, and passes good news to those that got that age', async () => {
+  const { exchange, tell, rowsFor, after } = setUp()
+  exchange.watch()
+  expect([await after(9_000), exchange.overdue]).toEqual([[], 0])
+  expect([await after(3_000), exchange.overdue]).toEqual([['ping n0'], 1])
+  for (const peer of ['n0', 'n1']) rowsFor(peer)
+  tell('n0', { ageMs: 11_000 })
+  expect(await after(0)).toEqual([])
+  tell('n0')
+  expect(await after(0)).toEqual(['ping n1'])
+  await after(20_000)
+  expect(await after(DOWN_MS)).toEqual([])
+})
+
+test.each([
+  [1, 32, 16],
+  [4, 8, 4],
+])('with a stretch of %i, a hub sends %i pings at once, and %i a second', async (stretch, ...counts) => {
+  const { exchange, load, after } = setUp(100)
+  load.stretch = stretch
+  exchange.spread()
+  expect([(await after(0)).length, (await after(1_020)).length]).toEqual(counts)
+  exchange.close()
+  exchange.spread()
+  expect(await after(DOWN_MS)).toEqual([])
+})
+
+test.each([
+  [[4_000], DOWN_MS],
+  [[5_000, 4_000, 6_000], 5_000],
+  [[1, 1], 800],
+])('beside the down periods %j, the links serve %i ms', (periods, ms) => {
+  const { exchange, set, counts } = setUp()
+  for (const [at, downPeriodMs] of periods.entries()) set(`n${at}`, { downPeriodMs })
+  set('n9', { ...DOWN, downPeriodMs: 1_000 })
+  exchange.watch()
+  expect(exchange.periodMs).toBe(ms)
+  Object.assign(counts, { all: 7, up: 7, rare: 0 })
+  expect(exchange.periodMs).toBe(Infinity)
+})
+
+describe('the mark of a row', () => {
+  test.each([
+    ['up', {}, DEAD_MARK, 10_000, []],
+    ['suspected and overdue', SUSPECTED, DEAD_MARK, 10_000, ['hinted far']],
+    ['only suspected', SUSPECTED, DEAD_MARK, 0, ['lived far']],
+    ['known to be lost', { ...SUSPECTED, doubt: { lostAt: 0 } }, DEAD_MARK, 10_000, ['lived far']],
+    ['overdue, and dead nowhere', SUSPECTED, NO_MARK, 10_000, ['lived far']],
+    ['down', DOWN, beatMark(1), 0, ['lived far']],
+    ['down at the sender too', DOWN, NO_MARK, 0, []],
+    ['down, and dead at the sender', DOWN, DEAD_MARK, 0, []],
+    ['down, and has sent a beat since', DOWN, beatMark(2), 10_000, ['sync n0']],
+    ['overdue, and has sent a beat since', {}, beatMark(2), 0, ['sync n0']],
+  ])('about a node that is %s', async (_, fields, mark, ageMs, done) => {
+    const { set, tell, after } = setUp()
+    set('far', fields)
+    await after(10_000)
+    tell('n0', { mark, ageMs })
+    expect(await after(0)).toEqual(done)
+  })
+
+  test('tells of a proven death', () => {
+    const { set, rowsFor } = setUp()
+    set('far', { status: 'down', life: { is: 'dead', reason: 'refused', since: 0 } })
+    expect(rowsFor('n0')[1]).toEqual([tag('far'), 0, DEAD_MARK])
+  })
+
+  test('leads to a sync after an outage, if gossip does not bring the beat', async () => {
+    const { set, tell, rowsFor, after } = setUp()
+    await after(10_000)
+    tell('n0')
+    tell('n1', { mark: beatMark(2) })
+    expect([rowsFor('n0')[1]![2], await after(999), await after(1)]).toEqual([NO_MARK, [], ['sync n1']])
+    tell('n1', { mark: beatMark(2) })
+    set('far', { lastBeat: { incarnation: 1, beat: 2, promiseMs: 1, heardAt: 0 } })
+    expect(await after(1_000)).toEqual([])
+    for (const done of [['sync n2'], []]) {
+      tell('n2', { node: 'unknown' })
+      expect(await after(1_000)).toEqual(done)
+    }
+  })
+
+  test('leads to no sync while many nodes start', async () => {
+    const { load, tell, after } = setUp()
+    load.untilCalmMs = 1
+    await after(10_000)
+    tell('n0', { mark: beatMark(2) })
+    expect(await after(2_000)).toEqual([])
+  })
+})
