@@ -6,7 +6,7 @@ import { beatsRarely, dueAt } from './life/silence.ts'
 import { step } from './life/step.ts'
 import { allowedSilenceMs, updateLastBeat, type LivenessLimits, type SignOfLife } from './liveness.ts'
 import { RetiredTable, canRevive } from './retired.ts'
-import type { Counts } from './scale.ts'
+import { haveManyDied, type Counts } from './scale.ts'
 
 export interface MembershipLimits extends LivenessLimits {
   /** Largest number of members, and of retired nodes that are remembered. */
@@ -177,6 +177,10 @@ export class Membership {
       if (member.status === 'down') found.silent++
     }
     return found
+  }
+
+  haveManyDied(now: number): boolean {
+    return haveManyDied(this.countDeadSince(now - this.#limits.downPeriodMs), this.counts)
   }
 
   /** `judge` may ask once for each member, so the result is kept until it changes. */

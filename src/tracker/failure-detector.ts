@@ -77,6 +77,7 @@ export class FailureDetector {
     const ages: Surroundings['ages'] = {
       cover: (node) => this.#ages.isNeeded && !earlier.mayHide(node),
       livedAt: (node) => membership.ages.livedAt(node),
+      usualMs: (node) => membership.ages.usualMs(node),
       silentSince: (member) =>
         Math.max(ticker.runTime(membership.heardAt(member)), earlier.presumedUntil(member)),
       areManyOverdue: () => areMany(this.#ages.overdue) && !earlier.mayHide(),
@@ -162,6 +163,8 @@ export class FailureDetector {
       isReported: (member) => earlier.isReported(member),
       changed: ({ node, status }, event) => {
         earlier.changed(node, event)
+        if (event === 'up' && this.#ages.serve(membership.get(node)?.downPeriodMs))
+          this.prober.rescheduleAll()
         // The neighbours probably miss it too.
         if (event === 'up' && status === 'down') this.#ages.spread()
       },

@@ -117,6 +117,31 @@ test('along a chain of 14 nodes, nobody is suspected, and a lost end is down in 
   })
 })
 
+test('two far nodes with a short down period trust each other from the start', async () => {
+  await simulate(WORLD, async (net) => {
+    const nodes = await formed(net)
+    const ends = [...(await behind(nodes[3], nodes, ['left'])), ...(await behind(nodes[4], nodes, ['right']))]
+    net.partition([ends[0]], [ends[1]])
+    await net.run(DOWN_MS)
+    const quick: SimNode[] = []
+    for (const end of ends) {
+      const node = await SimNode.start({
+        net,
+        name: `${end.name}most`,
+        join: [end.address],
+        options: { profile: 'local' },
+      })
+      net.partition(
+        [node],
+        [...nodes, ...ends, ...quick].filter((each) => each !== end),
+      )
+      quick.push(node)
+      await net.run(5_000)
+    }
+    expect([shows(quick[0], quick[1]), named('node_suspected', quick)]).toEqual([true, []])
+  })
+})
+
 test('a gateway passes on the ages of nodes for which it has no room', async () => {
   await simulate(WORLD, async (net) => {
     const nodes = await formed(net)

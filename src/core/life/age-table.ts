@@ -16,6 +16,8 @@ export interface Age {
   downPeriodMs: number
   /** The node has certainly lived at this time. */
   livedAt: number
+  /** The highest age that it has lately reached without a suspicion. */
+  usualMs: number
   /** The neighbour that has told so. */
   via: NodeId | undefined
 }
@@ -44,6 +46,10 @@ export class AgeTable {
 
   livedAt(node: NodeId): number {
     return this.#byNode.get(node)?.livedAt ?? -Infinity
+  }
+
+  usualMs(node: NodeId): number {
+    return this.#byNode.get(node)?.usualMs ?? 0
   }
 
   /** Whether a member has the tag. */
@@ -89,6 +95,7 @@ export class AgeTable {
       beat: 0,
       downPeriodMs: 0,
       livedAt,
+      usualMs: 0,
       via: undefined,
     }
     if (member !== undefined) copy(member, row)

@@ -100,6 +100,8 @@ export interface Surroundings {
     cover(node: NodeId): boolean
     /** -Infinity if no age has arrived. */
     livedAt(node: NodeId): number
+    /** The highest age that the node has lately reached without a suspicion. */
+    usualMs(node: NodeId): number
     /** The run time since which nobody has heard the member. */
     silentSince(member: Member): number
     areManyOverdue(): boolean

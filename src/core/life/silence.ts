@@ -40,12 +40,23 @@ export function downPeriodOf(
 export const beatsRarely = (member: Member, limits: LivenessLimits): boolean =>
   2 * member.lastBeat.promiseMs > (member.downPeriodMs ?? limits.downPeriodMs)
 
+/** The age above which a member is suspected, ms. */
+function suspiciousAgeOf(member: Member, timing: Timing): number {
+  const [{ limits, ages, load }, periodMs] = [timing, downPeriodOf(member, timing)]
+  // After many deaths, a silent node has probably died together with all neighbours that could have told of it.
+  const part = timing.haveManyDied() ? OF_DOWN_PERIOD.exchange : OF_DOWN_PERIOD.suspect
+  const slowMs = Math.min((load.stretch - 1) * limits.probeTimeoutMs, OF_DOWN_PERIOD.step * periodMs)
+  // The ages of a node behind several gateways or slow links are always high.
+  const unusualMs = Math.min(1.5 * ages.usualMs(member.node), (1 - OF_DOWN_PERIOD.ask) * periodMs)
+  return Math.max(part * periodMs + slowMs, unusualMs)
+}
+
 /** When a member that stays silent is suspected, is asked for a beat, is down, and is purged. `periodMs` is the down period that applies. */
 export function deadlines(
   member: Member,
   timing: Timing,
 ): Record<'suspectAt' | 'askAt' | 'downAt' | 'purgeAt' | 'periodMs', number> {
-  const { limits, runTime, ages, load } = timing
+  const { limits, runTime, ages } = timing
   const { life, lastBeat, doubt } = member
   const heardHereAt = runTime(lastBeat.heardAt)
   const allowedMs = allowedSilenceMs(lastBeat.promiseMs, limits)
@@ -54,13 +65,9 @@ export function deadlines(
   const cameUpAt = 'upAt' in life ? runTime(life.upAt) - OF_DOWN_PERIOD.exchange * periodMs : Infinity
   const silentSince = Math.max(cameUpAt, ages.silentSince(member))
   const downAt = Math.min(silentSince + periodMs, heardHereAt + allowedMs)
-  const slowMs = Math.min((load.stretch - 1) * limits.probeTimeoutMs, OF_DOWN_PERIOD.step * periodMs)
-  // After many deaths, a silent node has probably died together with all neighbours that could have told of it.
-  const part = timing.haveManyDied() ? OF_DOWN_PERIOD.exchange : OF_DOWN_PERIOD.suspect
-  const suspectMs = part * downPeriodOf(member, timing) + slowMs
   const againAt = (doubt.askedAt ?? -Infinity) + (OF_DOWN_PERIOD.step * periodMs) / 2
   return {
-    suspectAt: ages.cover(member.node) ? silentSince + suspectMs : Infinity,
+    suspectAt: ages.cover(member.node) ? silentSince + suspiciousAgeOf(member, timing) : Infinity,
     askAt: Math.max(downAt - OF_DOWN_PERIOD.ask * periodMs, againAt),
     downAt,
     purgeAt: heardHereAt + limits.permdownPeriodMs,

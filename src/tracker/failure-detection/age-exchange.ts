@@ -26,6 +26,8 @@ import { MissedBeats } from './missed-beats.ts'
 export const MIN_PERIOD_MS = 800
 /** Pings for news in one probe period, on a node without load. Twice as many may go out at once. */
 const EXTRA_PINGS = 16
+/** The usual age of a node falls by this part of the time that passes. */
+const FADING = 1 / 8
 
 export interface AgePorts {
   readonly load: Load
@@ -61,6 +63,8 @@ export class AgeExchange {
   readonly #pinged = new Set<NodeId>()
   #own: { readonly incarnation: number; readonly tags: readonly number[] } | undefined
   #periodMs: number
+  /** As a part of the period. After many deaths, nodes are suspected sooner, so their news must come sooner too. */
+  #overdueAge: number = OF_DOWN_PERIOD.overdue
   #lookTimer: Timer | undefined
   #pingTimer: Timer | undefined
   #isClosed = false
@@ -144,7 +148,7 @@ export class AgeExchange {
   watch(): void {
     if (this.#lookTimer !== undefined || this.#isClosed) return
     // News of a node that is almost overdue may have to cross several links before the node is suspected.
-    const isClose = this.#look(this.#options.clock.now()) > OF_DOWN_PERIOD.exchange
+    const isClose = this.#look(this.#options.clock.now()) > this.#overdueAge - OF_DOWN_PERIOD.step / 2
     if (!this.isNeeded) return
     const again = (): void => {
       this.#lookTimer = undefined
@@ -152,6 +156,16 @@ export class AgeExchange {
     }
     const ms = OF_DOWN_PERIOD.step * this.#periodMs * (isClose ? 1 / 2 : 1)
     this.#lookTimer = this.#ports.ticks.within(1, ms + 1, again) ?? this.#options.clock.setTimer(again, ms)
+  }
+
+  /** A member with this down period has come up. Returns true if the links must carry the ages more often now. */
+  serve(downPeriodMs = Infinity): boolean {
+    const beforeMs = this.#periodMs
+    if (downPeriodMs >= beforeMs || beforeMs <= MIN_PERIOD_MS || !this.isNeeded) return false
+    this.#lookTimer?.cancel()
+    this.#lookTimer = undefined
+    this.watch()
+    return this.#periodMs < beforeMs
   }
 
   close(): void {
@@ -182,10 +196,12 @@ export class AgeExchange {
   /** If that is good news of an overdue node, returns since when the node was overdue, and otherwise Infinity. */
   #take(row: Age, livedAt: number, mark: number, peer: NodeId, now: number): number {
     const { member, life, livedAt: before } = row
-    const overdueMs = OF_DOWN_PERIOD.overdue * this.#periodOf(row)
+    const overdueMs = this.#overdueAge * this.#periodOf(row)
     const isFresher = now - livedAt <= overdueMs || livedAt > before + OF_DOWN_PERIOD.step * this.#periodMs
     const isNews = now - before > overdueMs && before > -Infinity && isFresher
     if (livedAt > before) {
+      if (life === 'up' && now - before < this.#periodOf(row))
+        row.usualMs = Math.max(now - before, row.usualMs - FADING * (livedAt - before))
       row.livedAt = livedAt
       row.via = peer
     }
@@ -211,6 +227,7 @@ export class AgeExchange {
     const ownMs = this.#options.downPeriodMs
     let [shortestMs, secondMs, highest] = [ownMs, Infinity, 0]
     this.overdue = 0
+    this.#overdueAge = this.#membership.haveManyDied(now) ? OF_DOWN_PERIOD.step : OF_DOWN_PERIOD.overdue
     for (const row of this.#membership.ages.all) {
       const { life, livedAt, via, downPeriodMs } = row
       const age = (now - livedAt) / this.#periodOf(row)
@@ -220,7 +237,7 @@ export class AgeExchange {
       secondMs = Math.min(secondMs, Math.max(shortestMs, itsMs))
       shortestMs = Math.min(shortestMs, itsMs)
       if (life === 'up' && age < 1) highest = Math.max(highest, age)
-      if (age <= OF_DOWN_PERIOD.overdue) continue
+      if (age <= this.#overdueAge) continue
       this.overdue++
       if (age < 1 - OF_DOWN_PERIOD.ask && via !== undefined && this.#readers.has(via)) this.#pingSoon([via])
     }

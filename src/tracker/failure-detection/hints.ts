@@ -31,7 +31,7 @@ const LATER_SPEAKERS = { listed: { least: 1, most: 1.5 }, unlisted: { least: 2, 
 /** So many neighbours tell of a death at once. */
 const FIRST_SPEAKERS = 2
 /** Where ages find every silence anyway, all nodes together send so many early hints of one kind in half a down period. */
-const EARLY_HINTS = 4
+const EARLY_HINTS = 8
 /** A hint is not repeated within this time, ms. */
 const HINT_INTERVAL_MS = 5_000
 /** So many hints about late nodes within `downPeriodMs` show a network that loses packets. */

@@ -181,6 +181,10 @@ export class Prober {
     } else this.#reschedule(peer)
   }
 
+  rescheduleAll(): void {
+    for (const peer of this.#neighbours.keys()) this.#reschedule(peer)
+  }
+
   /** Its next probe may be planned for much later. */
   #reschedule(peer: NodeId): void {
     const neighbour = this.#neighbours.get(peer)

@@ -4,7 +4,7 @@ import type { Change, DialMode, Effect, Evidence, Purpose, Surroundings } from '
 import { reasonOf, wasFoundDead, type Member } from '../../core/life/member.ts'
 import { canComeUp } from '../../core/life/return.ts'
 import type { SignOfLife } from '../../core/liveness.ts'
-import { haveManyDied, isLarge } from '../../core/scale.ts'
+import { isLarge } from '../../core/scale.ts'
 import type { BeatRequests } from '../failure-detection/beat-requests.ts'
 import type { Challenges } from '../failure-detection/challenges.ts'
 import type { Hints } from '../failure-detection/hints.ts'
@@ -74,11 +74,7 @@ export class Members {
     this.#around = {
       limits: options,
       counts: known.membership.counts,
-      haveManyDied: () =>
-        haveManyDied(
-          known.membership.countDeadSince(clock.now() - options.downPeriodMs),
-          known.membership.counts,
-        ),
+      haveManyDied: () => known.membership.haveManyDied(clock.now()),
       isNeighbour: (node) => this.#conflicts.isNeighbour(node),
       mayIgnoreChallenges: ports.mayIgnoreChallenges,
       ages: ports.ages,

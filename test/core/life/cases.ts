@@ -42,6 +42,7 @@ export const aged = (livedAt: number, areManyOverdue = false) => ({
   ages: {
     cover: () => true,
     livedAt: () => livedAt,
+    usualMs: () => 0,
     silentSince: ({ lastBeat }: Member) => Math.max(lastBeat.heardAt, livedAt),
     areManyOverdue: () => areManyOverdue,
   },

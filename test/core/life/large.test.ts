@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Member } from '../../../src/core/life/member.ts'
-import { dueAt } from '../../../src/core/life/silence.ts'
+import { deadlines, dueAt } from '../../../src/core/life/silence.ts'
 import { aged, AROUND, CONNECTED, counts, DEAD, doubted, DOWN, DOWN_AT, DOWN_MS } from './cases.ts'
 import { heard, NOW, SUSPECTED, tell, UP } from './cases.ts'
 
@@ -27,6 +27,18 @@ describe('a node with rare heartbeats', () => {
     [3_001, { haveManyDied: () => true }, 'suspected: suspected'],
   ])('and an age of %i ms, with %o, is %s', (ageMs, around, outcome) => {
     expect(tell(RARE, TIME, { ...aged(NOW - ageMs), ...around }).outcome).toBe(outcome)
+  })
+
+  test.each([
+    [4_000, 6_000],
+    [9_000, 8_000],
+  ])('whose age usually reaches %i ms is suspected after %i ms', (usualMs, ms) => {
+    const around = {
+      ...AROUND,
+      haveManyDied: () => true,
+      ages: { ...aged(NOW).ages, usualMs: () => usualMs },
+    }
+    expect(deadlines(RARE, around).suspectAt).toBe(NOW + ms)
   })
 
   test('is due for the suspicion, and then for the question', () => {

@@ -23,7 +23,7 @@ function setUp(neighbours = 3) {
   const set: typeof world.set = (node, fields) => table.follow(world.set(node, fields).get(node)!)
   const load = { stretch: 1, untilCalmMs: 0 }
   const done: string[] = []
-  Object.assign(world.membership, { ages: table })
+  Object.assign(world.membership, { ages: table, haveManyDied: () => false })
   const exchange = new AgeExchange(world.options, world.membership, {
     load,
     ticks: { within: () => undefined },
@@ -68,6 +68,27 @@ test('a node sends its own age, and the lowest of each other one for a down peri
   expect(rowsFor('n0')).toEqual([own, [tag('far'), 1_010, beatMark(1)], [tag('unknown'), 0, NO_MARK]])
   await after(DOWN_MS + 4_000)
   expect([rowsFor('n0'), table.all.size]).toEqual([[own], 1])
+})
+
+test('the usual age follows the highest one of a trusted node, and fades', async () => {
+  const { tell, table, set, after } = setUp()
+  for (const [ms, fields, usualMs] of [
+    [8_000, {}, 8_000],
+    [800, {}, 7_900],
+    [20_000, SUSPECTED, 7_900],
+  ] as const) {
+    set('far', fields)
+    await after(ms)
+    tell('n0')
+    expect(table.usualMs('far')).toBe(usualMs)
+  }
+})
+
+test('after many deaths, it asks before a quarter of the down period is over', async () => {
+  const { exchange, membership, after } = setUp()
+  Object.assign(membership, { haveManyDied: () => true })
+  exchange.watch()
+  expect(await after(7_000)).toEqual(['ping n0'])
 })
 
 test('a new connection gets a ping, and rows only when it has sent ages', async () => {

@@ -187,15 +187,15 @@ test.each<[string, { heardAt?: number; hint?: object; isUnlisted?: boolean }, nu
 })
 
 test.each([
-  [{ kind: 'silent' }, true, [3, 7]],
-  [{ kind: 'late', pauseMs: 1 }, true, [4, 8]],
-  [{ kind: 'late', pauseMs: 1, isDue: true }, true, [6, 12]],
-  [{ kind: 'silent' }, false, [6, 12]],
+  [{ kind: 'silent' }, true, [7, 15]],
+  [{ kind: 'late', pauseMs: 1 }, true, [8, 16]],
+  [{ kind: 'late', pauseMs: 1, isDue: true }, true, [9, 18]],
+  [{ kind: 'silent' }, false, [9, 18]],
 ])('the whole cluster sends few early hints where ages arrive: %j, %s', async (order, haveAges, counts) => {
   const { hints, clock, sentAt } = inLargeCluster({ haveAges })
   hints.remember('n1', { node: 'n99', incarnation: 1, rollCall: false, silentMs: 1 })
   for (const [round, count] of counts.entries()) {
-    for (const node of NODES.slice(6 * round, 6 * round + 6)) hints.send(node, order)
+    for (const node of NODES.slice(9 * round, 9 * round + 9)) hints.send(node, order)
     await clock.advance(15_100)
     expect(sentAt).toHaveLength(count)
   }
