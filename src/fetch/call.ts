@@ -217,8 +217,8 @@ export class Call {
     if (status >= 500 && status <= 599) {
       running.pick.note?.('server-error')
       // The caller may never read the body.
-      running.pick.report(outcomeOf(status))
-    } else running.pick.endTrial?.()
+      if (isUnavailable(status)) running.pick.report('error')
+    } else running.pick.endTrial?.(status >= 400 && status <= 499)
     if (status < 429 || !this.#request.isRepeatable) return undefined
     const askedMs = retryAfterMs(retryAfter, Date.now())
     const isWorthIt = isUnavailable(status) || (status === 429 && askedMs !== undefined)
@@ -320,7 +320,8 @@ export class Call {
     const isCutShort = why === 'timeout' && this.#leftMs <= 1 && !hadItsTime
     // The instance must have had most of the caller's time. An earlier attempt or a slow upload may have used it up.
     const wasSilent = status === undefined && this.#isFresh && waitingSince - startedAt < ms / 2
-    if (wasSilent && (isCutShort || why === 'aborted')) pick.note?.(isCutShort ? 'overdue' : 'abandoned')
+    const isOverdue = isCutShort || error?.name === 'TimeoutError'
+    if (wasSilent && (isOverdue || why === 'aborted')) pick.note?.(isOverdue ? 'overdue' : 'abandoned')
     if (why === 'answered') pick.report(outcomeOf(status))
     else if (why === 'aborted' || isCutShort || isExcused) pick.release()
     else pick.report('error')

@@ -14,12 +14,13 @@ await once(server.listen(8080), 'listening')
 const registration = registry.register({ name: 'Billing', version: '2.1.0' }, { server })
 void registry.shutdown({ signals: ['SIGTERM', 'SIGINT'], graceMs: 20_000 })
 
-/** The first host of a cluster meets nobody. It goes on if no seed answers after 10 s, and its probes have passed. */
+/** The first host of a cluster meets nobody. It goes on if it is still alone after 10 s, and its probes have passed. */
 async function whenAlone() {
   const hasAnswered = ({ own, lastFailure }) =>
     !own && (lastFailure === null || /^(?:refused|other-secret|another process)/.test(lastFailure))
+  const hasMet = () => registry.nodes().length > 1 || registry.diagnostics().seeds.some(hasAnswered)
   do await setTimeout(10_000, undefined, { ref: false })
-  while (registry.diagnostics().seeds.some(hasAnswered) || registration.instance.state !== 'ready')
+  while (hasMet() || registration.instance.state !== 'ready')
   return true
 }
 

@@ -150,8 +150,8 @@ export type CallOutcome = 'ok' | 'error'
 /**
  * What a client has seen of a call, whatever outcome it reports. With `safeRollouts`, all count as errors.
  * - `server-error`: a status from 500 to 599, or its equivalent in gRPC
- * - `overdue`: `deadlineMs` ended before a response began
- * - `abandoned`: the caller aborted the call before a response began
+ * - `overdue`: the caller's own time limit ended before a response began
+ * - `abandoned`: the caller aborted the call for another reason before a response began. Metrics leave it out.
  */
 export type CallSymptom = 'server-error' | 'overdue' | 'abandoned'
 
@@ -174,8 +174,8 @@ export interface ServicePick<Service = string>
   release(): void
   /** @internal Call it before `report` or `release`. A registry of another version may lack it. */
   note?(symptom: CallSymptom): void
-  /** @internal A good response has begun. It may be a long stream, so other calls to a former outlier do not wait for its end. */
-  endTrial?(): void
+  /** @internal A response below 500 has begun, so calls to a former outlier need not wait for its end. `isRejected`: a 4xx. */
+  endTrial?(isRejected?: boolean): void
 }
 
 /** Why a lookup would or would not return an instance. */

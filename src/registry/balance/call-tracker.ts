@@ -2,9 +2,10 @@ import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Instance } from '../api/types.ts'
 import type { CallOutcome, CallSymptom } from '../api/lookups.ts'
 import { Comparison } from './comparison.ts'
+import { FailedKeys } from './failed-keys.ts'
 import { pauseMsOf, type OutlierRules } from './outlier.ts'
 import { RecentCalls, type CallWarnings } from './recent-calls.ts'
-import { addFailure, addSuccess, MIN_FAILURES, type Failure, type Trouble, type Troubles } from './trouble.ts'
+import { addFailure, addSuccess, FAILURES, type Failure, type Trouble, type Troubles } from './trouble.ts'
 import type { Result, VersionCalls } from './version-calls.ts'
 
 /** Further services are counted together, as `other`, until they get the place of one that is gone. */
@@ -38,6 +39,8 @@ export interface CallRecord {
   errors: number
   /** How often it was avoided since the last success. */
   avoidances: number
+  /** The order of the next result when the first of these pauses began. */
+  avoidedSince: number
   /** Only with `safeRollouts`. */
   readonly troubles: Troubles
   /** Why it was avoided last. */
@@ -80,6 +83,7 @@ export class CallTracker {
   readonly recent: RecentCalls
   readonly #parts: CallTrackerParts
   readonly #records = new Map<string, CallRecord>()
+  readonly #keys = new FailedKeys()
   #outliers = 0
   #results = 0
 
@@ -96,6 +100,11 @@ export class CallTracker {
   /** Number of outliers. */
   get outliers(): number {
     return this.#outliers
+  }
+
+  /** Whether a `CallSymptom` makes a call an error, however it ends. */
+  get countsSymptoms(): boolean {
+    return this.#parts.rules.safeRollouts
   }
 
   pendingOf(id: string): number {
@@ -124,20 +133,23 @@ export class CallTracker {
     symptom: CallSymptom | undefined,
     matching: Matching,
     key: string | undefined,
+    isRejected: boolean,
   ): void {
-    const outcome = symptom !== undefined && this.#parts.rules.safeRollouts ? 'error' : reported
+    const outcome = symptom !== undefined && this.countsSymptoms ? 'error' : reported
     record.pending--
-    // Users who leave now and then must not raise the error rate in the metrics.
-    const isStray =
-      symptom === 'abandoned' && (record.troubles.abandoned?.failuresInRow ?? 0) + 1 < MIN_FAILURES
-    if (outcome !== undefined && !isStray) this.#outcomesOf(record.name)[outcome]++
+    // Users who leave must not raise the error rate in the metrics.
+    if (outcome !== undefined && symptom !== 'abandoned') this.#outcomesOf(record.name)[outcome]++
     if (symptom === 'server-error') this.#outcomesOf(record.name).serverErrors++
     if (record.isForgotten) return
     if (outcome === 'ok') this.#succeed(record, matching)
     else if (outcome === undefined) this.#release(record)
     else if (!this.#parts.rules.safeRollouts) this.#countError(record)
     const kind = symptom === undefined ? reported : symptom === 'abandoned' ? symptom : 'error'
-    if (kind !== undefined) this.#addResult(record, kind, matching, key)
+    const calls = this.recent.of(record.name, record.version)
+    // Some clients report only errors, and release the other calls.
+    if (kind === undefined || kind === 'ok') calls.lastUnfailed = this.#results
+    if (kind !== undefined)
+      this.#addResult(record, calls, kind === 'ok' && isRejected ? 'rejected' : kind, matching, key)
     if (isBlank(record)) this.#records.delete(record.id)
   }
 
@@ -168,6 +180,7 @@ export class CallTracker {
         pending: 0,
         errors: 0,
         avoidances: 0,
+        avoidedSince: 0,
         troubles: { error: undefined, abandoned: undefined },
         cause: undefined,
         timer: undefined,
@@ -227,33 +240,49 @@ export class CallTracker {
       this.#pause(record, { kind: 'error', rule: 'row' }, record.avoidances++)
   }
 
-  #addResult(record: CallRecord, kind: Result['kind'], matching: Matching, key: string | undefined): void {
+  #addResult(
+    record: CallRecord,
+    calls: VersionCalls,
+    kind: Result['kind'],
+    matching: Matching,
+    key: string | undefined,
+  ): void {
     const result = { order: this.#results++, at: this.#parts.clock.now(), instance: record.id, key, kind }
-    const calls = this.recent.of(record.name, record.version)
     calls.add(result)
     if (matching.query.text === undefined) this.recent.calledWithoutRequirement(calls)
-    if (kind === 'ok') {
+    if (kind === 'ok' || kind === 'rejected') {
       addSuccess(record.troubles, result)
       addSuccess(calls.troubles, result)
-    } else if (record.trial === 'running' || !calls.isFaultOfKey(result))
-      this.#fail(record, kind, result, calls, matching)
+      if (key !== undefined) this.#keys.succeeded(record.name, key)
+    } else this.#fail(record, result, calls, this.#compare(kind, record, result, matching))
+    if (kind !== 'ok' && this.#outliers > 0 && this.countsSymptoms && calls.takeComparison(result))
+      for (const each of FAILURES) this.#reviewVersions(record, this.#compare(each, record, result, matching))
   }
 
-  #fail(record: CallRecord, kind: Failure, result: Result, calls: VersionCalls, matching: Matching): void {
+  #compare(kind: Failure, { name }: CallRecord, result: Result, matching: Matching): Comparison {
+    return new Comparison(kind, result, matching.all(), this.recent.versionsOf(name), this.#records)
+  }
+
+  #fail(record: CallRecord, result: Result, calls: VersionCalls, comparison: Comparison): void {
     const { safeRollouts, outlierErrors } = this.#parts.rules
+    const { kind, versions } = comparison
+    const tried = this.#keys.failed(record.name, record.version, result)
+    // The request is at fault if it fails everywhere.
+    if (versions.every((each) => tried?.has(each)) && calls.servesOtherKeys(result)) {
+      this.#release(record)
+      return
+    }
     const own = safeRollouts ? addFailure(record.troubles, kind, result, false) : undefined
     // A row of one instance counts once for its version. So a crash or a broken host does not make a bad release.
     const testsVersion = record.trial === 'running' && record.cause?.rule === 'version'
     const isRepeat = (own?.failuresInRow ?? record.errors) > 1 && !testsVersion
     const ofVersion = addFailure(calls.troubles, kind, result, isRepeat)
-    const versions = this.recent.versionsOf(record.name)
-    const comparison = new Comparison(kind, result, matching.all(), versions, this.#records)
+    const isUrgent = record.trial !== undefined || own?.failuresInRow === outlierErrors
+    if (!isUrgent && !calls.takeComparison(result)) return
     // Of long polls, the abandoned ones end first.
     if (kind === 'error' || record.pending === 0)
       this.recent.blame(record, ofVersion, comparison, safeRollouts && outlierErrors < Infinity)
-    if (own === undefined) return
-    this.#reviewVersions(comparison)
-    this.#judge(record, own, ofVersion, comparison)
+    if (own !== undefined) this.#judge(record, own, ofVersion, comparison)
   }
 
   /** The rule with `safeRollouts`: avoids the instance, or its whole version, if that does clearly worse than its peers. */
@@ -261,13 +290,16 @@ export class CallTracker {
     const { outlierErrors } = this.#parts.rules
     const { kind, instances } = comparison
     const hasRow = own.failuresInRow >= outlierErrors
-    const isRowWorse = hasRow && comparison.isRowWorse(own)
-    // Nobody does better than an instance that fails all calls, so there is nothing to gain from avoiding others.
-    if (hasRow && !isRowWorse && kind === 'error')
+    const isRowWorse = hasRow && comparison.isRowWorse(record, own)
+    // All fail alike, so there is nothing to gain from pauses. But a row that went on while this version worked has its own cause.
+    if (hasRow && !isRowWorse && kind === 'error') {
+      const { lastUnfailed } = this.recent.of(record.name, record.version)
       this.#retest(
         this.#outliers > 0 ? instances : [record],
-        ({ cause }) => cause?.kind === kind && cause.rule !== 'version',
+        ({ cause, avoidedSince }) =>
+          cause?.rule === 'share' || (cause?.rule === 'row' && avoidedSince > lastUnfailed),
       )
+    }
     if (isPaused(record)) return
     if (isRowWorse) this.#pause(record, { kind, rule: 'row' }, record.avoidances++)
     else if (own.failures >= outlierErrors && comparison.isInstanceWorse(record, own))
@@ -281,20 +313,28 @@ export class CallTracker {
       const all = comparison.instancesOf(record.version).map((each) => this.#recordOf(each))
       for (const each of [record, ...all])
         if (!isPaused(each)) this.#pause(each, { kind, rule: 'version' }, round)
+      // An idle version may hang, so one call tests each of its instances.
+      for (const peer of comparison.unproven(record.version, ofVersion))
+        if (!this.isOutlier(peer.id)) this.#recordOf(peer).trial = 'due'
     } else if (record.trial !== undefined) {
       // A test that its caller cancels does not show whether the errors have ended.
       this.#readmit(record, record.cause?.kind === kind ? undefined : 'due')
     }
   }
 
-  /** Ends the pause of each version whose peers now fail alike, or are gone. */
-  #reviewVersions(comparison: Comparison): void {
+  /** Ends the pause of each version whose peers now fail alike, reject its calls, or are gone. */
+  #reviewVersions(peer: CallRecord, comparison: Comparison): void {
     for (const version of comparison.versions) {
+      if (comparison.rejectsCallsOf(peer.version, version))
+        this.#retest(comparison.instancesOf(version), isPaused)
       const trouble = comparison.troubleOf(version)
       if (trouble === undefined || trouble.avoidances === 0 || comparison.isVersionWorse(version, trouble))
         continue
       trouble.avoidances = 0
-      this.#retest(comparison.instancesOf(version), (other) => other.cause?.rule === 'version')
+      this.#retest(
+        comparison.instancesOf(version),
+        ({ cause }) => cause?.rule === 'version' && cause.kind === comparison.kind,
+      )
     }
   }
 
@@ -314,6 +354,7 @@ export class CallTracker {
 
   #pause(record: CallRecord, cause: Cause, round: number): void {
     record.cause = cause
+    if (round === 0) record.avoidedSince = this.#results
     record.trial = undefined
     record.wasTrialReleased = false
     this.#avoid(record, pauseMsOf(this.#parts.rules, round), this.#trialAfterPause)

@@ -3,19 +3,30 @@ import { compareVersions, versionOf } from '../versions/version.ts'
 import {
   MIN_FAILURES,
   type Failure,
+  type FullTally,
   type Moment,
   type Tally,
   type Trouble,
   type Troubles,
 } from './trouble.ts'
-import { failsAlike, failsAll, isClearlyWorse, isRowWorse, isVersionWorse, isWidespread } from './verdict.ts'
+import {
+  asPeerOf,
+  canTakeOver,
+  isUnusual,
+  failsAlike,
+  failsAll,
+  isClearlyWorse,
+  isRowWorse,
+  isVersionWorse,
+  isWidespread,
+} from './verdict.ts'
 import { OUTDATED_MS, type Result, type VersionCalls } from './version-calls.ts'
 
 /** Failures within this time may be one burst of bad requests, which no other version had the chance to get. */
 const BURST_MS = 1_000
 /** A row is compared with a sample of so many instances, so that an outage of a large service stays cheap. */
 const SAMPLED_PEERS = 50
-const NO_CALLS: Tally = { calls: 0, failures: 0 }
+const NO_CALLS: FullTally = { calls: 0, failures: 0, others: 0, rejected: 0 }
 
 /** A version whose calls fail, and a matching one that does better. */
 export interface FailingVersion {
@@ -25,13 +36,14 @@ export interface FailingVersion {
 }
 
 type Subject = Pick<Instance, 'id' | 'version'>
-/** By instance. An outlier has a timer. */
+/** By instance. An outlier has a timer, and also a trial while a call tests it. */
 type Records = ReadonlyMap<
   string,
-  { readonly pending: number; readonly troubles: Troubles; readonly timer: unknown }
+  { readonly pending: number; readonly troubles: Troubles; readonly timer: unknown; readonly trial: unknown }
 >
 
 interface Index {
+  readonly versions: readonly string[]
   readonly ids: ReadonlySet<string>
   readonly byVersion: ReadonlyMap<string, readonly Instance[]>
 }
@@ -44,7 +56,7 @@ function indexOf(instances: readonly Instance[]): Index {
   if (known !== undefined) return known
   const byVersion = new Map(instances.map(({ version }): [string, Instance[]] => [version, []]))
   for (const instance of instances) byVersion.get(instance.version)?.push(instance)
-  const index = { ids: new Set(instances.map(({ id }) => id)), byVersion }
+  const index = { ids: new Set(instances.map(({ id }) => id)), byVersion, versions: [...byVersion.keys()] }
   indexes.set(instances, index)
   return index
 }
@@ -70,7 +82,7 @@ export class Comparison {
     this.kind = kind
     this.instances = instances
     this.#index = indexOf(instances)
-    this.versions = [...this.#index.byVersion.keys()]
+    this.versions = this.#index.versions
     this.#result = result
     this.#calls = calls
     this.#records = records
@@ -85,14 +97,14 @@ export class Comparison {
   }
 
   /** Whether any peer does better than this row of failures. One is enough, because most instances may be broken. */
-  isRowWorse(own: Trouble): boolean {
+  isRowWorse(subject: Subject, own: Trouble): boolean {
     const { instance, order } = this.#result
     const step = Math.ceil(this.instances.length / SAMPLED_PEERS)
     const peers = this.instances.filter((peer, at) => (at + order) % step === 0 && peer.id !== instance)
     if (peers.length === 0) return this.kind === 'error'
     return peers.some(({ id, version }) => {
       const { pending = 0, troubles, timer } = this.#records.get(id) ?? {}
-      if (timer !== undefined) return false
+      if (timer !== undefined || this.rejectsCallsOf(version, subject.version)) return false
       const trouble = troubles?.[this.kind]
       const isOutdated = trouble !== undefined && this.#result.at - trouble.last.at > OUTDATED_MS
       if (!isOutdated && !isRowWorse(own, trouble)) return false
@@ -103,22 +115,36 @@ export class Comparison {
     })
   }
 
+  rejectsCallsOf(peerVersion: string, version: string): boolean {
+    const own = this.#calls.get(version)
+    return own !== undefined && this.#calls.get(peerVersion)?.rejectsCallsOf(own, this.#result) === true
+  }
+
+  /** The instances of other versions that have served no call during this trouble. */
+  unproven(version: string, { first }: Trouble): Instance[] {
+    return this.#peers(version, first).flatMap(({ peer, peerVersion }) =>
+      peer.calls === peer.failures ? this.instancesOf(peerVersion) : [],
+    )
+  }
+
   /** Whether it fails more often than the others of its version. With hash keys they serve other users, so that proves nothing. */
   isInstanceWorse(instance: Subject, own: Trouble): boolean {
-    return this.#result.key === undefined && isClearlyWorse(own, this.#siblings(instance, own))
+    return (
+      this.#result.key === undefined && isUnusual(own) && isClearlyWorse(own, this.#siblings(instance, own))
+    )
   }
 
   isWidespread(instance: Subject, ofVersion: Trouble): boolean {
-    return isWidespread(ofVersion, this.#siblings(instance, ofVersion))
+    return ofVersion.avoidances > 0 || isWidespread(ofVersion, this.#siblings(instance, ofVersion))
   }
 
-  /** Another major is no peer here: it may only seem better because it answers 404. */
+  /** Another major is no peer here, because it has another API. */
   isVersionWorse(version: string, own: Trouble): boolean {
     return this.#peers(version, own.first).some(
       ({ peer, peerVersion }) =>
         versionOf(peerVersion).major === versionOf(version).major &&
         isVersionWorse(own, peer, compareVersions(peerVersion, version) < 0) &&
-        this.#canTakeCalls(peerVersion),
+        canTakeOver(own, this.instancesOf(version).length, this.#countUsable(peerVersion)),
     )
   }
 
@@ -155,10 +181,11 @@ export class Comparison {
     return lower && { own: rowOf(trouble), ...lower }
   }
 
-  #canTakeCalls(version: string): boolean {
-    return this.instancesOf(version).some(
-      ({ id, weight }) => weight > 0 && this.#records.get(id)?.timer === undefined,
-    )
+  #countUsable(version: string): number {
+    return this.instancesOf(version).filter(({ id, weight }) => {
+      const { timer, trial } = this.#records.get(id) ?? {}
+      return weight > 0 && (timer === undefined || trial !== undefined)
+    }).length
   }
 
   #failsAll(version: string, { failuresInRow }: Trouble): boolean {
@@ -167,11 +194,15 @@ export class Comparison {
   }
 
   #peers(version: string, from: Moment): Omit<FailingVersion, 'own'>[] {
+    const own = this.#calls.get(version)?.total(this.kind) ?? NO_CALLS
     return this.versions
       .filter((other) => other !== version)
       .map((peerVersion) => ({
         peerVersion,
-        peer: this.#tally(peerVersion, from, (id) => this.#index.ids.has(id)),
+        peer: asPeerOf(
+          own,
+          this.#tally(peerVersion, from, (id) => this.#index.ids.has(id)),
+        ),
       }))
   }
 
@@ -179,7 +210,7 @@ export class Comparison {
     return this.#tally(version, first, (other) => other !== id && this.#index.ids.has(other))
   }
 
-  #tally(version: string, from: Moment, counts: (instance: string) => boolean): Tally {
+  #tally(version: string, from: Moment, counts: (instance: string) => boolean): FullTally {
     return this.#calls.get(version)?.tally(this.kind, from, this.#result, counts) ?? NO_CALLS
   }
 }

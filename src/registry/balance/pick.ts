@@ -20,6 +20,7 @@ export class AcquiredPick implements ServicePick {
   readonly #matching: Matching
   readonly #key: string | undefined
   #symptom: CallSymptom | undefined
+  #isRejected = false
   /** Undefined after the release, and for a miss. */
   #record: CallRecord | undefined
 
@@ -48,9 +49,12 @@ export class AcquiredPick implements ServicePick {
 
   note(symptom: CallSymptom): void {
     this.#symptom = symptom
+    // The caller may never read the body of an error page.
+    if (this.#calls.countsSymptoms) this.release()
   }
 
-  endTrial(): void {
+  endTrial(isRejected = false): void {
+    this.#isRejected = isRejected
     if (this.#record !== undefined) this.#calls.endTrial(this.#record)
   }
 
@@ -70,6 +74,7 @@ export class AcquiredPick implements ServicePick {
   #end(outcome: CallOutcome | undefined): void {
     const record = this.#record
     this.#record = undefined
-    if (record !== undefined) this.#calls.end(record, outcome, this.#symptom, this.#matching, this.#key)
+    if (record !== undefined)
+      this.#calls.end(record, outcome, this.#symptom, this.#matching, this.#key, this.#isRejected)
   }
 }

@@ -10,6 +10,12 @@ export interface Tally {
   readonly failures: number
 }
 
+/** `others`: further calls, which failed in the other way. `rejected`: those of `calls` that got a 4xx. */
+export interface FullTally extends Tally {
+  readonly others: number
+  readonly rejected: number
+}
+
 /** When a call ended: its place among all calls of this process, and the time in ms. */
 export interface Moment {
   readonly order: number
@@ -25,6 +31,8 @@ export interface Trouble extends Tally {
   failuresInRow: number
   /** The first of `failuresInRow`. */
   rowStart: Moment
+  /** Two marks that follow the row. The first is five to ten failures back. */
+  marks: readonly [Moment, Moment]
   successesInRow: number
   /** How often it was avoided for its share of failures. */
   avoidances: number
@@ -52,11 +60,14 @@ export function addFailure(troubles: Troubles, kind: Failure, now: Moment, isRep
     last: now,
     failuresInRow: 0,
     rowStart: now,
+    marks: [now, now],
     successesInRow: 0,
     avoidances: 0,
     blame: undefined,
   })
-  if (trouble.failuresInRow++ === 0) trouble.rowStart = now
+  const row = trouble.failuresInRow++
+  if (row === 0) trouble.rowStart = now
+  if (row % MIN_FAILURES === 0) trouble.marks = [row === 0 ? now : trouble.marks[1], now]
   trouble.last = now
   if (isRepeat) return trouble
   const kept = trouble.calls > WINDOW ? WINDOW / trouble.calls : 1

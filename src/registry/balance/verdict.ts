@@ -1,4 +1,4 @@
-import { MIN_FAILURES, rateOf, type Tally, type Trouble } from './trouble.ts'
+import { MIN_FAILURES, rateOf, type FullTally, type Tally, type Trouble } from './trouble.ts'
 
 // Whether an instance or a version does clearly worse than its peers. Pure. The tally of a peer always covers the time of
 // the trouble, so a bad request or a shared outage shows on both sides.
@@ -14,6 +14,10 @@ const SHARED_FAILURES = 3
 /** What is expected of a version that gets no calls. */
 const USUAL: Tally = { calls: 1_000, failures: 20 }
 const MAX_NEEDED_ROW = 20
+/** A failing peer that gets no calls is tried again after this time. */
+const IDLE_MS = 250
+/** A version that works in part keeps its calls if the others would have to serve over so many times as much as it does. */
+const MAX_LOAD_FACTOR = 3
 
 /** Whether it fails more than twice as often as the peer, and a G-test rules out chance. */
 export function isClearlyWorse(own: Tally, peer: Tally): boolean {
@@ -30,9 +34,32 @@ function logLikelihood({ calls, failures }: Tally): number {
 export const failsAlike = (own: Tally, peer: Tally): boolean =>
   peer.failures >= SHARED_FAILURES && rateOf(own) <= 2 * rateOf(peer)
 
+/** Below this, a share of failures is not worth the load that avoiding it puts on others. */
+export const isUnusual = (own: Tally): boolean => isClearlyWorse(own, USUAL)
+
+/**
+ * A peer is no better if it only fails in another way. So its 4xx and its failures of the other kind count too, as far as they
+ * exceed those of `own` by two standard errors.
+ */
+export function asPeerOf(own: FullTally, peer: FullTally): Tally {
+  const [ownCalls, peerCalls] = [Math.max(1, own.calls + own.others), peer.calls + peer.others]
+  const share = (own.others + own.rejected) / ownCalls
+  const margin = 2 * Math.sqrt(peerCalls * share * (1 - share) * (1 + peerCalls / ownCalls))
+  const excess = Math.max(0, Math.floor(peer.others + peer.rejected - share * peerCalls - margin))
+  return { calls: peer.calls + Math.min(excess, peer.others), failures: peer.failures + excess }
+}
+
+export const canTakeOver = (own: Tally, instances: number, peers: number): boolean =>
+  peers > 0 && instances * (1 - rateOf(own)) <= MAX_LOAD_FACTOR * peers
+
+/** Whether the row has gone on while the peer had no call. It may have recovered, so its failures excuse nothing. */
+const isIdle = ({ marks, last, rowStart }: Trouble, peer: Trouble): boolean =>
+  peer.last.order < marks[0].order && last.at - Math.max(peer.last.at, rowStart.at) >= IDLE_MS
+
 /** Whether the row of failures of an instance would be a surprise at a peer. */
 export const isRowWorse = (own: Trouble, peer: Trouble | undefined): boolean =>
   peer === undefined ||
+  isIdle(own, peer) ||
   (peer.failuresInRow < SHARED_FAILURES &&
     (peer.failures / (peer.calls + ASSUMED_SUCCESSES)) ** Math.max(MIN_FAILURES, own.failuresInRow) <
       UNLIKELY_ROW)
@@ -44,12 +71,12 @@ export const isRowWorse = (own: Trouble, peer: Trouble | undefined): boolean =>
 export function isVersionWorse(own: Trouble, peer: Tally, isPeerLower: boolean): boolean {
   if (isClearlyWorse(own, peer)) return true
   const isWorthTrying = isPeerLower && (own.avoidances > 0 || peer.calls < own.calls / 2)
-  return isWorthTrying && isClearlyWorse(own, USUAL) && !failsAlike(own, peer)
+  return isWorthTrying && isUnusual(own) && !failsAlike(own, peer)
 }
 
 /** Whether the trouble of a version is more than that of one instance. `siblings`: the calls to its other instances. */
 export const isWidespread = (version: Tally, siblings: Tally): boolean =>
-  siblings.calls === 0 || rateOf(siblings) >= rateOf(version) / 3
+  siblings.calls * rateOf(version) < SHARED_FAILURES || rateOf(siblings) >= rateOf(version) / 3
 
 /** Whether a version fails every call. It takes more with more instances, because a crash fails several calls at once. */
 export const failsAll = (failuresInRow: number, instances: number): boolean =>

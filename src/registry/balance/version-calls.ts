@@ -5,7 +5,7 @@ import {
   WINDOW,
   type Failure,
   type Moment,
-  type Tally,
+  type FullTally,
   type Troubles,
 } from './trouble.ts'
 import { failsAll } from './verdict.ts'
@@ -16,12 +16,15 @@ export const OUTDATED_MS = 30_000
 const VIEWED_MS = 300_000
 /** For so long, a success with one hash key shows that the instance works. */
 const OTHER_KEY_MS = 10_000
+/** A flood of failures causes only so many comparisons in each period. */
+const COMPARISONS = { atMost: 32, periodMs: 100 }
 
 export interface Result extends Moment {
   readonly instance: string
   /** The key of the balance `hash`. */
   readonly key: string | undefined
-  readonly kind: Failure | 'ok'
+  /** `rejected`: a 4xx. It is no failure, but does not show that the instance is better than another. */
+  readonly kind: Failure | 'ok' | 'rejected'
 }
 
 /** The latest calls of this process to one version of a service. It keeps at most `WINDOW` results. */
@@ -30,11 +33,15 @@ export class VersionCalls {
   readonly version: string
   readonly troubles: Troubles = { error: undefined, abandoned: undefined }
   hasSucceeded = false
+  /** The order of the last call that did not fail. */
+  lastUnfailed = -1
   hasCallWithoutRequirement = false
   isReported = false
   /** A ring. */
   readonly #results: Result[] = []
   #count = 0
+  readonly #kinds = { ok: 0, rejected: 0, error: 0, abandoned: 0 }
+  #period = { start: -Infinity, comparisons: 0 }
 
   constructor(service: string, version: string) {
     this.service = service
@@ -42,30 +49,62 @@ export class VersionCalls {
   }
 
   add(result: Result): void {
+    const oldest = this.#results[this.#count % WINDOW]
+    if (oldest !== undefined) this.#kinds[oldest.kind]--
+    this.#kinds[result.kind]++
     this.#results[this.#count++ % WINDOW] = result
     this.hasSucceeded ||= result.kind === 'ok'
   }
 
-  /** The successes of some instances, and their failures of one kind, between two moments. */
-  tally(kind: Failure, from: Moment, now: Moment, counts: (instance: string) => boolean): Tally {
-    const tally = { calls: 0, failures: 0 }
-    if (now.at - (this.#results[(this.#count - 1) % WINDOW]?.at ?? 0) > OUTDATED_MS) return tally
-    for (const result of this.#results) {
-      if (result.order < from.order || !counts(result.instance)) continue
-      if (result.kind === kind) tally.failures++
-      if (result.kind === kind || result.kind === 'ok') tally.calls++
-    }
-    return tally
+  takeComparison({ at }: Moment): boolean {
+    if (at - this.#period.start >= COMPARISONS.periodMs) this.#period = { start: at, comparisons: 0 }
+    return this.#period.comparisons++ < COMPARISONS.atMost
   }
 
-  /** Whether this hash key has failed before, while the instance serves other keys. No peer gets its requests to compare with. */
-  isFaultOfKey({ instance, key, at, order }: Result): boolean {
-    if (key === undefined) return false
-    const earlier = this.#results.filter((result) => result.instance === instance && result.order < order)
-    const [other] = earlier.filter((result) => result.key !== key).sort((a, b) => b.order - a.order)
-    const failed = earlier.filter(({ kind }) => kind !== 'ok')
-    const isMostFailed = failed.filter((result) => result.key === key).length > failed.length / 2
-    return isMostFailed && other?.kind === 'ok' && at - other.at < OTHER_KEY_MS
+  total(kind: Failure): FullTally {
+    const { ok, rejected, error, abandoned, [kind]: failures } = this.#kinds
+    return { calls: ok + rejected + failures, failures, rejected, others: error + abandoned - failures }
+  }
+
+  /** The calls to some instances between two moments. */
+  tally(kind: Failure, from: Moment, now: Moment, counts: (instance: string) => boolean): FullTally {
+    const tally = { calls: 0, failures: 0, others: 0, rejected: 0 }
+    if (this.#isOutdated(now)) return tally
+    for (let age = 0; ; age++) {
+      const result = this.#latest(age)
+      if (result === undefined || result.order < from.order) return tally
+      if (!counts(result.instance)) continue
+      if (result.kind === kind) tally.failures++
+      if (result.kind === 'rejected') tally.rejected++
+      if (result.kind === kind || result.kind === 'ok' || result.kind === 'rejected') tally.calls++
+      else tally.others++
+    }
+  }
+
+  /** Whether it answers nothing but 4xx, while the other version serves some calls. */
+  rejectsCallsOf(other: VersionCalls, now: Moment): boolean {
+    const { ok, rejected } = this.#kinds
+    return ok === 0 && rejected >= MIN_FAILURES && other.#kinds.ok > 0 && !this.#isOutdated(now)
+  }
+
+  /** Whether the last call to this instance with another hash key has succeeded. */
+  servesOtherKeys({ instance, key, at }: Result): boolean {
+    for (let age = 0; ; age++) {
+      const other = this.#latest(age)
+      if (other === undefined || at - other.at >= OTHER_KEY_MS) return false
+      if (other.instance === instance && other.key !== key)
+        return other.kind === 'ok' || other.kind === 'rejected'
+    }
+  }
+
+  #latest(age: number): Result | undefined {
+    return age < this.#results.length ? this.#results[(this.#count - 1 - age) % WINDOW] : undefined
+  }
+
+  /** Trying a broken version again costs a call, so with rare calls it must be rare too. */
+  #isOutdated({ at, order }: Moment): boolean {
+    const last = this.#latest(0)
+    return last === undefined || (at - last.at > OUTDATED_MS && order - last.order > WINDOW)
   }
 
   view(now: number, instances: number): ViewedCalls {

@@ -12,18 +12,20 @@ import { ServedRequests, type RequestCounts } from './served-requests.ts'
 export interface WhenReadyOptions {
   /** How long the instance must serve real requests after its announcement, ms. 0 switches the observation off. */
   readonly observeMs?: number | undefined
-  /** The share of the latest 200 requests that may get a 5xx or no response, from 0 to 1. One always may. Default 0.05. */
+  /** The share of the latest requests that may get a 5xx or no response, from 0 to 1. One always may. Default 0.05. */
   readonly maxErrorRate?: number | undefined
-  /** The paths whose requests do not count. Default: those that end in a usual name, such as `/healthz` or `/readyz`. */
+  /** The paths whose requests do not count. Default: the usual ones, such as `/healthz` or `/readyz`. */
   readonly probePaths?: readonly string[] | undefined
 }
 
 export const WHEN_READY_FIELDS = ['observeMs', 'maxErrorRate', 'probePaths'] as const
 
 const POLL_MS = 100
+/** Requests count for at least so long. Otherwise a bad release would pass in its first good moment. */
+const MIN_SPAN_MS = 30_000
 const LOG_MS = 10_000
 /** An open request may hang, or be a long poll. Its caller shows which, by giving up after the `timeoutMs` of the service. */
-const OPEN_REQUESTS = { spareMs: 1_000, atMostMs: 10_000 }
+const OPEN_REQUESTS = { spareMs: 1_000, atMostMs: 40_000 }
 
 interface Observed {
   readonly clock: Clock
@@ -46,7 +48,12 @@ export async function untilProven(observed: Observed, options: WhenReadyOptions)
       'the option observeMs needs an HTTP server with a request handler: pass it to register as the option server'
     throw new RollcallError('ROLLCALL_INVALID_ARGUMENT', message)
   }
-  const requests = new ServedRequests(server, options.probePaths, observed.clock)
+  const requests = new ServedRequests(
+    server,
+    options.probePaths,
+    observed.clock,
+    Math.max(observeMs, MIN_SPAN_MS),
+  )
   try {
     if (await untilServing()) await observe(observed, requests, observeMs, maxErrorRate)
     // A probe may have failed meanwhile.

@@ -3,20 +3,20 @@ import type { Server } from 'node:net'
 import { BoundedMap } from '../../base/bounded-map.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { PROBE_HEADER } from '../../health/probes/http.ts'
+import { RequestWindow } from './request-window.ts'
 
-/** So many of the latest requests count, however old they are: callers send few to an instance that they avoid. */
-const WINDOW = 200
 const MAX_CALLERS = 256
 /** A caller that avoids the instance tests it every two minutes by default. One that is silent for longer has gone. */
 const CALLER_GONE_MS = 150_000
+/** Plain words count only at the root or below a usual prefix: `/campaigns/7/metrics` is no probe. */
 const PROBE_PATH =
-  /\/_?(?:health(?:z|y|-?check)?|readyz?|readiness|livez?|liveness|startupz?|ping|metrics)\/?$/
+  /(?:\/_?(?:health|ready|live|startup)z|^(?:\/(?:api|v\d+|actuator|health|internal|-))*\/_?(?:health(?:y|-?check)?|ready|readiness|live|liveness|startup|ping|metrics))\/?$/
 const PROBE_AGENT = /^(?:kube-probe|ELB-HealthChecker|GoogleHC|Consul Health Check|Envoy\/HC)/
 
-interface Served {
-  readonly path: string
-  readonly hasFailed: boolean
-  readonly at: number
+interface OpenRequest {
+  hasResponse(): boolean
+  /** Counts it. */
+  settle(): void
 }
 
 export interface RequestCounts {
@@ -32,13 +32,15 @@ export interface RequestCounts {
 export class ServedRequests {
   readonly #server: Server
   readonly #probePaths: readonly string[] | undefined
-  /** The function of each counts it. */
-  readonly #open = new Map<ServerResponse, () => void>()
-  readonly #latest: Served[] = []
-  readonly #byCaller = new BoundedMap<string, Served[]>(MAX_CALLERS)
+  readonly #open = new Map<ServerResponse, OpenRequest>()
+  readonly #latest: RequestWindow
+  readonly #byCaller = new BoundedMap<string, RequestWindow>(MAX_CALLERS)
   readonly #clock: Clock
+  readonly #spanMs: number
 
-  constructor(server: Server, probePaths: readonly string[] | undefined, clock: Clock) {
+  constructor(server: Server, probePaths: readonly string[] | undefined, clock: Clock, spanMs: number) {
+    this.#spanMs = spanMs
+    this.#latest = new RequestWindow(spanMs)
     this.#clock = clock
     this.#server = server
     this.#probePaths = probePaths
@@ -48,7 +50,7 @@ export class ServedRequests {
 
   count(): RequestCounts {
     // No event tells that a stream has begun.
-    for (const [response, settle] of this.#open) if (response.headersSent) settle()
+    for (const open of this.#open.values()) if (open.hasResponse()) open.settle()
     return this.#countsOf(this.#latest)
   }
 
@@ -56,41 +58,39 @@ export class ServedRequests {
   countByCaller(): (RequestCounts & { readonly caller: string })[] {
     const since = this.#clock.now() - CALLER_GONE_MS
     return [...this.#byCaller].flatMap(([caller, latest]) =>
-      (latest.at(-1)?.at ?? 0) < since ? [] : { ...this.#countsOf(latest), caller },
+      latest.lastAt < since ? [] : { ...this.#countsOf(latest), caller },
     )
   }
 
-  #countsOf(latest: readonly Served[]): RequestCounts {
-    const failed = latest.filter(({ hasFailed }) => hasFailed)
-    return {
-      requests: latest.length,
-      failures: failed.length,
-      open: this.#open.size,
-      lastFailedPath: failed.at(-1)?.path,
-    }
+  #countsOf({ requests, failures, lastFailedPath }: RequestWindow): RequestCounts {
+    return { requests, failures, lastFailedPath, open: this.#open.size }
   }
 
   stop(): void {
     this.#server.off('request', this.#onRequest)
-    for (const settle of this.#open.values()) settle()
+    for (const open of this.#open.values()) open.settle()
   }
 
-  readonly #onRequest = ({ url = '', headers, socket }: IncomingMessage, response: ServerResponse): void => {
+  readonly #onRequest = (
+    { url = '', headers, socket, httpVersionMajor }: IncomingMessage,
+    response: ServerResponse,
+  ): void => {
     const [path = ''] = url.split('?', 1)
     if (this.#probePaths?.includes(path) ?? PROBE_PATH.test(path)) return
     if (PROBE_HEADER in headers || PROBE_AGENT.test(headers['user-agent'] ?? '')) return
     const caller = socket.remoteAddress ?? ''
+    const { bytesWritten } = socket
+    // In HTTP/1, `writeHead` sets `headersSent`, but sends nothing.
+    const hasResponse = (): boolean =>
+      response.headersSent &&
+      (httpVersionMajor > 1 || response.writableEnded || socket.bytesWritten > bytesWritten)
     const settle = (): void => {
       this.#open.delete(response.off('close', settle))
-      const served = {
-        path,
-        hasFailed: !response.headersSent || response.statusCode >= 500,
-        at: this.#clock.now(),
-      }
-      const ofCaller = this.#byCaller.get(caller) ?? []
+      const hasFailed = !hasResponse() || response.statusCode >= 500
+      const ofCaller = this.#byCaller.get(caller) ?? new RequestWindow(this.#spanMs)
       this.#byCaller.set(caller, ofCaller)
-      for (const latest of [this.#latest, ofCaller]) if (latest.push(served) > WINDOW) latest.shift()
+      for (const latest of [this.#latest, ofCaller]) latest.add(this.#clock.now(), path, hasFailed)
     }
-    this.#open.set(response.on('close', settle), settle)
+    this.#open.set(response.on('close', settle), { hasResponse, settle })
   }
 }

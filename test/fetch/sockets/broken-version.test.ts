@@ -62,17 +62,14 @@ test('the proxy follows the option of its registry', async () => {
 
 test.each([
   [true, 'TimeoutError', 1],
-  [true, 'AbortError', 1],
+  [true, 'AbortError', 0],
   [false, 'TimeoutError', 0],
 ])(
-  'with safeRollouts %s, five waits in a row that end with a %s count as %i errors',
+  'with safeRollouts %s, a signal that ends a wait with a %s counts as %i errors',
   async (isSafe, name, errors) => {
-    let controller = new AbortController()
+    const controller = new AbortController()
     const { registry, call } = await setUp(isSafe, () => controller.abort(new DOMException('', name)))
-    for (let done = 0; done < 5; done++) {
-      controller = new AbortController()
-      await expect(call('service://Web/', { signal: controller.signal })).rejects.toMatchObject({ name })
-    }
+    await expect(call('service://Web/', { signal: controller.signal })).rejects.toMatchObject({ name })
     expect(registry.diagnostics().calls['Web']?.error ?? 0).toBe(errors)
   },
 )
@@ -97,6 +94,7 @@ test('a time-out does not count while the source of the body is silent', async (
   await expect(
     call('service://Web/', { method: 'POST', body, duplex: 'half', signal: controller.signal }),
   ).rejects.toMatchObject({ name: 'TimeoutError' })
+  expect(registry.diagnostics().calls).toEqual({})
   expect((await registry.examine()).views[0]!.calls).toEqual([])
 })
 

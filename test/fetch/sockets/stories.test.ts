@@ -126,3 +126,26 @@ test('a good release keeps its calls while 2 % of all calls fail', async () => {
   await failuresIn(300, (at) => call(at % 50 === 0 ? '/pay' : '/'))
   expect([loads(), warnings]).toEqual([[0, 300], []])
 })
+
+test('a heavy bad user does not send the others to an old version that answers 404', async () => {
+  const { call, failuresIn, loads, warnings } = await setUp([says('', 404)], [failsToPay, failsToPay])
+  await failuresIn(300, (at) => call(at % 15 === 0 ? '/' : '/pay'), 10)
+  expect(loads()[0]).toBeLessThanOrEqual(5)
+  expect(warnings).toEqual([])
+})
+
+test('without the option, a 500 whose body breaks off is an error', async () => {
+  const breaksOff: Answer = (_, response) => response.writeHead(500).write('…', () => response.destroy())
+  const { call, registry } = await setUp([breaksOff], [], false)
+  await expect(call().then((response) => response.text())).rejects.toThrow('terminated')
+  expect(registry.diagnostics().calls).toEqual({ Web: { ok: 0, error: 1 } })
+})
+
+test('without the option, a release is named if its calls end by a signal with a time limit', async () => {
+  let controller: AbortController
+  const timesOut = () => controller.abort(new DOMException('', 'TimeoutError'))
+  const { call, clock, failuresIn, registry, warnings } = await setUp([works], [timesOut], false)
+  await failuresIn(5, () => call('/', { signal: (controller = new AbortController()).signal }))
+  const [{ findings }] = await Promise.all([registry.examine(), clock.advance(20_000)])
+  expect([warnings.length, findings]).toMatchObject([1, [{ code: 'failing-version' }]])
+})

@@ -61,16 +61,19 @@ export async function play(
   }
 
   function respond(pick: ServicePick, status: number): void {
-    if (status < 500) pick.endTrial?.()
-    else if (story.ignoresErrorPages && code.isBefore080) return
+    if (status < 500 && story.reportsOnlyErrors) pick.release()
+    else if (status < 500) pick.endTrial?.(status >= 400)
+    else if (story.ignoresErrorPages && (code.isBefore080 || !safeRollouts)) return
     else pick.note?.('server-error')
     pick.report(status === 503 ? 'error' : 'ok')
   }
 
   function call(at: number): void {
-    const pick = acquire(`user ${Math.floor(random.next() * 100)}`)
+    const user = Math.floor(random.next() * 100)
+    const isBigTenant = user < 100 * (story.bigTenant ?? 0)
+    const pick = acquire(isBigTenant ? 'big tenant' : `user ${user}`)
     const instance = Number(pick.service?.metadata['instance'])
-    const request = { at, instance, isNew: versions[instance] === NEW, chance: random.next() }
+    const request = { at, instance, isBigTenant, isNew: versions[instance] === NEW, chance: random.next() }
     const answer = story.answer(request)
     let ms = answer === 'hang' ? Infinity : answer === 'poll' ? POLL_MS : 1
     if (answer === 200) {
@@ -79,7 +82,7 @@ export async function play(
     }
     const leavesMs = story.leavesAfter?.(request) ?? Infinity
     const status = typeof answer === 'number' ? answer : 200
-    if (at >= outageMs && (status >= 500 || ms >= TIMEOUT_MS)) figures.failed++
+    if (at >= outageMs && (status >= 400 || ms >= TIMEOUT_MS)) figures.failed++
     if (at >= (outageMs && outageMs + 3_000)) {
       chosen.push(instance)
       figures.load = Math.max(

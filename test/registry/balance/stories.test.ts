@@ -23,6 +23,16 @@ describe.each([33, 1_000])('with a call every %i ms', (gapMs) => {
     ['one fails half, and one all', 40, 26, 0, {}],
     ['long polls, and users leave', 0, 52, 0, {}],
     ['a good release, and 2 % fail', 20, 20, 0, {}],
+    ['one route fails', 30, 100, 1, { balance: 'first' }],
+    ['a release stays broken after an outage', 30, 50, 1, {}],
+    ['a broken release, and a bad user', 40, 52, 1, {}],
+    ['a broken host, and a bad user', 25, 40, 0, {}],
+    ['a broken release, and the old one fails half', 350, 100, 1, {}],
+    ['a broken release, and only errors are reported', 120, 100, 1, {}],
+    ['the old version is broken, and users leave', 8, 35, 0, {}],
+    ['the old version answers 404, and 12 % fail', 85, 30, 0, {}],
+    ['the old version hangs, and 12 % fail', 85, 30, 0, {}],
+    ['one old instance is left, and 12 % fail', 85, 12, 0, {}],
   ] as const)(
     '%s: at most %i fail, the load stays within %i, and %i warn (%j)',
     async (name, failed, load, warnings, setup) => {
@@ -38,4 +48,10 @@ describe.each([33, 1_000])('with a call every %i ms', (gapMs) => {
       expect(figures.warnings).toBe(warnings)
     },
   )
+})
+
+test('a hash key that only the new version fails moves to the old one', async () => {
+  const setup = { safeRollouts: true, balance: 'hash', gapMs: 33, seed: 1 } as const
+  const { failed } = await play({ createRegistry }, STORIES['a release fails the biggest tenant'], setup)
+  expect(failed).toBeLessThanOrEqual(50)
 })

@@ -4,6 +4,7 @@ interface Request {
   /** The place of the instance in `versions`. */
   readonly instance: number
   readonly isNew: boolean
+  readonly isBigTenant: boolean
   /** A random number from 0 to 1. */
   readonly chance: number
 }
@@ -18,6 +19,10 @@ export interface Story {
   /** After one in so many calls, one user sends a burst of requests that get a 500 everywhere. They are not counted. */
   readonly badUser?: { readonly every: number; readonly burst: number }
   readonly ignoresErrorPages?: boolean
+  /** The client releases good calls without a report. */
+  readonly reportsOnlyErrors?: boolean
+  /** The share of the calls that one user makes. */
+  readonly bigTenant?: number
   /** Failures count from this time on, and the load from 3 s later. */
   readonly outageMs?: number
 }
@@ -35,6 +40,12 @@ const works = (): number => 200
 const route = failsIf(({ isNew, chance }) => isNew && chance < 0.2)
 const broken = failsIf(({ isNew }) => isNew)
 const hangs = failsIf(({ isNew }) => isNew, 'hang')
+const besideOld =
+  (old: number | 'hang'): Story['answer'] =>
+  ({ at, isNew, chance }) => {
+    if (isNew) return chance < 0.12 ? 500 : 200
+    return at < 0 ? 200 : old
+  }
 const someLeave = ({ chance }: Request): number => (chance > 0.7 ? 5 : Infinity)
 
 /** The first instance reconnects a second before the others. */
@@ -91,4 +102,41 @@ export const STORIES = {
   },
   'a good release, and 2 % fail': { versions: fleet(1, 5), answer: failsIf(({ chance }) => chance < 0.02) },
   'a good release, and 10 % fail': { versions: fleet(1, 5), answer: failsIf(({ chance }) => chance < 0.1) },
+  'a release stays broken after an outage': {
+    versions: fleet(2, 2),
+    outageMs: 3_000,
+    answer: failsIf(({ at, isNew }) => isNew || at < 3_000),
+  },
+  'a broken release, and a bad user': {
+    versions: fleet(2, 2),
+    answer: broken,
+    badUser: { every: 100, burst: 12 },
+  },
+  'a broken host, and a bad user': {
+    versions: fleet(4),
+    answer: failsIf(({ instance }) => instance === 0, 503),
+    badUser: { every: 15, burst: 20 },
+  },
+  'a broken release, and the old one fails half': {
+    versions: fleet(1, 1),
+    answer: failsIf(({ isNew, chance }) => isNew || chance < 0.5),
+  },
+  'a broken release, and only errors are reported': {
+    versions: fleet(2, 2),
+    answer: failsIf(({ isNew, chance }) => isNew || chance < 0.02, 503),
+    reportsOnlyErrors: true,
+  },
+  'a release fails the biggest tenant': {
+    versions: fleet(2, 2),
+    answer: failsIf(({ isNew, isBigTenant }) => isNew && isBigTenant),
+    bigTenant: 0.7,
+  },
+  'the old version is broken, and users leave': {
+    versions: fleet(2, 4),
+    answer: failsIf(({ isNew }) => !isNew),
+    leavesAfter: someLeave,
+  },
+  'the old version answers 404, and 12 % fail': { versions: fleet(2, 4), answer: besideOld(404) },
+  'the old version hangs, and 12 % fail': { versions: fleet(2, 4), answer: besideOld('hang') },
+  'one old instance is left, and 12 % fail': { versions: fleet(1, 9), answer: besideOld(200) },
 } satisfies Record<string, Story>

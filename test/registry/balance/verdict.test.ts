@@ -2,8 +2,10 @@ import { expect, test } from 'vitest'
 import type { Trouble } from '../../../src/registry/balance/trouble.ts'
 import * as verdict from '../../../src/registry/balance/verdict.ts'
 
+const moment = (at: number) => ({ at, order: at })
+const start = { last: moment(0), rowStart: moment(0), marks: [moment(0)] }
 const of = (failures: number, calls: number, more = {}) =>
-  ({ failures, calls, failuresInRow: 0, avoidances: 0, ...more }) as Trouble
+  ({ failures, calls, failuresInRow: 0, avoidances: 0, ...start, ...more }) as Trouble
 const row = (length: number) => of(length, length, { failuresInRow: length })
 
 test.each([
@@ -51,3 +53,26 @@ test.each([
 ])('with %i instances, %i failures in a row are all calls', (instances, needed) =>
   expect([needed - 1, needed].map((count) => verdict.failsAll(count, instances))).toEqual([false, true]),
 )
+
+test.each([
+  [1, 250, true],
+  [1, 249, false],
+  [0, 250, false],
+])(
+  'a row with a mark at %i that lasts %i ms is worse than that of a peer whose last call was at 0: %s',
+  (mark, ms, is) =>
+    expect(verdict.isRowWorse(of(9, 9, { marks: [moment(mark)], last: moment(ms) }), row(9))).toBe(is),
+)
+
+test.each([
+  [0, { rejected: 30 }, { calls: 100, failures: 30 }],
+  [0, { others: 30 }, { calls: 130, failures: 30 }],
+  [20, { rejected: 30 }, { calls: 100, failures: 0 }],
+  [20, { rejected: 60 }, { calls: 100, failures: 28 }],
+])('beside a version that rejects %i of 100 calls, a peer with %j counts as %j', (rejected, peer, tally) => {
+  const none = { calls: 100, failures: 0, others: 0, rejected: 0 }
+  expect(verdict.asPeerOf({ ...none, rejected }, { ...none, ...peer })).toEqual(tally)
+})
+
+test('one instance takes over from six that fail half of their calls, but not from seven', () =>
+  expect([6, 7].map((instances) => verdict.canTakeOver(of(5, 10), instances, 1))).toEqual([true, false]))

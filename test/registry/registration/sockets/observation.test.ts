@@ -6,12 +6,13 @@ import { httpProbe } from '../../../../src/index.ts'
 import { observer } from '../../../cluster/scripted.ts'
 import { keptLog } from '../../../support/kept-log.ts'
 
-/** The server answers with the status in the query. `/hang` never answers, and `/stream` never ends. */
-async function setUp(options = {}) {
+/** The server answers with the status in the query. `/hang` and `/head` send nothing, and `/stream` never ends. */
+async function setUp(options = {}, service = {}) {
   const { logger, ...log } = keptLog()
   const { registry, clock } = await observer({ logger })
   const server = createHttpServer(({ url }, response) => {
     if (url === '/stream') response.write('…')
+    else if (url === '/head') response.writeHead(200)
     else if (url !== '/hang') response.writeHead(Number(url!.split('?')[1] ?? 200)).end()
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
@@ -20,7 +21,10 @@ async function setUp(options = {}) {
     return registry.close()
   })
   const origin = `http://127.0.0.1:${server.address().port}`
-  const registration = registry.register({ name: 'Web', version: '1.0.0', address: origin }, { server })
+  const registration = registry.register(
+    { name: 'Web', version: '1.0.0', address: origin, ...service },
+    { server },
+  )
   const listeners = server.listeners('request')
   let result: boolean | undefined
   void registration.whenReady({ observeMs: 5_000, ...options }).then((isReady) => (result = isReady))
@@ -29,9 +33,9 @@ async function setUp(options = {}) {
     for (let done = 0; done < count; done++) await fetch(origin + path, { headers })
   }
   /** Returns a function with which the caller gives up. */
-  async function hang() {
+  async function hang(path = '/hang') {
     const controller = new AbortController()
-    fetch(`${origin}/hang`, { signal: controller.signal }).catch(() => undefined)
+    fetch(origin + path, { signal: controller.signal }).catch(() => undefined)
     const [, response] = (await once(server, 'request')) as [unknown, ServerResponse]
     return () => {
       controller.abort()
@@ -60,17 +64,21 @@ test('failures stall it however old they are, until enough requests have succeed
   expect(await after(1_000)).toBe(true)
 })
 
-test('only the latest 200 requests count, and one of them may always fail', async () => {
+test('at least the latest 200 requests count, and one of them may always fail', async () => {
   const { after, send } = await setUp({ maxErrorRate: 0 })
-  await send('/?503', 2)
+  await send('/?503')
+  await after(200)
+  await send('/?503')
   await send('/', 198)
-  expect(await after(6_000)).toBeUndefined()
+  expect(await after(31_000)).toBeUndefined()
   await send('/')
   expect(await after(1_000)).toBe(true)
 })
 
 test.each([
   ['/readyz', {}],
+  ['/billing/readyz', {}],
+  ['/actuator/health/readiness', {}],
   ['/up', { probePaths: ['/up'] }],
 ])('a 503 at %s is no failure with %j', async (path, options) => {
   const { after, send } = await setUp(options)
@@ -80,7 +88,8 @@ test.each([
 
 test('probes hide no failures', async () => {
   const { after, send, origin, warnings } = await setUp()
-  await send('/health/records?500', 2)
+  await send('/health/records?500')
+  await send('/campaigns/7/metrics?500')
   await send('/healthz')
   await send('/', 1, { 'user-agent': 'kube-probe/1.34' })
   await httpProbe(origin)(new AbortController().signal)
@@ -97,6 +106,30 @@ test('other callers do not hide the failures of one that avoids the instance, un
   await send('/', 100)
   expect([await after(140_000), await after(20_000)]).toEqual([undefined, true])
   expect(warnings[0]).toContain('for the caller 10.0.0.1: 5 of its last 5 requests failed')
+})
+
+test('200 good requests do not hide the failures within 30 s before them', async () => {
+  const { after, send } = await setUp()
+  await send('/?500', 20)
+  await after(29_000)
+  await send('/', 210)
+  expect(await after(10_000)).toBeUndefined()
+  await send('/')
+  expect(await after(1_000)).toBe(true)
+})
+
+test.each(['/hang', '/head'])('requests to %s fail when a timeoutMs of 30 s ends', async (path) => {
+  const { after, hang } = await setUp({}, { timeoutMs: 30_000 })
+  const callers = [await hang(path), await hang(path)]
+  await after(30_000)
+  for (const giveUp of callers) await giveUp()
+  expect(await after(60_000)).toBeUndefined()
+})
+
+test('long polls whose users leave do not count if probePaths has their path', async () => {
+  const { after, hang } = await setUp({ probePaths: ['/hang'] })
+  for (const giveUp of [await hang(), await hang()]) await giveUp()
+  expect(await after(6_000)).toBe(true)
 })
 
 test('open streams pass at once', async () => {
