@@ -12,6 +12,8 @@ import type { Result, VersionCalls } from './version-calls.ts'
 const MAX_COUNTED_SERVICES = 1_024
 /** An outlier that recovers after a longer pause may show the end of a shared outage. Shorter pauses end soon anyway. */
 const SHORT_PAUSE_MS = 2_000
+/** One `abort()` ends all parallel calls of a user. Those that end within this time count as one. */
+const ONE_ABORT_MS = 20
 
 /** The lookup that chose the instance of a call. */
 export interface Matching {
@@ -266,7 +268,11 @@ export class CallTracker {
   #fail(record: CallRecord, result: Result, calls: VersionCalls, comparison: Comparison): void {
     const { safeRollouts, outlierErrors } = this.#parts.rules
     const { kind, versions } = comparison
-    const tried = this.#keys.failed(record.name, record.version, result)
+    const { abandoned } = calls.troubles
+    const isSameAbort =
+      abandoned !== undefined && abandoned.failuresInRow > 0 && result.at - abandoned.last.at < ONE_ABORT_MS
+    if (kind === 'abandoned' && isSameAbort && record.trial === undefined) return
+    const tried = this.#keys.failed(record.name, record.version, result, comparison.instances.length)
     // The request is at fault if it fails everywhere.
     if (versions.every((each) => tried?.has(each)) && calls.servesOtherKeys(result)) {
       this.#release(record)
@@ -313,7 +319,9 @@ export class CallTracker {
       const all = comparison.instancesOf(record.version).map((each) => this.#recordOf(each))
       for (const each of [record, ...all])
         if (!isPaused(each)) this.#pause(each, { kind, rule: 'version' }, round)
-      // An idle version may hang, so one call tests each of its instances.
+      // An idle version may hang, so one call tests each of its instances. Meanwhile this version keeps the other calls,
+      // which is of use only if it serves some.
+      if (ofVersion.failuresInRow >= outlierErrors) return
       for (const peer of comparison.unproven(record.version, ofVersion))
         if (!this.isOutlier(peer.id)) this.#recordOf(peer).trial = 'due'
     } else if (record.trial !== undefined) {

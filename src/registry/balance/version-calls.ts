@@ -16,6 +16,8 @@ export const OUTDATED_MS = 30_000
 const VIEWED_MS = 300_000
 /** For so long, a success with one hash key shows that the instance works. */
 const OTHER_KEY_MS = 10_000
+/** A shorter row of failures may be the requests of one user, between which the version serves the others. */
+const BROKEN_ROW = 25
 /** A flood of failures causes only so many comparisons in each period. */
 const COMPARISONS = { atMost: 32, periodMs: 100 }
 
@@ -84,7 +86,8 @@ export class VersionCalls {
   /** Whether it answers nothing but 4xx, while the other version serves some calls. */
   rejectsCallsOf(other: VersionCalls, now: Moment): boolean {
     const { ok, rejected } = this.#kinds
-    return ok === 0 && rejected >= MIN_FAILURES && other.#kinds.ok > 0 && !this.#isOutdated(now)
+    const servesSome = other.#kinds.ok > 0 && (other.troubles.error?.failuresInRow ?? 0) < BROKEN_ROW
+    return ok === 0 && rejected >= MIN_FAILURES && servesSome && !this.#isOutdated(now)
   }
 
   /** Whether the last call to this instance with another hash key has succeeded. */

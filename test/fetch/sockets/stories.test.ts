@@ -149,3 +149,12 @@ test('without the option, a release is named if its calls end by a signal with a
   const [{ findings }] = await Promise.all([registry.examine(), clock.advance(20_000)])
   expect([warnings.length, findings]).toMatchObject([1, [{ code: 'failing-version' }]])
 })
+
+test('a release that breaks is avoided where 404 is the usual answer', async () => {
+  let answer = works
+  const { failuresIn, loads } = await setUp([says('', 404)], [(...args) => answer(...args)])
+  await failuresIn(3)
+  answer = says('', 500)
+  await failuresIn(100)
+  expect(loads()[1]).toBeLessThanOrEqual(30)
+})

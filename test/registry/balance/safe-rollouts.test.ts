@@ -232,3 +232,21 @@ describe('a version that fails all its calls', () => {
     ])
   })
 })
+
+test('a release that fails every call is avoided although the calls of the old version stay open', async () => {
+  const { registry } = await setUp(['1.0.0', '1.0.0', ...Array<string>(6).fill('1.0.1')])
+  let failures = 0
+  for (let done = 0; done < 100; done++) {
+    const pick = registry.acquire('Billing')
+    if (pick.service!.version === '1.0.0') continue
+    pick.report('error')
+    failures++
+  }
+  expect(failures).toBeLessThanOrEqual(30)
+})
+
+test('one abort of many parallel calls moves no traffic', async () => {
+  const { registry, chosen } = await setUp(['1.0.0', '1.0.0', '1.0.1', '1.0.1'])
+  for (const pick of Array.from({ length: 10 }, () => registry.acquire('Billing'))) pick.note!('abandoned')
+  expect(chosen()).toEqual([2, 3])
+})
