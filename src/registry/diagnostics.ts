@@ -51,7 +51,7 @@ export interface RegistryDiagnostics extends TrackerDiagnostics {
 export function diagnose(tracker: Tracker, parts: RegistryParts): RegistryDiagnostics {
   const { rejected, unauthorized } = parts.announcer
   const { counts, resolvers } = parts.lookups
-  const { outliers, outcomes: calls } = parts.calls
+  const [{ outliers }, calls] = [parts.calls, parts.calls.outcomes.byService]
   const { size: readers, lateMs } = parts.watches
   const { snapshots, coalesced } = parts.watches.counts
   return Object.freeze({

@@ -1,5 +1,6 @@
 import type { Instance } from '../api/types.ts'
 import { compareVersions, versionOf } from '../versions/version.ts'
+import type { CallRecord } from './call-records.ts'
 import {
   MIN_FAILURES,
   type Failure,
@@ -7,7 +8,6 @@ import {
   type Moment,
   type Tally,
   type Trouble,
-  type Troubles,
 } from './trouble.ts'
 import {
   asPeerOf,
@@ -36,11 +36,7 @@ export interface FailingVersion {
 }
 
 type Subject = Pick<Instance, 'id' | 'version'>
-/** By instance. An outlier has a timer, and also a trial while a call tests it. */
-type Records = ReadonlyMap<
-  string,
-  { readonly pending: number; readonly troubles: Troubles; readonly timer: unknown; readonly trial: unknown }
->
+type Records = ReadonlyMap<string, Readonly<CallRecord>>
 
 interface Index {
   readonly versions: readonly string[]

@@ -3,7 +3,9 @@ import { argumentError } from '../api/check.ts'
 import { incarnationOf } from '../definition/instance.ts'
 import type { Instance } from '../api/types.ts'
 import type { CallOutcome, CallSymptom, LookupResult, ServicePick } from '../api/lookups.ts'
-import type { CallRecord, CallTracker, Matching } from './call-tracker.ts'
+import type { CallRecord } from './call-records.ts'
+import type { CallTracker } from './call-tracker.ts'
+import type { Matching } from './outlier-detection.ts'
 
 const isOutcome = (value: unknown): boolean => value === 'ok' || value === 'error'
 

@@ -1,0 +1,142 @@
+import type { Instance } from '../api/types.ts'
+import { isPaused, type CallRecord, type CallRecords } from './call-records.ts'
+import { Comparison } from './comparison.ts'
+import { FailedKeys } from './failed-keys.ts'
+import type { OutlierRules } from './outlier.ts'
+import type { RecentCalls } from './recent-calls.ts'
+import { addFailure, addSuccess, FAILURES, type Failure, type Trouble } from './trouble.ts'
+import type { Result, VersionCalls } from './version-calls.ts'
+
+/** One `abort()` ends all parallel calls of a user. Those that end within this time count as one. */
+const ONE_ABORT_MS = 20
+
+/** The lookup that chose the instance of a call. */
+export interface Matching {
+  /** `text` is its requirement. */
+  readonly query: { readonly text: string | undefined }
+  /** All instances that it matches now, the highest version first. */
+  all(): readonly Instance[]
+}
+
+/**
+ * Compares an instance and its version with their peers after each failed call. With `safeRollouts`, it pauses what does clearly
+ * worse, and ends a pause when the peers turn out to be no better. Without the option, only the warning and the doctor use the verdict.
+ */
+export class OutlierDetection {
+  readonly #rules: OutlierRules
+  readonly #records: CallRecords
+  readonly #recent: RecentCalls
+  readonly #keys = new FailedKeys()
+
+  constructor(rules: OutlierRules, records: CallRecords, recent: RecentCalls) {
+    this.#rules = rules
+    this.#records = records
+    this.#recent = recent
+  }
+
+  add(record: CallRecord, calls: VersionCalls, result: Result, matching: Matching): void {
+    const { kind, key } = result
+    calls.add(result)
+    if (kind === 'ok' || kind === 'rejected') {
+      addSuccess(record.troubles, result)
+      addSuccess(calls.troubles, result)
+      if (key !== undefined) this.#keys.succeeded(record.name, key)
+    } else this.#fail(record, result, calls, this.#compare(kind, record, result, matching))
+    if (
+      kind !== 'ok' &&
+      this.#records.outliers > 0 &&
+      this.#rules.safeRollouts &&
+      calls.takeComparison(result)
+    )
+      for (const each of FAILURES) this.#reviewVersions(record, this.#compare(each, record, result, matching))
+  }
+
+  #compare(kind: Failure, { name }: CallRecord, result: Result, matching: Matching): Comparison {
+    return new Comparison(kind, result, matching.all(), this.#recent.versionsOf(name), this.#records.byId)
+  }
+
+  #fail(record: CallRecord, result: Result, calls: VersionCalls, comparison: Comparison): void {
+    const { safeRollouts, outlierErrors } = this.#rules
+    const { kind, versions } = comparison
+    const { abandoned } = calls.troubles
+    const isSameAbort =
+      abandoned !== undefined && abandoned.failuresInRow > 0 && result.at - abandoned.last.at < ONE_ABORT_MS
+    if (kind === 'abandoned' && isSameAbort && record.trial === undefined) return
+    const tried = this.#keys.failed(record.name, record.version, result, comparison.instances.length)
+    // The request is at fault if it fails everywhere.
+    if (versions.every((each) => tried?.has(each)) && calls.servesOtherKeys(result)) {
+      this.#records.release(record)
+      return
+    }
+    const own = safeRollouts ? addFailure(record.troubles, kind, result, false) : undefined
+    // A row of one instance counts once for its version. So a crash or a broken host does not make a bad release.
+    const testsVersion = record.trial === 'running' && record.cause?.rule === 'version'
+    const isRepeat = (own?.failuresInRow ?? record.errors) > 1 && !testsVersion
+    const ofVersion = addFailure(calls.troubles, kind, result, isRepeat)
+    const isUrgent = record.trial !== undefined || own?.failuresInRow === outlierErrors
+    if (!isUrgent && !calls.takeComparison(result)) return
+    // Of long polls, the abandoned ones end first.
+    if (kind === 'error' || record.pending === 0)
+      this.#recent.blame(record, ofVersion, comparison, safeRollouts && outlierErrors < Infinity)
+    if (own !== undefined) this.#judge(record, own, ofVersion, comparison)
+  }
+
+  /** The rule with `safeRollouts`: avoids the instance, or its whole version, if that does clearly worse than its peers. */
+  #judge(record: CallRecord, own: Trouble, ofVersion: Trouble, comparison: Comparison): void {
+    const { outlierErrors } = this.#rules
+    const { kind, instances } = comparison
+    const hasRow = own.failuresInRow >= outlierErrors
+    const isRowWorse = hasRow && comparison.isRowWorse(record, own)
+    // All fail alike, so there is nothing to gain from pauses. But a row that went on while this version worked has its own cause.
+    if (hasRow && !isRowWorse && kind === 'error') {
+      const { lastUnfailed } = this.#recent.of(record.name, record.version)
+      this.#records.retest(
+        this.#records.outliers > 0 ? instances : [record],
+        ({ cause, avoidedSince }) =>
+          cause?.rule === 'share' || (cause?.rule === 'row' && avoidedSince > lastUnfailed),
+      )
+    }
+    if (isPaused(record)) return
+    if (isRowWorse) this.#records.pause(record, { kind, rule: 'row' }, record.avoidances++)
+    else if (own.failures >= outlierErrors && comparison.isInstanceWorse(record, own))
+      this.#records.pause(record, { kind, rule: 'share' }, Math.max(record.avoidances++, own.avoidances++))
+    else if (
+      ofVersion.failures >= outlierErrors &&
+      comparison.isVersionWorse(record.version, ofVersion) &&
+      comparison.isWidespread(record, ofVersion)
+    )
+      this.#avoidVersion(record, ofVersion, comparison)
+    else if (record.trial !== undefined) {
+      // A test that its caller cancels does not show whether the errors have ended.
+      this.#records.readmit(record, record.cause?.kind === kind ? undefined : 'due')
+    }
+  }
+
+  #avoidVersion(record: CallRecord, trouble: Trouble, comparison: Comparison): void {
+    const round = trouble.avoidances++
+    const recordOf = (instance: Instance): CallRecord => this.#records.of(instance)
+    for (const each of [record, ...comparison.instancesOf(record.version).map(recordOf)])
+      if (!isPaused(each)) this.#records.pause(each, { kind: comparison.kind, rule: 'version' }, round)
+    // An idle version may hang, so one call tests each of its instances. Meanwhile this version keeps the other calls,
+    // which is of use only if it serves some.
+    if (trouble.failuresInRow >= this.#rules.outlierErrors) return
+    for (const peer of comparison.unproven(record.version, trouble).map(recordOf))
+      if (peer.timer === undefined) peer.trial = 'due'
+  }
+
+  /** Ends the pause of each version whose peers now fail alike, reject its calls, or are gone. */
+  #reviewVersions(peer: CallRecord, comparison: Comparison): void {
+    for (const version of comparison.versions) {
+      if (comparison.rejectsCallsOf(peer.version, version))
+        this.#records.retest(comparison.instancesOf(version), isPaused)
+      const trouble = comparison.troubleOf(version)
+      if (trouble === undefined || trouble.avoidances === 0 || comparison.isVersionWorse(version, trouble))
+        continue
+      trouble.avoidances = 0
+      this.#records.retest(
+        comparison.instancesOf(version),
+        ({ cause }) => cause?.rule === 'version' && cause.kind === comparison.kind,
+      )
+    }
+  }
+}
