@@ -116,18 +116,21 @@ export class Comparison {
     return own !== undefined && this.#calls.get(peerVersion)?.rejectsCallsOf(own, this.#result) === true
   }
 
-  /** The instances of other versions that have served no call during this trouble. */
-  unproven(version: string, { first }: Trouble): Instance[] {
-    return this.#peers(version, first).flatMap(({ peer, peerVersion }) =>
+  /** The instances of other versions that have served no call since a moment. */
+  unproven(version: string, from: Moment): Instance[] {
+    return this.#peers(version, from).flatMap(({ peer, peerVersion }) =>
       peer.calls === peer.failures ? this.instancesOf(peerVersion) : [],
     )
   }
 
-  /** Whether it fails more often than the others of its version. With hash keys they serve other users, so that proves nothing. */
-  isInstanceWorse(instance: Subject, own: Trouble): boolean {
-    return (
-      this.#result.key === undefined && isUnusual(own) && isClearlyWorse(own, this.#siblings(instance, own))
-    )
+  /** Whether it fails more often than the others of its version. They never get its hash keys, so each key counts only once. */
+  isInstanceWorse(instance: Subject, trouble: Trouble): boolean {
+    if (!isUnusual(trouble)) return false
+    const own =
+      this.#result.key === undefined
+        ? trouble
+        : (this.#calls.get(instance.version)?.tallyOfKeys(this.kind, trouble.first, instance.id) ?? NO_CALLS)
+    return isClearlyWorse(own, this.#siblings(instance, trouble))
   }
 
   isWidespread(instance: Subject, ofVersion: Trouble): boolean {
@@ -184,9 +187,9 @@ export class Comparison {
     }).length
   }
 
-  #failsAll(version: string, { failuresInRow }: Trouble): boolean {
+  #failsAll(version: string, trouble: Trouble): boolean {
     const { length } = this.instancesOf(version)
-    return length > 0 && failsAll(failuresInRow, length)
+    return length > 0 && failsAll(trouble.failuresInRow, length, trouble.avoidances)
   }
 
   #peers(version: string, from: Moment): Omit<FailingVersion, 'own'>[] {

@@ -9,6 +9,8 @@ import type { Result, VersionCalls } from './version-calls.ts'
 
 /** One `abort()` ends all parallel calls of a user. Those that end within this time count as one. */
 const ONE_ABORT_MS = 20
+/** A version is idle if it has served nothing while another had so many calls. */
+const IDLE_CALLS = 10
 
 /** The lookup that chose the instance of a call. */
 export interface Matching {
@@ -120,7 +122,8 @@ export class OutlierDetection {
     // An idle version may hang, so one call tests each of its instances. Meanwhile this version keeps the other calls,
     // which is of use only if it serves some.
     if (trouble.failuresInRow >= this.#rules.outlierErrors) return
-    for (const peer of comparison.unproven(record.version, trouble).map(recordOf))
+    const lately = round === 0 ? this.#recent.of(record.name, record.version).latest(IDLE_CALLS) : undefined
+    for (const peer of comparison.unproven(record.version, lately ?? trouble.first).map(recordOf))
       if (peer.timer === undefined) peer.trial = 'due'
   }
 

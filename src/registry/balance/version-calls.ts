@@ -6,6 +6,7 @@ import {
   type Failure,
   type Moment,
   type FullTally,
+  type Tally,
   type Troubles,
 } from './trouble.ts'
 import { failsAll } from './verdict.ts'
@@ -73,7 +74,7 @@ export class VersionCalls {
     const tally = { calls: 0, failures: 0, others: 0, rejected: 0 }
     if (this.#isOutdated(now)) return tally
     for (let age = 0; ; age++) {
-      const result = this.#latest(age)
+      const result = this.latest(age)
       if (result === undefined || result.order < from.order) return tally
       if (!counts(result.instance)) continue
       if (result.kind === kind) tally.failures++
@@ -81,6 +82,13 @@ export class VersionCalls {
       if (result.kind === kind || result.kind === 'ok' || result.kind === 'rejected') tally.calls++
       else tally.others++
     }
+  }
+
+  /** The calls to one instance since a moment, and the number of hash keys that have failed in them. */
+  tallyOfKeys(kind: Failure, from: Moment, instance: string): Tally {
+    const results = this.#results.filter((each) => each.instance === instance && each.order >= from.order)
+    const failed = results.filter((each) => each.kind === kind)
+    return { calls: results.length, failures: new Set(failed.map(({ key }) => key)).size }
   }
 
   /** Whether it answers nothing but 4xx, while the other version serves some calls. */
@@ -93,20 +101,21 @@ export class VersionCalls {
   /** Whether the last call to this instance with another hash key has succeeded. */
   servesOtherKeys({ instance, key, at }: Result): boolean {
     for (let age = 0; ; age++) {
-      const other = this.#latest(age)
+      const other = this.latest(age)
       if (other === undefined || at - other.at >= OTHER_KEY_MS) return false
       if (other.instance === instance && other.key !== key)
         return other.kind === 'ok' || other.kind === 'rejected'
     }
   }
 
-  #latest(age: number): Result | undefined {
+  /** The last result has the age 0. */
+  latest(age: number): Result | undefined {
     return age < this.#results.length ? this.#results[(this.#count - 1 - age) % WINDOW] : undefined
   }
 
   /** Trying a broken version again costs a call, so with rare calls it must be rare too. */
   #isOutdated({ at, order }: Moment): boolean {
-    const last = this.#latest(0)
+    const last = this.latest(0)
     return last === undefined || (at - last.at > OUTDATED_MS && order - last.order > WINDOW)
   }
 
@@ -115,9 +124,10 @@ export class VersionCalls {
     const recent = this.#results.filter(({ at }) => now - at <= VIEWED_MS)
     const count = (wanted: Failure): number => recent.filter(({ kind }) => kind === wanted).length
     const failing = FAILURES.some((kind) => {
-      const { blame, failuresInRow = 0, failures = 0 } = troubles[kind] ?? {}
-      if (blame === 'proven') return failuresInRow > 0 || failures >= MIN_FAILURES
-      return blame === undefined && kind === 'error' && failsAll(failuresInRow, instances)
+      const trouble = troubles[kind]
+      if (trouble === undefined || trouble.blame === 'excused') return false
+      if (trouble.blame === 'proven') return trouble.failuresInRow > 0 || trouble.failures >= MIN_FAILURES
+      return kind === 'error' && failsAll(trouble.failuresInRow, instances, trouble.avoidances)
     })
     return {
       service,

@@ -233,20 +233,38 @@ describe('a version that fails all its calls', () => {
   })
 })
 
-test('a release that fails every call is avoided although the calls of the old version stay open', async () => {
-  const { registry } = await setUp(['1.0.0', '1.0.0', ...Array<string>(6).fill('1.0.1')])
+test('a release that fails every call is avoided and named although the calls of the old version stay open', async () => {
+  const { registry, clock, warnings } = await setUp(['1.0.0', '1.0.0', ...Array<string>(6).fill('1.0.1')])
   let failures = 0
   for (let done = 0; done < 100; done++) {
+    await clock.advance(20)
     const pick = registry.acquire('Billing')
     if (pick.service!.version === '1.0.0') continue
     pick.report('error')
     failures++
   }
   expect(failures).toBeLessThanOrEqual(30)
+  expect(warnings).toEqual([expect.stringContaining('Billing 1.0.1')])
 })
 
 test('one abort of many parallel calls moves no traffic', async () => {
   const { registry, chosen } = await setUp(['1.0.0', '1.0.0', '1.0.1', '1.0.1'])
   for (const pick of Array.from({ length: 10 }, () => registry.acquire('Billing'))) pick.note!('abandoned')
   expect(chosen()).toEqual([2, 3])
+})
+
+test.each([
+  ['many keys', 1, (done: number) => `user ${done}`],
+  ['one key', 0, () => 'bad user'],
+])('with hash, an instance that fails some calls of %s makes %i outliers', async (_, outliers, keyOf) => {
+  const { registry } = await setUp(['1.0.0', '1.0.0'])
+  const selector = registry.select('Billing', '1.0.0', { balance: 'hash' })
+  let flaky: string | undefined
+  for (let done = 0; done < 60; done++) {
+    const pick = selector.acquire(keyOf(done))
+    flaky ??= pick.service!.id
+    pick.report(pick.service!.id === flaky ? 'error' : 'ok')
+    for (const key of [keyOf(done), `other ${done}`]) selector.acquire(key).report('ok')
+  }
+  expect(registry.diagnostics().services.outliers).toBe(outliers)
 })

@@ -32,6 +32,7 @@ describe.each([33, 1_000])('with a call every %i ms', (gapMs) => {
     ['the old version is broken, and users leave', 8, 35, 0, {}],
     ['the old version answers 404, and 12 % fail', 85, 30, 0, {}],
     ['the old version hangs, and 12 % fail', 85, 30, 0, {}],
+    ['the old version hangs, and 12 % fail', 85, 45, 0, { balance: 'hash', seed: 3 }],
     ['one old instance is left, and 12 % fail', 85, 12, 0, {}],
   ] as const)(
     '%s: at most %i fail, the load stays within %i, and %i warn (%j)',
