@@ -43,6 +43,11 @@ export class CallTracker {
     return this.#records.byId.size
   }
 
+  /** Number of calls that have had a result. */
+  get results(): number {
+    return this.#records.results
+  }
+
   /** Number of outliers. */
   get outliers(): number {
     return this.#records.outliers
@@ -74,6 +79,7 @@ export class CallTracker {
     matching: Matching,
     key: string | undefined,
     isRejected: boolean,
+    begun: number,
   ): void {
     const outcome = symptom !== undefined && this.countsSymptoms ? 'error' : reported
     record.pending--
@@ -92,6 +98,7 @@ export class CallTracker {
       const result: Result = {
         order: this.#records.results++,
         at: this.#parts.clock.now(),
+        begun,
         instance: record.id,
         key,
         kind: kind === 'ok' && isRejected ? 'rejected' : kind,

@@ -60,10 +60,10 @@ function indexOf(instances: readonly Instance[]): Index {
 /** Collects the facts for the verdicts after one failed call. Only instances that its lookup matches are peers. It changes nothing. */
 export class Comparison {
   readonly kind: Failure
+  readonly result: Result
   readonly instances: readonly Instance[]
   /** The highest first. */
   readonly versions: readonly string[]
-  readonly #result: Result
   readonly #calls: ReadonlyMap<string, VersionCalls>
   readonly #records: Records
   readonly #index: Index
@@ -79,7 +79,7 @@ export class Comparison {
     this.instances = instances
     this.#index = indexOf(instances)
     this.versions = this.#index.versions
-    this.#result = result
+    this.result = result
     this.#calls = calls
     this.#records = records
   }
@@ -94,7 +94,7 @@ export class Comparison {
 
   /** Whether any peer does better than this row of failures. One is enough, because most instances may be broken. */
   isRowWorse(subject: Subject, own: Trouble): boolean {
-    const { instance, order } = this.#result
+    const { instance, order } = this.result
     const step = Math.ceil(this.instances.length / SAMPLED_PEERS)
     const peers = this.instances.filter((peer, at) => (at + order) % step === 0 && peer.id !== instance)
     if (peers.length === 0) return this.kind === 'error'
@@ -102,7 +102,7 @@ export class Comparison {
       const { pending = 0, troubles, timer } = this.#records.get(id) ?? {}
       if (timer !== undefined || this.rejectsCallsOf(version, subject.version)) return false
       const trouble = troubles?.[this.kind]
-      const isOutdated = trouble !== undefined && this.#result.at - trouble.last.at > OUTDATED_MS
+      const isOutdated = trouble !== undefined && this.result.at - trouble.last.at > OUTDATED_MS
       if (!isOutdated && !isRowWorse(own, trouble)) return false
       if (this.kind === 'error' || pending === 0) return true
       // A peer that holds long polls must have answered one.
@@ -113,7 +113,7 @@ export class Comparison {
 
   rejectsCallsOf(peerVersion: string, version: string): boolean {
     const own = this.#calls.get(version)
-    return own !== undefined && this.#calls.get(peerVersion)?.rejectsCallsOf(own, this.#result) === true
+    return own !== undefined && this.#calls.get(peerVersion)?.rejectsCallsOf(own, this.result) === true
   }
 
   /** The instances of other versions that have served no call since a moment. */
@@ -127,7 +127,7 @@ export class Comparison {
   isInstanceWorse(instance: Subject, trouble: Trouble): boolean {
     if (!isUnusual(trouble)) return false
     const own =
-      this.#result.key === undefined
+      this.result.key === undefined
         ? trouble
         : (this.#calls.get(instance.version)?.tallyOfKeys(this.kind, trouble.first, instance.id) ?? NO_CALLS)
     return isClearlyWorse(own, this.#siblings(instance, trouble))
@@ -162,12 +162,15 @@ export class Comparison {
     )
   }
 
-  /** The proof that the version of this instance is at fault. */
+  /** The proof that the version of this instance is at fault. The 4xx of a peer are no failures here, unless it has no other answer. */
   proofAgainst(instance: Subject, trouble: Trouble): FailingVersion | undefined {
     const isTotal = this.#failsAll(instance.version, trouble)
     const [own, from] = isTotal ? [rowOf(trouble), trouble.rowStart] : [trouble, trouble.first]
-    if (own.failures <= MIN_FAILURES || this.#result.at - from.at < BURST_MS) return undefined
-    const better = this.#peers(instance.version, from).find(({ peer }) => isClearlyWorse(own, peer))
+    if (own.failures <= MIN_FAILURES || this.result.at - from.at < BURST_MS) return undefined
+    const better = this.#peers(instance.version, from, false).find(
+      ({ peer, peerVersion }) =>
+        isClearlyWorse(own, peer) && !this.rejectsCallsOf(peerVersion, instance.version),
+    )
     return better && (isTotal || this.isWidespread(instance, trouble)) ? { own, ...better } : undefined
   }
 
@@ -181,28 +184,24 @@ export class Comparison {
   }
 
   #countUsable(version: string): number {
-    return this.instancesOf(version).filter(({ id, weight }) => {
-      const { timer, trial } = this.#records.get(id) ?? {}
-      return weight > 0 && (timer === undefined || trial !== undefined)
-    }).length
+    return this.instancesOf(version).filter(
+      ({ id, weight }) => weight > 0 && this.#records.get(id)?.timer === undefined,
+    ).length
   }
 
   #failsAll(version: string, trouble: Trouble): boolean {
     const { length } = this.instancesOf(version)
-    return length > 0 && failsAll(trouble.failuresInRow, length, trouble.avoidances)
+    return length > 0 && failsAll(trouble.failuresInRow, length)
   }
 
-  #peers(version: string, from: Moment): Omit<FailingVersion, 'own'>[] {
+  #peers(version: string, from: Moment, countsRejected = true): Omit<FailingVersion, 'own'>[] {
     const own = this.#calls.get(version)?.total(this.kind) ?? NO_CALLS
     return this.versions
       .filter((other) => other !== version)
-      .map((peerVersion) => ({
-        peerVersion,
-        peer: asPeerOf(
-          own,
-          this.#tally(peerVersion, from, (id) => this.#index.ids.has(id)),
-        ),
-      }))
+      .map((peerVersion) => {
+        const tally = this.#tally(peerVersion, from, (id) => this.#index.ids.has(id))
+        return { peerVersion, peer: asPeerOf(own, countsRejected ? tally : { ...tally, rejected: 0 }) }
+      })
   }
 
   #siblings({ id, version }: Subject, { first }: Trouble): Tally {
@@ -210,7 +209,7 @@ export class Comparison {
   }
 
   #tally(version: string, from: Moment, counts: (instance: string) => boolean): FullTally {
-    return this.#calls.get(version)?.tally(this.kind, from, this.#result, counts) ?? NO_CALLS
+    return this.#calls.get(version)?.tally(this.kind, from, this.result, counts) ?? NO_CALLS
   }
 }
 

@@ -4,9 +4,12 @@ import { OUTDATED_MS, type Result } from './version-calls.ts'
 const MAX_KEYS = 1_024
 /** A key that fails on so many instances, or on all, is at fault itself. */
 const ENOUGH_INSTANCES = 5
+const MIN_RETRY_MS = 2_000
 
 interface FailedKey {
-  readonly first: Result
+  readonly since: number
+  /** When both sets are emptied. */
+  retryAt: number
   readonly versions: Set<string>
   readonly instances: Set<string>
 }
@@ -23,7 +26,10 @@ export class FailedKeys {
     if (this.#keys.delete(name)) this.#recovered.set(name, true)
   }
 
-  /** Returns the versions on which the key has failed, once it has done so on enough of the matching instances. */
+  /**
+   * Returns the versions on which the key has failed, once it has done so on enough of the matching instances. The cause may have
+   * been an outage, so the key tries them anew when it has failed for twice as long, or after `OUTDATED_MS`.
+   */
   failed(
     service: string,
     version: string,
@@ -34,12 +40,20 @@ export class FailedKeys {
     const name = `${service} ${result.key}`
     if (this.#recovered.has(name)) return undefined
     let known = this.#keys.get(name)
-    if (known === undefined || result.at - known.first.at > OUTDATED_MS)
-      this.#keys.set(name, (known = { first: result, versions: new Set(), instances: new Set() }))
+    const { at } = result
+    if (known === undefined || at > known.retryAt) {
+      known = {
+        since: known?.since ?? at,
+        retryAt: at + OUTDATED_MS,
+        versions: new Set(),
+        instances: new Set(),
+      }
+      this.#keys.set(name, known)
+    }
     known.versions.add(version)
     known.instances.add(result.instance)
-    return known.instances.size >= Math.max(2, Math.min(matching, ENOUGH_INSTANCES))
-      ? known.versions
-      : undefined
+    if (known.instances.size < Math.max(2, Math.min(matching, ENOUGH_INSTANCES))) return undefined
+    known.retryAt = Math.min(known.retryAt, at + Math.max(MIN_RETRY_MS, at - known.since))
+    return known.versions
   }
 }

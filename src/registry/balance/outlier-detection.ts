@@ -4,7 +4,15 @@ import { Comparison } from './comparison.ts'
 import { FailedKeys } from './failed-keys.ts'
 import type { OutlierRules } from './outlier.ts'
 import type { RecentCalls } from './recent-calls.ts'
-import { addFailure, addSuccess, FAILURES, type Failure, type Trouble } from './trouble.ts'
+import {
+  addFailure,
+  addSuccess,
+  FAILURES,
+  MIN_FAILURES,
+  rateOf,
+  type Failure,
+  type Trouble,
+} from './trouble.ts'
 import type { Result, VersionCalls } from './version-calls.ts'
 
 /** One `abort()` ends all parallel calls of a user. Those that end within this time count as one. */
@@ -74,6 +82,9 @@ export class OutlierDetection {
     // A row of one instance counts once for its version. So a crash or a broken host does not make a bad release.
     const testsVersion = record.trial === 'running' && record.cause?.rule === 'version'
     const isRepeat = (own?.failuresInRow ?? record.errors) > 1 && !testsVersion
+    // When the calls have moved on, only the time-outs are left to end. They are no row, because later calls have succeeded.
+    const earlier = calls.troubles[kind]
+    if (earlier !== undefined && result.begun < calls.lastBegunSuccess) earlier.failuresInRow = 0
     const ofVersion = addFailure(calls.troubles, kind, result, isRepeat)
     const isUrgent = record.trial !== undefined || own?.failuresInRow === outlierErrors
     if (!isUrgent && !calls.takeComparison(result)) return
@@ -87,11 +98,11 @@ export class OutlierDetection {
   #judge(record: CallRecord, own: Trouble, ofVersion: Trouble, comparison: Comparison): void {
     const { outlierErrors } = this.#rules
     const { kind, instances } = comparison
+    const { lastUnfailed, lastBegunSuccess } = this.#recent.of(record.name, record.version)
     const hasRow = own.failuresInRow >= outlierErrors
     const isRowWorse = hasRow && comparison.isRowWorse(record, own)
     // All fail alike, so there is nothing to gain from pauses. But a row that went on while this version worked has its own cause.
     if (hasRow && !isRowWorse && kind === 'error') {
-      const { lastUnfailed } = this.#recent.of(record.name, record.version)
       this.#records.retest(
         this.#records.outliers > 0 ? instances : [record],
         ({ cause, avoidedSince }) =>
@@ -104,6 +115,8 @@ export class OutlierDetection {
       this.#records.pause(record, { kind, rule: 'share' }, Math.max(record.avoidances++, own.avoidances++))
     else if (
       ofVersion.failures >= outlierErrors &&
+      // If all calls fail, the rows decide. It may be a short outage, which is no reason to try an idle version.
+      lastBegunSuccess > ofVersion.first.begun &&
       comparison.isVersionWorse(record.version, ofVersion) &&
       comparison.isWidespread(record, ofVersion)
     )
@@ -120,8 +133,8 @@ export class OutlierDetection {
     for (const each of [record, ...comparison.instancesOf(record.version).map(recordOf)])
       if (!isPaused(each)) this.#records.pause(each, { kind: comparison.kind, rule: 'version' }, round)
     // An idle version may hang, so one call tests each of its instances. Meanwhile this version keeps the other calls,
-    // which is of use only if it serves some.
-    if (trouble.failuresInRow >= this.#rules.outlierErrors) return
+    // which is of use only if it serves most.
+    if (rateOf(trouble) > 1 / 2 || trouble.failuresInRow >= MIN_FAILURES) return
     const lately = round === 0 ? this.#recent.of(record.name, record.version).latest(IDLE_CALLS) : undefined
     for (const peer of comparison.unproven(record.version, lately ?? trouble.first).map(recordOf))
       if (peer.timer === undefined) peer.trial = 'due'

@@ -21,6 +21,7 @@ export class AcquiredPick implements ServicePick {
   readonly #calls: CallTracker
   readonly #matching: Matching
   readonly #key: string | undefined
+  readonly #begun: number
   #symptom: CallSymptom | undefined
   #isRejected = false
   /** Undefined after the release, and for a miss. */
@@ -34,6 +35,7 @@ export class AcquiredPick implements ServicePick {
     key: string | undefined,
   ) {
     this.#key = key
+    this.#begun = calls.results
     this.#matching = matching
     this.revision = revision
     this.result = result
@@ -77,6 +79,14 @@ export class AcquiredPick implements ServicePick {
     const record = this.#record
     this.#record = undefined
     if (record !== undefined)
-      this.#calls.end(record, outcome, this.#symptom, this.#matching, this.#key, this.#isRejected)
+      this.#calls.end(
+        record,
+        outcome,
+        this.#symptom,
+        this.#matching,
+        this.#key,
+        this.#isRejected,
+        this.#begun,
+      )
   }
 }

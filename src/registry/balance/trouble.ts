@@ -20,6 +20,8 @@ export interface FullTally extends Tally {
 export interface Moment {
   readonly order: number
   readonly at: number
+  /** The order of the next result when the call began. */
+  readonly begun: number
 }
 
 /** The calls to an instance or a version, from a first failure until it has recovered. */
@@ -33,11 +35,16 @@ export interface Trouble extends Tally {
   rowStart: Moment
   /** Two marks that follow the row. The first is five to ten failures back. */
   marks: readonly [Moment, Moment]
+  /** The first success since the last failure, and how many calls ended while that failure took its time. */
+  firstSuccess: Moment | undefined
+  lag: number
   successesInRow: number
   /** How often it was avoided for its share of failures. */
   avoidances: number
   /** Of a version. `proven`: by a comparison. `excused`: it only gets the calls that a higher version fails too. */
   blame: 'proven' | 'excused' | undefined
+  /** Of a version. The order of the result since which all comparisons have found it at fault. */
+  worseSince: number | undefined
 }
 
 export type Troubles = Record<Failure, Trouble | undefined>
@@ -48,6 +55,8 @@ export const MIN_FAILURES = 5
 export const WINDOW = 200
 /** Trouble ends after 100 successes in a row, or after so many that 7 failures were due. Chance does that once in 1,000 times. */
 const RECOVERY = { successes: 100, dueFailures: 7 }
+/** A stream may fail after hours, which must not delay the recovery by as much. */
+const MAX_LAG_MS = 30_000
 
 export const rateOf = ({ calls, failures }: Tally): number => (calls === 0 ? 0 : failures / calls)
 
@@ -61,14 +70,19 @@ export function addFailure(troubles: Troubles, kind: Failure, now: Moment, isRep
     failuresInRow: 0,
     rowStart: now,
     marks: [now, now],
+    firstSuccess: undefined,
+    lag: 0,
     successesInRow: 0,
     avoidances: 0,
     blame: undefined,
+    worseSince: undefined,
   })
   const row = trouble.failuresInRow++
   if (row === 0) trouble.rowStart = now
   if (row % MIN_FAILURES === 0) trouble.marks = [row === 0 ? now : trouble.marks[1], now]
   trouble.last = now
+  trouble.firstSuccess = undefined
+  trouble.lag = now.order - now.begun
   if (isRepeat) return trouble
   const kept = trouble.calls > WINDOW ? WINDOW / trouble.calls : 1
   trouble.calls = trouble.calls * kept + 1
@@ -86,6 +100,9 @@ function afterSuccess(trouble: Trouble, now: Moment): Trouble | undefined {
   trouble.calls++
   trouble.last = now
   trouble.failuresInRow = 0
+  // After a pause, the successes come before the time-outs. So they count only once a failure has had the time to show.
+  const { order, at } = (trouble.firstSuccess ??= now)
+  if (now.order - order < trouble.lag && now.at - at < MAX_LAG_MS) return trouble
   const successes = ++trouble.successesInRow
   const due =
     trouble.failures < MIN_FAILURES ? 0 : (successes * trouble.failures) / (trouble.calls - successes)

@@ -78,9 +78,6 @@ export function isVersionWorse(own: Trouble, peer: Tally, isPeerLower: boolean):
 export const isWidespread = (version: Tally, siblings: Tally): boolean =>
   siblings.calls * rateOf(version) < SHARED_FAILURES || rateOf(siblings) >= rateOf(version) / 3
 
-/**
- * Whether a version fails every call. It takes more with more instances, because a crash fails several calls at once. A version
- * that was avoided as a whole has already shown that its trouble is not that of one instance.
- */
-export const failsAll = (failuresInRow: number, instances: number, avoidances = 0): boolean =>
-  failuresInRow >= Math.min(MAX_NEEDED_ROW, MIN_FAILURES * (avoidances > 0 ? 1 : Math.max(1, instances)))
+/** Whether a version fails every call. It takes more with more instances, because a crash fails several calls at once. */
+export const failsAll = (failuresInRow: number, instances: number): boolean =>
+  failuresInRow >= Math.min(MAX_NEEDED_ROW, MIN_FAILURES * Math.max(1, instances))

@@ -38,6 +38,8 @@ export class VersionCalls {
   hasSucceeded = false
   /** The order of the last call that did not fail. */
   lastUnfailed = -1
+  /** The highest `begun` of a call that has succeeded. */
+  lastBegunSuccess = -1
   hasCallWithoutRequirement = false
   isReported = false
   /** A ring. */
@@ -57,6 +59,8 @@ export class VersionCalls {
     this.#kinds[result.kind]++
     this.#results[this.#count++ % WINDOW] = result
     this.hasSucceeded ||= result.kind === 'ok'
+    if (result.kind === 'ok' || result.kind === 'rejected')
+      this.lastBegunSuccess = Math.max(this.lastBegunSuccess, result.begun)
   }
 
   takeComparison({ at }: Moment): boolean {
@@ -91,11 +95,12 @@ export class VersionCalls {
     return { calls: results.length, failures: new Set(failed.map(({ key }) => key)).size }
   }
 
-  /** Whether it answers nothing but 4xx, while the other version serves some calls. */
+  /** Whether it answers nothing but 4xx, while the other version has no errors, or serves some calls between them. */
   rejectsCallsOf(other: VersionCalls, now: Moment): boolean {
     const { ok, rejected } = this.#kinds
-    const servesSome = other.#kinds.ok > 0 && (other.troubles.error?.failuresInRow ?? 0) < BROKEN_ROW
-    return ok === 0 && rejected >= MIN_FAILURES && servesSome && !this.#isOutdated(now)
+    const { error } = other.troubles
+    const mayServe = error === undefined || (other.#kinds.ok > 0 && error.failuresInRow < BROKEN_ROW)
+    return ok === 0 && rejected >= MIN_FAILURES && mayServe && !this.#isOutdated(now)
   }
 
   /** Whether the last call to this instance with another hash key has succeeded. */
@@ -127,7 +132,7 @@ export class VersionCalls {
       const trouble = troubles[kind]
       if (trouble === undefined || trouble.blame === 'excused') return false
       if (trouble.blame === 'proven') return trouble.failuresInRow > 0 || trouble.failures >= MIN_FAILURES
-      return kind === 'error' && failsAll(trouble.failuresInRow, instances, trouble.avoidances)
+      return kind === 'error' && failsAll(trouble.failuresInRow, instances)
     })
     return {
       service,

@@ -17,3 +17,13 @@ test.each([
     expect(failEverywhere().some(Boolean)).toBe(false)
   },
 )
+
+test('a key that fails everywhere tries the instances anew, each time after a longer wait', () => {
+  const keys = new FailedKeys()
+  const retries = Array.from({ length: 100 }, (_, second) => second).filter((second) => {
+    const fail = (instance: string) =>
+      keys.failed('Web', '1.0.0', { at: 1_000 * second, instance, key: 'k' }, 2)
+    return ['a', 'b'].map(fail).includes(undefined)
+  })
+  expect(retries).toEqual([0, 3, 7, 15, 31, 62, 93])
+})

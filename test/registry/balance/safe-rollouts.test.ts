@@ -234,10 +234,9 @@ describe('a version that fails all its calls', () => {
 })
 
 test('a release that fails every call is avoided and named although the calls of the old version stay open', async () => {
-  const { registry, clock, warnings } = await setUp(['1.0.0', '1.0.0', ...Array<string>(6).fill('1.0.1')])
+  const { registry, warnings } = await setUp(['1.0.0', '1.0.0', ...Array<string>(6).fill('1.0.1')])
   let failures = 0
   for (let done = 0; done < 100; done++) {
-    await clock.advance(20)
     const pick = registry.acquire('Billing')
     if (pick.service!.version === '1.0.0') continue
     pick.report('error')
@@ -267,4 +266,18 @@ test.each([
     for (const key of [keyOf(done), `other ${done}`]) selector.acquire(key).report('ok')
   }
   expect(registry.diagnostics().services.outliers).toBe(outliers)
+})
+
+test('users who abort do not stay on an old version that answers only 404', async () => {
+  const { registry, clock } = await setUp(['1.0.0', '1.0.1', '1.0.1'])
+  let rejected = 0
+  for (let done = 0; done < 60; done++) {
+    const pick = registry.acquire('Billing')
+    await clock.advance(50)
+    if (pick.service!.version === '1.0.1') pick.note!('abandoned')
+    else rejected++
+    pick.endTrial!(true)
+    pick.report('ok')
+  }
+  expect(rejected).toBeLessThanOrEqual(5)
 })

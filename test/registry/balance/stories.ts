@@ -139,4 +139,26 @@ export const STORIES = {
   'the old version answers 404, and 12 % fail': { versions: fleet(2, 4), answer: besideOld(404) },
   'the old version hangs, and 12 % fail': { versions: fleet(2, 4), answer: besideOld('hang') },
   'one old instance is left, and 12 % fail': { versions: fleet(1, 9), answer: besideOld(200) },
+  'a route hangs on all versions': {
+    versions: fleet(2, 4),
+    answer: failsIf(({ chance }) => chance < 0.2, 'hang'),
+  },
+  'a route of the release hangs': {
+    versions: fleet(2, 2),
+    answer: failsIf(({ isNew, chance }) => isNew && chance < 0.2, 'hang'),
+  },
+  'a release fails where the answer is 404': {
+    versions: fleet(2, 2),
+    answer: ({ isNew, chance }) => (chance > 0.8 ? 200 : isNew ? 500 : 404),
+  },
+  'the biggest tenant fails everywhere, and then on the release': {
+    versions: fleet(2, 2),
+    outageMs: 3_000,
+    answer: failsIf(({ at, isNew, isBigTenant }) => isBigTenant && (isNew || at < 3_000)),
+    bigTenant: 0.7,
+  },
+  'a short outage, and the old version hangs': {
+    versions: fleet(1, 6),
+    answer: ({ at, isNew }) => (at < 0 ? 200 : !isNew ? 'hang' : at > 5_000 && at < 5_400 ? 500 : 200),
+  },
 } satisfies Record<string, Story>
