@@ -66,7 +66,7 @@ test('every container of examples/deploy is replaced under load, and no call fai
   await expect(run(recipe('replace.sh'))).rejects.toThrow(/no database.*did not become ready/s)
   expect(await containers()).toEqual(old)
   await run(callBrokenRoute('127.0.0.1:8080'))
-  await release({ command: ROUTE_FAILS, healthcheck: { start_period: '20s' } })
+  await release({ command: ROUTE_FAILS })
   await expect(run(recipe('replace.sh'))).rejects.toThrow(STALLED)
   expect(await containers()).toEqual(old)
   await run('rm calling')
