@@ -3,6 +3,7 @@ import { compareVersions, versionOf } from '../versions/version.ts'
 import type { CallRecord } from './call-records.ts'
 import {
   MIN_FAILURES,
+  netRowOf,
   type Failure,
   type FullTally,
   type Moment,
@@ -60,10 +61,10 @@ function indexOf(instances: readonly Instance[]): Index {
 /** Collects the facts for the verdicts after one failed call. Only instances that its lookup matches are peers. It changes nothing. */
 export class Comparison {
   readonly kind: Failure
-  readonly result: Result
   readonly instances: readonly Instance[]
   /** The highest first. */
   readonly versions: readonly string[]
+  readonly #result: Result
   readonly #calls: ReadonlyMap<string, VersionCalls>
   readonly #records: Records
   readonly #index: Index
@@ -79,7 +80,7 @@ export class Comparison {
     this.instances = instances
     this.#index = indexOf(instances)
     this.versions = this.#index.versions
-    this.result = result
+    this.#result = result
     this.#calls = calls
     this.#records = records
   }
@@ -94,7 +95,7 @@ export class Comparison {
 
   /** Whether any peer does better than this row of failures. One is enough, because most instances may be broken. */
   isRowWorse(subject: Subject, own: Trouble): boolean {
-    const { instance, order } = this.result
+    const { instance, order } = this.#result
     const step = Math.ceil(this.instances.length / SAMPLED_PEERS)
     const peers = this.instances.filter((peer, at) => (at + order) % step === 0 && peer.id !== instance)
     if (peers.length === 0) return this.kind === 'error'
@@ -102,7 +103,7 @@ export class Comparison {
       const { pending = 0, troubles, timer } = this.#records.get(id) ?? {}
       if (timer !== undefined || this.rejectsCallsOf(version, subject.version)) return false
       const trouble = troubles?.[this.kind]
-      const isOutdated = trouble !== undefined && this.result.at - trouble.last.at > OUTDATED_MS
+      const isOutdated = trouble !== undefined && this.#result.at - trouble.last.at > OUTDATED_MS
       if (!isOutdated && !isRowWorse(own, trouble)) return false
       if (this.kind === 'error' || pending === 0) return true
       // A peer that holds long polls must have answered one.
@@ -113,7 +114,7 @@ export class Comparison {
 
   rejectsCallsOf(peerVersion: string, version: string): boolean {
     const own = this.#calls.get(version)
-    return own !== undefined && this.#calls.get(peerVersion)?.rejectsCallsOf(own, this.result) === true
+    return own !== undefined && this.#calls.get(peerVersion)?.rejectsCallsOf(own, this.#result) === true
   }
 
   /** The instances of other versions that have served no call since a moment. */
@@ -127,7 +128,7 @@ export class Comparison {
   isInstanceWorse(instance: Subject, trouble: Trouble): boolean {
     if (!isUnusual(trouble)) return false
     const own =
-      this.result.key === undefined
+      this.#result.key === undefined
         ? trouble
         : (this.#calls.get(instance.version)?.tallyOfKeys(this.kind, trouble.first, instance.id) ?? NO_CALLS)
     return isClearlyWorse(own, this.#siblings(instance, trouble))
@@ -166,10 +167,13 @@ export class Comparison {
   proofAgainst(instance: Subject, trouble: Trouble): FailingVersion | undefined {
     const isTotal = this.#failsAll(instance.version, trouble)
     const [own, from] = isTotal ? [rowOf(trouble), trouble.rowStart] : [trouble, trouble.first]
-    if (own.failures <= MIN_FAILURES || this.result.at - from.at < BURST_MS) return undefined
+    if (own.failures <= MIN_FAILURES || this.#result.at - from.at < BURST_MS) return undefined
+    // The time-outs of a short stall arrive when it is over, and the peer has only had calls since then.
+    if (!isTotal && this.#result.begun <= from.order) return undefined
     const better = this.#peers(instance.version, from, false).find(
       ({ peer, peerVersion }) =>
-        isClearlyWorse(own, peer) && !this.rejectsCallsOf(peerVersion, instance.version),
+        isClearlyWorse(own, isTotal ? peer : this.#atWorst(peer, peerVersion)) &&
+        !this.rejectsCallsOf(peerVersion, instance.version),
     )
     return better && (isTotal || this.isWidespread(instance, trouble)) ? { own, ...better } : undefined
   }
@@ -183,6 +187,17 @@ export class Comparison {
     return lower && { own: rowOf(trouble), ...lower }
   }
 
+  /** A peer that has just taken over shows its successes before its time-outs. So beside a slow failure, its open calls count as failed. */
+  #atWorst({ calls, failures }: Tally, version: string): Tally {
+    const open = this.instancesOf(version).reduce(
+      (sum, { id }) => sum + (this.#records.get(id)?.pending ?? 0),
+      0,
+    )
+    // No more of them can be too young to fail than calls have ended during the failed one.
+    const young = Math.min(open, this.#result.order - this.#result.begun)
+    return { calls: calls + young, failures: failures + young }
+  }
+
   #countUsable(version: string): number {
     return this.instancesOf(version).filter(
       ({ id, weight }) => weight > 0 && this.#records.get(id)?.timer === undefined,
@@ -191,7 +206,7 @@ export class Comparison {
 
   #failsAll(version: string, trouble: Trouble): boolean {
     const { length } = this.instancesOf(version)
-    return length > 0 && failsAll(trouble.failuresInRow, length)
+    return length > 0 && failsAll(netRowOf(trouble), length)
   }
 
   #peers(version: string, from: Moment, countsRejected = true): Omit<FailingVersion, 'own'>[] {
@@ -209,7 +224,7 @@ export class Comparison {
   }
 
   #tally(version: string, from: Moment, counts: (instance: string) => boolean): FullTally {
-    return this.#calls.get(version)?.tally(this.kind, from, this.result, counts) ?? NO_CALLS
+    return this.#calls.get(version)?.tally(this.kind, from, this.#result, counts) ?? NO_CALLS
   }
 }
 

@@ -9,7 +9,7 @@ import {
   addSuccess,
   FAILURES,
   MIN_FAILURES,
-  rateOf,
+  netRowOf,
   type Failure,
   type Trouble,
 } from './trouble.ts'
@@ -82,10 +82,8 @@ export class OutlierDetection {
     // A row of one instance counts once for its version. So a crash or a broken host does not make a bad release.
     const testsVersion = record.trial === 'running' && record.cause?.rule === 'version'
     const isRepeat = (own?.failuresInRow ?? record.errors) > 1 && !testsVersion
-    // When the calls have moved on, only the time-outs are left to end. They are no row, because later calls have succeeded.
-    const earlier = calls.troubles[kind]
-    if (earlier !== undefined && result.begun < calls.lastBegunSuccess) earlier.failuresInRow = 0
     const ofVersion = addFailure(calls.troubles, kind, result, isRepeat)
+    if (ofVersion.failuresInRow === 1) ofVersion.overtakers = calls.countOvertakers(result)
     const isUrgent = record.trial !== undefined || own?.failuresInRow === outlierErrors
     if (!isUrgent && !calls.takeComparison(result)) return
     // Of long polls, the abandoned ones end first.
@@ -134,7 +132,7 @@ export class OutlierDetection {
       if (!isPaused(each)) this.#records.pause(each, { kind: comparison.kind, rule: 'version' }, round)
     // An idle version may hang, so one call tests each of its instances. Meanwhile this version keeps the other calls,
     // which is of use only if it serves most.
-    if (rateOf(trouble) > 1 / 2 || trouble.failuresInRow >= MIN_FAILURES) return
+    if (2 * trouble.failures > trouble.calls + trouble.overtakers || netRowOf(trouble) >= MIN_FAILURES) return
     const lately = round === 0 ? this.#recent.of(record.name, record.version).latest(IDLE_CALLS) : undefined
     for (const peer of comparison.unproven(record.version, lately ?? trouble.first).map(recordOf))
       if (peer.timer === undefined) peer.trial = 'due'

@@ -68,13 +68,7 @@ export class RecentCalls {
       trouble.blame = 'excused'
       return
     }
-    const { order, begun } = comparison.result
-    const worse = comparison.proofAgainst(instance, trouble)
-    trouble.worseSince = worse && (trouble.worseSince ?? order)
-    // A peer that has just taken over shows its successes before its time-outs. So unless the failed call was quick, the verdict
-    // must have held during all of it.
-    const isQuick = order - begun <= (worse?.peer.calls ?? 0) / 4
-    const proof = isQuick || (trouble.worseSince ?? Infinity) < begun ? worse : undefined
+    const proof = comparison.proofAgainst(instance, trouble)
     // A proof outlasts the better version, which a rollout stops.
     if (proof !== undefined) trouble.blame = 'proven'
     else if (trouble.blame === 'excused' || comparison.isShared(version, trouble)) trouble.blame = undefined

@@ -2,6 +2,7 @@ import type { ViewedCalls } from '../../tracker/views/types.ts'
 import {
   FAILURES,
   MIN_FAILURES,
+  netRowOf,
   WINDOW,
   type Failure,
   type Moment,
@@ -95,6 +96,14 @@ export class VersionCalls {
     return { calls: results.length, failures: new Set(failed.map(({ key }) => key)).size }
   }
 
+  /** The successes that began after this call, and ended before it. */
+  countOvertakers({ begun }: Moment): number {
+    if (this.lastBegunSuccess <= begun) return 0
+    return this.#results.filter(
+      (each) => each.begun > begun && (each.kind === 'ok' || each.kind === 'rejected'),
+    ).length
+  }
+
   /** Whether it answers nothing but 4xx, while the other version has no errors, or serves some calls between them. */
   rejectsCallsOf(other: VersionCalls, now: Moment): boolean {
     const { ok, rejected } = this.#kinds
@@ -132,7 +141,7 @@ export class VersionCalls {
       const trouble = troubles[kind]
       if (trouble === undefined || trouble.blame === 'excused') return false
       if (trouble.blame === 'proven') return trouble.failuresInRow > 0 || trouble.failures >= MIN_FAILURES
-      return kind === 'error' && failsAll(trouble.failuresInRow, instances)
+      return kind === 'error' && failsAll(netRowOf(trouble), instances)
     })
     return {
       service,

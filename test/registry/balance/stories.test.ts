@@ -34,9 +34,11 @@ describe.each([33, 1_000])('with a call every %i ms', (gapMs) => {
     ['the old version hangs, and 12 % fail', 85, 30, 0, {}],
     ['the old version hangs, and 12 % fail', 85, 45, 0, { balance: 'hash', seed: 3 }],
     ['a route hangs on all versions', 130, 52, 0, {}],
-    ['a route of the release hangs', 90, 52, 1, { gapMs: 3 * gapMs }],
+    ['a route of the release hangs', 90, 52, 1, {}],
     ['a release fails where the answer is 404', 500, 52, 1, {}],
     ['a short outage, and the old version hangs', 13, 35, 0, { balance: 'hash' }],
+    ['a release hangs on nearly all calls', 600, 100, 1, { safeRollouts: false }],
+    ['all instances stall for 2 s', 61, 52, 0, {}],
     ['one old instance is left, and 12 % fail', 85, 12, 0, {}],
   ] as const)(
     '%s: at most %i fail, the load stays within %i, and %i warn (%j)',

@@ -161,4 +161,12 @@ export const STORIES = {
     versions: fleet(1, 6),
     answer: ({ at, isNew }) => (at < 0 ? 200 : !isNew ? 'hang' : at > 5_000 && at < 5_400 ? 500 : 200),
   },
+  'a release hangs on nearly all calls': {
+    versions: fleet(2, 2),
+    answer: failsIf(({ isNew, chance }) => isNew && chance < 0.97, 'hang'),
+  },
+  'all instances stall for 2 s': {
+    versions: fleet(2, 4),
+    answer: failsIf(({ at }) => at > 2_000 && at < 4_000, 'hang'),
+  },
 } satisfies Record<string, Story>
