@@ -1,0 +1,173 @@
+import { describe, expect, onTestFinished, test } from 'vitest'
+import type { ServicePick } from '../../../src/index.ts'
+import { observer } from '../../cluster/scripted.ts'
+import { keptLog } from '../../support/kept-log.ts'
+
+type End = 'ok' | 'error' | 'rejected' | 'abandoned' | 'open'
+const [OLD, NEW] = ['1.0.0', '1.0.1']
+
+function finish(pick: ServicePick, end: End) {
+  if (end === 'open') return
+  if (end === 'abandoned') pick.note!(end)
+  if (end === 'rejected') pick.endTrial!(true)
+  pick.report(end === 'error' ? end : 'ok')
+}
+
+/** One instance for each version. It is known by its place in that list. */
+async function setUp(versions: string[], options = {}) {
+  const { logger, warnings } = keptLog()
+  const { registry, clock } = await observer({ safeRollouts: true, logger, ...options })
+  onTestFinished(() => registry.close())
+  for (const [at, version] of versions.entries()) registry.register({ name: 'Web', version, metadata: { at } })
+  const totals = versions.map(() => 0)
+  /** Returns how many of the calls each instance got. `answer` gets the instance, and the number of its call. */
+  function call(count: number, answer: (at: number, number: number) => End, key?: string) {
+    const loads = versions.map(() => 0)
+    for (let done = 0; done < count; done++) {
+      const pick = registry.acquire('Web', OLD, key === undefined ? undefined : { balance: 'hash', key })
+      const at = Number(pick.service!.metadata['at'])
+      loads[at]++
+      finish(pick, answer(at, ++totals[at]))
+    }
+    return loads
+  }
+  const outliers = () => registry.diagnostics().services.outliers
+  /** Waits until no instance is avoided, and returns the seconds. */
+  async function pause() {
+    let seconds = 0
+    for (; outliers() > 0; seconds++) await clock.advance(1_000)
+    return seconds
+  }
+  return { clock, warnings, call, outliers, pause }
+}
+
+const secondIsFlaky = (at: number, number: number): End => (at === 1 && number % 3 === 0 ? 'error' : 'ok')
+const secondIsBroken = (at: number): End => (at === 1 ? 'error' : 'ok')
+
+test.each([
+  ['a broken instance', OLD, secondIsBroken],
+  ['a flaky instance', OLD, secondIsFlaky],
+  ['a flaky version', NEW, secondIsFlaky],
+])('the pauses of %s double', async (_, version, answer) => {
+  const { call, pause } = await setUp([OLD, version])
+  const pauses: number[] = []
+  while (pauses.length < 3) {
+    call(100, answer)
+    pauses.push(await pause())
+  }
+  expect(pauses).toEqual([1, 2, 4])
+})
+
+test.each([OLD, NEW])('a flaky %s is avoided only after outlierErrors failures', async (version) => {
+  const { call } = await setUp([OLD, version], { outlierErrors: 20 })
+  expect(call(200, secondIsFlaky)[1]).toBe(60)
+})
+
+test.each([
+  ['a flaky instance is back', secondIsFlaky, 0],
+  ['an instance that was broken before stays out', secondIsBroken, 1],
+])('when all calls fail, %s', async (_, answer, expected) => {
+  const { call, outliers } = await setUp([OLD, OLD, OLD])
+  call(150, answer)
+  expect(outliers()).toBe(1)
+  expect(call(12, () => 'error')[1] > 0).toBe(expected === 0)
+})
+
+describe('an idle version beside a flaky one', () => {
+  const beside = (end: End) => (at: number, number: number) => (at === 0 ? end : secondIsFlaky(at, number))
+
+  test.each([
+    ['open', 1],
+    ['error', 3],
+    ['rejected', 3],
+  ] as const)('whose calls are %s gets only %i', async (end, calls) => {
+    const { call } = await setUp([OLD, NEW])
+    expect(call(60, beside(end))[0]).toBe(calls)
+  })
+
+  test('gets all calls without a test if most of them fail', async () => {
+    const { call } = await setUp([OLD, NEW])
+    expect(call(60, (at, number) => (at === 0 ? 'open' : number % 4 === 0 ? 'ok' : 'error'))[0]).toBeGreaterThan(30)
+  })
+})
+
+test('a burst of errors moves no call to an idle version', async () => {
+  const { call } = await setUp([OLD, ...Array<string>(6).fill(NEW)])
+  expect(call(24, () => 'error')[0]).toBe(0)
+})
+
+test('a cancelled test is repeated by a single call', async () => {
+  const { call, pause } = await setUp([OLD, NEW])
+  call(10, secondIsBroken)
+  await pause()
+  expect(call(1, () => 'abandoned')).toEqual([0, 1])
+  expect(call(4, () => 'open')).toEqual([3, 1])
+})
+
+test.each([
+  [20, 1],
+  [1, 0],
+])('five aborts that are %i ms apart make %i outliers', async (ms, expected) => {
+  const { call, clock, outliers } = await setUp([OLD, NEW])
+  await clock.advance(1_000)
+  for (let done = 0; done < 5; done++) {
+    call(1, () => 'abandoned')
+    await clock.advance(ms)
+  }
+  expect(outliers()).toBe(expected)
+})
+
+test('a hash key that has failed everywhere no longer moves other keys', async () => {
+  const { call, outliers, pause } = await setUp([OLD, OLD])
+  const others = () => Array.from({ length: 20 }, (_, user) => call(1, () => 'ok', `user ${user}`))
+  const before = others()
+  call(10, () => 'error', 'bad')
+  await pause()
+  others()
+  expect(call(20, () => 'error', 'bad')).toContain(20)
+  expect([outliers(), others()]).toEqual([0, before])
+})
+
+test('a hash key that fails on each new instance reaches the old one', async () => {
+  const { call } = await setUp([OLD, ...Array<string>(5).fill(NEW)])
+  for (let user = 0; user < 50; user++) call(1, () => 'ok', `user ${user}`)
+  expect(call(40, (at) => (at === 0 ? 'ok' : 'error'), 'tenant')[0]).toBeGreaterThanOrEqual(15)
+})
+
+test.each([
+  [{}, 0],
+  [{ outlierErrors: Infinity }, 1],
+  [{ safeRollouts: false }, 1],
+])('with %j, a row of errors after a success causes %i warnings at once', async (options, expected) => {
+  const { call, warnings } = await setUp([OLD, NEW], options)
+  call(6, (_, number) => (number === 1 ? 'ok' : 'error'))
+  expect(warnings).toHaveLength(expected)
+})
+
+test('errors just after an abort count', async () => {
+  const { call } = await setUp([OLD, NEW])
+  call(1, () => 'abandoned')
+  expect(call(10, secondIsBroken)).toEqual([5, 5])
+})
+
+test('in a flood of failures, each instance is still avoided after five', async () => {
+  const { call } = await setUp(Array<string>(21).fill(OLD))
+  expect(call(300, (at) => (at === 0 ? 'ok' : 'error'))[0]).toBe(200)
+})
+
+test('the instance that an outage hit first is back when the others fail too', async () => {
+  const { call } = await setUp([OLD, NEW])
+  expect(call(11, () => 'error')).toEqual([5, 6])
+})
+
+test('a failing version is named although some of its calls are open', async () => {
+  const { call, warnings } = await setUp([OLD, NEW])
+  call(6, (_, number) => (number === 1 ? 'open' : 'error'))
+  expect(warnings).toHaveLength(1)
+})
+
+test('errors that end during a pause do not lengthen it', async () => {
+  const { call, pause } = await setUp([OLD])
+  call(9, () => 'error')
+  expect(await pause()).toBe(1)
+})
