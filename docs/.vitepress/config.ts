@@ -100,7 +100,8 @@ export default defineConfig({
       {
         text: 'Reference',
         items: [
-          { text: 'API', link: '/reference/api/' },
+          { text: 'API', link: '/reference/exports' },
+          { text: 'All exports', link: '/reference/api/' },
           { text: 'Options', link: '/reference/options' },
           { text: 'What happens when …', link: '/reference/faults' },
           { text: 'Readiness', link: '/reference/readiness' },
