@@ -10,7 +10,7 @@ const pages = [
   ...['CONTRIBUTING.md', 'CHANGELOG.md', 'SECURITY.md', 'src/core/PROTOCOL.md'].map(readPage),
 ]
 
-/** The API pages are generated when the site is built. VitePress checks links to them. */
+/** The API pages are generated when the site is built. Only its sidebar may link to them. */
 const GENERATED = 'docs/reference/api'
 
 interface Link {
@@ -44,7 +44,7 @@ function faultOf(page: Page, target: string): string | undefined {
   if (/^[a-z]+:/.test(target)) return undefined
   const [file = '', anchor] = target.split('#')
   const path = file === '' ? page.path : normalize(join(dirname(page.path), file))
-  if (path.startsWith(GENERATED)) return undefined
+  if (path.startsWith(GENERATED)) return 'the page exists only on the site'
   if (!existsSync(path)) return `${path} does not exist`
   if (page.path.startsWith('docs/') && !path.startsWith('docs/')) return 'the site contains only docs/'
   if (anchor === undefined) return undefined
@@ -62,6 +62,10 @@ test('relative links lead to an existing file and heading', () => {
     return fault === undefined ? [] : [`${page.path}:${line}: ${target}: ${fault}`]
   })
   expect(faults).toEqual([])
+})
+
+test('no page has a ::: box, which only the site can show', () => {
+  expect(pages.filter(({ text }) => /^:::/m.test(text)).map(({ path }) => path)).toEqual([])
 })
 
 test('the index and the sidebar lead to every page', () => {
