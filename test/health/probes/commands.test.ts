@@ -1,0 +1,33 @@
+import { exec, execFile, execSync } from 'node:child_process'
+import { promisify } from 'node:util'
+import { expect, test } from 'vitest'
+import { describeFailure } from '../../../src/health/describe-failure.ts'
+
+const LINE = 'echo refused >&2\nexit 3 # hunter2'
+const SAID = 'its command failed with exit code 3: refused'
+const wrapped = (wrap: (cause: Error) => Error) => () =>
+  promisify(exec)(LINE).catch((cause: unknown) => Promise.reject(wrap(cause as Error)))
+
+test.each<[string, () => unknown, string]>([
+  ['exec', () => promisify(exec)(LINE), SAID],
+  ['the callback of exec', () => new Promise((_, reject) => void exec(LINE, reject)), SAID],
+  ['execFile', () => promisify(execFile)('sh', ['-c', LINE]), SAID],
+  ['execSync', () => execSync(LINE, { stdio: 'pipe' }), SAID],
+  ['a killed command', () => promisify(exec)('kill $$ # hunter2'), 'its command failed with SIGTERM'],
+  [
+    'a missing command',
+    () => promisify(execFile)('no-such-command', ['hunter2']),
+    'spawn no-such-command ENOENT',
+  ],
+  ['a cause', wrapped((cause) => new Error('no database', { cause })), `no database: ${SAID}`],
+  [
+    'a copied message',
+    wrapped(({ message }) => new Error(`no database: ${message}`)),
+    'no database: Command failed',
+  ],
+])('the error of %s is logged without its arguments', async (_, check, text) => {
+  const error = await Promise.resolve()
+    .then(check)
+    .catch((caught: unknown) => caught)
+  expect(describeFailure({ error })).toBe(text)
+})
