@@ -496,8 +496,11 @@ test.each([
   ['16 answerFirst 1 reconnect 1 reconnect 20', 3, 1, 1],
   ['16 failFirst 1 answer 1', 2, 1, 2],
   ['1 reconnect reconnect 5 answer 14', 2, 1, 0],
-  ['1 reconnect answer 1', 1, 1, 0],
-  ['1 reconnect 3 answer 9', 1, 1, 0],
+  ['1 reconnect answer 1', 2, 0, 0],
+  ['1 reconnect answer 1 answer 1', 2, 1, 0],
+  ['1 close reconnect 6 answerFirst 1', 2, 0, 0],
+  ['1 close answer 60', 1, 0, 0],
+  ['1 reconnect 3 answer 9 answer 1', 2, 1, 0],
   ['1 close 60', 1, 0, 0],
   ['close 60', 1, 0, 0],
   ['1 close 60 reconnect 1 answer 1', 2, 1, 0],
@@ -527,3 +530,35 @@ test.each([
     expect([calls.length, links.length, logged.mock.calls.length]).toEqual(counts)
   },
 )
+
+test.each(['reconnect', 'close reconnect'])(
+  'after %s, no live view has a room or a count of the last user',
+  async (steps) => {
+    const { socket, views } = await openPage()
+    for (const topic of ['lobby', 'board']) tell(topic, 'presence_state', users('ada'))
+    tell('board', 'presence_count', { keys: 1, metas: 1 })
+    views.length = 0
+    for (const step of steps.split(' ') as ('close' | 'reconnect')[]) socket[step]()
+    await accept()
+    tell('lobby', 'presence_state', users('bob'))
+    expect(views.filter(({ isLive }) => isLive)).toEqual([
+      { isLive: true, rooms: { lobby: users('bob') }, counts: {} },
+    ])
+  },
+)
+
+test('a url function that calls reconnect each time gets a connection, and a report', async () => {
+  const logged = vi.spyOn(console, 'error').mockImplementation(() => undefined)
+  onTestFinished(() => logged.mockRestore())
+  const socket = followPresence(
+    async () => {
+      await Promise.resolve()
+      socket.reconnect()
+      return 'ws://server'
+    },
+    () => undefined,
+  )
+  onTestFinished(() => socket.close())
+  await accept()
+  expect(logged).toHaveBeenCalledOnce()
+})

@@ -48,9 +48,15 @@ export function followPresence<Meta = JsonObject>(
   url: string | URL | (() => string | URL | Promise<string | URL>),
   show: (view: PresenceView<Meta>) => void,
 ): PresenceSocket {
-  const { socket, lastClose, isClosedByLink, giveUp } = connect(url, () => {
-    if (view.isLive && !hasList) showLoss()
-  })
+  const { socket, lastClose, isClosedByLink, giveUp } = connect(
+    url,
+    () => {
+      if (view.isLive && !hasList) showLoss()
+    },
+    () => (isOutdated = true),
+  )
+  /** The view is from before the program's own `close()` or `reconnect()`, so none of it may become live again. */
+  let isOutdated = false
   let view: PresenceView = { isLive: false, rooms: {}, counts: {} }
   let [periodMs, patience] = [PERIOD_MS, PATIENCE]
   let timer: ReturnType<typeof setTimeout> | undefined
@@ -77,6 +83,12 @@ export function followPresence<Meta = JsonObject>(
   })
   /** The lists of a new connection come one by one, and none says that it is the last. So old topics go when no more come. */
   const set = (field: keyof typeof old, topic: string, value: PresenceState | PresenceCount): void => {
+    if (isOutdated && !hasList) {
+      view = withoutTopics(old.rooms, old.counts)
+      old.rooms.clear()
+      old.counts.clear()
+      isOutdated = false
+    }
     if (old[field].delete(topic) || !hasList) {
       clearTimeout(listTimer)
       if (old.rooms.size + old.counts.size > 0)

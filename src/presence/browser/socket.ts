@@ -32,9 +32,10 @@ export interface Connection {
 /**
  * Opens a socket that connects again after a loss, and has no connection while its page is in the back/forward cache.
  *
- * @param onStop - called when it stops connecting. Between two connections, no event says so
+ * @param onStop - called when it stops connecting, or the program begins anew. Between two connections, no event says so
+ * @param onReset - called when the program itself closes or reconnects, perhaps for another user
  */
-export function connect(address: Address, onStop: () => void): Connection {
+export function connect(address: Address, onStop: () => void, onReset: () => void): Connection {
   // The random part spreads the pages of a lost server over time.
   const pauseMs = 500 + 1_000 * Math.random()
   let mustPause = false
@@ -44,7 +45,7 @@ export function connect(address: Address, onStop: () => void): Connection {
 
   const giveUp = (): void => {
     mustPause = true
-    socket.reconnect()
+    restart()
   }
   const attempts = new Attempts(address, giveUp)
   const request: UrlRequest = new UrlRequest(
@@ -96,7 +97,7 @@ export function connect(address: Address, onStop: () => void): Connection {
     if (!isHidden) return
     isHidden = false
     listenAfterHide('removeEventListener')
-    socket.reconnect()
+    restart()
   }
   const onNavigate = (): void => {
     navigatedAt = Date.now()
@@ -107,13 +108,23 @@ export function connect(address: Address, onStop: () => void): Connection {
     page[method]?.('pageshow', onShow)
   }
   listen('addEventListener')
+  const reset = (): void => {
+    request.outdate()
+    onReset()
+  }
   socket.close = (code, reason): void => {
+    reset()
     listen('removeEventListener')
     listenAfterHide('removeEventListener')
     isHidden = false
     stop(code, reason)
   }
   socket.reconnect = (code, reason): void => {
+    reset()
+    restart(code, reason)
+    onStop()
+  }
+  const restart = (code?: number, reason?: string): void => {
     listen('addEventListener')
     if (isHidden) return
     attempts.end()

@@ -4,14 +4,20 @@ const ANSWER_MS = 15_000
 const HURRIED_MS = 500
 /** A call that is younger is probably still working, and a second one could void its token. */
 const WORKING_MS = 5_000
+/** A function that causes a `reconnect()` in every call would otherwise never get a connection. */
+const MAX_OUTDATED = 5
 
-/** Waits for the URL of one connection, and asks again while no answer comes. The first URL counts, so a slow function works too. */
+/**
+ * Waits for the URL of one connection, and asks again while no answer comes. The first URL that is not outdated counts, so a slow
+ * function works too.
+ */
 export class UrlRequest {
   readonly #isWanted: () => boolean
   readonly #report: (error: Error) => void
   /** Set while an answer is missing. */
   #ask: (() => void) | undefined
   #askedAt = 0
+  #generation = 0
   /** Twice the time of the last answer. A function that is always slow is not called again before that. */
   #usualMs = 0
   readonly #timers: ReturnType<typeof setTimeout>[] = []
@@ -25,15 +31,30 @@ export class UrlRequest {
     try {
       return await new Promise((resolve, reject) => {
         let latest: Promise<string>
+        let outdated = 0
         const ask = (): void => {
           this.pause()
           if (this.#isWanted()) this.#timers.push(setTimeout(onTimeout, Math.max(ANSWER_MS, this.#usualMs)))
           const askedAt = (this.#askedAt = Date.now())
           const take = (text: string): void => {
-            if (this.#ask === ask) this.#usualMs = 2 * (Date.now() - askedAt)
-            resolve(text)
+            if (this.#ask !== ask) return
+            const isOutdated = generation !== this.#generation
+            if (isOutdated && answer !== latest) return
+            this.#usualMs = 2 * (Date.now() - askedAt)
+            // A closed socket drops the URL.
+            if (!isOutdated || !this.#isWanted()) resolve(text)
+            else if (++outdated < MAX_OUTDATED) ask()
+            else {
+              this.#report(
+                new Error(
+                  `reconnect() was called during ${MAX_OUTDATED} calls of the url function in a row, so the last URL is used`,
+                ),
+              )
+              resolve(text)
+            }
           }
           const answer = url()
+          const generation = this.#generation
           latest = answer
           // A new call may abort the one before it.
           answer.then(take, (error: unknown) => answer === latest && reject(error as Error))
@@ -49,6 +70,11 @@ export class UrlRequest {
       this.#ask = undefined
       this.pause()
     }
+  }
+
+  /** The calls that are running may return the token of another user. */
+  outdate(): void {
+    this.#generation++
   }
 
   hurry(): void {
