@@ -1,5 +1,5 @@
 import { InvalidArgumentError, type Command } from 'commander'
-import { splitList } from '../settings/values.ts'
+import { splitIds, splitList } from '../settings/values.ts'
 import { UsageError } from './exit.ts'
 
 /** The parser of a flag that can be repeated. */
@@ -11,6 +11,10 @@ export function eachItem(text: string, list: readonly string[] = []): readonly s
   if (items.length === 0) throw new InvalidArgumentError('It must not be empty.')
   return [...list, ...items]
 }
+
+/** As `eachItem`, for node ids, which a comment may follow. */
+export const eachId = (text: string, list: readonly string[] = []): readonly string[] =>
+  text.includes('#') ? [...list, ...splitIds(text)] : eachItem(text, list)
 
 /**
  * Makes every other flag refuse a second value, which would replace the first. That holds also for a flag that stands
@@ -25,7 +29,7 @@ export function checkRepeatedFlags(
 ): void {
   for (const option of command.options) {
     const parser: unknown = option.parseArg
-    if (option.isBoolean() || parser === eachValue || parser === eachItem) continue
+    if (option.isBoolean() || parser === eachValue || parser === eachItem || parser === eachId) continue
     const flag = `--${option.name()}`
     command.on(`option:${option.name()}`, (value: unknown) => {
       if (given.has(flag) && given.get(flag) !== value) {

@@ -2,7 +2,7 @@ import { PROFILES, type Profile } from '../profiles.ts'
 import { printValue } from '../base/validation.ts'
 import { readSecretFile, readSecretVariable, type SecretOptions } from './secrets.ts'
 import { sourceError, variableSource, warnProcess, type Warn } from './text-file.ts'
-import { splitList, switchOf, unquote } from './values.ts'
+import { splitIds, splitList, switchOf, unquote } from './values.ts'
 
 /** Options of `createRegistry` and `createTracker`. An option whose variable is not set, or is empty, is absent. */
 export interface EnvOptions {
@@ -95,7 +95,7 @@ function parse(option: string, name: string, text: string, warn: Warn): string |
   }
   if (option === 'safeRollouts') return switchOf(text) ?? ignore(text, 'true or false')
   if (option === 'administrators')
-    return splitList(text).flatMap((id) => (/^[!-~]+$/.test(id) ? id : ignore(id, 'a list of node ids')))
+    return splitIds(text).flatMap((id) => (/^[!-~]+$/.test(id) ? id : ignore(id, 'a list of node ids')))
   if (option !== 'profile') return text
   if (Object.hasOwn(PROFILES, text.toLowerCase())) return text.toLowerCase()
   const rule = `must be one of ${Object.keys(PROFILES).join(', ')}, not ${printValue(text)}`

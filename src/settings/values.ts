@@ -21,6 +21,9 @@ export const splitList = (text: string): string[] =>
     .map(unquote)
     .filter((item) => item !== '')
 
+/** As `splitList`, for node ids. An id grants rights, so the rest of a line after `#` is a comment. */
+export const splitIds = (text: string): string[] => splitList(unquote(text).replaceAll(/#.*/g, ''))
+
 /** What a word such as `true`, `no` or `1` says. Undefined for any other text. */
 export function switchOf(word: string): boolean | undefined {
   if (/^(?:true|yes|on|1)$/i.test(word)) return true

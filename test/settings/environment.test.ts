@@ -130,3 +130,13 @@ test('a name and a zone get composed accents', () => {
   const env = { ROLLCALL_NAME: text, ROLLCALL_ZONE: text, ROLLCALL_STATE_FILE: text }
   expect(optionsFromEnv(env)).toEqual({ name: 'Zürich', zone: 'Zürich', stateFile: text })
 })
+
+test.each([
+  ['A # B', ['A']],
+  ['"A, C" # B', ['A', 'C']],
+  ['"A #B"', ['A']],
+  ['A # B\r\n# D\nC', ['A', 'C']],
+  ['# B', undefined],
+])('the administrators of %j are %j', (text, ids) =>
+  expect(optionsFromEnv({ ROLLCALL_ADMINISTRATORS: text }).administrators).toEqual(ids),
+)

@@ -3,7 +3,7 @@ import type { AgentFlags } from './agent-config.ts'
 import { isLogLevel, LOG_LEVELS } from './agent-log.ts'
 import type { LogLevel } from './agent-log.ts'
 import type { DefineCommand } from '../commands.ts'
-import { eachItem } from '../flags.ts'
+import { eachId, eachItem } from '../flags.ts'
 
 type Options = Readonly<Record<string, unknown>>
 
@@ -90,7 +90,7 @@ function addNodeFlags(command: Command, run: Run, roleOf: RoleOf): void {
     .option('--log-level <level>', 'debug, info, warn or error. Default info', readLevel)
     .option('--json', 'print the output, errors and log as JSON')
     // Not listed, so that the text fits into a terminal with 24 lines.
-    .addOption(new Option('--administrator <id>').argParser(eachItem).hideHelp())
+    .addOption(new Option('--administrator <id>').argParser(eachId).hideHelp())
     .addOption(new Option('--admin-token-file <file>').hideHelp())
     .addHelpOption(new Option('-h, --help').hideHelp())
   command.action(async () => {

@@ -12,7 +12,7 @@ import { normalizeOptions } from '../../settings/normalize-options.ts'
 import { readSecretFile } from '../../settings/secrets.ts'
 import { fileSource, readBytes, sourceError, warnProcess, type Warn } from '../../settings/text-file.ts'
 import { readTokenFile, readTokenVariable } from '../../settings/tokens.ts'
-import { splitList, switchOf } from '../../settings/values.ts'
+import { splitIds, splitList, switchOf } from '../../settings/values.ts'
 import { isRecord, printValue } from '../../base/validation.ts'
 import { isLogLevel, LOG_LEVELS } from './agent-log.ts'
 import type { LogLevel } from './agent-log.ts'
@@ -141,7 +141,7 @@ function registryOptionsOf(flags: AgentFlags, env: NodeJS.ProcessEnv, file: Opti
     .filter(([option]) => option !== 'fallbackSecret' || given.secret === undefined)
     .map(([option, value]): [string, unknown] => [
       option,
-      isListText(option, value) ? splitList(value) : value,
+      isListText(option, value) ? (option === 'administrators' ? splitIds : splitList)(value) : value,
     ])
   const options: Options = { ...Object.fromEntries(inFile), ...given }
   const empty = emptySecretVariable(variables)
