@@ -127,12 +127,11 @@ function split<Rest>(
     if (!isNetwork && !known.includes(option)) {
       throw new RollcallError('ROLLCALL_INVALID_OPTION', `there is no option ${printValue(option)}`)
     }
-    checkOption(
-      !isNetwork || options.transport === undefined,
-      option,
-      /secret/i.test(option) ? '(hidden)' : value,
-      'must not be given together with transport',
-    )
+    if (isNetwork && options.transport !== undefined) {
+      const example = option === 'join' ? ', as in memoryTransport(net, { join })' : ''
+      const message = `${option} must not be given together with transport: set it where you create the transport${example}`
+      throw new RollcallError('ROLLCALL_INVALID_OPTION', message)
+    }
     if (isNetwork) network[option] = value
     else rest[option] = value
   }

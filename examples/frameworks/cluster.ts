@@ -8,7 +8,7 @@ if (cluster.isPrimary) {
   // Replaces each worker that ends, until SIGTERM ends them all.
   cluster.on('exit', () => cluster.fork())
   for (let count = 0; count < 2; count++) cluster.fork()
-  await once(process, 'SIGTERM')
+  await new Promise((resolve) => process.on('SIGTERM', resolve))
   cluster.removeAllListeners('exit')
   for (const worker of Object.values(cluster.workers ?? {})) worker?.process.kill('SIGTERM')
 } else {

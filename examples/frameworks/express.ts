@@ -6,6 +6,6 @@ const app = express().post('/pay', (_request, response) => void response.send('p
 
 const server = app.listen(process.env['PORT'] ?? 0)
 await once(server, 'listening')
-const registry = await createRegistry(optionsFromEnv())
+const registry = await createRegistry({ safeRollouts: true, ...optionsFromEnv() })
 registry.register({ name: 'Billing', version: '1.0.0' }, { server })
 await registry.shutdown({ signals: ['SIGTERM', 'SIGINT'] })

@@ -1,4 +1,3 @@
-import { once } from 'node:events'
 import { Controller, Module, Post } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import type { NestExpressApplication } from '@nestjs/platform-express'
@@ -18,12 +17,10 @@ class AppModule {}
 async function bootstrap(): Promise<void> {
   const app = await NestFactory.create<NestExpressApplication>(AppModule)
   await app.listen(process.env['PORT'] ?? 0)
-  const registry = await createRegistry(optionsFromEnv())
+  const registry = await createRegistry({ safeRollouts: true, ...optionsFromEnv() })
   registry.register({ name: 'Billing', version: '1.0.0' }, { server: app.getHttpServer() })
 
   // In place of app.enableShutdownHooks(). app.close() runs the same hooks.
-  await Promise.race([once(process, 'SIGTERM'), once(process, 'SIGINT')])
-  await registry.shutdown()
-  await app.close()
+  await registry.shutdown({ signals: ['SIGTERM', 'SIGINT'], after: () => app.close() })
 }
 void bootstrap()

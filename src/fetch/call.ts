@@ -141,9 +141,12 @@ export class Call {
     }
     if (!result.ok) {
       const [code, problem] = MISSES[result.error]
-      const { closed, tracker } = this.#context.registry
-      if (closed) throw new RollcallError('ROLLCALL_CLOSED')
-      throw this.#error(code, internalsOf(tracker).thaw.isBehind ? `${problem}. ${STILL_BEHIND}` : problem)
+      const [{ registry }, { service, plan }] = [this.#context, this.#request]
+      if (registry.closed) throw new RollcallError('ROLLCALL_CLOSED')
+      const causes = internalsOf(registry.tracker).thaw.isBehind
+        ? [STILL_BEHIND]
+        : registry.whyMissed(service, plan.requirement, plan.lookup)
+      throw this.#error(code, [problem, ...causes].join('. '))
     }
     const startedAt = performance.now()
     const options = this.#optionsOf(result.service)

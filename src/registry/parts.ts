@@ -41,8 +41,8 @@ export class RegistryParts {
   readonly levers: LeverDesk
   readonly doctor: Doctor
   readonly readiness: Readiness
+  readonly log: RegistryLog
   readonly #tracker: Tracker
-  readonly #log: RegistryLog
   readonly #audit: AuditTrail
   #unfollow: () => void = () => undefined
 
@@ -51,7 +51,7 @@ export class RegistryParts {
     this.clock = clock
     this.queries = queries
     this.#tracker = tracker
-    this.#log = log
+    this.log = log
     // No two lives of a node share an incarnation, and no two nodes share an id.
     const epoch = `${tracker.id}/${this.incarnation}`
 
@@ -107,10 +107,10 @@ export class RegistryParts {
 
   /** @param closed - called when the tracker has closed */
   start(closed: (reason: RollcallError) => void): void {
-    this.#log.follow(this.#tracker, this)
+    this.log.follow(this.#tracker, this)
     this.journal.start()
     this.#unfollow = followTracker(this.#tracker, this.line, (reason) => {
-      if (reason.code === 'ROLLCALL_IDENTITY_CONFLICT') this.#log.identityConflict(reason)
+      if (reason.code === 'ROLLCALL_IDENTITY_CONFLICT') this.log.identityConflict(reason)
       closed(reason)
     })
     // Whatever a listener asks agrees with its event, because the announcer is the last.
@@ -132,7 +132,7 @@ export class RegistryParts {
     this.calls.clear()
     this.journal.stop()
     this.unavailable.clear()
-    this.#log.stop()
+    this.log.stop()
     this.registrations.end()
     this.line.stop()
   }

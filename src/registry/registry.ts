@@ -167,6 +167,16 @@ export class Registry extends Emitter<RegistryEvents> {
     return this.#parts.lookups.acquire(service, requirement, options, tried)
   }
 
+  /** @internal Why this lookup finds nothing, as sentences for an error. */
+  whyMissed(service: ServiceRef, requirement?: string, options?: LookupOptions): string[] {
+    return this.#parts.lookups.whyMissed(service, requirement, options)
+  }
+
+  /** @internal Whether a service with this name has lost its last ready instance, however long ago. */
+  hasLost(name: string): boolean {
+    return this.#parts.unavailable.has(name)
+  }
+
   /** Prepares a lookup that is repeated often: its `next()` is the fastest way to ask. Throws as `lookup`. */
   select<S extends ServiceRef>(
     service: S,
@@ -339,7 +349,7 @@ export class Registry extends Emitter<RegistryEvents> {
    * requests of a proxy get `graceMs` of their own.
    *
    * With `signals`, it starts at the first signal. Afterwards that signal stops the process, unless the program listens for
-   * it too. The code that awaits it first runs up to its next real wait.
+   * it too. The code that awaits it first runs up to its next real wait, so put any clean-up into `after`.
    * A repeat within a second is the same stop. A later one stops the process at once.
    * Throws `ROLLCALL_INVALID_ARGUMENT`.
    */

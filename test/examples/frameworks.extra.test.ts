@@ -66,6 +66,21 @@ test.each(['express', 'fastify', 'nest'])('%s restarts under load without a fail
   await caller.expectNoFailure()
 })
 
+test.each([
+  ['node --watch', ['--watch']],
+  ['tsx watch', ['node_modules/tsx/dist/cli.mjs', 'watch']],
+])('under %s, one Ctrl-C drains Fastify and NestJS', async (_, watcher) => {
+  const registry = await createRegistry({ cluster: CLUSTER })
+  onTestFinished(() => registry.close())
+  const reasons: string[] = []
+  registry.on('service_down', ({ reason }) => reasons.push(reason))
+  const env = { ROLLCALL_CLUSTER: CLUSTER, ROLLCALL_JOIN: registry.addresses.join() }
+  const runs = ['fastify', 'nest'].map((name) => new Run(`frameworks/${name}.ts`, [], env, watcher))
+  await expect.poll(() => registry.lookupAll('Billing').length, START).toBe(2)
+  for (const run of runs) run.signalAll('SIGINT')
+  await expect.poll(() => reasons).toEqual(['drained', 'drained'])
+})
+
 test('the workers of node:cluster restart under load without a failed call', async () => {
   const caller = await startCaller()
   const port = await freePort()

@@ -46,9 +46,14 @@ export class Run {
   #end: End | undefined
   #isRead = false
 
-  constructor(example: string, args: readonly string[] = [], env: Readonly<Record<string, string>> = {}) {
+  constructor(
+    example: string,
+    args: readonly string[] = [],
+    env: Readonly<Record<string, string>> = {},
+    before: readonly string[] = [],
+  ) {
     const script = join(EXAMPLES, example.replace(/ts$/, 'js'))
-    const child = spawn(process.execPath, [script, ...args], {
+    const child = spawn(process.execPath, [...before, script, ...args], {
       cwd: ROOT,
       env: { ...process.env, ...env },
       stdio: ['ignore', 'pipe', 'pipe'],

@@ -48,11 +48,13 @@ test('a process with its own SIGTERM listener is not killed by the signal', asyn
 
 test('a later SIGTERM ends the process at once', async () => {
   const { child, observer, isOf } = await terminate(GRACE_MS)
+  const elapsedMs = startStopwatch()
   const again = setInterval(() => child.signal('SIGTERM'), 100)
   expect(await child.ended.finally(() => clearInterval(again))).toMatchObject({
     code: null,
     signal: 'SIGTERM',
   })
+  expect(elapsedMs()).toBeLessThan(5_000)
   expect((await observer.waitFor('service_down', isOf)).reason).toBe('refused')
 })
 

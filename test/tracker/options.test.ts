@@ -356,7 +356,7 @@ describe('createTracker of the package', () => {
     [
       'an option of the default network together with a transport',
       { transport: new StubTransport(), listen: ['/ip4/127.0.0.1/tcp/0'] },
-      'listen must not be given together with transport, not an array',
+      'listen must not be given together with transport: set it where you create the transport',
     ],
     [
       'a frame size that is not a number',

@@ -87,6 +87,17 @@ function explainVisible(
   })
 }
 
+/** Why an entry fails a filter of the query. */
+export function describeMismatch(
+  reason: VisibleReason,
+  entry: ServiceEntry,
+  query: Query,
+  index: ServiceIndex,
+): string {
+  const instance = index.instanceOf(entry)
+  return describe(reason, instance, query, undefined, undefined) + describeLevers(instance)
+}
+
 /** The chosen instances that have one share of the lookups. */
 interface Peers {
   readonly best: Instance

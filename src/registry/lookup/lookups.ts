@@ -16,6 +16,7 @@ import type {
 import { ServiceView } from './service-view.ts'
 import { CachedResolver, type CachedResolverOptions } from './cached-resolver.ts'
 import { newLookupCounts, type LookupCounts } from './lookup-counts.ts'
+import { describeMiss } from './miss.ts'
 import { checkName, FILTER_FIELDS, nameOf, PRESENT_FIELDS, readQuery, type QueryContext } from './query.ts'
 import { ResolverCounts } from './resolver-counts.ts'
 import { SelectorPool } from './selector-pool.ts'
@@ -68,7 +69,7 @@ export class Lookups implements Observer {
       this.counts,
       () => internalsOf(tracker).thaw.isBehind,
     )
-    this.#waiters = new Waiters(clock, parts.whyNotJoined)
+    this.#waiters = new Waiters(clock)
   }
 
   /** See `RegistryDiagnostics.resolvers`. */
@@ -122,8 +123,22 @@ export class Lookups implements Observer {
     const { signal, timeoutMs, ...lookup } = options as WaitOptions
     const filters: LookupOptions = { ...lookup, stale: 'fail-closed' }
     // Through the pool, so that equal calls share one search after each change.
-    const selector = { next: () => this.#pool.lookup(service, requirement, filters) }
+    const selector = {
+      next: () => this.#pool.lookup(service, requirement, filters),
+      whyMissed: () => this.whyMissed(service, requirement, filters),
+    }
     return (await this.#waiters.wait(nameOf(service), selector, { signal, timeoutMs })) as Instance<S>
+  }
+
+  whyMissed(service: ServiceRef, requirement?: string, options?: LookupOptions): string[] {
+    const { queries, tracker, index, authorizer, whyNotJoined } = this.#parts
+    const query = readQuery(queries, service, requirement, options)
+    const [texts, notJoined] = [describeMiss(query, index), whyNotJoined()]
+    if (tracker.hidden(SERVICE_TOPIC, query.name).length > 0)
+      texts.push('It has instances on nodes that are down')
+    if (tracker.getByKey(SERVICE_TOPIC, query.name).some((entry) => authorizer.isRefused(entry)))
+      texts.push('It has instances that the option authorize refuses')
+    return notJoined === undefined ? texts : [`This node has not joined its cluster: ${notJoined}`, ...texts]
   }
 
   cachedResolver(name: string, options: CachedResolverOptions): CachedResolver {

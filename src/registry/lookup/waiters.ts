@@ -10,7 +10,7 @@ import type { Instance } from '../api/types.ts'
 import type { ServiceSelector, WaitOptions } from '../api/lookups.ts'
 import { changedNames, type Step } from '../state/steps.ts'
 
-type Finder = Pick<ServiceSelector, 'next'>
+type Finder = Pick<ServiceSelector, 'next'> & { readonly whyMissed?: () => readonly string[] }
 
 interface Waiter {
   readonly selector: Finder
@@ -21,11 +21,9 @@ interface Waiter {
 /** Pending `waitFor` calls by service name. A change wakes only those of its service. */
 export class Waiters {
   readonly #clock: Clock
-  readonly #whyNotJoined: () => string | undefined
   readonly #byName = new ChurnMap<string, Set<Waiter>>()
 
-  constructor(clock: Clock, whyNotJoined = (): string | undefined => undefined) {
-    this.#whyNotJoined = whyNotJoined
+  constructor(clock: Clock) {
     this.#clock = clock
   }
 
@@ -48,11 +46,7 @@ export class Waiters {
     const timer =
       timeoutMs === undefined
         ? undefined
-        : setDeadline(
-            this.#clock,
-            () => reject(timeout(name, timeoutMs, selector, this.#whyNotJoined())),
-            timeoutMs,
-          )
+        : setDeadline(this.#clock, () => reject(timeout(name, timeoutMs, selector)), timeoutMs)
     const unfollow = signal && follow(signal, reject)
     this.#add(name, waiter)
     try {
@@ -98,18 +92,13 @@ function checkWait(signal: unknown, timeoutMs: unknown): void {
   if (fault !== undefined) throw argumentError('The option timeoutMs', timeoutMs, fault)
 }
 
-function timeout(
-  name: string,
-  timeoutMs: number,
-  selector: Finder,
-  whyNotJoined: string | undefined,
-): RollcallError {
+function timeout(name: string, timeoutMs: number, selector: Finder): RollcallError {
   const result = selector.next()
   const why = result.ok ? '' : ` (${result.error})`
-  const join = whyNotJoined === undefined ? '' : ` This node has not joined its cluster: ${whyNotJoined}.`
+  const causes = (selector.whyMissed?.() ?? []).map((text) => ` ${text}.`).join('')
   return new RollcallError(
     'ROLLCALL_WAIT_TIMEOUT',
-    `No matching instance of ${JSON.stringify(name)} appeared within ${timeoutMs} ms${why}.${join}`,
+    `No matching instance of ${JSON.stringify(name)} appeared within ${timeoutMs} ms${why}.${causes}`,
   )
 }
 

@@ -192,6 +192,11 @@ export class RegistryLog {
     this.#write('warn', `the option until of shutdown failed, so calls may have been interrupted: ${message}`)
   }
 
+  cleanUpFailed(error: unknown): void {
+    const message = isError(error) ? error.message : String(error)
+    this.#warnAnyway(`the option after of shutdown failed: ${message}`, 'ROLLCALL_INVALID_ARGUMENT')
+  }
+
   /** Without a logger, it is a warning of the process. */
   #warnAnyway(message: string, code: RollcallErrorCode): void {
     if (this.silent) process.emitWarning(message, { code })

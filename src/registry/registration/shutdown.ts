@@ -1,8 +1,10 @@
+import { callAsOwner } from '../../base/owned-callbacks.ts'
 import { getsSignals, isHandled, onFirstSignal } from '../../base/signals.ts'
 import { setImmediate } from '../../base/timers.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
 import { endpointOf } from '../definition/address.ts'
+import type { RegistryLog } from '../observers/registry-log.ts'
 import type { Dependents } from './dependents.ts'
 import { checkDrain, DRAIN_DEFAULTS, DRAIN_FIELDS, type DrainOptions } from './drain.ts'
 import { DrainWatch } from './drain-watch.ts'
@@ -11,6 +13,11 @@ import type { Registrations } from './registrations.ts'
 export interface ShutdownOptions extends DrainOptions {
   /** Starts at the first of these signals. A worker thread never gets one, and warns. Default: starts at once. */
   readonly signals?: readonly NodeJS.Signals[] | undefined
+  /**
+   * The program's own clean-up, such as closing a database. It is called once, when the registry has closed, and is awaited
+   * without a time limit before a signal ends the process. Its error is logged.
+   */
+  readonly after?: (() => unknown) | undefined
 }
 
 /** Signals that can ask a process to end. Node accepts a listener for any name, so a misspelt one would never fire. */
@@ -37,24 +44,36 @@ interface Closable {
 /** Drains all registrations, then closes the registry; with `signals`, at the first of them. See `registry.shutdown`. */
 export function shutDown(
   registry: Closable,
-  { registrations, dependents }: { readonly registrations: Registrations; readonly dependents: Dependents },
+  {
+    registrations,
+    dependents,
+    log,
+  }: { readonly registrations: Registrations; readonly dependents: Dependents; readonly log: RegistryLog },
   options: ShutdownOptions,
 ): Promise<void> {
-  const { signals, ...drain } = checkShutdown(options)
+  const { signals, after, ...drain } = checkShutdown(options)
   const { graceMs = DRAIN_DEFAULTS.graceMs, settleMs = DRAIN_DEFAULTS.settleMs } = drain
+  const cleanUp = async (): Promise<void> => {
+    await dependents.close()
+    try {
+      if (after !== undefined) await callAsOwner(after, undefined)
+    } catch (error) {
+      log.cleanUpFailed(error)
+    }
+  }
   const drainAndClose = async (watch?: DrainWatch): Promise<void> => {
     dependents.stopRegistering()
     await registrations.drainAll(drain)
     watch?.stop()
     await dependents.drain(graceMs)
     await registry.close()
-    await dependents.close()
+    await cleanUp()
   }
   // A closed registry has nothing to drain. So a signal ends the process by itself.
   if (signals === undefined || registry.tracker.closed) return drainAndClose()
   if (!getsSignals) {
     warnOfWorker(signals)
-    return new Promise((resolve) => registry.tracker.once('close', () => resolve(dependents.close())))
+    return new Promise((resolve) => registry.tracker.once('close', () => resolve(cleanUp())))
   }
   return new Promise((resolve) => {
     let hasBegun = false
@@ -74,7 +93,7 @@ export function shutDown(
       // Closed in another way: there is nothing left to drain.
       stop()
       watch.stop()
-      resolve(dependents.close())
+      resolve(cleanUp())
     })
   })
 }
@@ -93,8 +112,10 @@ function warnOfWorker(signals: readonly NodeJS.Signals[]): void {
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT`. */
 function checkShutdown(options: ShutdownOptions): ShutdownOptions {
-  checkOptions(options, [...DRAIN_FIELDS, 'signals'])
-  const { signals, ...drain } = options
+  checkOptions(options, [...DRAIN_FIELDS, 'signals', 'after'])
+  const { signals, after, ...drain } = options
+  if (after !== undefined && typeof after !== 'function')
+    throw argumentError('The option after', after, 'must be a function')
   checkDrain(drain)
   const isList =
     Array.isArray(signals) &&

@@ -82,6 +82,10 @@ export class ServiceIndex {
     return record === undefined ? [] : [record]
   }
 
+  names(): Iterable<string> {
+    return this.#records.keys()
+  }
+
   /** The entries that readers see: of one service, or of all. */
   *entries(name?: string): Generator<ServiceEntry> {
     for (const { entries } of this.records(name)) yield* entries

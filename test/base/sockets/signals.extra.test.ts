@@ -59,6 +59,21 @@ test('the code after the shutdown runs up to its next real wait', async () => {
   expect(result).toEqual({ end: 'SIGTERM', lines: ['drained', 'cleaned up'] })
 })
 
+test.each([
+  [
+    'is awaited, also if the signal comes twice',
+    `raise(); await sleep(300); console.log(registry.closed)`,
+    'true',
+  ],
+  ['may fail', `throw new Error('no pool')`, expect.stringContaining('after of shutdown failed: no pool')],
+])('the option after %s', async (_, work, line) => {
+  const result = await run(`
+    const registry = await createRegistry({ logger: { debug() {}, info() {}, warn: console.log, error() {} } })
+    registry.shutdown({ signals: ['SIGTERM'], after: async () => { ${work} } })
+    raise()`)
+  expect(result).toEqual({ end: 'SIGTERM', lines: [line] })
+})
+
 /** A host whose two servers have had a call. Only the first is registered. `onSignal` is the handler of the host. */
 const host = (onSignal: string, options = '') => `
   import { createServer } from 'node:http'

@@ -51,6 +51,11 @@ export class UnavailableServices implements Observer {
     return Object.freeze(services)
   }
 
+  /** Also true for a service that `list` has forgotten. */
+  has(name: string): boolean {
+    return this.#outages.has(name)
+  }
+
   clear(): void {
     this.#outages.clear()
   }
