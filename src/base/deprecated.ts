@@ -1,5 +1,5 @@
 /**
- * The earlier names of options, fields and events, which programs may still use. `docs/upgrading.md` lists them.
+ * The earlier names of options, fields and events, which programs may still use. `docs/reference/exports.md` lists them.
  *
  * None of the fields is enumerable. So JSON, `console.log` and comparisons show only the present names. For the same
  * reason the fields of plain data are optional: a copy does not have them.

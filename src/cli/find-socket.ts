@@ -1,13 +1,25 @@
 import { stat } from 'node:fs/promises'
 import { RollcallError } from '../base/errors.ts'
+import { clearTimeout, setTimeout } from '../base/timers.ts'
 import { printValue } from '../base/validation.ts'
 import { call } from '../console/client/call.ts'
-import { checkPlatform, hasListener, listSockets } from '../console/socket-file.ts'
+import { checkPlatform, codeOf, hasListener, listSockets } from '../console/socket-file.ts'
 import type { Registry } from '../registry/registry.ts'
 import { UsageError } from './exit.ts'
+import type { Printer } from './printer.ts'
 import { valuesOf } from './targets.ts'
 
 type Node = ReturnType<Registry['nodes']>[number]
+
+/** How long the other consoles may take once one has the wanted name. Any of them could have that name too. */
+const OTHERS_MS = 500
+
+interface Named {
+  readonly socket: string
+  readonly name: string | undefined
+  /** Its process runs, but has not answered. */
+  readonly isSilent: boolean
+}
 
 /**
  * Returns the socket of the only open console.
@@ -31,7 +43,10 @@ export async function findSocket(): Promise<string> {
     )
   }
   if (open.length > 1) {
-    throw new UsageError(`several consoles are open; give the path of one:\n${open.join('\n')}`)
+    const lines = (await askNames(open, () => true)).map(({ socket, name }) =>
+      `${socket}  ${name ?? '(no answer)'}`.trimEnd(),
+    )
+    throw new UsageError(`several consoles are open; give the name or the path of one:\n${lines.join('\n')}`)
   }
   return only
 }
@@ -40,26 +55,46 @@ export async function findSocket(): Promise<string> {
  * Returns the socket for a path, or for the name of a node whose console is in the default folder. A text is a path if it
  * has a slash or names a socket. Rejects as `findSocket`.
  */
-export async function socketOf(target: string): Promise<string> {
+export async function socketOf(target: string, printer: Printer): Promise<string> {
   checkPlatform()
   if (target.includes('/') || (await stat(target).catch(() => undefined))?.isSocket() === true) return target
-  const sockets = await listSockets()
-  const names = await Promise.all(sockets.map(nodeNameAt))
-  const found = sockets.filter((_, at) => names[at] === target.normalize('NFC'))
+  const isWanted = (name: string | undefined): boolean => name === target.normalize('NFC')
+  const all = await askNames(await listSockets(), isWanted)
+  const found = all.flatMap(({ socket, name }) => (isWanted(name) ? socket : []))
+  const silent = all.flatMap(({ socket, isSilent }) => (isSilent ? socket : [])).join(', ')
   if (found.length > 1)
     throw new UsageError(
       `several nodes are named ${printValue(target)}; give the path of one:\n${found.join('\n')}`,
     )
+  if (silent !== '') {
+    const message = `these consoles did not answer, and may have the name ${printValue(target)}: ${silent}`
+    if (found.length === 0) throw new RollcallError('ROLLCALL_CONSOLE_TIMEOUT', message)
+    if (printer.isForPeople) printer.printWarning(message)
+  }
   if (found[0] !== undefined) return found[0]
-  const others = names.flatMap((name) => (name === undefined ? [] : printValue(name))).join(', ') || 'none'
+  const others = all.flatMap(({ name }) => (name === undefined ? [] : printValue(name))).join(', ') || 'none'
   throw new RollcallError(
     'ROLLCALL_CONSOLE_ABSENT',
     `${printValue(target)} must be a socket, or the name of a node with a console in the default folder. Nodes that answered there: ${others}`,
   )
 }
 
-/** Undefined if the process has ended or hangs, which must not keep the user out of the other consoles. */
-async function nodeNameAt(socket: string): Promise<string | undefined> {
-  const nodes = await valuesOf<Node>((...query) => call(socket, ...query), 'nodes', {}).catch(() => [])
-  return nodes.find(({ self }) => self)?.name
+/** Asks each console for the name of its node. A process that hangs must not keep the user out of the others. */
+async function askNames(sockets: readonly string[], isEnough: (name: string) => boolean): Promise<Named[]> {
+  let timer: ReturnType<typeof setTimeout> | undefined
+  const asked = sockets.map((socket) => ({ socket, abort: new AbortController() }))
+  const giveUp = (): void => {
+    for (const { abort } of asked) abort.abort()
+  }
+  const answers = asked.map(async ({ socket, abort: { signal } }): Promise<Named> => {
+    try {
+      const nodes = await valuesOf<Node>((...query) => call(socket, ...query), 'nodes', {}, signal)
+      const name = nodes.find(({ self }) => self)?.name
+      if (name !== undefined && isEnough(name)) timer ??= setTimeout(giveUp, OTHERS_MS)
+      return { socket, name, isSilent: name === undefined }
+    } catch (error) {
+      return { socket, name: undefined, isSilent: codeOf(error) === 'ROLLCALL_CONSOLE_TIMEOUT' }
+    }
+  })
+  return await Promise.all(answers).finally(() => clearTimeout(timer))
 }

@@ -4,6 +4,7 @@ import { toError } from '../base/errors.ts'
 import { filterOf, isIdle } from '../registry/api/describe-lever.ts'
 import type { Lever } from '../registry/api/levers.ts'
 import { EXIT, exitOf, UsageError, type Exit } from './exit.ts'
+import { reportObedience } from './lever-report.ts'
 import type { Printer } from './printer.ts'
 import { instancesOf, splitTargets, valuesOf, type CallNode } from './targets.ts'
 
@@ -32,6 +33,7 @@ export async function pullLevers(call: CallNode, given: Spec, printer: Printer):
     const instances = filter && (await instancesOf(call, filter))
     if (instances !== undefined && isIdle(lever, instances)) printer.printWarning(printIdle(lever))
   }
+  if (levers.some(({ scope }) => scope === 'cluster')) await reportObedience(call, printer)
   return EXIT.ok
 }
 

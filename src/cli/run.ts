@@ -23,11 +23,11 @@ export async function run(args: readonly string[], streams: Streams): Promise<Ex
   let remote: RemoteNode | undefined
   const program = buildProgram({
     queryConsole: async (query, path) => {
-      exit = await queryConsole(await callerOf(remote, path), query, printer)
+      exit = await queryConsole(await callerOf(remote, path, printer), query, printer)
     },
     attach: async (target) => {
       exit = await runSession(
-        await (target === undefined ? findSocket() : socketOf(target)),
+        await (target === undefined ? findSocket() : socketOf(target, printer)),
         streams,
         printer,
       )
@@ -70,13 +70,17 @@ function usageErrorOf({ code, message }: CommanderError, args: readonly string[]
   return new UsageError(`${text.replace(/^error: /, '').replaceAll('\n', ' ')}; see rollcall --help`)
 }
 
-/** Returns the way to the node: HTTP, the console at `path`, or the only open console. */
-async function callerOf(remote: RemoteNode | undefined, path: string | undefined): Promise<CallNode> {
+/** Returns the way to the node: HTTP, the console with this path or name, or the only open console. */
+async function callerOf(
+  remote: RemoteNode | undefined,
+  target: string | undefined,
+  printer: Printer,
+): Promise<CallNode> {
   if (remote !== undefined) {
     const { callUrl } = await import('./remote/call-url.ts')
     return (...query) => callUrl(remote, ...query)
   }
-  const socket = path ?? (await findSocket())
+  const socket = await (target ? socketOf(target, printer) : (target ?? findSocket()))
   return (...query) => call(socket, ...query)
 }
 

@@ -8,9 +8,14 @@ type Args = Readonly<Record<string, unknown>>
 export type CallNode = (command: CommandName, args: Args, signal?: AbortSignal) => AsyncIterable<unknown>
 
 /** Runs a command that ends by itself, and returns its values. */
-export async function valuesOf<T>(call: CallNode, command: CommandName, args: Args): Promise<T[]> {
+export async function valuesOf<T>(
+  call: CallNode,
+  command: CommandName,
+  args: Args,
+  signal?: AbortSignal,
+): Promise<T[]> {
   const values: T[] = []
-  for await (const value of call(command, args)) values.push(value as T)
+  for await (const value of call(command, args, signal)) values.push(value as T)
   return values
 }
 

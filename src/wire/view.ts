@@ -96,6 +96,8 @@ export interface View {
   readonly services: readonly ViewedService[]
   /** The levers that act only on this node. */
   readonly levers: readonly ViewedLever[]
+  /** The nodes whose levers it obeys. Null for a tracker without a registry. Missing before 0.8.0, and if there are over eight. */
+  readonly administrators?: readonly NodeId[] | null
   /** What the node calls, the worst first. Missing if it runs a release before 0.8.0. */
   readonly calls?: readonly ViewedCalls[]
   /** Number of rows that did not fit into `calls`. */
@@ -177,6 +179,7 @@ const timedView = objectOf<TimedView>({
     nodes: listOf(node),
     services: listOf(service),
     levers: listOf(objectOf<ViewedLever>({ id: text, effect: text, reason: text, leftMs: amount })),
+    administrators: optional(orNull(listOf(text, MAX_LISTED))),
     calls: optional(listOf(called)),
     omittedCalls: optional(amount),
     omitted: objectOf({ nodes: amount, services: amount, levers: amount }),

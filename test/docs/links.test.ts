@@ -106,7 +106,7 @@ const QUOTED = [
   'another process uses the node id',
   'exceeds a limit of this node',
   'no matching instance:',
-  'several consoles are open; give the path of one:',
+  'several consoles are open; give the name or the path of one:',
   'Instances exist, but none has a matching version',
 ]
 

@@ -41,15 +41,21 @@ type WithMoment<Options, Field extends string> = Omit<Options, Field> &
 const msOf = (moment: number | string | undefined): number | undefined =>
   typeof moment === 'string' ? readMoment(moment, systemClock.wallNow()) : moment
 
-/** A name that no service has is taken as the name or id of a node. */
+/** A name that no service has had is taken as the name or id of a node. */
 function servicesOf(
   registry: Registry,
+  output: CommandOutput,
   name?: string,
   options?: { readonly node?: string },
 ): readonly Instance[] {
   const instances = registry.services(name, options)
-  if (instances.length > 0 || options?.node !== undefined) return instances
-  return registry.services(undefined, { node: name })
+  if (name === undefined || instances.length > 0 || options?.node !== undefined || registry.hasLost(name))
+    return instances
+  const ofNode = registry.services(undefined, { node: name })
+  // Only a terminal has a width. Programs read the output of a script.
+  if (ofNode.length > 0 && output.width < Infinity)
+    output.print('No service has this name. These are the services of the node:')
+  return ofNode
 }
 
 const REGISTRY_HELP = `services(), services('X')            all services, or the instances of one
@@ -108,7 +114,7 @@ export class ReplCommands {
     return {
       registry,
       services: (name?: string, options?: { readonly node?: string }): readonly Instance[] =>
-        viewServices(servicesOf(registry, name, options), output.width),
+        viewServices(servicesOf(registry, output, name, options), output.width),
       lookup: (name: string, requirement?: string, options?: LookupOptions): LookupResult =>
         viewLookup(registry.lookup(name, requirement, options), output.width),
       explain: (name: string, requirement?: string, options?: LookupOptions): readonly Explanation[] =>

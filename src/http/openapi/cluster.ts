@@ -57,6 +57,7 @@ const view = object(
     nodes: listOf(viewedNode),
     services: listOf(viewedService),
     levers: listOf(object({ id: text, effect: text, reason: text, leftMs: ms })),
+    administrators: orNull(listOf(text)),
     calls: listOf(
       object({
         service: text,
@@ -72,7 +73,7 @@ const view = object(
     clockOffsetMs: { type: 'number' },
     roundTripMs: ms,
   },
-  ['calls', 'omittedCalls'],
+  ['administrators', 'calls', 'omittedCalls'],
 )
 
 const finding = object(

@@ -53,5 +53,5 @@ export interface Survey {
 /** The part of a view that the registry knows. `omitted`: number of further services. */
 export type ServicesView = Pick<View, 'frozen' | 'services' | 'levers' | 'calls'> & {
   readonly omitted: number
-  readonly administrators: readonly NodeId[]
+  readonly administrators: readonly NodeId[] | null
 }

@@ -42,7 +42,7 @@ export class Views {
   readonly #server: ViewServer
   readonly #addressChecks: AddressChecks
   #services = (): Promise<ServicesView> =>
-    Promise.resolve({ frozen: false, services: [], levers: [], omitted: 0, administrators: [] })
+    Promise.resolve({ frozen: false, services: [], levers: [], omitted: 0, administrators: null })
 
   constructor(options: ResolvedTrackerOptions, ports: ViewsPorts) {
     this.#options = options

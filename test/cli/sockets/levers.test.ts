@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
 import { ReplCommands } from '../../../src/console/server/repl-commands.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
+import { createRegistry } from '../../../src/index.ts'
 import type { Lever } from '../../../src/registry/api/levers.ts'
 import { inspect } from 'node:util'
 import { CLUSTER } from '../../support/cluster-name.ts'
@@ -211,4 +212,21 @@ test('a lever goes from the command, over HTTP and an administrator, to another 
     EXIT.failed,
     `rollcall: these nodes may have further levers: ${admin.name}\n`,
   ])
+})
+
+test('the command counts the nodes that obey a lever, and names the others', async () => {
+  await using admin = await createRegistry({ cluster: CLUSTER })
+  const { id } = admin.tracker
+  admin.reload({ administrators: [id] })
+  await using orders = await createRegistry({ name: 'orders', cluster: CLUSTER, join: admin.addresses })
+  await orders.whenReady()
+  const { path } = await openConsole(admin, { path: join(await makeFolder(), 'c.sock') })
+  // On a busy machine, a node may answer too late for one report.
+  const report = () => expect.poll(() => runCommand([...`lever freeze ${TERMS} --socket`.split(' '), path]))
+  await report().toMatchObject({
+    code: EXIT.ok,
+    errors: `rollcall: 1 of 2 nodes obey the lever. These ignore it, because their option administrators lacks ${id}: orders\n`,
+  })
+  orders.reload({ administrators: [id, orders.tracker.id] })
+  await report().toMatchObject({ errors: 'rollcall: 2 of 2 nodes obey the lever\n' })
 })

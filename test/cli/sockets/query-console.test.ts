@@ -293,16 +293,16 @@ describe('errors', () => {
     const other = await openConsole(await startRegistry(), {
       path: join(dirname(console.path), 'other.sock'),
     })
-    const paths = [console.path, other.path]
+    const paths = [console, other].map(({ path }) => `${path}  billing-1`)
     expect(await runCommand(['nodes'])).toEqual({
       code: EXIT.usage,
       out: '',
-      errors: `rollcall: several consoles are open; give the path of one:\n${paths.join('\n')}\n`,
+      errors: `rollcall: several consoles are open; give the name or the path of one:\n${paths.join('\n')}\n`,
     })
     expect(parse((await runCommand(['nodes', '--json'])).errors)).toEqual({
       error: {
         code: 'ROLLCALL_INVALID_ARGUMENT',
-        message: `several consoles are open; give the path of one:\n${paths.join('\n')}`,
+        message: `several consoles are open; give the name or the path of one:\n${paths.join('\n')}`,
       },
     })
   })

@@ -1,4 +1,5 @@
 import { mkdir, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { openConsole } from '../../../src/console/index.ts'
@@ -6,6 +7,7 @@ import { createRegistry } from '../../../src/index.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { makeFolder } from '../fixtures.ts'
 import { spawnCommand, startConsoleProcess } from '../processes.ts'
+import { startStopwatch } from '../../support/stopwatch.ts'
 import { waitFor } from '../../support/wait-for.ts'
 
 describe('with piped input', () => {
@@ -50,11 +52,32 @@ test('the name of a node chooses the process, and lists its services unless a se
   found.child.stdin!.end(`services('src').map(({ name }) => name).join()
 services('absent').length + services('src', { node: 'absent' }).length
 void registry.register({ name: 'src', version: '1.0.0' })
-services('src').map(({ name }) => name).join()`)
+services('src').map(({ name }) => name).join()
+void registry.registrations().at(-1).unregister()
+services('src').length`)
   expect(await Promise.all([found.code, twin.code, absent.code])).toEqual([0, 2, 4])
-  expect(found.out()).toBe("'Service1'\n0\n'src'\n")
+  expect(found.out()).toBe("'Service1'\n0\n'src'\n0\n")
   expect(twin.errors()).toMatch(/several nodes are named "twin".*0\.sock.*2\.sock/s)
   expect(absent.errors()).toContain('"twin", "src", "twin"')
+})
+
+test('--socket takes the name of the node itself, and does not wait for a console that hangs', async () => {
+  const folder = await makeFolder()
+  await mkdir(join(folder, 'rollcall'), { mode: 0o700 })
+  let connections = 0
+  const hung = createServer(() => connections++).listen(join(folder, 'rollcall/hung.sock'))
+  onTestFinished(() => void hung.close())
+  await using orders = await createRegistry({ name: 'orders', cluster: CLUSTER })
+  await using billing = await createRegistry({ name: 'billing', cluster: CLUSTER, join: orders.addresses })
+  await billing.whenReady()
+  await openConsole(billing, { path: join(folder, 'rollcall/1.sock') })
+  const elapsedMs = startStopwatch()
+  const run = spawnCommand(['nodes', '--json', '--socket', 'billing'], { XDG_RUNTIME_DIR: folder })
+  expect(await run.code).toBe(0)
+  // A console counts as hung after 10 s.
+  expect(elapsedMs()).toBeLessThan(10_000)
+  expect(connections).toBeGreaterThan(0)
+  expect(JSON.parse(run.out())).toMatchObject([{ name: 'billing', self: true }, { name: 'orders' }])
 })
 
 describe('a console that cannot be used', () => {

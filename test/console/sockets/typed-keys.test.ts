@@ -34,6 +34,7 @@ test.each([
   ["services('Mail', { node: 'b\t", /node: 'billing-1'/],
   ["services('it\t).length + 41\r", /\n42\r?\n/],
   ["lookup('man\t\t\t", /many-a0'[^]*many-b'/],
+  ["services('billing-1').length\r", /services of the node/],
   ['diagn\t', /diagnostics/],
 ])('Tab completes %j', async (keys, expected) => {
   const shown = await typeKeys(keys)
