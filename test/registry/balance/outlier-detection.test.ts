@@ -18,7 +18,8 @@ async function setUp(versions: string[], options = {}) {
   const { logger, warnings } = keptLog()
   const { registry, clock } = await observer({ safeRollouts: true, logger, ...options })
   onTestFinished(() => registry.close())
-  for (const [at, version] of versions.entries()) registry.register({ name: 'Web', version, metadata: { at } })
+  for (const [at, version] of versions.entries())
+    registry.register({ name: 'Web', version, metadata: { at } })
   const totals = versions.map(() => 0)
   /** Returns how many of the calls each instance got. `answer` gets the instance, and the number of its call. */
   function call(count: number, answer: (at: number, number: number) => End, key?: string) {
@@ -87,7 +88,9 @@ describe('an idle version beside a flaky one', () => {
 
   test('gets all calls without a test if most of them fail', async () => {
     const { call } = await setUp([OLD, NEW])
-    expect(call(60, (at, number) => (at === 0 ? 'open' : number % 4 === 0 ? 'ok' : 'error'))[0]).toBeGreaterThan(30)
+    expect(
+      call(60, (at, number) => (at === 0 ? 'open' : number % 4 === 0 ? 'ok' : 'error'))[0],
+    ).toBeGreaterThan(30)
   })
 })
 
