@@ -82,6 +82,7 @@ export class ServiceIndex {
     return record === undefined ? [] : [record]
   }
 
+  /** @internal */
   names(): Iterable<string> {
     return this.#records.keys()
   }
