@@ -3,6 +3,7 @@ import { RollcallError } from '../base/errors.ts'
 import { clearTimeout, setTimeout } from '../base/timers.ts'
 import { printValue } from '../base/validation.ts'
 import { call } from '../console/client/call.ts'
+import { readName } from '../console/name-file.ts'
 import { checkPlatform, codeOf, hasListener, listSockets } from '../console/socket-file.ts'
 import type { Registry } from '../registry/registry.ts'
 import { UsageError } from './exit.ts'
@@ -17,7 +18,7 @@ const OTHERS_MS = 500
 interface Named {
   readonly socket: string
   readonly name: string | undefined
-  /** Its process runs, but has not answered. */
+  /** Its process runs, but its name is unknown. */
   readonly isSilent: boolean
 }
 
@@ -53,11 +54,12 @@ export async function findSocket(): Promise<string> {
 
 /**
  * Returns the socket for a path, or for the name of a node whose console is in the default folder. A text is a path if it
- * has a slash or names a socket. Rejects as `findSocket`.
+ * has a slash, ends in `.sock` or names a socket. Rejects as `findSocket`.
  */
 export async function socketOf(target: string, printer: Printer): Promise<string> {
   checkPlatform()
-  if (target.includes('/') || (await stat(target).catch(() => undefined))?.isSocket() === true) return target
+  if (/\/|\.sock$/.test(target) || (await stat(target).catch(() => undefined))?.isSocket() === true)
+    return target
   const isWanted = (name: string | undefined): boolean => name === target.normalize('NFC')
   const all = await askNames(await listSockets(), isWanted)
   const found = all.flatMap(({ socket, name }) => (isWanted(name) ? socket : []))
@@ -69,7 +71,7 @@ export async function socketOf(target: string, printer: Printer): Promise<string
   if (silent !== '') {
     const message = `these consoles did not answer, and may have the name ${printValue(target)}: ${silent}`
     if (found.length === 0) throw new RollcallError('ROLLCALL_CONSOLE_TIMEOUT', message)
-    if (printer.isForPeople) printer.printWarning(message)
+    printer.printWarning(message)
   }
   if (found[0] !== undefined) return found[0]
   const others = all.flatMap(({ name }) => (name === undefined ? [] : printValue(name))).join(', ') || 'none'
@@ -91,10 +93,12 @@ async function askNames(sockets: readonly string[], isEnough: (name: string) => 
       const nodes = await valuesOf<Node>((...query) => call(socket, ...query), 'nodes', {}, signal)
       const name = nodes.find(({ self }) => self)?.name
       if (name !== undefined && isEnough(name)) timer ??= setTimeout(giveUp, OTHERS_MS)
-      return { socket, name, isSilent: name === undefined }
+      if (name !== undefined) return { socket, name, isSilent: false }
     } catch (error) {
-      return { socket, name: undefined, isSilent: codeOf(error) === 'ROLLCALL_CONSOLE_TIMEOUT' }
+      if (codeOf(error) !== 'ROLLCALL_CONSOLE_TIMEOUT') return { socket, name: undefined, isSilent: false }
     }
+    const name = await readName(socket)
+    return { socket, name, isSilent: name === undefined }
   })
   return await Promise.all(answers).finally(() => clearTimeout(timer))
 }

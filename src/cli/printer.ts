@@ -26,10 +26,6 @@ export class Printer {
     return (isTTY === true ? columns : undefined) || Infinity
   }
 
-  get isForPeople(): boolean {
-    return this.#streams.output.isTTY === true
-  }
-
   /** True on a terminal with colours, unless NO_COLOR or NODE_DISABLE_COLORS is set. */
   get hasColours(): boolean {
     return this.#streams.output.hasColors?.() === true

@@ -31,7 +31,9 @@ function messagesOf(error: unknown, depth: number): string[] {
 
 /** The errors of `exec`, of `execSync` and of the package `execa`. Their messages have the whole command line. */
 const isOfCommand = (error: Readonly<Record<string, unknown>>): boolean =>
-  ('cmd' in error && 'killed' in error) || ('pid' in error && 'stderr' in error) || 'escapedCommand' in error
+  ('cmd' in error && 'killed' in error) ||
+  ('pid' in error && 'stderr' in error && !('syscall' in error)) ||
+  'escapedCommand' in error
 
 function describeCommand({
   message,
@@ -41,7 +43,6 @@ function describeCommand({
   exitCode,
   signal,
   stderr,
-  stdout,
 }: Readonly<Record<string, unknown>>): string[] {
   const end = [exitCode, status, code, signal].find(
     (each) => typeof each === 'number' || typeof each === 'string',
@@ -49,7 +50,7 @@ function describeCommand({
   // The callback of `exec` gets the output only behind the command line.
   const start = `Command failed: ${String(cmd)}\n`
   const rest = typeof message === 'string' && message.startsWith(start) ? message.slice(start.length) : ''
-  const said = [stderr, rest, stdout].map(textOf).find((text) => text !== '') ?? ''
+  const said = [stderr, rest].map(textOf).find((text) => text !== '') ?? ''
   return [
     `its command failed with ${typeof end === 'number' ? `exit code ${end}` : (end ?? 'an error')}`,
     said,

@@ -8,6 +8,7 @@ import type { Tracker } from '../../tracker/tracker.ts'
 import { argumentError, checkOptions, hasMethods } from '../../base/validation.ts'
 import { Session } from './session.ts'
 import { isRegistry, nounOf, trackerOf, type Subject } from '../subject.ts'
+import { removeName, writeName } from '../name-file.ts'
 import { defaultPath, listenAt } from '../socket-file.ts'
 import type { SocketFile } from '../socket-file.ts'
 
@@ -73,7 +74,7 @@ export class Console implements AsyncDisposable {
   async #shutDown(reason: string): Promise<void> {
     this.#server.close()
     for (const session of this.#sessions) session.close(reason)
-    await this.#socketFile.remove()
+    await Promise.all([this.#socketFile.remove(), removeName(this.path)])
     this.#detach()
   }
 }
@@ -112,7 +113,9 @@ export async function openConsole(
     sessions.add(session)
     socket.once('close', () => sessions.delete(session))
   })
-  const console = new Console(path, subject, server, await listenAt(server, path), sessions)
+  const socketFile = await listenAt(server, path)
+  await writeName(path, trackerOf(subject).name)
+  const console = new Console(path, subject, server, socketFile, sessions)
   server.unref()
   try {
     // It may have closed while the socket was created.

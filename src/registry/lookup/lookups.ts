@@ -1,5 +1,6 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
+import { BoundedMap } from '../../base/bounded-map.ts'
 import type { RollcallError } from '../../base/errors.ts'
 import type { Clock, Random } from '../../base/time/clock.ts'
 import { checkOptions } from '../api/check.ts'
@@ -47,6 +48,8 @@ export interface LookupsParts {
   readonly whyNotJoined: () => string | undefined
 }
 
+/** The search for hidden instances reads all entries of the nodes that are down. In an outage, not every call may do that. */
+const HIDDEN = { services: 256, keptMs: 1_000 }
 const WAIT_FIELDS = [...PRESENT_FIELDS, 'signal', 'timeoutMs'] as const
 const RESOLVER_FIELDS = [...FILTER_FIELDS, 'ttlMs', 'requirement'] as const
 
@@ -57,6 +60,9 @@ export class Lookups implements Observer {
   readonly #pool: SelectorPool
   readonly #waiters: Waiters
   readonly #resolverCounts = new ResolverCounts()
+  readonly #hidden = new BoundedMap<string, { readonly until: number; readonly texts: readonly string[] }>(
+    HIDDEN.services,
+  )
 
   constructor(parts: LookupsParts) {
     const { tracker, index, clock, random, queries, calls } = parts
@@ -131,14 +137,25 @@ export class Lookups implements Observer {
   }
 
   whyMissed(service: ServiceRef, requirement?: string, options?: LookupOptions): string[] {
-    const { queries, tracker, index, authorizer, whyNotJoined } = this.#parts
+    const { queries, index, whyNotJoined } = this.#parts
     const query = readQuery(queries, service, requirement, options)
-    const [texts, notJoined] = [describeMiss(query, index), whyNotJoined()]
-    if (tracker.hidden(SERVICE_TOPIC, query.name).length > 0)
-      texts.push('It has instances on nodes that are down')
-    if (tracker.getByKey(SERVICE_TOPIC, query.name).some((entry) => authorizer.isRefused(entry)))
-      texts.push('It has instances that the option authorize refuses')
+    const [texts, notJoined] = [
+      [...describeMiss(query, index), ...this.#describeHidden(query.name)],
+      whyNotJoined(),
+    ]
     return notJoined === undefined ? texts : [`This node has not joined its cluster: ${notJoined}`, ...texts]
+  }
+
+  #describeHidden(name: string): readonly string[] {
+    const { tracker, authorizer, clock } = this.#parts
+    const known = this.#hidden.get(name)
+    if (known !== undefined && clock.now() < known.until) return known.texts
+    const texts: string[] = []
+    if (tracker.hidden(SERVICE_TOPIC, name).length > 0) texts.push('It has instances on nodes that are down')
+    if (tracker.getByKey(SERVICE_TOPIC, name).some((entry) => authorizer.isRefused(entry)))
+      texts.push('It has instances that the option authorize refuses')
+    this.#hidden.set(name, { until: clock.now() + HIDDEN.keptMs, texts })
+    return texts
   }
 
   cachedResolver(name: string, options: CachedResolverOptions): CachedResolver {

@@ -1,7 +1,7 @@
-import { mkdir, writeFile } from 'node:fs/promises'
+import { copyFile, mkdir, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { openConsole } from '../../../src/console/index.ts'
 import { createRegistry } from '../../../src/index.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
@@ -64,6 +64,8 @@ services('src').length`)
 test('--socket takes the name of the node itself, and does not wait for a console that hangs', async () => {
   const folder = await makeFolder()
   await mkdir(join(folder, 'rollcall'), { mode: 0o700 })
+  vi.stubEnv('XDG_RUNTIME_DIR', folder)
+  onTestFinished(() => void vi.unstubAllEnvs())
   let connections = 0
   const hung = createServer(() => connections++).listen(join(folder, 'rollcall/hung.sock'))
   onTestFinished(() => void hung.close())
@@ -78,6 +80,9 @@ test('--socket takes the name of the node itself, and does not wait for a consol
   expect(elapsedMs()).toBeLessThan(10_000)
   expect(connections).toBeGreaterThan(0)
   expect(JSON.parse(run.out())).toMatchObject([{ name: 'billing', self: true }, { name: 'orders' }])
+  expect(run.errors()).toContain('may have the name')
+  await copyFile(join(folder, 'rollcall/.1.sock.name'), join(folder, 'rollcall/.hung.sock.name'))
+  expect(await spawnCommand(['nodes', '--socket', 'billing'], { XDG_RUNTIME_DIR: folder }).code).toBe(2)
 })
 
 describe('a console that cannot be used', () => {

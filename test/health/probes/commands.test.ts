@@ -1,4 +1,4 @@
-import { exec, execFile, execSync } from 'node:child_process'
+import { exec, execFile, execFileSync, execSync } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
 import { describeFailure } from '../../../src/health/describe-failure.ts'
@@ -19,6 +19,7 @@ test.each<[string, () => unknown, string]>([
     () => promisify(execFile)('no-such-command', ['hunter2']),
     'spawn no-such-command ENOENT',
   ],
+  ['execFileSync', () => execFileSync('no-such-command', ['hunter2']), 'spawnSync no-such-command ENOENT'],
   ['a cause', wrapped((cause) => new Error('no database', { cause })), `no database: ${SAID}`],
   [
     'a copied message',
