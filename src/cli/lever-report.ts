@@ -1,9 +1,10 @@
 import { toError } from '../base/errors.ts'
 import { printable } from '../console/output/table.ts'
 import type { Examination } from '../registry/operations/doctor/types.ts'
-import type { ExaminedNode } from '../tracker/views/types.ts'
 import type { Printer } from './printer.ts'
 import { valuesOf, type CallNode } from './targets.ts'
+
+type ExaminedNode = Examination['views'][number]
 
 /** The nodes get a little less than the whole time, so that the answers of the others arrive if one hangs. */
 const [SURVEY_MS, REPORT_MS] = [1_800, 2_000]

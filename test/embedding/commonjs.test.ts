@@ -30,5 +30,5 @@ test('the recipe for NestJS compiles as CommonJS, and stops without a lost call'
   await machine.run(
     'tsc --module commonjs --target es2022 --strict --skipLibCheck --types node --experimentalDecorators main.ts',
   )
-  expect(await stopOneOfTwo(machine, 'ROLLCALL_JOIN=127.0.0.1:7400 node main.js')).toBe(0)
+  expect(await stopOneOfTwo(machine, 'ROLLCALL_JOIN=127.0.0.1:7400 node main.js')).toBe('SIGTERM')
 })

@@ -107,6 +107,8 @@ const REGISTRY = {
   reauthorize: NONE,
   subscribe: [({ registry }) => registry.subscribe('all' as never)],
   attach: NONE,
+  hasLost: NONE,
+  whyMissed: NONE,
   reload: [
     ...withOptions(({ registry }, changes) => registry.reload(changes)),
     ({ registry }) => registry.reload({ authorize: 'all' as never }),

@@ -49,7 +49,7 @@ describe.runIf(process.platform === 'linux')('in a temporary folder that everybo
   test.each(['0777', '2777', '2775'])('the default path works with mode %s', async (mode) => {
     const folder = await useTemporaryFolder(parseInt(mode, 8))
     const console = await openConsole(await startRegistry())
-    expect(await readdir(folder)).toEqual([`${process.pid}.sock`])
+    expect((await readdir(folder)).sort()).toEqual([`.${process.pid}.sock.name`, `${process.pid}.sock`])
     const command = spawnCommand(['nodes'])
     expect(await command.code, command.errors()).toBe(0)
     expect(command.out()).toContain('billing-1')
