@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { describeFailure } from '../../../src/health/describe-failure.ts'
 
 const LINE = 'echo refused >&2\nexit 3 # hunter2'
+const MISSING = 'no-such-command'
 const SAID = 'its command failed with exit code 3: refused'
 const wrapped = (wrap: (cause: Error) => Error) => () =>
   promisify(exec)(LINE).catch((cause: unknown) => Promise.reject(wrap(cause as Error)))
@@ -14,12 +15,8 @@ test.each<[string, () => unknown, string]>([
   ['execFile', () => promisify(execFile)('sh', ['-c', LINE]), SAID],
   ['execSync', () => execSync(LINE, { stdio: 'pipe' }), SAID],
   ['a killed command', () => promisify(exec)('kill $$ # hunter2'), 'its command failed with SIGTERM'],
-  [
-    'a missing command',
-    () => promisify(execFile)('no-such-command', ['hunter2']),
-    'spawn no-such-command ENOENT',
-  ],
-  ['execFileSync', () => execFileSync('no-such-command', ['hunter2']), 'spawnSync no-such-command ENOENT'],
+  ['a missing command', () => promisify(execFile)(MISSING, ['hunter2']), 'spawn no-such-command ENOENT'],
+  ['execFileSync', () => execFileSync(MISSING, ['hunter2']), 'spawnSync no-such-command ENOENT'],
   ['a cause', wrapped((cause) => new Error('no database', { cause })), `no database: ${SAID}`],
   [
     'a copied message',
