@@ -50,7 +50,8 @@ export async function followBadRollout({ platform, run, onOtherNode, rollBack }:
   const step = (script: string) => run(`${code}\n${variables}\n${script}`)
   const eventually = (script: string) => expect.poll(() => step(script), { interval: 500 })
 
-  await eventually(look).toContain('2.2.0')
+  // The doctor ends with 7 if it has findings, which would end this script.
+  await eventually(look.replace('rollcall doctor', '$& || [ $? = 7 ]')).toContain('2.2.0')
   await expect(step(onOtherNode(pull.replace('rollcall ', '')))).rejects.toThrow('is no administrator')
   await step(pull)
   await eventually(onOtherNode('services Billing')).toMatch(/2\.2\.0 .* unready/)
