@@ -194,11 +194,11 @@ export class RegistryLog {
 
   cleanUpFailed(error: unknown): void {
     const message = isError(error) ? error.message : String(error)
-    this.#warnAnyway(`the option after of shutdown failed: ${message}`, 'ROLLCALL_INVALID_ARGUMENT')
+    this.#warnAnyway(`the option after of shutdown failed: ${message}`)
   }
 
   /** Without a logger, it is a warning of the process. */
-  #warnAnyway(message: string, code: RollcallErrorCode): void {
+  #warnAnyway(message: string, code?: RollcallErrorCode): void {
     if (this.silent) process.emitWarning(message, { code })
     else this.#write('warn', message)
   }
