@@ -1,3 +1,6 @@
+import { once } from 'node:events'
+import { request } from 'node:http'
+import { text } from 'node:stream/consumers'
 import { setTimeout } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { createFetch } from '../../src/fetch/index.ts'
@@ -69,7 +72,7 @@ test.each(['express', 'fastify', 'nest'])('%s restarts under load without a fail
 test.each([
   ['node --watch', ['--watch']],
   ['tsx watch', ['node_modules/tsx/dist/cli.mjs', 'watch']],
-])('under %s, one Ctrl-C drains Fastify and NestJS', async (_, watcher) => {
+])('under %s, Fastify and NestJS finish their open requests after one Ctrl-C', async (_, watcher) => {
   const registry = await createRegistry({ cluster: CLUSTER })
   onTestFinished(() => registry.close())
   const reasons: string[] = []
@@ -77,7 +80,17 @@ test.each([
   const env = { ROLLCALL_CLUSTER: CLUSTER, ROLLCALL_JOIN: registry.addresses.join() }
   const runs = ['fastify', 'nest'].map((name) => new Run(`frameworks/${name}.ts`, [], env, watcher))
   await expect.poll(() => registry.lookupAll('Billing').length, START).toBe(2)
+  // Both frameworks answer only when they have the whole body.
+  const headers = { 'content-type': 'application/json', expect: '100-continue' }
+  const open = registry
+    .services()
+    .map(({ address }) => request(`http://${address}/pay`, { method: 'POST', headers }))
+  const answers = Promise.all(open.map((each) => once(each, 'response').then(([body]) => text(body), String)))
+  await Promise.all(open.map((each) => once(each, 'continue')))
   for (const run of runs) run.signalAll('SIGINT')
+  await expect.poll(() => registry.lookupAll('Billing')).toEqual([])
+  for (const each of open) each.end('{}')
+  expect(await answers).toEqual(['paid', 'paid'])
   await expect.poll(() => reasons).toEqual(['drained', 'drained'])
 })
 

@@ -1,0 +1,56 @@
+import { once } from 'node:events'
+import { PassThrough } from 'node:stream'
+import { expect, test } from 'vitest'
+import { reportObedience } from '../../src/cli/lever-report.ts'
+import { Printer } from '../../src/cli/printer.ts'
+import { cluster, SimulatedNetwork } from '../../src/testing/index.ts'
+
+async function reportOf(examine, isJson = false) {
+  const errors = new PassThrough()
+  async function* call(command, args, signal) {
+    expect(command).toBe('doctor')
+    const examination = await examine(args, signal)
+    if (examination !== undefined) yield examination
+  }
+  await reportObedience(call, new Printer({ output: new PassThrough(), errors }, isJson))
+  return String(errors.read() ?? '').trim()
+}
+
+test('the report names a hung node within 2 s, and does not count a killed one', async () => {
+  using net = new SimulatedNetwork({ seed: 1 })
+  const nodes = await cluster(5, { net })
+  const [admin, ignoring, hung, killed] = nodes
+  for (const node of nodes) if (node !== ignoring) node.registry.reload({ administrators: [admin.id] })
+  killed.crash()
+  await net.run(1_000)
+  hung.stall(60_000)
+  expect(await reportOf((args) => net.settle(admin.registry.examine(args), 2_000))).toBe(
+    `rollcall: 2 of 4 nodes obey the lever. These ignore it, because their option administrators lacks ${admin.id}: ${ignoring.name}. These did not say whether they do: ${hung.name}`,
+  )
+})
+
+const AUTHOR = { id: 'a', administrators: ['a'], options: { administrators: 'digest' } }
+const beside =
+  (...others) =>
+  () => ({ views: [AUTHOR, ...others], unanswered: [] })
+const earlier = (id, administrators) => ({ id, name: '', options: { administrators } })
+
+test('an earlier release tells only whether its list is the same, and a plain tracker does not count', async () => {
+  const views = [earlier('b', 'digest'), earlier('c', null), earlier('d', 'other'), earlier('e', 'other')]
+  expect(await reportOf(beside(...views, { id: 'f', administrators: null }))).toMatch(
+    /2 of 5 nodes obey the lever\. These ignore it.*: c\. These did not say whether they do: d, e$/,
+  )
+})
+
+test('a single node and --json get no report if all obey', async () => {
+  expect(await reportOf(beside(AUTHOR))).toBe('rollcall: 2 of 2 nodes obey the lever')
+  expect(await reportOf(beside())).toBe('')
+  expect(await reportOf(beside(AUTHOR), true)).toBe('')
+  expect(await reportOf(beside(earlier('b', null)), true)).toContain('1 of 2')
+})
+
+test('the report ends if the administrator itself hangs', async () => {
+  expect(await reportOf((_, signal) => once(signal, 'abort').then(() => undefined))).toBe(
+    'rollcall: the lever is pulled, but it is not known which nodes obey it: no answer within 2000 ms',
+  )
+})
