@@ -15,7 +15,12 @@ if (cluster.isPrimary) {
   const server = createServer((_request, response) => response.end('paid'))
   await once(server.listen(process.env['PORT'] ?? 0), 'listening')
   const range = '127.0.0.1:7400-7407'
-  const registry = await createRegistry({ listen: range, join: range, ...optionsFromEnv() })
+  const registry = await createRegistry({
+    listen: range,
+    join: range,
+    safeRollouts: true,
+    ...optionsFromEnv(),
+  })
   registry.register({ name: 'Billing', version: '1.0.0' }, { server })
   await registry.shutdown({ signals: ['SIGTERM', 'SIGINT'] })
 }
