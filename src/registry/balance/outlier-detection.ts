@@ -83,7 +83,8 @@ export class OutlierDetection {
     const testsVersion = record.trial === 'running' && record.cause?.rule === 'version'
     const isRepeat = (own?.failuresInRow ?? record.errors) > 1 && !testsVersion
     const ofVersion = addFailure(calls.troubles, kind, result, isRepeat)
-    if (ofVersion.failuresInRow === 1) ofVersion.overtakers = calls.countOvertakers(result)
+    // Only with the option can the calls have moved to another version.
+    if (safeRollouts && ofVersion.failuresInRow === 1) ofVersion.overtakers = calls.countOvertakers(result)
     const isUrgent = record.trial !== undefined || own?.failuresInRow === outlierErrors
     if (!isUrgent && !calls.takeComparison(result)) return
     // Of long polls, the abandoned ones end first.

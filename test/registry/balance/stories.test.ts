@@ -38,6 +38,7 @@ describe.each([33, 1_000])('with a call every %i ms', (gapMs) => {
     ['a release fails where the answer is 404', 500, 52, 1, {}],
     ['a short outage, and the old version hangs', 13, 35, 0, { balance: 'hash' }],
     ['a release hangs on nearly all calls', 600, 100, 1, { safeRollouts: false }],
+    ['a release hangs on most calls', 450, 100, 1, { safeRollouts: false }],
     ['all instances stall for 2 s', 61, 52, 0, {}],
     ['one old instance is left, and 12 % fail', 85, 12, 0, {}],
   ] as const)(

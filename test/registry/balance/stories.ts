@@ -165,6 +165,10 @@ export const STORIES = {
     versions: fleet(2, 2),
     answer: failsIf(({ isNew, chance }) => isNew && chance < 0.97, 'hang'),
   },
+  'a release hangs on most calls': {
+    versions: fleet(3, 1),
+    answer: failsIf(({ isNew, chance }) => isNew && chance < 0.7, 'hang'),
+  },
   'all instances stall for 2 s': {
     versions: fleet(2, 4),
     answer: failsIf(({ at }) => at > 2_000 && at < 4_000, 'hang'),
