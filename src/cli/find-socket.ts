@@ -18,7 +18,7 @@ const OTHERS_MS = 500
 interface Named {
   readonly socket: string
   readonly name: string | undefined
-  /** Its process runs, but its name is unknown. */
+  /** Its process runs, but has not answered. The name then comes from a file. */
   readonly isSilent: boolean
 }
 
@@ -54,16 +54,20 @@ export async function findSocket(): Promise<string> {
 
 /**
  * Returns the socket for a path, or for the name of a node whose console is in the default folder. A text is a path if it
- * has a slash, ends in `.sock` or names a socket. Rejects as `findSocket`.
+ * has a slash, names a socket, or ends in `.sock` and names no node. Rejects as `findSocket`.
  */
 export async function socketOf(target: string, printer: Printer): Promise<string> {
   checkPlatform()
-  if (/\/|\.sock$/.test(target) || (await stat(target).catch(() => undefined))?.isSocket() === true)
+  if (target.includes('/') || (await stat(target).catch(() => undefined))?.isSocket() === true)
     return target
   const isWanted = (name: string | undefined): boolean => name === target.normalize('NFC')
   const all = await askNames(await listSockets(), isWanted)
-  const found = all.flatMap(({ socket, name }) => (isWanted(name) ? socket : []))
-  const silent = all.flatMap(({ socket, isSilent }) => (isSilent ? socket : [])).join(', ')
+  const found = await dropHungTwins(all.flatMap(({ socket, name }) => (isWanted(name) ? socket : [])))
+  if (found.length === 0 && target.endsWith('.sock')) return target
+  const silent = all
+    .filter(({ name, isSilent }) => isSilent && (name === undefined || isWanted(name)))
+    .flatMap(({ socket }) => (found.includes(socket) ? [] : socket))
+    .join(', ')
   if (found.length > 1)
     throw new UsageError(
       `several nodes are named ${printValue(target)}; give the path of one:\n${found.join('\n')}`,
@@ -79,6 +83,13 @@ export async function socketOf(target: string, printer: Printer): Promise<string
     'ROLLCALL_CONSOLE_ABSENT',
     `${printValue(target)} must be a socket, or the name of a node with a console in the default folder. Nodes that answered there: ${others}`,
   )
+}
+
+/** Of nodes with one name, those that answer count. They get the whole time-out, because a busy one may be the wanted one. */
+async function dropHungTwins(sockets: string[]): Promise<string[]> {
+  if (sockets.length < 2) return sockets
+  const answering = (await askNames(sockets, () => false)).filter(({ isSilent }) => !isSilent)
+  return answering.length > 0 ? answering.map(({ socket }) => socket) : sockets
 }
 
 /** Asks each console for the name of its node. A process that hangs must not keep the user out of the others. */
@@ -97,8 +108,7 @@ async function askNames(sockets: readonly string[], isEnough: (name: string) => 
     } catch (error) {
       if (codeOf(error) !== 'ROLLCALL_CONSOLE_TIMEOUT') return { socket, name: undefined, isSilent: false }
     }
-    const name = await readName(socket)
-    return { socket, name, isSilent: name === undefined }
+    return { socket, name: await readName(socket), isSilent: true }
   })
   return await Promise.all(answers).finally(() => clearTimeout(timer))
 }

@@ -82,7 +82,12 @@ test('--socket takes the name of the node itself, and does not wait for a consol
   expect(JSON.parse(run.out())).toMatchObject([{ name: 'billing', self: true }, { name: 'orders' }])
   expect(run.errors()).toContain('may have the name')
   await copyFile(join(folder, 'rollcall/.1.sock.name'), join(folder, 'rollcall/.hung.sock.name'))
-  expect(await spawnCommand(['nodes', '--socket', 'billing'], { XDG_RUNTIME_DIR: folder }).code).toBe(2)
+  const besideTwin = spawnCommand(['nodes', '--socket', 'billing'], { XDG_RUNTIME_DIR: folder })
+  await using odd = await createRegistry({ name: 'web.sock', cluster: CLUSTER })
+  await openConsole(odd, { path: join(folder, 'rollcall/2.sock') })
+  const likePath = spawnCommand(['nodes', '--socket', 'web.sock'], { XDG_RUNTIME_DIR: folder })
+  expect(await Promise.all([besideTwin.code, likePath.code])).toEqual([0, 0])
+  expect([besideTwin.errors(), likePath.errors()]).toEqual([expect.stringContaining('hung.sock'), ''])
 })
 
 describe('a console that cannot be used', () => {
