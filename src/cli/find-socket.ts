@@ -58,8 +58,7 @@ export async function findSocket(): Promise<string> {
  */
 export async function socketOf(target: string, printer: Printer): Promise<string> {
   checkPlatform()
-  if (target.includes('/') || (await stat(target).catch(() => undefined))?.isSocket() === true)
-    return target
+  if (target.includes('/') || (await stat(target).catch(() => undefined))?.isSocket() === true) return target
   const isWanted = (name: string | undefined): boolean => name === target.normalize('NFC')
   const all = await askNames(await listSockets(), isWanted)
   const found = await dropHungTwins(all.flatMap(({ socket, name }) => (isWanted(name) ? socket : [])))

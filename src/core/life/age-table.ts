@@ -16,7 +16,7 @@ export interface Age {
   downPeriodMs: number
   /** The node has certainly lived at this time. */
   livedAt: number
-  /** The highest age that it has lately reached without a suspicion. */
+  /** The highest age that it has lately reached again and again without a suspicion. */
   usualMs: number
   /** The neighbour that has told so. */
   via: NodeId | undefined

@@ -200,8 +200,11 @@ export class AgeExchange {
     const isFresher = now - livedAt <= overdueMs || livedAt > before + OF_DOWN_PERIOD.step * this.#periodMs
     const isNews = now - before > overdueMs && before > -Infinity && isFresher
     if (livedAt > before) {
-      if (life === 'up' && now - before < this.#periodOf(row))
-        row.usualMs = Math.max(now - before, row.usualMs - FADING * (livedAt - before))
+      if (life === 'up' && now - before < this.#periodOf(row)) {
+        // It rises in steps, so that a single outage does not delay the suspicion in the next one.
+        const risenMs = Math.min(now - before, row.usualMs + OF_DOWN_PERIOD.step * this.#periodOf(row))
+        row.usualMs = Math.max(risenMs, row.usualMs - FADING * (livedAt - before))
+      }
       row.livedAt = livedAt
       row.via = peer
     }

@@ -70,9 +70,20 @@ test('a node sends its own age, and the lowest of each other one for a down peri
   expect([rowsFor('n0'), table.all.size]).toEqual([[own], 1])
 })
 
-test('the usual age follows the highest one of a trusted node, and fades', async () => {
+test('the age of an unknown node is passed on again after it was forgotten', async () => {
+  const { tell, rowsFor, after, exchange } = setUp()
+  tell('n1', { node: 'unknown' })
+  exchange.watch()
+  await after(2 * DOWN_MS)
+  tell('n1', { node: 'unknown' })
+  expect(rowsFor('n0')).toContainEqual([tag('unknown'), 0, NO_MARK])
+})
+
+test('the usual age rises in steps to the highest one of a trusted node, and fades', async () => {
   const { tell, table, set, after } = setUp()
   for (const [ms, fields, usualMs] of [
+    [8_000, {}, DOWN_MS / 8],
+    [8_000, {}, DOWN_MS / 4],
     [8_000, {}, 8_000],
     [800, {}, 7_900],
     [20_000, SUSPECTED, 7_900],
@@ -198,6 +209,33 @@ describe('the mark of a row', () => {
       tell('n2', { node: 'unknown' })
       expect(await after(1_000)).toEqual(done)
     }
+  })
+
+  test('keeps a node down until its beats have come, and repeats a sync that did not bring them', async () => {
+    const { exchange, load, set, tell, after } = setUp()
+    set('far', DOWN)
+    load.stretch = 2
+    for (let round = 0; round < 2; round++) {
+      for (const peer of ['n0', 'n1']) tell(peer, { mark: beatMark(2) })
+      expect([await after(1_999), await after(1)]).toEqual([['sync n0'], ['sync n0']])
+    }
+    tell('n0', { mark: beatMark(2) })
+    exchange.close()
+    expect(await after(DOWN_MS)).toEqual(['sync n0'])
+  })
+
+  test.each([
+    [0, ['sync n2']],
+    [900, []],
+  ])('leaves gossip its whole time for a beat that is missed %i ms after another', async (ms, done) => {
+    const { set, tell, after } = setUp()
+    await after(10_000)
+    tell('n0')
+    tell('n1', { mark: beatMark(2) })
+    await after(ms)
+    tell('n2', { node: 'unknown', mark: beatMark(0) })
+    set('far', { lastBeat: { incarnation: 1, beat: 2, promiseMs: 1, heardAt: 0 } })
+    expect(await after(1_000)).toEqual(done)
   })
 
   test('leads to no sync while many nodes start', async () => {

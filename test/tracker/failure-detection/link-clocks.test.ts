@@ -54,6 +54,14 @@ test.each([false, true])('a node notices that its clock has stopped (it asks fir
   expect([a.read(b.send()), b.epochs]).toEqual([0, 0])
 })
 
+test.each([0, 1_842_093_029_001_769])('the epochs of incarnation %i fit into a probe', (incarnation) => {
+  let wall = 0
+  const options = { clock: { wallNow: () => (wall += 60_000) }, downPeriodMs: 32_000 }
+  const clocks = new LinkClocks(options, incarnation, () => undefined)
+  for (const now of [0, 1])
+    expect(clocks.stampsFor('peer', now).epoch).toSatisfy((epoch) => epoch > 0 && epoch < 2 ** 32)
+})
+
 test('a short stop dates no message in the future', () => {
   const { a, b, pass } = pair()
   pass(1_000, [b])
