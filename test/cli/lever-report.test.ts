@@ -5,9 +5,9 @@ import { reportObedience } from '../../src/cli/lever-report.ts'
 import { Printer } from '../../src/cli/printer.ts'
 import { cluster, SimulatedNetwork } from '../../src/testing/index.ts'
 
-async function reportOf(examine, isJson = false) {
+async function reportOf(examine: (args: object, signal: AbortSignal) => unknown, isJson = false) {
   const errors = new PassThrough()
-  async function* call(command, args, signal) {
+  async function* call(command: string, args: object, signal: AbortSignal) {
     expect(command).toBe('doctor')
     const examination = await examine(args, signal)
     if (examination !== undefined) yield examination
@@ -31,9 +31,9 @@ test('the report names a hung node within 2 s, and does not count a killed one',
 
 const AUTHOR = { id: 'a', administrators: ['a'], options: { administrators: 'digest' } }
 const beside =
-  (...others) =>
+  (...others: object[]) =>
   () => ({ views: [AUTHOR, ...others], unanswered: [] })
-const earlier = (id, administrators) => ({ id, name: '', options: { administrators } })
+const earlier = (id: string, administrators: string | null) => ({ id, name: '', options: { administrators } })
 
 test('an earlier release tells only whether its list is the same, and a plain tracker does not count', async () => {
   const views = [earlier('b', 'digest'), earlier('c', null), earlier('d', 'other'), earlier('e', 'other')]

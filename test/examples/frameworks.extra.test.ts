@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { request } from 'node:http'
+import { request, type IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { setTimeout } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
@@ -85,7 +85,9 @@ test.each([
   const open = registry
     .services()
     .map(({ address }) => request(`http://${address}/pay`, { method: 'POST', headers }))
-  const answers = Promise.all(open.map((each) => once(each, 'response').then(([body]) => text(body), String)))
+  const answers = Promise.all(
+    open.map((each) => once(each, 'response').then(([body]) => text(body as IncomingMessage), String)),
+  )
   await Promise.all(open.map((each) => once(each, 'continue')))
   for (const run of runs) run.signalAll('SIGINT')
   await expect.poll(() => registry.lookupAll('Billing')).toEqual([])

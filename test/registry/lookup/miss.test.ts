@@ -14,7 +14,7 @@ test.each([
   ['no other name', [{ name: 'Mailing' }], /^(?!.*Mailing).*Billing/],
 ])('the error of a miss names %s', async (_, instances, cause) => {
   using net = new SimulatedNetwork({ seed: 1 })
-  const [{ registry }] = await cluster(1, { net })
+  const { registry } = (await cluster(1, { net }))[0]!
   for (const instance of instances) registry.register({ name: 'Billing', version: '2.0.0', ...instance })
   await expect(net.settle(registry.waitFor('Billing', '~> 2.0', { timeoutMs: 1 }))).rejects.toThrow(cause)
 })

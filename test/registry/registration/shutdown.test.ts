@@ -5,7 +5,7 @@ test.each([[undefined], [['SIGUSR2']]])(
   'with the signals %j, shutdown calls after once when the registry has closed, and awaits it',
   async (signals) => {
     using net = new SimulatedNetwork({ seed: 1 })
-    const [{ registry }] = await cluster(1, { net })
+    const { registry } = (await cluster(1, { net }))[0]!
     const steps: string[] = []
     async function after() {
       steps.push(`closed: ${registry.closed}`)
@@ -31,7 +31,7 @@ test('without a logger, an error of after is a warning of the process', async ()
 
 test('an option after that is no function is refused, and the registry stays open', async () => {
   using net = new SimulatedNetwork({ seed: 1 })
-  const [{ registry }] = await cluster(1, { net })
+  const { registry } = (await cluster(1, { net }))[0]!
   const shutDown = async () => await registry.shutdown({ after: Promise.resolve() })
   await expect(shutDown()).rejects.toThrow(/The option after.*must be a function/)
   await net.run(1_000)
