@@ -43,7 +43,8 @@ test('an earlier release tells only whether its list is the same, and a plain tr
 })
 
 test('a single node and --json get no report if all obey', async () => {
-  expect(await reportOf(beside(AUTHOR))).toBe('rollcall: 2 of 2 nodes obey the lever')
+  const withLongerList = { ...earlier('b', 'other'), administrators: ['b', 'a'] }
+  expect(await reportOf(beside(withLongerList))).toBe('rollcall: 2 of 2 nodes obey the lever')
   expect(await reportOf(beside())).toBe('')
   expect(await reportOf(beside(AUTHOR), true)).toBe('')
   expect(await reportOf(beside(earlier('b', null)), true)).toContain('1 of 2')

@@ -561,4 +561,5 @@ test('a url function that calls reconnect each time gets a connection, and a rep
   onTestFinished(() => socket.close())
   await accept()
   expect(logged).toHaveBeenCalledOnce()
+  expect(String(logged.mock.lastCall)).toContain('reconnect() was called during 5 calls')
 })

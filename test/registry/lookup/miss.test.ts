@@ -11,7 +11,7 @@ test.each([
   ['three of four instances', starting(4), /(not ready.*){3}lists the other instances\.?$/],
   ['instances and versions', [...starting(1), ...versions(1)], /not ready.*do not match: 1\.0\.0\.?$/],
   ['a name in another case', [{ name: 'Mailing' }, { name: 'BILLING' }], /a service "BILLING"\.?$/],
-  ['no other name', [{ name: 'Mailing' }], /^(?!.*Mailing).*Billing/],
+  ['no other name', [{ name: 'Mailing' }], /^(?!.*\. ).*Billing/],
 ])('the error of a miss names %s', async (_, instances, cause) => {
   using net = new SimulatedNetwork({ seed: 1 })
   const { registry } = (await cluster(1, { net }))[0]!
