@@ -61,7 +61,7 @@ export async function socketOf(target: string, printer: Printer): Promise<string
   if (target.includes('/') || (await stat(target).catch(() => undefined))?.isSocket() === true) return target
   const isWanted = (name: string | undefined): boolean => name === target.normalize('NFC')
   const all = await askNames(await listSockets(), isWanted)
-  const found = await dropHungTwins(all.flatMap(({ socket, name }) => (isWanted(name) ? socket : [])))
+  const found = await dropHungTwins(all.filter(({ name }) => isWanted(name)))
   if (found.length === 0 && target.endsWith('.sock')) return target
   const silent = all
     .filter(({ name, isSilent }) => isSilent && (name === undefined || isWanted(name)))
@@ -84,10 +84,13 @@ export async function socketOf(target: string, printer: Printer): Promise<string
   )
 }
 
+const hasAnswered = ({ name, isSilent }: Named): boolean => name !== undefined && !isSilent
+
 /** Of nodes with one name, those that answer count. They get the whole time-out, because a busy one may be the wanted one. */
-async function dropHungTwins(sockets: string[]): Promise<string[]> {
-  if (sockets.length < 2) return sockets
-  const answering = (await askNames(sockets, () => false)).filter(({ isSilent }) => !isSilent)
+async function dropHungTwins(twins: readonly Named[]): Promise<string[]> {
+  const sockets = twins.map(({ socket }) => socket)
+  if (twins.length < 2 || !twins.some(hasAnswered)) return sockets
+  const answering = (await askNames(sockets, () => false)).filter(hasAnswered)
   return answering.length > 0 ? answering.map(({ socket }) => socket) : sockets
 }
 

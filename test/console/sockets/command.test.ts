@@ -88,6 +88,10 @@ test('--socket takes the name of the node itself, and does not wait for a consol
   const likePath = spawnCommand(['nodes', '--socket', 'web.sock'], { XDG_RUNTIME_DIR: folder })
   expect(await Promise.all([besideTwin.code, likePath.code])).toEqual([0, 0])
   expect([besideTwin.errors(), likePath.errors()]).toEqual([expect.stringContaining('hung.sock'), ''])
+  // The hung process ends when the command asks it for the second time.
+  connections = 0
+  hung.on('connection', (socket) => connections > 1 && socket.destroy())
+  expect(await spawnCommand(['nodes', '--socket', 'billing'], { XDG_RUNTIME_DIR: folder }).code).toBe(0)
 })
 
 describe('a console that cannot be used', () => {
