@@ -117,6 +117,9 @@ async function createSocket(server: Server, { path, safePath }: Place): Promise<
 /**
  * Connects to the console at `path`. Refuses a socket of another user: its owner could read everything that is typed.
  *
+ * The socket is paused. Otherwise it could fail or close while the folder is released, before the caller has added its
+ * listeners.
+ *
  * Rejects with `ROLLCALL_CONSOLE_PATH`, `ROLLCALL_CONSOLE_ABSENT` or `ROLLCALL_CONSOLE_UNTRUSTED`.
  */
 export async function connectTo(path: string): Promise<Socket> {
@@ -131,7 +134,7 @@ async function connectAt({ path, safePath }: Place): Promise<Socket> {
   if (stats?.isSocket() !== true) throw pathError(path, 'must be a socket')
   if (!isTrusted(stats)) throw untrusted(path, 'must belong to this user or root')
   return await new Promise((resolve, reject) => {
-    const socket = connect(safePath)
+    const socket = connect(safePath).pause()
     const onError = (error: Error): void => reject(connectError(path, error))
     socket.once('error', onError)
     socket.once('connect', () => {

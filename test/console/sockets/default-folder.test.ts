@@ -1,7 +1,11 @@
+import { once } from 'node:events'
 import { chmod, lstat, mkdir, readdir, rename, symlink, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, test, vi } from 'vitest'
+import { attach } from '../../../src/console/client/attach.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { connectTo, listSockets } from '../../../src/console/socket-file.ts'
 import { inPrivateFolder } from '../../../src/console/socket-folder.ts'
@@ -34,6 +38,20 @@ test('the main thread and each worker thread have their own default path, and th
   for (const path of paths) expect(search.errors()).toContain(path)
   const names = await Promise.all(paths.map((path) => runLines(path, 'nodes()[0].name\n')))
   expect(names).toEqual(["'thread-1'\n", "'thread-2'\n", "'thread-0'\n"])
+})
+
+test('a session ends if its process hangs up just after the connection is made', async () => {
+  const folder = await useTemporaryFolder(0o700)
+  await mkdir(folder, { mode: 0o700 })
+  const path = join(folder, 'ending.sock')
+  await using server = createServer((socket) => socket.destroy()).listen(path)
+  await once(server, 'listening')
+  const early = await connectTo(path)
+  const end = await attach(path, { input: new PassThrough(), output: new PassThrough() })
+  expect(end).toEqual({ by: 'console', text: 'the process has ended' })
+  // The server hung up on this socket first. A listener that comes only now must still learn that.
+  expect(early.closed).toBe(false)
+  await once(early.resume(), 'close')
 })
 
 test('a default folder that fsGroup has opened to the group is closed again', async () => {
