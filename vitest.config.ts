@@ -31,8 +31,18 @@ const BROWSER = ['test/http/browser/**/*.test.ts']
 
 /** Most objects of the tests live shortly. These flags keep them in the young generation, where they cost less CPU. */
 const YOUNG_OBJECTS = ['--max-semi-space-size=64', '--no-allocation-site-pretenuring']
+/** On virtual time, a long pause does no harm. Rare, whole collections save almost a tenth of the CPU. */
+const RARE_COLLECTIONS = [
+  '--min-semi-space-size=64',
+  '--initial-old-space-size=512',
+  '--no-incremental-marking',
+  '--no-flush-bytecode',
+]
 /** These tests keep all cores busy. So V8 gains nothing from its own threads, which need a tenth of the CPU. */
-const CPU_BOUND = { execArgv: [...YOUNG_OBJECTS, '--single-threaded'], sequence: { groupOrder: 0 } }
+const CPU_BOUND = {
+  execArgv: [...YOUNG_OBJECTS, ...RARE_COLLECTIONS, '--single-threaded'],
+  sequence: { groupOrder: 0 },
+}
 
 const simulated = (
   name: string,

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { expect } from 'vitest'
 import type { Tracker } from '../../src/index.ts'
 import { SeededRandom } from '../../src/testing/index.ts'
+import { internalsOf } from '../../src/tracker/internals.ts'
 import { bytesOf, Crowd, SEATS } from './crowd.ts'
 import { play, type Stage } from './play.ts'
 import { simulatedStage } from './simulated-stage.ts'
@@ -104,7 +105,7 @@ export class CrowdedWorld {
     for (const { name, status, head, leftOut } of observer.diagnostics().nodes) {
       const owner = this.#living.find(({ tracker }) => tracker.name === name)
       if (owner === undefined || status !== 'up') continue
-      const { incarnation, version } = owner.tracker.diagnostics().self
+      const { incarnation, version } = internalsOf(owner.tracker).progress.headOf(owner.tracker.id)
       if (!isDeepStrictEqual(head, { incarnation, version })) continue
       const topics = observer.entriesOf(owner.tracker.id).map(({ topic }) => topic)
       expect(topics, 'M2: the library has room').toContain('rollcall/presence/online')
