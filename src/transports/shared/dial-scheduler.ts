@@ -327,13 +327,15 @@ export class DialScheduler implements Links {
     const isPeer = this.#peers.get(target.where) === target
     const isUnproven = isPeer && !this.#rules.wasConnected(target.where)
     const waitMs = this.#backoffMs(this.#canWait(target) ? Infinity : target.failures)
+    const wasFailing = this.#isFailing(target)
     target.failures += 1
     const extra = isUnproven && this.#rules.isFree !== true ? target.failures - MAX_UNPROVEN_FAILURES : 0
     target.nextAt =
       extra > MAX_UNPROVEN_FAILURES ? Infinity : this.#now + backoff(waitMs, Infinity, Math.max(0, extra))
     if (!isPeer || !this.#isFailing(target)) return
     if (!isUnproven) this.#standing.add(target)
-    if (this.#chosen.has(target)) this.#chooseSoon()
+    // It loses its place only once. Each new choice would restart the wait of the peer that replaces it.
+    if (!wasFailing && this.#chosen.has(target)) this.#chooseSoon()
   }
 
   /** A sync brings or ends many peers at once, and each choice visits all of them. */
