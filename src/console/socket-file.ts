@@ -117,16 +117,16 @@ async function createSocket(server: Server, { path, safePath }: Place): Promise<
 /**
  * Connects to the console at `path`. Refuses a socket of another user: its owner could read everything that is typed.
  *
- * The socket is paused. Otherwise it could fail or close while the folder is released, before the caller has added its
- * listeners.
- *
  * Rejects with `ROLLCALL_CONSOLE_PATH`, `ROLLCALL_CONSOLE_ABSENT` or `ROLLCALL_CONSOLE_UNTRUSTED`.
  */
 export async function connectTo(path: string): Promise<Socket> {
   checkPlatform()
   checkLength(path)
   if ((await statOf(path)) === undefined) throw absent(path, 'must be an existing socket')
-  return await atExistingPlace(path, connectAt)
+  // This does not wait until the folder is released. Meanwhile, the socket could fail or close without a listener of the caller.
+  return await new Promise((resolve, reject) => {
+    atExistingPlace(path, (place) => connectAt(place).then(resolve)).catch(reject)
+  })
 }
 
 async function connectAt({ path, safePath }: Place): Promise<Socket> {
@@ -134,7 +134,7 @@ async function connectAt({ path, safePath }: Place): Promise<Socket> {
   if (stats?.isSocket() !== true) throw pathError(path, 'must be a socket')
   if (!isTrusted(stats)) throw untrusted(path, 'must belong to this user or root')
   return await new Promise((resolve, reject) => {
-    const socket = connect(safePath).pause()
+    const socket = connect(safePath)
     const onError = (error: Error): void => reject(connectError(path, error))
     socket.once('error', onError)
     socket.once('connect', () => {

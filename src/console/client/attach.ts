@@ -108,7 +108,6 @@ export async function attach(path: string, options: AttachOptions): Promise<Atta
       else resolve(end)
     })
 
-    socket.resume()
     send({ kind: 'hello', ...info })
     setModes(true)
     input.on('data', onInput).on('end', onInputEnd)

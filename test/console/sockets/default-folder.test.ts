@@ -1,10 +1,12 @@
+import { pbkdf2 } from 'node:crypto'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { chmod, lstat, mkdir, readdir, rename, symlink, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { fileURLToPath } from 'node:url'
-import { afterEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { attach } from '../../../src/console/client/attach.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { connectTo, listSockets } from '../../../src/console/socket-file.ts'
@@ -46,12 +48,14 @@ test('a session ends if its process hangs up just after the connection is made',
   const path = join(folder, 'ending.sock')
   await using server = createServer((socket) => socket.destroy()).listen(path)
   await once(server, 'listening')
-  const early = await connectTo(path)
+  // With all threads of libuv busy, the socket closes before its folder is released.
+  const occupyThreads = () => {
+    for (let thread = 0; thread < 4; thread++) pbkdf2('a', 'b', 100_000, 32, 'sha256', () => undefined)
+  }
+  subscribe('net.client.socket', occupyThreads)
+  onTestFinished(() => void unsubscribe('net.client.socket', occupyThreads))
   const end = await attach(path, { input: new PassThrough(), output: new PassThrough() })
   expect(end).toEqual({ by: 'console', text: 'the process has ended' })
-  // The server hung up on this socket first. A listener that comes only now must still learn that.
-  expect(early.closed).toBe(false)
-  await once(early.resume(), 'close')
 })
 
 test('a default folder that fsGroup has opened to the group is closed again', async () => {
