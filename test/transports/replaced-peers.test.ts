@@ -4,11 +4,11 @@ import { SeededRandom, VirtualClock } from '../../src/testing/index.ts'
 import { DialScheduler } from '../../src/transports/shared/dial-scheduler.ts'
 import { DIAL_DEFAULTS, FIRST_BACKOFF_MS } from '../../src/transports/shared/settings.ts'
 
-/** Three failed dials, the wait for a peer with a lower id, and a quarter of a second for each of 20 peers. The first dial waits too. */
-const REPLACED_MS = 1_500 + 2 * (2_000 + 5_000)
+/** The longest wait before a first dial: that for a peer with a lower id, and a quarter of a second for each of 20 peers. */
+const WAIT_MS = 2_000 + 5_000
 
 test.each([200, 1_000, 30_000])(
-  'further dials to a dead peer do not delay its replacement, with a maxBackoffMs of %i',
+  'a dead peer is replaced at the latest after eight failed dials, with a maxBackoffMs of %i',
   async (maxBackoffMs) => {
     for (let seed = 1; seed <= 20; seed++) {
       const clock = new VirtualClock()
@@ -39,7 +39,7 @@ test.each([200, 1_000, 30_000])(
       dead.add(lost)
       neighbours.delete(lost)
       scheduler.disconnected([scheduler.peer(lost)!], true)
-      await clock.advance(REPLACED_MS)
+      await clock.advance(WAIT_MS + 7 * maxBackoffMs + WAIT_MS)
       expect(neighbours.size, `seed ${seed}`).toBe(DIAL_DEFAULTS.largeDegree)
     }
   },

@@ -23,6 +23,11 @@ const DIALS_AFTER_LOSS = 3
 /** A peer that fails this many dials in a row loses its place to another one. */
 const MAX_FAILURES = 3
 /**
+ * Up to this many failures, each one repeats the choice of that other peer, which restarts its wait. So a slow cluster spreads the
+ * news of a death before it makes handshakes. Without a limit, a short back-off could keep the replacement waiting for ever.
+ */
+const MAX_CHOOSING_FAILURES = 8
+/**
  * Failed dials after which the wait for a peer that was never connected keeps doubling, above the longest back-off. The
  * peer may be invented. It is given up after twice as many, which is about three hours with the default back-off.
  */
@@ -327,15 +332,13 @@ export class DialScheduler implements Links {
     const isPeer = this.#peers.get(target.where) === target
     const isUnproven = isPeer && !this.#rules.wasConnected(target.where)
     const waitMs = this.#backoffMs(this.#canWait(target) ? Infinity : target.failures)
-    const wasFailing = this.#isFailing(target)
     target.failures += 1
     const extra = isUnproven && this.#rules.isFree !== true ? target.failures - MAX_UNPROVEN_FAILURES : 0
     target.nextAt =
       extra > MAX_UNPROVEN_FAILURES ? Infinity : this.#now + backoff(waitMs, Infinity, Math.max(0, extra))
     if (!isPeer || !this.#isFailing(target)) return
     if (!isUnproven) this.#standing.add(target)
-    // It loses its place only once. Each new choice would restart the wait of the peer that replaces it.
-    if (!wasFailing && this.#chosen.has(target)) this.#chooseSoon()
+    if (this.#chosen.has(target) && target.failures <= MAX_CHOOSING_FAILURES) this.#chooseSoon()
   }
 
   /** A sync brings or ends many peers at once, and each choice visits all of them. */
