@@ -123,7 +123,8 @@ export async function connectTo(path: string): Promise<Socket> {
   checkPlatform()
   checkLength(path)
   if ((await statOf(path)) === undefined) throw absent(path, 'must be an existing socket')
-  // This does not wait until the folder is released. Meanwhile, the socket could fail or close without a listener of the caller.
+  // The caller gets the socket at once, while the descriptor of its folder is still closing. If we waited for that, the socket
+  // could fail or close before the caller has added its listeners.
   return await new Promise((resolve, reject) => {
     atExistingPlace(path, (place) => connectAt(place).then(resolve)).catch(reject)
   })

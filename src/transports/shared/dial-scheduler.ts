@@ -23,8 +23,9 @@ const DIALS_AFTER_LOSS = 3
 /** A peer that fails this many dials in a row loses its place to another one. */
 const MAX_FAILURES = 3
 /**
- * Up to this many failures, each one repeats the choice of that other peer, which restarts its wait. So a slow cluster spreads the
- * news of a death before it makes handshakes. Without a limit, a short back-off could keep the replacement waiting for ever.
+ * After each further failed dial, up to this many in all, the replacement is chosen anew, and the wait before its first dial starts
+ * again. That lets a slow cluster spread the news of a death before it makes handshakes. Without a limit, a short back-off could
+ * keep the replacement waiting for ever.
  */
 const MAX_CHOOSING_FAILURES = 8
 /**
