@@ -4,35 +4,37 @@ import { DOWN_MS, largeCluster } from './parts.ts'
 
 const NOW = 60_000
 
-async function called(...calls: [number?, boolean?][]) {
+async function called(...calls: [number?, string?][]) {
   const { options, membership, members, clock, set } = largeCluster(40)
   const table = new Calls(options, membership, { runTime: (at) => at })
   set('n0', { downPeriodMs: DOWN_MS })
   await clock.advance(NOW)
-  for (const [silentMs, isNamed = false] of calls) table.add(members.get('n0'), silentMs, isNamed)
-  return { table, set, open: () => table.of(members.get('n0')) }
+  for (const [silentMs, cause = 'roll call'] of calls) table.add(members.get('n0'), silentMs, cause)
+  const isReported = () => table.isReported(members.get('n0'))
+  return { table, set, clock, isReported, open: () => table.of(members.get('n0')) }
 }
 
 test.each([
   ['2/5 of a period before a plain call', [[]], 12_000],
-  ['no later because of a report without a time', [[14_000], [undefined, true]], 14_000],
+  ['no later because of a report without a time', [[14_000], [undefined, 'report']], 14_000],
   ['at most half a period before the first call', [[20_000]], 15_000],
+  ['however long ago, if it is its own silence', [[20_000, 'own silence']], 20_000],
   ['at the earliest time that calls tell', [[1_000], [3_000], [2_000]], 3_000],
-  ['when a report that names the node says', [[3_000], [1_000, true], [0]], 1_000],
-  ['at the latest time that such reports tell', [2_000, 1_000, 3_000].map((ms) => [ms, true]), 1_000],
+  ['when a report that names the node says', [[3_000], [1_000, 'report'], [0]], 1_000],
+  ['at the latest time that such reports tell', [2_000, 1_000, 3_000].map((ms) => [ms, 'report']), 1_000],
 ])('the silence of a called node began %s', async (_, calls, ms) => {
   expect((await called(...calls)).open().since).toBe(NOW - ms)
 })
 
 test.each([
-  ['during the silence', 48_001, false, NOW],
-  ['during the silence of a reported node', 48_001, true, 48_000],
-  ['before the silence', 48_000, false, 48_000],
-  ['never', undefined, false, 48_000],
+  ['during the silence', 48_001, 'roll call', NOW],
+  ['during the silence of a reported node', 48_001, 'report', 48_000],
+  ['before the silence', 48_000, 'roll call', 48_000],
+  ['never', undefined, 'roll call', 48_000],
 ])(
   'a called node gets a whole period only from a slow observer: delays %s',
-  async (_, longDelayAt, isNamed, since) => {
-    const { table, open } = await called([undefined, isNamed])
+  async (_, longDelayAt, cause, since) => {
+    const { table, open } = await called([undefined, cause])
     table.tick({ longDelayAt })
     expect(open().since).toBe(since)
   },
@@ -44,4 +46,30 @@ test('a sign of life answers a call a quarter of the down period later', async (
   expect(open()?.at).toBe(NOW)
   set('n0', { heardAt: NOW + 7_500 })
   expect(open()).toBeUndefined()
+})
+
+test.each([
+  ['not because of a roll call', [[20_000]], false],
+  ['at once because of a report', [[1, 'report']], true],
+  ['still after a roll call', [[1, 'report'], []], true],
+  [
+    'at once if a report follows its own silence',
+    [
+      [1, 'own silence'],
+      [1, 'report'],
+    ],
+    true,
+  ],
+])('a node counts as reported %s', async (_, calls, expected) => {
+  expect((await called(...calls)).isReported()).toBe(expected)
+})
+
+test('its own silence counts as a report after 2/5 of the down period, until the node is heard', async () => {
+  const { clock, set, isReported } = await called([2_000, 'own silence'])
+  await clock.advance(9_999)
+  expect(isReported()).toBe(false)
+  await clock.advance(1)
+  expect(isReported()).toBe(true)
+  set('n0', { heardAt: NOW })
+  expect(isReported()).toBe(false)
 })

@@ -16,6 +16,9 @@ export const CALL = {
   answer: 1 / 4,
 } as const
 
+/** `own silence`: the member was not heard for this time when the first node of an earlier release came up. */
+type Cause = 'roll call' | 'report' | 'own silence'
+
 /** Times are run times of this node. */
 interface Call {
   /** When the first unanswered call came. */
@@ -24,8 +27,10 @@ interface Call {
   since: number
   /** A sign of life after this time is an answer. */
   readonly until: number
-  /** A report has named this node. Then the silence of another node says nothing about it. */
+  /** The call is about this node alone. Then the silence of another node says nothing about it. */
   readonly isNamed: boolean
+  /** When a report named the node, or when its own silence is long enough for one. Infinity after a mere roll call. */
+  readonly reportedAt: number
 }
 
 /** The reports and roll calls that each member has yet to answer. */
@@ -51,8 +56,15 @@ export class Calls {
     return member.status === 'up' && this.#heardAt(member) < (this.of(member)?.at ?? -Infinity)
   }
 
+  /** Whether the member was reported, and has not been heard since it was called. */
+  isReported(member: Member): boolean {
+    const reportedAt = this.of(member)?.reportedAt ?? Infinity
+    return reportedAt <= this.#runTime(this.#options.clock.now()) && this.isUnheard(member)
+  }
+
   /** The earliest silence that a roll call tells counts for all. For a node that reports name, the latest one counts. */
-  add(member: Member, silentMs: number | undefined, isNamed: boolean, grace: number = CALL.grace): void {
+  add(member: Member, silentMs: number | undefined, cause: Cause): void {
+    const [isNamed, grace] = [cause !== 'roll call', cause === 'own silence' ? 0 : CALL.grace]
     const periodMs = downPeriodOf(member, { limits: this.#options, counts: this.#membership.counts })
     const [ranTo, open] = [this.#runTime(this.#options.clock.now()), this.of(member)]
     const at = open?.at ?? ranTo
@@ -60,11 +72,15 @@ export class Calls {
     // A report of a death does not tell when that was, and may come from a node that was paused.
     const assumed = Math.min(open?.since ?? Infinity, ranTo - CALL.alarm * periodMs)
     const told = Math.max(at - (1 - grace) * periodMs, silentMs === undefined ? assumed : ranTo - silentMs)
+    const reportedAt = Math.min(
+      open?.reportedAt ?? Infinity,
+      { 'roll call': Infinity, report: ranTo, 'own silence': told + CALL.alarm * periodMs }[cause],
+    )
     this.#calls.set(
       member.node,
       open?.isNamed === true
-        ? { ...open, until, since: isNamed ? Math.max(open.since, told) : open.since }
-        : { at, until, isNamed, since: isNamed ? told : Math.min(told, open?.since ?? told) },
+        ? { ...open, until, reportedAt, since: isNamed ? Math.max(open.since, told) : open.since }
+        : { at, until, reportedAt, isNamed, since: isNamed ? told : Math.min(told, open?.since ?? told) },
     )
     this.#membership.reconsider()
   }

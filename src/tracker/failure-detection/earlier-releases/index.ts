@@ -91,7 +91,7 @@ export class EarlierReleases {
 
   /** A peer that has missed a report learns of it because the node is left out of a sync. */
   isReported(member: Member): boolean {
-    return this.#calls.of(member)?.isNamed === true && this.#calls.isUnheard(member)
+    return this.#calls.isReported(member)
   }
 
   /** Nodes before 0.6.0 take a hint for a report only if it calls the roll. */
@@ -114,7 +114,7 @@ export class EarlierReleases {
       this.#expectAll(silentMs)
     }
     const member = this.#membership.get(node)
-    if (member?.lastBeat.incarnation === incarnation) this.#calls.add(member, silentMs, true)
+    if (member?.lastBeat.incarnation === incarnation) this.#calls.add(member, silentMs, 'report')
   }
 
   /** The node has come up, gone down, or restarted. */
@@ -134,7 +134,7 @@ export class EarlierReleases {
       this.#membership.reconsider()
     }
     const answeredAt = this.#expected.at + CALL.answer * (member.downPeriodMs ?? this.#options.downPeriodMs)
-    if (member.lastBeat.heardAt < answeredAt) this.#calls.add(member, undefined, false)
+    if (member.lastBeat.heardAt < answeredAt) this.#calls.add(member, undefined, 'roll call')
     this.alarms.update(node)
   }
 
@@ -146,7 +146,8 @@ export class EarlierReleases {
     if (member !== undefined && (member.life.is === 'down' || this.#calls.isUnheard(member)))
       this.#ports.requestBeats()
     const pauseMs = this.#rollCall.lastAt + CALL.answer * this.#options.downPeriodMs - this.#now
-    this.#callIfUnheard(this.#expected.since, Math.max(0, pauseMs), (each) => !this.isReported(each))
+    const isInRollCall = (each: Member): boolean => this.#calls.of(each)?.isNamed === false
+    this.#callIfUnheard(this.#expected.since, Math.max(0, pauseMs), isInRollCall)
   }
 
   disconnected(peer: NodeId, isReleased: boolean): void {
@@ -168,7 +169,7 @@ export class EarlierReleases {
     for (const member of this.#membership.all()) {
       const wasUp = 'upAt' in member.life && member.life.upAt < this.#lostAt
       if (wasUp && !offered.has(member.node) && this.#calls.of(member) === undefined)
-        this.#calls.add(member, undefined, true)
+        this.#calls.add(member, undefined, 'report')
     }
   }
 
@@ -207,7 +208,7 @@ export class EarlierReleases {
     for (const member of this.#membership.all()) {
       if (this.#membership.ages.livedAt(member.node) === -Infinity) continue
       const since = Math.max(runTime(this.#membership.heardAt(member)), this.presumedUntil(member))
-      this.#calls.add(member, runTime(now) - since, true, 0)
+      this.#calls.add(member, runTime(now) - since, 'own silence')
     }
     this.#isActive = true
     this.#goneAt = now
@@ -245,7 +246,7 @@ export class EarlierReleases {
     if (at - this.#expected.at < (OF_DOWN_PERIOD.step * downPeriodMs) / 2 && since >= this.#expected.since)
       return
     this.#expected = { at, since }
-    for (const member of this.#membership.all()) this.#calls.add(member, silentMs, false)
+    for (const member of this.#membership.all()) this.#calls.add(member, silentMs, 'roll call')
   }
 
   /** Nobody depends on a node that has left, if each can dial whom it likes. */
