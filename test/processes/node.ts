@@ -81,10 +81,12 @@ export async function createLibp2p3Node({
   secret,
   refuses,
   cluster = 'rollcall',
+  muxer = {},
 }: Pick<Setup, 'listen' | 'identityFile' | 'secret'> & {
-  /** Whether it refuses a peer. */
   readonly cluster?: string
+  /** Whether it refuses a peer. */
   readonly refuses: (peer: string) => boolean
+  readonly muxer?: { readonly keepAliveInterval?: number }
 }) {
   providePromiseWithResolvers()
   const { createLibp2p, gossipsub, identify, noise, preSharedKey, tcp, yamux } =
@@ -97,7 +99,7 @@ export async function createLibp2p3Node({
     addresses: { listen: [listen] },
     transports: [tcp()],
     connectionEncrypters: [noise()],
-    streamMuxers: [yamux()],
+    streamMuxers: [yamux(muxer)],
     ...(secret === undefined ? {} : { connectionProtector: preSharedKey({ psk: swarmKey(secret) }) }),
     connectionGater: {
       denyDialMultiaddr: () => false,

@@ -1,4 +1,5 @@
 import { createLibp2p } from 'libp2p'
+import { MAX_TIMER_MS } from '../../src/base/validation.ts'
 import { createRegistry } from '../../src/index.ts'
 import type { Registry, Transport } from '../../src/index.ts'
 import { defaultNodeSettings } from '../../src/transports/libp2p/default-node.ts'
@@ -19,7 +20,8 @@ export interface OpenNode {
 }
 
 /**
- * Opens a node as users do, with the default libp2p node or one of version 3. Only the connection gater is special.
+ * Opens a node as users do, with the default libp2p node or one of version 3. Only the connection gater and the
+ * keep-alive pings are special.
  *
  * @param cut - ids of peers that are on the other side of a split
  * @param tap - gets the transport before it starts
@@ -65,6 +67,9 @@ async function onLine3(setup: Setup, cut: ReadonlySet<string>): Promise<Parts> {
     listen,
     ...(mesh?.cluster !== undefined && { cluster: mesh.cluster }),
     refuses: (peer) => cut.has(peer),
+    // While a keep-alive ping waits for its answer, yamux 8 has no timer for that connection. If the leak check took its
+    // first count then, the usual number of timers would look like growth. So it pings only when the connection opens.
+    muxer: { keepAliveInterval: MAX_TIMER_MS },
     ...(identityFile === undefined ? {} : { identityFile }),
   })
   return {
