@@ -24,7 +24,7 @@ const WALL = 'wall'
 const hostAt = (address: string) => parseInt(address.slice('/memory/'.length))
 
 /** An earlier release runs on the simulated network of this one, so it chooses its connections as this one does. */
-async function createEarlier(
+export async function createEarlier(
   release: string,
   options: Parameters<typeof createRegistry>[0],
 ): Promise<Registry> {

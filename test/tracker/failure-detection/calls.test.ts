@@ -64,11 +64,11 @@ test.each([
   expect((await called(...calls)).isReported()).toBe(expected)
 })
 
-test('its own silence counts as a report after 2/5 of the down period, until the node is heard', async () => {
-  const { clock, set, isReported } = await called([2_000, 'own silence'])
-  await clock.advance(9_999)
-  expect(isReported()).toBe(false)
-  await clock.advance(1)
+test('its own silence counts as a report only if it was suspicious, and until the node is heard', async () => {
+  const young = await called([13_499, 'own silence'])
+  await young.clock.advance(DOWN_MS / 2)
+  expect(young.isReported()).toBe(false)
+  const { set, isReported } = await called([13_500, 'own silence'])
   expect(isReported()).toBe(true)
   set('n0', { heardAt: NOW })
   expect(isReported()).toBe(false)

@@ -117,14 +117,57 @@ test.each([
   expect(earlier.mayIgnoreChallenges('old')).toBe(expected)
 })
 
-test('a silence goes on when the first earlier node comes up, and leads to a roll call if it lasts', async () => {
-  const { ages, join, after, presumedUntil, isReported } = setUp()
-  ages.livedAt = () => 0
-  await after(5_000, 'n5')
+describe('when the first earlier node comes up, a silence of 5 s', () => {
+  async function joined() {
+    const world = setUp()
+    world.ages.livedAt = () => 0
+    await world.after(5_000, 'n5')
+    world.join()
+    return world
+  }
+
+  test('goes on, and leads to one roll call, but never counts as a report', async () => {
+    const { after, presumedUntil, isReported } = await joined()
+    expect([presumedUntil('n5'), await after(3_500, 'n5')]).toEqual([0, []])
+    const [call, ...others] = await after(500 + WAIT_MS, 'n5')
+    expect([call, ...others]).toEqual(CALLED)
+    expect(call?.silentMs).toBeGreaterThanOrEqual(9_000)
+    expect([await after(DOWN_MS, 'n5'), isReported('n5')]).toEqual([[], false])
+  })
+
+  test('causes no roll call if the node is heard before it is overdue', async () => {
+    const { after } = await joined()
+    expect([await after(3_000, 'n5'), await after(DOWN_MS)]).toEqual([[], []])
+  })
+
+  test.each([
+    ['without a report', ['connect'], CALLED],
+    ['before a report', ['connect', 'report'], CALLED],
+    ['after a report', ['report', 'connect'], []],
+  ])('causes a second roll call for a neighbour that connects %s', async (_, steps, sent) => {
+    const { earlier, after } = await joined()
+    expect(await after(6_000, 'n5')).toEqual(CALLED)
+    for (const step of steps) {
+      if (step === 'connect') earlier.connected('n6')
+      else earlier.hinted(report('n5'))
+      await after(500, 'n5')
+    }
+    expect(await after(DOWN_MS, 'n5')).toEqual(sent)
+  })
+
+  test('causes no roll call for a new neighbour before the first one', async () => {
+    const { earlier, after } = await joined()
+    earlier.connected('n6')
+    expect(await after(3_000, 'n5')).toEqual([])
+  })
+})
+
+test('a later report causes no roll call', async () => {
+  const { earlier, join, after } = setUp()
   join()
-  expect([presumedUntil('n5'), isReported('n5')]).toEqual([0, false])
-  expect([await after(ALARM_MS - 500, 'n5'), isReported('n5'), isReported('n6')]).toEqual([[], true, false])
-  expect(await after(500 + WAIT_MS, 'n5')).toEqual(CALLED)
+  await after(DOWN_MS, 'n5')
+  earlier.hinted(report('n5'))
+  expect(await after(DOWN_MS, 'n5')).toEqual([])
 })
 
 describe('a silent link', () => {

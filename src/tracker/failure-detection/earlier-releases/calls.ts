@@ -2,7 +2,7 @@ import type { MeasuredLoad } from '../../../base/time/load.ts'
 import type { Ticker } from '../../../base/time/ticker.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { Member } from '../../../core/life/member.ts'
-import { downPeriodOf } from '../../../core/life/silence.ts'
+import { downPeriodOf, OF_DOWN_PERIOD } from '../../../core/life/silence.ts'
 import type { Membership } from '../../../core/membership.ts'
 import type { ResolvedTrackerOptions } from '../../options.ts'
 
@@ -29,7 +29,9 @@ interface Call {
   readonly until: number
   /** The call is about this node alone. Then the silence of another node says nothing about it. */
   readonly isNamed: boolean
-  /** When a report named the node, or when its own silence is long enough for one. Infinity after a mere roll call. */
+  /** The roll was called since, so all nodes that were connected then wait for an answer. */
+  readonly isInRollCall: boolean
+  /** When a report or a suspicious silence first named the node. Otherwise Infinity. */
   readonly reportedAt: number
 }
 
@@ -58,8 +60,7 @@ export class Calls {
 
   /** Whether the member was reported, and has not been heard since it was called. */
   isReported(member: Member): boolean {
-    const reportedAt = this.of(member)?.reportedAt ?? Infinity
-    return reportedAt <= this.#runTime(this.#options.clock.now()) && this.isUnheard(member)
+    return (this.of(member)?.reportedAt ?? Infinity) < Infinity && this.isUnheard(member)
   }
 
   /** The earliest silence that a roll call tells counts for all. For a node that reports name, the latest one counts. */
@@ -72,15 +73,18 @@ export class Calls {
     // A report of a death does not tell when that was, and may come from a node that was paused.
     const assumed = Math.min(open?.since ?? Infinity, ranTo - CALL.alarm * periodMs)
     const told = Math.max(at - (1 - grace) * periodMs, silentMs === undefined ? assumed : ranTo - silentMs)
+    // From now on, ages may not arrive. So only a silence that is suspicious already shows that the node has failed.
+    const isSuspicious = cause === 'own silence' && ranTo - told >= OF_DOWN_PERIOD.suspect * periodMs
     const reportedAt = Math.min(
       open?.reportedAt ?? Infinity,
-      { 'roll call': Infinity, report: ranTo, 'own silence': told + CALL.alarm * periodMs }[cause],
+      cause === 'report' || isSuspicious ? ranTo : Infinity,
     )
+    const renewed = { until, reportedAt, isInRollCall: !isNamed || open?.isInRollCall === true }
     this.#calls.set(
       member.node,
       open?.isNamed === true
-        ? { ...open, until, reportedAt, since: isNamed ? Math.max(open.since, told) : open.since }
-        : { at, until, reportedAt, isNamed, since: isNamed ? told : Math.min(told, open?.since ?? told) },
+        ? { ...open, ...renewed, since: isNamed ? Math.max(open.since, told) : open.since }
+        : { ...renewed, at, isNamed, since: isNamed ? told : Math.min(told, open?.since ?? told) },
     )
     this.#membership.reconsider()
   }

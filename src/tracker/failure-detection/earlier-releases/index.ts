@@ -42,6 +42,8 @@ export class EarlierReleases {
   readonly #rollCall: RollCall
   /** Those that are up. */
   readonly #nodes = new Set<NodeId>()
+  /** When the first one came up. */
+  #begunAt = -Infinity
   /** When the last one went. The duties last for another down period, because reports may still be due. */
   #goneAt = -Infinity
   #isActive = false
@@ -146,8 +148,13 @@ export class EarlierReleases {
     if (member !== undefined && (member.life.is === 'down' || this.#calls.isUnheard(member)))
       this.#ports.requestBeats()
     const pauseMs = this.#rollCall.lastAt + CALL.answer * this.#options.downPeriodMs - this.#now
-    const isInRollCall = (each: Member): boolean => this.#calls.of(each)?.isNamed === false
-    this.#callIfUnheard(this.#expected.since, Math.max(0, pauseMs), isInRollCall)
+    const connectedAt = this.#ports.ticker.runTime(this.#now)
+    // A node that was reported by then is left out of the sync.
+    const isOffered = (each: Member): boolean => {
+      const call = this.#calls.of(each)
+      return call?.isInRollCall === true && call.reportedAt > connectedAt
+    }
+    this.#callIfUnheard(this.#expected.since, Math.max(0, pauseMs), isOffered)
   }
 
   disconnected(peer: NodeId, isReleased: boolean): void {
@@ -177,6 +184,7 @@ export class EarlierReleases {
     const { load, lists, ping } = this.#ports
     this.#rollCall.tick()
     this.#calls.tick(load)
+    this.#callOverdue()
     if (this.#isActive && this.#nodes.size === 0 && this.#now > this.#goneAt + this.#options.downPeriodMs) {
       this.#isActive = false
       this.#membership.reconsider()
@@ -202,7 +210,7 @@ export class EarlierReleases {
     await transport.flush()
   }
 
-  /** The silences so far go on, although nobody has reported them. If one lasts, a roll call tells the earlier node of it. */
+  /** The silences so far go on, although nobody has reported them. */
   #begin(): void {
     const [now, { runTime }] = [this.#now, this.#ports.ticker]
     for (const member of this.#membership.all()) {
@@ -211,9 +219,20 @@ export class EarlierReleases {
       this.#calls.add(member, runTime(now) - since, 'own silence')
     }
     this.#isActive = true
-    this.#goneAt = now
+    this.#begunAt = this.#goneAt = now
     for (const peer of this.#options.transport.neighbours()) this.alarms.update(peer)
-    this.#callIfUnheard(now, CALL.alarm * this.#options.downPeriodMs, () => true)
+    this.#callOverdue()
+  }
+
+  /**
+   * Calls the roll once if one of those silences becomes overdue. The node may be dead, and then the earlier node must learn of it.
+   * Or it lives behind the earlier node, which passes on no ages, and then only its answer keeps it up.
+   */
+  #callOverdue(): void {
+    const [now, { downPeriodMs }] = [this.#now, this.#options]
+    if (this.#rollCall.lastAt >= this.#begunAt || now > this.#begunAt + downPeriodMs) return
+    const since = now - OF_DOWN_PERIOD.overdue * downPeriodMs
+    this.#callIfUnheard(since, 0, (member) => this.#membership.heardAt(member) <= since)
   }
 
   #callRoll(heardAt: number, periodMs: number): void {
