@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { Ticker } from '../../../src/base/time/ticker.ts'
 import { EarlierReleases } from '../../../src/tracker/failure-detection/earlier-releases/index.ts'
 import { RepairQueue } from '../../../src/tracker/gossip/repair-queue.ts'
@@ -410,3 +410,83 @@ test.each([
     expect(await after(0)).toMatchObject(sent)
   },
 )
+
+test.each([
+  ['a new link', (earlier: EarlierReleases) => earlier.connected('n5'), 'n5'],
+  [
+    'a link that was heard again after its alarm',
+    (earlier: EarlierReleases) => earlier.alarms.heard('n0'),
+    'n0',
+  ],
+])('the silence of %s causes a roll call', async (_, act, node) => {
+  const { earlier, join, after } = setUp()
+  join()
+  expect(await after(DOWN_MS, 'n0')).toEqual(CALLED)
+  act(earlier)
+  expect([await after(ALARM_MS - 500, node), await after(500 + WAIT_MS, node)]).toEqual([[], CALLED])
+})
+
+test('the restart of a neighbour tells how long its link was silent', async () => {
+  const { earlier, join, after } = setUp()
+  join()
+  await after(4_000, 'n0')
+  earlier.changed('n0', 'restarted')
+  expect(await after(500)).toMatchObject([{ rollCall: true, silentMs: 4_000 }])
+})
+
+test('a roll call that waits is dropped if the node answers meanwhile', async () => {
+  const { earlier, join, after } = setUp()
+  join()
+  await after(1_000, 'n5')
+  earlier.hinted(ROLL_CALL)
+  earlier.connected('n6')
+  expect(await after(DOWN_MS)).toEqual([])
+})
+
+test.each([
+  ['at once, with an earlier silence', 0, 5_000, -5_000],
+  ['after the answers', 10_000, 12_000, -2_000],
+])('a second roll call counts %s', async (_, ms, silentMs, since) => {
+  const { earlier, join, after, presumedUntil } = setUp()
+  join()
+  earlier.hinted({ ...ROLL_CALL, silentMs: ms === 0 ? 1_000 : 5_000 })
+  await after(ms)
+  earlier.hinted({ ...ROLL_CALL, silentMs })
+  expect(presumedUntil('n5')).toBe(since)
+})
+
+test('a silence that is suspicious when the first earlier node comes up counts as a report, with its own start', async () => {
+  const { ages, join, after, presumedUntil, isReported } = setUp()
+  ages.livedAt = () => 0
+  await after(2_000)
+  await after(20_000, 'n5')
+  join()
+  expect([presumedUntil('n5'), isReported('n5'), isReported('n6')]).toEqual([2_000, true, false])
+})
+
+test('a second earlier node calls nobody', async () => {
+  const { ages, join, after } = setUp()
+  ages.livedAt = () => 0
+  join()
+  await after(DOWN_MS + 1_500)
+  await after(DOWN_MS, 'n5')
+  join(1, 'second')
+  expect(await after(DOWN_MS, 'n5')).toEqual([])
+})
+
+test('deadlines are computed anew whenever the presumptions change', async () => {
+  const { earlier, membership, join, takeDown, after } = setUp()
+  const reconsider = vi.fn()
+  Object.assign(membership, { reconsider })
+  const acts: (() => unknown)[] = [
+    join,
+    () => earlier.hinted(report('n5')),
+    () => takeDown('old'),
+    () => after(2 * DOWN_MS),
+  ]
+  for (const act of acts) {
+    reconsider.mockClear()
+    await act()
+    expect(reconsider).toHaveBeenCalled()
+  }
+})
