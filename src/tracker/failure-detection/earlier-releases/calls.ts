@@ -29,7 +29,7 @@ interface Call {
   readonly until: number
   /** The call is about this node alone. Then the silence of another node says nothing about it. */
   readonly isNamed: boolean
-  /** The roll was called since, so all nodes that were connected then wait for an answer. */
+  /** A roll call has included the node. A neighbour that connects later has missed that call, and may need another. */
   readonly isInRollCall: boolean
   /** When a report or a suspicious silence first named the node. Otherwise Infinity. */
   readonly reportedAt: number
