@@ -7,10 +7,10 @@ import { defineConfig } from 'vitest/config'
 const COMPILING = ['test/embedding/{next,frameworks}.test.ts']
 
 /**
- * The pods of Kubernetes get the CPU before all other processes. Beside them, these tests would wait seconds for it, and their calls
- * would time out.
+ * The pods of Kubernetes get the CPU before all other processes. Beside them, these tests would wait seconds for it. Their calls
+ * would time out, or reach a draining server after it has closed.
  */
-const HEAVY = ['test/embedding/{compose,systemd,manifests,commonjs}.test.ts']
+const HEAVY = ['test/embedding/{compose,systemd,supervisors,runtimes,manifests,commonjs}.test.ts']
 
 /** These tests need root and the built package, and download their tools. So `npm test` leaves them out. */
 export default defineConfig({
