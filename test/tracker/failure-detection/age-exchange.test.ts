@@ -24,12 +24,17 @@ function setUp(neighbours = 3) {
   const load = { stretch: 1, untilCalmMs: 0 }
   const done: string[] = []
   Object.assign(world.membership, { ages: table, haveManyDied: () => false })
+  /** Each ping ends when `answer` resolves. */
+  const own = { incarnation: 1, answer: Promise.resolve() }
   const exchange = new AgeExchange(world.options, world.membership, {
     load,
     ticks: { within: () => undefined },
-    incarnation: () => 1,
+    incarnation: () => own.incarnation,
     beat: () => 7,
-    ping: (peer) => Promise.resolve(done.push(`ping ${peer}`)),
+    ping: (peer) => {
+      done.push(`ping ${peer}`)
+      return own.answer
+    },
     sync: (peer) => done.push(`sync ${peer}`),
     weigh: (node, { is }) => done.push(`${is} ${node}`),
   })
@@ -53,7 +58,7 @@ function setUp(neighbours = 3) {
     tell(peer)
     rowsFor(peer)
   }
-  return { ...world, set, load, table, exchange, tell, rowsFor, after }
+  return { ...world, set, own, load, table, exchange, tell, rowsFor, after }
 }
 
 test('a node sends its own age, and the lowest of each other one for a down period', async () => {
@@ -168,6 +173,82 @@ test.each([
   expect(exchange.periodMs).toBe(ms)
   Object.assign(counts, { all: 7, up: 7, rare: 0 })
   expect(exchange.periodMs).toBe(Infinity)
+})
+
+test('a second member with a short down period shortens the period at once, down to the limit', () => {
+  const { exchange, set } = setUp()
+  exchange.watch()
+  const comeUp = (node: string, downPeriodMs?: number) => {
+    set(node, { downPeriodMs })
+    return [exchange.serve(downPeriodMs), exchange.periodMs]
+  }
+  expect([comeUp('n0'), comeUp('n1', 4_000), comeUp('n2', 5_000), comeUp('n3', 1), comeUp('n4', 1)]).toEqual([
+    [false, DOWN_MS],
+    [false, DOWN_MS],
+    [true, 5_000],
+    [true, 4_000],
+    [true, 800],
+  ])
+})
+
+test('a neighbour gets the next ping only when the last has ended', async () => {
+  const { exchange, own, after } = setUp(1)
+  let answer = () => {}
+  own.answer = new Promise((resolve) => (answer = resolve))
+  exchange.spread()
+  expect(await after(0)).toEqual(['ping n0'])
+  exchange.spread()
+  expect(await after(1_000)).toEqual([])
+  answer()
+  expect([await after(0), await after(1_000)]).toEqual([['ping n0'], []])
+})
+
+test('a planned ping is dropped if the neighbour has got the ages meanwhile, or has gone', async () => {
+  const { exchange, rowsFor, after } = setUp()
+  exchange.spread()
+  rowsFor('n0')
+  exchange.disconnected('n1')
+  expect(await after(0)).toEqual(['ping n2'])
+})
+
+test('it does not ask a source that is no neighbour any more', async () => {
+  const { exchange, after } = setUp()
+  exchange.disconnected('n0')
+  exchange.watch()
+  expect([await after(15_000), exchange.overdue]).toEqual([[], 1])
+})
+
+test('in a small cluster, it reads no ages and sends no pings', async () => {
+  const { exchange, counts, table, tell, after } = setUp()
+  Object.assign(counts, { all: 7, up: 7, rare: 0 })
+  await after(1_000)
+  tell('n0')
+  exchange.spread()
+  expect([table.livedAt('far'), await after(0)]).toEqual([0, []])
+})
+
+test('after a close, it no longer looks for overdue nodes', async () => {
+  const { exchange, after } = setUp()
+  exchange.watch()
+  exchange.close()
+  exchange.watch()
+  await after(15_000)
+  expect(exchange.overdue).toBe(0)
+})
+
+test('its own row has the tag of its present incarnation', () => {
+  const { own, rowsFor } = setUp()
+  own.incarnation = 2
+  expect(rowsFor('n0')[0]).toEqual([tagsOf('a', 2)[0], 0, beatMark(7)])
+})
+
+test('it passes on the age of a node with a longer down period for that period', async () => {
+  const { set, rowsFor, after } = setUp()
+  set('far', { downPeriodMs: 2 * DOWN_MS })
+  await after(2 * DOWN_MS)
+  expect(rowsFor('n0').map(([each]) => each)).toEqual([tag('a'), tag('far')])
+  await after(1)
+  expect(rowsFor('n0').map(([each]) => each)).toEqual([tag('a')])
 })
 
 describe('the mark of a row', () => {
