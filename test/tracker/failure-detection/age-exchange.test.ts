@@ -19,7 +19,8 @@ const SUSPECTED = { life: { is: 'suspected', upAt: 0, since: 0, why: 'unreachabl
 function setUp(neighbours = 3) {
   const world = largeCluster(40, names(neighbours))
   const { clock } = world
-  const table = new AgeTable(tagsOf)
+  // The first tag of `twin` is that of this node.
+  const table = new AgeTable((node, at) => (node === 'twin' ? [tag('a'), 5] : tagsOf(node, at)))
   const set: typeof world.set = (node, fields) => table.follow(world.set(node, fields).get(node)!)
   const load = { stretch: 1, untilCalmMs: 0 }
   const done: string[] = []
@@ -227,6 +228,15 @@ test('in a small cluster, it reads no ages and sends no pings', async () => {
   expect([table.livedAt('far'), await after(0)]).toEqual([0, []])
 })
 
+test.each([
+  { all: 40, up: 3, rare: 0 },
+  { all: 3, up: 3, rare: 1 },
+])('few nodes still need ages if many are down, or one beats rarely: %j', (fields) => {
+  const { exchange, counts } = setUp()
+  Object.assign(counts, fields)
+  expect(exchange.periodMs).toBe(DOWN_MS)
+})
+
 test('after a close, it no longer looks for overdue nodes', async () => {
   const { exchange, after } = setUp()
   exchange.watch()
@@ -249,6 +259,59 @@ test('it passes on the age of a node with a longer down period for that period',
   expect(rowsFor('n0').map(([each]) => each)).toEqual([tag('a'), tag('far')])
   await after(1)
   expect(rowsFor('n0').map(([each]) => each)).toEqual([tag('a')])
+})
+
+test('this node and a member with the same tag both go by their second one', async () => {
+  const { set, table, tell, rowsFor, after } = setUp()
+  set('twin')
+  await after(1_000)
+  tell('n0', { node: 'a' })
+  expect(table.livedAt('twin')).toBe(-Infinity)
+  table.rowOf(5)!.livedAt = 1_000
+  expect(rowsFor('n0').map(([each]) => each)).toEqual([tagsOf('a', 1)[1], tag('far'), 5])
+})
+
+test('a probe with a usual delay is followed by no ping', async () => {
+  const { tell, after } = setUp()
+  await after(8_000)
+  tell('n0', { sentAt: 7_000 })
+  expect(await after(0)).toEqual([])
+})
+
+test('a closed exchange pings no new connection', async () => {
+  const { exchange, after } = setUp()
+  exchange.close()
+  exchange.connected('n0')
+  expect(await after(0)).toEqual([])
+})
+
+test('a suspected member is overdue too, counted from when it last lived', async () => {
+  const { exchange, set, tell, after } = setUp()
+  await after(8_000)
+  tell('n1')
+  set('far', SUSPECTED)
+  exchange.watch()
+  expect([await after(8_000), exchange.overdue]).toEqual([[], 0])
+  expect([await after(4_000), exchange.overdue]).toEqual([['ping n1'], 1])
+})
+
+test.each([
+  ['is no longer overdue', 10_000, 8_500],
+  ['is still overdue, but much lower', 18_000, 10_000],
+])('it passes on an age that %s', async (_, ms, ageMs) => {
+  const { tell, rowsFor, after } = setUp()
+  await after(ms)
+  rowsFor('n1')
+  tell('n0', { ageMs })
+  expect(await after(0)).toEqual(['ping n1'])
+})
+
+test('beside half its down period, a hub may send twice as many pings', async () => {
+  const { exchange, set, after } = setUp(100)
+  for (const node of ['n0', 'n1']) set(node, { downPeriodMs: DOWN_MS / 2 })
+  exchange.watch()
+  exchange.spread()
+  expect(await after(0)).toHaveLength(64)
 })
 
 describe('the mark of a row', () => {
