@@ -13,6 +13,7 @@ let calls: ReturnType<Cluster['startCalls']> = []
 /** The time and the number of calls when the running test began. */
 let start = { time: 0, calls: 0 }
 let changesBeganAt = 0
+let hasFailed = false
 
 const namesOfPods = async () => (await cluster.pods()).map(({ name }) => name)
 const podOf = async (app: string) => (await cluster.pods()).find((pod) => pod.app === app)!
@@ -76,9 +77,11 @@ describe.skipIf(lacksKubelet('the test with real pods is skipped'))('examples/de
     })
   }, 300_000)
   afterAll(() => cluster.stop())
-  beforeEach(({ onTestFailed }) => {
+  beforeEach(({ onTestFailed, skip }) => {
+    skip(hasFailed, 'an earlier test has failed, and left the cluster in an unknown state')
     start = { time: Date.now(), calls: calls.length }
     onTestFailed(async () => {
+      hasFailed = true
       const state = await cluster.run('kubectl get pods --output wide; kubectl events --types Warning | tail')
       process.stderr.write(`${[state, ...warningsSince(start.time).slice(0, 60)].join('\n')}\n`)
     })
@@ -212,7 +215,21 @@ describe.skipIf(lacksKubelet('the test with real pods is skipped'))('examples/de
     const old = await namesOfPods()
     const outvoted = () =>
       warningsSince(start.time).filter((line) => line.includes('too few nodes at its seeds'))
-    await cluster.run(`kubectl set env deployment/billing ${MISTAKES['cluster name'].variables}`)
+    // An attempt to join dials four addresses at random. Without a name of their own, the wrong pods can miss each other for minutes.
+    const labels = { mistake: 'cluster-name' }
+    const service = {
+      apiVersion: 'v1',
+      kind: 'Service',
+      metadata: { name: 'wrong' },
+      spec: { clusterIP: 'None', publishNotReadyAddresses: true, selector: labels, ports: [{ port: 7400 }] },
+    }
+    const env = [
+      { name: 'ROLLCALL_CLUSTER', value: 'other' },
+      { name: 'ROLLCALL_JOIN', value: 'rollcall:7400,wrong:7400' },
+    ]
+    const spec = { template: { metadata: { labels }, spec: { containers: [{ name: 'billing', env }] } } }
+    await cluster.run(`echo '${JSON.stringify(service)}' | kubectl create --filename -
+      kubectl patch deployment billing --patch '${JSON.stringify({ spec })}'`)
     await expect
       .poll(() => warningsSince(start.time).join('\n'), SLOWLY)
       .toMatch(MISTAKES['cluster name'].cause)
