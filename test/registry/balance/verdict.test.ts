@@ -76,3 +76,36 @@ test.each([
 
 test('one instance takes over from six that fail half of their calls, but not from seven', () =>
   expect([6, 7].map((instances) => verdict.canTakeOver(of(5, 10), instances, 1))).toEqual([true, false]))
+
+test('two instances take over from twice as many, and none cannot even replace a dead version', () => {
+  expect([12, 13].map((instances) => verdict.canTakeOver(of(5, 10), instances, 2))).toEqual([true, false])
+  expect(verdict.canTakeOver(of(10, 10), 1, 0)).toBe(false)
+})
+
+test('failures of the other kind that both versions have count against the peer only above the margin', () => {
+  const own = { calls: 100, failures: 0, others: 25, rejected: 0 }
+  const tallies = [25, 100].map((others) => verdict.asPeerOf(own, { ...own, others }))
+  expect(tallies).toEqual([
+    { calls: 100, failures: 0 },
+    { calls: 141, failures: 41 },
+  ])
+})
+
+test.each([
+  [1_000, 900],
+  [900, 1_000],
+])(
+  'a peer last called at %i is idle 250 ms after both that call and a row that began at %i',
+  (call, began) => {
+    const peer = { ...row(9), last: moment(call) }
+    const isWorseAt = (at: number) =>
+      verdict.isRowWorse(
+        of(9, 9, { rowStart: moment(began), marks: [moment(1_001)], last: moment(at) }),
+        peer,
+      )
+    expect([1_249, 1_250].map(isWorseAt)).toEqual([false, true])
+  },
+)
+
+test('other instances clear their version only once they would have had three failures', () =>
+  expect([5, 6].map((calls) => verdict.isWidespread(of(50, 100), of(0, calls)))).toEqual([true, false]))
