@@ -1,0 +1,63 @@
+import { expect, test } from 'vitest'
+import { CALL_CHECKS } from '../../../../src/registry/operations/doctor/call-checks.ts'
+
+const row = (more = {}) => ({
+  service: 'Web',
+  version: '2.0.0',
+  calls: 50,
+  failures: 0,
+  abandoned: 0,
+  failing: false,
+  ...more,
+})
+const failing = row({ failures: 10, failing: true })
+const view = (name: string, calls?: object[]) => ({ id: `id-${name}`, name, calls })
+const look = (...views: ReturnType<typeof view>[]) => ({
+  views,
+  viewOf: (id: string) => views.find((each) => each.id === id),
+  own: { instancesOf: () => [{ node: 'id-host' }] },
+})
+const findings = (earlier: object, later = earlier) => CALL_CHECKS.flatMap((check) => check(earlier, later))
+
+test('a finding names the callers with failed or abandoned calls, the unknown ones, and the host', () => {
+  const views = [
+    view('a', [failing]),
+    view('b', [row({ abandoned: 3 })]),
+    view('spared', [row()]),
+    view('old'),
+    view('host', []),
+  ]
+  expect(findings(look(...views))).toMatchObject([
+    {
+      severity: 'warning',
+      runbook: 'bad-rollout',
+      evidence: [
+        'a: 10 of its last 50 calls failed',
+        'b: 0 of its last 50 calls failed, and it gave up on 3',
+        'unknown, because of an earlier release: the calls of old',
+        'it runs on host',
+      ],
+    },
+  ])
+})
+
+test('other versions and services are not blamed for a failing one', () => {
+  const others = [row({ version: '1.0.0', failures: 1 }), row({ service: 'Mail', failures: 1 })]
+  expect(findings(look(view('a', [...others, failing]), view('host', [])))).toMatchObject([
+    {
+      summary: 'Web 2.0.0 fails calls of a',
+      evidence: ['a: 10 of its last 50 calls failed', 'it runs on host'],
+    },
+  ])
+})
+
+test('a version that fails in only one of the two looks is no finding', () => {
+  const [healthy, broken] = [look(view('a', [row()])), look(view('a', [failing]))]
+  expect([...findings(healthy, broken), ...findings(broken, healthy)]).toEqual([])
+})
+
+test('the few failures of many callers do not add up if one of them had a success', () => {
+  const callers = ['a', 'b', 'c', 'd', 'e'].map((name) => view(name, [row({ calls: 4, failures: 4 })]))
+  expect(findings(look(...callers))).toHaveLength(1)
+  expect(findings(look(...callers, view('f', [row({ calls: 1 })])))).toEqual([])
+})
