@@ -41,7 +41,7 @@ async function read(reader: Reader, secretFile: string | undefined, env = {}) {
   return { keys, warnings, isAlone: warnings.join().includes('joins no other') }
 }
 
-test.for(['06e5e51', '7a8595d', 'd5246d0', '1eb0fab1', '74b88497', 'bb45c113', 'f28e9b70'])(
+test.for(['06e5e51', '7a8595d', 'd5246d0', '1eb0fab1', '74b88497', 'bb45c113', 'f28e9b70', '79f86928'])(
   '%s: a password in the variable keeps its keys, and gets no warning',
   async (release, { skip }) => {
     skip(lacksHistory(release))
@@ -65,6 +65,7 @@ test.for([
   '74b88497',
   'bb45c113',
   'f28e9b70',
+  '79f86928',
 ])(
   '%s: a password in a file keeps its keys, unless a warning calls it a setting',
   async (release, { skip }) => {

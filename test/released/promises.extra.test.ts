@@ -1,11 +1,11 @@
 import { expect } from 'vitest'
 import { failureOf } from '../promises/shorten.ts'
 import { drawLargeStory, EARLIER_RELEASES } from '../promises/story.ts'
-import { LAST_RELEASE } from './project.ts'
+import { LAST_RELEASE, LAST_WITHOUT_AGES } from './project.ts'
 import { testWithRelease } from './release.ts'
 
 for (const seed of [9, 11, 39]) {
-  for (const release of EARLIER_RELEASES) {
+  for (const release of [...EARLIER_RELEASES, LAST_RELEASE]) {
     const play = async () => {
       const story = drawLargeStory(seed)
       const { hosts } = story.earlier!
@@ -45,11 +45,11 @@ for (const [title, steps] of Object.entries(CHANGES)) {
     const layout = { size: 24, reach: 'all to all', hubs: 2, wall: 'drops' }
     const [options, earlier] = [
       Array.from({ length: 24 }, () => LAN),
-      { hosts: [OLD], release: LAST_RELEASE },
+      { hosts: [OLD], release: LAST_WITHOUT_AGES },
     ]
     expect(
       await failureOf({ ...layout, seed: 1, maxBackoffMs: 10_000, options, earlier, steps }),
     ).toBeUndefined()
   }
-  testWithRelease(`the promises hold when ${title}`, play, [LAST_RELEASE])
+  testWithRelease(`the promises hold when ${title}`, play, [LAST_WITHOUT_AGES])
 }

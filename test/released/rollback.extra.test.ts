@@ -3,7 +3,7 @@ import { createRegistry } from '../../src/index.ts'
 import { simulate } from '../../src/testing/index.ts'
 import { createEarlier, simulatedStage } from '../promises/simulated-stage.ts'
 import { Life } from '../promises/truth.ts'
-import { LAST_RELEASE } from './project.ts'
+import { LAST_WITHOUT_AGES } from './project.ts'
 import { testWithRelease } from './release.ts'
 
 const SIZE = 24
@@ -18,7 +18,7 @@ for (const [title, hosts] of Object.entries({ 'the first one runs': [SIZE], 'all
       hubs: 2,
       maxBackoffMs: 10_000,
       steps: [],
-      earlier: { hosts, release: LAST_RELEASE },
+      earlier: { hosts, release: LAST_WITHOUT_AGES },
     })
     onTestFinished(() => stage.end())
     const start = async (host: number) => {
@@ -40,7 +40,7 @@ for (const [title, hosts] of Object.entries({ 'the first one runs': [SIZE], 'all
   testWithRelease(
     `newcomers to a large cluster know all services when they are ready, if ${title} it`,
     play,
-    [LAST_RELEASE],
+    [LAST_WITHOUT_AGES],
   )
 }
 
@@ -70,7 +70,7 @@ const replaceGateway = (seed: number) =>
         (await start(name, site.slice(0, 2))).register({ name: 'api', version: '1.0.0' })
     await net.run(60_000)
     await net.settle(gateway.close())
-    await start('successor', ['near0', 'far0'], (options) => createEarlier(LAST_RELEASE, options))
+    await start('successor', ['near0', 'far0'], (options) => createEarlier(LAST_WITHOUT_AGES, options))
     await net.run(5_000)
 
     const found: number[] = []
@@ -87,5 +87,5 @@ testWithRelease(
   async () => {
     for (const seed of [1, 2]) await replaceGateway(seed)
   },
-  [LAST_RELEASE],
+  [LAST_WITHOUT_AGES],
 )
