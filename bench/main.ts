@@ -12,7 +12,6 @@ import { record } from './record/record.ts'
 const BENCHES = [
   'memory',
   'simulation',
-  'events',
   'page',
   'calls',
   'proxy',

@@ -1,8 +1,6 @@
 import { expect, test } from 'vitest'
-import { EVENTS } from '../../bench/events/events.ts'
-import { Stage } from '../../bench/events/stage.ts'
-import * as testing from '../../src/testing/index.ts'
 import { cluster, SimNode, simulate } from '../../src/testing/index.ts'
+import { Fleet } from './fleet.ts'
 import { behind, DOWN_MS, hintsIn, neighboursOf, REALISTIC, settled, shows, tapGossip } from './large.ts'
 import { onSeeds } from './scenario.ts'
 
@@ -85,12 +83,10 @@ test.each([120_000, 10_000])(
 )
 
 test('nobody calls the roll in a rollout, although newcomers and released seeds flood their beats', async () => {
-  await Stage.play(testing, { size: 40, seed: 1, cpuShare: Infinity }, async (stage) => {
-    const published = tapGossip(stage.nodes)
-    const figures = await EVENTS['timed-rollout'](stage)
-    expect(hintsIn(published).map(({ by }) => by.name)).toEqual([])
-    return figures
-  })
+  const fleet = await Fleet.settled(40, 1)
+  const published = tapGossip(fleet.nodes)
+  await fleet.timedRollout()
+  expect(hintsIn(published).map(({ by }) => by.name)).toEqual([])
 })
 
 test('a node that hangs just after all its neighbours have left goes down in time, and not earlier', async () => {

@@ -1,9 +1,9 @@
 import { BrokenPromise, type Checker } from './checker.ts'
 import { seedsOf } from './layout.ts'
-import type { Process } from './play.ts'
 import type { Action, Story } from './story.ts'
 import type { Counts } from './traffic.ts'
 import { GOSSIP_MS, type Life, type Truth } from './truth.ts'
+import type { Process } from './world.ts'
 
 // The promises about a cluster that has no fault any more.
 

@@ -1,3 +1,4 @@
+import { LAST_RELEASE } from '../released/project.ts'
 import { addressOf, route } from './layout.ts'
 import type { Report } from './program.ts'
 import { GOSSIP_MS, type Life, type Truth } from './truth.ts'
@@ -106,7 +107,7 @@ export class Checker {
     return undefined
   }
 
-  /** P1, which for a newcomer is the second half of P3. */
+  /** P1 counts from the death, also for an observer that has joined since. */
   #deadGoes(
     observer: Life,
     dead: Life,
@@ -116,12 +117,15 @@ export class Checker {
     if (isPurged === true || dead.diedAt > at) return
     const longer = (period: 'downPeriodMs' | 'permdownPeriodMs' | 'broadcastPeriodMs') =>
       Math.max(observer.periods[period], dead.periods[period])
+    const { size, earlier } = this.#truth.story
+    const needsReports = size > 8 && (earlier?.hosts.length ?? 0) > 0 && earlier?.release !== LAST_RELEASE
+    // Earlier releases count anew when a node comes up, and so does every node that has to rely on their reports.
+    const countsAnew = needsReports || earlier?.hosts.includes(observer.host) === true
     const boundMs =
       longer(downAt === undefined ? 'downPeriodMs' : 'permdownPeriodMs') + longer('broadcastPeriodMs')
     const hasRun = (ms: number, since: number) =>
-      observer.lastRun(ms + this.#slackMs, at).from > Math.max(since, upAt)
+      observer.lastRun(ms + this.#slackMs, at).from > Math.max(since, countsAnew ? upAt : 0)
     if (!hasRun(boundMs, dead.diedAt)) return
-    const needsReports = this.#truth.story.size > 8 && (this.#truth.story.earlier?.hosts.length ?? 0) > 0
     // Without its neighbours, the last beat of the dead may need a further round of gossip, and no report may come at all.
     const isAlone = this.#truth.story.size > 8 && downAt === undefined && !this.#hasWitness(observer, dead)
     const extraMs = isAlone ? (needsReports ? this.#truth.longest('downPeriodMs') : GOSSIP_MS) : 0
@@ -134,7 +138,7 @@ export class Checker {
     const lastAt = Math.max(hintAt, this.#truth.lastMessageAt(dead, observer), this.#truth.overloadEnd(at))
     if (!hasRun(boundMs + extraMs + hintsMs, lastAt)) return
     const text = `${observer.name} still ${downAt === undefined ? 'shows' : 'knows'} ${dead.name}, which died at ${Math.round(dead.diedAt)} ms`
-    throw new BrokenPromise(upAt > dead.diedAt ? 'P3' : 'P1', at, text)
+    throw new BrokenPromise('P1', at, text)
   }
 
   /** P1 for a node behind a split, which the observer cannot tell from a dead one. */

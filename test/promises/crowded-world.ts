@@ -4,8 +4,9 @@ import type { Tracker } from '../../src/index.ts'
 import { SeededRandom } from '../../src/testing/index.ts'
 import { internalsOf } from '../../src/tracker/internals.ts'
 import { bytesOf, Crowd, SEATS } from './crowd.ts'
-import { play, type Stage } from './play.ts'
+import { play } from './play.ts'
 import { simulatedStage } from './simulated-stage.ts'
+import type { Stage } from './world.ts'
 import { periodsOf, type Options, type Story } from './story.ts'
 
 const LIMIT = 160_000
@@ -44,9 +45,9 @@ export class CrowdedWorld {
     this.#fullness = fullness
     this.#small = small
     this.#random = new SeededRandom(story.seed).fork('crowds')
-    this.#stage = simulatedStage(this.#story, ({ tracker }) =>
-      this.#crowds.push(new Crowd(tracker, this.#random)),
-    )
+    this.#stage = simulatedStage(this.#story, {
+      onStart: ({ tracker }) => this.#crowds.push(new Crowd(tracker, this.#random)),
+    })
   }
 
   get #living(): Crowd[] {

@@ -1,45 +1,15 @@
-import type { Registry } from '../../src/index.ts'
 import { checkFreshness, checkIdleTraffic } from './calm.ts'
 import { BrokenPromise, Checker } from './checker.ts'
-import { seedsOf } from './layout.ts'
 import { checkOneFailure } from './one-failure.ts'
-import type { Report } from './program.ts'
 import { checkJobs, checkTrust } from './small-faults.ts'
-import { periodsOf, type Action, type Options, type Story } from './story.ts'
-import type { RepairTraffic } from './traffic.ts'
-import { isOverload, Life, Truth, type LinkFault } from './truth.ts'
-
-/** They have the same first tag in the lowest incarnation that a simulation can start with. */
-export const IDS_WITH_ONE_TAG = ['t15281', 't57350']
-
-export interface Process {
-  /** Only in the simulation. */
-  readonly inside?: { readonly registry: Registry; readonly traffic: RepairTraffic }
-  offer(service: string, bytes?: number): void
-  look(): void
-  pause(ms: number, stops?: 'monotonic' | 'both'): void
-  kill(): Promise<void> | void
-  close(): Promise<void>
-}
-
-/** Where a story is played: in the simulation, or on real hosts. */
-export interface Stage {
-  readonly slackMs: number
-  now(): number
-  /** When the slow links have delivered all that they hold, and the slow processes have done the work that they have begun. */
-  drainedAt?(): number
-  run(ms: number): Promise<void>
-  /** Processes with the same `identity` have the same node id. */
-  start(life: Life, identity: string, report: (report: Report, at: number) => void): Promise<Process>
-  setLinks(faults: readonly LinkFault[]): Promise<void> | void
-  restartNat?(host: number): void
-  end(): Promise<void> | void
-}
+import type { Action, Story } from './story.ts'
+import { isOverload } from './truth.ts'
+import { World, type Stage } from './world.ts'
 
 /** Plays a story, and returns the first promise that it breaks. */
 export async function play(story: Story, stage: Stage): Promise<BrokenPromise | undefined> {
   try {
-    await new World(story, stage).play()
+    await check(story, stage)
     return undefined
   } catch (error) {
     if (error instanceof BrokenPromise) return error
@@ -49,163 +19,40 @@ export async function play(story: Story, stage: Stage): Promise<BrokenPromise | 
   }
 }
 
-/** Does to the stage what the story says, and writes it into the truth. */
-class World {
-  readonly #story: Story
-  readonly #stage: Stage
-  readonly #truth: Truth
-  readonly #checker: Checker
-  readonly #hosts: { life: Life; process: Process; identity: string; outage?: LinkFault }[] = []
-  readonly #agenda: { at: number; act: () => unknown }[] = []
-  readonly #reports: Parameters<Checker['receive']>[] = []
-  readonly #activeFaults = new Set<LinkFault>()
-  #writes = 0
-
-  constructor(story: Story, stage: Stage) {
-    this.#story = story
-    this.#stage = stage
-    this.#truth = new Truth(story)
-    this.#checker = new Checker(this.#truth, stage.slackMs)
-  }
-
-  async play(): Promise<void> {
-    const story = this.#story
-    for (const [host, options] of story.options.entries()) await this.#start(host, options, false)
-    await this.#settle()
-    for (const step of story.steps) this.#after(step.atMs, () => this.#act(step))
-    while (this.#agenda.length > 0) await this.#step()
-    // Without their seeds, the others may have no way to each other.
-    for (const seed of new Set(story.options.flatMap((_, host) => seedsOf(story, host))))
-      if (this.#hosts[seed]!.life.diedAt < Infinity) await this.#start(seed, story.options[seed]!, false)
-    await this.#settle()
-    await this.#run(1.5 * this.#truth.longest('downPeriodMs'))
-    const world = {
-      story,
-      truth: this.#truth,
-      checker: this.#checker,
-      hosts: this.#hosts,
-      now: () => this.#stage.now(),
-      run: (ms: number) => this.#run(ms),
-      act: (action: Action) => this.#act(action),
-    }
-    if (this.#truth.linkFaults.some(isOverload)) {
-      await this.#run(Math.max(0, this.#stage.drainedAt!() - this.#stage.now()))
-      await checkIdleTraffic(world)
-    }
-    if (story.failure !== undefined) await checkOneFailure(world)
-    if (story.jobs !== undefined) await checkJobs(world)
-    if (story.triesFreshness !== true) return
-    await checkTrust(world)
-    await checkFreshness(world)
-  }
-
-  async #run(ms: number): Promise<void> {
-    const end = { isReached: false }
-    this.#after(ms, () => (end.isReached = true))
-    while (!end.isReached) await this.#step()
-  }
-
-  async #settle(): Promise<void> {
-    const dueAt = Math.max(this.#stage.now(), this.#stage.drainedAt?.() ?? 0) + this.#checker.settlingMs
+async function check(story: Story, stage: Stage): Promise<void> {
+  const world: World = new World(story, stage, (...report) => checker.receive(...report))
+  const { truth, hosts } = world
+  const checker = new Checker(truth, stage.slackMs)
+  const settle = async () => {
+    const dueAt = Math.max(stage.now(), stage.drainedAt?.() ?? 0) + checker.settlingMs
     for (;;) {
-      await this.#step()
-      const difference = this.#checker.difference()
+      await world.step()
+      const difference = checker.difference()
       if (difference === undefined) return
-      if (this.#stage.now() > dueAt) throw new BrokenPromise('P5', this.#stage.now(), difference)
+      if (stage.now() > dueAt) throw new BrokenPromise('P5', stage.now(), difference)
     }
   }
-
-  async #step(): Promise<void> {
-    const stepMs = Math.min(...this.#story.options.map((options) => periodsOf(options).downPeriodMs)) / 4
-    const untilNextMs = (this.#agenda[0]?.at ?? Infinity) - this.#stage.now()
-    await this.#stage.run(Math.max(0, Math.min(stepMs, untilNextMs)))
-    for (const { life, process } of this.#hosts) if (this.#runs(life)) process.look()
-    for (const report of this.#reports.splice(0)) this.#checker.receive(...report)
-    if (untilNextMs <= stepMs) await this.#agenda.shift()!.act()
+  await world.startAll()
+  await settle()
+  await world.playSteps()
+  await settle()
+  await world.run(1.5 * truth.longest('downPeriodMs'))
+  const calm = {
+    story,
+    truth,
+    checker,
+    hosts,
+    now: () => stage.now(),
+    run: (ms: number) => world.run(ms),
+    act: (action: Action) => world.act(action),
   }
-
-  #after(ms: number, act: () => unknown): void {
-    this.#agenda.push({ at: this.#stage.now() + ms, act })
-    this.#agenda.sort((a, b) => a.at - b.at)
+  if (truth.linkFaults.some(isOverload)) {
+    await world.run(Math.max(0, stage.drainedAt!() - stage.now()))
+    await checkIdleTraffic(calm)
   }
-
-  #runs({ diedAt, pauses }: Life): boolean {
-    return diedAt === Infinity && (pauses.at(-1)?.to ?? -1) < this.#stage.now()
-  }
-
-  async #act(action: Action): Promise<void> {
-    const now = this.#stage.now()
-    if ('side' in action) {
-      const fault = { ...action, kind: action.do, from: now, to: now + action.ms }
-      this.#after(action.ms, () => this.#endFault(fault))
-      return this.#beginFault(fault)
-    }
-    const host = this.#hosts[action.host]!
-    const { life, process } = host
-    if (action.do === 'failWithNeighbours') {
-      const lost = this.#truth.living.filter((each) => each === life || life.wasConnected(each, now))
-      // Somebody must be left to watch.
-      if (lost.length < this.#truth.living.length)
-        for (const each of lost) await this.#act({ do: action.how, host: each.host })
-      return
-    }
-    if (action.do === 'restartNat') {
-      life.natRestarts.push(now)
-      this.#stage.restartNat!(action.host)
-      return
-    }
-    const end = async (how: 'kill' | 'close') => {
-      if (life.diedAt < Infinity) return
-      life.diedAt = this.#stage.now()
-      await process[how]()
-    }
-    if ('options' in action) {
-      await end(action.do === 'replace' && this.#runs(life) ? 'close' : 'kill')
-      await this.#start(action.host, action.options, action.keepsId)
-    } else if ('ms' in action) {
-      if (!this.#runs(life)) return
-      const ms = action.do === 'pause' ? action.ms : action.ms + this.#stage.slackMs
-      life.pauses.push({ from: now, to: now + ms })
-      process.pause(ms, action.stops)
-      this.#after(action.ms, () => action.do === 'hangAndKill' && end('kill'))
-    } else if (action.do !== 'write') {
-      if (action.do === 'loseHost' && host.outage === undefined)
-        await this.#beginFault(
-          (host.outage = { kind: 'split', side: [action.host], from: now, to: Infinity }),
-        )
-      await end(action.do === 'close' && this.#runs(life) ? 'close' : 'kill')
-    } else if (this.#runs(life)) this.#write(life, process, action.bytes)
-  }
-
-  #write(life: Life, process: Process, bytes?: number): void {
-    life.service = `${life.name}-${++this.#writes}`
-    process.offer(life.service, bytes)
-  }
-
-  async #start(host: number, options: Options, keepsId: boolean): Promise<void> {
-    const before = this.#hosts[host]
-    if (before?.outage !== undefined) await this.#endFault(before.outage)
-    const life = new Life(`h${host}p${this.#truth.lives.size}`, host, options, this.#stage.now())
-    this.#truth.lives.set(life.name, life)
-    const twin =
-      before === undefined ? IDS_WITH_ONE_TAG[this.#story.equalTags?.indexOf(host) ?? -1] : undefined
-    const identity = keepsId ? before!.identity : (twin ?? life.name)
-    life.id = identity
-    const process = await this.#stage.start(life, identity, (report, at) =>
-      this.#reports.push([life, report, at]),
-    )
-    this.#hosts[host] = { life, process, identity }
-    this.#write(life, process)
-  }
-
-  async #beginFault(fault: LinkFault): Promise<void> {
-    this.#truth.linkFaults.push(fault)
-    await this.#stage.setLinks([...this.#activeFaults.add(fault)])
-  }
-
-  async #endFault(fault: LinkFault): Promise<void> {
-    this.#activeFaults.delete(fault)
-    await this.#stage.setLinks([...this.#activeFaults])
-    fault.to = Math.max(this.#stage.now(), isOverload(fault) ? this.#stage.drainedAt!() : 0)
-  }
+  if (story.failure !== undefined) await checkOneFailure(calm)
+  if (story.jobs !== undefined) await checkJobs(calm)
+  if (story.triesFreshness !== true) return
+  await checkTrust(calm)
+  await checkFreshness(calm)
 }

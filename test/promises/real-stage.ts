@@ -9,10 +9,10 @@ import { bundled } from '../support/bundled.ts'
 import { Lab, raisePriority } from '../hosts/lab.ts'
 import { monotonicNow } from '../processes/child-protocol.ts'
 import { addressOf, route, seedsOf } from './layout.ts'
-import type { Stage } from './play.ts'
 import type { Report } from './program.ts'
 import type { Scale, Story } from './story.ts'
 import { LOSS } from './truth.ts'
+import type { Stage } from './world.ts'
 
 /** Two cores cannot keep the periods of `local` for a dozen processes, and those of `wan` take too long. */
 export const REAL: Scale = {

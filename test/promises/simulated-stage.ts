@@ -7,17 +7,18 @@ import {
   memoryTransport,
   SeededRandom,
   VirtualClock,
+  type LinkMessage,
   type NodeClock,
 } from '../../src/testing/index.ts'
 import type { ConnectionEnd } from '../../src/transports/memory/connection.ts'
 import { releasedProject } from '../released/project.ts'
 import { FaultyClock } from './faulty-clock.ts'
 import { addressOf, route, seedsOf } from './layout.ts'
-import { IDS_WITH_ONE_TAG, type Stage } from './play.ts'
 import { Program } from './program.ts'
 import type { Story } from './story.ts'
 import { RepairTraffic } from './traffic.ts'
 import { crosses, LOSS, type LinkFault } from './truth.ts'
+import { IDS_WITH_ONE_TAG, type Stage } from './world.ts'
 
 /** Nothing listens at the address of a firewall. */
 const WALL = 'wall'
@@ -33,12 +34,27 @@ export async function createEarlier(
   return released.createRegistry(options)
 }
 
-export function simulatedStage(story: Story, onStart?: (registry: Registry) => void): Stage {
-  const clock = new VirtualClock()
+const SOURCE = { createRegistry, MemoryNetwork, memoryTransport, VirtualClock }
+
+/** The nodes and the simulated network of one version. */
+export type Code = typeof SOURCE
+
+interface StageOptions {
+  readonly code?: Code
+  readonly onStart?: (registry: Registry) => void
+  readonly onPacket?: (message: LinkMessage, at: number) => void
+}
+
+export function simulatedStage(
+  story: Story,
+  { code = SOURCE, onStart, onPacket }: StageOptions = {},
+): Stage & { messages(): number } {
+  const clock = new code.VirtualClock()
   const random = new SeededRandom(story.seed).fork('stage')
   const kills: (() => void)[] = []
   let faults: readonly LinkFault[] = []
   const hosts = new Map<number, { clock: NodeClock; traffic: RepairTraffic }>()
+  const traffics: RepairTraffic[] = []
   const links = new Map<string, Bandwidth>()
   const hintedAt = new Map<string, number>()
   let drainedAt = 0
@@ -47,12 +63,13 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
   const limitCpu = (host: number) => {
     if (story.steps.some((step) => step.do === 'slowCpu')) hosts.get(host)!.clock.limitCpu(shareOf(host))
   }
-  const network = new MemoryNetwork({
+  const network = new code.MemoryNetwork({
     clock,
     realistic: true,
     redialMaxMs: story.maxBackoffMs,
     policy: (message) => {
       const { from, to } = message
+      onPacket?.(message, clock.now())
       if (story.wall === 'drops' && to.endsWith(WALL)) return []
       let delayMs = random.between(1, 5)
       for (const fault of faults) {
@@ -87,6 +104,7 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
   }
   return {
     slackMs: 20,
+    messages: () => traffics.reduce((sum, { counts }) => sum + counts.beats + counts.hints, 0),
     restartNat: (host) => {
       for (const end of ends)
         if ([end.local, end.remote].some(({ address }) => hostAt(address) === host)) end.receive = () => {}
@@ -102,14 +120,15 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
     async start(life, id, report) {
       const { name, host, options } = life
       const own = { clock: clock.node(), random: random.fork(name) }
-      const join = seedsOf(story, host).map((seed) => `/memory/${seed}`)
-      const transport = memoryTransport(network, { ...own, id, address: `/memory/${host}`, join })
+      const join = (life.seeds ?? seedsOf(story, host)).map((seed) => `/memory/${seed}`)
+      const transport = code.memoryTransport(network, { ...own, id, address: `/memory/${host}`, join })
       const traffic = new RepairTraffic(
         life,
         story.size,
         () => clock.now(),
         (text) => report({ is: 'excess', text }, clock.now()),
       )
+      traffics.push(traffic)
       traffic.watch(transport)
       traffic.onSilentHint = (author, { node, silentMs }) => {
         const key = `${author} ${node} ${silentMs}`
@@ -141,7 +160,7 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
       const all = { ...options, clock: faulty ?? own.clock, random: { next }, name, transport }
       const registry = await (story.earlier?.hosts.includes(host) === true
         ? createEarlier(story.earlier.release, all)
-        : createRegistry(all))
+        : code.createRegistry(all))
       const program = new Program(registry, (each) => report(each, clock.now()))
       const kill = () => {
         transport.crash()
@@ -159,6 +178,8 @@ export function simulatedStage(story: Story, onStart?: (registry: Registry) => v
           own.clock.stall(ms)
           if (stops !== undefined) faulty!.stop(ms, stops)
         },
+        stop: () => void registry.close(),
+        stepWall: (ms) => own.clock.jumpWall(ms),
         close: async () => {
           const closing = { isDone: false }
           void registry.close().then(() => (closing.isDone = true))

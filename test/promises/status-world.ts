@@ -4,8 +4,9 @@ import { Monitor, type Tracker } from '../../src/index.ts'
 import { createPresence } from '../../src/presence/index.ts'
 import { SeededRandom } from '../../src/testing/index.ts'
 import { Table } from '../presence/table.ts'
-import { play, type Stage } from './play.ts'
+import { play } from './play.ts'
 import { simulatedStage } from './simulated-stage.ts'
+import type { Stage } from './world.ts'
 import { periodsOf, type Story } from './story.ts'
 import { crosses, type LinkFault } from './truth.ts'
 
@@ -49,7 +50,7 @@ export class StatusWorld {
       purgeMs: longest('permdownPeriodMs'),
       graceMs: this.#random.pick([0, downMs / 6]),
     }
-    this.#stage = simulatedStage(story, ({ tracker }) => this.#serve(tracker))
+    this.#stage = simulatedStage(story, { onStart: ({ tracker }) => this.#serve(tracker) })
   }
 
   async play(): Promise<void> {

@@ -12,6 +12,11 @@ type Hosts = readonly number[]
 /** Each action ends by itself, so a story without some of them is still a story. */
 export type Action =
   | { do: 'write' | 'kill' | 'close' | 'loseHost'; host: number; bytes?: number }
+  /** A new host. */
+  | { do: 'start'; host: number; options: Options }
+  /** Like `close`, but the next action does not wait for it. */
+  | { do: 'stop'; host: number }
+  | { do: 'stepWall'; hosts: Hosts; byMs: number }
   /** The host fails together with all its neighbours, so nobody sees it fail. */
   | { do: 'failWithNeighbours'; host: number; how: 'kill' | 'loseHost' }
   /** The open connections of the host go silent for good, and new ones work. */
@@ -31,8 +36,10 @@ export type Step = Action & { atMs: number }
 export interface Story extends Layout {
   readonly seed: number
   readonly maxBackoffMs: number
-  /** Of the first process on each host. */
+  /** Of the processes at the beginning, one on each of the first hosts. */
   readonly options: readonly Options[]
+  /** Each process joins so many running ones, drawn at random, instead of the seeds of the layout. */
+  readonly joins?: number
   readonly steps: readonly Step[]
   /** After the steps, the times of the manual are tried on the calm cluster. */
   readonly triesFreshness?: boolean
@@ -272,6 +279,10 @@ export function drawAgesStory(seed: number): Story {
 }
 
 export function tell({ options, steps, ...world }: Story): string {
-  const lines = [world, ...options.map((each, host) => ({ host, ...each })), ...steps]
+  const areEqual = new Set(options.map((each) => JSON.stringify(each))).size === 1
+  const hosts = areEqual
+    ? [{ hosts: options.length, ...options[0] }]
+    : options.map((each, host) => ({ host, ...each }))
+  const lines = [world, ...hosts, ...steps]
   return lines.map((line) => JSON.stringify(line).replaceAll('"', '')).join('\n')
 }

@@ -47,6 +47,9 @@ export class Life {
   readonly periods: ReturnType<typeof periodsOf>
   readonly bornAt: number
   diedAt = Infinity
+  end: 'kill' | 'close' | 'loseHost' | undefined
+  /** The hosts that it joins, unless the layout decides. */
+  seeds: readonly number[] | undefined
   service = ''
   id = ''
   readonly pauses: Span[] = []
@@ -186,7 +189,7 @@ export class Truth {
       )
     const dials = (near: Life, far: Life) =>
       canDial(story, near.host, far.host) &&
-      (story.size <= 8 || seedsOf(story, near.host).includes(far.host) || isCalm())
+      (story.size <= 8 || (near.seeds ?? seedsOf(story, near.host)).includes(far.host) || isCalm())
     return dials(a, b) || dials(b, a)
   }
 

@@ -10,7 +10,7 @@ import {
   type Ages,
 } from '../../src/wire/ages.ts'
 import { decodeProbeMessage, encodeProbeMessage } from '../../src/wire/probe-message.ts'
-import { IDS_WITH_ONE_TAG } from '../promises/play.ts'
+import { IDS_WITH_ONE_TAG } from '../promises/world.ts'
 import { codeOf } from './codes.ts'
 
 function sent(rows: AgeRow[], fields = {}) {

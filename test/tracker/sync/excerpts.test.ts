@@ -14,8 +14,9 @@ import { Observer, RemoteNode } from '../observer.ts'
 describe('behind a full hub', () => {
   async function spokes() {
     const nodes: Registry[] = []
-    const stage = simulatedStage({ ...drawStory(1), size: 4, hubs: 1, reach: 'hub and spokes' }, (node) =>
-      nodes.push(node),
+    const stage = simulatedStage(
+      { ...drawStory(1), size: 4, hubs: 1, reach: 'hub and spokes' },
+      { onStart: (node) => nodes.push(node) },
     )
     onTestFinished(() => stage.end())
     const start = async (options = {}) => {
