@@ -65,6 +65,7 @@ export class FailureDetector {
       lists,
       ping,
       requestBeats: () => requests.send(),
+      begun: () => this.members.admitJoining(),
     }))
     const { mayIgnoreChallenges } = earlier
     this.#ages = new AgeExchange(options, membership, {

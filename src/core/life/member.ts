@@ -97,6 +97,8 @@ export interface Member {
   readonly status: 'joining' | 'up' | 'down'
   /** Its own option. Known once it has been up. */
   readonly downPeriodMs: number | undefined
+  /** When this node sent the last question that the member has answered while it was down. */
+  readonly answeredAt: number | undefined
   readonly doubt: Doubt
   /** What dials found although the node lived on, for example because a firewall refused them. Such a finding proves nothing any more. */
   readonly ignoredFindings: readonly Absence[]
@@ -128,6 +130,7 @@ const NEW = {
   life: { is: 'joining' },
   status: 'joining',
   downPeriodMs: undefined,
+  answeredAt: undefined,
   doubt: {},
   ignoredFindings: [],
 } as const

@@ -42,6 +42,7 @@ export function considerAge(
   now: number,
   around: Surroundings,
 ): Step {
+  if (member.life.is === 'joining') return to(member, { do: 'admit' })
   const syncWith = around.heldBeat(member.node) < member.lastBeat.beat ? via : undefined
   return isSilent(member)
     ? takeAnswer(member, { is: 'answered', askedAt: livedAt, syncWith }, now, around)
@@ -116,7 +117,7 @@ export function takeAnswer(
   const { life } = member
   if (life.is !== 'down' && life.is !== 'dead' && life.is !== 'returning') return to(member)
   if (askedAt < life.since || !isHeardLately(member, now, around)) return to(member)
-  const returning = become(clearLoss(member), { ...life, is: 'returning', syncWith })
+  const returning = become(clearLoss({ ...member, answeredAt: askedAt }), { ...life, is: 'returning', syncWith })
   return to(returning, syncWith === undefined ? { do: 'admit' } : { do: 'sync', via: syncWith })
 }
 

@@ -51,23 +51,28 @@ function suspiciousAgeOf(member: Member, timing: Timing): number {
   return Math.max(part * periodMs + slowMs, unusualMs)
 }
 
+/** The run time since which nobody has heard the member, and it has answered no question. */
+const silentSinceOf = (member: Member, { ages, runTime }: Timing): number =>
+  Math.max(ages.silentSince(member), member.answeredAt === undefined ? -Infinity : runTime(member.answeredAt))
+
 /** When a member that stays silent is suspected, is asked for a beat, is down, and is purged. `periodMs` is the down period that applies. */
 export function deadlines(
   member: Member,
   timing: Timing,
 ): Record<'suspectAt' | 'askAt' | 'downAt' | 'purgeAt' | 'periodMs', number> {
   const { limits, runTime, ages } = timing
-  const { life, lastBeat, doubt } = member
+  const { life, status, lastBeat, doubt } = member
   const heardHereAt = runTime(lastBeat.heardAt)
   const allowedMs = allowedSilenceMs(lastBeat.promiseMs, limits)
   const periodMs = Math.min(allowedMs, downPeriodOf(member, timing))
-  // A node that has just come up needs time for its first ages, whatever silence a sync has claimed.
+  const silentSince = silentSinceOf(member, timing)
+  // Only a member that is up has ages to go by. Any other must show that it lives before it comes up.
+  const downAt = Math.min(status === 'up' ? silentSince + periodMs : Infinity, heardHereAt + allowedMs)
+  // A node that has just come up needs time for its first ages. That delays its suspicion, but never its down (P1).
   const cameUpAt = 'upAt' in life ? runTime(life.upAt) - OF_DOWN_PERIOD.exchange * periodMs : Infinity
-  const silentSince = Math.max(cameUpAt, ages.silentSince(member))
-  const downAt = Math.min(silentSince + periodMs, heardHereAt + allowedMs)
   const againAt = (doubt.askedAt ?? -Infinity) + (OF_DOWN_PERIOD.step * periodMs) / 2
   return {
-    suspectAt: ages.cover(member.node) ? silentSince + suspiciousAgeOf(member, timing) : Infinity,
+    suspectAt: ages.cover(member.node) ? Math.max(cameUpAt, silentSince) + suspiciousAgeOf(member, timing) : Infinity,
     askAt: Math.max(downAt - OF_DOWN_PERIOD.ask * periodMs, againAt),
     downAt,
     purgeAt: heardHereAt + limits.permdownPeriodMs,

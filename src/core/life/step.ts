@@ -238,6 +238,8 @@ function comeUp(was: Member, downPeriodMs: number | undefined, now: number, arou
   if (reasonOf(was) === 'replaced') member = ignoreFinding(member, 'replaced')
   if (was.status === 'down') member = withDoubt(member, { link: undefined })
   member = become(member, { is: 'up', upAt: now })
+  // A peer that was paused offers nodes that nobody may have heard for a down period. They wait for a lower age.
+  if (around.runTime(now) > deadlines(member, around).downAt) return to(was)
   return to(member, { do: 'emit', event: 'up' }, ...checkFirewall(member, around))
 }
 

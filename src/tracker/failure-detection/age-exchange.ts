@@ -209,9 +209,10 @@ export class AgeExchange {
       row.via = peer
     }
     const isCurrent = this.#missed.compare(row, mark, peer, isNews, now)
-    if (member !== undefined && (life === 'suspected' || (life === 'down' && isCurrent))) {
+    const isAwaited = life === 'joining' && livedAt > before
+    if (member !== undefined && (isAwaited || life === 'suspected' || (life === 'down' && isCurrent))) {
       // This node has missed the hint about a death, perhaps because its own neighbours died too.
-      const isLost = mark === DEAD_MARK && now - row.livedAt > overdueMs && member.doubt.lostAt === undefined
+      const isLost = !isAwaited && mark === DEAD_MARK && now - row.livedAt > overdueMs && member.doubt.lostAt === undefined
       this.#ports.weigh(
         member.node,
         isLost ? { is: 'hinted', kind: 'lost' } : { is: 'lived', at: livedAt, via: peer },

@@ -145,6 +145,11 @@ export class Members {
     this.#known.directory.claimPlace(owner)
   }
 
+  /** New members may have waited for a lower age, which no longer has to come. */
+  admitJoining(): void {
+    for (const { node, life } of this.#known.membership.all()) if (life.is === 'joining') this.#admit(node)
+  }
+
   /** @param now - when the tick began */
   judge(now: number): void {
     const { suspicions, directory } = this.#known

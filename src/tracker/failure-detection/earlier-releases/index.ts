@@ -24,6 +24,8 @@ interface EarlierReleasePorts {
   readonly broadcaster: Broadcaster
   readonly lists: NeighbourLists
   readonly requestBeats: () => void
+  /** From now on, nodes are presumed to live. */
+  readonly begun: () => void
   readonly ping: (peer: NodeId) => Promise<boolean>
 }
 
@@ -86,6 +88,8 @@ export class EarlierReleases {
 
   /** The run time until which the member is presumed to have lived. */
   presumedUntil(member: Member): number {
+    const isAboutToComeUp = !this.#nodes.has(member.node) && this.#revisionOf(member.node) < REVISION
+    if (isAboutToComeUp) return Infinity
     if (this.#goneAt === -Infinity) return -Infinity
     const goneAt = this.#nodes.size > 0 ? Infinity : this.#ports.ticker.runTime(this.#goneAt)
     return Math.min(goneAt, this.#calls.of(member)?.since ?? Infinity)
@@ -131,9 +135,11 @@ export class EarlierReleases {
     }
     if (member === undefined || event !== 'up') return
     if (this.#revisionOf(node) < REVISION) {
-      if (this.#nodes.size === 0) this.#begin()
+      const isFirst = this.#nodes.size === 0
+      if (isFirst) this.#begin()
       this.#nodes.add(node)
       this.#membership.reconsider()
+      if (isFirst) this.#ports.begun()
     }
     const answeredAt = this.#expected.at + CALL.answer * (member.downPeriodMs ?? this.#options.downPeriodMs)
     if (member.lastBeat.heardAt < answeredAt) this.#calls.add(member, undefined, 'roll call')
