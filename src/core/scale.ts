@@ -16,6 +16,9 @@ export const isLarge = ({ up, rare }: Counts): boolean => up >= FEW_NODES || rar
 /** Whether this node may connect to any member. Unlike in `isLarge`, those that are down count, because they may all return. */
 export const mayConnectToAll = ({ all }: Counts): boolean => all < FEW_NODES
 
+/** Whether a high age is a reason to suspect a node. In a small cluster, the heartbeats are frequent enough. */
+export const reliesOnAges = (counts: Counts): boolean => isLarge(counts) || !mayConnectToAll(counts)
+
 /** Whether these nodes are too many for a hint, a ping or a dial each. So many usually go missing in a network split. */
 export const areMany = (nodes: number): boolean => nodes > FEW_NODES
 

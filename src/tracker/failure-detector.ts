@@ -5,7 +5,7 @@ import type { Surroundings } from '../core/life/evidence.ts'
 import { OF_DOWN_PERIOD } from '../core/life/silence.ts'
 import { allowedSilenceMs } from '../core/liveness.ts'
 import type { Membership } from '../core/membership.ts'
-import { areMany, isLarge } from '../core/scale.ts'
+import { areMany, isLarge, reliesOnAges } from '../core/scale.ts'
 import { encodeHint, kindOf, type Hint, type ReceivedBeat } from '../wire/gossip.ts'
 import type { OfferedHead } from '../wire/sync-message.ts'
 import type { Broadcaster } from './gossip/broadcaster.ts'
@@ -76,7 +76,7 @@ export class FailureDetector {
       weigh,
     })
     const ages: Surroundings['ages'] = {
-      cover: (node) => this.#ages.isNeeded && !earlier.mayHide(node),
+      cover: (node) => reliesOnAges(membership.counts) && !earlier.mayHide(node),
       livedAt: (node) => membership.ages.livedAt(node),
       usualMs: (node) => membership.ages.usualMs(node),
       silentSince: (member) =>

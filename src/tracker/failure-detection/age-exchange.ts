@@ -7,7 +7,6 @@ import type { Age } from '../../core/life/age-table.ts'
 import type { Evidence } from '../../core/life/evidence.ts'
 import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
-import { isLarge, mayConnectToAll } from '../../core/scale.ts'
 import {
   beatMark,
   DEAD_MARK,
@@ -41,7 +40,8 @@ export interface AgePorts {
 }
 
 /**
- * Writes the ages into pings and pongs, and reads those of the neighbours.
+ * Writes the ages into pings and pongs, and reads those of the neighbours. It does so in a cluster of any size, because a
+ * neighbour may know more nodes than this one, and rely on the ages.
  *
  * Where nodes have many paths to each other, the usual probes spread an age within a few seconds. Along a chain of gateways, each
  * link could add a quarter of the down period. So when a node is overdue, this one pings the neighbour that last told of it. And
@@ -80,17 +80,12 @@ export class AgeExchange {
     this.#periodMs = options.downPeriodMs
   }
 
-  /** In a small cluster, the heartbeats are frequent enough. */
-  get isNeeded(): boolean {
-    return isLarge(this.#membership.counts) || !mayConnectToAll(this.#membership.counts)
-  }
-
   /**
    * The down period that the links must serve. Between two nodes the longer one counts, and any link may be on their way. So this is
    * the second shortest of the cluster.
    */
   get periodMs(): number {
-    return this.isNeeded ? this.#periodMs : Infinity
+    return this.#periodMs
   }
 
   get #ownTags(): readonly number[] {
@@ -124,7 +119,7 @@ export class AgeExchange {
     const sentAt = this.#clocks.read(peer, ages, now)
     if (!this.#readers.has(peer) && this.#options.transport.neighbours().includes(peer))
       this.#readers.set(peer, Infinity)
-    if (!this.isNeeded || ages.rows.length === 0) return
+    if (ages.rows.length === 0) return
     // The link has stalled, and works again. The next answer will be fresh.
     if (now - sentAt > OF_DOWN_PERIOD.exchange * this.#periodMs) this.#pingSoon([peer])
     if (sentAt === -Infinity) return
@@ -144,12 +139,11 @@ export class AgeExchange {
     this.#pingSoon([...this.#readers.keys()])
   }
 
-  /** Looks for overdue nodes: now, and then at least eight times in a down period while ages are needed. */
+  /** Looks for overdue nodes: now, and then at least eight times in a down period. */
   watch(): void {
     if (this.#lookTimer !== undefined || this.#isClosed) return
     // News of a node that is almost overdue may have to cross several links before the node is suspected.
     const isClose = this.#look(this.#options.clock.now()) > this.#overdueAge - OF_DOWN_PERIOD.step / 2
-    if (!this.isNeeded) return
     const again = (): void => {
       this.#lookTimer = undefined
       this.watch()
@@ -161,7 +155,7 @@ export class AgeExchange {
   /** A member with this down period has come up. Returns true if the links must carry the ages more often now. */
   serve(downPeriodMs = Infinity): boolean {
     const beforeMs = this.#periodMs
-    if (downPeriodMs >= beforeMs || beforeMs <= MIN_PERIOD_MS || !this.isNeeded) return false
+    if (downPeriodMs >= beforeMs || beforeMs <= MIN_PERIOD_MS) return false
     this.#lookTimer?.cancel()
     this.#lookTimer = undefined
     this.watch()
@@ -250,7 +244,7 @@ export class AgeExchange {
   }
 
   #pingSoon(peers: readonly NodeId[], delayMs = 0): void {
-    if (!this.isNeeded || this.#isClosed) return
+    if (this.#isClosed) return
     for (const peer of peers) this.#untold.add(peer)
     if (this.#untold.size > 0) this.#pingTimer ??= this.#options.clock.setTimer(() => this.#ping(), delayMs)
   }

@@ -173,7 +173,7 @@ test.each([
   exchange.watch()
   expect(exchange.periodMs).toBe(ms)
   Object.assign(counts, { all: 7, up: 7, rare: 0 })
-  expect(exchange.periodMs).toBe(Infinity)
+  expect(exchange.periodMs).toBe(ms)
 })
 
 test('a second member with a short down period shortens the period at once, down to the limit', () => {
@@ -219,22 +219,13 @@ test('it does not ask a source that is no neighbour any more', async () => {
   expect([await after(15_000), exchange.overdue]).toEqual([[], 1])
 })
 
-test('in a small cluster, it reads no ages and sends no pings', async () => {
+test('in a small cluster, it reads the ages and passes them on too', async () => {
   const { exchange, counts, table, tell, after } = setUp()
   Object.assign(counts, { all: 7, up: 7, rare: 0 })
   await after(1_000)
   tell('n0')
   exchange.spread()
-  expect([table.livedAt('far'), await after(0)]).toEqual([0, []])
-})
-
-test.each([
-  { all: 40, up: 3, rare: 0 },
-  { all: 3, up: 3, rare: 1 },
-])('few nodes still need ages if many are down, or one beats rarely: %j', (fields) => {
-  const { exchange, counts } = setUp()
-  Object.assign(counts, fields)
-  expect(exchange.periodMs).toBe(DOWN_MS)
+  expect([table.livedAt('far'), await after(0)]).toEqual([1_000, ['ping n0', 'ping n1', 'ping n2']])
 })
 
 test('after a close, it no longer looks for overdue nodes', async () => {
