@@ -174,9 +174,9 @@ export class AgeExchange {
     const ownTag = ownTags.find((tag) => !table.isTaken(tag))
     const rows: AgeRow[] = ownTag === undefined ? [] : [[ownTag, 0, beatMark(this.#ports.beat())]]
     for (const row of table.all) {
-      const { livedAt } = row
+      const { livedAt, readAt } = row
       const tag = row.tag === ownTags[0] ? row.tags[1] : row.tag
-      if (tag === undefined || livedAt < epochAt || now - livedAt > this.#periodOf(row)) continue
+      if (tag === undefined || readAt < epochAt || now - livedAt > this.#periodOf(row)) continue
       rows.push([tag, (1 + DRIFT) * (now - livedAt), this.#markOf(row)])
     }
     return rows
@@ -187,9 +187,13 @@ export class AgeExchange {
     return row.life === 'up' && !this.#missed.has(row) ? beatMark(row.beat) : NO_MARK
   }
 
-  /** If that is good news of an overdue node, returns since when the node was overdue, and otherwise Infinity. */
+  /**
+   * Returns the time since which the probes of this node have had no good age of the node, if this one is good. Otherwise Infinity.
+   * That is so if the node was overdue, and after a new epoch has made the earlier ages unfit to be passed on.
+   */
   #take(row: Age, livedAt: number, mark: number, peer: NodeId, now: number): number {
     const { member, life, livedAt: before } = row
+    const isFirstOfEpoch = livedAt > before && row.readAt < this.#clocks.epochAt
     const overdueMs = this.#overdueAge * this.#periodOf(row)
     const isFresher = now - livedAt <= overdueMs || livedAt > before + OF_DOWN_PERIOD.step * this.#periodMs
     const isNews = now - before > overdueMs && before > -Infinity && isFresher
@@ -200,6 +204,7 @@ export class AgeExchange {
         row.usualMs = Math.max(risenMs, row.usualMs - FADING * (livedAt - before))
       }
       row.livedAt = livedAt
+      row.readAt = now
       row.via = peer
     }
     const isCurrent = this.#missed.compare(row, mark, peer, isNews, now)
@@ -212,7 +217,7 @@ export class AgeExchange {
         isLost ? { is: 'hinted', kind: 'lost' } : { is: 'lived', at: livedAt, via: peer },
       )
     }
-    return isNews ? before + overdueMs : Infinity
+    return isFirstOfEpoch ? -Infinity : isNews ? before + overdueMs : Infinity
   }
 
   /** The shortest time after which any observer takes the node down. */

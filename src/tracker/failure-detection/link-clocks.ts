@@ -46,7 +46,7 @@ export class LinkClocks {
     this.#onNewEpoch = onNewEpoch
   }
 
-  /** An earlier time must not be passed on. */
+  /** An age that was read earlier must not be passed on. */
   get epochAt(): number {
     return this.#epochAt
   }
