@@ -9,9 +9,10 @@ import type { DownReason, HintKind, Member, Search, SuspicionReason } from './me
  *
  * - `return`: it is down, but may live
  * - `transport`: the transport dialled by itself
+ * - `suspicion`: it was a neighbour and may hang, so it may be killed at any moment
  * - `firewall`: to learn whether dials to a living neighbour are refused
  */
-export type Purpose = HintKind | Search | 'return' | 'conflict' | 'transport' | 'firewall'
+export type Purpose = HintKind | Search | 'return' | 'conflict' | 'transport' | 'firewall' | 'suspicion'
 
 /** The node has answered a ping, a dial or a challenge that this node sent at `askedAt`. */
 export interface Answered {

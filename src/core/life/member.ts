@@ -118,6 +118,8 @@ export interface Doubt {
   readonly firewallCheckedAt?: number | undefined
   /** When a dial was last neither accepted nor refused. */
   readonly timedOutAt?: number
+  /** The run time at which its port was last checked because it is suspected. */
+  readonly portCheckedAt?: number
   /** `closing`: this node hangs up. `closed`: the node was a neighbour. */
   readonly link?: 'closing' | 'closed' | undefined
   /** When it was last dialled because of what others say, or will be. By kind, since a node is often late before it dies. */

@@ -117,7 +117,11 @@ export function takeAnswer(
   const { life } = member
   if (life.is !== 'down' && life.is !== 'dead' && life.is !== 'returning') return to(member)
   if (askedAt < life.since || !isHeardLately(member, now, around)) return to(member)
-  const returning = become(clearLoss({ ...member, answeredAt: askedAt }), { ...life, is: 'returning', syncWith })
+  const returning = become(clearLoss({ ...member, answeredAt: askedAt }), {
+    ...life,
+    is: 'returning',
+    syncWith,
+  })
   return to(returning, syncWith === undefined ? { do: 'admit' } : { do: 'sync', via: syncWith })
 }
 

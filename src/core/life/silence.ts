@@ -22,6 +22,9 @@ export const OF_DOWN_PERIOD = {
   ask: 1 / 3,
 } as const
 
+/** A former neighbour checks the port of a suspected node once in so many probe periods. */
+const PORT_CHECK_PERIODS = 3
+
 type Timing = Pick<Surroundings, 'limits' | 'runTime' | 'counts' | 'ages' | 'load' | 'haveManyDied'>
 
 /** The longer down period of both nodes. If the member does not tell its own, its promise shows one that is much longer. */
@@ -72,7 +75,9 @@ export function deadlines(
   const cameUpAt = 'upAt' in life ? runTime(life.upAt) - OF_DOWN_PERIOD.exchange * periodMs : Infinity
   const againAt = (doubt.askedAt ?? -Infinity) + (OF_DOWN_PERIOD.step * periodMs) / 2
   return {
-    suspectAt: ages.cover(member.node) ? Math.max(cameUpAt, silentSince) + suspiciousAgeOf(member, timing) : Infinity,
+    suspectAt: ages.cover(member.node)
+      ? Math.max(cameUpAt, silentSince) + suspiciousAgeOf(member, timing)
+      : Infinity,
     askAt: Math.max(downAt - OF_DOWN_PERIOD.ask * periodMs, againAt),
     downAt,
     purgeAt: heardHereAt + limits.permdownPeriodMs,
@@ -92,9 +97,19 @@ export function repeatQuestionAt({ life, lastBeat, doubt: { questions } }: Membe
     : Infinity
 }
 
+/**
+ * A hung process is often killed, and only a dial shows that. The transport dials only the peers that it has chosen, so a node that
+ * had dialled all its neighbours itself would get none.
+ */
+export function checkPortAt({ life, doubt }: Member, { limits, load }: Timing): number {
+  if (life.is !== 'suspected' || life.why === 'flooding' || doubt.link !== 'closed') return Infinity
+  return (doubt.portCheckedAt ?? -Infinity) + PORT_CHECK_PERIODS * limits.probePeriodMs * load.stretch
+}
+
 /** Until then, time alone does not change the member. */
 export function dueAt(member: Member, timing: Timing): number {
   const { suspectAt, askAt, downAt, purgeAt } = deadlines(member, timing)
-  if (member.status === 'up') return Math.min(askAt, downAt, member.life.is === 'up' ? suspectAt : Infinity)
+  if (member.status === 'up')
+    return Math.min(askAt, downAt, member.life.is === 'up' ? suspectAt : checkPortAt(member, timing))
   return member.life.is === 'returning' ? downAt : Math.min(purgeAt, repeatQuestionAt(member))
 }

@@ -34,7 +34,7 @@ import {
   suspect,
   trust,
 } from './search.ts'
-import { deadlines, isTooOld, OF_DOWN_PERIOD, repeatQuestionAt } from './silence.ts'
+import { checkPortAt, deadlines, isTooOld, OF_DOWN_PERIOD, repeatQuestionAt } from './silence.ts'
 
 /** The only place in which the life of a member changes. It has no clock, socket or promise. */
 export function step(member: Member, evidence: Evidence, now: number, around: Surroundings): Step {
@@ -46,7 +46,7 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
         ? trust(endSearch(member))
         : to(member)
     case 'time':
-      return passTime(member, now, around)
+      return chain(passTime(member, now, around), (next) => checkPort(next, now, around))
     case 'beat':
       return hearBeat(member, evidence.sign, now, around)
     case 'heardDirectly':
@@ -177,6 +177,13 @@ function passTime(member: Member, now: number, around: Surroundings): Step {
   )
 }
 
+function checkPort(member: Member, now: number, around: Surroundings): Step {
+  const ranTo = around.runTime(now)
+  return ranTo < checkPortAt(member, around)
+    ? to(member)
+    : to(withDoubt(member, { portCheckedAt: ranTo }), { do: 'dial', mode: 'port', purpose: 'suspicion' })
+}
+
 function purge(member: Member, reason: DownReason): Step {
   const hide = member.status === 'up' ? [down(reason)] : []
   return to(become(member, { is: 'gone', reason }), ...hide, { do: 'emit', event: 'purged', reason })
@@ -298,7 +305,7 @@ function followDial(
   now: number,
   around: Surroundings,
 ): Step {
-  if (purpose === 'transport' || purpose === 'conflict') return to(member)
+  if (purpose === 'transport' || purpose === 'conflict' || purpose === 'suspicion') return to(member)
   if (purpose === 'return') return considerDial(member, verdict === 'alive', now, around)
   if (verdict === 'alive') return trust(endSearch(member))
   if (typeof purpose === 'object') return continueSearch(member, purpose, now, around)

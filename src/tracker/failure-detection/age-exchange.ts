@@ -7,6 +7,7 @@ import type { Age } from '../../core/life/age-table.ts'
 import type { Evidence } from '../../core/life/evidence.ts'
 import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
 import type { Membership } from '../../core/membership.ts'
+import { reliesOnAges } from '../../core/scale.ts'
 import {
   beatMark,
   DEAD_MARK,
@@ -80,12 +81,18 @@ export class AgeExchange {
     this.#periodMs = options.downPeriodMs
   }
 
+  /** Whether this node sends probes only for their ages. Among few nodes that are all its neighbours, the others do that if they need them. */
+  get #isActive(): boolean {
+    const { counts } = this.#membership
+    return reliesOnAges(counts) || this.#options.transport.neighbours().length < counts.up
+  }
+
   /**
    * The down period that the links must serve. Between two nodes the longer one counts, and any link may be on their way. So this is
    * the second shortest of the cluster.
    */
   get periodMs(): number {
-    return this.#periodMs
+    return this.#isActive ? this.#periodMs : Infinity
   }
 
   get #ownTags(): readonly number[] {
@@ -139,11 +146,12 @@ export class AgeExchange {
     this.#pingSoon([...this.#readers.keys()])
   }
 
-  /** Looks for overdue nodes: now, and then at least eight times in a down period. */
+  /** Looks for overdue nodes: now, and then at least eight times in a down period while this node is active. */
   watch(): void {
     if (this.#lookTimer !== undefined || this.#isClosed) return
     // News of a node that is almost overdue may have to cross several links before the node is suspected.
     const isClose = this.#look(this.#options.clock.now()) > this.#overdueAge - OF_DOWN_PERIOD.step / 2
+    if (!this.#isActive) return
     const again = (): void => {
       this.#lookTimer = undefined
       this.watch()
@@ -155,7 +163,7 @@ export class AgeExchange {
   /** A member with this down period has come up. Returns true if the links must carry the ages more often now. */
   serve(downPeriodMs = Infinity): boolean {
     const beforeMs = this.#periodMs
-    if (downPeriodMs >= beforeMs || beforeMs <= MIN_PERIOD_MS) return false
+    if (downPeriodMs >= beforeMs || beforeMs <= MIN_PERIOD_MS || !this.#isActive) return false
     this.#lookTimer?.cancel()
     this.#lookTimer = undefined
     this.watch()
@@ -207,15 +215,19 @@ export class AgeExchange {
       row.readAt = now
       row.via = peer
     }
-    const isCurrent = this.#missed.compare(row, mark, peer, isNews, now)
-    const isAwaited = life === 'joining' && livedAt > before
-    if (member !== undefined && (isAwaited || life === 'suspected' || (life === 'down' && isCurrent))) {
-      // This node has missed the hint about a death, perhaps because its own neighbours died too.
-      const isLost = !isAwaited && mark === DEAD_MARK && now - row.livedAt > overdueMs && member.doubt.lostAt === undefined
-      this.#ports.weigh(
-        member.node,
-        isLost ? { is: 'hinted', kind: 'lost' } : { is: 'lived', at: livedAt, via: peer },
-      )
+    if (member !== undefined && life === 'joining' && livedAt > before)
+      this.#ports.weigh(member.node, { is: 'lived', at: livedAt, via: peer })
+    if (reliesOnAges(this.#membership.counts)) {
+      const isCurrent = this.#missed.compare(row, mark, peer, isNews, now)
+      if (member !== undefined && (life === 'suspected' || (life === 'down' && isCurrent))) {
+        // This node has missed the hint about a death, perhaps because its own neighbours died too.
+        const isLost =
+          mark === DEAD_MARK && now - row.livedAt > overdueMs && member.doubt.lostAt === undefined
+        this.#ports.weigh(
+          member.node,
+          isLost ? { is: 'hinted', kind: 'lost' } : { is: 'lived', at: livedAt, via: peer },
+        )
+      }
     }
     return isFirstOfEpoch ? -Infinity : isNews ? before + overdueMs : Infinity
   }
@@ -249,7 +261,7 @@ export class AgeExchange {
   }
 
   #pingSoon(peers: readonly NodeId[], delayMs = 0): void {
-    if (this.#isClosed) return
+    if (!this.#isActive || this.#isClosed) return
     for (const peer of peers) this.#untold.add(peer)
     if (this.#untold.size > 0) this.#pingTimer ??= this.#options.clock.setTimer(() => this.#ping(), delayMs)
   }

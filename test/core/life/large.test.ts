@@ -60,10 +60,26 @@ describe('a node with rare heartbeats', () => {
     expect([46_000, 46_001, 50_001].map(after)).toEqual(['up:', 'up: hint', 'down: down'])
   })
 
-  test('that has just come up has time for its first age', () => {
-    const after = (ms: number) =>
-      tell({ ...RARE, life: { is: 'up', upAt: NOW - ms } }, TIME, aged(-Infinity)).outcome
-    expect([2_400, 2_401, 9_001].map(after)).toEqual(['up:', 'suspected: suspected', 'down: down'])
+  test('that has just come up has time for its first age before it is suspected, but not before it is down', () => {
+    const after = (ms: number, silentMs: number) =>
+      tell({ ...RARE, life: { is: 'up', upAt: NOW - ms } }, TIME, aged(NOW - silentMs)).outcome
+    expect([after(2_400, 7_000), after(2_401, 7_000), after(0, 12_001)]).toEqual([
+      'up:',
+      'suspected: suspected',
+      'down: down',
+    ])
+  })
+
+  test('comes up only if it has lived within a down period, as an age or its answer shows', () => {
+    const joining = { ...RARE, status: 'joining', life: { is: 'joining' } } as const
+    const admit = (livedAt: number, answeredAt?: number) =>
+      tell({ ...joining, answeredAt }, { is: 'admitted' }, aged(livedAt)).outcome
+    expect([admit(NOW - 12_001), admit(NOW - 12_000), admit(NOW - 12_001, NOW - 1)]).toEqual([
+      'joining:',
+      'up: up',
+      'up: up',
+    ])
+    expect(tell(joining, { is: 'lived', at: NOW, via: 'c' }, aged(NOW)).outcome).toBe('joining: admit')
   })
 
   test('that is suspected for its age is trusted again with a young one, and not on the word of a neighbour', () => {

@@ -172,8 +172,8 @@ test.each([
   set('n9', { ...DOWN, downPeriodMs: 1_000 })
   exchange.watch()
   expect(exchange.periodMs).toBe(ms)
-  Object.assign(counts, { all: 7, up: 7, rare: 0 })
-  expect(exchange.periodMs).toBe(ms)
+  Object.assign(counts, { all: 3, up: 3, rare: 0 })
+  expect(exchange.periodMs).toBe(Infinity)
 })
 
 test('a second member with a short down period shortens the period at once, down to the limit', () => {
@@ -219,13 +219,26 @@ test('it does not ask a source that is no neighbour any more', async () => {
   expect([await after(15_000), exchange.overdue]).toEqual([[], 1])
 })
 
-test('in a small cluster, it reads the ages and passes them on too', async () => {
-  const { exchange, counts, table, tell, after } = setUp()
-  Object.assign(counts, { all: 7, up: 7, rare: 0 })
+test.each([
+  ['sends no pings for them if all are its neighbours', 3, []],
+  ['sends pings for them if one is no neighbour', 4, ['ping n0', 'ping n1', 'ping n2']],
+])('in a small cluster, it passes on ages, and %s', async (_, up, pings) => {
+  const { exchange, counts, tell, rowsFor, after } = setUp()
+  Object.assign(counts, { all: up, up, rare: 0 })
   await after(1_000)
   tell('n0')
+  expect(rowsFor('n1')).toContainEqual([tag('far'), 0, beatMark(1)])
   exchange.spread()
-  expect([table.livedAt('far'), await after(0)]).toEqual([1_000, ['ping n0', 'ping n1', 'ping n2']])
+  expect(await after(0)).toEqual(pings)
+})
+
+test.each([
+  { all: 40, up: 3, rare: 0 },
+  { all: 3, up: 3, rare: 1 },
+])('few nodes still need ages if many are down, or one beats rarely: %j', (fields) => {
+  const { exchange, counts } = setUp()
+  Object.assign(counts, fields)
+  expect(exchange.periodMs).toBe(DOWN_MS)
 })
 
 test('after a close, it no longer looks for overdue nodes', async () => {

@@ -48,6 +48,7 @@ function setUp() {
       untold: () => untold.splice(0),
     } as never,
     requestBeats: () => done.push('request beats'),
+    begun: () => {},
     ping: (peer) => Promise.resolve(done.push(`ping ${peer}`)),
   })
   ticker.start(options.broadcastPeriodMs)

@@ -77,6 +77,7 @@ describe('a node', () => {
       ...was,
       lastBeat: { ...was?.lastBeat, beat: 3, heardAt: 9 },
       life: { is: 'up', upAt: 9 },
+      answeredAt: 9,
     })
   })
 
