@@ -5,7 +5,7 @@ import { behind, DOWN_MS, hintsIn, neighboursOf, REALISTIC, settled, shows, tapG
 import { onSeeds } from './scenario.ts'
 
 // In these seeds, a peer loses its place among the chosen ones after a failed dial, or during it.
-test.each([4, 5])('no dial counts as failing a minute after an outage, with seed %i', async (seed) => {
+test.each([4, 5, 6, 12, 46])('no dial counts as failing a minute after an outage, with seed %i', async (seed) => {
   await simulate({ ...REALISTIC, seed }, async (net) => {
     const nodes = await cluster(16, { net })
     await net.run(20_000)

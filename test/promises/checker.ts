@@ -121,11 +121,11 @@ export class Checker {
     const needsReports = size > 8 && (earlier?.hosts.length ?? 0) > 0 && earlier?.release !== LAST_RELEASE
     // Earlier releases count anew when a node comes up, and so does every node that has to rely on their reports.
     const countsAnew = needsReports || earlier?.hosts.includes(observer.host) === true
-    const boundMs =
-      longer(downAt === undefined ? 'downPeriodMs' : 'permdownPeriodMs') + longer('broadcastPeriodMs')
+    const periodMs = longer('broadcastPeriodMs')
+    const boundMs = longer(downAt === undefined ? 'downPeriodMs' : 'permdownPeriodMs') + periodMs
     const hasRun = (ms: number, since: number) =>
       observer.lastRun(ms + this.#slackMs, at).from > Math.max(since, countsAnew ? upAt : 0)
-    if (!hasRun(boundMs, dead.diedAt)) return
+    if (!hasRun(boundMs + 2 * periodMs, dead.diedAt)) return
     // Without its neighbours, the last beat of the dead may need a further round of gossip, and no report may come at all.
     const isAlone = this.#truth.story.size > 8 && downAt === undefined && !this.#hasWitness(observer, dead)
     const extraMs = isAlone ? (needsReports ? this.#truth.longest('downPeriodMs') : GOSSIP_MS) : 0

@@ -6,6 +6,7 @@ import type { DialState, Links } from '../../tracker/ports.ts'
 import { choosePeers } from './peer-choice.ts'
 import { PurgedDials } from './purged-dials.ts'
 import { newTarget, type Target } from './target.ts'
+import { WaitingPeers } from './waiting-peers.ts'
 
 /** The node with the higher id lets the other one dial first, so that rarely both dial. */
 const YIELD_MS = { seed: 0, peer: 2_000, saved: 300 }
@@ -75,6 +76,7 @@ export class DialScheduler implements Links {
   /** Seeds, saved peers, and lost peers. After a network split, only the lost ones may lead to the other side. */
   readonly #standing = new Set<OwnTarget>()
   readonly #purged: PurgedDials
+  readonly #waiting = new WaitingPeers()
   /** Crowded seeds, by the node that answered there. They are not chosen as peers. */
   readonly #replaced = new Map<NodeId, readonly OwnTarget[]>()
   #chosen = new Set<OwnTarget>()
@@ -114,6 +116,7 @@ export class DialScheduler implements Links {
   remove(target: OwnTarget): void {
     this.#standing.delete(target)
     this.#chosen.delete(target)
+    this.#waiting.delete(target)
   }
 
   peer(id: NodeId): Target | undefined {
@@ -166,8 +169,13 @@ export class DialScheduler implements Links {
   connected(targets: readonly OwnTarget[], isFirst: boolean): void {
     this.#grewAt = this.#now
     for (const target of targets) {
-      if (this.#isFailing(target)) this.#chooseSoon()
+      if (this.#isFailing(target)) {
+        this.#chooseSoon()
+        // The network has changed, so the others may work too.
+        this.#waiting.pauseUntil(-Infinity)
+      }
       target.failures = 0
+      this.#waiting.delete(target)
       // Otherwise nobody would dial it after the next split.
       if (target.kind === 'peer' && this.#standing.delete(target)) this.#chosen.add(target)
     }
@@ -338,7 +346,8 @@ export class DialScheduler implements Links {
     target.nextAt =
       extra > MAX_UNPROVEN_FAILURES ? Infinity : this.#now + backoff(waitMs, Infinity, Math.max(0, extra))
     if (!isPeer || !this.#isFailing(target)) return
-    if (!isUnproven) this.#standing.add(target)
+    if (isUnproven) this.#waiting.add(target)
+    else this.#standing.add(target)
     if (this.#chosen.has(target) && target.failures <= MAX_CHOOSING_FAILURES) this.#chooseSoon()
   }
 
@@ -370,9 +379,12 @@ export class DialScheduler implements Links {
     return !target.isBusy && (this.#rules.isFree === true || this.#running[lane] < LANES[lane])
   }
 
+  readonly #isWaiting = (peer: OwnTarget): boolean =>
+    this.#isFailing(peer) && !this.#chosen.has(peer) && this.#canDial(peer)
+
   #schedule(): void {
     this.#timer?.cancel()
-    let next = Infinity
+    let next = this.#waiting.next(this.#isWaiting)?.at ?? Infinity
     for (const target of this.#targets()) if (this.#canDial(target)) next = Math.min(next, target.nextAt)
     if (next < Infinity && !this.#isStopped)
       this.#timer = this.#rules.clock.setTimer(() => this.#dialDue(next), Math.max(0, next - this.#now))
@@ -383,6 +395,11 @@ export class DialScheduler implements Links {
     const due = this.#targets().filter(({ nextAt }) => nextAt <= now)
     due.sort((a, b) => a.failures - b.failures || a.nextAt - b.nextAt)
     for (const target of due) if (this.#canDial(target) && !this.#postpone(target)) void this.#attempt(target)
+    const turn = this.#waiting.next(this.#isWaiting)
+    if (turn !== undefined && turn.at <= now) {
+      this.#waiting.pauseUntil(now + this.#backoffMs(Infinity))
+      void this.#attempt(turn.peer)
+    }
     this.#schedule()
   }
 
