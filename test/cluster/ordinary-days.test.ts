@@ -97,7 +97,7 @@ test.each([
 
 test.each([
   [1_000, 2_000],
-  [600_000, 2_000],
+  [600_000, 500],
 ])('steps of the wall clock by %i ms, one in %i ms, cause no suspicion', async (byMs, everyMs) => {
   await simulate(WORLD, async (net) => {
     const nodes = await cluster(16, { net })

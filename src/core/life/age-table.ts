@@ -16,8 +16,6 @@ export interface Age {
   downPeriodMs: number
   /** The node has certainly lived at this time. */
   livedAt: number
-  /** When this node read that. */
-  readAt: number
   /** The highest age that it has lately reached again and again without a suspicion. */
   usualMs: number
   /** The neighbour that has told so. */
@@ -97,7 +95,6 @@ export class AgeTable {
       beat: 0,
       downPeriodMs: 0,
       livedAt,
-      readAt: livedAt,
       usualMs: 0,
       via: undefined,
     }

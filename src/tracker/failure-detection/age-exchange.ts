@@ -118,7 +118,7 @@ export class AgeExchange {
     this.#untold.delete(peer)
     const isReader = this.#readers.has(peer)
     if (isReader) this.#readers.set(peer, now)
-    return Object.assign(stamps, encodeRows(isReader ? this.#rows(now) : []))
+    return Object.assign(stamps, encodeRows(isReader ? this.#rows(this.#clocks.trustedSince(peer), now) : []))
   }
 
   read(peer: NodeId, ages: Ages): void {
@@ -177,14 +177,14 @@ export class AgeExchange {
     this.#missed.close()
   }
 
-  #rows(now: number): AgeRow[] {
-    const [table, ownTags, { epochAt }] = [this.#membership.ages, this.#ownTags, this.#clocks]
+  #rows(since: number, now: number): AgeRow[] {
+    const [table, ownTags] = [this.#membership.ages, this.#ownTags]
     const ownTag = ownTags.find((tag) => !table.isTaken(tag))
     const rows: AgeRow[] = ownTag === undefined ? [] : [[ownTag, 0, beatMark(this.#ports.beat())]]
     for (const row of table.all) {
-      const { livedAt, readAt } = row
+      const { livedAt } = row
       const tag = row.tag === ownTags[0] ? row.tags[1] : row.tag
-      if (tag === undefined || readAt < epochAt || now - livedAt > this.#periodOf(row)) continue
+      if (tag === undefined || livedAt < since || now - livedAt > this.#periodOf(row)) continue
       rows.push([tag, (1 + DRIFT) * (now - livedAt), this.#markOf(row)])
     }
     return rows
@@ -195,13 +195,9 @@ export class AgeExchange {
     return row.life === 'up' && !this.#missed.has(row) ? beatMark(row.beat) : NO_MARK
   }
 
-  /**
-   * Returns the time since which the probes of this node have had no good age of the node, if this one is good. Otherwise Infinity.
-   * That is so if the node was overdue, and after a new epoch has made the earlier ages unfit to be passed on.
-   */
+  /** If that is good news of an overdue node, returns since when the node was overdue, and otherwise Infinity. */
   #take(row: Age, livedAt: number, mark: number, peer: NodeId, now: number): number {
     const { member, life, livedAt: before } = row
-    const isFirstOfEpoch = livedAt > before && row.readAt < this.#clocks.epochAt
     const overdueMs = this.#overdueAge * this.#periodOf(row)
     const isFresher = now - livedAt <= overdueMs || livedAt > before + OF_DOWN_PERIOD.step * this.#periodMs
     const isNews = now - before > overdueMs && before > -Infinity && isFresher
@@ -212,7 +208,6 @@ export class AgeExchange {
         row.usualMs = Math.max(risenMs, row.usualMs - FADING * (livedAt - before))
       }
       row.livedAt = livedAt
-      row.readAt = now
       row.via = peer
     }
     if (member !== undefined && life === 'joining' && livedAt > before)
@@ -229,7 +224,7 @@ export class AgeExchange {
         )
       }
     }
-    return isFirstOfEpoch ? -Infinity : isNews ? before + overdueMs : Infinity
+    return isNews ? before + overdueMs : Infinity
   }
 
   /** The shortest time after which any observer takes the node down. */

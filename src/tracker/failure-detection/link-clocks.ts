@@ -15,6 +15,8 @@ type Stamps = Omit<Ages, 'rows' | 'unitMs'>
 interface Reading extends Pick<Stamps, 'epoch' | 'clockMs'> {
   readonly sentAt: number
   readonly readAt: number
+  /** The last leap of the wall clock before this node could compare its clock with that of the peer. */
+  readonly leapAt: number
 }
 
 /**
@@ -24,7 +26,10 @@ interface Reading extends Pick<Stamps, 'epoch' | 'clockMs'> {
  * clock can show. It writes that into its own messages. Every delay makes the estimate earlier, and none makes it later.
  *
  * That fails if a clock stops, as in a suspended machine: all that the node knew looks fresh when it wakes up. It notices the stop
- * when the wall clock or the clock of a peer has leapt ahead. It then begins a new epoch, in which earlier times do not count.
+ * when the clock of a peer has leapt ahead. It then begins a new epoch, in which earlier times do not count.
+ *
+ * Only a peer that knew the clock before the stop can show it. For the others there is the wall clock, which leaps at a stop too. But it
+ * also leaps when somebody sets it. So its leap only keeps earlier times from those peers.
  */
 export class LinkClocks {
   readonly #options: Pick<ResolvedTrackerOptions, 'clock' | 'downPeriodMs'>
@@ -34,6 +39,7 @@ export class LinkClocks {
   #epoch: number
   #epochAt = -Infinity
   #wallOffsetMs = Infinity
+  #leapAt = -Infinity
 
   /** @param seed - differs between two processes with the same id */
   constructor(
@@ -46,9 +52,9 @@ export class LinkClocks {
     this.#onNewEpoch = onNewEpoch
   }
 
-  /** An age that was read earlier must not be passed on. */
-  get epochAt(): number {
-    return this.#epochAt
+  /** An earlier time must not be passed on to the peer. */
+  trustedSince(peer: NodeId): number {
+    return Math.max(this.#epochAt, this.#readings.get(peer)?.leapAt ?? this.#leapAt)
   }
 
   stampsFor(peer: NodeId, now: number): Stamps {
@@ -68,9 +74,19 @@ export class LinkClocks {
     const earliestAt = Math.max(claimedAt, expectedAt)
     const hasStopped = earliestAt > now + SHORT_STOP * this.#options.downPeriodMs
     const sentAt = hasStopped ? -Infinity : Math.min(now, earliestAt)
-    this.#readings.set(peer, { epoch, clockMs, sentAt, readAt: now })
+    const { downPeriodMs } = this.#options
+    // The allowance for drift grows with the age of a reading, and would hide a stop.
+    const wouldShowStop = expectedAt > -Infinity && last !== undefined && now - last.readAt < downPeriodMs
+    this.#readings.set(peer, {
+      epoch,
+      clockMs,
+      sentAt,
+      readAt: now,
+      leapAt: wouldShowStop ? last.leapAt : this.#leapAt,
+    })
     // The peer may lie. With one epoch after the other, this node would pass on no ages at all.
-    if (hasStopped && now > this.#epochAt + this.#options.downPeriodMs / 2) this.#beginEpoch(now)
+    const isCredible = this.#leapAt > this.#epochAt || now > this.#epochAt + downPeriodMs / 2
+    if (hasStopped && isCredible) this.#beginEpoch(now)
     return sentAt
   }
 
@@ -78,7 +94,7 @@ export class LinkClocks {
     const { clock, downPeriodMs } = this.#options
     const beforeMs = this.#wallOffsetMs
     this.#wallOffsetMs = clock.wallNow() - now
-    if (this.#wallOffsetMs > beforeMs + SHORT_STOP * downPeriodMs) this.#beginEpoch(now)
+    if (this.#wallOffsetMs > beforeMs + SHORT_STOP * downPeriodMs) this.#leapAt = now
   }
 
   #beginEpoch(now: number): void {

@@ -44,7 +44,7 @@ test.each([false, true])('a node notices that its clock has stopped (it asks fir
   const waiting = b.send()
   pass(1_100, [b])
   if (asksFirst) b.read(a.send())
-  expect([a.read(b.send()), a.read(waiting), a.epochs, a.clocks.epochAt]).toEqual([
+  expect([a.read(b.send()), a.read(waiting), a.epochs, a.clocks.trustedSince('peer')]).toEqual([
     -Infinity,
     -Infinity,
     1,
@@ -69,17 +69,42 @@ test('a short stop dates no message in the future', () => {
 })
 
 test.each([
-  [1_001, 1],
-  [1_000, 0],
-  [-60_000, 0],
-])('a leap of the wall clock by %i ms begins %i epochs', (ms, epochs) => {
+  [1_001, 100],
+  [1_000, -Infinity],
+  [-60_000, -Infinity],
+])(
+  'after a leap of the wall clock by %i ms, a new peer gets the times since %d, and an old one all',
+  (ms, since) => {
+    const { a, b, pass } = pair()
+    pass(100)
+    a.wall += ms
+    expect([a.read(b.send()), a.epochs]).toEqual([99, 0])
+    expect([a.clocks.trustedSince('new'), a.clocks.trustedSince('peer')]).toEqual([since, -Infinity])
+  },
+)
+
+test.each([
+  ['has restarted', 100, { epoch: 7 }],
+  ['was last heard a down period ago', 32_000, {}],
+])('a peer that %s cannot show that a leap of the wall clock was no stop', (_, ms, fields) => {
   const { a, b, pass } = pair()
-  pass(100)
-  a.wall += ms
-  expect([a.read(b.send()), a.epochs]).toEqual([epochs > 0 ? -Infinity : 99, epochs])
-  b.wall += ms
-  b.send()
-  expect(b.epochs).toBe(epochs)
+  pass(ms)
+  a.wall += 60_000
+  a.read({ ...b.send(), ...fields })
+  expect(a.clocks.trustedSince('peer')).toBe(ms)
+})
+
+test('each of two stops in a row begins an epoch, if the wall clock shows them too', () => {
+  const { a, b, pass } = pair()
+  for (let stop = 0; stop < 2; stop++) {
+    pass(1_000)
+    pass(5_000, [b])
+    a.wall += 5_000
+    a.read(b.send())
+    b.read(a.send())
+    a.read(b.send())
+  }
+  expect([a.epochs, a.clocks.trustedSince('peer')]).toEqual([2, 2_000])
 })
 
 test('the new clock of a restarted peer is no sign of a stop', () => {
