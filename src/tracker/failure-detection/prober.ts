@@ -4,7 +4,7 @@ import type { LinkNews } from '../../wire/probe-message.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import type { Channel } from '../ports.ts'
-import { NORMAL_DELAY_MS, type SharedTicks } from '../../base/time/ticker.ts'
+import { NORMAL_DELAY_MS, type Ticker } from '../../base/time/ticker.ts'
 import type { Report } from '../types.ts'
 import { answerProbes } from './probe-answers.ts'
 import { ProbeChannel, type ProbeCounts } from './probe-channel.ts'
@@ -60,7 +60,7 @@ interface Neighbour {
 }
 
 export interface ProberPorts extends Pick<RedialPorts, 'load' | 'downPeriodOf'> {
-  readonly ticks: SharedTicks
+  readonly ticks: Pick<Ticker, 'within' | 'arrivalOf'>
   /** The peer sent something over a connection with this node. */
   readonly alive: (peer: NodeId) => void
   /** The peer does not answer this node, but another one. */
@@ -156,7 +156,9 @@ export class Prober {
   /** A neighbour has opened a further connection. If it does not answer on the first one, that one is broken. */
   connectedAgain(peer: NodeId): void {
     const { failures = 0, heardAt = Infinity } = this.#neighbours.get(peer) ?? {}
-    if (failures > 0 || this.#now - heardAt > this.#longestPeriodMs) this.#replaceConnection(peer)
+    // After a pause of this node, the first connection may have messages that it has not read yet.
+    const silentMs = this.#ports.ticks.arrivalOf(this.#now) - heardAt
+    if (failures > 0 || silentMs > this.#longestPeriodMs) this.#replaceConnection(peer)
   }
 
   disconnected(peer: NodeId): void {
