@@ -10,7 +10,8 @@ test.each(LARGE_SEEDS)('the promises hold in the large world of seed %i', async 
   expect(await failureOf(drawLargeStory(seed))).toBeUndefined()
 })
 
-test.each([1, 2, 3, 4].slice(0, effort(4, 1)))(
+// In 14 and 1116, some nodes purge one of two nodes with equal tags long before the others do.
+test.each([1, 2, 3, 4, 14, 1116].slice(0, effort(6, 1)))(
   'the promises hold with the faulty clocks and equal tags of seed %i',
   async (seed) => {
     expect(await failureOf(drawAgesStory(seed))).toBeUndefined()

@@ -6,7 +6,7 @@ const MAX_UNKNOWN = 256
 
 export interface Age {
   readonly tags: readonly number[]
-  /** The first of them that no other member has. */
+  /** The one that is sent. It is the second once any node has found the first ambiguous, because that node may still do so. */
   tag: number | undefined
   /** Undefined if no member has the tag. */
   member: Member | undefined
@@ -57,11 +57,14 @@ export class AgeTable {
     return this.#byTag.get(tag)?.[0]?.member !== undefined
   }
 
-  /** The row of a tag, which is added if there is room. Undefined if two members share the tag. */
+  /** The row of a tag that a neighbour has sent, which is added if there is room. Undefined if two members share the tag. */
   rowOf(tag: number): Age | undefined {
     const rows = this.#byTag.get(tag)
-    if (rows !== undefined) return rows.length === 1 ? rows[0] : undefined
-    return this.#all.size - this.#byNode.size < MAX_UNKNOWN ? this.#add([tag], undefined) : undefined
+    if (rows === undefined)
+      return this.#all.size - this.#byNode.size < MAX_UNKNOWN ? this.#add([tag], undefined) : undefined
+    const row = rows.length === 1 ? rows[0] : undefined
+    if (row?.tags[1] === tag) row.tag = tag
+    return row
   }
 
   /** Call it with each change of a member. */
@@ -107,6 +110,8 @@ export class AgeTable {
   #index(tag: number, rows: readonly Age[]): void {
     if (rows.length === 0) this.#byTag.delete(tag)
     else this.#byTag.set(tag, rows)
-    for (const row of rows) row.tag = row.tags.find((each) => this.#byTag.get(each)?.length === 1)
+    const isUnique = (each: number | undefined): boolean =>
+      each !== undefined && this.#byTag.get(each)?.length === 1
+    for (const row of rows) if (!isUnique(row.tag)) row.tag = row.tags.find(isUnique)
   }
 }

@@ -62,7 +62,7 @@ export class AgeExchange {
   /** Neighbours that are to get a ping, and those that have not answered the last one yet. */
   readonly #untold = new Set<NodeId>()
   readonly #pinged = new Set<NodeId>()
-  #own: { readonly incarnation: number; readonly tags: readonly number[] } | undefined
+  #own: { readonly incarnation: number; readonly tags: readonly number[]; isShared?: true } | undefined
   #periodMs: number
   /** As a part of the period. After many deaths, nodes are suspected sooner, so their news must come sooner too. */
   #overdueAge: number = OF_DOWN_PERIOD.overdue
@@ -132,6 +132,7 @@ export class AgeExchange {
     if (sentAt === -Infinity) return
     let overdueSince = Infinity
     readRows(ages, (tag, ageMs, mark) => {
+      if (tag === ownTags[1] && this.#own !== undefined) this.#own.isShared = true
       const row = tag === ownTags[0] || tag === ownTags[1] ? undefined : this.#membership.ages.rowOf(tag)
       if (row !== undefined)
         overdueSince = Math.min(overdueSince, this.#take(row, sentAt - ageMs, mark, peer, now))
@@ -179,7 +180,9 @@ export class AgeExchange {
 
   #rows(since: number, now: number): AgeRow[] {
     const [table, ownTags] = [this.#membership.ages, this.#ownTags]
-    const ownTag = ownTags.find((tag) => !table.isTaken(tag))
+    if (this.#own !== undefined && ownTags[0] !== undefined && table.isTaken(ownTags[0]))
+      this.#own.isShared = true
+    const ownTag = ownTags.slice(this.#own?.isShared === true ? 1 : 0).find((tag) => !table.isTaken(tag))
     const rows: AgeRow[] = ownTag === undefined ? [] : [[ownTag, 0, beatMark(this.#ports.beat())]]
     for (const row of table.all) {
       const { livedAt } = row

@@ -21,7 +21,7 @@ test('a new member keeps the age that came before it, and a restart does not', (
   ])
 })
 
-test('two members with one tag use their second ones, until one is gone', () => {
+test('two members with one tag use their second ones, also when one is gone', () => {
   const table = newTable()
   const tags = () => [...table.all].map(({ tag }) => tag)
   table.follow(UP)
@@ -29,7 +29,13 @@ test('two members with one tag use their second ones, until one is gone', () => 
   expect([tags(), table.rowOf(1), table.rowOf(1_099).member.node]).toEqual([[1_098, 1_099], undefined, 'c'])
   table.rowOf(1_098).livedAt = 5
   table.follow({ ...UP, life: { is: 'gone', reason: 'left' } })
-  expect([tags(), table.livedAt('b')]).toEqual([[1], -Infinity])
+  expect([tags(), table.livedAt('b')]).toEqual([[1_099], -Infinity])
+})
+
+test('a member goes by its second tag once a neighbour has sent that', () => {
+  const table = newTable()
+  table.follow(UP)
+  expect([1, 1_098, 1].map((tag) => table.rowOf(tag).tag)).toEqual([1, 1_098, 1_098])
 })
 
 test('invented tags take only limited memory', () => {

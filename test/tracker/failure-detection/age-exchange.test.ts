@@ -275,6 +275,20 @@ test('this node and a member with the same tag both go by their second one', asy
   expect(rowsFor('n0').map(([each]) => each)).toEqual([tagsOf('a', 1)[1], tag('far'), 5])
 })
 
+test('this node goes by its second tag once a neighbour has sent that', () => {
+  const { exchange, rowsFor } = setUp()
+  const [, second] = tagsOf('a', 1)
+  const { epoch } = exchange.write('n0')
+  exchange.read('n0', {
+    epoch: 1,
+    clockMs: 0,
+    receiverEpoch: epoch,
+    receiverClockMs: 0,
+    ...encodeRows([[second, 0, NO_MARK]]),
+  })
+  expect(rowsFor('n1')[0][0]).toBe(second)
+})
+
 test('a probe with a usual delay is followed by no ping', async () => {
   const { tell, after } = setUp()
   await after(8_000)
