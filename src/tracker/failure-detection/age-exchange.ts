@@ -213,19 +213,20 @@ export class AgeExchange {
       row.livedAt = livedAt
       row.via = peer
     }
-    if (member !== undefined && life === 'joining' && livedAt > before)
-      this.#ports.weigh(member.node, { is: 'lived', at: livedAt, via: peer })
-    if (reliesOnAges(this.#membership.counts)) {
-      const isCurrent = this.#missed.compare(row, mark, peer, isNews, now)
-      if (member !== undefined && (life === 'suspected' || (life === 'down' && isCurrent))) {
-        // This node has missed the hint about a death, perhaps because its own neighbours died too.
-        const isLost =
-          mark === DEAD_MARK && now - row.livedAt > overdueMs && member.doubt.lostAt === undefined
-        this.#ports.weigh(
-          member.node,
-          isLost ? { is: 'hinted', kind: 'lost' } : { is: 'lived', at: livedAt, via: peer },
-        )
-      }
+    const isReliedOn = reliesOnAges(this.#membership.counts)
+    const isCurrent = isReliedOn && this.#missed.compare(row, mark, peer, isNews, now)
+    if (member !== undefined) {
+      const isDoubted = isReliedOn && (life === 'suspected' || (life === 'down' && isCurrent))
+      const isHearsay = (): boolean =>
+        'upAt' in member.life && member.life.upAt > this.#membership.heardAt(member)
+      // This node has missed the hint about a death: its own neighbours have died too, or it has only just learned of the node.
+      const isLost =
+        mark === DEAD_MARK &&
+        member.doubt.lostAt === undefined &&
+        ((isDoubted && now - row.livedAt > overdueMs) || isHearsay())
+      if (isLost) this.#ports.weigh(member.node, { is: 'hinted', kind: 'lost' })
+      else if (isDoubted || (life === 'joining' && livedAt > before))
+        this.#ports.weigh(member.node, { is: 'lived', at: livedAt, via: peer })
     }
     return isNews ? before + overdueMs : Infinity
   }

@@ -335,6 +335,13 @@ test('beside half its down period, a hub may send twice as many pings', async ()
 describe('the mark of a row', () => {
   test.each([
     ['up', {}, DEAD_MARK, 10_000, []],
+    [
+      'up only since its last sign of life',
+      { life: { is: 'up', upAt: 5_000 } },
+      DEAD_MARK,
+      10_000,
+      ['hinted far'],
+    ],
     ['suspected and overdue', SUSPECTED, DEAD_MARK, 10_000, ['hinted far']],
     ['only suspected', SUSPECTED, DEAD_MARK, 0, ['lived far']],
     ['known to be lost', { ...SUSPECTED, doubt: { lostAt: 0 } }, DEAD_MARK, 10_000, ['lived far']],
