@@ -4,13 +4,19 @@ import { REAL, realStage } from './real-stage.ts'
 import { failureOf } from './shorten.ts'
 import { drawAgesStory, drawHealthyStory, drawLargeStory, drawStory, tell } from './story.ts'
 
-// Plays new seeds for `--minutes`, or only the one of `--seed`. `--real` uses processes in network namespaces.
+// Plays new seeds for `--minutes`, or `--count` seeds from `--seed` on. `--real` uses processes in network namespaces.
 const { values } = parseArgs({
-  options: { minutes: { type: 'string' }, seed: { type: 'string' }, real: { type: 'boolean' } },
+  options: {
+    minutes: { type: 'string' },
+    seed: { type: 'string' },
+    count: { type: 'string', default: '1' },
+    real: { type: 'boolean' },
+  },
 })
 const first = Number(values.seed ?? Math.floor(Math.random() * 1e9))
 const minutes = Number(values.minutes ?? (values.seed === undefined ? 1 : 0))
-if (Number.isNaN(first + minutes)) throw new Error('--seed and --minutes must be numbers')
+const count = Number(values.count)
+if (Number.isNaN(first + minutes + count)) throw new Error('--seed, --count and --minutes must be numbers')
 
 async function realFailureOf(seed: number): Promise<string | undefined> {
   const story = drawStory(seed, REAL)
@@ -29,6 +35,6 @@ do {
   const failure = await (values.real === true ? realFailureOf(seed) : simulatedFailureOf(seed))
   if (failure !== undefined) process.stdout.write(`${++failures}. ${failure}\n`)
   seed++
-} while (performance.now() < minutes * 60_000)
+} while (seed < first + count || performance.now() < minutes * 60_000)
 process.stdout.write(`${seed - first} seeds from ${first}: ${failures} broke a promise\n`)
 process.exitCode = failures > 0 ? 1 : 0

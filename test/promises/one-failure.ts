@@ -1,6 +1,6 @@
 import { kindOf } from '../../src/wire/gossip.ts'
 import { heartbeatPeriods } from '../../src/tracker/options.ts'
-import { calmDown, living, type World } from './calm.ts'
+import { calmDown, living, NETWORK_MS, type World } from './calm.ts'
 import { BrokenPromise } from './checker.ts'
 import type { Life } from './truth.ts'
 
@@ -31,27 +31,35 @@ export async function checkOneFailure(world: World): Promise<void> {
   const mayCallRoll = isDependedOn(failed.life, world)
   const others = living(world).filter((each) => each !== failed)
   const records = others.map(({ process }) => process.inside!.traffic.record())
+  const own = failed.process.inside!.traffic.record()
   const spanMs = ('ms' in failure ? failure.ms : 0) + 2 * truth.longest('downPeriodMs')
   await world.act(failure)
   await world.run(spanMs)
   if (mayCallRoll) return
   const allHints = records.flatMap(({ hints }) => hints)
+  const firstAt = Math.min(...allHints.filter((hint) => hint.node === id).map(({ at }) => at))
   for (const [index, { life, process }] of others.entries()) {
     const ownId = process.inside!.registry.tracker.id
     const { beats, neighbours, ...record } = records[index]!
     const heartbeatMs = heartbeatPeriods(life.periods, story.size - 1) * life.periods.broadcastPeriodMs
     // Any node asks for a heartbeat that it has missed. Behind firewalls, that also happens to those of healthy nodes.
-    const mayAskFor = (node: string) =>
-      node === id ? 2 * heartbeatMs <= life.periods.downPeriodMs : story.reach !== 'all to all'
+    // It also asks for the failed node if the neighbours have sent no hint by then, which happens with a short down period.
+    const mayAskFor = ({ node, at }: { node: string; at: number }) =>
+      node === id
+        ? 2 * heartbeatMs <= life.periods.downPeriodMs || (!neighbours.has(id) && at < firstAt + NETWORK_MS)
+        : story.reach !== 'all to all'
     const hints = record.hints.filter(
-      (hint) => hint.kind !== 'hint' || kindOf(hint) !== 'late' || !mayAskFor(hint.node),
+      (hint) => hint.kind !== 'hint' || kindOf(hint) !== 'late' || !mayAskFor(hint),
     )
     const broken = (text: string) => new BrokenPromise('P10', world.now(), `${life.name} ${text}`)
     if (hints.some((hint) => hint.kind === 'beatRequest' || hint.rollCall)) throw broken('calls all nodes')
     if (hints.some((hint) => hint.node !== id)) throw broken('sends a hint about a healthy node')
     const most = neighbours.has(id) ? HINTS_OF_A_NEIGHBOUR : 0
     if (hints.length > most) throw broken(`sends ${hints.length} hints, not ${most}`)
-    const asked = allHints.filter((hint) => hint.node === ownId).length
+    // A paused node has missed heartbeats, and may ask for them when it wakes up.
+    const asked = [...allHints, ...own.hints].filter(
+      (hint) => hint.kind === 'beatRequest' || hint.node === ownId,
+    ).length
     const idle = Math.ceil(spanMs / heartbeatMs) + 1 + asked
     if (beats > idle) throw broken(`sends ${beats} beats, not ${idle}`)
   }

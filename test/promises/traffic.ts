@@ -11,7 +11,7 @@ const MAX_HINT_BYTES = 64
 
 /** What a process has published since some moment, and all neighbours that it has had since then. */
 export interface Recording {
-  readonly hints: Exclude<GossipMessage, { kind: 'beat' }>[]
+  readonly hints: (Exclude<GossipMessage, { kind: 'beat' }> & { readonly at: number })[]
   beats: number
   readonly neighbours: Set<string>
 }
@@ -83,7 +83,7 @@ export class RepairTraffic {
     transport.publish = (message) => {
       const gossip = decodeGossip(message, WIRE_LIMITS)
       this.#noteHint(transport.id, gossip)
-      if (gossip.kind !== 'beat') this.#recording?.hints.push(gossip)
+      if (gossip.kind !== 'beat') this.#recording?.hints.push({ ...gossip, at: this.#now() })
       else if (this.#recording !== undefined) this.#recording.beats++
       if (gossip.kind !== 'beat') this.count('hints')
       else if (gossip.to > this.#version) this.#version = gossip.to
