@@ -57,10 +57,12 @@ export async function checkOneFailure(world: World): Promise<void> {
     const most = neighbours.has(id) ? HINTS_OF_A_NEIGHBOUR : 0
     if (hints.length > most) throw broken(`sends ${hints.length} hints, not ${most}`)
     // A paused node has missed heartbeats, and may ask for them when it wakes up.
-    const asked = [...allHints, ...own.hints].filter(
-      (hint) => hint.kind === 'beatRequest' || hint.node === ownId,
-    ).length
-    const idle = Math.ceil(spanMs / heartbeatMs) + 1 + asked
+    const asked = [...allHints, ...own.hints].filter((hint) => hint.node === ownId).length
+    // After a request, a node with frequent heartbeats sends some early ones, at doubling distances.
+    const requested =
+      own.hints.filter(({ kind }) => kind === 'beatRequest').length *
+      (1 + Math.floor(Math.log2(heartbeatMs / life.periods.broadcastPeriodMs)))
+    const idle = Math.ceil(spanMs / heartbeatMs) + 1 + asked + requested
     if (beats > idle) throw broken(`sends ${beats} beats, not ${idle}`)
   }
 }

@@ -194,7 +194,8 @@ export class AgeExchange {
   }
 
   #markOf(row: Age): number {
-    if (row.life === 'dead') return DEAD_MARK
+    // A firewall can fake a proof. A later age shows that, although only an answer brings the node back.
+    if (row.member?.life.is === 'dead') return row.livedAt < row.member.life.since ? DEAD_MARK : NO_MARK
     return row.life === 'up' && !this.#missed.has(row) ? beatMark(row.beat) : NO_MARK
   }
 
@@ -218,7 +219,9 @@ export class AgeExchange {
     if (member !== undefined) {
       const isDoubted = isReliedOn && (life === 'suspected' || (life === 'down' && isCurrent))
       const isHearsay = (): boolean =>
-        'upAt' in member.life && member.life.upAt > this.#membership.heardAt(member)
+        member.answeredAt === undefined &&
+        'upAt' in member.life &&
+        member.life.upAt > this.#membership.heardAt(member)
       // This node has missed the hint about a death: its own neighbours have died too, or it has only just learned of the node.
       const isLost =
         mark === DEAD_MARK &&

@@ -342,6 +342,7 @@ describe('the mark of a row', () => {
       10_000,
       ['hinted far'],
     ],
+    ['back after an answer', { life: { is: 'up', upAt: 5_000 }, answeredAt: 0 }, DEAD_MARK, 10_000, []],
     ['suspected and overdue', SUSPECTED, DEAD_MARK, 10_000, ['hinted far']],
     ['only suspected', SUSPECTED, DEAD_MARK, 0, ['lived far']],
     ['known to be lost', { ...SUSPECTED, doubt: { lostAt: 0 } }, DEAD_MARK, 10_000, ['lived far']],
@@ -359,10 +360,13 @@ describe('the mark of a row', () => {
     expect(await after(0)).toEqual(done)
   })
 
-  test('tells of a proven death', () => {
+  test.each([
+    ['tells of a proven death', 1, DEAD_MARK],
+    ['tells of no death if the node has lived since the proof', 0, NO_MARK],
+  ])('%s', (_, since, mark) => {
     const { set, rowsFor } = setUp()
-    set('far', { status: 'down', life: { is: 'dead', reason: 'refused', since: 0 } })
-    expect(rowsFor('n0')[1]).toEqual([tag('far'), 0, DEAD_MARK])
+    set('far', { status: 'down', life: { is: 'dead', reason: 'refused', since } })
+    expect(rowsFor('n0')[1]).toEqual([tag('far'), 0, mark])
   })
 
   test('leads to a sync after an outage, if gossip does not bring the beat', async () => {
