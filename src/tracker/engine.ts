@@ -1,6 +1,6 @@
 import type { Entry, Head, NodeId } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
-import { OF_DOWN_PERIOD } from '../core/life/silence.ts'
+import { OF_DOWN_PERIOD } from '../core/life/deadlines.ts'
 import { NO_HEAD } from '../core/owner-state.ts'
 import type { Draft } from '../core/writer.ts'
 import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'

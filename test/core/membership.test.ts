@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { updateLastBeat, type SignOfLife } from '../../src/core/liveness.ts'
-import { deadlines } from '../../src/core/life/silence.ts'
+import { deadlines } from '../../src/core/life/deadlines.ts'
 import { reasonOf } from '../../src/core/life/member.ts'
 import type { MembershipLimits } from '../../src/core/membership.ts'
 import { RetiredTable } from '../../src/core/retired.ts'

@@ -29,15 +29,18 @@ export type Evidence =
   /** An age that `via` has sent shows that it lived at this time. */
   | { readonly is: 'lived'; readonly at: number; readonly via: NodeId }
   | { readonly is: 'beat'; readonly sign: SignOfLife }
-  /** It sent something over a connection, it answered a neighbour, it contradicted a hint about its death. */
-  | { readonly is: 'heardDirectly' | 'reached' | 'contradicted' }
-  /** The ping of an `ask` has no answer. */
+  /** It sent something over a connection, or it answered a neighbour. */
+  | { readonly is: 'heardDirectly' | 'reached' }
+  /** It answered a hint about its death. */
+  | { readonly is: 'contradicted' }
+  /** A `pingThrough` has no answer. */
   | { readonly is: 'notReached' }
   /** The replica has taken a beat that `via` delivered, or what `via` offered in a sync. */
   | { readonly is: 'delivered' | 'offered'; readonly via: NodeId }
   /** The nodes with its name or place have been dialled. */
   | { readonly is: 'admitted'; readonly downPeriodMs?: number | undefined }
-  | { readonly is: 'connected' | 'hangingUp' }
+  | { readonly is: 'connected' }
+  | { readonly is: 'hangingUp' }
   | { readonly is: 'disconnected'; readonly hasTimedOut: boolean }
   /** All its addresses are now those of a new node, or of one that has moved. */
   | { readonly is: 'addressTaken' | 'addressClaimed' }
@@ -52,6 +55,8 @@ export type Evidence =
   | { readonly is: 'removed'; readonly reason: DownReason }
   /** It has signed a goodbye for this incarnation, which may be a later one. */
   | { readonly is: 'left'; readonly incarnation: number }
+
+export type EvidenceOf<Kind extends Evidence['is']> = Extract<Evidence, { readonly is: Kind }>
 
 /** A hint to send. It is left out if another node sent one after `since`, or within `pauseMs`. `isDue`: the node is about to go down. */
 export type HintOrder =
@@ -73,13 +78,13 @@ export type Change =
  */
 export type DialMode = 'port' | 'accepted' | 'now' | 'queued'
 
-/** What the driver must do. The results of `dial`, `ping`, `ask`, `challenge`, `wait` and `admit` come back as evidence. */
+/** What the driver must do. The results of `dial`, `ping`, `pingThrough`, `challenge`, `wait` and `admit` come back as evidence. */
 export type Effect =
   | { readonly do: 'dial'; readonly mode: DialMode; readonly purpose: Purpose }
   /** Asks neighbours to probe it. */
   | { readonly do: 'ping'; readonly purpose: Search }
   /** Pings it through `via`, which may be the node itself. */
-  | { readonly do: 'ask'; readonly via: NodeId; readonly answer: Answered }
+  | { readonly do: 'pingThrough'; readonly via: NodeId; readonly answer: Answered }
   /** Waits for `ms`, and a random part of `spreadMs`. */
   | { readonly do: 'wait'; readonly ms: number; readonly spreadMs: number; readonly next: Evidence }
   | { readonly do: 'sync'; readonly via: NodeId }
@@ -129,6 +134,11 @@ export interface Step {
 }
 
 export const to = (member: Member, ...effects: Effect[]): Step => ({ member, effects })
+
+export const down = (reason: DownReason): Effect => ({ do: 'emit', event: 'down', reason })
+
+/** Asks the node for a beat, unless there was a hint about it within this time. */
+export const lateHint = (pauseMs: number): Effect => ({ do: 'hint', kind: 'late', pauseMs })
 
 export function chain(first: Step, next: (member: Member) => Step): Step {
   const { member, effects } = next(first.member)

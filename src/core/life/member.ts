@@ -100,32 +100,42 @@ export interface Member {
   /** When this node sent the last question that the member has answered while it was down. */
   readonly answeredAt: number | undefined
   readonly doubt: Doubt
-  /** What dials found although the node lived on, for example because a firewall refused them. Such a finding proves nothing any more. */
-  readonly ignoredFindings: readonly Absence[]
+  readonly proof: Proof
 }
 
-/** What suggests the death of a node, and what this one does about it. Empty for most members. */
+/** What this node does about a member that may have failed. Empty for most members. */
 export interface Doubt {
-  /** When somebody lost a connection to it. */
-  readonly lostAt?: number | undefined
-  /** When another node announced exactly its addresses. */
-  readonly addressTakenAt?: number
-  /** What dials find at its addresses, and since when. */
-  readonly absence?: { readonly found: Absence; readonly since: number } | undefined
   /** The run time at which it was last asked for a beat, because its time was nearly over. */
   readonly askedAt?: number
-  /** Set while a firewall refuses the dials to this neighbour: when that was last checked. */
-  readonly firewallCheckedAt?: number | undefined
-  /** When a dial was last neither accepted nor refused. */
-  readonly timedOutAt?: number
   /** The run time at which its port was last checked because it is suspected. */
   readonly portCheckedAt?: number
-  /** `closing`: this node hangs up. `closed`: the node was a neighbour. */
-  readonly link?: 'closing' | 'closed' | undefined
   /** When it was last dialled because of what others say, or will be. By kind, since a node is often late before it dies. */
   readonly checkedAt?: Readonly<Partial<Record<HintKind | 'claim', number>>>
   readonly search?: Search | undefined
   readonly questions?: Questions | undefined
+}
+
+/**
+ * What this node has collected for and against the death of a member. `GROUNDS` in `proof.ts` says when it is enough.
+ *
+ * | field               | set when                                                     | ends when                                                  |
+ * | ------------------- | ------------------------------------------------------------ | ---------------------------------------------------------- |
+ * | `link`              | `closing`: this node hangs up. `closed`: the connection ends | it connects or returns, or a dial finds it absent          |
+ * | `lostAt`            | its connection ends unasked, here or at the sender of a hint | it is heard a probe time-out later, or answers             |
+ * | `addressTakenAt`    | another node announces exactly its addresses                 | it is heard                                                |
+ * | `timedOutAt`        | a dial is neither accepted nor refused                       | it is heard                                                |
+ * | `absence`           | a dial is refused, or reaches another node                   | it lives on, which moves the finding to `ignoredFindings`  |
+ * | `ignoredFindings`   | it has outlived an `absence`, which then proves nothing      | `refused` only: a check of the firewall is accepted        |
+ * | `firewallCheckedAt` | a dial is refused while it is a neighbour                    | a check of the firewall is accepted                        |
+ */
+export interface Proof {
+  readonly link?: 'closing' | 'closed' | undefined
+  readonly lostAt?: number | undefined
+  readonly addressTakenAt?: number
+  readonly timedOutAt?: number
+  readonly absence?: { readonly found: Absence; readonly since: number } | undefined
+  readonly ignoredFindings: readonly Absence[]
+  readonly firewallCheckedAt?: number | undefined
 }
 
 const NEW = {
@@ -134,7 +144,7 @@ const NEW = {
   downPeriodMs: undefined,
   answeredAt: undefined,
   doubt: {},
-  ignoredFindings: [],
+  proof: { ignoredFindings: [] },
 } as const
 
 export const newMember = (node: NodeId, lastBeat: LastBeat, latest = 0): Member => ({
@@ -156,6 +166,17 @@ export const withDoubt = (member: Member, doubt: Doubt): Member => ({
   doubt: { ...member.doubt, ...doubt },
 })
 
+export const withProof = (member: Member, proof: Partial<Proof>): Member => ({
+  ...member,
+  proof: { ...member.proof, ...proof },
+})
+
+/** Whether it is suspected because it does not answer. */
+export const isUnheard = ({ life }: Member): boolean => life.is === 'suspected' && life.why !== 'flooding'
+
+export const isAddressTaken = ({ proof, lastBeat }: Member): boolean =>
+  (proof.addressTakenAt ?? -Infinity) >= lastBeat.heardAt
+
 export function become(was: Member, life: Life): Member {
   const member = was.doubt.questions === undefined ? was : withDoubt(was, { questions: undefined })
   if (life.is === 'up' || life.is === 'suspected') return { ...member, life, status: 'up' }
@@ -164,10 +185,11 @@ export function become(was: Member, life: Life): Member {
 }
 
 /** The node lived on after a dial found this at its addresses. So the same finding proves nothing any more. */
-export function ignoreFinding(member: Member, found = member.doubt.absence?.found): Member {
-  if (found === undefined || member.ignoredFindings.includes(found)) return member
-  return { ...withDoubt(member, { absence: undefined }), ignoredFindings: [...member.ignoredFindings, found] }
+export function ignoreFinding(member: Member, found = member.proof.absence?.found): Member {
+  const { ignoredFindings } = member.proof
+  if (found === undefined || ignoredFindings.includes(found)) return member
+  return withProof(member, { absence: undefined, ignoredFindings: [...ignoredFindings, found] })
 }
 
 /** The node gave a sign of life that it made after all that suggests its death. */
-export const clearLoss = (member: Member): Member => withDoubt(ignoreFinding(member), { lostAt: undefined })
+export const clearLoss = (member: Member): Member => withProof(ignoreFinding(member), { lostAt: undefined })

@@ -1,10 +1,19 @@
 import type { NodeId } from '../frame.ts'
 import { areMany, mayConnectToAll } from '../scale.ts'
-import { chain, to, type Answered, type Effect, type Step, type Surroundings } from './evidence.ts'
-import { become, clearLoss, withDoubt, type Member } from './member.ts'
-import { deadlines } from './silence.ts'
+import { deadlines } from './deadlines.ts'
+import {
+  chain,
+  lateHint,
+  to,
+  type Answered,
+  type Effect,
+  type EvidenceOf,
+  type Step,
+  type Surroundings,
+} from './evidence.ts'
+import { become, clearLoss, ignoreFinding, reasonOf, withDoubt, withProof, type Member } from './member.ts'
 
-// How a node that is down or dead comes back (P3).
+// The rule by which a new node comes up, and one that is down or dead comes back (P3).
 //
 // A stalled link or a paused relay can deliver the beats of a node long after its death, and nothing shows their age. So a beat,
 // or an offer in a sync, proves nothing. A silent node returns when an age shows that it has lived since it went down.
@@ -14,6 +23,34 @@ import { deadlines } from './silence.ts'
 // has no connection to the node, a challenge follows, which every node of the cluster has to forward.
 
 const DIAL: Effect = { do: 'dial', mode: 'queued', purpose: 'return' }
+
+type News = EvidenceOf<'lived' | 'delivered' | 'offered' | 'notReached' | 'answered' | 'admitted'>
+
+export function weighReturn(member: Member, evidence: News, now: number, around: Surroundings): Step {
+  switch (evidence.is) {
+    case 'lived':
+      return considerAge(member, evidence.at, evidence.via, now, around)
+    case 'delivered':
+      return considerBeat(member, evidence.via, now, around)
+    case 'offered':
+      return considerOffer(member, evidence.via, now, around)
+    case 'notReached':
+      return challenge(member, false, now, around)
+    case 'answered':
+      return takeAnswer(member, evidence, now, around)
+    case 'admitted':
+      return canComeUp(member, now, around) ? comeUp(member, evidence.downPeriodMs, now, around) : to(member)
+  }
+}
+
+function comeUp(was: Member, downPeriodMs: number | undefined, now: number, around: Surroundings): Step {
+  let member: Member = { ...was, downPeriodMs }
+  if (reasonOf(was) === 'replaced') member = ignoreFinding(member, 'replaced')
+  if (was.status === 'down') member = withProof(member, { link: undefined })
+  member = become(member, { is: 'up', upAt: now })
+  // A peer that was paused offers nodes that nobody may have heard for a down period. They wait for a lower age.
+  return isHeardLately(member, now, around) ? to(member, { do: 'emit', event: 'up' }) : to(was)
+}
 
 /** True if the node may be shown as soon as the replica has all its known writes. */
 const isAwaited = ({ life }: Member): boolean => life.is === 'joining' || life.is === 'returning'
@@ -35,13 +72,7 @@ export function canComeUp(member: Member, now: number, around: Surroundings): bo
 const isSilent = ({ life }: Member): boolean => life.is === 'down' && life.reason === 'silent'
 
 /** The node has lived at this time. It is up at `via`, which has no later beat of it. */
-export function considerAge(
-  member: Member,
-  livedAt: number,
-  via: NodeId,
-  now: number,
-  around: Surroundings,
-): Step {
+function considerAge(member: Member, livedAt: number, via: NodeId, now: number, around: Surroundings): Step {
   if (member.life.is === 'joining') return to(member, { do: 'admit' })
   const syncWith = around.heldBeat(member.node) < member.lastBeat.beat ? via : undefined
   return isSilent(member)
@@ -58,7 +89,7 @@ const awaitAge = (member: Member, now: number, around: Surroundings): Step =>
   )
 
 /** `via` has delivered a beat of the node. */
-export function considerBeat(member: Member, via: NodeId, now: number, around: Surroundings): Step {
+function considerBeat(member: Member, via: NodeId, now: number, around: Surroundings): Step {
   const { node, life } = member
   if (life.is === 'joining') return to(member, { do: 'admit' })
   if (life.is === 'returning') {
@@ -74,7 +105,7 @@ export function considerBeat(member: Member, via: NodeId, now: number, around: S
 }
 
 /** `via` has offered the node in a sync, so it is up there. */
-export function considerOffer(member: Member, via: NodeId, now: number, around: Surroundings): Step {
+function considerOffer(member: Member, via: NodeId, now: number, around: Surroundings): Step {
   const { node, life, status } = member
   if (status === 'up') return to(member)
   if (life.is === 'returning' && life.syncWith === node) {
@@ -91,7 +122,7 @@ export function considerOffer(member: Member, via: NodeId, now: number, around: 
   if (via === node) return ping(member, node, undefined, now, around)
   if (isSilent(member) && around.ages.cover(node)) return awaitAge(member, now, around)
   const asked = isWorthAsking(member, now, around) ? ping(member, via, via, now, around) : undefined
-  if (life.is === 'dead' && !mayConnectToAll(around.counts)) return asked ?? to(member, askForBeat(around))
+  if (life.is === 'dead' && !mayConnectToAll(around.counts)) return asked ?? to(member, hintOnce(around))
   // After a split, each node would otherwise connect to each node of the other side.
   const isOneOfMany = areMany(around.counts.silent) || around.requests.isOpen
   if (isOneOfMany && !around.isNeighbour(node))
@@ -105,10 +136,10 @@ export function considerDial(member: Member, isAccepted: boolean, now: number, a
   if (isAccepted)
     return takeAnswer(member, { is: 'answered', askedAt: now, syncWith: member.node }, now, around)
   // Either the peer that offered it has missed the death, or the node lives and this one cannot dial it.
-  return member.status === 'down' ? to(member, askForBeat(around)) : to(member)
+  return member.status === 'down' ? to(member, hintOnce(around)) : to(member)
 }
 
-export function takeAnswer(
+function takeAnswer(
   member: Member,
   { askedAt, syncWith }: Answered,
   now: number,
@@ -156,7 +187,7 @@ function ping(
   around: Surroundings,
 ): Step {
   const answer: Answered = { is: 'answered', askedAt: now, syncWith }
-  return to(noteQuestion(member, false, now, around), { do: 'ask', via, answer })
+  return to(noteQuestion(member, false, now, around), { do: 'pingThrough', via, answer })
 }
 
 /** The connection over which the node is to send its head may be slow or broken, so it is also asked through `via`. */
@@ -171,8 +202,4 @@ function noteQuestion(member: Member, isRepeat: boolean, now: number, around: Su
 }
 
 /** One such hint serves all observers, so it is left out if another node has sent one within a down period. */
-const askForBeat = ({ limits }: Surroundings): Effect => ({
-  do: 'hint',
-  kind: 'late',
-  pauseMs: limits.downPeriodMs,
-})
+const hintOnce = ({ limits }: Surroundings): Effect => lateHint(limits.downPeriodMs)

@@ -1,10 +1,27 @@
 import { backoff } from '../../base/backoff.ts'
 import { areMany, isLarge, mayConnectToAll } from '../scale.ts'
-import { chain, to, type Effect, type Step, type Surroundings } from './evidence.ts'
-import { become, withDoubt, type HintKind, type Member, type Search, type SuspicionReason } from './member.ts'
-import { beatsRarely, isTooOld, OF_DOWN_PERIOD } from './silence.ts'
+import { beatsRarely, isTooOld, OF_DOWN_PERIOD } from './deadlines.ts'
+import {
+  chain,
+  lateHint,
+  to,
+  type Effect,
+  type EvidenceOf,
+  type Step,
+  type Surroundings,
+} from './evidence.ts'
+import {
+  isAddressTaken,
+  isUnheard,
+  withDoubt,
+  withProof,
+  type HintKind,
+  type Member,
+  type Search,
+} from './member.ts'
+import { suspect, trust } from './suspicion.ts'
 
-// The search for a node that is up, but is no neighbour, so that this node cannot probe it.
+// The rule for a node that is up, and may have failed. A neighbour is probed. For any other node there is a search.
 //
 // It begins when the connection to the node was lost, or a hint has named it, and a dial has proved nothing. This node then waits for
 // the node's answer to the hint, asks up to three neighbours to ping it, and sends a hint of its own. In a large cluster, it sends
@@ -24,33 +41,59 @@ const MAX_PAUSE_PERIODS = 8
 /** A node holds back an answer for at most its `probeTimeoutMs`, which it does not tell. That of every profile is shorter than this, ms. */
 const MAX_HELD_MS = 5_000
 
-export function suspect(member: Member, why: SuspicionReason, since: number): Step {
-  if (member.life.is !== 'up') return to(member)
-  const suspected = become(member, { is: 'suspected', upAt: member.life.upAt, since, why })
-  return to(suspected, { do: 'emit', event: 'suspected', reason: why })
+export const DIAL_CONFLICT: Effect = { do: 'dial', mode: 'queued', purpose: 'conflict' }
+
+type Alarm = EvidenceOf<'hinted' | 'checkDue' | 'lastProbe' | 'unanswered' | 'pinged' | 'waited'>
+
+export function weighSearch(member: Member, evidence: Alarm, now: number, around: Surroundings): Step {
+  const { life, lastBeat, doubt } = member
+  switch (evidence.is) {
+    case 'hinted':
+      return checkHint(member, evidence.kind, now, around)
+    case 'checkDue':
+      if (lastBeat.heardAt > evidence.unlessHeardAfter || !isMissing(member, around)) return to(member)
+      if (evidence.kind === 'silent' && !isWorthDialling(member, around))
+        return beginSearch(member, 'silent', now, around)
+      // Not queued, because other hints must not hide a death. The transport limits dials of unproven addresses.
+      return to(member, { do: 'dial', mode: 'port', purpose: evidence.kind })
+    case 'lastProbe':
+    case 'unanswered':
+      if (life.is !== 'up' || Math.max(heardAt(member, around), life.upAt) >= evidence.askedAt)
+        return to(member)
+      if (evidence.is === 'unanswered')
+        return chain(suspect(member, 'unanswered', now), (next) => to(next, { do: 'hint', kind: 'silent' }))
+      return isSplit(around) ? to(member) : to(member, lateHint(now - evidence.askedAt))
+    case 'pinged': {
+      const { isReached, purpose } = evidence
+      return isReached && purpose === doubt.search && !isTooOld(member, now, around)
+        ? trust(endSearch(member))
+        : continueSearch(member, purpose, now, around)
+    }
+    case 'waited':
+      return chain(continueSearch(member, evidence.search, now, around), (next) =>
+        life.is === 'up' && isUnheard(next) && isAddressTaken(next) ? to(next, DIAL_CONFLICT) : to(next),
+      )
+  }
 }
 
-/** An answer ends every suspicion but that of flooding. */
-export function trust(member: Member, ofFlooding = false): Step {
-  const { life } = member
-  if (life.is !== 'suspected' || (life.why === 'flooding') !== ofFlooding) return to(member)
-  return to(become(member, { is: 'up', upAt: life.upAt }), { do: 'emit', event: 'recovered' })
-}
+export const isOrWasNeighbour = ({ node, proof, doubt }: Member, around: Surroundings): boolean =>
+  around.isNeighbour(node) || proof.link !== undefined || doubt.search?.cause === 'disconnected'
 
-export const isMissing = ({ status, node }: Member, around: Surroundings): boolean =>
+const isMissing = ({ status, node }: Member, around: Surroundings): boolean =>
   status === 'up' && !around.isNeighbour(node)
 
 /** When any node has last heard the member. */
 export const heardAt = ({ node, lastBeat }: Member, { ages }: Surroundings): number =>
   Math.max(lastBeat.heardAt, ages.livedAt(node))
 
-export const isSplit = ({ ages, counts }: Surroundings): boolean =>
-  ages.areManyOverdue() || areMany(counts.searched)
+const isSplit = ({ ages, counts }: Surroundings): boolean => ages.areManyOverdue() || areMany(counts.searched)
 
 export const endSearch = (member: Member): Member => withDoubt(member, { search: undefined })
 
 /** A hint is no verdict. It makes this node probe a neighbour, or dial another node. */
-export function checkHint(member: Member, kind: HintKind, now: number, around: Surroundings): Step {
+function checkHint(was: Member, kind: HintKind, now: number, around: Surroundings): Step {
+  if (was.status !== 'up') return to(was)
+  const member = kind === 'lost' ? withProof(was, { lostAt: now }) : was
   const { checkedAt } = member.doubt
   const lastAt = checkedAt?.[kind] ?? now - CHECK_INTERVAL_MS
   if (around.isNeighbour(member.node)) return to(member, { do: 'probe' })
@@ -67,12 +110,12 @@ export function checkHint(member: Member, kind: HintKind, now: number, around: S
 }
 
 /** All nodes search for a hinted one. In a large cluster, only its former neighbours may connect to it. The others check its port. */
-const mayConnect = ({ doubt }: Member, { counts }: Surroundings): boolean =>
-  doubt.link === 'closed' || mayConnectToAll(counts)
+const mayConnect = ({ proof }: Member, { counts }: Surroundings): boolean =>
+  proof.link === 'closed' || mayConnectToAll(counts)
 
 /** A refusal proves a death only after a lost connection. Without one, the nodes of a large cluster must not all dial. */
-export const isWorthDialling = (member: Member, around: Surroundings): boolean =>
-  mayConnect(member, around) || member.doubt.lostAt !== undefined
+const isWorthDialling = (member: Member, around: Surroundings): boolean =>
+  mayConnect(member, around) || member.proof.lostAt !== undefined
 
 /** A dial proved nothing. A search that is running goes on, unless the node has answered it. */
 export function beginSearch(member: Member, cause: Search['cause'], now: number, around: Surroundings): Step {
@@ -81,7 +124,7 @@ export function beginSearch(member: Member, cause: Search['cause'], now: number,
   const search: Search = { is: 'pinging', cause, since: now, round: 0 }
   if (cause !== 'disconnected') return listen(member, search, now, around)
   // If this node has hung up itself, its probes have already done what a search would do.
-  return member.doubt.lostAt === undefined && around.ages.cover(member.node)
+  return member.proof.lostAt === undefined && around.ages.cover(member.node)
     ? to(member)
     : ping(member, search)
 }
@@ -116,7 +159,7 @@ function hintsOf({ cause, since }: Search, around: Surroundings): Effect[] {
   if (cause === 'disconnected') return [{ do: 'hint', kind: 'silent', since }]
   if (isLarge(around.counts)) return []
   // This node may only have missed the answer of a late one. That is no reason to call it silent.
-  if (cause === 'late') return [{ do: 'hint', kind: 'late', pauseMs: around.limits.probeTimeoutMs }]
+  if (cause === 'late') return [lateHint(around.limits.probeTimeoutMs)]
   return [{ do: 'hint', kind: 'silent' }]
 }
 

@@ -1,115 +1,82 @@
-import { allowedSilenceMs, type LivenessLimits } from '../liveness.ts'
-import { FEW_NODES } from '../scale.ts'
-import type { Surroundings } from './evidence.ts'
-import type { Member } from './member.ts'
+import { updateLastBeat, type SignOfLife } from '../liveness.ts'
+import { isLarge } from '../scale.ts'
+import { deadlines, isTooOld, OF_DOWN_PERIOD, repeatQuestionAt } from './deadlines.ts'
+import { chain, down, to, type EvidenceOf, type Step, type Surroundings } from './evidence.ts'
+import { become, isUnheard, reasonOf, withDoubt, withProof, type Member } from './member.ts'
+import { beatDisproves, messageDisproves, purge, recheckFirewall, restart } from './proof.ts'
+import { challenge } from './return.ts'
+import { endSearch, heardAt, isOrWasNeighbour } from './search.ts'
+import { suspect, trust } from './suspicion.ts'
 
-// The rule for silence: a node is down when nobody has heard it for its down period D. What others have heard arrives as ages.
-// Those are not signed, so the node is also down when this node has missed two of its heartbeats and D has passed.
-//
-// The deadlines are run times of this node, so its own pauses are no silence of others.
+// The rule for silence: a node is down when nobody has heard it for its down period. `deadlines.ts` has the times.
 
-/** The times of a silence, as parts of the down period. */
-export const OF_DOWN_PERIOD = {
-  /** Longest time between two verdicts, two asks or two answers. */
-  step: 1 / 8,
-  /** Each link carries the ages at least this often. */
-  exchange: 1 / 4,
-  /** A node with a higher age is overdue. News of it no longer waits for the next exchange. */
-  overdue: 3 / 10,
-  /** A node with a higher age is suspected. With the default options, the next check comes before half of the period is over. */
-  suspect: 9 / 20,
-  /** A node is asked for a beat when so much is left. */
-  ask: 1 / 3,
-} as const
+type SignOrTime = EvidenceOf<'time' | 'beat' | 'lived' | 'connected' | 'heardDirectly' | 'reached'>
 
-/** A former neighbour checks the port of a suspected node once in so many probe periods. */
-const PORT_CHECK_PERIODS = 3
-
-type Timing = Pick<Surroundings, 'limits' | 'runTime' | 'counts' | 'ages' | 'load' | 'haveManyDied'>
-
-/** The longer down period of both nodes. If the member does not tell its own, its promise shows one that is much longer. */
-export function downPeriodOf(
-  { downPeriodMs, lastBeat }: Member,
-  { limits, counts }: Pick<Timing, 'limits' | 'counts'>,
-): number {
-  const estimateMs = 2 * lastBeat.promiseMs * Math.min(1, FEW_NODES / (counts.all + 1))
-  return Math.max(
-    limits.downPeriodMs,
-    downPeriodMs ?? (estimateMs > 2 * limits.downPeriodMs ? estimateMs : 0),
-  )
-}
-
-/** Whether its heartbeats alone would show its death too late. */
-export const beatsRarely = (member: Member, limits: LivenessLimits): boolean =>
-  2 * member.lastBeat.promiseMs > (member.downPeriodMs ?? limits.downPeriodMs)
-
-/** The age above which a member is suspected, ms. */
-function suspiciousAgeOf(member: Member, timing: Timing): number {
-  const [{ limits, ages, load }, periodMs] = [timing, downPeriodOf(member, timing)]
-  // After many deaths, a silent node has probably died together with all neighbours that could have told of it.
-  const part = timing.haveManyDied() ? OF_DOWN_PERIOD.exchange : OF_DOWN_PERIOD.suspect
-  const slowMs = Math.min((load.stretch - 1) * limits.probeTimeoutMs, OF_DOWN_PERIOD.step * periodMs)
-  // The ages of a node behind several gateways or slow links are always high.
-  const unusualMs = Math.min(1.5 * ages.usualMs(member.node), (1 - OF_DOWN_PERIOD.ask) * periodMs)
-  return Math.max(part * periodMs + slowMs, unusualMs)
-}
-
-/** The run time since which nobody has heard the member, and it has answered no question. */
-const silentSinceOf = (member: Member, { ages, runTime }: Timing): number =>
-  Math.max(ages.silentSince(member), member.answeredAt === undefined ? -Infinity : runTime(member.answeredAt))
-
-/** When a member that stays silent is suspected, is asked for a beat, is down, and is purged. `periodMs` is the down period that applies. */
-export function deadlines(
-  member: Member,
-  timing: Timing,
-): Record<'suspectAt' | 'askAt' | 'downAt' | 'purgeAt' | 'periodMs', number> {
-  const { limits, runTime, ages } = timing
-  const { life, status, lastBeat, doubt } = member
-  const heardHereAt = runTime(lastBeat.heardAt)
-  const allowedMs = allowedSilenceMs(lastBeat.promiseMs, limits)
-  const periodMs = Math.min(allowedMs, downPeriodOf(member, timing))
-  const silentSince = silentSinceOf(member, timing)
-  // Only a member that is up has ages to go by. Any other must show that it lives before it comes up.
-  const downAt = Math.min(status === 'up' ? silentSince + periodMs : Infinity, heardHereAt + allowedMs)
-  // A node that has just come up needs time for its first ages. That delays its suspicion, but never its down (P1).
-  const cameUpAt = 'upAt' in life ? runTime(life.upAt) - OF_DOWN_PERIOD.exchange * periodMs : Infinity
-  const againAt = (doubt.askedAt ?? -Infinity) + (OF_DOWN_PERIOD.step * periodMs) / 2
-  return {
-    suspectAt: ages.cover(member.node)
-      ? Math.max(cameUpAt, silentSince) + suspiciousAgeOf(member, timing)
-      : Infinity,
-    askAt: Math.max(downAt - OF_DOWN_PERIOD.ask * periodMs, againAt),
-    downAt,
-    purgeAt: heardHereAt + limits.permdownPeriodMs,
-    periodMs,
+export function weighSilence(member: Member, evidence: SignOrTime, now: number, around: Surroundings): Step {
+  const { life } = member
+  switch (evidence.is) {
+    case 'time':
+      return passTime(member, now, around)
+    case 'beat':
+      return hearBeat(member, evidence.sign, now, around)
+    case 'lived':
+      return life.is === 'suspected' && evidence.at > life.since && !isTooOld(member, now, around)
+        ? trust(endSearch(member))
+        : to(member)
+    case 'connected':
+      return hearDirectly(withProof(endSearch(member), { link: undefined }), now, around)
+    case 'heardDirectly':
+      return hearDirectly(member, now, around)
+    case 'reached':
+      return isTooOld(member, now, around) ? to(member) : trust(member)
   }
 }
 
-/** Whether its age alone keeps the member suspected. */
-export const isTooOld = (member: Member, now: number, timing: Timing): boolean =>
-  timing.runTime(now) > deadlines(member, timing).suspectAt
-
-/** A question is repeated once if the node was heard while it was down, and again if it is heard after that. */
-export function repeatQuestionAt({ life, lastBeat, doubt: { questions } }: Member): number {
-  if (questions === undefined || !('since' in life)) return Infinity
-  return lastBeat.heardAt > (questions.isRepeat ? questions.lastAt : life.since)
-    ? questions.openUntil
-    : Infinity
+function passTime(member: Member, now: number, around: Surroundings): Step {
+  const { life, status } = member
+  const { suspectAt, askAt, downAt, purgeAt, periodMs } = deadlines(member, around)
+  const ranTo = around.runTime(now)
+  if (ranTo > purgeAt) return purge(member, reasonOf(member) ?? 'silent')
+  if (life.is === 'returning' && ranTo > downAt)
+    return to(become(member, { is: 'down', reason: life.reason, since: now }))
+  if (status !== 'up')
+    return ranTo >= repeatQuestionAt(member) ? challenge(member, true, now, around) : to(member)
+  if (ranTo > downAt) return to(become(member, { is: 'down', reason: 'silent', since: now }), down('silent'))
+  const isSilent = ranTo > suspectAt
+  // Ages take some time to arrive. So one from shortly before this moment also ends the suspicion.
+  const judged = isSilent
+    ? suspect(member, 'unreachable', now - OF_DOWN_PERIOD.exchange * periodMs)
+    : to(member)
+  if (ranTo <= askAt || (isSilent && around.ages.areManyOverdue())) return judged
+  // The node may have a longer `downPeriodMs`, or its last beat may be lost. So it is asked for a beat before it goes down.
+  // If it is silent for everybody, its neighbours ask twice. The others ask only if there was no hint during the silence.
+  const silentPauseMs = isOrWasNeighbour(member, around) ? periodMs / 6 : now - heardAt(member, around)
+  const isMissedByAll = isSilent || (isUnheard(member) && around.ages.cover(member.node))
+  const pauseMs = isMissedByAll ? silentPauseMs : (downAt - ranTo) / 4
+  return chain(judged, (next) =>
+    to(withDoubt(next, { askedAt: ranTo }), { do: 'hint', kind: 'late', pauseMs, isDue: true }),
+  )
 }
 
-/**
- * A hung process is often killed, and only a dial shows that. The transport dials only the peers that it has chosen, so a node that
- * had dialled all its neighbours itself would get none.
- */
-export function checkPortAt({ life, doubt }: Member, { limits, load }: Timing): number {
-  if (life.is !== 'suspected' || life.why === 'flooding' || doubt.link !== 'closed') return Infinity
-  return (doubt.portCheckedAt ?? -Infinity) + PORT_CHECK_PERIODS * limits.probePeriodMs * load.stretch
+/** A message over a connection keeps a node up, but does not bring it back. */
+function hearDirectly(member: Member, now: number, around: Surroundings): Step {
+  if (member.status !== 'up') return to(member)
+  const heard = { ...member, lastBeat: { ...member.lastBeat, heardAt: now } }
+  return chain(trust(messageDisproves(heard, around)), (next) => recheckFirewall(next, now, around))
 }
 
-/** Until then, time alone does not change the member. */
-export function dueAt(member: Member, timing: Timing): number {
-  const { suspectAt, askAt, downAt, purgeAt } = deadlines(member, timing)
-  if (member.status === 'up')
-    return Math.min(askAt, downAt, member.life.is === 'up' ? suspectAt : checkPortAt(member, timing))
-  return member.life.is === 'returning' ? downAt : Math.min(purgeAt, repeatQuestionAt(member))
+function hearBeat(was: Member, sign: SignOfLife, now: number, around: Surroundings): Step {
+  const { node, life } = was
+  const lastBeat = updateLastBeat(was.lastBeat, sign, now, life.is === 'joining')
+  if (lastBeat === was.lastBeat) return to(was)
+  if (lastBeat.incarnation > was.lastBeat.incarnation) return restart(was, lastBeat)
+  const member = beatDisproves({ ...was, lastBeat }, sign.direct, around)
+  // A forwarded beat may be from before the node stopped answering.
+  const isAnswer = life.is === 'suspected' && sign.heardAt > life.since + around.limits.probeTimeoutMs
+  // A search accepts any beat after the last hint. In a large cluster, its next round or the next beat may be many seconds away.
+  const endsSearch =
+    isLarge(around.counts) && !around.isNeighbour(node) && sign.heardAt >= around.hints.lastAt(node)
+  return (sign.direct || isAnswer || endsSearch) && !isTooOld(member, now, around)
+    ? trust(member)
+    : to(member)
 }

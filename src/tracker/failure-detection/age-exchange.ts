@@ -5,7 +5,7 @@ import { TokenBucket } from '../../base/token-bucket.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Age } from '../../core/life/age-table.ts'
 import type { Evidence } from '../../core/life/evidence.ts'
-import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
+import { OF_DOWN_PERIOD } from '../../core/life/deadlines.ts'
 import type { Membership } from '../../core/membership.ts'
 import { reliesOnAges } from '../../core/scale.ts'
 import {
@@ -225,7 +225,7 @@ export class AgeExchange {
       // This node has missed the hint about a death: its own neighbours have died too, or it has only just learned of the node.
       const isLost =
         mark === DEAD_MARK &&
-        member.doubt.lostAt === undefined &&
+        member.proof.lostAt === undefined &&
         ((isDoubted && now - row.livedAt > overdueMs) || isHearsay())
       if (isLost) this.#ports.weigh(member.node, { is: 'hinted', kind: 'lost' })
       else if (isDoubted || (life === 'joining' && livedAt > before))

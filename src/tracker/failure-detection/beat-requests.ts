@@ -1,6 +1,6 @@
 import { SLOW, type Load } from '../../base/time/load.ts'
 import type { NodeId } from '../../core/frame.ts'
-import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
+import { OF_DOWN_PERIOD } from '../../core/life/deadlines.ts'
 import type { Membership } from '../../core/membership.ts'
 import { encodeBeatRequest } from '../../wire/gossip.ts'
 import type { Broadcaster } from '../gossip/broadcaster.ts'

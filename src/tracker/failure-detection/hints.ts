@@ -2,7 +2,7 @@ import { BoundedMap } from '../../base/bounded-map.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { HintOrder } from '../../core/life/evidence.ts'
 import type { Member } from '../../core/life/member.ts'
-import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
+import { OF_DOWN_PERIOD } from '../../core/life/deadlines.ts'
 import type { Membership } from '../../core/membership.ts'
 import { areMany, isLarge } from '../../core/scale.ts'
 import { kindOf, type Hint } from '../../wire/gossip.ts'
@@ -135,7 +135,7 @@ export class Hints {
     const member = this.#membership.get(hint.node)
     if (hint.challenge === undefined || member?.lastBeat.incarnation !== hint.incarnation) return false
     const { challenge } = this.#lastAbout(hint.node)
-    return challenge?.number === hint.challenge && challenge.at >= (member.doubt.lostAt ?? -Infinity)
+    return challenge?.number === hint.challenge && challenge.at >= (member.proof.lostAt ?? -Infinity)
   }
 
   /**

@@ -1,7 +1,7 @@
 import type { Load } from '../../base/time/load.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Member } from '../../core/life/member.ts'
-import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
+import { OF_DOWN_PERIOD } from '../../core/life/deadlines.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { Broadcaster } from '../gossip/broadcaster.ts'
 import { ENOUGH_NEIGHBOURS, reachOf } from '../gossip/reach.ts'

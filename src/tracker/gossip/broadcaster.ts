@@ -1,7 +1,7 @@
 import type { Frame, NodeId, SignedHead } from '../../core/frame.ts'
 import { metaSizeOf } from '../../core/heap-size.ts'
 import type { Json } from '../../core/json.ts'
-import { OF_DOWN_PERIOD } from '../../core/life/silence.ts'
+import { OF_DOWN_PERIOD } from '../../core/life/deadlines.ts'
 import type { Membership } from '../../core/membership.ts'
 import type { Change } from '../../core/owner-state.ts'
 import type { Writer } from '../../core/writer.ts'

@@ -1,7 +1,7 @@
 import type { Finding } from '../../core/dial-verdict.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { Change, DialMode, Effect, Evidence, Purpose, Surroundings } from '../../core/life/evidence.ts'
-import { reasonOf, wasFoundDead, type Member } from '../../core/life/member.ts'
+import { isUnheard, reasonOf, wasFoundDead, type Member } from '../../core/life/member.ts'
 import { canComeUp } from '../../core/life/return.ts'
 import type { SignOfLife } from '../../core/liveness.ts'
 import { isLarge } from '../../core/scale.ts'
@@ -95,8 +95,7 @@ export class Members {
 
   /** In a large cluster, whether the member is up but answers nobody. */
   isProbablyGone(member: Member): boolean {
-    const isUnheard = member.life.is === 'suspected' && member.life.why !== 'flooding'
-    return isLarge(this.#around.counts) && (isUnheard || this.#ports.isReported(member))
+    return isLarge(this.#around.counts) && (isUnheard(member) || this.#ports.isReported(member))
   }
 
   /** Takes one step in the life of a node. Returns true if its state changed. */
@@ -217,7 +216,7 @@ export class Members {
     if (effect.do === 'emit') this.#emit(was, effect, isOutnumbered)
     else if (effect.do === 'hint') hints.send(node, effect)
     else if (effect.do === 'challenge') challenges.send(node)
-    else if (effect.do === 'ask')
+    else if (effect.do === 'pingThrough')
       void prober
         .pingThrough(effect.via, node)
         .then((isReached) => this.#tellResult(was, isReached ? effect.answer : { is: 'notReached' }))

@@ -1,5 +1,5 @@
 import type { Evidence, Surroundings } from '../../../src/core/life/evidence.ts'
-import { newMember, type Doubt, type Life, type Member } from '../../../src/core/life/member.ts'
+import { newMember, type Doubt, type Life, type Member, type Proof } from '../../../src/core/life/member.ts'
 import { step } from '../../../src/core/life/step.ts'
 
 export const NOW = 100_000
@@ -61,7 +61,18 @@ export const DOWN = inState('down', { is: 'down', reason: 'silent', since: DOWN_
 export const RETURNING = inState('down', { is: 'returning', reason: 'silent', since: DOWN_AT })
 export const DEAD = inState('down', { is: 'dead', reason: 'refused', since: DOWN_AT })
 
-export const doubted = (member: Member, doubt: Doubt): Member => ({ ...member, doubt })
+/** Replaces all that is collected about the member. */
+export function doubted(member: Member, fields: Doubt & Partial<Proof>): Member {
+  const { askedAt, portCheckedAt, checkedAt, search, questions, ...proof } = fields
+  return {
+    ...member,
+    doubt: { askedAt, portCheckedAt, checkedAt, search, questions },
+    proof: { ignoredFindings: member.proof.ignoredFindings, ...proof },
+  }
+}
+
+/** All that is collected about the member, but for the findings that it has outlived. */
+export const doubtOf = ({ doubt, proof }: Member) => ({ ...doubt, ...proof, ignoredFindings: undefined })
 export const heard = (member: Member, heardAt: number): Member => ({
   ...member,
   lastBeat: { ...member.lastBeat, heardAt },
@@ -71,5 +82,5 @@ export const heard = (member: Member, heardAt: number): Member => ({
 export function tell(was: Member, evidence: Evidence, around: Partial<Surroundings> = {}) {
   const { member, effects } = step(was, evidence, NOW, { ...AROUND, ...around })
   const names = effects.map((effect) => (effect.do === 'emit' ? effect.event : effect.do))
-  return { member, doubt: member.doubt, effects, outcome: `${member.life.is}: ${names.join(' ')}`.trim() }
+  return { member, doubt: doubtOf(member), effects, outcome: `${member.life.is}: ${names.join(' ')}`.trim() }
 }

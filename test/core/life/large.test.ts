@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Member } from '../../../src/core/life/member.ts'
-import { deadlines, dueAt } from '../../../src/core/life/silence.ts'
+import { deadlines, dueAt } from '../../../src/core/life/deadlines.ts'
 import { aged, AROUND, CONNECTED, counts, DEAD, doubted, DOWN, DOWN_AT, DOWN_MS } from './cases.ts'
 import { heard, NOW, SUSPECTED, tell, UP } from './cases.ts'
 

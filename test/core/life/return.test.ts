@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Member } from '../../../src/core/life/member.ts'
-import { dueAt } from '../../../src/core/life/silence.ts'
+import { dueAt } from '../../../src/core/life/deadlines.ts'
 import {
   AROUND,
   CONNECTED,
@@ -32,7 +32,10 @@ describe.each([
 
   test('is pinged through the neighbour that delivers its beat, and stays hidden', () => {
     const { outcome, effects } = tell(beating, DELIVERED, large)
-    expect([outcome, effects]).toEqual([`${state}: ask`, [{ do: 'ask', via: 'c', answer: answer(NOW) }]])
+    expect([outcome, effects]).toEqual([
+      `${state}: pingThrough`,
+      [{ do: 'pingThrough', via: 'c', answer: answer(NOW) }],
+    ])
   })
 
   test('returns only by an answer to a question from after it went down', () => {
@@ -44,7 +47,7 @@ describe.each([
 
   test('is not asked again while an answer may be on its way, unless it syncs itself', () => {
     const after = (ms: number) => tell(asked(beating, NOW - ms), DELIVERED, large).outcome
-    expect([after(699), after(700)]).toEqual([`${state}:`, `${state}: ask`])
+    expect([after(699), after(700)]).toEqual([`${state}:`, `${state}: pingThrough`])
     expect(tell(asked(beating, NOW), { is: 'offered', via: 'b' }).effects).toMatchObject([
       { via: 'b', answer: { syncWith: undefined } },
     ])
@@ -79,8 +82,8 @@ test('a node that falls silent again after its answer must answer anew', () => {
 
 test('in a small cluster, a dead node that beats is also dialled', () => {
   expect([DEAD, DOWN].map((member) => tell(heard(member, NOW), DELIVERED).outcome)).toEqual([
-    'dead: ask dial',
-    'down: ask',
+    'dead: pingThrough dial',
+    'down: pingThrough',
   ])
 })
 
@@ -89,7 +92,7 @@ test('after an accepted dial, only the head of the node itself brings it up, bec
   const offered = (via: string, around = {}) => tell(member, { is: 'offered', via }, around).outcome
   expect([offered('b', CONNECTED), offered('c', CONNECTED), offered('c')]).toEqual([
     'returning: admit',
-    'returning: ask',
+    'returning: pingThrough',
     'down: dial',
   ])
 })
@@ -100,8 +103,8 @@ describe('after an accepted dial, a slow connection to the node does not hide it
 
   test.each([DELIVERED, OFFERED])('a neighbour that has $is news of it is asked, once at a time', (news) => {
     const first = tell(member, news, CONNECTED)
-    const asks = ({ effects }: typeof first) => effects.filter((effect) => effect.do === 'ask')
-    expect(asks(first)).toEqual([{ do: 'ask', via: 'c', answer: answer(NOW) }])
+    const asks = ({ effects }: typeof first) => effects.filter((effect) => effect.do === 'pingThrough')
+    expect(asks(first)).toEqual([{ do: 'pingThrough', via: 'c', answer: answer(NOW) }])
     expect(asks(tell(first.member, news, CONNECTED))).toEqual([])
     const answered = tell(first.member, answer(NOW), CONNECTED).member
     expect(tell(answered, OFFERED, CONNECTED).outcome).toBe('returning: admit')
@@ -140,7 +143,7 @@ test('in a small cluster, an offer also causes a dial of a node that has refused
 
 test('a beat from before the last question causes no further one', () => {
   const after = (heardAt: number) => tell(asked(heard(DOWN, heardAt), NOW - 700), DELIVERED).outcome
-  expect([after(NOW - 700), after(NOW - 699)]).toEqual(['down:', 'down: ask'])
+  expect([after(NOW - 700), after(NOW - 699)]).toEqual(['down:', 'down: pingThrough'])
 })
 
 test('the down period that a node of an earlier release must beat for counts from the first question', () => {

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { Finding } from '../../../src/core/dial-verdict.ts'
 import type { Purpose } from '../../../src/core/life/evidence.ts'
 import type { HintKind, Member, Search } from '../../../src/core/life/member.ts'
-import { AROUND, CONNECTED, counts, doubted, DOWN, heard, SUSPECTED, tell, UP } from './cases.ts'
+import { AROUND, CONNECTED, counts, doubted, doubtOf, DOWN, heard, SUSPECTED, tell, UP } from './cases.ts'
 import { DOWN_MS, HEARD_AT, NOW, PROBE_MS, TIMEOUT_MS } from './cases.ts'
 
 const SINCE = NOW - 1_000
@@ -12,7 +12,8 @@ const hintedAt = (at: number) => ({ hints: { ...AROUND.hints, lastAt: () => at }
 
 function searched(member: Member, is: Search['is'], more: Partial<Search> = {}): Member {
   return doubted(member, {
-    ...member.doubt,
+    ...doubtOf(member),
+    ...member.proof,
     search: { is, cause: 'silent', since: SINCE, round: 0, ...more },
   })
 }

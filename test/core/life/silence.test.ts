@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Member } from '../../../src/core/life/member.ts'
-import { beatsRarely, deadlines, dueAt } from '../../../src/core/life/silence.ts'
+import { beatsRarely, deadlines, dueAt } from '../../../src/core/life/deadlines.ts'
 import { aged, AROUND, counts, DOWN, heard, RETURNING, tell, UP } from './cases.ts'
 import { DOWN_MS, HEARD_AT, NOW, PURGE_MS } from './cases.ts'
 

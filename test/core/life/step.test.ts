@@ -85,7 +85,8 @@ class Run {
     })
     if (step === undefined) return
     // A later step that changed its argument would throw.
-    for (const part of [step.member, step.member.life, step.member.doubt]) Object.freeze(part)
+    for (const part of [step.member, step.member.life, step.member.doubt, step.member.proof])
+      Object.freeze(part)
     this.states.add(step.member.life.is).add(step.member.doubt.search?.is ?? 'up')
     const silentMs = this.now - step.was.lastBeat.heardAt
     for (const event of eventsOf(step)) this.events.push({ event, at: this.now, silentMs })
@@ -97,7 +98,7 @@ class Run {
       return { is: 'dialled', found: FINDINGS[this.#below(4)]!, purpose: effect.purpose }
     if (effect.do === 'ping')
       return { is: 'pinged', isReached: this.#below(3) === 0, purpose: effect.purpose }
-    if (effect.do === 'ask') return this.#below(2) === 0 ? effect.answer : { is: 'notReached' }
+    if (effect.do === 'pingThrough') return this.#below(2) === 0 ? effect.answer : { is: 'notReached' }
     if (effect.do === 'wait') return effect.next
     return effect.do === 'admit' ? { is: 'admitted' } : undefined
   }

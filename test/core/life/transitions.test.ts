@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { Finding } from '../../../src/core/dial-verdict.ts'
 import type { Purpose } from '../../../src/core/life/evidence.ts'
 import { wasFoundDead, type Member } from '../../../src/core/life/member.ts'
-import { CONNECTED, counts, doubted, heard, tell } from './cases.ts'
+import { CONNECTED, counts, doubted, doubtOf, heard, tell } from './cases.ts'
 import { DEAD, DOWN, FLOODING, JOINING, RETURNING, SUSPECTED, UP } from './cases.ts'
 import { DOWN_MS, HEARD_AT, NOW, TIMEOUT_MS } from './cases.ts'
 
@@ -30,7 +30,7 @@ test.each([
   ],
   [
     { is: 'offered', via: 'b' },
-    'joining: admit | up: | suspected: | down: ask | returning: admit | dead: ask',
+    'joining: admit | up: | suspected: | down: pingThrough | returning: admit | dead: pingThrough',
   ],
   [{ is: 'hinted', kind: 'silent' }, 'joining: | up: wait | suspected: wait | down: | returning: | dead:'],
   [{ is: 'flooding' }, 'joining: | suspected: suspected | suspected: | down: | returning: | dead:'],
@@ -54,27 +54,24 @@ describe('a sign of life', () => {
   test('outlives a refusal only if it comes over a connection that is still open', () => {
     const member = doubted(UP, { lostAt: NOW, ...refusedSince(NOW) })
     for (const sign of [beat(true), { is: 'heardDirectly' }] as const) {
-      expect(tell(member, sign, CONNECTED).member.ignoredFindings).toEqual(['refused'])
-      expect(tell(member, sign).member).toMatchObject({ ignoredFindings: [], doubt: member.doubt })
+      expect(tell(member, sign, CONNECTED).member.proof.ignoredFindings).toEqual(['refused'])
+      expect(tell(member, sign).member.proof).toEqual(member.proof)
     }
-    expect(tell(member, beat(false), CONNECTED).doubt).toEqual(member.doubt)
+    expect(tell(member, beat(false), CONNECTED).doubt).toEqual(doubtOf(member))
     expect(tell(member, beat(true), CONNECTED).doubt).toEqual({})
-    expect(tell(LOST, beat(true), CONNECTED).member).toMatchObject({
-      ignoredFindings: [],
-      doubt: { lostAt: undefined },
-    })
+    expect(tell(LOST, beat(true), CONNECTED).member.proof).toEqual({ ignoredFindings: [] })
   })
 
   test('outlives it also by gossip, after more than downPeriodMs', () => {
     const after = (ms: number) =>
-      tell(doubted(UP, refusedSince(NOW - ms)), beat(false)).member.ignoredFindings
+      tell(doubted(UP, refusedSince(NOW - ms)), beat(false)).member.proof.ignoredFindings
     expect([after(DOWN_MS), after(DOWN_MS + 1)]).toEqual([[], ['refused']])
   })
 
   test('ends a loss and a suspicion by gossip, after more than probeTimeoutMs', () => {
     const member = doubted(SUSPECTED, { lostAt: HEARD_AT })
     const [soon, later] = [0, 1].map((ms) => tell(member, beat(false, HEARD_AT + TIMEOUT_MS + ms)))
-    expect([soon.outcome, soon.doubt]).toEqual(['suspected:', member.doubt])
+    expect([soon.outcome, soon.doubt]).toEqual(['suspected:', doubtOf(member)])
     expect([later.outcome, later.doubt]).toEqual(['up: recovered', {}])
     expect(tell(member, beat(true, HEARD_AT)).outcome).toBe('up: recovered')
   })
@@ -132,7 +129,7 @@ describe('a connection', () => {
       const restarted = tell(tell(member, { is: 'hangingUp' }).member, beat(true, NOW, 2)).member
       return tell(restarted, { is: 'disconnected', hasTimedOut: false }).doubt.lostAt
     }
-    expect([lostAt(UP), lostAt({ ...UP, ignoredFindings: ['refused'] })]).toEqual([NOW, undefined])
+    expect([lostAt(UP), lostAt(doubted(UP, { ignoredFindings: ['refused'] }))]).toEqual([NOW, undefined])
   })
 
   test('makes this node try once what a dial finds while the node lives', () => {
@@ -141,7 +138,7 @@ describe('a connection', () => {
     expect(tell(JOINING, { is: 'admitted' }, CONNECTED).effects).toContainEqual(check)
     expect(tell(DOWN, { is: 'connected' }, CONNECTED).effects).toEqual([])
     expect(tell(UP, dialled('unknown', 'firewall')).doubt).toEqual({})
-    const outlived: Member = { ...UP, ignoredFindings: ['refused'] }
+    const outlived: Member = doubted(UP, { ignoredFindings: ['refused'] })
     expect(tell(outlived, dialled('alive', 'firewall')).member).toEqual(outlived)
     const refused = tell(UP, dialled('refused', 'firewall'), CONNECTED)
     expect(refused.doubt).toEqual({ ...refusedSince(NOW), firewallCheckedAt: NOW })
@@ -150,10 +147,8 @@ describe('a connection', () => {
   })
 
   test('behind a firewall is tried again after downPeriodMs, and a refusal counts again when it has opened', () => {
-    const walled = (ms: number): Member => ({
-      ...doubted(UP, { firewallCheckedAt: NOW - ms }),
-      ignoredFindings: ['replaced', 'refused'],
-    })
+    const walled = (ms: number) =>
+      doubted(UP, { firewallCheckedAt: NOW - ms, ignoredFindings: ['replaced', 'refused'] })
     const [soon, later] = [DOWN_MS - 1, DOWN_MS].map((ms) =>
       tell(walled(ms), { is: 'heardDirectly' }, CONNECTED),
     )
@@ -166,7 +161,7 @@ describe('a connection', () => {
     expect(later.effects).toEqual([{ do: 'dial', mode: 'accepted', purpose: 'firewall' }])
     expect(tell(walled(1), dialled('unknown', 'firewall')).member).toEqual(walled(1))
     const { member, doubt } = tell(walled(1), dialled('alive', 'firewall'))
-    expect([member.ignoredFindings, doubt]).toEqual([['replaced'], {}])
+    expect([member.proof.ignoredFindings, doubt]).toEqual([['replaced'], {}])
   })
 })
 
@@ -177,7 +172,12 @@ describe('a dial', () => {
   test.each([
     ['lost', 'refused', LOST, true],
     ['lost', 'replaced', LOST, true],
-    ['lost, but lived on after a refusal', 'refused', { ...LOST, ignoredFindings: ['refused'] }, false],
+    [
+      'lost, but lived on after a refusal',
+      'refused',
+      doubted(LOST, { ...LOST.proof, ignoredFindings: ['refused'] }),
+      false,
+    ],
     ['up', 'refused', UP, false],
     ['a neighbour that hung', 'refused', doubted(SUSPECTED, hung), true],
     ['the same, but not suspected', 'refused', doubted(UP, hung), false],
@@ -197,9 +197,9 @@ describe('a dial', () => {
     const noted = doubted(DOWN, refusedSince(0))
     expect(tell(DOWN, dialled('unknown')).doubt).toEqual({ timedOutAt: NOW })
     expect(tell(DOWN, dialled('refused')).doubt).toEqual(refusedSince(NOW))
-    expect(tell(noted, dialled('refused')).doubt).toEqual(noted.doubt)
+    expect(tell(noted, dialled('refused')).doubt).toEqual(doubtOf(noted))
     expect(tell(noted, dialled('replaced')).doubt.absence).toEqual({ found: 'replaced', since: NOW })
-    expect(tell({ ...DOWN, ignoredFindings: ['refused'] }, dialled('refused')).doubt).toEqual({})
+    expect(tell(doubted(DOWN, { ignoredFindings: ['refused'] }), dialled('refused')).doubt).toEqual({})
     expect(tell(LOST, dialled('refused'), CONNECTED).member).toEqual(LOST)
   })
 
@@ -244,11 +244,11 @@ test('if many nodes may be back, one request for beats replaces the dials', () =
 
 test('a node that comes up ignores a further replacement, and is no former neighbour', () => {
   const admit = (member: Member) => tell(member, { is: 'admitted', downPeriodMs: 4_000 }).member
-  expect(admit({ ...DOWN, life: { is: 'returning', reason: 'replaced', since: 0 } }).ignoredFindings).toEqual(
-    ['replaced'],
-  )
-  expect(admit(RETURNING)).toMatchObject({ ignoredFindings: [], downPeriodMs: 4_000 })
-  expect([RETURNING, JOINING].map((member) => admit(doubted(member, { link: 'closed' })).doubt.link)).toEqual(
+  expect(
+    admit({ ...DOWN, life: { is: 'returning', reason: 'replaced', since: 0 } }).proof.ignoredFindings,
+  ).toEqual(['replaced'])
+  expect(admit(RETURNING)).toMatchObject({ proof: { ignoredFindings: [] }, downPeriodMs: 4_000 })
+  expect([RETURNING, JOINING].map((member) => admit(doubted(member, { link: 'closed' })).proof.link)).toEqual(
     [undefined, 'closed'],
   )
 })

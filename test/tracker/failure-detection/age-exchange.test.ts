@@ -345,7 +345,7 @@ describe('the mark of a row', () => {
     ['back after an answer', { life: { is: 'up', upAt: 5_000 }, answeredAt: 0 }, DEAD_MARK, 10_000, []],
     ['suspected and overdue', SUSPECTED, DEAD_MARK, 10_000, ['hinted far']],
     ['only suspected', SUSPECTED, DEAD_MARK, 0, ['lived far']],
-    ['known to be lost', { ...SUSPECTED, doubt: { lostAt: 0 } }, DEAD_MARK, 10_000, ['lived far']],
+    ['known to be lost', { ...SUSPECTED, proof: { lostAt: 0 } }, DEAD_MARK, 10_000, ['lived far']],
     ['overdue, and dead nowhere', SUSPECTED, NO_MARK, 10_000, ['lived far']],
     ['down', DOWN, beatMark(1), 0, ['lived far']],
     ['down at the sender too', DOWN, NO_MARK, 0, []],

@@ -112,7 +112,7 @@ test('a node answers the last challenge about it, unless it was lost again since
   const { hints, clock, set } = inLargeCluster()
   const about = { node: 'n0', incarnation: 1, rollCall: false }
   const answers = (lostAt: number) => {
-    set('n0', { doubt: { lostAt } })
+    set('n0', { proof: { lostAt } })
     return [7, 8].map((challenge) => hints.isAnswer({ ...about, challenge }))
   }
   await clock.advance(1_000)

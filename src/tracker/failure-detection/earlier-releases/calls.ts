@@ -2,7 +2,7 @@ import type { MeasuredLoad } from '../../../base/time/load.ts'
 import type { Ticker } from '../../../base/time/ticker.ts'
 import type { NodeId } from '../../../core/frame.ts'
 import type { Member } from '../../../core/life/member.ts'
-import { downPeriodOf, OF_DOWN_PERIOD } from '../../../core/life/silence.ts'
+import { downPeriodOf, OF_DOWN_PERIOD } from '../../../core/life/deadlines.ts'
 import type { Membership } from '../../../core/membership.ts'
 import type { ResolvedTrackerOptions } from '../../options.ts'
 

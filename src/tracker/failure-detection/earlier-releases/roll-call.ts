@@ -1,4 +1,4 @@
-import { OF_DOWN_PERIOD } from '../../../core/life/silence.ts'
+import { OF_DOWN_PERIOD } from '../../../core/life/deadlines.ts'
 import { encodeHint, type Hint } from '../../../wire/gossip.ts'
 import type { Broadcaster } from '../../gossip/broadcaster.ts'
 import type { RepairQueue } from '../../gossip/repair-queue.ts'

@@ -1,0 +1,15 @@
+import { to, type Step } from './evidence.ts'
+import { become, type Member, type SuspicionReason } from './member.ts'
+
+export function suspect(member: Member, why: SuspicionReason, since: number): Step {
+  if (member.life.is !== 'up') return to(member)
+  const suspected = become(member, { is: 'suspected', upAt: member.life.upAt, since, why })
+  return to(suspected, { do: 'emit', event: 'suspected', reason: why })
+}
+
+/** An answer ends every suspicion but that of flooding. */
+export function trust(member: Member, ofFlooding = false): Step {
+  const { life } = member
+  if (life.is !== 'suspected' || (life.why === 'flooding') !== ofFlooding) return to(member)
+  return to(become(member, { is: 'up', upAt: life.upAt }), { do: 'emit', event: 'recovered' })
+}
