@@ -122,10 +122,7 @@ export class FailureDetector {
       answersOthers: (peer) => weigh(peer, { is: 'reached' }),
       lastProbe: (peer, askedAt) => weigh(peer, { is: 'lastProbe', askedAt }),
       unanswered: (peer, askedAt) => weigh(peer, { is: 'unanswered', askedAt }),
-      late: (peer) => {
-        // A large cluster has some slow node at most times. There, the hint comes only with the last probe.
-        if (!this.#isLarge && !this.#hints.areAsksFrequent) this.#hints.ask(peer)
-      },
+      late: (peer) => weigh(peer, { is: 'answersLate' }),
       exchangeMsOf: (peer) =>
         OF_DOWN_PERIOD.exchange * Math.min(this.#ages.periodMs, earlier.alarms.periodOf(peer)),
       downPeriodOf: (peer) => {

@@ -44,7 +44,13 @@ export type Evidence =
   | { readonly is: 'disconnected'; readonly hasTimedOut: boolean }
   /** All its addresses are now those of a new node, or of one that has moved. */
   | { readonly is: 'addressTaken' | 'addressClaimed' }
+  /** Its addresses are those of this node. */
+  | { readonly is: 'atOurAddress' }
   | { readonly is: 'hinted'; readonly kind: HintKind }
+  /** Its age has come with the mark of a proven death. */
+  | { readonly is: 'markedDead' }
+  /** It has not answered a probe for half of the time that it has. */
+  | { readonly is: 'answersLate' }
   | { readonly is: 'checkDue'; readonly kind: HintKind; readonly unlessHeardAfter: number }
   | { readonly is: 'dialled'; readonly found: Finding; readonly purpose: Purpose }
   | { readonly is: 'pinged'; readonly isReached: boolean; readonly purpose: Search }

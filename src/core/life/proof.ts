@@ -24,6 +24,7 @@ type Clue = EvidenceOf<
   | 'disconnected'
   | 'addressTaken'
   | 'addressClaimed'
+  | 'atOurAddress'
   | 'contradicted'
   | 'dialled'
   | 'left'
@@ -47,6 +48,9 @@ export function weighProof(member: Member, evidence: Clue, now: number, around: 
       const checked = withDoubt(member, { checkedAt: { ...doubt.checkedAt, claim: now } })
       return to(withProof(checked, { addressTakenAt: now }), DIAL_CONFLICT)
     }
+    // A dial would only reach this node itself.
+    case 'atOurAddress':
+      return weighDial(withProof(member, { addressTakenAt: now }), 'replaced', 'conflict', now, around)
     case 'contradicted':
       return life.is === 'dead' ? to(member) : to(clearLoss(member))
     case 'dialled':

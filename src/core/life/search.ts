@@ -33,6 +33,8 @@ import { suspect, trust } from './suspicion.ts'
 
 /** What others say causes one dial of each kind in this time, ms. Anybody can say it. */
 export const CHECK_INTERVAL_MS = 5_000
+/** A hint is not repeated within this time, ms. */
+export const HINT_INTERVAL_MS = 5_000
 /** The dials after a hint are spread over this time for each node that is up, ms. */
 const SPREAD_MS: Record<HintKind, number> = { lost: 0.1, silent: 0.1, late: 0.5 }
 const MAX_SPREAD_NODES = 400
@@ -43,13 +45,22 @@ const MAX_HELD_MS = 5_000
 
 export const DIAL_CONFLICT: Effect = { do: 'dial', mode: 'queued', purpose: 'conflict' }
 
-type Alarm = EvidenceOf<'hinted' | 'checkDue' | 'lastProbe' | 'unanswered' | 'pinged' | 'waited'>
+type Alarm = EvidenceOf<
+  'hinted' | 'markedDead' | 'answersLate' | 'checkDue' | 'lastProbe' | 'unanswered' | 'pinged' | 'waited'
+>
 
 export function weighSearch(member: Member, evidence: Alarm, now: number, around: Surroundings): Step {
   const { life, lastBeat, doubt } = member
   switch (evidence.is) {
     case 'hinted':
       return checkHint(member, evidence.kind, now, around)
+    case 'markedDead':
+      return checkHint(member, 'lost', now, around)
+    // A large cluster has some slow node at most times. There, the hint comes only with the last probe.
+    case 'answersLate':
+      return isLarge(around.counts) || around.hints.areAsksFrequent
+        ? to(member)
+        : to(member, lateHint(HINT_INTERVAL_MS))
     case 'checkDue':
       if (lastBeat.heardAt > evidence.unlessHeardAfter || !isMissing(member, around)) return to(member)
       if (evidence.kind === 'silent' && !isWorthDialling(member, around))

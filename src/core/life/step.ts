@@ -32,12 +32,15 @@ export function step(member: Member, evidence: Evidence, now: number, around: Su
     case 'disconnected':
     case 'addressTaken':
     case 'addressClaimed':
+    case 'atOurAddress':
     case 'contradicted':
     case 'dialled':
     case 'left':
     case 'removed':
       return weighProof(member, evidence, now, around)
     case 'hinted':
+    case 'markedDead':
+    case 'answersLate':
     case 'checkDue':
     case 'lastProbe':
     case 'unanswered':

@@ -6,6 +6,7 @@ import type { NodeId } from '../../core/frame.ts'
 import type { Age } from '../../core/life/age-table.ts'
 import type { Evidence } from '../../core/life/evidence.ts'
 import { OF_DOWN_PERIOD } from '../../core/life/deadlines.ts'
+import type { Member } from '../../core/life/member.ts'
 import type { Membership } from '../../core/membership.ts'
 import { reliesOnAges } from '../../core/scale.ts'
 import {
@@ -28,6 +29,15 @@ export const MIN_PERIOD_MS = 800
 const EXTRA_PINGS = 16
 /** The usual age of a node falls by this part of the time that passes. */
 const FADING = 1 / 8
+
+/** What a neighbour has sent about a node. `isLater`: than the age that was known. `isNews`: that one was overdue. */
+interface ReadRow {
+  readonly livedAt: number
+  readonly mark: number
+  readonly peer: NodeId
+  readonly isLater: boolean
+  readonly isNews: boolean
+}
 
 export interface AgePorts {
   readonly load: Load
@@ -201,7 +211,7 @@ export class AgeExchange {
 
   /** If that is good news of an overdue node, returns since when the node was overdue, and otherwise Infinity. */
   #take(row: Age, livedAt: number, mark: number, peer: NodeId, now: number): number {
-    const { member, life, livedAt: before } = row
+    const { life, livedAt: before } = row
     const overdueMs = this.#overdueAge * this.#periodOf(row)
     const isFresher = now - livedAt <= overdueMs || livedAt > before + OF_DOWN_PERIOD.step * this.#periodMs
     const isNews = now - before > overdueMs && before > -Infinity && isFresher
@@ -214,24 +224,31 @@ export class AgeExchange {
       row.livedAt = livedAt
       row.via = peer
     }
+    this.#judge(row, { livedAt, mark, peer, isLater: livedAt > before, isNews }, now)
+    return isNews ? before + overdueMs : Infinity
+  }
+
+  /** Most rows change nothing but the age, and cost no step. */
+  #judge(row: Age, { livedAt, mark, peer, isLater, isNews }: ReadRow, now: number): void {
+    const { member, life } = row
     const isReliedOn = reliesOnAges(this.#membership.counts)
     const isCurrent = isReliedOn && this.#missed.compare(row, mark, peer, isNews, now)
-    if (member !== undefined) {
-      const isDoubted = isReliedOn && (life === 'suspected' || (life === 'down' && isCurrent))
-      const isHearsay = (): boolean =>
-        member.answeredAt === undefined &&
-        'upAt' in member.life &&
-        member.life.upAt > this.#membership.heardAt(member)
-      // This node has missed the hint about a death: its own neighbours have died too, or it has only just learned of the node.
-      const isLost =
-        mark === DEAD_MARK &&
-        member.proof.lostAt === undefined &&
-        ((isDoubted && now - row.livedAt > overdueMs) || isHearsay())
-      if (isLost) this.#ports.weigh(member.node, { is: 'hinted', kind: 'lost' })
-      else if (isDoubted || (life === 'joining' && livedAt > before))
-        this.#ports.weigh(member.node, { is: 'lived', at: livedAt, via: peer })
-    }
-    return isNews ? before + overdueMs : Infinity
+    if (member === undefined) return
+    const isDoubted = isReliedOn && (life === 'suspected' || (life === 'down' && isCurrent))
+    // This node has missed the hint about a death: its own neighbours have died too, or it has only just learned of the node.
+    const hasMissedHint =
+      mark === DEAD_MARK &&
+      member.proof.lostAt === undefined &&
+      ((isDoubted && now - row.livedAt > this.#overdueAge * this.#periodOf(row)) || this.#isHearsay(member))
+    if (hasMissedHint) this.#ports.weigh(member.node, { is: 'markedDead' })
+    else if (isDoubted || (life === 'joining' && isLater))
+      this.#ports.weigh(member.node, { is: 'lived', at: livedAt, via: peer })
+  }
+
+  /** Whether the member has come up for the first time, and has given no sign of life since. */
+  #isHearsay(member: Member): boolean {
+    const { life, answeredAt } = member
+    return answeredAt === undefined && 'upAt' in life && life.upAt > this.#membership.heardAt(member)
   }
 
   /** The shortest time after which any observer takes the node down. */

@@ -3,6 +3,7 @@ import type { NodeId } from '../../core/frame.ts'
 import type { HintOrder } from '../../core/life/evidence.ts'
 import type { Member } from '../../core/life/member.ts'
 import { OF_DOWN_PERIOD } from '../../core/life/deadlines.ts'
+import { HINT_INTERVAL_MS } from '../../core/life/search.ts'
 import type { Membership } from '../../core/membership.ts'
 import { areMany, isLarge } from '../../core/scale.ts'
 import { kindOf, type Hint } from '../../wire/gossip.ts'
@@ -32,8 +33,6 @@ const LATER_SPEAKERS = { listed: { least: 1, most: 1.5 }, unlisted: { least: 2, 
 const FIRST_SPEAKERS = 2
 /** Where ages find every silence anyway, all nodes together send so many early hints of one kind in half a down period. */
 const EARLY_HINTS = 8
-/** A hint is not repeated within this time, ms. */
-const HINT_INTERVAL_MS = 5_000
 /** So many hints about late nodes within `downPeriodMs` show a network that loses packets. */
 const FREQUENT_ASKS = 16
 /** Hints that are remembered in addition to one for each member. Every node would repeat a hint that it has forgotten. */
@@ -98,20 +97,20 @@ export class Hints {
   }
 
   send(node: NodeId, order: HintOrder): void {
-    if (order.kind === 'lost') this.#dead(node)
-    else if (order.kind === 'silent') this.#suspected(node, order.since)
-    else if (order.isDue === true) this.#askDue(node, order.pauseMs)
-    else this.ask(node, order.pauseMs)
+    if (order.kind === 'lost') this.#lost(node)
+    else if (order.kind === 'silent') this.#silent(node, order.since)
+    else if (order.isDue === true) this.#due(node, order.pauseMs)
+    else this.#late(node, order.pauseMs)
   }
 
   /** A dial proved that the node is dead. A hint from before its last sign of life does not count, because it was wrong. */
-  #dead(node: NodeId): void {
+  #lost(node: NodeId): void {
     const { drawChallenge, isLeftToOthers, rankAt, load } = this.#ports
     const { random, probeTimeoutMs } = this.#options
     const [diedAt, since] = [this.#now, this.#isLarge ? this.#heardAt(node) : this.#now]
     const write = ({ lossAt }: LastHints, { life }: Member): Content | undefined =>
       lossAt > since || life.is !== 'dead' ? undefined : { lost: true, challenge: drawChallenge() }
-    const sendLate = ({ least, most }: typeof LATER_SPEAKERS.listed): void => {
+    const sendLater = ({ least, most }: typeof LATER_SPEAKERS.listed): void => {
       const delayMs = (least + (most - least) * random.next()) * probeTimeoutMs * load.stretch
       this.#sendSoon(node, 'lost', write, delayMs, 'lost ')
     }
@@ -119,10 +118,10 @@ export class Hints {
       // If the node itself tells of deaths, a firewall has cut several of its links.
       const { at, author } = this.#death
       if (at < diedAt - probeTimeoutMs || author === node) return write(last, member)
-      sendLate(LATER_SPEAKERS.listed)
+      sendLater(LATER_SPEAKERS.listed)
       return undefined
     }
-    if (isLeftToOthers(node)) sendLate(LATER_SPEAKERS.unlisted)
+    if (isLeftToOthers(node)) sendLater(LATER_SPEAKERS.unlisted)
     else if (rankAt(node) < FIRST_SPEAKERS) this.#sendSoon(node, 'lost', write, this.#drawDelayMs(), 'lost ')
     else {
       const delayMs = (this.#maxDelayMs + this.#drawDelayMs()) * load.stretch
@@ -143,7 +142,7 @@ export class Hints {
    *
    * @param since - no hint is sent if there was one after this time
    */
-  #suspected(node: NodeId, since = this.#unansweredSince(node)): void {
+  #silent(node: NodeId, since = this.#unansweredSince(node)): void {
     if (this.#ports.isLeftToOthers(node)) return
     // The hint may wait for its turn. An earlier beat may have been on its way.
     const answeredAt = this.#now + this.#options.probeTimeoutMs
@@ -156,19 +155,19 @@ export class Hints {
   }
 
   /** Asks a node for a beat, and its neighbours to probe it: it answers later than usual, or is not up here. */
-  ask(node: NodeId, pauseMs = HINT_INTERVAL_MS): void {
-    if (!this.#ports.isLeftToOthers(node)) this.#askUnlessAsked(node, pauseMs, true)
+  #late(node: NodeId, pauseMs: number): void {
+    if (!this.#ports.isLeftToOthers(node)) this.#sendLate(node, pauseMs, true)
   }
 
   /** Asks a node that is about to go down. */
-  #askDue(node: NodeId, pauseMs: number): void {
+  #due(node: NodeId, pauseMs: number): void {
     // Suspected nodes are probably cut off. A request for them would be in vain, and would block the one after the split.
     const isTrusted = this.#membership.get(node)?.life.is === 'up'
     if (isTrusted && areMany(this.#countAsk())) this.#ports.requests.send()
-    this.#askUnlessAsked(node, pauseMs, false)
+    this.#sendLate(node, pauseMs, false)
   }
 
-  #askUnlessAsked(node: NodeId, pauseMs: number, isEarly: boolean): void {
+  #sendLate(node: NodeId, pauseMs: number, isEarly: boolean): void {
     const askedAt = this.#now
     this.#sendSoon(node, 'late', ({ at }, { status, lastBeat }) => {
       const isNeedless =

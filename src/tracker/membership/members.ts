@@ -103,7 +103,7 @@ export class Members {
     const step = this.#known.membership.apply(node, evidence, this.#options.clock.now(), this.#around)
     if (step === undefined) return false
     for (const effect of step.effects) this.#run(step.was, effect, false)
-    if (evidence.is === 'dialled') this.#forgetIfReplaced(node)
+    if (evidence.is === 'dialled' || evidence.is === 'atOurAddress') this.#forgetIfReplaced(node)
     return step.member.life.is !== step.was.life.is
   }
 
@@ -256,10 +256,8 @@ export class Members {
   #admit(node: NodeId): void {
     const { membership } = this.#known
     if (membership.get(node)?.status === 'up') return
-    if (!wasFoundDead(membership.get(node)) && this.#conflicts.isAtOurPlace(node)) {
-      this.weigh(node, { is: 'addressTaken' })
-      this.weigh(node, { is: 'dialled', found: 'replaced', purpose: 'conflict' })
-    }
+    if (!wasFoundDead(membership.get(node)) && this.#conflicts.isAtOurPlace(node))
+      this.weigh(node, { is: 'atOurAddress' })
     const member = membership.get(node)
     if (member === undefined || !canComeUp(member, this.#options.clock.now(), this.#around)) return
     if (this.#admission.admits(node, this.#conflicts.of(node), () => this.#admit(node)))

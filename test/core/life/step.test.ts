@@ -18,6 +18,7 @@ const noise = (now: number): Evidence[] => [
   ),
   { is: 'lived', at: now, via: 'c' },
   { is: 'dialled', found: 'refused', purpose: 'firewall' },
+  { is: 'answersLate' },
   { is: 'hinted', kind: 'late' },
   { is: 'hinted', kind: 'silent' },
   { is: 'lastProbe', askedAt: now },
@@ -37,6 +38,8 @@ const LOSSES: Evidence[] = [
   { is: 'disconnected', hasTimedOut: false },
   { is: 'disconnected', hasTimedOut: true },
   { is: 'hinted', kind: 'lost' },
+  { is: 'markedDead' },
+  { is: 'atOurAddress' },
   { is: 'addressTaken' },
   { is: 'addressClaimed' },
 ]

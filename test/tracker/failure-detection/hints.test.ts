@@ -44,7 +44,7 @@ function setUp() {
 
 test('a peer that tells of many silent nodes causes only a few hints', async () => {
   const { clock, transport, hints } = setUp()
-  for (const node of NODES) hints.ask(node)
+  for (const node of NODES) hints.send(node, { kind: 'late', pauseMs: 5_000 })
   await clock.advance(1_000)
   expect(transport.published.length).toBeGreaterThan(0)
   expect(transport.published.length).toBeLessThan(100)
