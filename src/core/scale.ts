@@ -10,6 +10,8 @@ export const MAX_PROBE_BYTES = 128 * 1_024
 /** Numbers of members, without this node. `rare`: up, with rare heartbeats. `silent`: down without a proof of death. */
 export type Counts = Record<'all' | 'joining' | 'up' | 'rare' | 'silent' | 'searched', number>
 
+export const someBeatRarely = ({ rare }: Counts): boolean => rare > 0
+
 /** A cluster that has shrunk stays large while heartbeats are rare. */
 export const isLarge = ({ up, rare }: Counts): boolean => up >= FEW_NODES || rare > 0
 

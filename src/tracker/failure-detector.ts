@@ -1,11 +1,12 @@
 import type { MeasuredLoad } from '../base/time/load.ts'
 import type { Ticker } from '../base/time/ticker.ts'
 import type { NodeId } from '../core/frame.ts'
-import type { Surroundings } from '../core/life/evidence.ts'
+import type { Change } from '../core/life/evidence.ts'
+import type { Member } from '../core/life/member.ts'
 import { OF_DOWN_PERIOD } from '../core/life/deadlines.ts'
 import { allowedSilenceMs } from '../core/liveness.ts'
 import type { Membership } from '../core/membership.ts'
-import { areMany, isLarge, reliesOnAges } from '../core/scale.ts'
+import { isLarge, someBeatRarely } from '../core/scale.ts'
 import { encodeHint, kindOf, type Hint, type ReceivedBeat } from '../wire/gossip.ts'
 import type { OfferedHead } from '../wire/sync-message.ts'
 import type { Broadcaster } from './gossip/broadcaster.ts'
@@ -20,8 +21,9 @@ import { BeatRequests } from './failure-detection/beat-requests.ts'
 import { Challenges } from './failure-detection/challenges.ts'
 import { EarlierReleases } from './failure-detection/earlier-releases/index.ts'
 import { Hints } from './failure-detection/hints.ts'
+import { KnownAges } from './failure-detection/known-ages.ts'
 import { NeighbourLists } from './failure-detection/neighbour-lists.ts'
-import { Prober } from './failure-detection/prober.ts'
+import { Prober, type ProbeFinding } from './failure-detection/prober.ts'
 import { SeedReleases } from './failure-detection/seed-releases.ts'
 
 export interface FailureDetectorPorts extends Pick<MembersPorts, 'report' | 'behind'> {
@@ -41,7 +43,9 @@ export class FailureDetector {
   readonly #options: ResolvedTrackerOptions
   readonly #ports: FailureDetectorPorts
   readonly #membership: Membership
-  readonly #ages: AgeExchange
+  readonly #exchange: AgeExchange
+  readonly #ages: KnownAges
+  readonly #requests: BeatRequests
   readonly #hints: Hints
   readonly #challenges: Challenges
   readonly #lists: NeighbourLists
@@ -49,128 +53,93 @@ export class FailureDetector {
 
   constructor(options: ResolvedTrackerOptions, known: KnownNodes, ports: FailureDetectorPorts) {
     const { membership } = known
-    const { ticker, load, queue, broadcaster, report } = ports
-    const weigh: Members['weigh'] = (node, evidence) => this.members.weigh(node, evidence)
-    const ping = (peer: NodeId): Promise<boolean> => this.prober.pingThrough(peer, peer)
     this.#options = options
     this.#ports = ports
     this.#membership = membership
-    const lists = (this.#lists = new NeighbourLists(options.transport))
-    const requests = new BeatRequests(options, membership, {
-      ...ports,
+    this.#lists = new NeighbourLists(options.transport)
+    this.prober = this.#createProber()
+    // The parts below need each other. So those that are made first reach the later ones through this class.
+    const parts = { ...ports, lists: this.#lists, ping: this.prober.ping, ticks: ports.ticker }
+    this.#requests = new BeatRequests(options, membership, {
+      ...parts,
       lastHintAt: (node) => this.#hints.lastAt(node),
     })
-    const earlier = (this.#earlier = new EarlierReleases(options, known, {
-      ...ports,
-      lists,
-      ping,
-      requestBeats: () => requests.send(),
+    this.#earlier = new EarlierReleases(options, known, {
+      ...parts,
+      requestBeats: () => this.#requests.send(),
       begun: () => this.members.admitJoining(),
-    }))
-    const { mayIgnoreChallenges } = earlier
-    this.#ages = new AgeExchange(options, membership, {
-      ...ports,
-      ping,
-      ticks: ticker,
-      beat: () => broadcaster.beat,
-      weigh,
     })
-    const ages: Surroundings['ages'] = {
-      cover: (node) => reliesOnAges(membership.counts) && !earlier.mayHide(node),
-      livedAt: (node) => membership.ages.livedAt(node),
-      usualMs: (node) => membership.ages.usualMs(node),
-      silentSince: (member) =>
-        Math.max(ticker.runTime(membership.heardAt(member)), earlier.presumedUntil(member)),
-      areManyOverdue: () => areMany(this.#ages.overdue) && !earlier.mayHide(),
-    }
+    this.#exchange = new AgeExchange(options, membership, {
+      ...parts,
+      beat: () => ports.broadcaster.beat,
+      weigh: (node, evidence) => this.members.weigh(node, evidence),
+    })
+    this.#ages = new KnownAges(membership, { ...parts, exchange: this.#exchange, earlier: this.#earlier })
     this.#challenges = new Challenges(options, membership, {
-      ...ports,
-      mayIgnoreChallenges,
-      requested: (author) => requests.receive(author),
+      ...parts,
+      mayIgnoreChallenges: this.#earlier.mayIgnoreChallenges,
+      requested: (author) => this.#requests.receive(author),
     })
-    this.#hints = new Hints(options, membership, {
-      drawChallenge: () => this.#challenges.draw(),
-      load,
-      queue,
-      requests,
-      haveAges: (node) => ages.cover(node),
-      isLeftToOthers: lists.isLeftToOthers,
-      rankAt: lists.rankAt,
-      publish: (draft) => {
-        const hint = earlier.adapt(draft)
-        void broadcaster.send(encodeHint(hint))
-        earlier.hinted(hint)
-      },
-    })
-    this.releases = new SeedReleases(options, membership, {
-      ...ports,
-      lists,
-      isCutOff: (seed) =>
-        this.#ages.overdue > 1 &&
-        ticker.runTime(options.clock.now()) - ages.silentSince(seed) >
-          (1 - OF_DOWN_PERIOD.ask) * options.downPeriodMs,
-      ask: (peer) => this.prober.requestRelease(peer),
-      connect: (peer) => this.members.connect(peer),
-    })
-    this.prober = new Prober(options, {
-      load,
-      ticks: ticker,
-      alive: (peer) => {
-        earlier.alarms.heard(peer)
-        weigh(peer, { is: 'heardDirectly' })
-      },
-      answersOthers: (peer) => weigh(peer, { is: 'reached' }),
-      lastProbe: (peer, askedAt) => weigh(peer, { is: 'lastProbe', askedAt }),
-      unanswered: (peer, askedAt) => weigh(peer, { is: 'unanswered', askedAt }),
-      late: (peer) => weigh(peer, { is: 'answersLate' }),
+    this.#hints = this.#createHints()
+    this.members = this.#createMembers(known)
+    this.releases = this.#createReleases()
+  }
+
+  #createProber(): Prober {
+    return new Prober(this.#options, {
+      ...this.#ports,
+      ticks: this.#ports.ticker,
+      found: (peer, finding) => this.#takeFinding(peer, finding),
       exchangeMsOf: (peer) =>
-        OF_DOWN_PERIOD.exchange * Math.min(this.#ages.periodMs, earlier.alarms.periodOf(peer)),
-      downPeriodOf: (peer) => {
-        const member = membership.get(peer)
-        const allowedMs = allowedSilenceMs(member?.lastBeat.promiseMs ?? 0, options)
-        return Math.min(allowedMs, Math.max(options.downPeriodMs, member?.downPeriodMs ?? 0))
-      },
-      hangUp: (peer) => {
-        weigh(peer, { is: 'hangingUp' })
-        options.transport.hangUp(peer, 'it answers no probe')
-      },
-      failed: (peer) => {
-        broadcaster.failed(peer)
-        if (this.prober.isStranded) options.transport.links?.hurry()
-      },
+        OF_DOWN_PERIOD.exchange * Math.min(this.#exchange.periodMs, this.#earlier.alarms.periodOf(peer)),
+      downPeriodOf: (peer) => this.#shortestSilenceOf(peer),
       newsFor: (peer) => ({
-        neighbours: membership.counts.rare > 0 ? lists.takeListFor(peer) : undefined,
-        ages: this.#ages.write(peer),
+        neighbours: someBeatRarely(this.#membership.counts) ? this.#lists.takeListFor(peer) : undefined,
+        ages: this.#exchange.write(peer),
       }),
-      received: (peer, news) => {
-        if (news.neighbours !== undefined) lists.receive(peer, news.neighbours)
-        if (news.ages !== undefined) this.#ages.read(peer, news.ages)
+      received: (peer, { neighbours, ages }) => {
+        if (neighbours !== undefined) this.#lists.receive(peer, neighbours)
+        if (ages !== undefined) this.#exchange.read(peer, ages)
       },
       agreesToRelease: (peer) => this.releases.answer(peer),
-      report,
     })
-    this.members = new Members(options, known, {
-      ...ports,
-      ages,
-      requests,
-      mayIgnoreChallenges,
+  }
+
+  #createHints(): Hints {
+    return new Hints(this.#options, this.#membership, {
+      ...this.#ports,
+      requests: this.#requests,
+      isLeftToOthers: this.#lists.isLeftToOthers,
+      rankAt: this.#lists.rankAt,
+      drawChallenge: () => this.#challenges.draw(),
+      haveAges: (node) => this.#ages.cover(node),
+      publish: (draft) => this.#publish(draft),
+    })
+  }
+
+  #createMembers(known: KnownNodes): Members {
+    return new Members(this.#options, known, {
+      ...this.#ports,
+      ages: this.#ages,
+      requests: this.#requests,
       challenges: this.#challenges,
       hints: this.#hints,
       prober: this.prober,
-      runTime: ticker.runTime,
-      isReported: (member) => earlier.isReported(member),
-      changed: ({ node, status }, event) => {
-        earlier.changed(node, event)
-        if (event === 'up' && this.#ages.serve(membership.get(node)?.downPeriodMs))
-          this.prober.rescheduleAll()
-        // The neighbours probably miss it too.
-        if (event === 'up' && status === 'down') this.#ages.spread()
-      },
-      started: (incarnation, earlier = -Infinity) => {
-        const wallNow = options.clock.wallNow()
-        // A node in a crash loop counts once.
-        if (isYoung(incarnation, wallNow) && !isYoung(earlier, wallNow)) load.observeStart()
-      },
+      runTime: this.#ports.ticker.runTime,
+      mayIgnoreChallenges: this.#earlier.mayIgnoreChallenges,
+      isReported: (member) => this.#earlier.isReported(member),
+      changed: (was, event) => this.#changed(was, event),
+      started: (incarnation, earlier) => this.#started(incarnation, earlier),
+    })
+  }
+
+  #createReleases(): SeedReleases {
+    return new SeedReleases(this.#options, this.#membership, {
+      ...this.#ports,
+      lists: this.#lists,
+      isCutOff: (seed) => this.#isCutOff(seed),
+      ask: (peer) => this.prober.requestRelease(peer),
+      connect: (peer) => this.members.connect(peer),
     })
   }
 
@@ -180,14 +149,14 @@ export class FailureDetector {
     this.members.weigh(peer, { is: 'connected' })
     this.prober.connected(peer)
     this.#lists.changed(peer)
-    this.#ages.connected(peer)
+    this.#exchange.connected(peer)
   }
 
   disconnected(peer: NodeId, hasTimedOut: boolean): void {
     const isReleased = this.releases.isAgreed(peer)
     this.prober.disconnected(peer)
     this.#lists.changed(peer)
-    this.#ages.disconnected(peer)
+    this.#exchange.disconnected(peer)
     this.#earlier.disconnected(peer, isReleased)
     if (isReleased) {
       this.#lists.forget(peer)
@@ -200,7 +169,7 @@ export class FailureDetector {
 
   /** Called once per broadcast period. */
   tick(): void {
-    this.#ages.watch()
+    this.#exchange.watch()
     this.#earlier.tick()
     this.releases.tick()
     this.#lists.prune((peer) => this.#membership.get(peer)?.status === 'up')
@@ -248,8 +217,8 @@ export class FailureDetector {
       silent.add(peer)
       if (!leaving.has(peer)) await this.#earlier.leaveSilent(peer)
     }
-    this.#ages.close()
-    if (this.#membership.counts.rare === 0) return
+    this.#exchange.close()
+    if (!someBeatRarely(this.#membership.counts)) return
     for (let passedOn = -1; passedOn < leaving.size;) {
       passedOn = leaving.size
       await Promise.all(transport.neighbours().map(awaitReceipt))
@@ -257,11 +226,68 @@ export class FailureDetector {
   }
 
   close(): void {
-    for (const part of [this.prober, this.#ages, this.#earlier.alarms, this.members]) part.close()
+    for (const part of [this.prober, this.#exchange, this.#earlier.alarms, this.members]) part.close()
   }
 
   get #isLarge(): boolean {
     return isLarge(this.#membership.counts)
+  }
+
+  #takeFinding(peer: NodeId, finding: ProbeFinding): void {
+    const { transport } = this.#options
+    switch (finding.is) {
+      case 'heardDirectly':
+        this.#earlier.alarms.heard(peer)
+        this.members.weigh(peer, finding)
+        return
+      case 'reached':
+      case 'answersLate':
+      case 'lastProbe':
+      case 'unanswered':
+        this.members.weigh(peer, finding)
+        return
+      case 'failed':
+        this.#ports.broadcaster.failed(peer)
+        if (this.prober.isStranded) transport.links?.hurry()
+        return
+      case 'needsNewConnection':
+        this.members.weigh(peer, { is: 'hangingUp' })
+        transport.hangUp(peer, 'it answers no probe')
+    }
+  }
+
+  #changed({ node, status }: Member, event: Change['event']): void {
+    this.#earlier.changed(node, event)
+    if (event !== 'up') return
+    if (this.#exchange.serve(this.#membership.get(node)?.downPeriodMs)) this.prober.rescheduleAll()
+    // The neighbours probably miss it too.
+    if (status === 'down') this.#exchange.spread()
+  }
+
+  #started(incarnation: number, earlier = -Infinity): void {
+    const wallNow = this.#options.clock.wallNow()
+    // A node in a crash loop counts once.
+    if (isYoung(incarnation, wallNow) && !isYoung(earlier, wallNow)) this.#ports.load.observeStart()
+  }
+
+  /** The shortest silence after which the peer can go down here. */
+  #shortestSilenceOf(peer: NodeId): number {
+    const member = this.#membership.get(peer)
+    const allowedMs = allowedSilenceMs(member?.lastBeat.promiseMs ?? 0, this.#options)
+    return Math.min(allowedMs, Math.max(this.#options.downPeriodMs, member?.downPeriodMs ?? 0))
+  }
+
+  /** Whether the seed is about to go down, and is not the only node that is missing. */
+  #isCutOff(seed: Member): boolean {
+    const { clock, downPeriodMs } = this.#options
+    const silentMs = this.#ports.ticker.runTime(clock.now()) - this.#ages.silentSince(seed)
+    return this.#exchange.overdue > 1 && silentMs > (1 - OF_DOWN_PERIOD.ask) * downPeriodMs
+  }
+
+  #publish(draft: Hint): void {
+    const hint = this.#earlier.adapt(draft)
+    void this.#ports.broadcaster.send(encodeHint(hint))
+    this.#earlier.hinted(hint)
   }
 
   #takeHint(author: NodeId, hint: Hint): void {

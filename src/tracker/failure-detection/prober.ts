@@ -59,24 +59,28 @@ interface Neighbour {
   staleAt: number
 }
 
+/** What the probes have shown of a neighbour. */
+export type ProbeFinding =
+  /** It sent something over a connection with this node. */
+  | { readonly is: 'heardDirectly' }
+  /** It does not answer this node, but another one. */
+  | { readonly is: 'reached' }
+  /** It has not answered for half of the time that it has. */
+  | { readonly is: 'answersLate' }
+  /** A probe has stayed unanswered. */
+  | { readonly is: 'failed' }
+  /** It has answered no probe since `askedAt`. `lastProbe`: one is still open. `unanswered`: others have not reached it either. */
+  | { readonly is: 'lastProbe' | 'unanswered'; readonly askedAt: number }
+  /** It has not answered for so long that a new connection is worth a try. */
+  | { readonly is: 'needsNewConnection' }
+
+const HEARD: ProbeFinding = { is: 'heardDirectly' }
+
 export interface ProberPorts extends Pick<RedialPorts, 'load' | 'downPeriodOf'> {
   readonly ticks: Pick<Ticker, 'within' | 'arrivalOf'>
-  /** The peer sent something over a connection with this node. */
-  readonly alive: (peer: NodeId) => void
-  /** The peer does not answer this node, but another one. */
-  readonly answersOthers: (peer: NodeId) => void
-  /** The peer has not answered for half of the time that it has. Others should probe it, too. */
-  readonly late: (peer: NodeId) => void
-  /** The next unanswered probe makes the peer suspected. `askedAt`: time of the first unanswered probe. */
-  readonly lastProbe: (peer: NodeId, askedAt: number) => void
-  /** The peer answers neither this node nor others. `askedAt`: time of the first unanswered probe. */
-  readonly unanswered: (peer: NodeId, askedAt: number) => void
+  readonly found: (peer: NodeId, finding: ProbeFinding) => void
   /** The link must carry a ping within this time, even if the peer is heard, ms. */
   readonly exchangeMsOf: (peer: NodeId) => number
-  /** The peer has not answered for so long that a new connection is worth a try. */
-  readonly hangUp: (peer: NodeId) => void
-  /** A probe has stayed unanswered. */
-  readonly failed: (peer: NodeId) => void
   /** What the ping or pong tells that is sent now. */
   readonly newsFor: (peer: NodeId) => LinkNews
   readonly received: (peer: NodeId, news: LinkNews) => void
@@ -215,7 +219,7 @@ export class Prober {
       neighbour.isHinted = false
       if (neighbour.heardAt > neighbour.staleAt) this.#reschedule(peer)
     }
-    this.#ports.alive(peer)
+    this.#ports.found(peer, HEARD)
   }
 
   /** Answers the probes of a peer until the channel ends. */
@@ -259,6 +263,9 @@ export class Prober {
       void Promise.all(requests).then(() => resolve(false))
     })
   }
+
+  /** Resolves with true if the neighbour answers a new ping. Never rejects. */
+  readonly ping = (peer: NodeId): Promise<boolean> => this.pingThrough(peer, peer)
 
   /** Pings a node through one neighbour, which may be the node itself. Resolves with true if it answers. Never rejects. */
   async pingThrough(via: NodeId, node: NodeId, timeoutMs = this.#timeoutOf(node)): Promise<boolean> {
@@ -372,7 +379,7 @@ export class Prober {
     const hasAnswered = ({ probes }: Neighbour): boolean => probes.counts.roundTripMs !== undefined
     const areOthersFast = this.#ports.load.stretch === 1 && [...this.#neighbours.values()].some(hasAnswered)
     if (!hasAnswered(neighbour) && !areOthersFast) return
-    this.#ports.late(peer)
+    this.#ports.found(peer, { is: 'answersLate' })
     this.#checkAll()
   }
 
@@ -385,7 +392,7 @@ export class Prober {
     const isLast = neighbour.failures >= SUSPECT_AFTER - 1 && !this.#areMostSilent()
     // Whatever was heard since the first of the probes that count is a sign of life.
     const firstAt = askedAt - (SUSPECT_AFTER - 1) * timeoutMs
-    if (isLast) this.#ports.lastProbe(peer, firstAt)
+    if (isLast) this.#ports.found(peer, { is: 'lastProbe', askedAt: firstAt })
     const warnMs = timeoutMs / 2
     const warning = clock.setTimer(() => this.#warn(peer, neighbour, askedAt, askedAt + warnMs), warnMs)
     const redial = this.#redials.plan(peer, timeoutMs)
@@ -399,20 +406,22 @@ export class Prober {
     if (!answered && neighbour.heardAt < askedAt) {
       neighbour.failures++
       neighbour.failingSince = Math.min(neighbour.failingSince, askedAt)
-      this.#ports.failed(peer)
-      if (isLast && !answersOthers && !this.#areMostSilent()) this.#ports.unanswered(peer, firstAt)
+      this.#ports.found(peer, { is: 'failed' })
+      if (isLast && !answersOthers && !this.#areMostSilent())
+        this.#ports.found(peer, { is: 'unanswered', askedAt: firstAt })
       const maxSilentMs =
         HANG_UP_PROBES * Math.max(probePeriodMs, probeTimeoutMs) * this.#ports.load.stretchFor(peer)
-      if (this.#now - neighbour.failingSince >= maxSilentMs) this.#ports.hangUp(peer)
+      if (this.#now - neighbour.failingSince >= maxSilentMs)
+        this.#ports.found(peer, { is: 'needsNewConnection' })
     }
-    if (answersOthers) this.#ports.answersOthers(peer)
+    if (answersOthers) this.#ports.found(peer, { is: 'reached' })
     this.#scheduleProbe(peer, neighbour)
   }
 
   /** The peer answers on a new connection only. Gossip does not move to that one, so both nodes close all and connect anew. */
   #replaceConnection(peer: NodeId): void {
-    this.#ports.alive(peer)
-    this.#ports.hangUp(peer)
+    this.#ports.found(peer, HEARD)
+    this.#ports.found(peer, { is: 'needsNewConnection' })
   }
 
   #channelTo(peer: NodeId): ProbeChannel {

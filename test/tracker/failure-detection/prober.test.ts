@@ -22,15 +22,14 @@ function createProber(...peers: string[]) {
   const prober = new Prober(options, {
     load,
     ticks: { within: () => undefined },
-    alive: () => undefined,
-    answersOthers: (peer) => calls.push(`answers others ${peer}`),
-    late: (peer) => late.push(peer),
-    lastProbe: () => undefined,
+    found(peer, { is }) {
+      if (is === 'reached') calls.push(`answers others ${peer}`)
+      if (is === 'answersLate') late.push(peer)
+      if (is === 'unanswered') calls.push(`unanswered ${peer}`)
+      if (is === 'needsNewConnection') transport.hangUp(peer)
+    },
     exchangeMsOf: () => Infinity,
     downPeriodOf: () => options.downPeriodMs,
-    unanswered: (peer) => calls.push(`unanswered ${peer}`),
-    hangUp: transport.hangUp,
-    failed: () => undefined,
     newsFor: () => ({}),
     received: () => undefined,
     report: () => undefined,

@@ -24,15 +24,9 @@ function startProcess(clock: VirtualClock, id: NodeId, open: (peer: NodeId) => C
   return new Prober(resolveTrackerOptions(options), {
     load: new MeasuredLoad(resolveTrackerOptions(options)),
     ticks: { within: ignore },
-    alive: ignore,
-    answersOthers: ignore,
-    late: ignore,
-    lastProbe: ignore,
+    found: ignore,
     downPeriodOf: () => 30_000,
     exchangeMsOf: () => Infinity,
-    unanswered: ignore,
-    hangUp: ignore,
-    failed: ignore,
     newsFor: () => ({}),
     report: ignore,
   })

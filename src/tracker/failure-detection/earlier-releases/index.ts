@@ -4,6 +4,7 @@ import type { NodeId } from '../../../core/frame.ts'
 import type { Member } from '../../../core/life/member.ts'
 import { beatsRarely, OF_DOWN_PERIOD } from '../../../core/life/deadlines.ts'
 import type { Membership } from '../../../core/membership.ts'
+import { someBeatRarely } from '../../../core/scale.ts'
 import { encodeHint, kindOf, type Hint } from '../../../wire/gossip.ts'
 import type { OfferedHead } from '../../../wire/sync-message.ts'
 import type { Broadcaster } from '../../gossip/broadcaster.ts'
@@ -74,7 +75,7 @@ export class EarlierReleases {
   }
 
   get #needsReports(): boolean {
-    return this.#isActive && this.#membership.counts.rare > 0
+    return this.#isActive && someBeatRarely(this.#membership.counts)
   }
 
   /** Whether the ages of this node may fail to arrive although it lives. */
