@@ -1,7 +1,7 @@
 import { getHeapStatistics } from 'node:v8'
 import { labelFault, nameFault } from '../core/name.ts'
 import { DEFAULT_LOG_LIMIT } from '../core/write-log.ts'
-import { FEW_NODES } from '../core/scale.ts'
+import { scaleOf } from '../core/scale.ts'
 import { WIRE_LIMITS, type WireLimits } from '../wire/limits.ts'
 import type { Clock, Random } from '../base/time/clock.ts'
 import type { Transport } from './ports.ts'
@@ -244,14 +244,14 @@ export function heartbeatPeriods(
   const few = Math.min(maxSilentPeriods, periodsIn(downPeriodMs / 2))
   // A silent node must go down before it is purged, and it may be silent for twice this time.
   const longest = periodsIn(permdownPeriodMs / 4)
-  return Math.max(few, Math.min(longest, Math.round((few * nodes) / FEW_NODES)))
+  return Math.max(few, Math.min(longest, Math.round(few * scaleOf(nodes))))
 }
 
 /** Time between two periodic syncs, ms. Each tells of all nodes, so in a large cluster there are fewer of them. */
 export const periodicSyncMs = (
   { syncPeriodMs, permdownPeriodMs }: Pick<ResolvedTrackerOptions, 'syncPeriodMs' | 'permdownPeriodMs'>,
   nodes: number,
-): number => Math.max(syncPeriodMs, Math.min(permdownPeriodMs / 2, (syncPeriodMs * nodes) / FEW_NODES))
+): number => Math.max(syncPeriodMs, Math.min(permdownPeriodMs / 2, syncPeriodMs * scaleOf(nodes)))
 
 /** A beat promises the time of the next one. Peers reject promises above this limit. */
 const MAX_BROADCAST_PERIOD_MS = WIRE_LIMITS.maxPromiseMs

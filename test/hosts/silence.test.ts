@@ -9,7 +9,7 @@ import { describeFaults } from './suite.ts'
 
 const PERIOD_MS = 1_000
 const DOWN_MS = 10_000
-/** Heartbeats are so rare that only a roll call finds a silent node in time. The probes take most of `downPeriodMs`. */
+/** Heartbeats are so rare that only the ages find a silent node in time. The probes take most of `downPeriodMs`. */
 const tracker = {
   broadcastPeriodMs: PERIOD_MS,
   maxSilentPeriods: 5,
@@ -19,7 +19,7 @@ const tracker = {
   probeTimeoutMs: 1_500,
 }
 
-describeFaults('silence in a cluster with roll calls', () => {
+describeFaults('silence in a cluster with rare heartbeats', () => {
   const { hosts, start, partition } = useHosts({
     size: 12,
     periods: { tracker, mesh: { dialTimeoutMs: 5_000, memberGraceMs: 10_000 } },

@@ -1,5 +1,5 @@
 import { allowedSilenceMs, type LivenessLimits } from '../liveness.ts'
-import { FEW_NODES } from '../scale.ts'
+import { scaleOf } from '../scale.ts'
 import type { Surroundings } from './evidence.ts'
 import { isUnheard, type Member } from './member.ts'
 
@@ -32,7 +32,7 @@ export function downPeriodOf(
   { downPeriodMs, lastBeat }: Member,
   { limits, counts }: Pick<Timing, 'limits' | 'counts'>,
 ): number {
-  const estimateMs = 2 * lastBeat.promiseMs * Math.min(1, FEW_NODES / (counts.all + 1))
+  const estimateMs = (2 * lastBeat.promiseMs) / Math.max(1, scaleOf(counts.all + 1))
   return Math.max(
     limits.downPeriodMs,
     downPeriodMs ?? (estimateMs > 2 * limits.downPeriodMs ? estimateMs : 0),

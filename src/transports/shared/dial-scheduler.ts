@@ -2,6 +2,7 @@ import { backoff, jittered } from '../../base/backoff.ts'
 import type { Clock, Random, Timer } from '../../base/time/clock.ts'
 import type { Load } from '../../base/time/load.ts'
 import type { NodeId } from '../../core/frame.ts'
+import { exceedsFullMesh } from '../../core/scale.ts'
 import type { DialState, Links } from '../../tracker/ports.ts'
 import { choosePeers } from './peer-choice.ts'
 import { PurgedDials } from './purged-dials.ts'
@@ -359,7 +360,7 @@ export class DialScheduler implements Links {
   #choose(): void {
     this.#choosing = undefined
     const { fullMeshNodes, resized, isConnected } = this.#rules
-    if (this.#exceedsFullMesh !== this.#peers.size >= fullMeshNodes)
+    if (this.#exceedsFullMesh !== exceedsFullMesh(this.#peers.size, fullMeshNodes))
       resized((this.#exceedsFullMesh = !this.#exceedsFullMesh))
     const before = this.#chosen
     // A peer that waits for its first dial was chosen when fewer were known. Everybody would choose the oldest ones.

@@ -1,4 +1,5 @@
 import type { Random } from '../../base/time/clock.ts'
+import { exceedsFullMesh } from '../../core/scale.ts'
 import type { Target } from './target.ts'
 
 /**
@@ -15,7 +16,7 @@ export function choosePeers(
 ): Set<Target> {
   const sound = peers.filter((peer) => !isFailing(peer))
   // This node itself counts as one node of the cluster.
-  const places = sound.length < fullMeshNodes ? fullMeshNodes - 1 : largeDegree
+  const places = exceedsFullMesh(sound.length, fullMeshNodes) ? largeDegree : fullMeshNodes - 1
   if (peers.length <= places) return new Set(peers)
   const chosen = new Set<Target>()
   const fill = (size: number, ...groups: Target[][]): void => {
