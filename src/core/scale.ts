@@ -22,14 +22,11 @@ export const exceedsFullMesh = (peers: number, fullMeshNodes: number): boolean =
 /** Whether the heartbeats of some member are too rare to show its death in time. Its goodbye then must not get lost. */
 export const someBeatRarely = ({ rare }: Counts): boolean => rare > 0
 
-/** Whether hints must be few. A cluster that has shrunk stays large while heartbeats are rare. */
+/** Whether hints must be few, and silence is judged by ages. A cluster that has shrunk stays large while heartbeats are rare. */
 export const isLarge = (counts: Counts): boolean => counts.up >= FEW_NODES || someBeatRarely(counts)
 
 /** Whether this node may connect to any member. Unlike in `isLarge`, those that are down count, because they may all return. */
 export const mayConnectToAll = ({ all }: Counts): boolean => all < FEW_NODES
-
-/** Whether a high age is a reason to suspect a node. In a small cluster, the heartbeats are frequent enough. */
-export const reliesOnAges = (counts: Counts): boolean => isLarge(counts) || !mayConnectToAll(counts)
 
 /** Whether these nodes are too many for a hint, a ping or a dial each. So many usually go missing in a network split. */
 export const areMany = (nodes: number): boolean => nodes > FEW_NODES

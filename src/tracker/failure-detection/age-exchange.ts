@@ -8,7 +8,7 @@ import type { Evidence } from '../../core/life/evidence.ts'
 import { OF_DOWN_PERIOD } from '../../core/life/deadlines.ts'
 import type { Member } from '../../core/life/member.ts'
 import type { Membership } from '../../core/membership.ts'
-import { reliesOnAges } from '../../core/scale.ts'
+import { isLarge } from '../../core/scale.ts'
 import {
   beatMark,
   DEAD_MARK,
@@ -94,7 +94,7 @@ export class AgeExchange {
   /** Whether this node sends probes only for their ages. Among few nodes that are all its neighbours, the others do that if they need them. */
   get #isActive(): boolean {
     const { counts } = this.#membership
-    return reliesOnAges(counts) || this.#options.transport.neighbours().length < counts.up
+    return isLarge(counts) || this.#options.transport.neighbours().length < counts.up
   }
 
   /**
@@ -231,7 +231,7 @@ export class AgeExchange {
   /** Most rows change nothing but the age, and cost no step. */
   #judge(row: Age, { livedAt, mark, peer, isLater, isNews }: ReadRow, now: number): void {
     const { member, life } = row
-    const isReliedOn = reliesOnAges(this.#membership.counts)
+    const isReliedOn = isLarge(this.#membership.counts)
     const isCurrent = isReliedOn && this.#missed.compare(row, mark, peer, isNews, now)
     if (member === undefined) return
     const isDoubted = isReliedOn && (life === 'suspected' || (life === 'down' && isCurrent))

@@ -3,7 +3,7 @@ import type { NodeId } from '../../core/frame.ts'
 import type { Surroundings } from '../../core/life/evidence.ts'
 import type { Member } from '../../core/life/member.ts'
 import type { Membership } from '../../core/membership.ts'
-import { areMany, reliesOnAges } from '../../core/scale.ts'
+import { areMany, isLarge } from '../../core/scale.ts'
 
 type Ages = Surroundings['ages']
 
@@ -24,7 +24,7 @@ export class KnownAges implements Ages {
   }
 
   cover(node: NodeId): boolean {
-    return reliesOnAges(this.#membership.counts) && !this.#sources.earlier.mayHide(node)
+    return isLarge(this.#membership.counts) && !this.#sources.earlier.mayHide(node)
   }
 
   livedAt(node: NodeId): number {

@@ -233,9 +233,9 @@ test.each([
 })
 
 test.each([
-  { all: 40, up: 3, rare: 0 },
+  { all: 40, up: 8, rare: 0 },
   { all: 3, up: 3, rare: 1 },
-])('few nodes still need ages if many are down, or one beats rarely: %j', (fields) => {
+])('ages are needed among more than 8 nodes, or if one beats rarely: %j', (fields) => {
   const { exchange, counts } = setUp()
   Object.assign(counts, fields)
   expect(exchange.periodMs).toBe(DOWN_MS)
