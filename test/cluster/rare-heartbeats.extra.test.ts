@@ -7,13 +7,13 @@ import { callsIn, tapGossip } from './large.ts'
 import { onSeeds, service } from './scenario.ts'
 import { beatOf, heartbeatOf, observer } from './scripted.ts'
 
-/** Enough nodes that an idle one beats only every 45 to 60 s. Without a roll call, a silent one would stay up twice as long. */
+/** Enough nodes that an idle one beats only every 45 to 60 s. Without the ages, a silent one would stay up twice as long. */
 const NODES = effort(32, 24)
 const HEARTBEAT_MS = (NODES / 8) * 15_000
 const DOWN_MS = 30_000
 /** Time for a hint, and for the answers to it. */
 const CALL_MS = 15_000
-/** Within this time all nodes answer a roll call. */
+/** Within this time a node answers the roll call of an earlier release. */
 const ANSWERS_MS = 5_000
 /** After this time without writes, a node beats as rarely as it can. */
 const IDLE_AFTER_MS = 120_000
@@ -53,7 +53,7 @@ describe('in a large cluster with rare heartbeats', () => {
     })
   })
 
-  test('a node that hangs only briefly causes no roll call', async () => {
+  test('a node that hangs only briefly makes nobody ask all for a beat', async () => {
     await onSeeds(3, LARGE, async (net) => {
       const nodes = await idleCluster(net)
       const countBeats = async (): Promise<number> => {
@@ -72,7 +72,7 @@ describe('in a large cluster with rare heartbeats', () => {
     })
   })
 
-  test('a node that is told that it answers late calls nobody', async () => {
+  test('a node that is told that it answers late takes nobody down', async () => {
     await onSeeds(3, LARGE, async (net) => {
       const nodes = await idleCluster(net)
       const [neighbour, late] = [nodes[0]!, nodes.at(-1)!]
@@ -158,13 +158,13 @@ describe('in a large cluster with rare heartbeats', () => {
     expect(await heartbeats(4)).toBe(6)
   })
 
-  test('5 % loss takes nobody down, and causes no roll call', async () => {
+  test('5 % loss takes nobody down, and causes few beats', async () => {
     await onSeeds(1, { ...LARGE, loss: 0.05 }, async (net) => {
       const nodes = await idleCluster(net)
       const beats = beatsOf(nodes)
       // Long enough for several heartbeats of each node.
       await net.run(180_000)
-      // Each node sends up to four heartbeats, and answers a hint or two. A roll call would add three beats.
+      // Each node sends up to four heartbeats, and answers a hint or two. Asking all nodes would add more.
       expect((beatsOf(nodes) - beats) / NODES).toBeLessThan(6)
       for (const node of nodes) expect(downAt(node)).toEqual([])
     })
