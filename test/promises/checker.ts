@@ -198,6 +198,12 @@ export class Checker {
   #reached(observer: Life, other: Life, at: number): boolean {
     const { downPeriodMs, permdownPeriodMs } = observer.periods
     const allowanceMs = Math.min(permdownPeriodMs, Math.max(downPeriodMs, 2 * other.periods.heartbeatMs))
+    // A node that still measures load leaves its beats to few forwarders, so some arrive only with the next round of gossip.
+    if (
+      allowanceMs < GOSSIP_MS &&
+      at < this.#truth.overloadEnd(at) + 32 * this.#truth.longest('probePeriodMs')
+    )
+      return false
     const span = observer.lastRun(allowanceMs, at)
     if (this.#truth.couldReconnect(observer, other, { from: span.from - allowanceMs, to: at })) return true
     return (this.#truth.delaysFrom(observer, span).get(other) ?? Infinity) < allowanceMs / 8

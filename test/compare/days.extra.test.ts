@@ -1,0 +1,14 @@
+import { expect, test } from 'vitest'
+import { drawDay } from '../promises/day.ts'
+import { effort } from '../support/effort.ts'
+import { playDay } from './play-day.ts'
+
+/** Days on which 0.8.0 lists a lost host for too long, or suspects living nodes. */
+const SEEDS = [32, 69, 104, 24, 45, 50, 59].slice(0, effort(7, 3))
+
+test.each(SEEDS)('day %i keeps the promises, and ends without a false alarm', async (seed) => {
+  const { broken, figures } = await playDay(drawDay(seed))
+  expect(broken).toBeUndefined()
+  expect(figures).toMatchObject({ falseDowns: 0, suspicions: 0, quietSuspicions: 0, failingDials: 0 })
+  expect(figures.listed).toBeLessThanOrEqual(35)
+})
