@@ -4,6 +4,9 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -11,7 +14,7 @@ permissions:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 75
+    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 45 || 180 }}
     # The script installs Debian packages, and its tests build networks as root.
     container:
       image: node:20-bookworm
@@ -25,4 +28,9 @@ jobs:
         with:
           init-shell: none
       - run: git config --global --add safe.directory '*'
-      - run: bash .ci/run
+      - name: The gate
+        if: github.event_name == 'push' || github.event_name == 'pull_request'
+        run: bash .ci/run
+      - name: Everything
+        if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: bash .ci/run all
