@@ -53,7 +53,8 @@ export async function checkIdleTraffic(world: World): Promise<void> {
     probes.sent += sent('probes')
     probes.most += every(0.7 * probePeriodMs) + neighbours * every((0.7 * shortestMs) / 4)
     const idle = {
-      hints: mustAsk ? Infinity : 0,
+      // Behind firewalls, the few forwarders can miss a node. It then asks once, and the later heartbeats take every path.
+      hints: mustAsk ? Infinity : Number(story.reach !== 'all to all'),
       beats: mustAsk ? Infinity : every(heartbeatMs) + 1,
       syncs: every(0.9 * syncPeriodMs) + 1 + sent('connections'),
       // Dead nodes and firewalls are dialled at the longest back-off, and firewalls are checked once in a down period.
