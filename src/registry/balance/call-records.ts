@@ -3,10 +3,10 @@ import type { Instance } from '../api/types.ts'
 import { pauseMsOf, type OutlierRules } from './outlier.ts'
 import type { Failure, Troubles } from './trouble.ts'
 
-/** Why an instance is avoided: its failures in a row, its share of failures, or that of its version. */
+/** Why an instance is avoided: its failures in a row, or the share of failures of its version. */
 interface Cause {
   readonly kind: Failure
-  readonly rule: 'row' | 'share' | 'version'
+  readonly rule: 'row' | 'version'
 }
 
 /** Calls of this process to one instance. */
@@ -23,6 +23,10 @@ export interface CallRecord {
   avoidances: number
   /** The order of the next result when the first of these pauses began. */
   avoidedSince: number
+  /** The same when the last one began. */
+  pausedAt: number
+  /** During the pause before the last one, all calls to its peers failed too. */
+  isInOutage: boolean
   /** Only with `safeRollouts`. */
   readonly troubles: Troubles
   /** Why it was avoided last. */
@@ -83,6 +87,8 @@ export class CallRecords {
         errors: 0,
         avoidances: 0,
         avoidedSince: 0,
+        pausedAt: 0,
+        isInOutage: false,
         troubles: { error: undefined, abandoned: undefined },
         cause: undefined,
         timer: undefined,
@@ -130,6 +136,7 @@ export class CallRecords {
       const record = this.byId.get(id)
       if (record === undefined || !isChosen(record)) continue
       record.avoidances = 0
+      record.isInOutage = false
       if (isPaused(record)) this.readmit(record, this.#trialAfterPause)
     }
   }
@@ -141,6 +148,7 @@ export class CallRecords {
   pause(record: CallRecord, cause: Cause, round: number): void {
     record.cause = cause
     if (round === 0) record.avoidedSince = this.results
+    record.pausedAt = this.results
     record.trial = undefined
     record.wasTrialReleased = false
     this.#avoid(record, pauseMsOf(this.#parts.rules, round), this.#trialAfterPause)

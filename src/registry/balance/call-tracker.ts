@@ -3,12 +3,8 @@ import type { CallOutcome, CallSymptom } from '../api/lookups.ts'
 import { CallRecords, isPaused, type CallRecord, type CallRecordParts } from './call-records.ts'
 import { OutcomeCounts } from './outcome-counts.ts'
 import { OutlierDetection, type Matching } from './outlier-detection.ts'
-import { pauseMsOf } from './outlier.ts'
 import { RecentCalls, type CallWarnings } from './recent-calls.ts'
 import type { Result } from './version-calls.ts'
-
-/** An outlier that recovers after a longer pause may show the end of a shared outage. Shorter pauses end soon anyway. */
-const SHORT_PAUSE_MS = 2_000
 
 /** What lookups need to know about calls. */
 export type Outliers = Pick<CallTracker, 'outliers' | 'isOutlier'>
@@ -89,7 +85,6 @@ export class CallTracker {
     if (record.isForgotten) return
     if (outcome === 'ok') this.#succeed(record, matching)
     else if (outcome === undefined) this.#records.release(record)
-    else if (!this.#parts.rules.safeRollouts) this.#countError(record)
     const kind = symptom === undefined ? reported : symptom === 'abandoned' ? symptom : 'error'
     const calls = this.recent.of(record.name, record.version)
     // Some clients report only errors, and release the other calls.
@@ -103,6 +98,8 @@ export class CallTracker {
         key,
         kind: kind === 'ok' && isRejected ? 'rejected' : kind,
       }
+      if (outcome === 'error' && !this.#parts.rules.safeRollouts)
+        this.#detection.countError(record, result, matching)
       if (matching.query.text === undefined) this.recent.calledWithoutRequirement(calls)
       this.#detection.add(record, calls, result, matching)
     }
@@ -123,21 +120,12 @@ export class CallTracker {
   }
 
   #succeed(record: CallRecord, matching: Matching): void {
-    const { avoidances, cause } = record
     record.errors = record.avoidances = 0
-    // What fails a share of its calls also has successes in flight.
-    if (cause?.rule === 'row' || !isPaused(record)) this.#records.readmit(record)
-    if (
-      cause?.rule === 'row' &&
-      avoidances > 0 &&
-      pauseMsOf(this.#parts.rules, avoidances - 1) > SHORT_PAUSE_MS
-    )
-      this.#records.retest(matching.all(), (other) => other.cause?.rule === 'row')
-  }
-
-  /** The whole rule without `safeRollouts`. */
-  #countError(record: CallRecord): void {
-    if (!isPaused(record) && ++record.errors >= this.#parts.rules.outlierErrors)
-      this.#records.pause(record, { kind: 'error', rule: 'row' }, record.avoidances++)
+    // A version that fails a share of its calls also has successes in flight.
+    if (record.cause?.rule === 'row' || !isPaused(record)) this.#records.readmit(record)
+    if (!record.isInOutage) return
+    // The outage is over. Without this, the first instance would get all calls until the long pauses of the others end.
+    this.#records.retest(matching.all(), ({ cause }) => cause?.rule === 'row')
+    record.isInOutage = false
   }
 }

@@ -13,7 +13,6 @@ import {
 import {
   asPeerOf,
   canTakeOver,
-  isUnusual,
   failsAlike,
   failsAll,
   isClearlyWorse,
@@ -117,21 +116,19 @@ export class Comparison {
     return own !== undefined && this.#calls.get(peerVersion)?.rejectsCallsOf(own, this.#result) === true
   }
 
+  /** Whether any matching instance has served a call since the result with this order. */
+  hasServedSince(order: number): boolean {
+    return this.versions.some((version) => {
+      const { calls, failures } = this.#tally(version, { order }, (id) => this.#index.ids.has(id))
+      return calls > failures
+    })
+  }
+
   /** The instances of other versions that have served no call since a moment. */
   unproven(version: string, from: Moment): Instance[] {
     return this.#peers(version, from).flatMap(({ peer, peerVersion }) =>
       peer.calls === peer.failures ? this.instancesOf(peerVersion) : [],
     )
-  }
-
-  /** Whether it fails more often than the others of its version. They never get its hash keys, so each key counts only once. */
-  isInstanceWorse(instance: Subject, trouble: Trouble): boolean {
-    if (!isUnusual(trouble)) return false
-    const own =
-      this.#result.key === undefined
-        ? trouble
-        : (this.#calls.get(instance.version)?.tallyOfKeys(this.kind, trouble.first, instance.id) ?? NO_CALLS)
-    return isClearlyWorse(own, this.#siblings(instance, trouble))
   }
 
   isWidespread(instance: Subject, ofVersion: Trouble): boolean {
@@ -223,7 +220,7 @@ export class Comparison {
     return this.#tally(version, first, (other) => other !== id && this.#index.ids.has(other))
   }
 
-  #tally(version: string, from: Moment, counts: (instance: string) => boolean): FullTally {
+  #tally(version: string, from: Pick<Moment, 'order'>, counts: (instance: string) => boolean): FullTally {
     return this.#calls.get(version)?.tally(this.kind, from, this.#result, counts) ?? NO_CALLS
   }
 }

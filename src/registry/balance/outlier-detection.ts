@@ -2,7 +2,7 @@ import type { Instance } from '../api/types.ts'
 import { isPaused, type CallRecord, type CallRecords } from './call-records.ts'
 import { Comparison } from './comparison.ts'
 import { FailedKeys } from './failed-keys.ts'
-import type { OutlierRules } from './outlier.ts'
+import { pauseMsOf, type OutlierRules } from './outlier.ts'
 import type { RecentCalls } from './recent-calls.ts'
 import {
   addFailure,
@@ -17,6 +17,8 @@ import type { Result, VersionCalls } from './version-calls.ts'
 
 /** One `abort()` ends all parallel calls of a user. Those that end within this time count as one. */
 const ONE_ABORT_MS = 20
+/** Shorter pauses end soon anyway, so they need not end with an outage. */
+const SHORT_PAUSE_MS = 2_000
 /** A version is idle if it has served nothing while another had so many calls. */
 const IDLE_CALLS = 10
 
@@ -59,6 +61,12 @@ export class OutlierDetection {
       calls.takeComparison(result)
     )
       for (const each of FAILURES) this.#reviewVersions(record, this.#compare(each, record, result, matching))
+  }
+
+  /** The whole rule without `safeRollouts`. */
+  countError(record: CallRecord, result: Result, matching: Matching): void {
+    if (!isPaused(record) && ++record.errors >= this.#rules.outlierErrors)
+      this.#pauseForRow(record, this.#compare('error', record, result, matching))
   }
 
   #compare(kind: Failure, { name }: CallRecord, result: Result, matching: Matching): Comparison {
@@ -104,14 +112,11 @@ export class OutlierDetection {
     if (hasRow && !isRowWorse && kind === 'error') {
       this.#records.retest(
         this.#records.outliers > 0 ? instances : [record],
-        ({ cause, avoidedSince }) =>
-          cause?.rule === 'share' || (cause?.rule === 'row' && avoidedSince > lastUnfailed),
+        ({ cause, avoidedSince }) => cause?.rule === 'row' && avoidedSince > lastUnfailed,
       )
     }
     if (isPaused(record)) return
-    if (isRowWorse) this.#records.pause(record, { kind, rule: 'row' }, record.avoidances++)
-    else if (own.failures >= outlierErrors && comparison.isInstanceWorse(record, own))
-      this.#records.pause(record, { kind, rule: 'share' }, Math.max(record.avoidances++, own.avoidances++))
+    if (isRowWorse) this.#pauseForRow(record, comparison)
     else if (
       ofVersion.failures >= outlierErrors &&
       // If all calls fail, the rows decide. It may be a short outage, which is no reason to try an idle version.
@@ -124,6 +129,15 @@ export class OutlierDetection {
       // A test that its caller cancels does not show whether the errors have ended.
       this.#records.readmit(record, record.cause?.kind === kind ? undefined : 'due')
     }
+  }
+
+  #pauseForRow(record: CallRecord, comparison: Comparison): void {
+    const round = record.avoidances++
+    record.isInOutage =
+      round > 0 &&
+      pauseMsOf(this.#rules, round) > SHORT_PAUSE_MS &&
+      !comparison.hasServedSince(record.pausedAt)
+    this.#records.pause(record, { kind: comparison.kind, rule: 'row' }, round)
   }
 
   #avoidVersion(record: CallRecord, trouble: Trouble, comparison: Comparison): void {

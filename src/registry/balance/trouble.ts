@@ -39,7 +39,7 @@ export interface Trouble extends Tally {
   firstSuccess: Moment | undefined
   lag: number
   successesInRow: number
-  /** How often it was avoided for its share of failures. */
+  /** Of a version. How often it was avoided for its share of failures. */
   avoidances: number
   /** Of a version. `proven`: by a comparison. `excused`: it only gets the calls that a higher version fails too. */
   blame: 'proven' | 'excused' | undefined

@@ -7,7 +7,6 @@ import {
   type Failure,
   type Moment,
   type FullTally,
-  type Tally,
   type Troubles,
 } from './trouble.ts'
 import { failsAll } from './verdict.ts'
@@ -75,7 +74,12 @@ export class VersionCalls {
   }
 
   /** The calls to some instances between two moments. */
-  tally(kind: Failure, from: Moment, now: Moment, counts: (instance: string) => boolean): FullTally {
+  tally(
+    kind: Failure,
+    from: Pick<Moment, 'order'>,
+    now: Moment,
+    counts: (instance: string) => boolean,
+  ): FullTally {
     const tally = { calls: 0, failures: 0, others: 0, rejected: 0 }
     if (this.#isOutdated(now)) return tally
     for (let age = 0; ; age++) {
@@ -87,13 +91,6 @@ export class VersionCalls {
       if (result.kind === kind || result.kind === 'ok' || result.kind === 'rejected') tally.calls++
       else tally.others++
     }
-  }
-
-  /** The calls to one instance since a moment, and the number of hash keys that have failed in them. */
-  tallyOfKeys(kind: Failure, from: Moment, instance: string): Tally {
-    const results = this.#results.filter((each) => each.instance === instance && each.order >= from.order)
-    const failed = results.filter((each) => each.kind === kind)
-    return { calls: results.length, failures: new Set(failed.map(({ key }) => key)).size }
   }
 
   /** The successes that began after this call, and ended before it. */

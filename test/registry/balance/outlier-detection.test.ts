@@ -39,7 +39,7 @@ async function setUp(versions: string[], options = {}) {
     for (; outliers() > 0; seconds++) await clock.advance(1_000)
     return seconds
   }
-  return { clock, warnings, call, outliers, pause }
+  return { registry, clock, warnings, call, outliers, pause }
 }
 
 const secondIsFlaky = (at: number, number: number): End => (at === 1 && number % 3 === 0 ? 'error' : 'ok')
@@ -47,7 +47,6 @@ const secondIsBroken = (at: number): End => (at === 1 ? 'error' : 'ok')
 
 test.each([
   ['a broken instance', OLD, secondIsBroken],
-  ['a flaky instance', OLD, secondIsFlaky],
   ['a flaky version', NEW, secondIsFlaky],
 ])('the pauses of %s double', async (_, version, answer) => {
   const { call, pause } = await setUp([OLD, version])
@@ -59,19 +58,53 @@ test.each([
   expect(pauses).toEqual([1, 2, 4])
 })
 
-test.each([OLD, NEW])('a flaky %s is avoided only after outlierErrors failures', async (version) => {
-  const { call } = await setUp([OLD, version], { outlierErrors: 20 })
+test('a flaky version is avoided only after outlierErrors failures', async () => {
+  const { call } = await setUp([OLD, NEW], { outlierErrors: 20 })
   expect(call(200, secondIsFlaky)[1]).toBe(60)
 })
 
-test.each([
-  ['a flaky instance is back', secondIsFlaky, 0],
-  ['an instance that was broken before stays out', secondIsBroken, 1],
-])('when all calls fail, %s', async (_, answer, expected) => {
-  const { call, outliers } = await setUp([OLD, OLD, OLD])
-  call(150, answer)
-  expect(outliers()).toBe(1)
-  expect(call(12, () => 'error')[1] > 0).toBe(expected === 0)
+test('a flaky instance keeps its calls, because the others may have no room for them', async () => {
+  const { call } = await setUp([OLD, OLD, OLD])
+  expect(call(600, secondIsFlaky)).toEqual([200, 200, 200])
+})
+
+test('when all calls fail, an instance that was broken before stays out', async () => {
+  const { call } = await setUp([OLD, OLD, OLD])
+  call(150, secondIsBroken)
+  expect(call(12, () => 'error')[1]).toBe(0)
+})
+
+test.each([true, false])(
+  'with safeRollouts %s, the recovery of one instance sends no call to a broken one',
+  async (safeRollouts) => {
+    async function callsToBroken(flaps: boolean) {
+      const { call, clock } = await setUp([OLD, OLD, OLD], { safeRollouts })
+      let count = 0
+      for (let second = 0; second < 120; second++) {
+        const isDown = flaps && second % 20 < 6
+        count += call(30, (at) => (at === 1 || (at === 2 && isDown) ? 'error' : 'ok'))[1]
+        await clock.advance(1_000)
+      }
+      return count
+    }
+    expect(await callsToBroken(true)).toBe(await callsToBroken(false))
+  },
+)
+
+test('an outage ends for all instances, also if a new one has worked first', async () => {
+  const { call, clock, outliers, registry } = await setUp([OLD, OLD, OLD], { safeRollouts: false })
+  for (let second = 0; second < 40; second++) {
+    call(second < 10 ? 3 : 30, () => 'error')
+    await clock.advance(1_000)
+  }
+  registry.register({ name: 'Web', version: OLD, metadata: { at: 0 } })
+  const seen = new Set<number>()
+  for (let step = 0; step < 600; step++) {
+    call(4, () => 'ok')
+    seen.add(outliers())
+    await clock.advance(100)
+  }
+  expect([...seen]).toEqual([3, 0])
 })
 
 describe('an idle version beside a flaky one', () => {

@@ -252,22 +252,6 @@ test('one abort of many parallel calls moves no traffic', async () => {
   expect(chosen()).toEqual([2, 3])
 })
 
-test.each([
-  ['many keys', 1, (done: number) => `user ${done}`],
-  ['one key', 0, () => 'bad user'],
-])('with hash, an instance that fails some calls of %s makes %i outliers', async (_, outliers, keyOf) => {
-  const { registry } = await setUp(['1.0.0', '1.0.0'])
-  const selector = registry.select('Billing', '1.0.0', { balance: 'hash' })
-  let flaky: string | undefined
-  for (let done = 0; done < 60; done++) {
-    const pick = selector.acquire(keyOf(done))
-    flaky ??= pick.service!.id
-    pick.report(pick.service!.id === flaky ? 'error' : 'ok')
-    for (const key of [keyOf(done), `other ${done}`]) selector.acquire(key).report('ok')
-  }
-  expect(registry.diagnostics().services.outliers).toBe(outliers)
-})
-
 test('users who abort do not stay on an old version that answers only 404', async () => {
   const { registry, clock } = await setUp(['1.0.0', '1.0.1', '1.0.1'])
   let rejected = 0

@@ -20,7 +20,7 @@ describe.each([33, 1_000])('with a call every %i ms', (gapMs) => {
     ['a release fails all calls', 30, 50, 1, {}],
     ['four of six are broken', 60, 50, 0, {}],
     ['one new instance is broken', 15, 25, 0, {}],
-    ['one fails half, and one all', 40, 26, 0, {}],
+    ['one fails half, and one all', 80, 26, 0, {}],
     ['long polls, and users leave', 0, 52, 0, {}],
     ['a good release, and 2 % fail', 20, 20, 0, {}],
     ['one route fails', 30, 100, 1, { balance: 'first' }],
