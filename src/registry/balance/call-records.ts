@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Instance } from '../api/types.ts'
 import { pauseMsOf, type OutlierRules } from './outlier.ts'
-import type { Failure, Troubles } from './trouble.ts'
+import { noTroubles, type Failure, type Troubles } from './trouble.ts'
 
 /** Why an instance is avoided: its failures in a row, or the share of failures of its version. */
 interface Cause {
@@ -89,7 +89,7 @@ export class CallRecords {
         avoidedSince: 0,
         pausedAt: 0,
         isInOutage: false,
-        troubles: { error: undefined, abandoned: undefined },
+        troubles: noTroubles(),
         cause: undefined,
         timer: undefined,
         trial: undefined,

@@ -1,6 +1,7 @@
 import type { Instance } from '../api/types.ts'
 import type { CallOutcome, CallSymptom } from '../api/lookups.ts'
 import { CallRecords, isPaused, type CallRecord, type CallRecordParts } from './call-records.ts'
+import { FailedKeys } from './failed-keys.ts'
 import { OutcomeCounts } from './outcome-counts.ts'
 import { OutlierDetection, type Matching } from './outlier-detection.ts'
 import { RecentCalls, type CallWarnings } from './recent-calls.ts'
@@ -22,6 +23,7 @@ interface CallTrackerParts extends CallRecordParts {
 export class CallTracker {
   readonly outcomes: OutcomeCounts
   readonly recent: RecentCalls
+  readonly keys: FailedKeys
   readonly #parts: CallTrackerParts
   readonly #records: CallRecords
   readonly #detection: OutlierDetection
@@ -30,8 +32,9 @@ export class CallTracker {
     this.#parts = parts
     this.outcomes = new OutcomeCounts(parts.isGone)
     this.recent = new RecentCalls(parts.warnings)
+    this.keys = new FailedKeys(parts.clock, parts.rules)
     this.#records = new CallRecords(parts)
-    this.#detection = new OutlierDetection(parts.rules, this.#records, this.recent)
+    this.#detection = new OutlierDetection(parts.rules, this.#records, this.recent, this.keys)
   }
 
   /** Number of instances with a record. */
@@ -63,7 +66,8 @@ export class CallTracker {
   }
 
   /** Starts a call to an instance. Pass the returned record to `end`. */
-  begin(instance: Instance): CallRecord {
+  begin(instance: Instance, key?: string): CallRecord {
+    if (key !== undefined) this.keys.began(instance.name, key, instance.id)
     return this.#records.begin(instance)
   }
 

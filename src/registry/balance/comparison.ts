@@ -3,7 +3,6 @@ import { compareVersions, versionOf } from '../versions/version.ts'
 import type { CallRecord } from './call-records.ts'
 import {
   MIN_FAILURES,
-  netRowOf,
   type Failure,
   type FullTally,
   type Moment,
@@ -104,11 +103,14 @@ export class Comparison {
       const trouble = troubles?.[this.kind]
       const isOutdated = trouble !== undefined && this.#result.at - trouble.last.at > OUTDATED_MS
       if (!isOutdated && !isRowWorse(own, trouble)) return false
-      if (this.kind === 'error' || pending === 0) return true
       // A peer that holds long polls must have answered one.
-      const { calls, failures } = this.#tally(version, own.rowStart, (other) => other === id)
-      return calls > failures
+      return this.kind === 'error' || pending === 0 || this.hasServed({ id, version }, own.rowStart)
     })
+  }
+
+  hasServed({ id, version }: Subject, since: Moment): boolean {
+    const { calls, failures } = this.#tally(version, since, (other) => other === id)
+    return calls > failures
   }
 
   rejectsCallsOf(peerVersion: string, version: string): boolean {
@@ -117,7 +119,7 @@ export class Comparison {
   }
 
   /** Whether any matching instance has served a call since the result with this order. */
-  hasServedSince(order: number): boolean {
+  hasAnyServed(order: number): boolean {
     return this.versions.some((version) => {
       const { calls, failures } = this.#tally(version, { order }, (id) => this.#index.ids.has(id))
       return calls > failures
@@ -203,7 +205,7 @@ export class Comparison {
 
   #failsAll(version: string, trouble: Trouble): boolean {
     const { length } = this.instancesOf(version)
-    return length > 0 && failsAll(netRowOf(trouble), length)
+    return length > 0 && failsAll(trouble.failuresInRow, length)
   }
 
   #peers(version: string, from: Moment, countsRejected = true): Omit<FailingVersion, 'own'>[] {

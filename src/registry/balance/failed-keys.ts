@@ -1,59 +1,98 @@
 import { BoundedMap } from '../../base/bounded-map.ts'
-import { OUTDATED_MS, type Result } from './version-calls.ts'
+import type { Clock } from '../../base/time/clock.ts'
+import { pauseMsOf, type OutlierRules } from './outlier.ts'
+import { addFailure, noTroubles, type Failure, type Trouble, type Troubles } from './trouble.ts'
+import type { Result } from './version-calls.ts'
 
 const MAX_KEYS = 1_024
-/** A key that fails on so many instances, or on all, is at fault itself. */
-const ENOUGH_INSTANCES = 5
-const MIN_RETRY_MS = 2_000
 
 interface FailedKey {
-  readonly since: number
-  /** When both sets are emptied. */
-  retryAt: number
-  readonly versions: Set<string>
-  readonly instances: Set<string>
+  /** Its failures since its last success or move. */
+  troubles: Troubles
+  /** The instances that it has left. Each move makes a new set. */
+  left: ReadonlySet<string> | undefined
+  /** The order of the result that caused the last move. */
+  movedAt: number
+  /** When one call tests its usual instance. Undefined until the key has worked at another. */
+  testAt: number | undefined
+  tests: number
 }
 
-/** Where each hash key has failed since its last success. A key stays with one instance, so only a move shows which is at fault. */
+const nameOf = (service: string, key: string): string => `${service} ${key}`
+
+/**
+ * The hash keys whose last call has failed, or that have left their usual instance. A key stays with one instance, so its
+ * failures do not show which of the two is at fault. It finds out by moving alone.
+ */
 export class FailedKeys {
   readonly #keys = new BoundedMap<string, FailedKey>(MAX_KEYS)
-  /** Keys that have worked after a failure. Some instance can serve them, so they must keep moving. */
-  readonly #recovered = new BoundedMap<string, true>(MAX_KEYS)
+  readonly #clock: Pick<Clock, 'now'>
+  readonly #rules: OutlierRules
 
-  succeeded(service: string, key: string): void {
-    if (this.#keys.size === 0) return
-    const name = `${service} ${key}`
-    if (this.#keys.delete(name)) this.#recovered.set(name, true)
+  constructor(clock: Pick<Clock, 'now'>, rules: OutlierRules) {
+    this.#clock = clock
+    this.#rules = rules
   }
 
-  /**
-   * Returns the versions on which the key has failed, once it has done so on enough of the matching instances. The cause may have
-   * been an outage, so the key tries them anew when it has failed for twice as long, or after `OUTDATED_MS`.
-   */
+  has(service: string, key: string): boolean {
+    return this.#get(service, key) !== undefined
+  }
+
+  /** The instances that the next call with this key avoids. The same set until the key moves again. */
+  avoidedBy(service: string, key: string): ReadonlySet<string> | undefined {
+    const known = this.#get(service, key)
+    return known === undefined || this.#isTestDue(known) ? undefined : known.left
+  }
+
+  began(service: string, key: string, instance: string): void {
+    const known = this.#get(service, key)
+    if (known === undefined || !this.#isTestDue(known)) return
+    if (known.left?.has(instance) === true)
+      known.testAt = this.#clock.now() + pauseMsOf(this.#rules, ++known.tests)
+    else this.#keys.delete(nameOf(service, key))
+  }
+
+  succeeded(service: string, key: string, { instance, at }: Result): void {
+    const known = this.#get(service, key)
+    if (known === undefined) return
+    if (known.left?.has(instance) ?? true) this.#keys.delete(nameOf(service, key))
+    known.troubles = noTroubles()
+    known.testAt ??= at + pauseMsOf(this.#rules, known.tests)
+  }
+
+  /** Moves the key after `outlierErrors` failures in a row, if `mayMove` agrees. */
   failed(
     service: string,
-    version: string,
+    key: string,
+    kind: Failure,
     result: Result,
-    matching: number,
-  ): ReadonlySet<string> | undefined {
-    if (result.key === undefined) return undefined
-    const name = `${service} ${result.key}`
-    if (this.#recovered.has(name)) return undefined
-    let known = this.#keys.get(name)
-    const { at } = result
-    if (known === undefined || at > known.retryAt) {
-      known = {
-        since: known?.since ?? at,
-        retryAt: at + OUTDATED_MS,
-        versions: new Set(),
-        instances: new Set(),
-      }
-      this.#keys.set(name, known)
+    mayMove: (row: Trouble) => boolean,
+  ): void {
+    const known = this.#get(service, key) ?? {
+      troubles: noTroubles(),
+      left: undefined,
+      movedAt: -1,
+      testAt: undefined,
+      tests: 0,
     }
-    known.versions.add(version)
-    known.instances.add(result.instance)
-    if (known.instances.size < Math.max(2, Math.min(matching, ENOUGH_INSTANCES))) return undefined
-    known.retryAt = Math.min(known.retryAt, at + Math.max(MIN_RETRY_MS, at - known.since))
-    return known.versions
+    this.#keys.set(nameOf(service, key), known)
+    const isBack = known.left?.has(result.instance) === true
+    const isTest = isBack && known.testAt !== undefined
+    if (isTest || result.begun <= known.movedAt) return
+    const row = addFailure(known.troubles, kind, result, false)
+    if (row.failuresInRow < this.#rules.outlierErrors || !mayMove(row)) return
+    // A key is back when it has failed everywhere. The cause may have been an outage, so it tries all instances anew.
+    known.left = new Set([...((isBack ? undefined : known.left) ?? []), result.instance])
+    known.troubles = noTroubles()
+    known.movedAt = result.order
+    known.testAt = undefined
+  }
+
+  #isTestDue({ testAt }: FailedKey): boolean {
+    return testAt !== undefined && this.#clock.now() >= testAt
+  }
+
+  #get(service: string, key: string): FailedKey | undefined {
+    return this.#keys.size === 0 ? undefined : this.#keys.get(nameOf(service, key))
   }
 }

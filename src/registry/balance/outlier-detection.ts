@@ -1,22 +1,12 @@
 import type { Instance } from '../api/types.ts'
 import { isPaused, type CallRecord, type CallRecords } from './call-records.ts'
 import { Comparison } from './comparison.ts'
-import { FailedKeys } from './failed-keys.ts'
+import type { FailedKeys } from './failed-keys.ts'
 import { pauseMsOf, type OutlierRules } from './outlier.ts'
 import type { RecentCalls } from './recent-calls.ts'
-import {
-  addFailure,
-  addSuccess,
-  FAILURES,
-  MIN_FAILURES,
-  netRowOf,
-  type Failure,
-  type Trouble,
-} from './trouble.ts'
+import { addFailure, addSuccess, FAILURES, MIN_FAILURES, type Failure, type Trouble } from './trouble.ts'
 import type { Result, VersionCalls } from './version-calls.ts'
 
-/** One `abort()` ends all parallel calls of a user. Those that end within this time count as one. */
-const ONE_ABORT_MS = 20
 /** Shorter pauses end soon anyway, so they need not end with an outage. */
 const SHORT_PAUSE_MS = 2_000
 /** A version is idle if it has served nothing while another had so many calls. */
@@ -38,9 +28,10 @@ export class OutlierDetection {
   readonly #rules: OutlierRules
   readonly #records: CallRecords
   readonly #recent: RecentCalls
-  readonly #keys = new FailedKeys()
+  readonly #keys: FailedKeys
 
-  constructor(rules: OutlierRules, records: CallRecords, recent: RecentCalls) {
+  constructor(rules: OutlierRules, records: CallRecords, recent: RecentCalls, keys: FailedKeys) {
+    this.#keys = keys
     this.#rules = rules
     this.#records = records
     this.#recent = recent
@@ -52,7 +43,7 @@ export class OutlierDetection {
     if (kind === 'ok' || kind === 'rejected') {
       addSuccess(record.troubles, result)
       addSuccess(calls.troubles, result)
-      if (key !== undefined) this.#keys.succeeded(record.name, key)
+      if (key !== undefined) this.#keys.succeeded(record.name, key, result)
     } else this.#fail(record, result, calls, this.#compare(kind, record, result, matching))
     if (
       kind !== 'ok' &&
@@ -75,30 +66,35 @@ export class OutlierDetection {
 
   #fail(record: CallRecord, result: Result, calls: VersionCalls, comparison: Comparison): void {
     const { safeRollouts, outlierErrors } = this.#rules
-    const { kind, versions } = comparison
-    const { abandoned } = calls.troubles
-    const isSameAbort =
-      abandoned !== undefined && abandoned.failuresInRow > 0 && result.at - abandoned.last.at < ONE_ABORT_MS
-    if (kind === 'abandoned' && isSameAbort && record.trial === undefined) return
-    const tried = this.#keys.failed(record.name, record.version, result, comparison.instances.length)
-    // The request is at fault if it fails everywhere.
-    if (versions.every((each) => tried?.has(each)) && calls.servesOtherKeys(result)) {
-      this.#records.release(record)
-      return
-    }
-    const own = safeRollouts ? addFailure(record.troubles, kind, result, false) : undefined
+    const { kind } = comparison
+    const isOfKey = safeRollouts && this.#failKey(record, result, calls, comparison)
+    if (isOfKey) this.#records.release(record)
+    const own = safeRollouts && !isOfKey ? addFailure(record.troubles, kind, result, false) : undefined
     // A row of one instance counts once for its version. So a crash or a broken host does not make a bad release.
     const testsVersion = record.trial === 'running' && record.cause?.rule === 'version'
-    const isRepeat = (own?.failuresInRow ?? record.errors) > 1 && !testsVersion
+    const isRepeat = isOfKey || ((own?.failuresInRow ?? record.errors) > 1 && !testsVersion)
     const ofVersion = addFailure(calls.troubles, kind, result, isRepeat)
-    // Only with the option can the calls have moved to another version.
-    if (safeRollouts && ofVersion.failuresInRow === 1) ofVersion.overtakers = calls.countOvertakers(result)
     const isUrgent = record.trial !== undefined || own?.failuresInRow === outlierErrors
     if (!isUrgent && !calls.takeComparison(result)) return
     // Of long polls, the abandoned ones end first.
     if (kind === 'error' || record.pending === 0)
       this.#recent.blame(record, ofVersion, comparison, safeRollouts && outlierErrors < Infinity)
     if (own !== undefined) this.#judge(record, own, ofVersion, comparison)
+  }
+
+  /** The failures of one hash key move only that key. Returns whether this one repeats an earlier failure of its key. */
+  #failKey(record: CallRecord, result: Result, calls: VersionCalls, comparison: Comparison): boolean {
+    const { key } = result
+    if (key === undefined) return false
+    const { kind } = comparison
+    const isRepeat =
+      this.#keys.has(record.name, key) || (key === calls.lastFailedKey && record.trial === undefined)
+    calls.lastFailedKey = key
+    // The idle long polls of a user must stay with their instance.
+    const hangs = (row: Trouble): boolean =>
+      !comparison.hasServed(record, row.rowStart) && comparison.isRowWorse(record, row)
+    this.#keys.failed(record.name, key, kind, result, (row) => kind === 'error' || hangs(row))
+    return isRepeat
   }
 
   /** The rule with `safeRollouts`: avoids the instance, or its whole version, if that does clearly worse than its peers. */
@@ -134,9 +130,7 @@ export class OutlierDetection {
   #pauseForRow(record: CallRecord, comparison: Comparison): void {
     const round = record.avoidances++
     record.isInOutage =
-      round > 0 &&
-      pauseMsOf(this.#rules, round) > SHORT_PAUSE_MS &&
-      !comparison.hasServedSince(record.pausedAt)
+      round > 0 && pauseMsOf(this.#rules, round) > SHORT_PAUSE_MS && !comparison.hasAnyServed(record.pausedAt)
     this.#records.pause(record, { kind: comparison.kind, rule: 'row' }, round)
   }
 
@@ -147,7 +141,7 @@ export class OutlierDetection {
       if (!isPaused(each)) this.#records.pause(each, { kind: comparison.kind, rule: 'version' }, round)
     // An idle version may hang, so one call tests each of its instances. Meanwhile this version keeps the other calls,
     // which is of use only if it serves most.
-    if (2 * trouble.failures > trouble.calls + trouble.overtakers || netRowOf(trouble) >= MIN_FAILURES) return
+    if (2 * trouble.failures > trouble.calls || trouble.failuresInRow >= MIN_FAILURES) return
     const lately = round === 0 ? this.#recent.of(record.name, record.version).latest(IDLE_CALLS) : undefined
     for (const peer of comparison.unproven(record.version, lately ?? trouble.first).map(recordOf))
       if (peer.timer === undefined) peer.trial = 'due'

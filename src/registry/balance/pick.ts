@@ -40,7 +40,7 @@ export class AcquiredPick implements ServicePick {
     this.revision = revision
     this.result = result
     this.#calls = calls
-    this.#record = result.ok ? calls.begin(result.service) : undefined
+    this.#record = result.ok ? calls.begin(result.service, key) : undefined
   }
 
   get service(): Instance | undefined {

@@ -43,11 +43,11 @@ export interface Trouble extends Tally {
   avoidances: number
   /** Of a version. `proven`: by a comparison. `excused`: it only gets the calls that a higher version fails too. */
   blame: 'proven' | 'excused' | undefined
-  /** Of a version. Successes that began after the first call of the row, and ended before it. */
-  overtakers: number
 }
 
 export type Troubles = Record<Failure, Trouble | undefined>
+
+export const noTroubles = (): Troubles => ({ error: undefined, abandoned: undefined })
 
 /** Fewer failures say nothing about their share. */
 export const MIN_FAILURES = 5
@@ -59,9 +59,6 @@ const RECOVERY = { successes: 100, dueFailures: 7 }
 const MAX_LAG_MS = 30_000
 
 export const rateOf = ({ calls, failures }: Tally): number => (calls === 0 ? 0 : failures / calls)
-
-/** When the calls have moved to another version, only the time-outs are left to end. That alone is no row of failures. */
-export const netRowOf = ({ failuresInRow, overtakers }: Trouble): number => failuresInRow - overtakers
 
 /** @param isRepeat - it only lengthens the row, and does not raise the share of failures */
 export function addFailure(troubles: Troubles, kind: Failure, now: Moment, isRepeat: boolean): Trouble {
@@ -78,7 +75,6 @@ export function addFailure(troubles: Troubles, kind: Failure, now: Moment, isRep
     successesInRow: 0,
     avoidances: 0,
     blame: undefined,
-    overtakers: 0,
   })
   const row = trouble.failuresInRow++
   if (row === 0) trouble.rowStart = now

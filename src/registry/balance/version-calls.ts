@@ -2,7 +2,7 @@ import type { ViewedCalls } from '../../tracker/views/types.ts'
 import {
   FAILURES,
   MIN_FAILURES,
-  netRowOf,
+  noTroubles,
   WINDOW,
   type Failure,
   type Moment,
@@ -15,8 +15,6 @@ import { failsAll } from './verdict.ts'
 export const OUTDATED_MS = 30_000
 /** A view shows calls of this age. It exceeds the default of the longest back-off, so an avoided version stays in it. */
 const VIEWED_MS = 300_000
-/** For so long, a success with one hash key shows that the instance works. */
-const OTHER_KEY_MS = 10_000
 /** A shorter row of failures may be the requests of one user, between which the version serves the others. */
 const BROKEN_ROW = 25
 /** A flood of failures causes only so many comparisons in each period. */
@@ -34,12 +32,13 @@ export interface Result extends Moment {
 export class VersionCalls {
   readonly service: string
   readonly version: string
-  readonly troubles: Troubles = { error: undefined, abandoned: undefined }
+  readonly troubles: Troubles = noTroubles()
   hasSucceeded = false
   /** The order of the last call that did not fail. */
   lastUnfailed = -1
   /** The highest `begun` of a call that has succeeded. */
   lastBegunSuccess = -1
+  lastFailedKey: string | undefined
   hasCallWithoutRequirement = false
   isReported = false
   /** A ring. */
@@ -93,30 +92,12 @@ export class VersionCalls {
     }
   }
 
-  /** The successes that began after this call, and ended before it. */
-  countOvertakers({ begun }: Moment): number {
-    if (this.lastBegunSuccess <= begun) return 0
-    return this.#results.filter(
-      (each) => each.begun > begun && (each.kind === 'ok' || each.kind === 'rejected'),
-    ).length
-  }
-
   /** Whether it answers nothing but 4xx, while the other version has no errors, or serves some calls between them. */
   rejectsCallsOf(other: VersionCalls, now: Moment): boolean {
     const { ok, rejected } = this.#kinds
     const { error } = other.troubles
     const mayServe = error === undefined || (other.#kinds.ok > 0 && error.failuresInRow < BROKEN_ROW)
     return ok === 0 && rejected >= MIN_FAILURES && mayServe && !this.#isOutdated(now)
-  }
-
-  /** Whether the last call to this instance with another hash key has succeeded. */
-  servesOtherKeys({ instance, key, at }: Result): boolean {
-    for (let age = 0; ; age++) {
-      const other = this.latest(age)
-      if (other === undefined || at - other.at >= OTHER_KEY_MS) return false
-      if (other.instance === instance && other.key !== key)
-        return other.kind === 'ok' || other.kind === 'rejected'
-    }
   }
 
   /** The last result has the age 0. */
@@ -138,7 +119,7 @@ export class VersionCalls {
       const trouble = troubles[kind]
       if (trouble === undefined || trouble.blame === 'excused') return false
       if (trouble.blame === 'proven') return trouble.failuresInRow > 0 || trouble.failures >= MIN_FAILURES
-      return kind === 'error' && failsAll(netRowOf(trouble), instances)
+      return kind === 'error' && failsAll(trouble.failuresInRow, instances)
     })
     return {
       service,

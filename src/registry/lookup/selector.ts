@@ -28,6 +28,8 @@ export class Selector implements ServiceSelector {
   #shifted: Shifted | undefined
   /** Retries have their own turns. Otherwise the instance after a broken one would be skipped each time. */
   #retryBalancer: Balancer | undefined
+  /** Where each moved hash key goes, by the instances that it avoids. Finding that costs a pass over the service. */
+  #moved: WeakMap<object, { readonly edition: number; readonly hit: LookupHit | undefined }> | undefined
   /** The answer of `all`. */
   #matching: Answer | undefined
   /** The edition of the index that the fields below belong to. They are copied here, because `next` must be fast. */
@@ -67,6 +69,8 @@ export class Selector implements ServiceSelector {
     }
     if (this.#isStale) this.#counts.stale++
     else this.#counts.found++
+    const moved = key === undefined ? undefined : this.#nextOfMoved(key)
+    if (moved !== undefined) return moved
     if (this.#shifted !== undefined) return this.#shifted.pick(key ?? '') ?? this.#miss
     return hits.at(this.#balancer.pick(hits, key ?? '')) ?? this.#miss
   }
@@ -82,10 +86,30 @@ export class Selector implements ServiceSelector {
       throw argumentError('The argument tried', tried, 'must be a list of instances')
     if (tried.length === 0) return undefined
     this.#checkKey(key)
-    const parts = this.#answer.partsWithout(new Set(tried.map(({ id }) => id)))
+    const hit = this.#pickWithout(new Set(tried.map(({ id }) => id)), key)
+    if (hit !== undefined) this.#counts.found++
+    return hit
+  }
+
+  /** Undefined unless the key has left its usual instance, and another one can take it. */
+  #nextOfMoved(key: string): LookupHit | undefined {
+    const avoided = this.#calls.keys.avoidedBy(this.query.name, key)
+    if (avoided === undefined) return undefined
+    const edition = this.#index.editionOf(this.query.name)
+    this.#moved ??= new WeakMap()
+    let known = this.#moved.get(avoided)
+    if (known?.edition !== edition) {
+      known = { edition, hit: this.#pickWithout(avoided, key) }
+      this.#moved.set(avoided, known)
+    }
+    const { hit } = known
+    return hit === undefined || this.#calls.isOutlier(hit.service.id) ? undefined : hit
+  }
+
+  #pickWithout(ids: ReadonlySet<string>, key: string | undefined): LookupHit | undefined {
+    const parts = this.#answer.partsWithout(ids)
     const hits = parts[0]?.items
     if (hits === undefined) return undefined
-    this.#counts.found++
     if (parts.length > 1)
       return this.#newShifted()
         .over(parts)

@@ -140,28 +140,79 @@ test('a cancelled test is repeated by a single call', async () => {
   expect(call(4, () => 'open')).toEqual([3, 1])
 })
 
-test.each([
-  [20, 1],
-  [1, 0],
-])('five aborts that are %i ms apart make %i outliers', async (ms, expected) => {
-  const { call, clock, outliers } = await setUp([OLD, NEW])
-  await clock.advance(1_000)
-  for (let done = 0; done < 5; done++) {
-    call(1, () => 'abandoned')
-    await clock.advance(ms)
-  }
-  expect(outliers()).toBe(expected)
-})
+describe('the failures of one hash key move only that key', () => {
+  const homeOf = (loads: number[]) => loads.findIndex((load) => load > 0)
 
-test('a hash key that has failed everywhere no longer moves other keys', async () => {
-  const { call, outliers, pause } = await setUp([OLD, OLD])
-  const others = () => Array.from({ length: 20 }, (_, user) => call(1, () => 'ok', `user ${user}`))
-  const before = others()
-  call(10, () => 'error', 'bad')
-  await pause()
-  others()
-  expect(call(20, () => 'error', 'bad')).toContain(20)
-  expect([outliers(), others()]).toEqual([0, before])
+  test.each([
+    ['all its calls', (): End => 'error'],
+    ['two of three calls', (_: number, number: number): End => (number % 3 === 0 ? 'ok' : 'error')],
+    ['by a time limit', (): End => 'abandoned'],
+  ])('if it fails %s on all instances', async (_, answer) => {
+    const { call, clock, warnings } = await setUp([OLD, NEW, NEW, NEW])
+    const others = () => Array.from({ length: 20 }, (_, user) => call(1, () => 'ok', `user ${user}`))
+    const before = others()
+    for (let round = 0; round < 30; round++) {
+      call(20, answer, 'bad')
+      expect(others()).toEqual(before)
+      await clock.advance(500)
+    }
+    expect(warnings).toEqual([])
+  })
+
+  test('also if several keys fail', async () => {
+    const { call, outliers } = await setUp([OLD, NEW])
+    for (let round = 0; round < 50; round++) {
+      for (const key of ['a', 'b', 'c']) call(1, () => 'error', key)
+      expect(outliers()).toBe(0)
+    }
+  })
+
+  test('but five keys in a row make an outlier', async () => {
+    const { call, outliers } = await setUp([OLD, NEW])
+    for (let user = 0; user < 5; user++) call(1, secondIsBroken, `user ${user}`)
+    expect(outliers()).toBe(1)
+  })
+
+  test.each(['error', 'abandoned'] as const)(
+    'after five calls that end as %s, one call tests its instance after each pause, until it works',
+    async (end) => {
+      const { call, clock, registry } = await setUp([OLD, OLD, OLD])
+      const home = homeOf(call(1, () => 'ok', 'key'))
+      const broken = (at: number): End => (at === home ? end : 'ok')
+      expect(call(20, broken, 'key')[home]).toBe(5)
+      expect(registry.lookup('Web', OLD, { balance: 'hash', key: 'key' })).not.toMatchObject({
+        service: { metadata: { at: home } },
+      })
+      const tests: number[] = []
+      for (let second = 0; second < 14; second++) {
+        await clock.advance(1_000)
+        tests.push(call(5, broken, 'key')[home])
+      }
+      expect(tests.join('')).toBe('10100010000000')
+      await clock.advance(1_000)
+      expect(call(5, () => 'ok', 'key')[home]).toBe(5)
+    },
+  )
+
+  test('a key that has failed everywhere tries all instances again', async () => {
+    const { call } = await setUp([OLD, OLD, OLD])
+    expect(call(30, () => 'error', 'key')).toEqual([10, 10, 10])
+  })
+
+  test('idle long polls stay where other keys get answers', async () => {
+    const { call } = await setUp([OLD, OLD])
+    const loads = Array.from({ length: 10 }, () => {
+      for (let user = 0; user < 20; user++) call(1, () => 'ok', `user ${user}`)
+      return homeOf(call(1, () => 'abandoned', 'idle'))
+    })
+    expect(new Set(loads).size).toBe(1)
+  })
+
+  test('without the option, its errors count against the instance', async () => {
+    const { call, outliers } = await setUp([OLD, OLD], { safeRollouts: false })
+    call(5, () => 'error', 'key')
+    expect(outliers()).toBe(1)
+  })
 })
 
 test('a hash key that fails on each new instance reaches the old one', async () => {
