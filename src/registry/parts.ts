@@ -67,6 +67,9 @@ export class RegistryParts {
       clock,
       rules: options.outliers,
       isGone: (service) => core.index.get(service) === undefined,
+      silenceOf: (node) => tracker.silenceOf(node),
+      isInDoubt: (node) =>
+        tracker.suspicionOf(node) !== undefined || internalsOf(tracker).nodeInfo(node)?.status === 'down',
       changed: (service, instance, isOutlier) =>
         line.avoid({ kind: isOutlier ? 'outlier' : 'outlier_ended', service, instance }),
     })
@@ -114,7 +117,7 @@ export class RegistryParts {
       closed(reason)
     })
     // Whatever a listener asks agrees with its event, because the announcer is the last.
-    this.line.start([this.journal, this.unavailable, this.lookups, this.watches, this.announcer])
+    this.line.start([this.journal, this.unavailable, this.calls, this.lookups, this.watches, this.announcer])
     this.#audit.start()
     this.levers.start()
   }

@@ -1,26 +1,29 @@
 import type { Instance } from '../api/types.ts'
 import type { CallOutcome, CallSymptom } from '../api/lookups.ts'
+import { ownerOf } from '../definition/instance.ts'
+import type { Observer, Step } from '../state/steps.ts'
 import { CallRecords, isPaused, type CallRecord, type CallRecordParts } from './call-records.ts'
 import { FailedKeys } from './failed-keys.ts'
 import { OutcomeCounts } from './outcome-counts.ts'
 import { OutlierDetection, type Matching } from './outlier-detection.ts'
-import { RecentCalls, type CallWarnings } from './recent-calls.ts'
+import { RecentCalls, type RecentCallsParts } from './recent-calls.ts'
 import type { Result } from './version-calls.ts'
 
 /** What lookups need to know about calls. */
 export type Outliers = Pick<CallTracker, 'outliers' | 'isOutlier'>
 
-interface CallTrackerParts extends CallRecordParts {
-  readonly warnings?: CallWarnings
+interface CallTrackerParts extends CallRecordParts, RecentCallsParts {
   /** Whether a service has no instances. Default: all have some. */
   readonly isGone?: (service: string) => boolean
+  /** Whether a node is suspected or down. Default: none is. */
+  readonly isInDoubt?: (node: string) => boolean
 }
 
 /**
  * Tracks calls of this process: calls in flight per instance, and outliers. All selectors share it; other nodes do
  * not learn of it.
  */
-export class CallTracker {
+export class CallTracker implements Observer {
   readonly outcomes: OutcomeCounts
   readonly recent: RecentCalls
   readonly keys: FailedKeys
@@ -31,7 +34,7 @@ export class CallTracker {
   constructor(parts: CallTrackerParts) {
     this.#parts = parts
     this.outcomes = new OutcomeCounts(parts.isGone)
-    this.recent = new RecentCalls(parts.warnings)
+    this.recent = new RecentCalls(parts)
     this.keys = new FailedKeys(parts.clock, parts.rules)
     this.#records = new CallRecords(parts)
     this.#detection = new OutlierDetection(parts.rules, this.#records, this.recent, this.keys)
@@ -89,7 +92,7 @@ export class CallTracker {
     if (record.isForgotten) return
     if (outcome === 'ok') this.#succeed(record, matching)
     else if (outcome === undefined) this.#records.release(record)
-    const kind = symptom === undefined ? reported : symptom === 'abandoned' ? symptom : 'error'
+    const kind = symptom === undefined ? reported : symptom === 'server-error' ? 'error' : 'abandoned'
     const calls = this.recent.of(record.name, record.version)
     // Some clients report only errors, and release the other calls.
     if (kind === undefined || kind === 'ok') calls.lastUnfailed = this.#records.results
@@ -101,17 +104,27 @@ export class CallTracker {
         instance: record.id,
         key,
         kind: kind === 'ok' && isRejected ? 'rejected' : kind,
+        symptom,
       }
       if (outcome === 'error' && !this.#parts.rules.safeRollouts)
         this.#detection.countError(record, result, matching)
       if (matching.query.text === undefined) this.recent.calledWithoutRequirement(calls)
-      this.#detection.add(record, calls, result, matching)
+      const isExcused = kind !== 'ok' && this.#parts.isInDoubt?.(ownerOf(record.id)) === true
+      this.#detection.add(record, calls, result, matching, isExcused)
     }
     this.#records.dropIfBlank(record)
   }
 
   endTrial(record: CallRecord): void {
     if (record.trial === 'running') this.#records.readmit(record)
+  }
+
+  /** The calls to a process fail for some seconds before its node is suspected. */
+  observe(steps: readonly Step[]): void {
+    for (const step of steps) {
+      const isVerdict = step.kind === 'suspicion' || (step.kind === 'services' && step.reason !== undefined)
+      if (isVerdict && this.#parts.isInDoubt?.(step.node) === true) this.recent.excuse(step.node)
+    }
   }
 
   /** The instance is gone. */

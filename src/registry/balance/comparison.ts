@@ -179,11 +179,21 @@ export class Comparison {
 
   /** Less than a proof: the version fails all calls, and a lower one has failed none, perhaps for lack of calls. */
   suspicionOf(version: string, trouble: Trouble): FailingVersion | undefined {
-    if (this.kind !== 'error' || !this.#failsAll(version, trouble)) return undefined
+    if (!this.#failsAll(version, trouble)) return undefined
+    const own = rowOf(trouble)
     const lower = this.#peers(version, trouble.rowStart).find(
-      ({ peer, peerVersion }) => peer.failures === 0 && compareVersions(peerVersion, version) < 0,
+      ({ peer, peerVersion }) =>
+        peer.failures === 0 &&
+        compareVersions(peerVersion, version) < 0 &&
+        !this.#isUsualAt(peerVersion, own),
     )
-    return lower && { own: rowOf(trouble), ...lower }
+    return lower && { own, ...lower }
+  }
+
+  /** Whether the caller used to give up as often at this version. Then its calls are long polls. */
+  #isUsualAt(version: string, own: Tally): boolean {
+    const earlier = this.#calls.get(version)?.total('abandoned') ?? NO_CALLS
+    return this.kind === 'abandoned' && earlier.failures > 0 && !isClearlyWorse(own, earlier)
   }
 
   /** A peer that has just taken over shows its successes before its time-outs. So beside a slow failure, its open calls count as failed. */

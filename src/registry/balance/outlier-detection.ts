@@ -37,14 +37,15 @@ export class OutlierDetection {
     this.#recent = recent
   }
 
-  add(record: CallRecord, calls: VersionCalls, result: Result, matching: Matching): void {
+  /** @param isExcused - it failed at a node that is suspected or down, so it counts against the instance only */
+  add(record: CallRecord, calls: VersionCalls, result: Result, matching: Matching, isExcused: boolean): void {
     const { kind, key } = result
-    calls.add(result)
+    if (!isExcused) calls.add(result)
     if (kind === 'ok' || kind === 'rejected') {
       addSuccess(record.troubles, result)
       addSuccess(calls.troubles, result)
       if (key !== undefined) this.#keys.succeeded(record.name, key, result)
-    } else this.#fail(record, result, calls, this.#compare(kind, record, result, matching))
+    } else this.#fail(record, result, calls, this.#compare(kind, record, result, matching), isExcused)
     if (
       kind !== 'ok' &&
       this.#records.outliers > 0 &&
@@ -64,7 +65,13 @@ export class OutlierDetection {
     return new Comparison(kind, result, matching.all(), this.#recent.versionsOf(name), this.#records.byId)
   }
 
-  #fail(record: CallRecord, result: Result, calls: VersionCalls, comparison: Comparison): void {
+  #fail(
+    record: CallRecord,
+    result: Result,
+    calls: VersionCalls,
+    comparison: Comparison,
+    isExcused: boolean,
+  ): void {
     const { safeRollouts, outlierErrors } = this.#rules
     const { kind } = comparison
     const isOfKey = safeRollouts && this.#failKey(record, result, calls, comparison)
@@ -73,12 +80,12 @@ export class OutlierDetection {
     // A row of one instance counts once for its version. So a crash or a broken host does not make a bad release.
     const testsVersion = record.trial === 'running' && record.cause?.rule === 'version'
     const isRepeat = isOfKey || ((own?.failuresInRow ?? record.errors) > 1 && !testsVersion)
-    const ofVersion = addFailure(calls.troubles, kind, result, isRepeat)
+    const ofVersion = isExcused ? undefined : addFailure(calls.troubles, kind, result, isRepeat)
     const isUrgent = record.trial !== undefined || own?.failuresInRow === outlierErrors
     if (!isUrgent && !calls.takeComparison(result)) return
     // Of long polls, the abandoned ones end first.
-    if (kind === 'error' || record.pending === 0)
-      this.#recent.blame(record, ofVersion, comparison, safeRollouts && outlierErrors < Infinity)
+    if (ofVersion !== undefined && (kind === 'error' || result.symptom === 'overdue' || record.pending === 0))
+      this.#recent.blame(record, ofVersion, result, comparison)
     if (own !== undefined) this.#judge(record, own, ofVersion, comparison)
   }
 
@@ -98,7 +105,7 @@ export class OutlierDetection {
   }
 
   /** The rule with `safeRollouts`: avoids the instance, or its whole version, if that does clearly worse than its peers. */
-  #judge(record: CallRecord, own: Trouble, ofVersion: Trouble, comparison: Comparison): void {
+  #judge(record: CallRecord, own: Trouble, ofVersion: Trouble | undefined, comparison: Comparison): void {
     const { outlierErrors } = this.#rules
     const { kind, instances } = comparison
     const { lastUnfailed, lastBegunSuccess } = this.#recent.of(record.name, record.version)
@@ -114,6 +121,7 @@ export class OutlierDetection {
     if (isPaused(record)) return
     if (isRowWorse) this.#pauseForRow(record, comparison)
     else if (
+      ofVersion !== undefined &&
       ofVersion.failures >= outlierErrors &&
       // If all calls fail, the rows decide. It may be a short outage, which is no reason to try an idle version.
       lastBegunSuccess > ofVersion.first.begun &&

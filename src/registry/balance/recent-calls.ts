@@ -1,32 +1,42 @@
 import { BoundedMap } from '../../base/bounded-map.ts'
 import type { ViewedCalls } from '../../tracker/views/types.ts'
 import type { Instance } from '../api/types.ts'
+import { ownerOf } from '../definition/instance.ts'
 import { versionOf } from '../versions/version.ts'
 import type { Comparison, FailingVersion } from './comparison.ts'
+import type { OutlierRules } from './outlier.ts'
 import { rateOf, type Trouble } from './trouble.ts'
-import { VersionCalls } from './version-calls.ts'
+import { VersionCalls, type Result } from './version-calls.ts'
 
 const MAX_SERVICES = 1_024
 const MAX_VERSIONS = 8
 
-export const FAILING_VERSION_ADVICE =
-  'Stop the rollout, and read the log of this version. With the option safeRollouts, calls go to a better version while one runs'
+/** @param lacksOption - whether the caller is known to run without `safeRollouts` */
+export const adviceOnFailingVersion = (lacksOption: boolean): string =>
+  `Stop the rollout, and read the log of this version${lacksOption ? '. With the option safeRollouts, calls go to a better version while one runs' : ''}`
 
-export interface CallWarnings {
+interface CallWarnings {
   /** Called once for a version. */
-  failingVersion(service: string, version: string, failing: FailingVersion): void
+  failingVersion(service: string, version: string, failing: FailingVersion, advice: string): void
   /** Called once for a service. */
   mixedMajors(service: string, versions: readonly string[]): void
+}
+
+export interface RecentCallsParts {
+  readonly rules: OutlierRules
+  readonly warnings?: CallWarnings
+  /** The time since a node was last heard, ms. Default: 0. */
+  readonly silenceOf?: (node: string) => number
 }
 
 /** The latest calls of this process by service and version, and the warnings about them. */
 export class RecentCalls {
   readonly #services = new BoundedMap<string, Map<string, VersionCalls>>(MAX_SERVICES)
   readonly #mixed = new WeakSet<object>()
-  readonly #warnings: CallWarnings | undefined
+  readonly #parts: RecentCallsParts
 
-  constructor(warnings: CallWarnings | undefined) {
-    this.#warnings = warnings
+  constructor(parts: RecentCallsParts) {
+    this.#parts = parts
   }
 
   versionsOf(service: string): Map<string, VersionCalls> {
@@ -52,15 +62,14 @@ export class RecentCalls {
     )
     if (other === undefined || this.#mixed.has(versions)) return
     this.#mixed.add(versions)
-    this.#warnings?.mixedMajors(calls.service, [other.version, calls.version])
+    this.#parts.warnings?.mixedMajors(calls.service, [other.version, calls.version])
   }
 
-  /** @param canProve - whether lower versions get calls when this one fails. If not, a suspicion is all there will be. */
   blame(
     instance: Pick<Instance, 'id' | 'name' | 'version'>,
     trouble: Trouble,
+    result: Result,
     comparison: Comparison,
-    canProve: boolean,
   ): void {
     const { name, version } = instance
     const calls = this.of(name, version)
@@ -72,12 +81,27 @@ export class RecentCalls {
     // A proof outlasts the better version, which a rollout stops.
     if (proof !== undefined) trouble.blame = 'proven'
     else if (trouble.blame === 'excused' || comparison.isShared(version, trouble)) trouble.blame = undefined
-    if (calls.isReported) return
-    const failing =
-      proof ?? (canProve && calls.hasSucceeded ? undefined : comparison.suspicionOf(version, trouble))
+    const { safeRollouts, outlierErrors } = this.#parts.rules
+    // If lower versions get calls when this one fails, a proof will come. If not, a suspicion is all there will be.
+    const canProve = safeRollouts && outlierErrors < Infinity
+    const maySuspect =
+      result.kind === 'error' ? !(canProve && calls.hasSucceeded) : result.symptom === 'overdue' && !canProve
+    const failing = proof ?? (maySuspect ? comparison.suspicionOf(version, trouble) : undefined)
     if (failing === undefined) return
+    trouble.blame ??= 'suspected'
+    if (calls.isReported || this.#mayBeFrozen(result, trouble)) return
     calls.isReported = true
-    this.#warnings?.failingVersion(name, version, failing)
+    this.#parts.warnings?.failingVersion(name, version, failing, adviceOnFailingVersion(!safeRollouts))
+  }
+
+  /** A warning cannot be taken back. So it waits for a response, or for another sign of life since the failures began. */
+  #mayBeFrozen({ symptom, instance, at }: Result, { rowStart }: Trouble): boolean {
+    return symptom !== 'server-error' && (this.#parts.silenceOf?.(ownerOf(instance)) ?? 0) > at - rowStart.at
+  }
+
+  /** The node is suspected or down, so its failures say nothing about their versions. */
+  excuse(node: string): void {
+    for (const versions of this.#services.values()) for (const calls of versions.values()) calls.excuse(node)
   }
 
   /** The versions that have instances and recent calls, the worst first. */

@@ -1,6 +1,6 @@
 /**
- * How a call can fail. `abandoned`: its caller gave up before a response began. The two kinds are counted and compared
- * separately, so that users who leave cannot hide errors.
+ * How a call can fail. `abandoned`: its caller gave up before a response began, or reached a time limit of its own. A long poll
+ * ends like that too. The two kinds are counted and compared separately, so that users who leave cannot hide errors.
  */
 export const FAILURES = ['error', 'abandoned'] as const
 export type Failure = (typeof FAILURES)[number]
@@ -41,8 +41,11 @@ export interface Trouble extends Tally {
   successesInRow: number
   /** Of a version. How often it was avoided for its share of failures. */
   avoidances: number
-  /** Of a version. `proven`: by a comparison. `excused`: it only gets the calls that a higher version fails too. */
-  blame: 'proven' | 'excused' | undefined
+  /**
+   * Of a version. `proven`: by a comparison. `suspected`: it fails all calls, and a lower version has not. `excused`: it only gets
+   * the calls that a higher version fails too.
+   */
+  blame: 'proven' | 'suspected' | 'excused' | undefined
 }
 
 export type Troubles = Record<Failure, Trouble | undefined>

@@ -35,7 +35,7 @@ export const failsAlike = (own: Tally, peer: Tally): boolean =>
   peer.failures >= SHARED_FAILURES && rateOf(own) <= 2 * rateOf(peer)
 
 /** Below this, a share of failures is not worth the load that avoiding it puts on others. */
-const isUnusual = (own: Tally): boolean => isClearlyWorse(own, USUAL)
+export const isUnusual = (own: Tally): boolean => isClearlyWorse(own, USUAL)
 
 /**
  * A peer is no better if it only fails in another way. So its 4xx and its failures of the other kind count too, as far as they

@@ -1,5 +1,9 @@
 import type { ViewedCalls } from '../../tracker/views/types.ts'
+import type { CallSymptom } from '../api/lookups.ts'
+import { ownerOf } from '../definition/instance.ts'
 import {
+  addFailure,
+  addSuccess,
   FAILURES,
   MIN_FAILURES,
   noTroubles,
@@ -9,7 +13,7 @@ import {
   type FullTally,
   type Troubles,
 } from './trouble.ts'
-import { failsAll } from './verdict.ts'
+import { failsAll, isUnusual } from './verdict.ts'
 
 /** A peer that has had no call for so long may have recovered, so its failures no longer excuse those of others. */
 export const OUTDATED_MS = 30_000
@@ -26,13 +30,16 @@ export interface Result extends Moment {
   readonly key: string | undefined
   /** `rejected`: a 4xx. It is no failure, but does not show that the instance is better than another. */
   readonly kind: Failure | 'ok' | 'rejected'
+  readonly symptom: CallSymptom | undefined
 }
+
+const isFailure = (kind: Result['kind']): kind is Failure => kind === 'error' || kind === 'abandoned'
 
 /** The latest calls of this process to one version of a service. It keeps at most `WINDOW` results. */
 export class VersionCalls {
   readonly service: string
   readonly version: string
-  readonly troubles: Troubles = noTroubles()
+  troubles: Troubles = noTroubles()
   hasSucceeded = false
   /** The order of the last call that did not fail. */
   lastUnfailed = -1
@@ -42,9 +49,9 @@ export class VersionCalls {
   hasCallWithoutRequirement = false
   isReported = false
   /** A ring. */
-  readonly #results: Result[] = []
+  #results: Result[] = []
   #count = 0
-  readonly #kinds = { ok: 0, rejected: 0, error: 0, abandoned: 0 }
+  #kinds = { ok: 0, rejected: 0, error: 0, abandoned: 0 }
   #period = { start: -Infinity, comparisons: 0 }
 
   constructor(service: string, version: string) {
@@ -60,6 +67,37 @@ export class VersionCalls {
     this.hasSucceeded ||= result.kind === 'ok'
     if (result.kind === 'ok' || result.kind === 'rejected')
       this.lastBegunSuccess = Math.max(this.lastBegunSuccess, result.begun)
+  }
+
+  /** Takes back the failures at a node, and counts the other results again. */
+  excuse(node: string): void {
+    if (this.#kinds.error + this.#kinds.abandoned === 0) return
+    const kept = this.#results.filter(({ kind, instance }) => !isFailure(kind) || ownerOf(instance) !== node)
+    if (kept.length === this.#results.length) return
+    const before = this.troubles
+    const failing = new Set<string>()
+    this.troubles = noTroubles()
+    this.#results = []
+    this.#count = 0
+    this.#kinds = { ok: 0, rejected: 0, error: 0, abandoned: 0 }
+    for (const result of kept.sort((a, b) => a.order - b.order)) {
+      const { kind, instance } = result
+      this.add(result)
+      if (isFailure(kind)) {
+        addFailure(this.troubles, kind, result, failing.has(instance))
+        failing.add(instance)
+      } else {
+        addSuccess(this.troubles, result)
+        failing.delete(instance)
+      }
+    }
+    for (const kind of FAILURES) {
+      const [was, left] = [before[kind], this.troubles[kind]]
+      if (was === undefined || left === undefined) continue
+      // A verdict stands if the other nodes give enough reason for it.
+      if (was.blame === 'excused' || left.failuresInRow >= MIN_FAILURES || isUnusual(left))
+        Object.assign(left, { blame: was.blame, avoidances: was.avoidances })
+    }
   }
 
   takeComparison({ at }: Moment): boolean {
@@ -119,7 +157,7 @@ export class VersionCalls {
       const trouble = troubles[kind]
       if (trouble === undefined || trouble.blame === 'excused') return false
       if (trouble.blame === 'proven') return trouble.failuresInRow > 0 || trouble.failures >= MIN_FAILURES
-      return kind === 'error' && failsAll(trouble.failuresInRow, instances)
+      return (kind === 'error' || trouble.blame === 'suspected') && failsAll(trouble.failuresInRow, instances)
     })
     return {
       service,

@@ -10,7 +10,6 @@ import type { Tracker } from '../../tracker/tracker.ts'
 import { describeFailure } from '../../health/describe-failure.ts'
 import type { ProbeRun } from '../../health/types.ts'
 import type { FailingVersion } from '../balance/comparison.ts'
-import { FAILING_VERSION_ADVICE } from '../balance/recent-calls.ts'
 import { describeReason } from '../definition/describe-reason.ts'
 import { incarnationOf } from '../definition/instance.ts'
 import { withPosition, type LogPosition } from './log-position.ts'
@@ -118,7 +117,12 @@ export class RegistryLog {
     else this.#writeAboutService(instance, text)
   }
 
-  failingVersion(service: string, version: string, { own, peer, peerVersion }: FailingVersion): void {
+  failingVersion(
+    service: string,
+    version: string,
+    { own, peer, peerVersion }: FailingVersion,
+    advice: string,
+  ): void {
     const calls = `the last ${Math.round(own.calls)} calls to ${service} ${version}`
     const failed =
       own.failures === own.calls
@@ -128,7 +132,7 @@ export class RegistryLog {
       peer.calls === 0
         ? `the lower version ${peerVersion} matches too`
         : `${peerVersion} has failed ${peer.failures} of ${peer.calls}`
-    this.#warnAnyway(`${failed}, and ${other}. ${FAILING_VERSION_ADVICE}`, 'ROLLCALL_CALL_FAILED')
+    this.#warnAnyway(`${failed}, and ${other}. ${advice}`, 'ROLLCALL_CALL_FAILED')
   }
 
   mixedMajors(service: string, versions: readonly string[]): void {

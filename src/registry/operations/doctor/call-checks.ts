@@ -1,5 +1,5 @@
 import type { ExaminedNode, ViewedCalls } from '../../../tracker/views/types.ts'
-import { FAILING_VERSION_ADVICE } from '../../balance/recent-calls.ts'
+import { adviceOnFailingVersion } from '../../balance/recent-calls.ts'
 import { failsAll } from '../../balance/verdict.ts'
 import { nameOf, namesOf, short } from '../../observers/words.ts'
 import { groupBy, type Check, type Look } from './look.ts'
@@ -34,6 +34,11 @@ const failingVersion: Check = (earlier, later) => {
     if (!before.has(key) || affected[0] === undefined) return []
     const { service, version } = affected[0]
     const nodes = [...new Set(later.own?.instancesOf(service, version).map(({ node }) => node))]
+    // Their callers may not suspect them yet, or may run a release that still counts such failures.
+    if (nodes.length > 0 && nodes.every((id) => later.isSilent(id))) return []
+    // Views do not tell this option, so it is known only of the asking node.
+    const lacksOption =
+      later.own?.safeRollouts === false && affected.some(({ caller }) => caller === later.views[0])
     return {
       code: 'failing-version',
       severity: 'warning',
@@ -43,10 +48,10 @@ const failingVersion: Check = (earlier, later) => {
         ...(unknown.length > 0
           ? [`unknown, because of an earlier release: the calls of ${namesOf(unknown)}`]
           : []),
-        ...nodes.map((id) => `it runs on ${nameOf(later.viewOf(id) ?? { id, name: '' })}`),
+        ...nodes.map((id) => `it runs on ${later.nameOf(id)}`),
       ],
       cause: 'The release, or something that it needs, is broken in a way that its probes do not notice.',
-      advice: `${FAILING_VERSION_ADVICE}.`,
+      advice: `${adviceOnFailingVersion(lacksOption)}.`,
       nodes,
       service,
       runbook: 'bad-rollout',

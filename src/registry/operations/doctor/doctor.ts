@@ -6,6 +6,7 @@ import type { Survey } from '../../../tracker/views/types.ts'
 import { checkGiven, checkOptions, checkSignal } from '../../api/check.ts'
 import { freeze } from '../../../tracker/diagnostics/diagnostics.ts'
 import { viewOfLever } from '../../api/describe-lever.ts'
+import type { OutlierRules } from '../../balance/outlier.ts'
 import type { RecentCalls } from '../../balance/recent-calls.ts'
 import type { LeverDesk } from '../levers/lever-desk.ts'
 import { findProblems } from './findings.ts'
@@ -38,6 +39,7 @@ export interface DoctorParts {
   readonly unavailable: UnavailableServices
   readonly levers: LeverDesk
   readonly calls: RecentCalls
+  readonly outliers: Pick<OutlierRules, 'safeRollouts'>
 }
 
 /**
@@ -50,11 +52,12 @@ export class Doctor {
   readonly #clock: Clock
   readonly #index: ServiceIndex
   readonly #lost: LostAddresses
+  readonly #safeRollouts: boolean
   /** By timeout. Callers with the same timeout share one examination. */
   readonly #running = new Map<number, Promise<Examination>>()
   #startedAt = -Infinity
 
-  constructor({ tracker, clock, index, line, unavailable, levers, calls }: DoctorParts) {
+  constructor({ tracker, clock, index, line, unavailable, levers, calls, outliers }: DoctorParts) {
     const counts = new ServiceCounts({
       index,
       unavailable,
@@ -76,6 +79,7 @@ export class Doctor {
     this.#tracker = tracker
     this.#clock = clock
     this.#index = index
+    this.#safeRollouts = outliers.safeRollouts
     this.#lost = new LostAddresses(tracker)
     this.close = this.#lost.followNodes()
   }
@@ -137,7 +141,7 @@ export class Doctor {
   async #survey(timeoutMs: number): Promise<Observation> {
     const tracker = this.#tracker
     if (tracker.closed) throw new RollcallError('ROLLCALL_CLOSED')
-    const own = ownFacts(tracker, this.#index, this.#lost.byNode())
+    const own = ownFacts(tracker, this.#index, this.#lost.byNode(), this.#safeRollouts)
     const survey = await internalsOf(tracker).views.survey(timeoutMs)
     if (this.#tracker.closed) throw new RollcallError('ROLLCALL_CLOSED')
     return { ...survey, own }

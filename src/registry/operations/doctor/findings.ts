@@ -5,7 +5,7 @@ import { NODE_CHECKS } from './node-checks.ts'
 import { OWN_CHECKS } from './own-checks.ts'
 import { REPLICA_CHECKS } from './replica-checks.ts'
 import { SETUP_CHECKS } from './setup-checks.ts'
-import { FINDING_CODES, type Finding, type Severity } from './types.ts'
+import { FINDING_CODES, type Finding, type FindingCode, type Severity } from './types.ts'
 
 const CHECKS = [
   ...NODE_CHECKS,
@@ -16,6 +16,8 @@ const CHECKS = [
   ...CALL_CHECKS,
 ]
 const SEVERITIES: readonly Severity[] = ['critical', 'warning', 'info']
+/** A silent node may be the cause of the other findings of its severity. */
+const ORDER: readonly FindingCode[] = ['no-answer', ...FINDING_CODES]
 const MAX_FINDINGS_PER_CODE = 20
 const MAX_EVIDENCE = 8
 
@@ -32,7 +34,7 @@ export function findProblems(first: Observation, second: Observation): Finding[]
 
 const byGravity = (a: Finding, b: Finding): number =>
   SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity) ||
-  FINDING_CODES.indexOf(a.code) - FINDING_CODES.indexOf(b.code)
+  ORDER.indexOf(a.code) - ORDER.indexOf(b.code)
 
 /** The first findings of one code, with the first lines of their evidence. Each list says how many are left out. */
 function limited(findings: readonly Finding[]): Finding[] {

@@ -1,10 +1,13 @@
 import type { NodeId } from '../../../core/frame.ts'
 import type { ExaminedNode, Survey, UnansweredNode, ViewedNode } from '../../../tracker/views/types.ts'
+import { nameOf } from '../../observers/words.ts'
 import type { OwnFacts } from './own-facts.ts'
 import type { Finding } from './types.ts'
 
 /** Time for a write to reach all nodes, even if the broadcast period is very short. */
 const MIN_PAUSE_MS = 1_000
+
+const SILENCES: readonly (UnansweredNode['reason'] | undefined)[] = ['timeout', 'unreachable', 'dead']
 
 /** Time between two surveys. A write waits for up to one period, and gets a second one to arrive. */
 export const pauseMsOf = ({ broadcastPeriodMs }: { readonly broadcastPeriodMs: number }): number =>
@@ -30,6 +33,7 @@ export class Look {
   readonly unanswered: readonly UnansweredNode[]
   readonly own: OwnFacts | undefined
   readonly #views = new Map<NodeId, ExaminedNode>()
+  readonly #unanswered: ReadonlyMap<NodeId, UnansweredNode>
   /** By the node that they are about, then by viewer. */
   readonly #opinions = new Map<NodeId, Map<NodeId, Opinion>>()
 
@@ -37,6 +41,7 @@ export class Look {
     this.own = own
     this.views = views
     this.unanswered = unanswered
+    this.#unanswered = new Map(unanswered.map((node) => [node.id, node]))
     for (const viewer of views) {
       this.#views.set(viewer.id, viewer)
       for (const row of viewer.nodes) {
@@ -48,6 +53,16 @@ export class Look {
 
   viewOf(node: NodeId): ExaminedNode | undefined {
     return this.#views.get(node)
+  }
+
+  /** Also for a node that did not answer. */
+  nameOf(id: NodeId): string {
+    return nameOf(this.viewOf(id) ?? this.#unanswered.get(id) ?? { id, name: '' })
+  }
+
+  /** Whether the node gave no sign of life. */
+  isSilent(node: NodeId): boolean {
+    return SILENCES.includes(this.#unanswered.get(node)?.reason)
   }
 
   /** Undefined if the view of the viewer does not list the node. */

@@ -29,10 +29,8 @@ const alone: Check = (earlier, { own, views: [self] }) => {
   ]
 }
 
-const named = (look: Look, id: string): string => nameOf(look.viewOf(id) ?? { id, name: '' })
-
 const describeAddress = (look: Look, { node, meta }: ServiceEntry): string =>
-  `${named(look, node)} registered ${short(meta.address ?? '')}`
+  `${look.nameOf(node)} registered ${short(meta.address ?? '')}`
 
 const localInstance: Check = (earlier, later) => {
   const before = new Set(earlier.own?.localInstances.map(instanceId))
@@ -43,7 +41,7 @@ const localInstance: Check = (earlier, later) => {
     severity: 'warning',
     summary: `${short(service)} has an address that leads each caller to its own host`,
     evidence: [
-      `not on the host of ${named(later, later.views[0]?.id ?? '')}: ${namesOf(nodesElsewhere)}`,
+      `not on the host of ${later.nameOf(later.views[0]?.id ?? '')}: ${namesOf(nodesElsewhere)}`,
       ...entries.map((entry) => describeAddress(later, entry)),
     ],
     cause: 'It has a loopback or wildcard address. On another host, a call fails or reaches a wrong server.',

@@ -14,6 +14,7 @@ export interface OwnFacts {
   /** What was seen, if it is alone although it is connected. */
   readonly unfinishedSync: string | undefined
   readonly hasFailingDials: boolean
+  readonly safeRollouts: boolean
   readonly nodesElsewhere: readonly NodeInfo[]
   /** Instances with a loopback or wildcard address. Empty if the whole cluster is on one host. */
   readonly localInstances: readonly ServiceEntry[]
@@ -32,6 +33,7 @@ export function ownFacts(
   tracker: Tracker,
   index: ServiceIndex,
   lost: ReadonlyMap<NodeId, readonly string[]>,
+  safeRollouts: boolean,
 ): OwnFacts {
   const { alone, seeds, dials } = tracker.diagnostics()
   const nodesElsewhere = onOtherHosts(tracker.nodes(), tracker.addresses)
@@ -55,5 +57,6 @@ export function ownFacts(
     lostHosts,
     instancesOf: (service, version) => instancesOf(index, service, version),
     unfinishedSync,
+    safeRollouts,
   }
 }

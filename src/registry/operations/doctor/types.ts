@@ -13,7 +13,7 @@ export type {
   ViewedService,
 } from '../../../tracker/views/types.ts'
 
-/** The codes of all findings. Findings of one severity are listed in this order. */
+/** The codes of all findings. Findings of one severity are listed in this order, except that `no-answer` comes first. */
 export const FINDING_CODES = [
   'node-isolated',
   'node-alone',

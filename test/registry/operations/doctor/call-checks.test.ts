@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { CALL_CHECKS } from '../../../../src/registry/operations/doctor/call-checks.ts'
+import { Look } from '../../../../src/registry/operations/doctor/look.ts'
 
 const row = (more = {}) => ({
   service: 'Web',
@@ -12,11 +13,13 @@ const row = (more = {}) => ({
 })
 const failing = row({ failures: 10, failing: true })
 const view = (name: string, calls?: object[]) => ({ id: `id-${name}`, name, calls })
-const look = (...views: ReturnType<typeof view>[]) => ({
-  views,
-  viewOf: (id: string) => views.find((each) => each.id === id),
-  own: { instancesOf: () => [{ node: 'id-host' }] },
-})
+const look = (...views: ReturnType<typeof view>[]) => lookWith({ views })
+const lookWith = ({ views, unanswered = [], safeRollouts = true }) =>
+  new Look({
+    views: views.map((each) => ({ ...each, nodes: [] })),
+    unanswered,
+    own: { instancesOf: () => [{ node: 'id-host' }], safeRollouts },
+  })
 const findings = (earlier: object, later = earlier) => CALL_CHECKS.flatMap((check) => check(earlier, later))
 
 test('a finding names the callers with failed or abandoned calls, the unknown ones, and the host', () => {
@@ -61,3 +64,26 @@ test('the few failures of many callers do not add up if one of them had a succes
   expect(findings(look(...callers))).toHaveLength(1)
   expect(findings(look(...callers, view('f', [row({ calls: 1 })])))).toEqual([])
 })
+
+test.each([
+  ['timeout', []],
+  ['unreachable', []],
+  ['dead', []],
+  ['busy', ['it runs on host']],
+])('if its only host gives no answer for the reason %s, the findings end with %j', (reason, lines) => {
+  const unanswered = [{ id: 'id-host', name: 'host', reason }]
+  const found = findings(lookWith({ views: [view('a', [failing])], unanswered }))
+  expect(found.map(({ evidence }) => evidence.at(-1))).toEqual(lines)
+})
+
+test.each([
+  [false, 'asker', true],
+  [true, 'asker', false],
+  [false, 'other', false],
+])(
+  'with safeRollouts %s on the asker, and failures of the %s, the advice names it: %s',
+  (safeRollouts, caller, isNamed) => {
+    const views = ['asker', 'other'].map((name) => view(name, name === caller ? [failing] : []))
+    expect(findings(lookWith({ views, safeRollouts }))[0].advice.includes('safeRollouts')).toBe(isNamed)
+  },
+)

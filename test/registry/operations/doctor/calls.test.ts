@@ -1,6 +1,6 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { printExamination } from '../../../../src/console/output/examination.ts'
-import { cluster, simulate } from '../../../../src/testing/index.ts'
+import { cluster, simulate, type SimulatedNetwork } from '../../../../src/testing/index.ts'
 import { keptLog } from '../../../support/kept-log.ts'
 import { examine, expectOnly, summariesOf } from './examined.ts'
 
@@ -56,3 +56,77 @@ test('a view has the worst 100 rows, and one without any is called unknown', () 
     expect([calls.length, earlier.omittedCalls, calls[0].service]).toEqual([100, 3, 'S102'])
     expect(printExamination({ ...examination, views: [earlier] })).toContain('calls of 1 of them are unknown')
   }))
+
+describe.each([true, false])('with safeRollouts %s', (safeRollouts) => {
+  /** The first host has the old version. */
+  async function setUp(net: SimulatedNetwork, newHosts: number) {
+    const { logger, warnings } = keptLog()
+    const [caller, ...hosts] = await cluster(2 + newHosts, { net, safeRollouts, logger })
+    const register = (at: number) =>
+      hosts[at].registry.register({ name: 'Web', version: at === 0 ? '1.0.0' : '1.0.1' })
+    /** Makes 20 calls a second. Those that `end` does not answer reach a time limit after a second. */
+    async function call(seconds: number, end: (node: string) => 'ok' | 'error' | 'hang' | 'overdue') {
+      for (let done = 0; done < 20 * seconds; done++) {
+        const pick = caller.registry.acquire('Web')
+        const how = end(pick.service!.node)
+        if (how === 'ok' || how === 'error') pick.report(how)
+        else if (how === 'hang') net.clock.setTimer(() => pick.report('error'), 1_000)
+        else net.clock.setTimer(() => [pick.note!(how), pick.release()], 1_000)
+        await net.run(50)
+      }
+    }
+    const codes = async () => (await examine(caller)).findings.map(({ code }) => code)
+    const blames = () => warnings.filter((line) => line.includes('Stop the rollout'))
+    return { caller, hosts, register, call, codes, blames }
+  }
+
+  test('a frozen process is not blamed on its version, also when it runs again', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { caller, hosts, register, call, codes, blames } = await setUp(net, 1)
+      for (const at of hosts.keys()) register(at)
+      await net.run(5_000)
+      await call(5, () => 'ok')
+      hosts[1].stall(25_000)
+      await call(10, (node) => (node === hosts[1].id ? 'hang' : 'ok'))
+      expect(caller.tracker.suspicionOf(hosts[1].id)).toBeDefined()
+      expect(await codes()).toEqual(['no-answer'])
+      await net.run(20_000)
+      expect(await codes()).not.toContain('failing-version')
+      expect(blames()).toEqual([])
+    }))
+
+  test('a broken version is still named when one of its hosts is frozen, but after that host', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { hosts, register, call, codes, blames } = await setUp(net, 2)
+      for (const at of hosts.keys()) register(at)
+      await net.run(5_000)
+      const broken = (node: string) => (node === hosts[0].id ? 'ok' : 'error')
+      await call(5, broken)
+      hosts[1].stall(60_000)
+      await call(10, broken)
+      expect(await codes()).toEqual(['no-answer', 'failing-version'])
+      expect(blames().map((line) => line.includes('safeRollouts'))).toEqual([!safeRollouts])
+    }))
+
+  test('long polls that their caller renews make no failing version, also in a rollout', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { register, call, codes, blames } = await setUp(net, 1)
+      for (const at of [0, 1]) {
+        register(at)
+        await net.run(5_000)
+        await call(10, () => 'overdue')
+        expect([await codes(), blames()]).toEqual([[], []])
+      }
+    }))
+
+  test('a release that hangs is named although the caller gives up first', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { hosts, register, call, codes, blames } = await setUp(net, 1)
+      for (const at of [0, 1]) {
+        register(at)
+        await net.run(5_000)
+        await call(10, (node) => (node === hosts[0].id ? 'ok' : 'overdue'))
+      }
+      expect([await codes(), blames().length]).toEqual([['failing-version'], 1])
+    }))
+})
