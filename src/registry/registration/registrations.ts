@@ -65,6 +65,8 @@ export class Registrations {
   readonly #served = new Map<RegistrationHandle, { readonly server: Server; readonly end: () => void }>()
   /** Their servers, until these close. */
   readonly #servers = new Map<Server, ServerCloser>()
+  /** Those that were still open when the registry closed. */
+  readonly #detached: ServerCloser[] = []
   readonly #addresses: ServerAddresses
   readonly #ended = new AbortController()
   #ignored: readonly IgnoreProbeSpec[] = []
@@ -202,6 +204,18 @@ export class Registrations {
     await drained
   }
 
+  /** Waits for the requests that the servers had when the registry closed, at most `graceMs`. After a drain, there are none. */
+  async untilAnswered(graceMs: number): Promise<void> {
+    const open = [...this.#servers.values(), ...this.#detached].flatMap(({ openRequests }) => openRequests)
+    if (open.length === 0) return
+    const ends = Promise.all(open.map((request) => new Promise((resolve) => request.once('close', resolve))))
+    await untilDrained(
+      this.#parts.clock,
+      { graceMs, settleMs: 0, until: () => ends },
+      new AbortController().signal,
+    )
+  }
+
   #flushAfterTurn(): void {
     if (this.#ended.signal.aborted) return
     this.#flushTimer ??= this.#parts.clock.setTimer(() => {
@@ -215,6 +229,7 @@ export class Registrations {
     this.#flushTimer?.cancel()
     for (const registration of this.#registrations) registration.end()
     for (const server of this.#servers.values()) server.detach()
+    this.#detached.push(...this.#servers.values())
     this.#servers.clear()
   }
 }

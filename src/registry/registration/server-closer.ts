@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http'
-import type { Http2ServerResponse, ServerHttp2Session } from 'node:http2'
+import type { Http2ServerResponse, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 import type { Server, Socket } from 'node:net'
 import { clearInterval, setInterval } from '../../base/timers.ts'
 
@@ -17,6 +17,7 @@ export class ServerCloser {
   readonly #server: AnyServer
   readonly #sockets = new Set<Socket>()
   readonly #responses = new Set<ServerResponse>()
+  readonly #streams = new Set<ServerHttp2Stream>()
   readonly #sessions = new Set<ServerHttp2Session>()
   readonly #closed: Promise<void>
   #onClose = (): void => undefined
@@ -36,6 +37,11 @@ export class ServerCloser {
       }
     })
     server.on('close', this.#onClose)
+  }
+
+  /** One for each open request. It emits `close` at its end. */
+  get openRequests(): NodeJS.EventEmitter[] {
+    return [...this.#responses, ...this.#streams]
   }
 
   /** From now on, each connection ends after its next response. The server still accepts new ones. */
@@ -69,20 +75,24 @@ export class ServerCloser {
       .off('session', this.#onSession)
       .off('request', this.#onRequest)
       .off('close', this.#onClose)
+    for (const session of this.#sessions) session.off('stream', this.#onStream)
   }
 
   readonly #onConnection = (socket: Socket): void => keepWhileOpen(this.#sockets, socket)
 
   readonly #onSession = (session: ServerHttp2Session): void => {
+    session.on('stream', this.#onStream)
     if (this.#server.listening) keepWhileOpen(this.#sessions, session)
     else session.close()
   }
+
+  readonly #onStream = (stream: ServerHttp2Stream): void => keepWhileOpen(this.#streams, stream)
 
   readonly #onRequest = (_request: unknown, response: ServerResponse | Http2ServerResponse): void => {
     // HTTP/2 has no such header. Its sessions are closed instead.
     if ('stream' in response) return
     if (this.#isDraining) askToClose(response)
-    else keepWhileOpen(this.#responses, response)
+    keepWhileOpen(this.#responses, response)
   }
 }
 

@@ -14,8 +14,8 @@ export interface ShutdownOptions extends DrainOptions {
   /** Starts at the first of these signals. A worker thread never gets one, and warns. Default: starts at once. */
   readonly signals?: readonly NodeJS.Signals[] | undefined
   /**
-   * The program's own clean-up, such as closing a database. It is called once, when the registry has closed, and is awaited
-   * without a time limit before a signal ends the process. Its error is logged.
+   * The program's own clean-up, such as closing a database. It is called once, when the registry has closed and the open
+   * requests have ended. It is awaited without a time limit before a signal ends the process. Its error is logged.
    */
   readonly after?: (() => unknown) | undefined
 }
@@ -55,8 +55,11 @@ export function shutDown(
   const { graceMs = DRAIN_DEFAULTS.graceMs, settleMs = DRAIN_DEFAULTS.settleMs } = drain
   const cleanUp = async (): Promise<void> => {
     await dependents.close()
+    if (after === undefined) return
+    // Other code may have closed the registry, which leaves the servers as they are.
+    await registrations.untilAnswered(graceMs)
     try {
-      if (after !== undefined) await callAsOwner(after, undefined)
+      await callAsOwner(after, undefined)
     } catch (error) {
       log.cleanUpFailed(error)
     }

@@ -149,3 +149,49 @@ test('close leaves the server running, and without listeners', async () => {
   await registry.close()
   expect([server.listening, ...counts()]).toEqual([true, ...before])
 })
+
+test.each(['waits for a signal', 'drains', 'has not begun'])(
+  'if other code closes the registry while shutdown %s, after waits for the open request, and the server stays open',
+  async (phase) => {
+    const [registry, server] = [await start(), createServer()]
+    const port = await listen(server)
+    registry.register(BILLING, { server })
+    const { response, answer } = await begin(server, port, new Agent())
+    let wasAnswered: boolean | undefined
+    const options = { ...QUICK, settleMs: 60_000, after: () => (wasAnswered = response.writableEnded) }
+    const signals = phase === 'drains' ? undefined : (['SIGUSR2'] as const)
+    if (phase === 'has not begun') await registry.close()
+    const stopped = registry.shutdown({ ...options, signals })
+    await registry.close()
+    // A further request gives the shutdown the turns that it needs.
+    const further = await begin(server, port, new Agent())
+    further.response.end()
+    await text(await further.answer)
+    response.end('paid')
+    await stopped
+    expect([wasAnswered, await text(await answer), server.listening]).toEqual([true, 'paid', true])
+  },
+)
+
+test.each([
+  ['ends', 3_600_000],
+  ['outlasts graceMs', 50],
+])('after a close by other code, after runs when a stream of HTTP/2 %s', async (end, graceMs) => {
+  const [registry, server] = [await start(), http2.createServer()]
+  const session = http2.connect(`http://127.0.0.1:${await listen(server, '127.0.0.1')}`)
+  onTestFinished(() => session.destroy())
+  registry.register(BILLING, { server })
+  session.request().resume()
+  const [stream] = (await once(server, 'stream')) as [http2.ServerHttp2Stream]
+  let wasClosed: boolean | undefined
+  const stopped = registry.shutdown({
+    signals: ['SIGUSR2'],
+    graceMs,
+    after: () => (wasClosed = stream.closed),
+  })
+  await registry.close()
+  await new Promise((resolve) => session.ping(resolve))
+  if (end === 'ends') stream.respond({}, { endStream: true })
+  await stopped
+  expect(wasClosed).toBe(end === 'ends')
+})
