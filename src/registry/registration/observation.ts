@@ -26,6 +26,8 @@ const MIN_SPAN_MS = 30_000
 const LOG_MS = 10_000
 /** An open request may hang, or be a long poll. Its caller shows which, by giving up after the `timeoutMs` of the service. */
 const OPEN_REQUESTS = { spareMs: 1_000, atMostMs: 40_000 }
+const UNTESTED =
+  'has passed: it had no request, so it is untested. Raise observeMs. If it shares a port with other processes, kept connections stay with those'
 
 interface Observed {
   readonly clock: Clock
@@ -85,10 +87,8 @@ async function observe(
     const isFailing = hurt !== undefined || isTooMany(failures, requests)
     const mayHang = open > 0 && (requests === 0 || isTooMany(failures + open, requests + open))
     if (!isFailing && !(mayHang && clock.now() < openUntil)) {
-      log(
-        'info',
-        `has passed: ${requests + open === 0 ? 'it had no request, so it is untested' : describe(counts)}`,
-      )
+      if (requests + open > 0) log('info', `has passed: ${describe(counts)}`)
+      else log('warn', UNTESTED)
       return
     }
     if (clock.now() >= logAt) {

@@ -45,10 +45,12 @@ async function setUp(options = {}, service = {}) {
   return { ...log, registry, registration, server, listeners, origin, after, send, hang }
 }
 
-test('an instance without requests passes after observeMs, says so, and leaves the server alone', async () => {
-  const { after, infos, server, listeners } = await setUp()
+test('an instance without requests passes after observeMs, warns of that, and leaves the server alone', async () => {
+  const { after, warnings, server, listeners } = await setUp()
   expect([await after(4_900), await after(1_000)]).toEqual([undefined, true])
-  expect(infos.at(-1)).toBe('Web 1.0.0 has passed: it had no request, so it is untested')
+  expect(warnings).toEqual([
+    expect.stringContaining('Web 1.0.0 has passed: it had no request, so it is untested'),
+  ])
   expect(server.listeners('request')).toEqual(listeners)
 })
 
