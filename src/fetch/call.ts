@@ -143,9 +143,10 @@ export class Call {
       const [code, problem] = MISSES[result.error]
       const [{ registry }, { service, plan }] = [this.#context, this.#request]
       if (registry.closed) throw new RollcallError('ROLLCALL_CLOSED')
+      // A registry before 0.8.0 gives no reasons.
       const causes = internalsOf(registry.tracker).thaw.isBehind
         ? [STILL_BEHIND]
-        : registry.whyMissed(service, plan.requirement, plan.lookup)
+        : ((registry as Partial<Registry>).whyMissed?.(service, plan.requirement, plan.lookup) ?? [])
       throw this.#error(code, [problem, ...causes].join('. '))
     }
     const startedAt = performance.now()
