@@ -1,6 +1,5 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json } from '../../core/json.ts'
-import { BoundedMap } from '../../base/bounded-map.ts'
 import type { RollcallError } from '../../base/errors.ts'
 import type { Clock, Random } from '../../base/time/clock.ts'
 import { checkOptions } from '../api/check.ts'
@@ -17,7 +16,7 @@ import type {
 import { ServiceView } from './service-view.ts'
 import { CachedResolver, type CachedResolverOptions } from './cached-resolver.ts'
 import { newLookupCounts, type LookupCounts } from './lookup-counts.ts'
-import { describeMiss } from './miss.ts'
+import { MissReasons } from './miss-reasons.ts'
 import { checkName, FILTER_FIELDS, nameOf, PRESENT_FIELDS, readQuery, type QueryContext } from './query.ts'
 import { ResolverCounts } from './resolver-counts.ts'
 import { SelectorPool } from './selector-pool.ts'
@@ -39,7 +38,7 @@ export interface LookupsParts {
   /** See `Snapshot.epoch`. */
   readonly epoch: string
   readonly calls: CallTracker
-  readonly authorizer: Pick<Authorizer, 'isRefused'>
+  readonly authorizer: Pick<Authorizer, 'isRefused' | 'isUsed'>
   readonly overrides: Pick<Overrides, 'freeze'>
   readonly clock: Clock
   readonly random: Random
@@ -48,8 +47,6 @@ export interface LookupsParts {
   readonly whyNotJoined: () => string | undefined
 }
 
-/** The search for hidden instances reads all entries of the nodes that are down. In an outage, not every call may do that. */
-const HIDDEN = { services: 256, keptMs: 1_000 }
 const WAIT_FIELDS = [...PRESENT_FIELDS, 'signal', 'timeoutMs'] as const
 const RESOLVER_FIELDS = [...FILTER_FIELDS, 'ttlMs', 'requirement'] as const
 
@@ -60,9 +57,7 @@ export class Lookups implements Observer {
   readonly #pool: SelectorPool
   readonly #waiters: Waiters
   readonly #resolverCounts = new ResolverCounts()
-  readonly #hidden = new BoundedMap<string, { readonly until: number; readonly texts: readonly string[] }>(
-    HIDDEN.services,
-  )
+  readonly #missReasons: MissReasons
 
   constructor(parts: LookupsParts) {
     const { tracker, index, clock, random, queries, calls } = parts
@@ -76,6 +71,7 @@ export class Lookups implements Observer {
       () => internalsOf(tracker).thaw.isBehind,
     )
     this.#waiters = new Waiters(clock)
+    this.#missReasons = new MissReasons(parts)
   }
 
   /** See `RegistryDiagnostics.resolvers`. */
@@ -137,25 +133,9 @@ export class Lookups implements Observer {
   }
 
   whyMissed(service: ServiceRef, requirement?: string, options?: LookupOptions): string[] {
-    const { queries, index, whyNotJoined } = this.#parts
-    const query = readQuery(queries, service, requirement, options)
-    const [texts, notJoined] = [
-      [...describeMiss(query, index), ...this.#describeHidden(query.name)],
-      whyNotJoined(),
-    ]
+    const texts = this.#missReasons.of(this.#pool.queryOf(service, requirement, options))
+    const notJoined = this.#parts.whyNotJoined()
     return notJoined === undefined ? texts : [`This node has not joined its cluster: ${notJoined}`, ...texts]
-  }
-
-  #describeHidden(name: string): readonly string[] {
-    const { tracker, authorizer, clock } = this.#parts
-    const known = this.#hidden.get(name)
-    if (known !== undefined && clock.now() < known.until) return known.texts
-    const texts: string[] = []
-    if (tracker.hidden(SERVICE_TOPIC, name).length > 0) texts.push('It has instances on nodes that are down')
-    if (tracker.getByKey(SERVICE_TOPIC, name).some((entry) => authorizer.isRefused(entry)))
-      texts.push('It has instances that the option authorize refuses')
-    this.#hidden.set(name, { until: clock.now() + HIDDEN.keptMs, texts })
-    return texts
   }
 
   cachedResolver(name: string, options: CachedResolverOptions): CachedResolver {

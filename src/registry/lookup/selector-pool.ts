@@ -95,6 +95,11 @@ export class SelectorPool {
     return this.#get(service, requirement, options).all()
   }
 
+  /** The same object for the same lookup, while the service has instances. Throws as `readQuery`. */
+  queryOf(service: ServiceRef, requirement: string | undefined, options: LookupOptions | undefined): Query {
+    return this.#get(service, requirement, options).query
+  }
+
   #get(service: ServiceRef, requirement: string | undefined, options: LookupOptions | undefined): Selector {
     const prepared = this.#byName.get(nameOf(service))
     const plain = prepared?.plain
