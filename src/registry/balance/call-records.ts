@@ -2,6 +2,7 @@ import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Instance } from '../api/types.ts'
 import { pauseMsOf, type OutlierRules } from './outlier.ts'
 import { noTroubles, type Failure, type Troubles } from './trouble.ts'
+import type { VersionCalls } from './version-calls.ts'
 
 /** Why an instance is avoided: its failures in a row, or the share of failures of its version. */
 interface Cause {
@@ -15,6 +16,8 @@ export interface CallRecord {
   /** Name of the service. */
   readonly name: string
   readonly version: string
+  /** Those of its version. Kept here to save two lookups in each call. */
+  calls: VersionCalls | undefined
   /** Calls in flight. */
   pending: number
   /** Reported errors since the last success, without those of an outlier. Only a registry without `safeRollouts` needs it. */
@@ -51,6 +54,9 @@ export interface CallRecordParts {
   readonly changed: (service: string, instance: string, isOutlier: boolean) => void
 }
 
+/** Up to so many records, blank ones stay. Making one anew for each call would cost more than the rest of `acquire`. */
+const KEPT_RECORDS = 1_024
+
 /** The calls that end during a pause began before it, or had no other instance. They do not lengthen it. */
 export const isPaused = ({ timer, trial }: CallRecord): boolean => timer !== undefined && trial !== 'running'
 
@@ -78,11 +84,12 @@ export class CallRecords {
 
   of({ id, name, version }: Instance): CallRecord {
     let record = this.byId.get(id)
-    if (record === undefined) {
+    if (record === undefined || (record.version !== version && isBlank(record))) {
       record = {
         id,
         name,
         version,
+        calls: undefined,
         pending: 0,
         errors: 0,
         avoidances: 0,
@@ -112,7 +119,10 @@ export class CallRecords {
   }
 
   dropIfBlank(record: CallRecord): void {
-    if (isBlank(record)) this.byId.delete(record.id)
+    if (!isBlank(record)) return
+    record.cause = undefined
+    record.avoidances = 0
+    if (this.byId.size > KEPT_RECORDS) this.byId.delete(record.id)
   }
 
   forget(id: string): void {

@@ -3,9 +3,10 @@ import type { CallOutcome, CallSymptom } from '../api/lookups.ts'
 import { ownerOf } from '../definition/instance.ts'
 import type { Observer, Step } from '../state/steps.ts'
 import { CallRecords, isPaused, type CallRecord, type CallRecordParts } from './call-records.ts'
+import type { Matching } from './comparison.ts'
 import { FailedKeys } from './failed-keys.ts'
 import { OutcomeCounts } from './outcome-counts.ts'
-import { OutlierDetection, type Matching } from './outlier-detection.ts'
+import { OutlierDetection } from './outlier-detection.ts'
 import { RecentCalls, type RecentCallsParts } from './recent-calls.ts'
 import type { Result } from './version-calls.ts'
 
@@ -93,10 +94,9 @@ export class CallTracker implements Observer {
     if (outcome === 'ok') this.#succeed(record, matching)
     else if (outcome === undefined) this.#records.release(record)
     const kind = symptom === undefined ? reported : symptom === 'server-error' ? 'error' : 'abandoned'
-    const calls = this.recent.of(record.name, record.version)
-    // Some clients report only errors, and release the other calls.
-    if (kind === undefined || kind === 'ok') calls.lastUnfailed = this.#records.results
     if (kind !== undefined) {
+      if (record.calls?.isDropped !== false) record.calls = this.recent.of(record.name, record.version)
+      const { calls } = record
       const result: Result = {
         order: this.#records.results++,
         at: this.#parts.clock.now(),

@@ -3,6 +3,7 @@ import { compareVersions, versionOf } from '../versions/version.ts'
 import type { CallRecord } from './call-records.ts'
 import {
   MIN_FAILURES,
+  netRowOf,
   type Failure,
   type FullTally,
   type Moment,
@@ -18,8 +19,9 @@ import {
   isRowWorse,
   isVersionWorse,
   isWidespread,
+  servesMore,
 } from './verdict.ts'
-import { OUTDATED_MS, type Result, type VersionCalls } from './version-calls.ts'
+import { OUTDATED_MS, type Rejections, type Result, type VersionCalls } from './version-calls.ts'
 
 /** Failures within this time may be one burst of bad requests, which no other version had the chance to get. */
 const BURST_MS = 1_000
@@ -32,6 +34,14 @@ export interface FailingVersion {
   readonly own: Tally
   readonly peer: Tally
   readonly peerVersion: string
+}
+
+/** The lookup that chose the instance of a call. */
+export interface Matching {
+  /** `text` is its requirement. */
+  readonly query: { readonly text: string | undefined; readonly versions: 'highest' | 'all' }
+  /** All instances that it matches now, the highest version first. */
+  all(): readonly Instance[]
 }
 
 type Subject = Pick<Instance, 'id' | 'version'>
@@ -62,6 +72,7 @@ export class Comparison {
   readonly instances: readonly Instance[]
   /** The highest first. */
   readonly versions: readonly string[]
+  readonly #query: Matching['query']
   readonly #result: Result
   readonly #calls: ReadonlyMap<string, VersionCalls>
   readonly #records: Records
@@ -70,13 +81,14 @@ export class Comparison {
   constructor(
     kind: Failure,
     result: Result,
-    instances: readonly Instance[],
+    matching: Matching,
     calls: ReadonlyMap<string, VersionCalls>,
     records: Records,
   ) {
     this.kind = kind
-    this.instances = instances
-    this.#index = indexOf(instances)
+    this.#query = matching.query
+    this.instances = matching.all()
+    this.#index = indexOf(this.instances)
     this.versions = this.#index.versions
     this.#result = result
     this.#calls = calls
@@ -147,6 +159,22 @@ export class Comparison {
     )
   }
 
+  /**
+   * Whether this instance gets calls only because of `safeRollouts`, and fails clearly more of them than a higher version. Any
+   * other flaky instance keeps its calls, because its peers may have no room for them.
+   */
+  isWorseThanHigher({ version }: Subject, own: Trouble): boolean {
+    if (this.#query.versions === 'all') return false
+    return this.#higher(version, own.first).some(({ calls, failures, rejected }) =>
+      isClearlyWorse(own, { calls, failures: failures + rejected }),
+    )
+  }
+
+  /** Whether a version answers only 4xx, while a higher one serves calls. */
+  isObsolete(version: string, { first, count }: Rejections): boolean {
+    return this.#higher(version, first).some((peer) => servesMore(peer, count))
+  }
+
   /** Whether there are other versions, and all fail about as often. */
   isShared(version: string, own: Trouble): boolean {
     const peers = this.#peers(version, own.first)
@@ -207,6 +235,13 @@ export class Comparison {
     return { calls: calls + young, failures: failures + young }
   }
 
+  /** The calls to each higher version that could take more. */
+  #higher(version: string, from: Moment): FullTally[] {
+    return this.versions
+      .filter((other) => compareVersions(other, version) > 0 && this.#countUsable(other) > 0)
+      .map((other) => this.#tally(other, from, (id) => this.#index.ids.has(id)))
+  }
+
   #countUsable(version: string): number {
     return this.instancesOf(version).filter(
       ({ id, weight }) => weight > 0 && this.#records.get(id)?.timer === undefined,
@@ -215,7 +250,7 @@ export class Comparison {
 
   #failsAll(version: string, trouble: Trouble): boolean {
     const { length } = this.instancesOf(version)
-    return length > 0 && failsAll(trouble.failuresInRow, length)
+    return length > 0 && failsAll(netRowOf(trouble), length)
   }
 
   #peers(version: string, from: Moment, countsRejected = true): Omit<FailingVersion, 'own'>[] {

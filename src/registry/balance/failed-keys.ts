@@ -7,6 +7,8 @@ import type { Result } from './version-calls.ts'
 const MAX_KEYS = 1_024
 
 interface FailedKey {
+  /** Its last failure. */
+  last: Result
   /** Its failures since its last success or move. */
   troubles: Troubles
   /** The instances that it has left. Each move makes a new set. */
@@ -34,8 +36,8 @@ export class FailedKeys {
     this.#rules = rules
   }
 
-  has(service: string, key: string): boolean {
-    return this.#get(service, key) !== undefined
+  lastFailureOf(service: string, key: string): Result | undefined {
+    return this.#get(service, key)?.last
   }
 
   /** The instances that the next call with this key avoids. The same set until the key moves again. */
@@ -69,6 +71,7 @@ export class FailedKeys {
     mayMove: (row: Trouble) => boolean,
   ): void {
     const known = this.#get(service, key) ?? {
+      last: result,
       troubles: noTroubles(),
       left: undefined,
       movedAt: -1,
@@ -76,6 +79,7 @@ export class FailedKeys {
       tests: 0,
     }
     this.#keys.set(nameOf(service, key), known)
+    known.last = result
     const isBack = known.left?.has(result.instance) === true
     const isTest = isBack && known.testAt !== undefined
     if (isTest || result.begun <= known.movedAt) return

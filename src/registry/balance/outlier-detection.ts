@@ -1,10 +1,18 @@
 import type { Instance } from '../api/types.ts'
 import { isPaused, type CallRecord, type CallRecords } from './call-records.ts'
-import { Comparison } from './comparison.ts'
+import { Comparison, type Matching } from './comparison.ts'
 import type { FailedKeys } from './failed-keys.ts'
 import { pauseMsOf, type OutlierRules } from './outlier.ts'
 import type { RecentCalls } from './recent-calls.ts'
-import { addFailure, addSuccess, FAILURES, MIN_FAILURES, type Failure, type Trouble } from './trouble.ts'
+import {
+  addFailure,
+  addSuccess,
+  FAILURES,
+  MIN_FAILURES,
+  netRowOf,
+  type Failure,
+  type Trouble,
+} from './trouble.ts'
 import type { Result, VersionCalls } from './version-calls.ts'
 
 /** Shorter pauses end soon anyway, so they need not end with an outage. */
@@ -12,13 +20,17 @@ const SHORT_PAUSE_MS = 2_000
 /** A version is idle if it has served nothing while another had so many calls. */
 const IDLE_CALLS = 10
 
-/** The lookup that chose the instance of a call. */
-export interface Matching {
-  /** `text` is its requirement. */
-  readonly query: { readonly text: string | undefined }
-  /** All instances that it matches now, the highest version first. */
-  all(): readonly Instance[]
+/** How much a failure says, after the earlier ones of its hash key. */
+interface KeyFailure {
+  /** The key has failed just before, so this does not raise a share of failures. */
+  readonly isRepeat: boolean
+  /** The key is in this instance's row of failures already. */
+  readonly isInRow: boolean
+  /** The key is here because it failed elsewhere, so this says nothing about the version. */
+  readonly hasMoved: boolean
 }
+
+const FIRST_FAILURE: KeyFailure = { isRepeat: false, isInRow: false, hasMoved: false }
 
 /**
  * Compares an instance and its version with their peers after each failed call. With `safeRollouts`, it pauses what does clearly
@@ -46,12 +58,9 @@ export class OutlierDetection {
       addSuccess(calls.troubles, result)
       if (key !== undefined) this.#keys.succeeded(record.name, key, result)
     } else this.#fail(record, result, calls, this.#compare(kind, record, result, matching), isExcused)
-    if (
-      kind !== 'ok' &&
-      this.#records.outliers > 0 &&
-      this.#rules.safeRollouts &&
-      calls.takeComparison(result)
-    )
+    if (kind === 'ok' || !this.#rules.safeRollouts) return
+    if (kind === 'rejected') this.#reject(record, calls, result, matching)
+    if (this.#records.outliers > 0 && calls.takeComparison(result))
       for (const each of FAILURES) this.#reviewVersions(record, this.#compare(each, record, result, matching))
   }
 
@@ -62,7 +71,7 @@ export class OutlierDetection {
   }
 
   #compare(kind: Failure, { name }: CallRecord, result: Result, matching: Matching): Comparison {
-    return new Comparison(kind, result, matching.all(), this.#recent.versionsOf(name), this.#records.byId)
+    return new Comparison(kind, result, matching, this.#recent.versionsOf(name), this.#records.byId)
   }
 
   #fail(
@@ -74,13 +83,18 @@ export class OutlierDetection {
   ): void {
     const { safeRollouts, outlierErrors } = this.#rules
     const { kind } = comparison
-    const isOfKey = safeRollouts && this.#failKey(record, result, calls, comparison)
-    if (isOfKey) this.#records.release(record)
-    const own = safeRollouts && !isOfKey ? addFailure(record.troubles, kind, result, false) : undefined
+    const ofKey =
+      (safeRollouts ? this.#failKey(record, result, calls, comparison) : undefined) ?? FIRST_FAILURE
+    if (ofKey.isInRow) this.#records.release(record)
+    const own =
+      safeRollouts && !ofKey.isInRow ? addFailure(record.troubles, kind, result, ofKey.isRepeat) : undefined
     // A row of one instance counts once for its version. So a crash or a broken host does not make a bad release.
     const testsVersion = record.trial === 'running' && record.cause?.rule === 'version'
-    const isRepeat = isOfKey || ((own?.failuresInRow ?? record.errors) > 1 && !testsVersion)
-    const ofVersion = isExcused ? undefined : addFailure(calls.troubles, kind, result, isRepeat)
+    const isRepeat = ofKey.isRepeat || ((own?.failuresInRow ?? record.errors) > 1 && !testsVersion)
+    const ofVersion =
+      isExcused || ofKey.hasMoved ? undefined : addFailure(calls.troubles, kind, result, isRepeat)
+    // Only with the option can the calls have moved to another version.
+    if (safeRollouts && ofVersion?.failuresInRow === 1) ofVersion.overtakers = calls.countOvertakers(result)
     const isUrgent = record.trial !== undefined || own?.failuresInRow === outlierErrors
     if (!isUrgent && !calls.takeComparison(result)) return
     // Of long polls, the abandoned ones end first.
@@ -89,19 +103,43 @@ export class OutlierDetection {
     if (own !== undefined) this.#judge(record, own, ofVersion, comparison)
   }
 
-  /** The failures of one hash key move only that key. Returns whether this one repeats an earlier failure of its key. */
-  #failKey(record: CallRecord, result: Result, calls: VersionCalls, comparison: Comparison): boolean {
-    const { key } = result
-    if (key === undefined) return false
+  /** A 4xx is no failure. But a lower version must not keep its share of the calls if it has no other answer. */
+  #reject(record: CallRecord, calls: VersionCalls, result: Result, matching: Matching): void {
+    const { rejections } = calls
+    if (rejections === undefined || rejections.count < this.#rules.outlierErrors || isPaused(record)) return
+    if (!calls.takeComparison(result)) return
+    const comparison = this.#compare('error', record, result, matching)
+    if (comparison.isObsolete(record.version, rejections))
+      this.#pauseVersion(record, comparison, rejections.avoidances++)
+  }
+
+  /** The failures of one hash key move only that key. Undefined for a call without a key. */
+  #failKey(
+    record: CallRecord,
+    result: Result,
+    calls: VersionCalls,
+    comparison: Comparison,
+  ): KeyFailure | undefined {
+    const { key, instance } = result
+    if (key === undefined) return undefined
     const { kind } = comparison
-    const isRepeat =
-      this.#keys.has(record.name, key) || (key === calls.lastFailedKey && record.trial === undefined)
+    const last = this.#keys.lastFailureOf(record.name, key)
+    const own = record.troubles[kind]
+    const ofKey = {
+      isRepeat: last !== undefined || key === calls.lastFailedKey,
+      isInRow:
+        last?.instance === instance &&
+        own !== undefined &&
+        own.failuresInRow > 0 &&
+        last.order >= own.rowStart.order,
+      hasMoved: this.#keys.avoidedBy(record.name, key)?.has(instance) === false,
+    }
     calls.lastFailedKey = key
     // The idle long polls of a user must stay with their instance.
     const hangs = (row: Trouble): boolean =>
       !comparison.hasServed(record, row.rowStart) && comparison.isRowWorse(record, row)
     this.#keys.failed(record.name, key, kind, result, (row) => kind === 'error' || hangs(row))
-    return isRepeat
+    return ofKey
   }
 
   /** The rule with `safeRollouts`: avoids the instance, or its whole version, if that does clearly worse than its peers. */
@@ -119,16 +157,17 @@ export class OutlierDetection {
       )
     }
     if (isPaused(record)) return
-    if (isRowWorse) this.#pauseForRow(record, comparison)
-    else if (
+    const isVersionWorse =
       ofVersion !== undefined &&
       ofVersion.failures >= outlierErrors &&
       // If all calls fail, the rows decide. It may be a short outage, which is no reason to try an idle version.
       lastBegunSuccess > ofVersion.first.begun &&
-      comparison.isVersionWorse(record.version, ofVersion) &&
-      comparison.isWidespread(record, ofVersion)
-    )
+      comparison.isVersionWorse(record.version, ofVersion)
+    if (isRowWorse) this.#pauseForRow(record, comparison)
+    else if (isVersionWorse && comparison.isWidespread(record, ofVersion))
       this.#avoidVersion(record, ofVersion, comparison)
+    else if (own.failures >= outlierErrors && comparison.isWorseThanHigher(record, own))
+      this.#records.pause(record, { kind, rule: 'version' }, own.avoidances++)
     else if (record.trial !== undefined) {
       // A test that its caller cancels does not show whether the errors have ended.
       this.#records.readmit(record, record.cause?.kind === kind ? undefined : 'due')
@@ -144,21 +183,26 @@ export class OutlierDetection {
 
   #avoidVersion(record: CallRecord, trouble: Trouble, comparison: Comparison): void {
     const round = trouble.avoidances++
-    const recordOf = (instance: Instance): CallRecord => this.#records.of(instance)
-    for (const each of [record, ...comparison.instancesOf(record.version).map(recordOf)])
-      if (!isPaused(each)) this.#records.pause(each, { kind: comparison.kind, rule: 'version' }, round)
+    this.#pauseVersion(record, comparison, round)
     // An idle version may hang, so one call tests each of its instances. Meanwhile this version keeps the other calls,
     // which is of use only if it serves most.
-    if (2 * trouble.failures > trouble.calls || trouble.failuresInRow >= MIN_FAILURES) return
+    if (2 * trouble.failures > trouble.calls + trouble.overtakers || netRowOf(trouble) >= MIN_FAILURES) return
     const lately = round === 0 ? this.#recent.of(record.name, record.version).latest(IDLE_CALLS) : undefined
-    for (const peer of comparison.unproven(record.version, lately ?? trouble.first).map(recordOf))
+    for (const peer of comparison.unproven(record.version, lately ?? trouble.first).map(this.#recordOf))
       if (peer.timer === undefined) peer.trial = 'due'
   }
+
+  #pauseVersion(record: CallRecord, comparison: Comparison, round: number): void {
+    for (const each of [record, ...comparison.instancesOf(record.version).map(this.#recordOf)])
+      if (!isPaused(each)) this.#records.pause(each, { kind: comparison.kind, rule: 'version' }, round)
+  }
+
+  readonly #recordOf = (instance: Instance): CallRecord => this.#records.of(instance)
 
   /** Ends the pause of each version whose peers now fail alike, reject its calls, or are gone. */
   #reviewVersions(peer: CallRecord, comparison: Comparison): void {
     for (const version of comparison.versions) {
-      if (comparison.rejectsCallsOf(peer.version, version))
+      if (version !== peer.version && comparison.rejectsCallsOf(peer.version, version))
         this.#records.retest(comparison.instancesOf(version), isPaused)
       const trouble = comparison.troubleOf(version)
       if (trouble === undefined || trouble.avoidances === 0 || comparison.isVersionWorse(version, trouble))

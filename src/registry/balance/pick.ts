@@ -5,7 +5,7 @@ import type { Instance } from '../api/types.ts'
 import type { CallOutcome, CallSymptom, LookupResult, ServicePick } from '../api/lookups.ts'
 import type { CallRecord } from './call-records.ts'
 import type { CallTracker } from './call-tracker.ts'
-import type { Matching } from './outlier-detection.ts'
+import type { Matching } from './comparison.ts'
 
 const isOutcome = (value: unknown): boolean => value === 'ok' || value === 'error'
 

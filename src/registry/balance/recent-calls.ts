@@ -29,9 +29,15 @@ export interface RecentCallsParts {
   readonly silenceOf?: (node: string) => number
 }
 
+function drop(calls: VersionCalls): void {
+  calls.isDropped = true
+}
+
 /** The latest calls of this process by service and version, and the warnings about them. */
 export class RecentCalls {
-  readonly #services = new BoundedMap<string, Map<string, VersionCalls>>(MAX_SERVICES)
+  readonly #services = new BoundedMap<string, Map<string, VersionCalls>>(MAX_SERVICES, (_, versions) =>
+    versions.forEach(drop),
+  )
   readonly #mixed = new WeakSet<object>()
   readonly #parts: RecentCallsParts
 
@@ -41,7 +47,8 @@ export class RecentCalls {
 
   versionsOf(service: string): Map<string, VersionCalls> {
     let versions = this.#services.get(service)
-    if (versions === undefined) this.#services.set(service, (versions = new BoundedMap(MAX_VERSIONS)))
+    if (versions === undefined)
+      this.#services.set(service, (versions = new BoundedMap(MAX_VERSIONS, (_, calls) => drop(calls))))
     return versions
   }
 

@@ -39,13 +39,15 @@ export interface Trouble extends Tally {
   firstSuccess: Moment | undefined
   lag: number
   successesInRow: number
-  /** Of a version. How often it was avoided for its share of failures. */
+  /** How often it was avoided for its share of failures. */
   avoidances: number
   /**
    * Of a version. `proven`: by a comparison. `suspected`: it fails all calls, and a lower version has not. `excused`: it only gets
    * the calls that a higher version fails too.
    */
   blame: 'proven' | 'suspected' | 'excused' | undefined
+  /** Of a version. Successes that began after the first call of the row, and ended before it. */
+  overtakers: number
 }
 
 export type Troubles = Record<Failure, Trouble | undefined>
@@ -63,6 +65,9 @@ const MAX_LAG_MS = 30_000
 
 export const rateOf = ({ calls, failures }: Tally): number => (calls === 0 ? 0 : failures / calls)
 
+/** When the calls have moved to another version, only the time-outs are left to end. That alone is no row of failures. */
+export const netRowOf = ({ failuresInRow, overtakers }: Trouble): number => failuresInRow - overtakers
+
 /** @param isRepeat - it only lengthens the row, and does not raise the share of failures */
 export function addFailure(troubles: Troubles, kind: Failure, now: Moment, isRepeat: boolean): Trouble {
   const trouble = (troubles[kind] ??= {
@@ -78,6 +83,7 @@ export function addFailure(troubles: Troubles, kind: Failure, now: Moment, isRep
     successesInRow: 0,
     avoidances: 0,
     blame: undefined,
+    overtakers: 0,
   })
   const row = trouble.failuresInRow++
   if (row === 0) trouble.rowStart = now

@@ -31,6 +31,10 @@ function logLikelihood({ calls, failures }: Tally): number {
   return term(failures) + term(calls - failures)
 }
 
+/** Whether the successes of a peer rule out that it would answer so many calls in a row with 4xx. */
+export const servesMore = ({ calls, failures, rejected }: FullTally, rejectedInRow: number): boolean =>
+  isClearlyWorse({ calls, failures: calls - failures - rejected }, { calls: rejectedInRow, failures: 0 })
+
 export const failsAlike = (own: Tally, peer: Tally): boolean =>
   peer.failures >= SHARED_FAILURES && rateOf(own) <= 2 * rateOf(peer)
 

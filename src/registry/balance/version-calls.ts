@@ -6,6 +6,7 @@ import {
   addSuccess,
   FAILURES,
   MIN_FAILURES,
+  netRowOf,
   noTroubles,
   WINDOW,
   type Failure,
@@ -33,6 +34,12 @@ export interface Result extends Moment {
   readonly symptom: CallSymptom | undefined
 }
 
+export interface Rejections {
+  readonly first: Moment
+  count: number
+  avoidances: number
+}
+
 const isFailure = (kind: Result['kind']): kind is Failure => kind === 'error' || kind === 'abandoned'
 
 /** The latest calls of this process to one version of a service. It keeps at most `WINDOW` results. */
@@ -40,6 +47,8 @@ export class VersionCalls {
   readonly service: string
   readonly version: string
   troubles: Troubles = noTroubles()
+  /** Its 4xx answers since the last success, and how often it was avoided for them. */
+  rejections: Rejections | undefined
   hasSucceeded = false
   /** The order of the last call that did not fail. */
   lastUnfailed = -1
@@ -48,6 +57,8 @@ export class VersionCalls {
   lastFailedKey: string | undefined
   hasCallWithoutRequirement = false
   isReported = false
+  /** A limit of `RecentCalls` has pushed it out. */
+  isDropped = false
   /** A ring. */
   #results: Result[] = []
   #count = 0
@@ -65,8 +76,12 @@ export class VersionCalls {
     this.#kinds[result.kind]++
     this.#results[this.#count++ % WINDOW] = result
     this.hasSucceeded ||= result.kind === 'ok'
-    if (result.kind === 'ok' || result.kind === 'rejected')
-      this.lastBegunSuccess = Math.max(this.lastBegunSuccess, result.begun)
+    if (result.kind === 'ok') this.rejections = undefined
+    else if (result.kind === 'rejected')
+      (this.rejections ??= { first: result, count: 0, avoidances: 0 }).count++
+    if (isFailure(result.kind)) return
+    this.lastUnfailed = result.order
+    this.lastBegunSuccess = Math.max(this.lastBegunSuccess, result.begun)
   }
 
   /** Takes back the failures at a node, and counts the other results again. */
@@ -79,6 +94,7 @@ export class VersionCalls {
     this.troubles = noTroubles()
     this.#results = []
     this.#count = 0
+    this.rejections = undefined
     this.#kinds = { ok: 0, rejected: 0, error: 0, abandoned: 0 }
     for (const result of kept.sort((a, b) => a.order - b.order)) {
       const { kind, instance } = result
@@ -130,6 +146,12 @@ export class VersionCalls {
     }
   }
 
+  /** The successes that began after this call, and ended before it. */
+  countOvertakers({ begun }: Moment): number {
+    if (this.lastBegunSuccess <= begun) return 0
+    return this.#results.filter((each) => each.begun > begun && !isFailure(each.kind)).length
+  }
+
   /** Whether it answers nothing but 4xx, while the other version has no errors, or serves some calls between them. */
   rejectsCallsOf(other: VersionCalls, now: Moment): boolean {
     const { ok, rejected } = this.#kinds
@@ -157,7 +179,7 @@ export class VersionCalls {
       const trouble = troubles[kind]
       if (trouble === undefined || trouble.blame === 'excused') return false
       if (trouble.blame === 'proven') return trouble.failuresInRow > 0 || trouble.failures >= MIN_FAILURES
-      return (kind === 'error' || trouble.blame === 'suspected') && failsAll(trouble.failuresInRow, instances)
+      return (kind === 'error' || trouble.blame === 'suspected') && failsAll(netRowOf(trouble), instances)
     })
     return {
       service,

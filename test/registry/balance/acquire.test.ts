@@ -49,7 +49,6 @@ describe('acquire', () => {
         expect(one.calls.pendingOf(idOf(1))).toBe(2)
       }
       expect(one.calls.pendingOf(idOf(1))).toBe(0)
-      expect(one.calls.size).toBe(0)
     },
   )
 
@@ -71,7 +70,7 @@ describe('acquire', () => {
     expect(one.calls.pendingOf(idOf(1))).toBe(1)
     expect(one.calls.outliers).toBe(0)
     second.report('ok')
-    expect(one.calls.size).toBe(0)
+    expect(one.calls.pendingOf(idOf(1))).toBe(0)
   })
 
   test('returns a miss for an unknown service, with nothing to release', () => {
@@ -111,7 +110,7 @@ describe('acquire', () => {
     expect(registry.calls.pendingOf(idOf(1))).toBe(1)
     expect(registry.calls.outliers).toBe(0)
     after.release()
-    expect(registry.calls.size).toBe(0)
+    expect(registry.calls.pendingOf(idOf(1))).toBe(0)
   })
 
   test('calls stay in flight when their instance is updated', () => {
@@ -121,7 +120,30 @@ describe('acquire', () => {
     registry.apply({ updates: [{ entry: { ...old, meta: { version: '1.1.0' } }, previous: old }] })
     expect(registry.calls.pendingOf(idOf(1))).toBe(1)
     pick.release()
-    expect(registry.calls.size).toBe(0)
+    expect(registry.calls.pendingOf(idOf(1))).toBe(0)
+    acquire(registry).report('error')
+    expect(registry.calls.recent.view(0, () => 1)).toMatchObject([{ version: '1.1.0', failures: 1 }])
+  })
+
+  test('of 3,000 instances whose calls have ended, at most 1,024 keep a record', () => {
+    const registry = new TestRegistry()
+    registry.apply({
+      joins: Array.from({ length: 3_000 }, (_, at) => entry('s', { version: '1.0.0' }, { ref: at + 1 })),
+    })
+    const selector = registry.pool.select('s', undefined, undefined)
+    for (let call = 0; call < 3_000; call++) selector.acquire().report('ok')
+    expect(registry.calls.size).toBe(1_024)
+  })
+
+  test.each([
+    ['services', 1_024, (at: number) => [`other${at}`, '1.0.0']],
+    ['versions', 8, (at: number) => ['s', `2.${at}.0`]],
+  ])('a version that other %s have pushed out is counted again', (_, count, nameOf) => {
+    const registry = registryWith(1)
+    acquire(registry).report('ok')
+    for (let at = 0; at < count; at++) registry.calls.recent.of(...nameOf(at))
+    acquire(registry).report('error')
+    expect(registry.calls.recent.view(0, () => 1)).toMatchObject([{ service: 's', calls: 1, failures: 1 }])
   })
 
   test('20,000 instances that were called and removed leave nothing behind', () => {
@@ -246,7 +268,7 @@ describe('outliers', () => {
     expect(returned(three)).toBe('n2 n3')
     late.report('ok')
     expect(returned(three)).toBe('n1 n2 n3')
-    expect(three.calls).toMatchObject({ outliers: 0, size: 0 })
+    expect(three.calls.outliers).toBe(0)
     fail(three, 'n1', 4)
     expect(returned(three)).toBe('n1 n2 n3')
   })

@@ -3,11 +3,12 @@ import type { ServicePick } from '../../../src/index.ts'
 import { observer } from '../../cluster/scripted.ts'
 import { keptLog } from '../../support/kept-log.ts'
 
-type End = 'ok' | 'error' | 'rejected' | 'abandoned' | 'open'
+type End = 'ok' | 'error' | 'rejected' | 'abandoned' | 'released' | 'open'
 const [OLD, NEW] = ['1.0.0', '1.0.1']
 
 function finish(pick: ServicePick, end: End) {
   if (end === 'open') return
+  if (end === 'released') pick.release()
   if (end === 'abandoned') pick.note!(end)
   if (end === 'rejected') pick.endTrial!(true)
   pick.report(end === 'error' ? end : 'ok')
@@ -82,7 +83,7 @@ test.each([true, false])(
       let count = 0
       for (let second = 0; second < 120; second++) {
         const isDown = flaps && second % 20 < 6
-        count += call(30, (at) => (at === 1 || (at === 2 && isDown) ? 'error' : 'ok'))[1]
+        count += call(30, (at) => (at === 1 || (at === 2 && isDown) ? 'error' : 'ok'))[1]!
         await clock.advance(1_000)
       }
       return count
@@ -257,4 +258,59 @@ test('errors that end during a pause do not lengthen it', async () => {
   const { call, pause } = await setUp([OLD])
   call(9, () => 'error')
   expect(await pause()).toBe(1)
+})
+
+describe('an old version that shares the calls', () => {
+  test.each<[string, (number: number) => End]>([
+    ['answers only 4xx', () => 'rejected'],
+    ['fails a third of them', (number) => (number % 3 === 0 ? 'error' : 'ok')],
+  ])('loses them for longer and longer if it %s', async (_, end) => {
+    const { call, pause } = await setUp([OLD, OLD, NEW])
+    const pauses: number[] = []
+    while (pauses.length < 3) {
+      call(300, (at, number) => (at === 2 ? 'ok' : end(number)))
+      pauses.push(await pause())
+    }
+    expect(pauses).toEqual([1, 2, 4])
+  })
+
+  test('keeps them if all versions answer 4xx, and gets them back when it works', async () => {
+    const { call, clock, pause } = await setUp([OLD, OLD, NEW])
+    expect(call(30, () => 'rejected')).toEqual([10, 10, 10])
+    await clock.advance(1_000)
+    expect(call(300, (at) => (at === 2 ? 'ok' : 'rejected'))[2]).toBeGreaterThan(250)
+    await pause()
+    call(30, () => 'ok')
+    expect(call(300, (at, number) => (at < 2 && number % 2 === 0 ? 'rejected' : 'ok'))).toEqual([
+      100, 100, 100,
+    ])
+  })
+
+  test('keeps its flaky instance if the lookup asks for all versions', async () => {
+    const { registry } = await setUp([OLD, OLD, OLD, OLD, NEW])
+    for (let done = 0; done < 1_000; done++) {
+      const pick = registry.acquire('Web', OLD, { versions: 'all' })
+      finish(pick, secondIsFlaky(Number(pick.service!.metadata['at']), done))
+    }
+    expect(registry.history('Web').filter(({ kind }) => kind === 'outlier')).toEqual([])
+  })
+
+  test('loses only the calls of its one flaky instance', async () => {
+    const { call } = await setUp([OLD, OLD, OLD, OLD, NEW])
+    call(500, secondIsFlaky)
+    expect(call(100, secondIsFlaky)).toEqual([25, 0, 25, 25, 25])
+  })
+})
+
+test('a new version that answers only 4xx keeps its calls', async () => {
+  const { call } = await setUp([OLD, OLD, NEW])
+  expect(call(300, (at) => (at === 2 ? 'rejected' : 'ok'))).toEqual([100, 100, 100])
+})
+
+test('a client that reports only errors gets all instances back when the last one has a row of them too', async () => {
+  const { call, outliers } = await setUp([OLD, OLD])
+  call(20, (at) => (at === 1 ? 'error' : 'released'))
+  expect(outliers()).toBe(1)
+  call(10, (_, number) => (number % 2 === 0 ? 'error' : 'released'))
+  expect(outliers()).toBe(0)
 })

@@ -1,4 +1,4 @@
-import type { Balance, createRegistry, ServicePick } from '../../../src/index.ts'
+import { createRegistry, type Balance, type ServicePick } from '../../../src/index.ts'
 import { MemoryNetwork, memoryTransport, SeededRandom, VirtualClock } from '../../../src/testing/index.ts'
 import { NEW, type Story } from './stories.ts'
 
@@ -11,20 +11,14 @@ const WORK_MS = 10
 /** The load is measured over so many calls in a row. */
 const LOAD_CALLS = 100
 
-export interface Code {
-  readonly createRegistry: typeof createRegistry
-  /** Its HTTP client reports a 5xx only at the end of the body, and a plain abort not at all. */
-  readonly isBefore080?: boolean
-}
-
-export interface Setup {
+interface Setup {
   readonly safeRollouts: boolean
   readonly balance: Balance
   readonly gapMs: number
   readonly seed: number
 }
 
-export interface Figures {
+interface Figures {
   failed: number
   /** The most of 100 calls in a row that one instance got. */
   load: number
@@ -32,18 +26,14 @@ export interface Figures {
 }
 
 /** Plays a story on virtual time. HTTP needs real time, so this reports to the registry as `rollcall/fetch` does. */
-export async function play(
-  code: Code,
-  story: Story,
-  { safeRollouts, balance, gapMs, seed }: Setup,
-): Promise<Figures> {
+export async function play(story: Story, { safeRollouts, balance, gapMs, seed }: Setup): Promise<Figures> {
   const { versions, badUser, outageMs = 0 } = story
   const [clock, random] = [new VirtualClock(), new SeededRandom(seed)]
   const figures = { failed: 0, load: 0, warnings: 0 }
   const ignore = (): void => undefined
   const logger = { debug: ignore, info: ignore, error: ignore, warn: () => figures.warnings++ }
   const transport = memoryTransport(new MemoryNetwork({ clock }))
-  const registry = await code.createRegistry({
+  const registry = await createRegistry({
     transport,
     clock,
     random: new SeededRandom(seed + 1_000),
@@ -63,7 +53,7 @@ export async function play(
   function respond(pick: ServicePick, status: number): void {
     if (status < 500 && story.reportsOnlyErrors) pick.release()
     else if (status < 500) pick.endTrial?.(status >= 400)
-    else if (story.ignoresErrorPages && (code.isBefore080 || !safeRollouts)) return
+    else if (story.ignoresErrorPages && !safeRollouts) return
     else pick.note?.('server-error')
     pick.report(status === 503 ? 'error' : 'ok')
   }
@@ -95,7 +85,7 @@ export async function play(
       if (endMs === TIMEOUT_MS) pick.report('error')
       else if (endMs === ms) respond(pick, status)
       else {
-        if (!code.isBefore080) pick.note?.('abandoned')
+        pick.note?.('abandoned')
         pick.release()
       }
     }, endMs)

@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { play } from './play.ts'
 import { STORIES } from './stories.ts'
-import { createRegistry } from '../../../src/index.ts'
 
 describe.each([33, 1_000])('with a call every %i ms', (gapMs) => {
   test.each([
@@ -11,9 +10,14 @@ describe.each([33, 1_000])('with a call every %i ms', (gapMs) => {
     ['a database is back after 35 s', 0, 17, 0, {}],
     ['a database is back after 80 s of 503', 0, 11, 0, { safeRollouts: false }],
     ['a database is back during a rollout', 0, 34, 0, {}],
+    ['a bad user', 0, 40, 0, {}],
+    ['a bad user', 0, 50, 0, { balance: 'hash' }],
     ['a bad user sends bursts', 0, 26, 0, {}],
     ['a bad user sends bursts', 0, 50, 0, { balance: 'hash' }],
     ['a bad user during a rollout', 0, 60, 0, {}],
+    ['a bad user during a rollout', 0, 75, 0, { balance: 'hash' }],
+    ['error pages are not read', 30, 50, 1, {}],
+    ['a release hangs', 170, 52, 1, {}],
     ['a bad user sends bursts during a rollout', 0, 55, 0, {}],
     ['a release hangs, and the client gives up', 40, 50, 1, {}],
     ['test calls are cancelled', 40, 35, 1, {}],
@@ -23,8 +27,10 @@ describe.each([33, 1_000])('with a call every %i ms', (gapMs) => {
     ['one fails half, and one all', 80, 26, 0, {}],
     ['long polls, and users leave', 0, 52, 0, {}],
     ['a good release, and 2 % fail', 20, 20, 0, {}],
+    ['a good release, and 10 % fail', 75, 20, 0, {}],
     ['one route fails', 30, 100, 1, { balance: 'first' }],
     ['a release stays broken after an outage', 30, 50, 1, {}],
+    ['a release stays broken after an outage', 40, 70, 1, { balance: 'hash' }],
     ['a broken release, and a bad user', 40, 52, 1, {}],
     ['a broken host, and a bad user', 25, 40, 0, {}],
     ['a broken release, and the old one fails half', 350, 100, 1, {}],
@@ -34,8 +40,11 @@ describe.each([33, 1_000])('with a call every %i ms', (gapMs) => {
     ['the old version hangs, and 12 % fail', 85, 30, 0, {}],
     ['the old version hangs, and 12 % fail', 85, 45, 0, { balance: 'hash', seed: 3 }],
     ['a route hangs on all versions', 130, 52, 0, {}],
+    ['a route hangs on all versions', 140, 52, 0, { seed: 2 }],
+    ['a route hangs on all versions', 140, 52, 0, { seed: 3 }],
     ['a route of the release hangs', 90, 52, 1, {}],
     ['a release fails where the answer is 404', 500, 52, 1, {}],
+    ['the biggest tenant fails everywhere, and then on the release', 25, 90, 0, { balance: 'hash' }],
     ['a short outage, and the old version hangs', 13, 35, 0, { balance: 'hash' }],
     ['a release hangs on nearly all calls', 600, 100, 1, { safeRollouts: false }],
     ['a release hangs on most calls', 450, 100, 1, { safeRollouts: false }],
@@ -44,7 +53,7 @@ describe.each([33, 1_000])('with a call every %i ms', (gapMs) => {
   ] as const)(
     '%s: at most %i fail, the load stays within %i, and %i warn (%j)',
     async (name, failed, load, warnings, setup) => {
-      const figures = await play({ createRegistry }, STORIES[name], {
+      const figures = await play(STORIES[name], {
         safeRollouts: true,
         balance: 'weighted',
         gapMs,
@@ -60,6 +69,6 @@ describe.each([33, 1_000])('with a call every %i ms', (gapMs) => {
 
 test('a hash key that only the new version fails moves to the old one', async () => {
   const setup = { safeRollouts: true, balance: 'hash', gapMs: 33, seed: 1 } as const
-  const { failed } = await play({ createRegistry }, STORIES['a release fails the biggest tenant'], setup)
+  const { failed } = await play(STORIES['a release fails the biggest tenant'], setup)
   expect(failed).toBeLessThanOrEqual(50)
 })

@@ -13,8 +13,8 @@ const row = (more = {}) => ({
 })
 const failing = row({ failures: 10, failing: true })
 const view = (name: string, calls?: object[]) => ({ id: `id-${name}`, name, calls })
-const look = (...views: ReturnType<typeof view>[]) => lookWith({ views })
-const lookWith = ({ views, unanswered = [], safeRollouts = true }) =>
+const look = (...views: ReturnType<typeof view>[]) => lookWith(views)
+const lookWith = (views: object[], { unanswered = [], safeRollouts = true } = {}) =>
   new Look({
     views: views.map((each) => ({ ...each, nodes: [] })),
     unanswered,
@@ -72,7 +72,7 @@ test.each([
   ['busy', ['it runs on host']],
 ])('if its only host gives no answer for the reason %s, the findings end with %j', (reason, lines) => {
   const unanswered = [{ id: 'id-host', name: 'host', reason }]
-  const found = findings(lookWith({ views: [view('a', [failing])], unanswered }))
+  const found = findings(lookWith([view('a', [failing])], { unanswered }))
   expect(found.map(({ evidence }) => evidence.at(-1))).toEqual(lines)
 })
 
@@ -84,6 +84,6 @@ test.each([
   'with safeRollouts %s on the asker, and failures of the %s, the advice names it: %s',
   (safeRollouts, caller, isNamed) => {
     const views = ['asker', 'other'].map((name) => view(name, name === caller ? [failing] : []))
-    expect(findings(lookWith({ views, safeRollouts }))[0].advice.includes('safeRollouts')).toBe(isNamed)
+    expect(findings(lookWith(views, { safeRollouts }))[0].advice.includes('safeRollouts')).toBe(isNamed)
   },
 )

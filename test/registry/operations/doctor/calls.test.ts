@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { printExamination } from '../../../../src/console/output/examination.ts'
+import type { ServicePick } from '../../../../src/index.ts'
 import { cluster, simulate, type SimulatedNetwork } from '../../../../src/testing/index.ts'
 import { keptLog } from '../../../support/kept-log.ts'
 import { examine, expectOnly, summariesOf } from './examined.ts'
@@ -57,6 +58,11 @@ test('a view has the worst 100 rows, and one without any is called unknown', () 
     expect(printExamination({ ...examination, views: [earlier] })).toContain('calls of 1 of them are unknown')
   }))
 
+function giveUp(pick: ServicePick) {
+  pick.note!('overdue')
+  pick.release()
+}
+
 describe.each([true, false])('with safeRollouts %s', (safeRollouts) => {
   /** The first host has the old version. */
   async function setUp(net: SimulatedNetwork, newHosts: number) {
@@ -71,7 +77,7 @@ describe.each([true, false])('with safeRollouts %s', (safeRollouts) => {
         const how = end(pick.service!.node)
         if (how === 'ok' || how === 'error') pick.report(how)
         else if (how === 'hang') net.clock.setTimer(() => pick.report('error'), 1_000)
-        else net.clock.setTimer(() => [pick.note!(how), pick.release()], 1_000)
+        else net.clock.setTimer(() => giveUp(pick), 1_000)
         await net.run(50)
       }
     }
