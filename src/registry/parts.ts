@@ -117,7 +117,7 @@ export class RegistryParts {
       closed(reason)
     })
     // Whatever a listener asks agrees with its event, because the announcer is the last.
-    this.line.start([this.journal, this.unavailable, this.calls, this.lookups, this.watches, this.announcer])
+    this.line.start([this.journal, this.unavailable, this.lookups, this.watches, this.announcer])
     this.#audit.start()
     this.levers.start()
   }

@@ -1,7 +1,6 @@
 import type { Instance } from '../api/types.ts'
 import type { CallOutcome, CallSymptom } from '../api/lookups.ts'
 import { ownerOf } from '../definition/instance.ts'
-import type { Observer, Step } from '../state/steps.ts'
 import { CallRecords, isPaused, type CallRecord, type CallRecordParts } from './call-records.ts'
 import type { Matching } from './comparison.ts'
 import { FailedKeys } from './failed-keys.ts'
@@ -24,7 +23,7 @@ interface CallTrackerParts extends CallRecordParts, RecentCallsParts {
  * Tracks calls of this process: calls in flight per instance, and outliers. All selectors share it; other nodes do
  * not learn of it.
  */
-export class CallTracker implements Observer {
+export class CallTracker {
   readonly outcomes: OutcomeCounts
   readonly recent: RecentCalls
   readonly keys: FailedKeys
@@ -119,12 +118,9 @@ export class CallTracker implements Observer {
     if (record.trial === 'running') this.#records.readmit(record)
   }
 
-  /** The calls to a process fail for some seconds before its node is suspected. */
-  observe(steps: readonly Step[]): void {
-    for (const step of steps) {
-      const isVerdict = step.kind === 'suspicion' || (step.kind === 'services' && step.reason !== undefined)
-      if (isVerdict && this.#parts.isInDoubt?.(step.node) === true) this.recent.excuse(step.node)
-    }
+  /** The verdict on a node has changed. The calls to a process fail for some seconds before it is suspected. */
+  reviewNode(node: string): void {
+    if (this.#parts.isInDoubt?.(node) === true) this.recent.excuse(node)
   }
 
   /** The instance is gone. */

@@ -180,6 +180,10 @@ export class Lookups implements Observer {
 
   /** Cost: proportional to the number of changes. */
   observe(steps: readonly Step[]): void {
+    for (const step of steps) {
+      if (step.kind === 'suspicion' || (step.kind === 'services' && step.reason !== undefined))
+        this.#parts.calls.reviewNode(step.node)
+    }
     this.#pool.forget(steps)
     this.#waiters.wake(steps)
   }
