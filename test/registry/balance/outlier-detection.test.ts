@@ -195,6 +195,32 @@ describe('the failures of one hash key move only that key', () => {
     },
   )
 
+  test('the failures that were under way at a move cause no further move', async () => {
+    const { call, registry } = await setUp([OLD, OLD, OLD])
+    const picks = Array.from({ length: 20 }, () =>
+      registry.acquire('Web', OLD, { balance: 'hash', key: 'key' }),
+    )
+    for (const pick of picks.splice(0, 5)) pick.report('error')
+    const host = homeOf(call(1, () => 'error', 'key'))
+    for (const pick of picks) pick.report('error')
+    expect(call(4, () => 'error', 'key')[host]).toBe(4)
+  })
+
+  test('a key does not move to an outlier', async () => {
+    const { call } = await setUp([OLD, OLD])
+    const home = homeOf(call(1, () => 'ok', 'key'))
+    call(20, (at) => (at === home ? 'ok' : 'error'))
+    expect(call(20, () => 'error', 'key')[home]).toBe(20)
+  })
+
+  test('a moved key follows the changes of the service', async () => {
+    const { call, registry } = await setUp([OLD, OLD, OLD])
+    const home = homeOf(call(5, () => 'error', 'key'))
+    const host = homeOf(call(1, () => 'ok', 'key'))
+    registry.registrations()[host]!.unregister()
+    expect(homeOf(call(1, () => 'ok', 'key'))).toBe(3 - home - host)
+  })
+
   test('a key that has failed everywhere tries all instances again', async () => {
     const { call } = await setUp([OLD, OLD, OLD])
     expect(call(30, () => 'error', 'key')).toEqual([10, 10, 10])

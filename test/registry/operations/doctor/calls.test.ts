@@ -71,9 +71,13 @@ describe.each([true, false])('with safeRollouts %s', (safeRollouts) => {
     const register = (at: number) =>
       hosts[at].registry.register({ name: 'Web', version: at === 0 ? '1.0.0' : '1.0.1' })
     /** Makes 20 calls a second. Those that `end` does not answer reach a time limit after a second. */
-    async function call(seconds: number, end: (node: string) => 'ok' | 'error' | 'hang' | 'overdue') {
+    async function call(
+      seconds: number,
+      end: (node: string) => 'ok' | 'error' | 'hang' | 'overdue',
+      options = {},
+    ) {
       for (let done = 0; done < 20 * seconds; done++) {
-        const pick = caller.registry.acquire('Web')
+        const pick = caller.registry.acquire('Web', undefined, options)
         const how = end(pick.service!.node)
         if (how === 'ok' || how === 'error') pick.report(how)
         else if (how === 'hang') net.clock.setTimer(() => pick.report('error'), 1_000)
@@ -112,6 +116,41 @@ describe.each([true, false])('with safeRollouts %s', (safeRollouts) => {
       await call(10, broken)
       expect(await codes()).toEqual(['no-answer', 'failing-version'])
       expect(blames().map((line) => line.includes('safeRollouts'))).toEqual([!safeRollouts])
+    }))
+
+  test('the failures at a process that has crashed are taken back', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { caller, hosts, register, call } = await setUp(net, 2)
+      for (const at of hosts.keys()) register(at)
+      await net.run(5_000)
+      await call(2, (node) => (node === hosts[1].id ? 'error' : 'ok'))
+      const rowOfNew = async () =>
+        (await examine(caller)).views[0]!.calls!.find(({ version }) => version === '1.0.1')!
+      const before = await rowOfNew()
+      expect(before.failures).toBeGreaterThanOrEqual(5)
+      hosts[1].crash()
+      await net.run(5_000)
+      expect(await rowOfNew()).toMatchObject({
+        calls: before.calls - before.failures,
+        failures: 0,
+        failing: false,
+      })
+    }))
+
+  test('a version with a broken route stays named when one of its hosts crashes', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { hosts, register, call, codes } = await setUp(net, 3)
+      const old = Array.from({ length: 4 }, () => register(0))
+      for (const at of [1, 2, 3]) register(at)
+      await net.run(5_000)
+      let count = 0
+      const route = (node: string) => (node !== hosts[0].id && ++count % 4 === 0 ? 'error' : 'ok')
+      await call(20, route, { versions: 'all' })
+      for (const registration of old) registration.unregister()
+      await call(10, route)
+      hosts[1].crash()
+      await net.run(5_000)
+      expect(await codes()).toContain('failing-version')
     }))
 
   test('long polls that their caller renews make no failing version, also in a rollout', () =>
