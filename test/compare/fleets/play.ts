@@ -65,7 +65,9 @@ export async function play(
           ? {}
           : { answer: fault.answer?.(request, fault), leaves: fault.leavesAfter?.(request, fault) }
       })
-      const answer = effects.find((effect) => effect.answer)?.answer
+      const answers = effects.flatMap((effect) => effect.answer || [])
+      // A broken server answers no long poll either.
+      const answer = answers.find((each) => each !== 'poll') ?? answers[0]
       const leavesMs = effects.find((effect) => effect.leaves)?.leaves || Infinity
       const workMs = answer ? undefined : servers[server]?.serve(clock.now(), size)
       const ms = answer === 'hang' ? Infinity : answer === 'poll' ? POLL_MS : (workMs ?? ERROR_MS)
