@@ -17,7 +17,6 @@ const BENCHES = [
   'proxy',
   'docker',
   'rollout',
-  'stories',
   'cluster',
   'faults',
   'peers',
