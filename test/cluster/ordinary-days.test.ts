@@ -38,7 +38,7 @@ describe('a newcomer', () => {
       const shown = new Set<string>()
       newcomer.tracker.on('node_up', ({ node }) => shown.add(node.name))
       await net.run(10_000)
-      expect([...shown].sort()).toEqual([...nodes, seed].map(({ name }) => name).sort())
+      expect([...shown].sort()).toEqual([...nodes, seed!].map(({ name }) => name).sort())
       expect(named('node_down', [newcomer])).toEqual([])
     })
   })

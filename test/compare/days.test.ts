@@ -61,10 +61,8 @@ describe('a comparison', () => {
   const SLOW = { figures: { ...CALM, killed: 30 }, packets: 'other' }
 
   test('says that nothing has changed', async () => {
-    expect(await compare(() => ({}))).toEqual({
-      isGood: true,
-      text: expect.stringContaining('All packets were identical.'),
-    })
+    const { isGood, text } = await compare(() => ({}))
+    expect([isGood, text]).toEqual([true, expect.stringContaining('All packets were identical.')])
   })
 
   test('prints a worse day with only the step that matters', async () => {
