@@ -24,7 +24,7 @@ describe('a newcomer', () => {
     })
   })
 
-  test('shows only the living nodes of a seed that has just woken up, and takes none of them down', async () => {
+  test('shows only the living nodes of a seed that has just woken up, takes none of them down, and gets ready', async () => {
     await onSeeds(2, REALISTIC, async (net) => {
       const nodes = await cluster(24, { net })
       await net.run(90_000)
@@ -37,6 +37,8 @@ describe('a newcomer', () => {
       const newcomer = await SimNode.start({ net, name: 'new', join: [seed.address], options: {} })
       const shown = new Set<string>()
       newcomer.tracker.on('node_up', ({ node }) => shown.add(node.name))
+      const whenReady = newcomer.registry.whenReady().then(() => shown.size)
+      expect(await net.settle(whenReady, 7_000)).toBe(nodes.length + 1)
       await net.run(10_000)
       expect([...shown].sort()).toEqual([...nodes, seed!].map(({ name }) => name).sort())
       expect(named('node_down', [newcomer])).toEqual([])

@@ -85,6 +85,15 @@ export function deadlines(
   }
 }
 
+/**
+ * Whether the member has been silent for too long to be shown. A peer that was paused offers such nodes. If their heartbeats are rare,
+ * they need the time of an ask, or they would go down again before their first age has arrived.
+ */
+export function isTooSilentToShow(member: Member, now: number, timing: Timing): boolean {
+  const part = beatsRarely(member, timing.limits) ? 1 - OF_DOWN_PERIOD.ask : 1
+  return timing.runTime(now) > silentSinceOf(member, timing) + part * deadlines(member, timing).periodMs
+}
+
 /** Whether its age alone keeps the member suspected. */
 export const isTooOld = (member: Member, now: number, timing: Timing): boolean =>
   timing.runTime(now) > deadlines(member, timing).suspectAt

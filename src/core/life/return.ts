@@ -1,6 +1,6 @@
 import type { NodeId } from '../frame.ts'
 import { areMany, mayConnectToAll } from '../scale.ts'
-import { deadlines } from './deadlines.ts'
+import { deadlines, isTooSilentToShow } from './deadlines.ts'
 import {
   chain,
   lateHint,
@@ -48,8 +48,7 @@ function comeUp(was: Member, downPeriodMs: number | undefined, now: number, arou
   if (reasonOf(was) === 'replaced') member = ignoreFinding(member, 'replaced')
   if (was.status === 'down') member = withProof(member, { link: undefined })
   member = become(member, { is: 'up', upAt: now })
-  // A peer that was paused offers nodes that nobody may have heard for a down period. They wait for a lower age.
-  return isHeardLately(member, now, around) ? to(member, { do: 'emit', event: 'up' }) : to(was)
+  return isTooSilentToShow(member, now, around) ? to(was) : to(member, { do: 'emit', event: 'up' })
 }
 
 /** True if the node may be shown as soon as the replica has all its known writes. */

@@ -31,6 +31,8 @@ export class CatchingUp {
   #firstSync: Promise<void> | undefined
   /** The nodes that were known, but not shown yet, when the first syncs had ended. */
   #firstNodes: readonly NodeId[] | undefined
+  /** Since when each of them has been hidden although its entries were there. */
+  readonly #hiddenSince = new Map<NodeId, number>()
   #isClosed = false
 
   constructor(options: ResolvedTrackerOptions, parts: CatchingUpParts) {
@@ -66,7 +68,17 @@ export class CatchingUp {
       known.membership.get(node)?.life.is === 'joining' && !known.isRefused(node)
     if (this.#firstNodes === undefined && this.#mayLearnMore) return false
     this.#firstNodes ??= [...known.membership.all()].map(({ node }) => node).filter(isHidden)
-    return !this.#firstNodes.some(isHidden)
+    // Not `some`, so that all waits for a sign of life run side by side.
+    return this.#firstNodes.filter((node) => isHidden(node) && !this.#isProbablyDead(node)).length === 0
+  }
+
+  /** A node whose entries have arrived stays hidden if nobody has heard it lately. That may never change. */
+  #isProbablyDead(node: NodeId): boolean {
+    if (this.#parts.known.isBehind(node)) return false
+    const now = this.#options.clock.now()
+    const since = this.#hiddenSince.get(node) ?? now
+    this.#hiddenSince.set(node, since)
+    return now >= since + MAX_WAIT_MS
   }
 
   /** The first node to answer may be a newcomer too. Then the other seeds get some seconds. */

@@ -70,11 +70,11 @@ describe('a node with rare heartbeats', () => {
     ])
   })
 
-  test('comes up only if it has lived within a down period, as an age or its answer shows', () => {
+  test('comes up only if it has lived within two thirds of a down period, as an age or its answer shows', () => {
     const joining = { ...RARE, status: 'joining', life: { is: 'joining' } } as const
     const admit = (livedAt: number, answeredAt?: number) =>
       tell({ ...joining, answeredAt }, { is: 'admitted' }, aged(livedAt)).outcome
-    expect([admit(NOW - 12_001), admit(NOW - 12_000), admit(NOW - 12_001, NOW - 1)]).toEqual([
+    expect([admit(NOW - 8_001), admit(NOW - 8_000), admit(NOW - 8_001, NOW - 1)]).toEqual([
       'joining:',
       'up: up',
       'up: up',
