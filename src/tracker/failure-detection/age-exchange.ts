@@ -91,10 +91,9 @@ export class AgeExchange {
     this.#periodMs = options.downPeriodMs
   }
 
-  /** Whether this node sends probes only for their ages. Among few nodes that are all its neighbours, the others do that if they need them. */
+  /** Whether this node sends probes only for their ages, and judges by them. In a small cluster, the heartbeats are frequent enough. */
   get #isActive(): boolean {
-    const { counts } = this.#membership
-    return isLarge(counts) || this.#options.transport.neighbours().length < counts.up
+    return isLarge(this.#membership.counts)
   }
 
   /**
@@ -231,10 +230,10 @@ export class AgeExchange {
   /** Most rows change nothing but the age, and cost no step. */
   #judge(row: Age, { livedAt, mark, peer, isLater, isNews }: ReadRow, now: number): void {
     const { member, life } = row
-    const isReliedOn = isLarge(this.#membership.counts)
-    const isCurrent = isReliedOn && this.#missed.compare(row, mark, peer, isNews, now)
+    const isActive = this.#isActive
+    const isCurrent = isActive && this.#missed.compare(row, mark, peer, isNews, now)
     if (member === undefined) return
-    const isDoubted = isReliedOn && (life === 'suspected' || (life === 'down' && isCurrent))
+    const isDoubted = isActive && (life === 'suspected' || (life === 'down' && isCurrent))
     // This node has missed the hint about a death: its own neighbours have died too, or it has only just learned of the node.
     const hasMissedHint =
       mark === DEAD_MARK &&

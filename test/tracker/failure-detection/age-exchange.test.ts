@@ -219,17 +219,14 @@ test('it does not ask a source that is no neighbour any more', async () => {
   expect([await after(15_000), exchange.overdue]).toEqual([[], 1])
 })
 
-test.each([
-  ['sends no pings for them if all are its neighbours', 3, []],
-  ['sends pings for them if one is no neighbour', 4, ['ping n0', 'ping n1', 'ping n2']],
-])('in a small cluster, it passes on ages, and %s', async (_, up, pings) => {
+test('in a small cluster, it passes on ages, but sends no pings for them', async () => {
   const { exchange, counts, tell, rowsFor, after } = setUp()
-  Object.assign(counts, { all: up, up, rare: 0 })
+  Object.assign(counts, { all: 7, up: 7, rare: 0 })
   await after(1_000)
   tell('n0')
   expect(rowsFor('n1')).toContainEqual([tag('far'), 0, beatMark(1)])
   exchange.spread()
-  expect(await after(0)).toEqual(pings)
+  expect(await after(0)).toEqual([])
 })
 
 test.each([
