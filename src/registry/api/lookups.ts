@@ -148,7 +148,7 @@ export interface ServiceSelector<Service = string> {
 export type CallOutcome = 'ok' | 'error'
 
 /**
- * What a client has seen of a call, whatever outcome it reports. With `safeRollouts`, all count as failures.
+ * What a client has seen of a call, whatever outcome it reports. With `safeRollouts`, all count as errors.
  * - `server-error`: a status from 500 to 599, or its equivalent in gRPC
  * - `overdue`: the caller's own time limit ended before a response began
  * - `abandoned`: the caller aborted the call for another reason before a response began. Metrics leave it out.

@@ -7,7 +7,7 @@ import { FailedKeys } from './failed-keys.ts'
 import { OutcomeCounts } from './outcome-counts.ts'
 import { OutlierDetection } from './outlier-detection.ts'
 import { RecentCalls, type RecentCallsParts } from './recent-calls.ts'
-import type { Result } from './version-calls.ts'
+import { isUnanswered, type Result } from './version-calls.ts'
 
 /** What lookups need to know about calls. */
 export type Outliers = Pick<CallTracker, 'outliers' | 'isOutlier'>
@@ -92,7 +92,10 @@ export class CallTracker {
     if (record.isForgotten) return
     if (outcome === 'ok') this.#succeed(record, matching)
     else if (outcome === undefined) this.#records.release(record)
-    const kind = symptom === undefined ? reported : symptom === 'server-error' ? 'error' : 'abandoned'
+    const kind = symptom === undefined ? reported : symptom === 'abandoned' ? symptom : 'error'
+    // Some clients report only errors, and release the other calls.
+    if (kind === undefined && key !== undefined)
+      this.keys.succeeded(record.name, key, { instance: record.id, at: this.#parts.clock.now() })
     if (kind !== undefined) {
       if (record.calls?.isDropped !== false) record.calls = this.recent.of(record.name, record.version)
       const { calls } = record
@@ -108,7 +111,7 @@ export class CallTracker {
       if (outcome === 'error' && !this.#parts.rules.safeRollouts)
         this.#detection.countError(record, result, matching)
       if (matching.query.text === undefined) this.recent.calledWithoutRequirement(calls)
-      const isExcused = kind !== 'ok' && this.#parts.isInDoubt?.(ownerOf(record.id)) === true
+      const isExcused = isUnanswered(result) && this.#parts.isInDoubt?.(ownerOf(record.id)) === true
       this.#detection.add(record, calls, result, matching, isExcused)
     }
     this.#records.dropIfBlank(record)

@@ -105,9 +105,7 @@ export class Comparison {
 
   /** Whether any peer does better than this row of failures. One is enough, because most instances may be broken. */
   isRowWorse(subject: Subject, own: Trouble): boolean {
-    const { instance, order } = this.#result
-    const step = Math.ceil(this.instances.length / SAMPLED_PEERS)
-    const peers = this.instances.filter((peer, at) => (at + order) % step === 0 && peer.id !== instance)
+    const peers = this.#sampledPeers()
     if (peers.length === 0) return this.kind === 'error'
     return peers.some(({ id, version }) => {
       const { pending = 0, troubles, timer } = this.#records.get(id) ?? {}
@@ -138,6 +136,14 @@ export class Comparison {
     })
   }
 
+  /** Whether each peer has had calls since a moment, and has failed them all. One without calls may work. */
+  doPeersFail(since: Moment): boolean {
+    return this.#sampledPeers().every(({ id, version }) => {
+      const { calls, failures } = this.#tally(version, since, (other) => other === id)
+      return failures > 0 && failures === calls
+    })
+  }
+
   /** The instances of other versions that have served no call since a moment. */
   unproven(version: string, from: Moment): Instance[] {
     return this.#peers(version, from).flatMap(({ peer, peerVersion }) =>
@@ -163,10 +169,14 @@ export class Comparison {
    * Whether this instance gets calls only because of `safeRollouts`, and fails clearly more of them than a higher version. Any
    * other flaky instance keeps its calls, because its peers may have no room for them.
    */
-  isWorseThanHigher({ version }: Subject, own: Trouble): boolean {
-    if (this.#query.versions === 'all') return false
-    return this.#higher(version, own.first).some(({ calls, failures, rejected }) =>
-      isClearlyWorse(own, { calls, failures: failures + rejected }),
+  isWorseThanHigher(instance: Subject, own: Trouble): boolean {
+    const { version } = instance
+    // If its whole version is flaky, all its instances would be paused, one after the other.
+    const isAlone = isClearlyWorse(own, this.#siblings(instance, own))
+    return this.#higher(version, own.first).some(
+      ({ calls, failures, rejected, usable }) =>
+        isClearlyWorse(own, { calls, failures: failures + rejected }) &&
+        (isAlone || canTakeOver(own, this.instancesOf(version).length, usable)),
     )
   }
 
@@ -207,7 +217,7 @@ export class Comparison {
 
   /** Less than a proof: the version fails all calls, and a lower one has failed none, perhaps for lack of calls. */
   suspicionOf(version: string, trouble: Trouble): FailingVersion | undefined {
-    if (!this.#failsAll(version, trouble)) return undefined
+    if (this.kind !== 'error' || !this.#failsAll(version, trouble)) return undefined
     const own = rowOf(trouble)
     const lower = this.#peers(version, trouble.rowStart).find(
       ({ peer, peerVersion }) =>
@@ -218,10 +228,10 @@ export class Comparison {
     return lower && { own, ...lower }
   }
 
-  /** Whether the caller used to give up as often at this version. Then its calls are long polls. */
+  /** Whether the caller used to reach its time limit as often at this version. Then its calls are long polls. */
   #isUsualAt(version: string, own: Tally): boolean {
-    const earlier = this.#calls.get(version)?.total('abandoned') ?? NO_CALLS
-    return this.kind === 'abandoned' && earlier.failures > 0 && !isClearlyWorse(own, earlier)
+    const earlier = this.#calls.get(version)?.total('error') ?? NO_CALLS
+    return this.#result.symptom === 'overdue' && earlier.failures > 0 && !isClearlyWorse(own, earlier)
   }
 
   /** A peer that has just taken over shows its successes before its time-outs. So beside a slow failure, its open calls count as failed. */
@@ -235,11 +245,22 @@ export class Comparison {
     return { calls: calls + young, failures: failures + young }
   }
 
-  /** The calls to each higher version that could take more. */
-  #higher(version: string, from: Moment): FullTally[] {
+  /** The calls to each higher version that would get all calls without `safeRollouts`, and the number of its usable instances. */
+  #higher(version: string, from: Moment): (FullTally & { readonly usable: number })[] {
+    if (this.#query.versions === 'all') return []
     return this.versions
-      .filter((other) => compareVersions(other, version) > 0 && this.#countUsable(other) > 0)
-      .map((other) => this.#tally(other, from, (id) => this.#index.ids.has(id)))
+      .filter((other) => compareVersions(other, version) > 0)
+      .map((other) => ({
+        ...this.#tally(other, from, (id) => this.#index.ids.has(id)),
+        usable: this.#countUsable(other),
+      }))
+      .filter(({ usable }) => usable > 0)
+  }
+
+  #sampledPeers(): Instance[] {
+    const { instance, order } = this.#result
+    const step = Math.ceil(this.instances.length / SAMPLED_PEERS)
+    return this.instances.filter((peer, at) => (at + order) % step === 0 && peer.id !== instance)
   }
 
   #countUsable(version: string): number {

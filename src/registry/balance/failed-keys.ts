@@ -54,7 +54,7 @@ export class FailedKeys {
     else this.#keys.delete(nameOf(service, key))
   }
 
-  succeeded(service: string, key: string, { instance, at }: Result): void {
+  succeeded(service: string, key: string, { instance, at }: Pick<Result, 'instance' | 'at'>): void {
     const known = this.#get(service, key)
     if (known === undefined) return
     if (known.left?.has(instance) ?? true) this.#keys.delete(nameOf(service, key))

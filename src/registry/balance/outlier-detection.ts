@@ -17,6 +17,8 @@ import type { Result, VersionCalls } from './version-calls.ts'
 
 /** Shorter pauses end soon anyway, so they need not end with an outage. */
 const SHORT_PAUSE_MS = 2_000
+/** One `abort()` ends all parallel calls of a user. Those that end within this time count as one. */
+const ONE_ABORT_MS = 20
 /** A version is idle if it has served nothing while another had so many calls. */
 const IDLE_CALLS = 10
 
@@ -83,6 +85,10 @@ export class OutlierDetection {
   ): void {
     const { safeRollouts, outlierErrors } = this.#rules
     const { kind } = comparison
+    const { abandoned } = calls.troubles
+    const isSameAbort =
+      abandoned !== undefined && abandoned.failuresInRow > 0 && result.at - abandoned.last.at < ONE_ABORT_MS
+    if (kind === 'abandoned' && isSameAbort && record.trial === undefined) return
     const ofKey =
       (safeRollouts ? this.#failKey(record, result, calls, comparison) : undefined) ?? FIRST_FAILURE
     if (ofKey.isInRow) this.#records.release(record)
@@ -98,7 +104,7 @@ export class OutlierDetection {
     const isUrgent = record.trial !== undefined || own?.failuresInRow === outlierErrors
     if (!isUrgent && !calls.takeComparison(result)) return
     // Of long polls, the abandoned ones end first.
-    if (ofVersion !== undefined && (kind === 'error' || result.symptom === 'overdue' || record.pending === 0))
+    if (ofVersion !== undefined && (kind === 'error' || record.pending === 0))
       this.#recent.blame(record, ofVersion, result, comparison)
     if (own !== undefined) this.#judge(record, own, ofVersion, comparison)
   }
@@ -126,7 +132,8 @@ export class OutlierDetection {
     const last = this.#keys.lastFailureOf(record.name, key)
     const own = record.troubles[kind]
     const ofKey = {
-      isRepeat: last !== undefined || key === calls.lastFailedKey,
+      // If a version has no other key, its pause moves only this one.
+      isRepeat: last !== undefined || (key === calls.lastFailedKey && calls.hasOtherKeys(key)),
       isInRow:
         last?.instance === instance &&
         own !== undefined &&
@@ -135,10 +142,13 @@ export class OutlierDetection {
       hasMoved: this.#keys.avoidedBy(record.name, key)?.has(instance) === false,
     }
     calls.lastFailedKey = key
-    // The idle long polls of a user must stay with their instance.
+    // A key stays with its instance in a shared outage, and while its long polls are idle.
     const hangs = (row: Trouble): boolean =>
       !comparison.hasServed(record, row.rowStart) && comparison.isRowWorse(record, row)
-    this.#keys.failed(record.name, key, kind, result, (row) => kind === 'error' || hangs(row))
+    const mayBePoll = kind === 'abandoned' || result.symptom === 'overdue'
+    const mayMove = (row: Trouble): boolean =>
+      mayBePoll ? hangs(row) : !comparison.doPeersFail(row.marks[0])
+    this.#keys.failed(record.name, key, kind, result, mayMove)
     return ofKey
   }
 

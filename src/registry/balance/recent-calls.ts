@@ -5,8 +5,8 @@ import { ownerOf } from '../definition/instance.ts'
 import { versionOf } from '../versions/version.ts'
 import type { Comparison, FailingVersion } from './comparison.ts'
 import type { OutlierRules } from './outlier.ts'
-import { rateOf, type Trouble } from './trouble.ts'
-import { VersionCalls, type Result } from './version-calls.ts'
+import { MIN_FAILURES, rateOf, type Trouble } from './trouble.ts'
+import { isUnanswered, VersionCalls, type Result } from './version-calls.ts'
 
 const MAX_SERVICES = 1_024
 const MAX_VERSIONS = 8
@@ -91,9 +91,8 @@ export class RecentCalls {
     const { safeRollouts, outlierErrors } = this.#parts.rules
     // If lower versions get calls when this one fails, a proof will come. If not, a suspicion is all there will be.
     const canProve = safeRollouts && outlierErrors < Infinity
-    const maySuspect =
-      result.kind === 'error' ? !(canProve && calls.hasSucceeded) : result.symptom === 'overdue' && !canProve
-    const failing = proof ?? (maySuspect ? comparison.suspicionOf(version, trouble) : undefined)
+    const failing =
+      proof ?? (canProve && calls.hasSucceeded ? undefined : comparison.suspicionOf(version, trouble))
     if (failing === undefined) return
     trouble.blame ??= 'suspected'
     if (calls.isReported || this.#mayBeFrozen(result, trouble)) return
@@ -101,9 +100,10 @@ export class RecentCalls {
     this.#parts.warnings?.failingVersion(name, version, failing, adviceOnFailingVersion(!safeRollouts))
   }
 
-  /** A warning cannot be taken back. So it waits for a response, or for another sign of life since the failures began. */
-  #mayBeFrozen({ symptom, instance, at }: Result, { rowStart }: Trouble): boolean {
-    return symptom !== 'server-error' && (this.#parts.silenceOf?.(ownerOf(instance)) ?? 0) > at - rowStart.at
+  /** A warning cannot be taken back. So it waits for a response, or for another sign of life since a row of failures began. */
+  #mayBeFrozen(result: Result, { rowStart, failuresInRow }: Trouble): boolean {
+    const silentMs = this.#parts.silenceOf?.(ownerOf(result.instance)) ?? 0
+    return isUnanswered(result) && failuresInRow >= MIN_FAILURES && silentMs > result.at - rowStart.at
   }
 
   /** The node is suspected or down, so its failures say nothing about their versions. */

@@ -1,6 +1,6 @@
 /**
- * How a call can fail. `abandoned`: its caller gave up before a response began, or reached a time limit of its own. A long poll
- * ends like that too. The two kinds are counted and compared separately, so that users who leave cannot hide errors.
+ * How a call can fail. `abandoned`: its caller gave up before a response began. The two kinds are counted and compared
+ * separately, so that users who leave cannot hide errors.
  */
 export const FAILURES = ['error', 'abandoned'] as const
 export type Failure = (typeof FAILURES)[number]

@@ -36,11 +36,17 @@ export interface Result extends Moment {
 
 export interface Rejections {
   readonly first: Moment
+  /** Each hash key counts once, because a 404 may be the right answer for one user. */
   count: number
+  readonly keys: Set<string>
   avoidances: number
 }
 
 const isFailure = (kind: Result['kind']): kind is Failure => kind === 'error' || kind === 'abandoned'
+
+/** Whether the call failed as it would at a frozen or lost process. */
+export const isUnanswered = ({ kind, symptom }: Result): boolean =>
+  isFailure(kind) && symptom !== 'server-error'
 
 /** The latest calls of this process to one version of a service. It keeps at most `WINDOW` results. */
 export class VersionCalls {
@@ -77,17 +83,28 @@ export class VersionCalls {
     this.#results[this.#count++ % WINDOW] = result
     this.hasSucceeded ||= result.kind === 'ok'
     if (result.kind === 'ok') this.rejections = undefined
-    else if (result.kind === 'rejected')
-      (this.rejections ??= { first: result, count: 0, avoidances: 0 }).count++
+    else if (result.kind === 'rejected') this.#reject(result)
     if (isFailure(result.kind)) return
     this.lastUnfailed = result.order
     this.lastBegunSuccess = Math.max(this.lastBegunSuccess, result.begun)
   }
 
-  /** Takes back the failures at a node, and counts the other results again. */
+  #reject(result: Result): void {
+    const rejections = (this.rejections ??= { first: result, count: 0, keys: new Set(), avoidances: 0 })
+    const { key } = result
+    if (key !== undefined && rejections.keys.has(key)) return
+    if (key !== undefined && rejections.keys.size < WINDOW) rejections.keys.add(key)
+    rejections.count++
+  }
+
+  hasOtherKeys(key: string): boolean {
+    return this.#results.some((result) => result.key !== key)
+  }
+
+  /** Takes back the calls that a node has not answered, and counts the other results again. */
   excuse(node: string): void {
     if (this.#kinds.error + this.#kinds.abandoned === 0) return
-    const kept = this.#results.filter(({ kind, instance }) => !isFailure(kind) || ownerOf(instance) !== node)
+    const kept = this.#results.filter((result) => !isUnanswered(result) || ownerOf(result.instance) !== node)
     if (kept.length === this.#results.length) return
     const before = this.troubles
     const failing = new Set<string>()
@@ -179,7 +196,9 @@ export class VersionCalls {
       const trouble = troubles[kind]
       if (trouble === undefined || trouble.blame === 'excused') return false
       if (trouble.blame === 'proven') return trouble.failuresInRow > 0 || trouble.failures >= MIN_FAILURES
-      return (kind === 'error' || trouble.blame === 'suspected') && failsAll(netRowOf(trouble), instances)
+      // Without another version to compare, calls that reach a time limit of their caller may be long polls.
+      const mayBePolls = trouble.blame !== 'suspected' && this.latest(0)?.symptom === 'overdue'
+      return kind === 'error' && !mayBePolls && failsAll(netRowOf(trouble), instances)
     })
     return {
       service,

@@ -141,6 +141,19 @@ test('a cancelled test is repeated by a single call', async () => {
   expect(call(4, () => 'open')).toEqual([3, 1])
 })
 
+test.each([
+  [20, 1],
+  [1, 0],
+])('five aborts that are %i ms apart make %i outliers', async (ms, expected) => {
+  const { call, clock, outliers } = await setUp([OLD, NEW])
+  await clock.advance(1_000)
+  for (let done = 0; done < 5; done++) {
+    call(1, () => 'abandoned')
+    await clock.advance(ms)
+  }
+  expect(outliers()).toBe(expected)
+})
+
 describe('the failures of one hash key move only that key', () => {
   const homeOf = (loads: number[]) => loads.findIndex((load) => load > 0)
 
@@ -180,7 +193,12 @@ describe('the failures of one hash key move only that key', () => {
       const { call, clock, registry } = await setUp([OLD, OLD, OLD])
       const home = homeOf(call(1, () => 'ok', 'key'))
       const broken = (at: number): End => (at === home ? end : 'ok')
-      expect(call(20, broken, 'key')[home]).toBe(5)
+      let atHome = 0
+      for (let done = 0; done < 20; done++) {
+        atHome += call(1, broken, 'key')[home]
+        await clock.advance(20)
+      }
+      expect(atHome).toBe(5)
       expect(registry.lookup('Web', OLD, { balance: 'hash', key: 'key' })).not.toMatchObject({
         service: { metadata: { at: home } },
       })
@@ -204,6 +222,56 @@ describe('the failures of one hash key move only that key', () => {
     const host = homeOf(call(1, () => 'error', 'key'))
     for (const pick of picks) pick.report('error')
     expect(call(4, () => 'error', 'key')[host]).toBe(4)
+  })
+
+  test('no key moves in an outage of all instances', async () => {
+    const { call } = await setUp([OLD, OLD, OLD])
+    const homes = (end: End) =>
+      Array.from({ length: 30 }, (_, user) => homeOf(call(1, () => end, `user ${user}`)))
+    const before = homes('ok')
+    for (let round = 0; round < 12; round++) homes('error')
+    homes('ok')
+    expect(homes('ok')).toEqual(before)
+  })
+
+  test('keys leave two broken instances for one that has had no call', async () => {
+    const { call } = await setUp([OLD, OLD, OLD])
+    const users = Array.from({ length: 30 }, (_, user) => `user ${user}`)
+    const keys = [0, 1].map((at) => users.find((each) => homeOf(call(1, () => 'released', each)) === at))
+    const round = () => keys.map((key) => homeOf(call(1, (at) => (at < 2 ? 'error' : 'ok'), key)))
+    for (let done = 0; done < 10; done++) round()
+    expect(round()).toEqual([2, 2])
+  })
+
+  test('the key of a client that reports only errors returns', async () => {
+    const { call, clock } = await setUp([OLD, OLD, OLD])
+    const home = homeOf(call(5, () => 'error', 'key'))
+    expect(call(5, () => 'released', 'key')[home]).toBe(0)
+    await clock.advance(1_000)
+    expect(call(5, () => 'released', 'key')[home]).toBe(5)
+  })
+
+  test('the only key of a release that fails a third of its calls leaves it', async () => {
+    const { call } = await setUp([OLD, OLD, NEW])
+    const key = Array.from({ length: 30 }, (_, user) => `user ${user}`).find(
+      (each) => homeOf(call(1, () => 'released', each)) === 2,
+    )
+    expect(call(300, (at, number) => (at === 2 && number % 3 === 0 ? 'error' : 'ok'), key)[2]).toBeLessThan(
+      60,
+    )
+  })
+
+  test('a key that gets only 4xx from an old version stays there', async () => {
+    const { call, outliers } = await setUp([OLD, OLD, NEW])
+    const keys = Array.from({ length: 30 }, (_, user) => `user ${user}`)
+    const [polling, other] = [0, 2].map((at) =>
+      keys.find((each) => homeOf(call(1, () => 'released', each)) === at),
+    )
+    for (let round = 0; round < 50; round++) {
+      call(1, () => 'rejected', polling)
+      call(1, () => 'ok', other)
+    }
+    expect(outliers()).toBe(0)
   })
 
   test('a key does not move to an outlier', async () => {
@@ -319,6 +387,12 @@ describe('an old version that shares the calls', () => {
       finish(pick, secondIsFlaky(Number(pick.service!.metadata['at']), done))
     }
     expect(registry.history('Web').filter(({ kind }) => kind === 'outlier')).toEqual([])
+  })
+
+  test('keeps them if all its instances are flaky, and the new version has no room', async () => {
+    const { call } = await setUp([...Array<string>(9).fill(OLD), NEW])
+    const loads = call(3_000, (at, number) => (at < 9 && number % 7 === 0 ? 'error' : 'ok'))
+    expect(loads[9]).toBeLessThan(400)
   })
 
   test('loses only the calls of its one flaky instance', async () => {

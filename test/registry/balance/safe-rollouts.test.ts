@@ -246,6 +246,12 @@ test('a release that fails every call is avoided and named although the calls of
   expect(warnings).toEqual([expect.stringContaining('Billing 1.0.1')])
 })
 
+test('one abort of many parallel calls moves no traffic', async () => {
+  const { registry, chosen } = await setUp(['1.0.0', '1.0.0', '1.0.1', '1.0.1'])
+  for (const pick of Array.from({ length: 10 }, () => registry.acquire('Billing'))) pick.note!('abandoned')
+  expect(chosen()).toEqual([2, 3])
+})
+
 test('users who abort do not stay on an old version that answers only 404', async () => {
   const { registry, clock } = await setUp(['1.0.0', '1.0.1', '1.0.1'])
   let rejected = 0
