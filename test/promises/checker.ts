@@ -211,7 +211,9 @@ export class Checker {
 
   /** P3: a process that was dead when the observer took it down never returns. */
   #deadStaysDown(observer: Life, dead: Life, { downAt = at }: Belief, at: number): void {
-    if (dead.diedAt + this.#slackMs < downAt)
+    // A node that stops answers probes until its goodbye has been read.
+    const endedAt = dead.diedAt + (dead.end === 'close' ? dead.periods.leaveTimeoutMs : 0)
+    if (endedAt + this.#slackMs < downAt)
       throw new BrokenPromise(
         'P3',
         at,

@@ -54,7 +54,10 @@ export async function checkOneFailure(world: World): Promise<void> {
     const broken = (text: string) => new BrokenPromise('P10', world.now(), `${life.name} ${text}`)
     if (hints.some((hint) => hint.kind === 'beatRequest' || hint.rollCall)) throw broken('calls all nodes')
     if (hints.some((hint) => hint.node !== id)) throw broken('sends a hint about a healthy node')
-    const most = neighbours.has(id) ? HINTS_OF_A_NEIGHBOUR : 0
+    // A hub first dials the other node with its address, and passes on no mark meanwhile. So those behind the hub challenge it.
+    const isChallenged =
+      story.reach === 'equal addresses' && hints.some(({ challenge }) => challenge !== undefined)
+    const most = neighbours.has(id) ? HINTS_OF_A_NEIGHBOUR : Number(isChallenged)
     if (hints.length > most) throw broken(`sends ${hints.length} hints, not ${most}`)
     // A paused node has missed heartbeats, and may ask for them when it wakes up.
     const asked = [...allHints, ...own.hints].filter((hint) => hint.node === ownId).length

@@ -48,7 +48,9 @@ export async function checkJobs(world: World): Promise<void> {
   const { flush, flushIntervalMs, broadcastPeriodMs } = writer.life.periods
   const sentMs = flush === 'eager' ? flushIntervalMs : broadcastPeriodMs
   const isDirect = writer.life.wasConnected(reader.life, world.now())
-  const boundMs = 2 * (jobMs + AWAKE_MS) + sentMs + (isDirect ? 0 : 2 * GOSSIP_MS) + NETWORK_MS
+  // The gateway of a large site can leave out the next one in several rounds of gossip.
+  const rounds = isDirect ? 0 : story.reach === 'chain of sites' && story.size > 24 ? 6 : 2
+  const boundMs = 2 * (jobMs + AWAKE_MS) + sentMs + rounds * GOSSIP_MS + NETWORK_MS
   /** The writes that the reader has not shown yet. It may skip some, because each replaces the one before. */
   const unseen: { service: string; at: number }[] = []
   const write = async () => {
