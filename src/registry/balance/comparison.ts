@@ -20,6 +20,7 @@ import {
   isVersionWorse,
   isWidespread,
   servesMore,
+  type PeerCalls,
 } from './verdict.ts'
 import { OUTDATED_MS, type Rejections, type Result, type VersionCalls } from './version-calls.ts'
 
@@ -112,7 +113,8 @@ export class Comparison {
       if (timer !== undefined || this.rejectsCallsOf(version, subject.version)) return false
       const trouble = troubles?.[this.kind]
       const isOutdated = trouble !== undefined && this.#result.at - trouble.last.at > OUTDATED_MS
-      if (!isOutdated && !isRowWorse(own, trouble)) return false
+      if (!isOutdated && !isRowWorse(own, trouble && this.#withRepeats({ id, version }, trouble)))
+        return false
       // A peer that holds long polls must have answered one.
       return this.kind === 'error' || pending === 0 || this.hasServed({ id, version }, own.rowStart)
     })
@@ -136,12 +138,12 @@ export class Comparison {
     })
   }
 
-  /** Whether each peer has had calls since a moment, and has failed them all. One without calls may work. */
-  doPeersFail(since: Moment): boolean {
-    return this.#sampledPeers().every(({ id, version }) => {
-      const { calls, failures } = this.#tally(version, since, (other) => other === id)
-      return failures > 0 && failures === calls
-    })
+  /** What the calls to each peer have shown since a moment. */
+  peersSince(since: Moment): PeerCalls[] {
+    return this.#sampledPeers().map(({ id, version }) => ({
+      ...this.#tally(version, since, (other) => other === id),
+      version,
+    }))
   }
 
   /** The instances of other versions that have served no call since a moment. */
@@ -255,6 +257,13 @@ export class Comparison {
         usable: this.#countUsable(other),
       }))
       .filter(({ usable }) => usable > 0)
+  }
+
+  /** The repeated failures of a hash key are no reason to avoid an instance. But they do show that it is no better than another. */
+  #withRepeats({ id, version }: Subject, trouble: Trouble): Trouble {
+    if (this.#result.key === undefined) return trouble
+    const { calls, failures } = this.#tally(version, trouble.first, (other) => other === id)
+    return { ...trouble, calls, failures }
   }
 
   #sampledPeers(): Instance[] {

@@ -13,6 +13,7 @@ import {
   type Failure,
   type Trouble,
 } from './trouble.ts'
+import { areAllWaiting, isOutage } from './verdict.ts'
 import type { Result, VersionCalls } from './version-calls.ts'
 
 /** Shorter pauses end soon anyway, so they need not end with an outage. */
@@ -91,7 +92,12 @@ export class OutlierDetection {
     if (kind === 'abandoned' && isSameAbort && record.trial === undefined) return
     const ofKey =
       (safeRollouts ? this.#failKey(record, result, calls, comparison) : undefined) ?? FIRST_FAILURE
-    if (ofKey.isInRow) this.#records.release(record)
+    const row = record.troubles[kind]
+    if (ofKey.isInRow && row !== undefined) {
+      // The row does not grow. But its peers must not take this instance for idle.
+      row.last = result
+      this.#records.release(record)
+    }
     const own =
       safeRollouts && !ofKey.isInRow ? addFailure(record.troubles, kind, result, ofKey.isRepeat) : undefined
     // A row of one instance counts once for its version. So a crash or a broken host does not make a bad release.
@@ -143,11 +149,15 @@ export class OutlierDetection {
     }
     calls.lastFailedKey = key
     // A key stays with its instance in a shared outage, and while its long polls are idle.
-    const hangs = (row: Trouble): boolean =>
-      !comparison.hasServed(record, row.rowStart) && comparison.isRowWorse(record, row)
-    const mayBePoll = kind === 'abandoned' || result.symptom === 'overdue'
-    const mayMove = (row: Trouble): boolean =>
-      mayBePoll ? hangs(row) : !comparison.doPeersFail(row.marks[0])
+    const mayMove = (row: Trouble): boolean => {
+      const peers = comparison.peersSince(row.marks[0])
+      if (kind === 'error' && result.symptom !== 'overdue') return !isOutage(row, peers)
+      return (
+        !comparison.hasServed(record, row.rowStart) &&
+        !areAllWaiting(peers) &&
+        comparison.isRowWorse(record, row)
+      )
+    }
     this.#keys.failed(record.name, key, kind, result, mayMove)
     return ofKey
   }

@@ -82,6 +82,27 @@ export function isVersionWorse(own: Trouble, peer: Tally, isPeerLower: boolean):
 export const isWidespread = (version: Tally, siblings: Tally): boolean =>
   siblings.calls * rateOf(version) < SHARED_FAILURES || rateOf(siblings) >= rateOf(version) / 3
 
+export interface PeerCalls extends Tally {
+  readonly version: string
+}
+
+/**
+ * Whether the errors of a hash key are those of a shared outage. With few keys, some peers have no calls. They are presumed to fail like
+ * the rest of their version, but only for a while, because they may be the last that work.
+ */
+export function isOutage({ failuresInRow }: Trouble, peers: readonly PeerCalls[]): boolean {
+  const failing = new Set(peers.filter(({ failures }) => failures > 0).map(({ version }) => version))
+  return peers.every(({ calls, failures, version }) =>
+    calls === 0 ? failing.has(version) && failuresInRow < MAX_NEEDED_ROW : failures === calls,
+  )
+}
+
+/** Whether calls stay unanswered at each peer that has any, as idle long polls do. */
+export function areAllWaiting(peers: readonly PeerCalls[]): boolean {
+  const called = peers.filter(({ calls }) => calls > 0)
+  return called.length > 0 && called.every(({ failures }) => failures > 0)
+}
+
 /** Whether a version fails every call. It takes more with more instances, because a crash fails several calls at once. */
 export const failsAll = (failuresInRow: number, instances: number): boolean =>
   failuresInRow >= Math.min(MAX_NEEDED_ROW, MIN_FAILURES * Math.max(1, instances))

@@ -182,6 +182,13 @@ export class VersionCalls {
     return age < this.#results.length ? this.#results[(this.#count - 1 - age) % WINDOW] : undefined
   }
 
+  /** Whether the errors since a moment are time limits of the caller, but for a few. */
+  #isMostlyOverdue(since: Moment): boolean {
+    const errors = this.#results.filter(({ kind, order }) => kind === 'error' && order >= since.order)
+    const others = errors.filter(({ symptom }) => symptom !== 'overdue').length
+    return others < Math.min(MIN_FAILURES, errors.length)
+  }
+
   /** Trying a broken version again costs a call, so with rare calls it must be rare too. */
   #isOutdated({ at, order }: Moment): boolean {
     const last = this.latest(0)
@@ -197,7 +204,7 @@ export class VersionCalls {
       if (trouble === undefined || trouble.blame === 'excused') return false
       if (trouble.blame === 'proven') return trouble.failuresInRow > 0 || trouble.failures >= MIN_FAILURES
       // Without another version to compare, calls that reach a time limit of their caller may be long polls.
-      const mayBePolls = trouble.blame !== 'suspected' && this.latest(0)?.symptom === 'overdue'
+      const mayBePolls = trouble.blame !== 'suspected' && this.#isMostlyOverdue(trouble.rowStart)
       return kind === 'error' && !mayBePolls && failsAll(netRowOf(trouble), instances)
     })
     return {

@@ -3,13 +3,13 @@ import type { ServicePick } from '../../../src/index.ts'
 import { observer } from '../../cluster/scripted.ts'
 import { keptLog } from '../../support/kept-log.ts'
 
-type End = 'ok' | 'error' | 'rejected' | 'abandoned' | 'released' | 'open'
+type End = 'ok' | 'error' | 'rejected' | 'abandoned' | 'overdue' | 'released' | 'open'
 const [OLD, NEW] = ['1.0.0', '1.0.1']
 
 function finish(pick: ServicePick, end: End) {
   if (end === 'open') return
   if (end === 'released') pick.release()
-  if (end === 'abandoned') pick.note!(end)
+  if (end === 'abandoned' || end === 'overdue') pick.note!(end)
   if (end === 'rejected') pick.endTrial!(true)
   pick.report(end === 'error' ? end : 'ok')
 }
@@ -224,14 +224,31 @@ describe('the failures of one hash key move only that key', () => {
     expect(call(4, () => 'error', 'key')[host]).toBe(4)
   })
 
-  test('no key moves in an outage of all instances', async () => {
-    const { call } = await setUp([OLD, OLD, OLD])
+  test.each([
+    [30, 'error'],
+    [4, 'error'],
+    [4, 'overdue'],
+  ] as const)('none of %i keys moves if all calls end as %s', async (users, failure) => {
+    const { call } = await setUp(Array<string>(6).fill(OLD))
     const homes = (end: End) =>
-      Array.from({ length: 30 }, (_, user) => homeOf(call(1, () => end, `user ${user}`)))
+      Array.from({ length: users }, (_, user) => homeOf(call(1, () => end, `user ${user}`)))
     const before = homes('ok')
-    for (let round = 0; round < 12; round++) homes('error')
+    for (let round = 0; round < 12; round++) homes(failure)
     homes('ok')
     expect(homes('ok')).toEqual(before)
+  })
+
+  test('long polls that are rarely answered make no outlier', async () => {
+    const { call, clock, outliers } = await setUp([OLD, OLD])
+    const users = Array.from({ length: 60 }, (_, user) => `user ${user}`)
+    const groups = [0, 1].map((at) => users.filter((each) => homeOf(call(1, () => 'ok', each)) === at))
+    // The first instance has few users, so most of its failures are repeats.
+    for (let done = 0; done < 300; done++) {
+      call(1, (_, number) => (number % 50 === 0 ? 'ok' : 'overdue'), groups[0][done % 2])
+      call(1, (_, number) => (number % 47 === 0 ? 'ok' : 'overdue'), groups[1][done % 20])
+      await clock.advance(100)
+      expect(outliers()).toBe(0)
+    }
   })
 
   test('keys leave two broken instances for one that has had no call', async () => {
@@ -239,7 +256,7 @@ describe('the failures of one hash key move only that key', () => {
     const users = Array.from({ length: 30 }, (_, user) => `user ${user}`)
     const keys = [0, 1].map((at) => users.find((each) => homeOf(call(1, () => 'released', each)) === at))
     const round = () => keys.map((key) => homeOf(call(1, (at) => (at < 2 ? 'error' : 'ok'), key)))
-    for (let done = 0; done < 10; done++) round()
+    for (let done = 0; done < 45; done++) round()
     expect(round()).toEqual([2, 2])
   })
 

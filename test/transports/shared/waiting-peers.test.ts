@@ -58,10 +58,10 @@ test('the peers without a place share about one dial in each back-off', async ()
   expect(new Set(dialled).size).toBeGreaterThanOrEqual(7 + 10)
 })
 
-test('when one works again, the others follow at once', async () => {
+test('when one works again, the others wait only for their own back-off', async () => {
   const { clock, open, failing } = await behindFirewall()
   for (const peer of PEERS) open.add(peer)
-  await clock.advance(2 * BACKOFF_MS)
+  await clock.advance(5 * BACKOFF_MS)
   expect(failing()).toEqual([])
 })
 

@@ -164,6 +164,16 @@ describe.each([true, false])('with safeRollouts %s', (safeRollouts) => {
       }
     }))
 
+  test('a sole version that fails every call is named, although the last ones reach a time limit', () =>
+    simulate({ seed: 1 }, async (net) => {
+      const { register, call, codes } = await setUp(net, 1)
+      register(1)
+      await net.run(5_000)
+      await call(2, () => 'error')
+      await call(2, () => 'overdue')
+      expect(await codes()).toEqual(['failing-version'])
+    }))
+
   test('a release that hangs is named although the caller gives up first', () =>
     simulate({ seed: 1 }, async (net) => {
       const { hosts, register, call, codes, blames } = await setUp(net, 1)
