@@ -195,7 +195,7 @@ describe('the failures of one hash key move only that key', () => {
       const broken = (at: number): End => (at === home ? end : 'ok')
       let atHome = 0
       for (let done = 0; done < 20; done++) {
-        atHome += call(1, broken, 'key')[home]
+        atHome += call(1, broken, 'key')[home]!
         await clock.advance(20)
       }
       expect(atHome).toBe(5)

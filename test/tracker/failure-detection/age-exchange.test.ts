@@ -340,6 +340,7 @@ describe('the mark of a row', () => {
       ['markedDead far'],
     ],
     ['back after an answer', { life: { is: 'up', upAt: 5_000 }, answeredAt: 0 }, DEAD_MARK, 10_000, []],
+    ['joining', { status: 'joining', life: { is: 'joining' } }, beatMark(1), 0, ['lived far']],
     ['suspected and overdue', SUSPECTED, DEAD_MARK, 10_000, ['markedDead far']],
     ['only suspected', SUSPECTED, DEAD_MARK, 0, ['lived far']],
     ['known to be lost', { ...SUSPECTED, proof: { lostAt: 0 } }, DEAD_MARK, 10_000, ['lived far']],

@@ -94,6 +94,14 @@ test.each([
   expect(a.clocks.trustedSince('peer')).toBe(ms)
 })
 
+test('a leap of the wall clock counts also before the next message is read', () => {
+  const { a, pass } = pair()
+  pass(100)
+  a.wall += 60_000
+  a.send()
+  expect(a.clocks.trustedSince('new')).toBe(100)
+})
+
 test('each of two stops in a row begins an epoch, if the wall clock shows them too', () => {
   const { a, b, pass } = pair()
   for (let stop = 0; stop < 2; stop++) {

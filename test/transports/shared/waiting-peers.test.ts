@@ -52,10 +52,11 @@ test.each(['p0', 'p7', 'p19'])(
 
 test('the peers without a place share about one dial in each back-off', async () => {
   const { clock, dialled } = await behindFirewall()
-  await clock.advance(10 * BACKOFF_MS)
+  await clock.advance(3 * BACKOFF_MS)
   // The seven that have a place are dialled at their own pace.
-  expect(dialled.length).toBeLessThan(7 * 10 + 20)
-  expect(new Set(dialled).size).toBeGreaterThanOrEqual(7 + 10)
+  expect(new Set(dialled).size).toBeLessThanOrEqual(7 + 5)
+  await clock.advance(13 * BACKOFF_MS)
+  expect(new Set(dialled).size).toBe(PEERS.length)
 })
 
 test('when one works again, the others wait only for their own back-off', async () => {
