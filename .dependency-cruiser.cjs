@@ -5,7 +5,7 @@ const REGISTRY_API =
   '^src/registry/(api/.*|registry|operations/(doctor|journal)/types|definition/(address|validation))\\.ts$'
 
 /** The parts that only a sub-path of the package, or the command, loads. */
-const FACES = 'metrics|opentelemetry|console|http|cli|fetch|grpc|proxy|docker|presence'
+const FACES = 'metrics|opentelemetry|console|http|cli|fetch|grpc|proxy|docker|presence|service'
 
 /** It runs when the package is built, and only its result is in the package. */
 const BUILD_STEP = '^src/http/page/built-page\\.mjs$'
@@ -15,7 +15,7 @@ const INTERNALS = '^src/tracker/internals\\.ts$'
 
 const USERS_OF_INTERNALS = [
   '^src/(tracker|registry|presence)/',
-  '^src/(pile-up|console/server/console|fetch/(call|caller)|grpc/load-balancer|metrics/samples)\\.ts$',
+  '^src/(pile-up|console/server/console|fetch/(call|caller)|grpc/load-balancer|metrics/samples|service/serve)\\.ts$',
 ]
 
 const only = (from, allowed) => ({
@@ -126,7 +126,6 @@ module.exports = {
       REGISTRY_API,
       '^src/registry/observers/log-position\\.ts$',
       '^src/console/',
-      '^src/transports/libp2p/addresses\\.ts$',
       '^src/http/(options|server)\\.ts$',
       '^src/(proxy/(proxy|options|route-table)|docker/registrar|metrics/proxy)\\.ts$',
       '^src/(create|create-options)\\.ts$',
@@ -140,6 +139,14 @@ module.exports = {
       '^src/registry/(definition/definition|lookup/query|versions/generation-cache)\\.ts$',
       '^node_modules/undici/',
       '^(node:)?(crypto|async_hooks|diagnostics_channel|net|perf_hooks|stream|timers)$',
+    ]),
+    only('service', [
+      REGISTRY_API,
+      '^src/(create|create-options|open-cluster|core/json|health/types|console/server/console)\\.ts$',
+      '^src/registry/(definition/(definition|local-addresses)|registration/(handle|observation|shutdown))\\.ts$',
+      '^src/tracker/(log/(logger|alone-warning)|monitors/follow)\\.ts$',
+      '^src/(fetch|settings|optional-packages)/',
+      '^(node:)?(child_process|crypto|events|http|net|os|path|util)$',
     ]),
     only('proxy', [
       REGISTRY_API,

@@ -22,6 +22,11 @@ export interface NetworkOptions extends Libp2pTransportOptions {
    * `ROLLCALL_JOIN_TIMEOUT`. Needs `join` or `transport`. Default: does not wait.
    */
   readonly joinTimeoutMs?: number
+  /**
+   * Says that this node is meant to listen beyond loopback without `secret` or `allow`. Otherwise it warns of that, and
+   * `startRegistry` refuses it. Default: false.
+   */
+  readonly allowAnyone?: boolean
 }
 
 export interface ProfileOption {
@@ -113,10 +118,12 @@ function split<Rest>(
   const network: Record<string, unknown> = {}
   const rest: Record<string | symbol, unknown> = {}
   checkSecretGiven(options)
-  const { profile, joinTimeoutMs, ...given } = withPresentNames(options, RENAMED_NETWORK_OPTIONS) as Record<
-    string,
-    unknown
-  >
+  const {
+    profile,
+    joinTimeoutMs,
+    allowAnyone = false,
+    ...given
+  } = withPresentNames(options, RENAMED_NETWORK_OPTIONS) as Record<string, unknown>
   for (const [option, value] of Object.entries(profileOptions(profile as Profile | undefined))) {
     if (option in TRACKER_DEFAULTS) rest[option] = value
     else network[option] = value
@@ -139,6 +146,7 @@ function split<Rest>(
   for (const [option, networkOption] of SIZE_OPTIONS)
     fitNetworkLimit(network, networkOption, option, rest[option])
   checkJoinTimeout(joinTimeoutMs, options)
+  checkOption(typeof allowAnyone === 'boolean', 'allowAnyone', allowAnyone, 'must be true or false')
   return { network: network, rest: rest as Rest, joinTimeoutMs }
 }
 

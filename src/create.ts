@@ -6,10 +6,11 @@ import {
   type CreateTrackerOptions,
 } from './create-options.ts'
 import { RollcallError } from './base/errors.ts'
+import { describeOpenCluster } from './open-cluster.ts'
 import { warnOfPileUp } from './pile-up.ts'
 import { createRegistry as startRegistry } from './registry/create-registry.ts'
 import type { Registry } from './registry/registry.ts'
-import { checkLogger } from './tracker/log/logger.ts'
+import { checkLogger, warn } from './tracker/log/logger.ts'
 import { describeFirstSync } from './tracker/log/alone-warning.ts'
 import { logTracker } from './tracker/log/tracker-log.ts'
 import { setDeadline } from './base/time/deadline.ts'
@@ -29,13 +30,13 @@ import { libp2pTransport } from './transports/libp2p/create.ts'
  * `ROLLCALL_IDENTITY_CONFLICT`.
  *
  * @example
- * const registry = await createRegistry({ listen: '0.0.0.0:7400', join: '10.0.0.1:7400' })
+ * const registry = await createRegistry({ listen: '0.0.0.0:7400', join: '10.0.0.1:7400', secret })
  */
 export async function createRegistry(options: CreateRegistryOptions = {}): Promise<Registry> {
   const { network, rest, joinTimeoutMs } = splitCreateRegistryOptions(options)
   const transport = options.transport ?? (await outsideRequests(() => libp2pTransport(network)))
   const registry = await startRegistry({ ...rest, transport })
-  if (options.transport === undefined) warnOfPileUp(registry.tracker, network.cluster)
+  warnOfSetup(registry.tracker, options)
   if (joinTimeoutMs !== undefined) await waitForFirstPeer(registry.tracker, joinTimeoutMs, options)
   return registry
 }
@@ -55,10 +56,17 @@ export async function createTracker<Topics = AnyTopics>(
   checkLogger(logger)
   const transport = options.transport ?? (await outsideRequests(() => libp2pTransport(network)))
   const tracker = await startTracker<Topics>({ ...trackerOptions, transport })
-  if (options.transport === undefined) warnOfPileUp(tracker, network.cluster)
   if (logger !== undefined) logTracker(tracker, logger)
+  warnOfSetup(tracker, options)
   if (joinTimeoutMs !== undefined) await waitForFirstPeer(tracker, joinTimeoutMs, options)
   return tracker
+}
+
+function warnOfSetup(tracker: Tracker, options: CreateTrackerOptions): void {
+  if (options.transport !== undefined) return
+  warnOfPileUp(tracker, options.cluster)
+  const open = describeOpenCluster(options)
+  if (open !== undefined) warn(tracker, `This node listens on ${open}`)
 }
 
 /**

@@ -3,6 +3,7 @@ import { Comment, CommentTag, Converter } from 'typedoc'
 /** What a user imports, by the file that exports it. */
 const NAMES = {
   index: 'rollcall',
+  service: 'rollcall/service',
   presence: 'rollcall/presence',
   'presence/postgres': 'rollcall/presence/postgres',
   'presence/browser': 'rollcall/presence/browser',

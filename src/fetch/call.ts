@@ -5,12 +5,15 @@ import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
 import type { Timer } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
 import { systemClock } from '../base/time/system.ts'
-import { NOTHING, SERVICE_DEFAULTS } from '../registry/definition/definition.ts'
+import { MAX_TIMER_MS } from '../base/validation.ts'
+import { SERVICE_DEFAULTS } from '../registry/definition/definition.ts'
 import { nameOf } from '../registry/lookup/query.ts'
 import type { CallOutcome, LookupError, ServicePick } from '../registry/api/lookups.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { CallOptions, Instance, ServiceRef } from '../registry/api/types.ts'
 import { CALL_CHANNELS, CallError, type Attempt, type AttemptEnd, type CallEvent } from './attempts.ts'
+import { callOptionsFor, totalMs } from './declared-options.ts'
+import type { OneService } from './one-service.ts'
 import type { CallPlan } from './options.ts'
 import { retryAfterMs } from './retry-after.ts'
 import type { RetryBudget } from './retry-budget.ts'
@@ -20,6 +23,8 @@ import { internalsOf } from '../tracker/internals.ts'
 export interface CallContext {
   readonly registry: Registry
   readonly budgetOf: (service: string) => RetryBudget
+  /** Defined for the calls of `createClient`, which wait for an instance. */
+  readonly oneService: OneService | undefined
 }
 
 export interface CallRequest extends Pick<CallEvent, 'method' | 'path' | 'headers'> {
@@ -54,6 +59,8 @@ const MISSES = {
   nofunction: ['ROLLCALL_CALL_NOFUNCTION', 'found no instance with the function'],
   noinstance: ['ROLLCALL_CALL_NOINSTANCE', 'found no instance that is ready and matches the filters'],
 } as const satisfies Record<LookupError, readonly [RollcallErrorCode, string]>
+
+const NO_OTHER = ['ROLLCALL_CALL_FAILED', 'failed, and found no other instance'] as const
 
 const STILL_BEHIND =
   'This process was paused, and its node has not caught up: call again, or give the call more time'
@@ -91,6 +98,10 @@ export class Call {
   #retries = 0
   #failovers = 0
   #hasWaited = false
+  /** Whether the retries are used up, and only an instance that was not tried can still get the request. */
+  #needsUntried = false
+  /** When the wait for an instance ends, while the call has no deadline. */
+  #waitEndsAt: number | undefined
 
   constructor(context: CallContext, request: CallRequest) {
     this.#context = context
@@ -135,22 +146,19 @@ export class Call {
     const pick = this.#next ?? this.#acquire()
     this.#next = undefined
     const { result } = pick
-    if (!this.#isUntried(pick) && this.#mayWait) {
+    const isUntried = this.#isUntried(pick)
+    const isUsable = result.ok && (isUntried || !this.#needsUntried)
+    if ((!isUntried && this.#mayWaitForSync) || (!isUsable && this.#mayWaitForInstance)) {
       pick.release()
       return undefined
     }
-    if (!result.ok) {
-      const [code, problem] = MISSES[result.error]
-      const [{ registry }, { service, plan }] = [this.#context, this.#request]
-      if (registry.closed) throw new RollcallError('ROLLCALL_CLOSED')
-      // A registry before 0.8.0 gives no reasons.
-      const causes = internalsOf(registry.tracker).thaw.isBehind
-        ? [STILL_BEHIND]
-        : ((registry as Partial<Registry>).whyMissed?.(service, plan.requirement, plan.lookup) ?? [])
-      throw this.#error(code, [problem, ...causes].join('. '))
+    if (!isUsable) {
+      pick.release()
+      throw this.#missError(result.ok ? undefined : result.error)
     }
+    this.#needsUntried = false
     const startedAt = performance.now()
-    const options = this.#optionsOf(result.service)
+    const options = callOptionsFor(this.#request.plan, this.#request.path, result.service)
     this.#running = {
       pick,
       instance: result.service,
@@ -162,21 +170,50 @@ export class Call {
     }
     if (this.#isFresh) {
       const { service, plan, isStreamed } = this.#request
-      const { limit, afterMs } = options.retry
-      const sumMs = isStreamed ? Infinity : options.timeoutMs + limit * (afterMs + options.timeoutMs)
+      const sumMs = isStreamed ? Infinity : totalMs(options)
       this.#deadline = Math.min(this.#deadline, startedAt + (plan.deadlineMs ?? sumMs))
       this.#context.budgetOf(nameOf(service)).addCall(startedAt)
     }
     return result.service
   }
 
-  /** Whether a sync may bring an instance that this node has missed. A call waits for that once. */
-  get #mayWait(): boolean {
-    return !this.#hasWaited && this.#leftMs > 0 && internalsOf(this.#context.registry.tracker).thaw.isBehind
+  /** @param miss - undefined if the lookup finds only instances that this call could not reach */
+  #missError(miss: LookupError | undefined): RollcallError {
+    const [{ registry, oneService }, { service, plan }] = [this.#context, this.#request]
+    if (registry.closed) return new RollcallError('ROLLCALL_CLOSED')
+    const [code, problem] = miss === undefined ? NO_OTHER : MISSES[miss]
+    // A registry before 0.8.0 gives no reasons.
+    const causes = internalsOf(registry.tracker).thaw.isBehind
+      ? [STILL_BEHIND]
+      : ((miss && (registry as Partial<Registry>).whyMissed?.(service, plan.requirement, plan.lookup)) ?? [])
+    return this.#error(code, [problem, ...causes, ...(oneService?.whyNoWait ?? [])].join('. '))
   }
 
-  /** Waits until this node has caught up, at most as long as an attempt would. */
+  /** Whether a sync may bring an instance that this node has missed. A call waits for that once. */
+  get #mayWaitForSync(): boolean {
+    const { registry, oneService } = this.#context
+    // The wait for an instance covers it.
+    if (oneService?.mayWait === true) return false
+    return !this.#hasWaited && this.#leftMs > 0 && internalsOf(registry.tracker).thaw.isBehind
+  }
+
+  get #mayWaitForInstance(): boolean {
+    const { oneService } = this.#context
+    return oneService?.mayWait === true && this.#waitLeftMs(oneService) > 0
+  }
+
+  /** The definition stands in for the instance, until one has set the deadline. */
+  #waitLeftMs({ definition }: OneService): number {
+    const { plan, path } = this.#request
+    if (this.#deadline !== Infinity) return this.#leftMs
+    this.#waitEndsAt ??= performance.now() + totalMs(callOptionsFor(plan, path, definition))
+    return Math.min(MAX_TIMER_MS, Math.ceil(this.#waitEndsAt - performance.now()))
+  }
+
+  /** Waits for a change of the service. Or waits until this node has caught up, at most as long as an attempt would. */
   wait(then: () => void): Timer {
+    const { registry, oneService } = this.#context
+    const waitsIn = oneService?.mayWait === true ? oneService : undefined
     this.#hasWaited = true
     this.startEarly()
     const cancel = (): void => {
@@ -187,9 +224,12 @@ export class Call {
       cancel()
       then()
     }
-    const limitMs = Math.min(this.#request.plan.timeoutMs ?? SERVICE_DEFAULTS.timeoutMs, this.#leftMs)
+    const limitMs =
+      waitsIn === undefined
+        ? Math.min(this.#request.plan.timeoutMs ?? SERVICE_DEFAULTS.timeoutMs, this.#leftMs)
+        : Math.max(0, this.#waitLeftMs(waitsIn))
     const timer = setDeadline(systemClock, end, limitMs)
-    const stopWaiting = internalsOf(this.#context.registry.tracker).thaw.whenOver(end)
+    const stopWaiting = waitsIn?.wait(end) ?? internalsOf(registry.tracker).thaw.whenOver(end)
     return { cancel }
   }
 
@@ -249,11 +289,13 @@ export class Call {
     const running = this.#running
     if (SHORTAGES.includes(error?.code)) this.excuse()
     this.#endAttempt(why, error)
-    if (running !== undefined && !isSent && (this.#failOver() || this.#mayWait)) return 0
+    if (running !== undefined && !isSent && (this.#failOver() || this.#mayWaitForSync)) return 0
     // If a response has begun, the caller has a part of it.
     const mayRetry = running?.status === undefined && (!isSent || this.#request.isRepeatable)
     const pauseMs = running !== undefined && mayRetry ? this.#takeRetry(running) : undefined
     if (pauseMs !== undefined) return pauseMs
+    this.#needsUntried = running !== undefined && !isSent && this.#mayWaitForInstance
+    if (this.#needsUntried) return 0
     return why === 'timeout'
       ? this.#error('ROLLCALL_CALL_TIMEOUT', 'got no response in time')
       : this.#error('ROLLCALL_CALL_FAILED', 'failed')
@@ -278,13 +320,6 @@ export class Call {
     const { service, plan } = this.#request
     const tried = this.#isFresh ? undefined : this.#event.attempts.map(({ instance }) => instance)
     return this.#context.registry.acquire(service as string, plan.requirement, plan.lookup, tried)
-  }
-
-  #optionsOf(instance: Instance): CallOptions {
-    const { plan } = this.#request
-    const declared = instance.functions === NOTHING ? instance : declaredFor(this.#request, instance)
-    if (plan.timeoutMs === undefined && plan.retry === undefined) return declared
-    return { timeoutMs: plan.timeoutMs ?? declared.timeoutMs, retry: plan.retry ?? declared.retry }
   }
 
   /** Picks an instance that was not tried yet, if there is one. That adds no load, so it is not a retry. */
@@ -341,17 +376,4 @@ export class Call {
   #error(code: RollcallErrorCode, problem: string): CallError {
     return new CallError(code, this.#event.service, problem, this.#event.attempts)
   }
-}
-
-/** What an instance declares for the function of a request, or else for all its calls. */
-function declaredFor({ plan, path }: CallRequest, instance: Instance): CallOptions {
-  const fn = plan.lookup?.function ?? functionOfPath(path)
-  return (Object.hasOwn(instance.functions, fn) ? instance.functions[fn] : undefined) ?? instance
-}
-
-/** The function that a path stands for: its first segment, and the number of the others. `/items/7` is `items/1`. */
-function functionOfPath(path: string): string {
-  const query = path.indexOf('?')
-  const [name = '', ...others] = path.slice(1, query < 0 ? path.length : query).split('/')
-  return `${name}/${others.length - (others.at(-1) === '' ? 1 : 0)}`
 }

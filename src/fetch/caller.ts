@@ -1,13 +1,16 @@
 import { Readable } from 'node:stream'
 import { Agent, type Dispatcher } from 'undici'
 import { RollcallError } from '../base/errors.ts'
+import { printValue } from '../base/validation.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { ServiceRef } from '../registry/api/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'
+import { CallError } from './attempts.ts'
 import { Call, type CallContext, type CallRequest } from './call.ts'
 import { Exchange, isStream, type HttpRequest } from './exchange.ts'
 import { hostHandler } from './host-handler.ts'
 import { nonEmptyPath } from './links.ts'
+import type { OneService } from './one-service.ts'
 import type { CallPlan, ResolvedCallerOptions } from './options.ts'
 import { Pools } from './pools.ts'
 import { RetryBudget } from './retry-budget.ts'
@@ -38,7 +41,7 @@ export class Caller {
   #onIdle = (): void => undefined
 
   /** @param fetch - the function that the calls pass, if that is not the global `fetch` */
-  constructor(registry: Registry, options: ResolvedCallerOptions, fetch?: unknown) {
+  constructor(registry: Registry, options: ResolvedCallerOptions, fetch?: unknown, oneService?: OneService) {
     checkUndici()
     this.#fetchInUse = () => fetch ?? globalThis.fetch
     this.#fetch = this.#fetchInUse()
@@ -48,7 +51,7 @@ export class Caller {
       if (budget === undefined) budgets.set(service, (budget = new RetryBudget(options)))
       return budget
     }
-    this.#context = { registry, budgetOf }
+    this.#context = { registry, budgetOf, oneService }
     this.#pools = new Pools(registry, options.pool)
   }
 
@@ -71,7 +74,7 @@ export class Caller {
     const call = new Call(this.#context, {
       service,
       findService,
-      plan,
+      plan: this.#context.oneService?.planFor(plan, path) ?? plan,
       method,
       path,
       headers,
@@ -85,8 +88,13 @@ export class Caller {
     else exchange.start(isIdempotent && (!isOnce || isStream(body)), replayedBytes)
   }
 
-  /** Sends a request to a host that is not a service, for example after a redirect. */
+  /** Sends a request to a host that is not a service, for example after a redirect. Throws a `CallError` for a client of one service. */
   sendToHost(request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): boolean {
+    const name = this.#context.oneService?.definition.name
+    if (name !== undefined) {
+      const problem = `was redirected to ${printValue(String(request.origin))}, but a client sends only to its service. With redirect: 'manual', it returns the redirect`
+      throw new CallError('ROLLCALL_CALL_FAILED', name, problem, [])
+    }
     this.#renewConnections()
     return (this.#agent ??= new Agent()).dispatch(request, hostHandler(handler))
   }
@@ -111,6 +119,7 @@ export class Caller {
     this.#closing ??= new Promise<void>((resolve) => {
       this.#onIdle = resolve
       if (this.#running.size === 0) resolve()
+      this.#context.oneService?.close()
     }).then(async () => {
       this.#pools.close()
       if (this.#agent?.destroyed === false) await this.#agent.close()

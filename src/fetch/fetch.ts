@@ -13,6 +13,7 @@ import { Caller } from './caller.ts'
 import { explained } from './dispatcher-support.ts'
 import { labelOf, ServiceDispatcher } from './dispatcher.ts'
 import { GlobalFetch, isPreparedAlready } from './wrapper-guesses/global-fetch.ts'
+import { OneService, type OneServiceOptions } from './one-service.ts'
 import {
   planOf,
   resolveFetchOptions,
@@ -83,8 +84,17 @@ const SCHEME = 'service://'
  * const response = await fetch('service://Billing/invoices/7', { requirement: '~> 2.0' })
  */
 export function createFetch(registry: Registry, defaults: FetchOptions = {}): ServiceFetch {
+  return createServiceFetch(registry, defaults)
+}
+
+/** @internal With `one`, it is the `fetch` inside `createClient`. */
+export function createServiceFetch(
+  registry: Registry,
+  defaults: FetchOptions,
+  one?: OneServiceOptions,
+): ServiceFetch {
   const { caller: callerOptions, plan } = resolveFetchOptions(registry, defaults, ['fetch'])
-  const caller = new Caller(registry, callerOptions, defaults.fetch)
+  const caller = new Caller(registry, callerOptions, defaults.fetch, one && new OneService(registry, one))
   const { send: sendOn, sendReturned, onDispatch } = senderOf(defaults.fetch, serviceFetch)
   const parts = { registry, caller, domain: defaults.domain, onDispatch }
   const routes = new GenerationCache<ServiceRef, Route>(MAX_ROUTES)

@@ -54,6 +54,8 @@ export interface SeedState {
   readonly lastFailure: string | undefined
   /** @internal It has neither failed nor led to a neighbour. */
   readonly isPending?: true
+  /** @internal What its last attempt found, if that was no other process: only this node, or nothing. */
+  readonly found?: 'self' | 'nothing'
 }
 
 /**
@@ -208,6 +210,8 @@ export interface Transport {
   isAccepting?(peer: NodeId): Promise<boolean | undefined>
   /** @internal */
   readonly links?: Links
+  /** @internal Whether it listens on all interfaces. `addresses` then has only loopback while the host has no other address. */
+  readonly isOnAllInterfaces?: boolean
   /** Closes all connections to a neighbour that no longer answers. The transport then dials it again. */
   hangUp(peer: NodeId, why: string): void
   /**

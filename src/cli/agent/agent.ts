@@ -1,4 +1,3 @@
-import { warnOfOpenCluster } from './open-cluster.ts'
 import { openConsole } from '../../console/server/console.ts'
 import { promRegistriesOf } from '../../console/server/metrics-text.ts'
 import { createRegistry } from '../../create.ts'
@@ -36,7 +35,6 @@ export async function runAgent(
     if (registry === undefined) process.exit()
     try {
       log.registry = registry
-      warnOfOpenCluster(config.registry, (message) => log.warn(message))
       addProblemDetails(registry, log)
       await serve(registry, config, printer, signal.received, log)
     } finally {

@@ -143,6 +143,11 @@ export class RegistrationHandle implements AsyncDisposable {
     return this.#active
   }
 
+  /** Whether the registration is active, and its state is `ready`. False while a probe fails, and from the start of a drain. */
+  get ready(): boolean {
+    return this.#active && stateOf(this.#published) === 'ready'
+  }
+
   /**
    * Resolves with true when this instance can get calls: its node is ready, its state is `ready`, and it has been announced
    * to the other nodes. Await it before you tell a supervisor that this process is ready.
@@ -154,7 +159,7 @@ export class RegistrationHandle implements AsyncDisposable {
    * It rejects only with `ROLLCALL_INVALID_ARGUMENT`: for a wrong option, or if there is no HTTP server to observe.
    */
   whenReady(options?: WhenReadyOptions): Promise<boolean> {
-    const { clock, log, serverOf } = this.#parts.host
+    const { log } = this.#parts.host
     const given = isRecord(options) ? Object.keys(options).filter((name) => options[name] !== undefined) : []
     if (options === undefined || !WHEN_READY_FIELDS.some((name) => given.includes(name))) {
       // No error, because this method ignored its arguments until 0.7.0.
@@ -164,13 +169,25 @@ export class RegistrationHandle implements AsyncDisposable {
         )
       return this.#untilServing()
     }
+    return this.#untilProven(options, () => this.#untilServing())
+  }
+
+  /** @internal Like `whenReady`, but the node need not have joined while `isFirstNode` returns true. */
+  whenReadyOrFirst(options: WhenReadyOptions, isFirstNode: () => boolean): Promise<boolean> {
+    const { tracker, isNodeReady } = this.#parts.host
+    const isReady = (): boolean => this.ready && (isNodeReady() || isFirstNode())
+    return this.#untilProven(options, () => untilServing(tracker, isReady, this.endSignal))
+  }
+
+  #untilProven(options: WhenReadyOptions, serving: () => Promise<boolean>): Promise<boolean> {
+    const { clock, log, serverOf } = this.#parts.host
     return untilProven(
       {
         clock,
         server: serverOf(this),
         timeoutMs: this.instance.timeoutMs,
-        ended: this.#endSignal,
-        untilServing: () => this.#untilServing(),
+        ended: this.endSignal,
+        untilServing: serving,
         log: (level, text) => log.observed(this.instance, level, text),
       },
       options,
@@ -179,13 +196,14 @@ export class RegistrationHandle implements AsyncDisposable {
 
   #untilServing(): Promise<boolean> {
     const { tracker, isNodeReady } = this.#parts.host
-    const isReady = (): boolean => stateOf(this.#published) === 'ready' && isNodeReady()
-    return (this.#gettingReady ??= untilServing(tracker, isReady, this.#endSignal).finally(() => {
+    const isReady = (): boolean => this.ready && isNodeReady()
+    return (this.#gettingReady ??= untilServing(tracker, isReady, this.endSignal).finally(() => {
       this.#gettingReady = undefined
     }))
   }
 
-  get #endSignal(): AbortSignal {
+  /** @internal Aborts when the registration ends. */
+  get endSignal(): AbortSignal {
     this.#ended ??= new AbortController()
     if (!this.#active) this.#ended.abort()
     return this.#ended.signal
@@ -303,7 +321,7 @@ export class RegistrationHandle implements AsyncDisposable {
     this.#health?.drain()
     const stop = this.#reportDrained()
     try {
-      await untilDrained(host.clock, options, this.#endSignal)
+      await untilDrained(host.clock, options, this.endSignal)
     } finally {
       stop()
       this.#unregister('drained')

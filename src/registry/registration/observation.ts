@@ -42,7 +42,7 @@ interface Observed {
 /** See `RegistrationHandle.whenReady`. */
 export async function untilProven(observed: Observed, options: WhenReadyOptions): Promise<boolean> {
   const { server, untilServing } = observed
-  const { observeMs, maxErrorRate } = readOptions(options)
+  const { observeMs, maxErrorRate } = readObservation(options)
   if (observeMs === 0 || observed.ended.aborted) return untilServing()
   // An HTTP/2 server that handles streams itself would change its behaviour if it got a listener for requests.
   if (server === undefined || server.listenerCount('request') === 0) {
@@ -108,7 +108,8 @@ function describe({ requests, failures, open, lastFailedPath }: RequestCounts): 
   return `${failures} of its last ${requests} requests failed${where}, and ${open} wait for a response`
 }
 
-function readOptions(options: WhenReadyOptions): { observeMs: number; maxErrorRate: number } {
+/** Throws `ROLLCALL_INVALID_ARGUMENT`. */
+export function readObservation(options: WhenReadyOptions): { observeMs: number; maxErrorRate: number } {
   checkOptions(options, WHEN_READY_FIELDS)
   const { observeMs, maxErrorRate = 0.05, probePaths } = options
   if (observeMs === undefined)

@@ -23,6 +23,13 @@ export function checkLogger(logger: Logger | null | undefined): void {
 /** The logger of each tracker, or of its registry. */
 export const LOGGERS = new WeakMap<object, Logger | undefined>()
 
+/** Warns once of something that the program must not miss: in the log of a tracker, or else as a warning of the process. */
+export function warn(tracker: object, line: string): void {
+  const logger = LOGGERS.get(tracker)
+  if (logger === undefined) process.emitWarning(hidePasswords(line), 'RollcallWarning')
+  else writeLine(logger, 'warn', line)
+}
+
 /** Loggers whose last line could not be written. */
 const failing = new WeakSet<Logger>()
 

@@ -4,7 +4,7 @@ import { internalsOf } from '../internals.ts'
 import type { Tracker } from '../tracker.ts'
 import { WARNING_SHARE } from '../trust/own-limits.ts'
 import type { TrackerEvents } from '../types.ts'
-import { warnWhenAlone } from './alone-warning.ts'
+import { ALONE_MS, warnWhenAlone } from './alone-warning.ts'
 import type { Warning } from './repeated-warnings.ts'
 
 /** What to do about an error that a peer or the network causes. */
@@ -32,14 +32,26 @@ const ADVICE: Partial<Record<RollcallErrorCode, string>> = {
 /** A limit refuses the entry that does not fit, so a little of it stays free. */
 const FULL_SHARE = 0.99
 
-/** Peers whose failed sync is remembered. */
+/** Peers whose failed sync or dial is remembered. */
 const MAX_FAILED_PEERS = 256
 
 /** Warns of the problems that a node has with its peers and the network. Returns a function that ends this. */
 export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => void): () => void {
   const failedPeers = new BoundedMap<string, true>(MAX_FAILED_PEERS)
+  // Processes that start together come up in any order. So a silent address is news only if it is still silent after that.
+  let early: BoundedMap<string, RollcallError> | undefined = new BoundedMap(MAX_FAILED_PEERS)
+  const startTimer = internalsOf(tracker).clock.setTimer(() => {
+    const held = [...(early ?? [])]
+    early = undefined
+    for (const [where, error] of held)
+      if (problemGoesOn(tracker, where, error.code)) onProblem({ where, error })
+  }, ALONE_MS)
   const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void => {
     if (isDialOfDeadNode(tracker, where, error)) return
+    if (early !== undefined && error.code === 'ROLLCALL_PEER_UNREACHABLE') {
+      early.set(where, error)
+      return
+    }
     // A peer that stops can end a sync before its goodbye arrives. A fault of the network makes the next sync fail too.
     if (error.code === 'ROLLCALL_SYNC_FAILED' && !failedPeers.has(where)) {
       failedPeers.set(where, true)
@@ -96,6 +108,7 @@ export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => voi
   const stopAlone = warnWhenAlone(tracker, warn)
   return () => {
     stopAlone()
+    startTimer.cancel()
     tracker.off('problem', onProblem).off('rejected', onRejected).off('node_suspected', onSuspected)
     tracker.off('name_conflict', onNameConflict).off('isolated', onIsolated)
   }

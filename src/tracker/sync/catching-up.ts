@@ -23,11 +23,11 @@ export interface CatchingUpParts {
 
 /** Waits until this node has what the cluster knows, and until the cluster has what this node wrote. Never rejects. */
 export class CatchingUp {
+  readonly startedAt: number
   readonly #options: ResolvedTrackerOptions
   readonly #parts: CatchingUpParts
   /** The function that ends each wait. */
   readonly #waits = new Set<() => void>()
-  readonly #startedAt: number
   #firstSync: Promise<void> | undefined
   /** The nodes that were known, but not shown yet, when the first syncs had ended. */
   #firstNodes: readonly NodeId[] | undefined
@@ -38,7 +38,7 @@ export class CatchingUp {
   constructor(options: ResolvedTrackerOptions, parts: CatchingUpParts) {
     this.#options = options
     this.#parts = parts
-    this.#startedAt = options.clock.now()
+    this.startedAt = options.clock.now()
   }
 
   /** Whether the first sync is still to come. False for a node that has tried all addresses, and found nobody. */
@@ -59,6 +59,18 @@ export class CatchingUp {
     const { transport } = this.#options
     if (this.hasLeads || this.#parts.known.membership.size > 0) return true
     return (transport.dials?.() ?? []).some(({ where }) => transport.isSavedPeerGone?.(where) !== true)
+  }
+
+  /** Whether an entry of `join` leads only to this node. */
+  get isSeed(): boolean {
+    return (this.#options.transport.seeds?.() ?? []).some(({ isOwn, found }) => isOwn || found === 'self')
+  }
+
+  /** Whether this node knows no other one, and nothing answers at its seeds. A node that refuses it has answered. */
+  get hasFoundNobody(): boolean {
+    const { transport } = this.#options
+    if (this.#parts.known.membership.size > 0 || transport.neighbours().length > 0) return false
+    return (transport.seeds?.() ?? []).every(({ isOwn, found }) => isOwn || found !== undefined)
   }
 
   /** Whether readers see all entries that the first syncs have told of. Later newcomers do not prolong the wait. */
@@ -102,7 +114,7 @@ export class CatchingUp {
   /** Like `isJoining`, but only in the first seconds of the node. A seed whose dial has failed may answer the next one. */
   get expectsFirstSync(): boolean {
     const { clock, transport } = this.#options
-    if (this.#parts.syncer.firstSyncAt !== undefined || clock.now() >= this.#startedAt + MAX_WAIT_MS)
+    if (this.#parts.syncer.firstSyncAt !== undefined || clock.now() >= this.startedAt + MAX_WAIT_MS)
       return false
     return this.isJoining || (transport.seeds?.() ?? []).some(({ isOwn }) => !isOwn)
   }

@@ -1,3 +1,4 @@
+import { kindOf } from '../../base/this-host.ts'
 import type { AccessOptions, Transport } from '../../tracker/ports.ts'
 import { topicOf } from './protocols.ts'
 import {
@@ -7,6 +8,7 @@ import {
   type FromLibp2pOptions,
   type Libp2pTransportOptions,
   type ResolvedMesh,
+  type ResolvedNode,
 } from './options.ts'
 import { borrowedOrigin } from './origin/borrowed-origin.ts'
 import type { OwnOrigin } from './origin/own-origin.ts'
@@ -28,9 +30,11 @@ export interface ReloadableTransport extends Transport {
 
 class DefaultTransport extends Libp2pTransport implements ReloadableTransport {
   readonly reload: ReloadableTransport['reload']
+  readonly isOnAllInterfaces: boolean
 
-  constructor(origin: OwnOrigin, options: ResolvedMesh) {
+  constructor(origin: OwnOrigin, options: ResolvedMesh, { listen }: ResolvedNode) {
     super(origin, options)
+    this.isOnAllInterfaces = listen.some(({ host }) => kindOf(host) === 'unspecified')
     this.reload = (changes) => {
       origin.reload(changes)
       this.disconnectForbidden()
@@ -57,7 +61,7 @@ export async function libp2pTransport(options: Libp2pTransportOptions = {}): Pro
   providePromiseWithResolvers()
   // Imported here, because libp2p needs the polyfill above. Users of `fromLibp2p` never load this module.
   const { createDefaultNode } = await import('./default-node.ts')
-  return new DefaultTransport(await createDefaultNode(nodeOptions, mesh), mesh)
+  return new DefaultTransport(await createDefaultNode(nodeOptions, mesh), mesh, nodeOptions)
 }
 
 /**

@@ -33,12 +33,13 @@ export const FINDING_CODES = [
   'name-conflict',
   'clock-offset',
   'library-versions',
+  'open-cluster',
 ] as const
 
 /** What a finding is about. Later versions may add codes. */
 export type FindingCode = (typeof FINDING_CODES)[number]
 
-/** `critical`: lookups fail or are wrong now. `warning`: something needs repair. `info`: nothing needs to be done. */
+/** `critical`: lookups fail or are wrong now. `warning`: something needs repair. `info`: nothing is broken. */
 export type Severity = 'critical' | 'warning' | 'info'
 
 /** One problem of the cluster. The texts are for people, and contain names that other nodes chose. */

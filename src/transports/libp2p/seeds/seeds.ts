@@ -28,6 +28,8 @@ export interface Seed extends Target {
   /** The nodes that answered, by the address of their place. This node may be among them. */
   readonly peers: Map<string, NodeId>
   attempts: number
+  /** Whether the last attempt has ended, and no other process answered. */
+  isSilent: boolean
 }
 
 /** No event says that a connected peer has shown its cluster. So a wait looks this often, ms. */
@@ -96,7 +98,15 @@ export class Seeds {
     setMaxListeners(0, this.#stopped.signal)
     this.all = options.join.map((address) => {
       const target = newTarget('seed', address.text, () => this.#dial(seed))
-      const seed: Seed = { ...target, address, places: [], found: undefined, peers: new Map(), attempts: 0 }
+      const seed: Seed = {
+        ...target,
+        address,
+        places: [],
+        found: undefined,
+        peers: new Map(),
+        attempts: 0,
+        isSilent: false,
+      }
       return seed
     })
   }
@@ -111,7 +121,7 @@ export class Seeds {
   }
 
   states(): readonly SeedState[] {
-    return this.all.map(({ address, places, peers, isOwn = false, failures, lastFailure }) => {
+    return this.all.map(({ address, places, peers, isOwn = false, isSilent, failures, lastFailure }) => {
       // A name, a function or a load balancer that leads to this node should lead to others too.
       const isAddressOfThisNode = isOwn && isLiteral(address) && places.some(({ own }) => own === 'listening')
       const why = isOwn ? 'it leads only to this node' : lastFailure
@@ -121,6 +131,7 @@ export class Seeds {
         isOwn: isAddressOfThisNode,
         lastFailure: isAddressOfThisNode || failures === 0 ? undefined : why,
         ...(isPending && { isPending }),
+        ...(isSilent && { found: isOwn ? 'self' : 'nothing' }),
       }
     })
   }
@@ -206,13 +217,16 @@ export class Seeds {
     if (this.#stopped.signal.aborted) return { outcome: 'failed' }
     if (fault !== undefined) this.#node.reports.joinFailed(entry.text, fault.cause, fault.message)
     if (places.length > 0 || (fault ?? unresolved) === undefined) seed.found = places
-    if (addresses.length === 0)
+    if (addresses.length === 0) {
+      seed.isSilent = true
       return { outcome: 'failed', failure: `the function ${fault?.message ?? 'returned no address'}` }
+    }
     this.#moveTo(seed, places)
 
     const goal = this.#node.hasNeighbours() && !isFixed(entry) ? this.#strangers : this.#connection
     const { found, answers } = await this.#search(seed, goal)
     const hasNode = found.length > 0
+    seed.isSilent = !hasNode && answers.every((answer) => answer.ok || answer.failure === 'unreachable')
     const { hasFailed, failure } = this.#reportFailures(seed, answers, hasNode, whereabouts.interfaces)
     const hasRestarted = answers.some(isRestart)
 

@@ -1,0 +1,124 @@
+import { toError } from '../base/errors.ts'
+import type { ServiceFetch, ServiceRequestInit } from '../fetch/fetch.ts'
+import { CALLER_FIELDS, REQUEST_FIELDS, resolveFetchOptions } from '../fetch/options.ts'
+import type { CallerOptions, FetchOptions, RequestOptions } from '../fetch/options.ts'
+import { initOf, isRequest, urlOf } from '../fetch/request-fields.ts'
+import { ServiceOrigins } from '../fetch/service-origins.ts'
+import { loadPackage } from '../optional-packages/load-package.ts'
+import undici from '../optional-packages/undici.cjs'
+import { argumentError, checkGiven, checkOptions, flagFault, isRecord } from '../registry/api/check.ts'
+import type { ServiceDefinition, ServiceSpec } from '../registry/api/types.ts'
+import { defineService } from '../registry/definition/definition.ts'
+import type { Registry } from '../registry/registry.ts'
+import type { JsonObject } from '../core/json.ts'
+
+/** The defaults for all calls of a client. */
+export interface ClientOptions<Service = string>
+  extends RequestOptions<Service>, CallerOptions, Pick<FetchOptions, 'fetch'> {
+  /** Default: the version of the definition. As a bare version, `2.1.0` means any 2.x. `'*'` calls any version. */
+  readonly requirement?: string | undefined
+  /** If the definition declares the function of a path, choose only instances that declare it too. Default: true. */
+  readonly matchFunction?: boolean | undefined
+  /** How many calls may wait for an instance at the same time. Further ones fail at once. 0: none waits. Default: 1,000. */
+  readonly maxWaiting?: number | undefined
+}
+
+/** A `fetch` for one service. Like `fetch`, it resolves with a response of any status. */
+export interface ServiceClient<Service = string> {
+  /** Takes a path that begins with `/`, or a URL or `Request` below `url`. */
+  (input: string | URL | Request, init?: ServiceRequestInit<Service>): Promise<Response>
+  /** The base URL for a library that builds URLs, such as `http://billing.rollcall`. Only this client can fetch it. */
+  readonly url: string
+  /** Refuses new calls, fails those that wait for an instance, waits for the others, and closes the connections. */
+  close(): Promise<void>
+}
+
+const MAX_WAITING = 1_000
+
+/**
+ * Creates a `fetch` for one service. Each attempt chooses an instance, as with `createFetch`. It never sends to another host: a
+ * redirect that leaves the service fails the call, unless the call has `redirect: 'manual'`.
+ *
+ * A call that finds no instance, or can connect to none, waits for one. Its method does not matter, because nothing was sent.
+ * It waits as long as all its attempts could take by the `timeoutMs` and `retry` of the definition, by default 5 s. From its first
+ * attempt on, it has the time that this instance declares. `deadlineMs` replaces both times.
+ *
+ * A failed call rejects with a `CallError`, which says why no instance was found. Throws as `defineService` and `createFetch`, and
+ * `ROLLCALL_PACKAGE_ABSENT` without undici.
+ *
+ * @example
+ * const billing = createClient(registry, { name: 'Billing', version: '2.1.0' })
+ * const response = await billing('/invoices/7')
+ */
+export function createClient<Metadata extends object = JsonObject, Fn extends string = string>(
+  registry: Registry,
+  definition: ServiceSpec<Metadata, Fn>,
+  options?: ClientOptions<ServiceDefinition<Metadata, Fn>>,
+): ServiceClient<ServiceDefinition<Metadata, Fn>>
+export function createClient(
+  registry: Registry,
+  definition: ServiceSpec,
+  options: ClientOptions = {},
+): ServiceClient {
+  const service = defineService(definition)
+  checkOptions(options, [...REQUEST_FIELDS, ...CALLER_FIELDS, 'fetch', 'matchFunction', 'maxWaiting'])
+  const { matchFunction = true, maxWaiting = MAX_WAITING, requirement = service.version, ...others } = options
+  checkGiven('matchFunction', matchFunction, flagFault)
+  checkGiven('maxWaiting', maxWaiting, (count) =>
+    count === Infinity || (Number.isInteger(count) && count >= 0)
+      ? undefined
+      : 'must be a whole number, 0 or more',
+  )
+  const defaults = { ...others, requirement }
+  resolveFetchOptions(registry, defaults, ['fetch'])
+  // The code that sends cannot load without undici, and a program that only serves need not have it. So it is imported here,
+  // after this check, which makes the program fail at its start and not at its first call.
+  loadPackage('undici', 7, undici.attempt)
+  let fetch: ServiceFetch | undefined
+  const loading = import('../fetch/fetch.ts').then(
+    ({ createServiceFetch }) =>
+      (fetch = createServiceFetch(registry, defaults, { service, matchFunction, maxWaiting })),
+  )
+  // Each call gets its error.
+  loading.catch(() => undefined)
+  const url = new ServiceOrigins().originOf(service)
+
+  function send(path: string, init: RequestInit | undefined): Promise<Response> {
+    if (fetch !== undefined) return fetch(service, path, init as never)
+    const copy = copyOf(init)
+    return loading.then((loaded) => loaded(service, path, copy as never))
+  }
+
+  function client(input: string | URL | Request, init?: ServiceRequestInit): Promise<Response> {
+    try {
+      const path = pathBelow(url, urlOf(input))
+      return isRequest(input)
+        ? initOf(input, init ?? undefined).then((all) => send(path, all))
+        : send(path, init)
+    } catch (error) {
+      return Promise.reject(toError(error))
+    }
+  }
+
+  const close = (): Promise<void> =>
+    loading.then(
+      (loaded) => loaded.close(),
+      () => undefined,
+    )
+  return Object.assign(client, { url, close })
+}
+
+/** `fetch` reads its options at once, so a program may change them for its next call. */
+function copyOf(init: RequestInit | undefined): RequestInit | undefined {
+  if (!isRecord(init) || isRequest(init)) return init
+  const { headers } = init as RequestInit
+  return { ...init, ...(headers && { headers: Object.fromEntries(new Headers(headers)) }) }
+}
+
+/** Throws `ROLLCALL_INVALID_ARGUMENT` for a URL that leads elsewhere. */
+function pathBelow(origin: string, text: string): string {
+  if (text.startsWith('/')) return text
+  const href = URL.canParse(text) ? new URL(text).href : ''
+  if (href.startsWith(`${origin}/`)) return href.slice(origin.length)
+  throw argumentError('The URL', text, `must be a path that begins with /, or a URL below ${origin}`)
+}

@@ -1,0 +1,6 @@
+export { startRegistry } from './start-registry.ts'
+export type { StartRegistryOptions } from './start-registry.ts'
+export { serve } from './serve.ts'
+export type { ServeOptions } from './serve-options.ts'
+export { createClient } from './client.ts'
+export type { ClientOptions, ServiceClient } from './client.ts'

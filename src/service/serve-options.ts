@@ -1,0 +1,95 @@
+import { MAX_TIMER_MS, printValue } from '../base/validation.ts'
+import type { HealthOptions } from '../health/types.ts'
+import { argumentError, checkGiven, checkOptions, flagFault } from '../registry/api/check.ts'
+import { numberFault } from '../registry/definition/validation.ts'
+import {
+  readObservation,
+  WHEN_READY_FIELDS,
+  type WhenReadyOptions,
+} from '../registry/registration/observation.ts'
+import { sourceError, variableSource } from '../settings/text-file.ts'
+import { unquote } from '../settings/values.ts'
+import { PROBE_PATHS } from './own-server.ts'
+
+export interface ServeOptions extends WhenReadyOptions {
+  /** Only with a request listener. Default: the variable `PORT`, or else a free port. */
+  readonly port?: number | undefined
+  /** Only with a request listener. Default: loopback if the node listens only there, or else all interfaces. */
+  readonly host?: string | undefined
+  /** Only with a request listener. `false` passes `/healthz` and `/readyz` to it. Default: true. */
+  readonly probeRoutes?: boolean | undefined
+  /** Health probes, which control the state of the instance. Default: none. */
+  readonly health?: HealthOptions | undefined
+  /** How long the instance must serve real requests before it is ready, ms. Default: the variable `ROLLCALL_OBSERVE_MS`, or else 0. */
+  readonly observeMs?: number | undefined
+  /** Whether to tell pm2 or systemd. With several services, await each in turn, and set `false` on all but the last. Default: true. */
+  readonly notify?: boolean | undefined
+  /**
+   * After this time, a node that has met no other one, and has no answer from any seed, counts as the first of its cluster.
+   * Its instance then becomes ready. Default: 10,000 ms if an entry of `join` leads only to this node, or if systemd has started
+   * the process. Otherwise `Infinity`, so that a process behind a firewall does not replace a working one.
+   */
+  readonly aloneMs?: number | undefined
+}
+
+export interface ResolvedServeOptions extends Pick<ServeOptions, 'host' | 'health' | 'aloneMs'> {
+  readonly port: number
+  readonly probeRoutes: boolean
+  readonly notify: boolean
+  readonly observation: WhenReadyOptions
+}
+
+const OWN_SERVER_FIELDS = ['port', 'host', 'probeRoutes'] as const
+const MAX_PORT = 65_535
+
+/** Throws `ROLLCALL_INVALID_ARGUMENT`, or `ROLLCALL_INVALID_OPTION` for a variable. */
+export function resolveServeOptions(options: ServeOptions, hasOwnServer: boolean): ResolvedServeOptions {
+  checkOptions(options, [...OWN_SERVER_FIELDS, ...WHEN_READY_FIELDS, 'health', 'notify', 'aloneMs'])
+  const needless = hasOwnServer ? undefined : OWN_SERVER_FIELDS.find((field) => options[field] !== undefined)
+  if (needless !== undefined)
+    throw argumentError(
+      `The option ${needless}`,
+      options[needless],
+      'must be left out for a server that listens already',
+    )
+  const {
+    port = hasOwnServer ? numberIn('PORT', MAX_PORT) : 0,
+    observeMs = numberIn('ROLLCALL_OBSERVE_MS', MAX_TIMER_MS),
+    probeRoutes = hasOwnServer,
+    notify = true,
+    host,
+    health,
+    aloneMs,
+    maxErrorRate,
+    probePaths,
+  } = options
+  checkGiven('port', port, (value) =>
+    Number.isInteger(value) && value >= 0 && value <= MAX_PORT
+      ? undefined
+      : `must be a whole number from 0 to ${MAX_PORT}`,
+  )
+  checkGiven('host', host, (value) =>
+    typeof value === 'string' && value !== '' ? undefined : 'must be a name or an IP address',
+  )
+  checkGiven('probeRoutes', probeRoutes, flagFault)
+  checkGiven('notify', notify, flagFault)
+  checkGiven('aloneMs', aloneMs, (ms) => (ms === Infinity ? undefined : numberFault(ms, 0, MAX_TIMER_MS)))
+  readObservation({ observeMs, maxErrorRate, probePaths })
+  const paths = probeRoutes && probePaths !== undefined ? [...probePaths, ...PROBE_PATHS] : probePaths
+  return {
+    port,
+    host,
+    probeRoutes,
+    health,
+    notify,
+    aloneMs,
+    observation: { observeMs, maxErrorRate, probePaths: paths },
+  }
+}
+
+/** 0 if the variable is not set, or is empty. */
+function numberIn(name: string, max: number): number {
+  const text = unquote(process.env[name] ?? '')
+  if (/^\d*$/.test(text) && Number(text) <= max) return Number(text)
+  throw sourceError(variableSource(name), `must be a whole number from 0 to ${max}, not ${printValue(text)}`)
+}

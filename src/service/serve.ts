@@ -1,0 +1,115 @@
+import type { RequestListener } from 'node:http'
+import { isIP, type Server } from 'node:net'
+import { OTHER_COPY } from '../base/copies.ts'
+import { RollcallError, toError } from '../base/errors.ts'
+import { isLoopback } from '../base/this-host.ts'
+import { argumentError, checkRegistry } from '../registry/api/check.ts'
+import type { ServiceSpec } from '../registry/api/types.ts'
+import { defineService } from '../registry/definition/definition.ts'
+import { hostsIn } from '../registry/definition/local-addresses.ts'
+import type { RegistrationHandle } from '../registry/registration/handle.ts'
+import { Registry } from '../registry/registry.ts'
+import { internalsOf } from '../tracker/internals.ts'
+import { ALONE_MS } from '../tracker/log/alone-warning.ts'
+import { warn } from '../tracker/log/logger.ts'
+import { isServer } from '../tracker/monitors/follow.ts'
+import { startServer } from './own-server.ts'
+import { resolveServeOptions, type ServeOptions } from './serve-options.ts'
+import { isAwaitedBySystemd, notifySupervisor } from './supervisor.ts'
+
+/**
+ * Offers a service, and resolves with its registration when it is ready: its node has joined, its probes have passed, and
+ * other nodes know it. It then tells pm2 or systemd, if one of them has started the process. It has no time limit, so a
+ * rollout stalls at a process that cannot work.
+ *
+ * For a request listener, such as an Express app, it starts a server that ends with the registration. That server answers
+ * `/healthz` with 200 while the registry is open. It answers `/readyz` with 200 once this function has resolved, for as long as
+ * `registration.ready` is true. A server that listens already, such as Fastify's, gets no routes: use the same two values
+ * for your own.
+ *
+ * If a shutdown comes first, it resolves with the ended registration, so that the shutdown can finish. If the registration ends
+ * in another way, it rejects with `ROLLCALL_MONITOR_CLOSED` or `ROLLCALL_CLOSED`. It also rejects as `registry.register` throws,
+ * with `ROLLCALL_START_FAILED` if the port is in use, and with `ROLLCALL_INVALID_OPTION` for a wrong variable.
+ *
+ * @example
+ * await serve(registry, { name: 'Billing', version: '2.1.0' }, (request, response) => response.end('paid'))
+ */
+export async function serve<Metadata extends object>(
+  registry: Registry,
+  definition: ServiceSpec<Metadata>,
+  handler: RequestListener | Server,
+  options: ServeOptions = {},
+): Promise<RegistrationHandle> {
+  checkRegistry(registry)
+  if (!((registry as unknown) instanceof Registry))
+    throw argumentError('The registry', registry, `it ${OTHER_COPY}`)
+  const service = defineService(definition as ServiceSpec)
+  const isOwn = typeof handler === 'function'
+  if (!isOwn && !isServer(handler)) {
+    const rule =
+      'must be a request listener, such as an Express app, or a server of Node, such as app.server in Fastify'
+    throw argumentError('The handler', handler, rule)
+  }
+  const { port, host, probeRoutes, health, observation, aloneMs, notify } = resolveServeOptions(
+    options,
+    isOwn,
+  )
+
+  let served: RegistrationHandle | undefined
+  const probes = { '/healthz': () => !registry.closed, '/readyz': () => served?.ready === true }
+  const place = { port, host: host ?? loopbackOf(registry) }
+  const server = isOwn ? await startServer(handler, probeRoutes ? probes : undefined, place) : handler
+  const closeServer = (): void => void (isOwn && server.listening && server.close())
+  let registration: RegistrationHandle | undefined
+  try {
+    registration = registry.register(service, { server, health })
+    registration.endSignal.addEventListener('abort', closeServer)
+    if (await registration.whenReadyOrFirst(observation, firstNodeRule(registry, aloneMs)))
+      served = registration
+    else if (registration.isDraining) return registration
+    else throw endedEarly(registry, service.name)
+  } catch (error) {
+    registration?.unregister()
+    closeServer()
+    throw error
+  }
+  if (notify) {
+    await notifySupervisor().catch((error: unknown) => {
+      const cure = 'Install systemd-notify, and set NotifyAccess=all in the unit'
+      warn(
+        registry.tracker,
+        `systemd was not told that this process is ready (${toError(error).message.trim()}). ${cure}`,
+      )
+    })
+  }
+  return served
+}
+
+/** The loopback address of a node that other hosts cannot reach. Otherwise undefined. */
+function loopbackOf({ tracker }: Registry): string | undefined {
+  const hosts = hostsIn(tracker.addresses)
+  if (internalsOf(tracker).isOnAllInterfaces || !hosts.every(isLoopback)) return undefined
+  return hosts.find((host) => isIP(host) !== 0) ?? '127.0.0.1'
+}
+
+/**
+ * Returns a test whether this node is the first of its cluster. It cannot know that, because a firewall looks the same. But a
+ * seed must be able to start first. And systemd has stopped the old process already, so waiting would protect nothing.
+ */
+function firstNodeRule({ tracker }: Registry, aloneMs: number | undefined): () => boolean {
+  const { clock, catchingUp } = internalsOf(tracker)
+  return () =>
+    clock.now() - catchingUp.startedAt >= (aloneMs ?? ALONE_MS) &&
+    (aloneMs !== undefined || catchingUp.isSeed || isAwaitedBySystemd()) &&
+    catchingUp.hasFoundNobody
+}
+
+function endedEarly(registry: Registry, name: string): RollcallError {
+  const what = `${JSON.stringify(name)} did not become ready`
+  return registry.closed
+    ? new RollcallError('ROLLCALL_CLOSED', `${what}: its registry has closed`)
+    : new RollcallError(
+        'ROLLCALL_MONITOR_CLOSED',
+        `${what}: its startup or liveness probe has failed, its server has closed, or it was unregistered`,
+      )
+}

@@ -1,0 +1,105 @@
+import { RollcallError, toError } from '../base/errors.ts'
+import { checkOption, isRecord } from '../base/validation.ts'
+import type { ConsoleOptions } from '../console/server/console.ts'
+import type { CreateRegistryOptions } from '../create-options.ts'
+import { createRegistry } from '../create.ts'
+import { describeOpenCluster } from '../open-cluster.ts'
+import type { Logger } from '../registry/api/types.ts'
+import type { ShutdownOptions } from '../registry/registration/shutdown.ts'
+import type { Registry } from '../registry/registry.ts'
+import { optionsFromEnv, SECRET_VARIABLES, VARIABLES, type Env } from '../settings/environment.ts'
+import { warn } from '../tracker/log/logger.ts'
+import { nodeName } from './node-name.ts'
+
+/** The options of `createRegistry`, and some more. They win over the variables. An undefined option counts as absent. */
+export interface StartRegistryOptions
+  extends Omit<CreateRegistryOptions, 'logger'>, Pick<ShutdownOptions, 'graceMs' | 'settleMs' | 'after'> {
+  /** The variables to read, see `optionsFromEnv`. `false` reads none. Default: `process.env`. */
+  readonly env?: Readonly<Record<string, string | undefined>> | false | undefined
+  /** `false` logs nothing. Default: warnings and errors go to stderr. */
+  readonly logger?: Logger | false | undefined
+  /** The options of `openConsole`. `false` opens no console. Default: a console at the default path. */
+  readonly console?: ConsoleOptions | boolean | undefined
+  /** The signals that start `registry.shutdown`. With `false`, call it yourself. Default: SIGTERM and SIGINT. */
+  readonly signals?: readonly NodeJS.Signals[] | false | undefined
+}
+
+const ignore = (): void => undefined
+const toStderr = (line: string): void => console.error('rollcall: %s', line)
+const STDERR_LOGGER: Logger = { debug: ignore, info: ignore, warn: toStderr, error: toStderr }
+
+/**
+ * Starts a registry for a program that owns its process. Unlike `createRegistry`, it reads the variables `ROLLCALL_*`, sets
+ * `safeRollouts`, logs warnings, opens the console, and shuts down at SIGTERM and SIGINT. The node gets a name such as
+ * `billing-x7k2q@web-1`: the main script, five random characters, and the host.
+ *
+ * Where the console cannot open, as on Windows or a read-only disk, it warns and goes on.
+ *
+ * Rejects as `optionsFromEnv` throws, and as `createRegistry` rejects. Also rejects with `ROLLCALL_INVALID_OPTION` if other
+ * hosts could join without `secret` or `allow`, unless `allowAnyone` is set.
+ *
+ * @example
+ * const registry = await startRegistry({ join: '127.0.0.1:7400', after: () => database.end() })
+ */
+export async function startRegistry(options: StartRegistryOptions = {}): Promise<Registry> {
+  checkOption(isRecord(options as unknown), 'options', options, 'must be an object')
+  const {
+    env = process.env,
+    logger = STDERR_LOGGER,
+    console: consoleOptions = true,
+    signals = ['SIGTERM', 'SIGINT'],
+    graceMs,
+    settleMs,
+    after,
+    ...others
+  } = options
+  checkOption(env === false || isRecord(env), 'env', env, 'must be an object or false')
+  for (const [option, value] of Object.entries({ graceMs, settleMs, after })) {
+    const rule = 'must be passed to your own call of registry.shutdown if signals is false'
+    checkOption(signals !== false || value === undefined, option, value, rule)
+  }
+  const all: CreateRegistryOptions = {
+    name: nodeName(),
+    safeRollouts: true,
+    ...withVariables(others, env === false ? {} : env),
+    logger: logger === false ? undefined : logger,
+  }
+  const open = describeOpenCluster(all)
+  if (open !== undefined)
+    throw new RollcallError('ROLLCALL_INVALID_OPTION', `This node would listen on ${open}`)
+
+  const registry = await createRegistry(all)
+  try {
+    if (consoleOptions !== false) await tryConsole(registry, consoleOptions === true ? {} : consoleOptions)
+    if (signals !== false) void registry.shutdown({ signals, graceMs, settleMs, after })
+    return registry
+  } catch (error) {
+    await registry.close()
+    throw error
+  }
+}
+
+/** A variable whose option is given is not read, so a wrong value in it does no harm. */
+function withVariables(options: CreateRegistryOptions, env: Env): CreateRegistryOptions {
+  // `secret: undefined` must stay an error.
+  const given = Object.fromEntries(
+    Object.entries(options).filter(([option, value]) => value !== undefined || option === 'secret'),
+  )
+  const names = [
+    ...Object.entries(VARIABLES).flatMap(([option, name]) => (option in given ? [] : name)),
+    ...('secret' in given ? [] : SECRET_VARIABLES),
+  ]
+  return { ...optionsFromEnv(Object.fromEntries(names.map((name) => [name, env[name]]))), ...given }
+}
+
+/** Rejects only for wrong options. */
+async function tryConsole(registry: Registry, options: ConsoleOptions): Promise<void> {
+  try {
+    const { openConsole } = await import('../console/server/console.ts')
+    await openConsole(registry, options)
+  } catch (error) {
+    if (error instanceof RollcallError && error.code === 'ROLLCALL_INVALID_ARGUMENT') throw error
+    const cure = 'Set the option console to { path } or to false'
+    warn(registry.tracker, `This process runs without a console (${toError(error).message}). ${cure}`)
+  }
+}
