@@ -56,7 +56,7 @@ export async function queryConsole(call: CallNode, query: ConsoleQuery, printer:
   }
   if (command === 'pull') return await pullLevers(call, args['spec'] as ConsoleQuery['args'], printer)
   if (command === 'release') return await releaseLevers(call, args['ids'] as readonly string[], printer)
-  if (command === 'services') return await printList(await listServices(call, args), printServices, printer)
+  if (command === 'services') return await printInstances(call, await listServices(call, args), printer)
   const values = await valuesOf(call, command, args)
   const [first] = values
   switch (command) {
@@ -78,7 +78,7 @@ export async function queryConsole(call: CallNode, query: ConsoleQuery, printer:
       if (query.all === true) return await printAllLevers(call, values as Lever[], printer)
       return await printList(values as Lever[], printLevers, printer)
     case 'lookup':
-      return await printResult(first as LookupResult, printer)
+      return await printResult(call, first as LookupResult, printer)
     case 'metrics':
       await (printer.json ? printer.writeJson(first) : printer.write(first as string))
       return EXIT.ok
@@ -93,6 +93,28 @@ async function listServices(call: CallNode, { name, node }: ConsoleQuery['args']
   )
   // The id and the name of one node give the same instances.
   return [...new Map(lists.flat().map((instance) => [instance.id, instance])).values()]
+}
+
+async function printInstances(
+  call: CallNode,
+  instances: readonly Instance[],
+  printer: Printer,
+): Promise<Exit> {
+  const nodes = instances.length === 0 ? [] : await nodesForTable(call, printer)
+  return await printList(instances, (list, width) => printServices(list, nodes, width), printer)
+}
+
+/** The nodes, whose suspicions a table of instances shows. It can do without them, because a proxy may pass only some routes. */
+async function nodesForTable(call: CallNode, printer: Printer): Promise<readonly Node[]> {
+  if (printer.json) return []
+  try {
+    return await valuesOf<Node>(call, 'nodes', {})
+  } catch {
+    printer.printWarning(
+      'the table shows no suspicions, because the nodes could not be read. "rollcall nodes" says why',
+    )
+    return []
+  }
 }
 
 /** Prints each value as it arrives, until `count` is reached or the user presses Ctrl-C. */
@@ -152,13 +174,15 @@ async function printPast(past: PastLookup, printer: Printer): Promise<Exit> {
   return past.known ? EXIT.ok : EXIT.failed
 }
 
+/** They belong to the node that answers, which never suspects itself. */
 const printDrained = (instances: readonly Instance[], width: number): string =>
-  instances.length === 0 ? '(nothing to drain)' : printServices(instances, width)
+  instances.length === 0 ? '(nothing to drain)' : printServices(instances, [], width)
 
-async function printResult(result: LookupResult, printer: Printer): Promise<Exit> {
+async function printResult(call: CallNode, result: LookupResult, printer: Printer): Promise<Exit> {
   const warning = result.degraded ? ' (degraded: the data of this node may be old)' : ''
   if (printer.json) await printer.writeJson(result)
-  else if (result.ok) await printer.writeTable(printLookup(result, printer.width))
+  else if (result.ok)
+    await printer.writeTable(printLookup(result, await nodesForTable(call, printer), printer.width))
   else printer.printNote(`no matching instance: ${result.error}${warning}`)
   return result.ok ? EXIT.ok : EXIT.notFound
 }

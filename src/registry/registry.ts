@@ -242,7 +242,8 @@ export class Registry extends Emitter<RegistryEvents> {
 
   /**
    * All instances in every state, or those of one service. With `node`, only those on this node, given by id or name. Sorted
-   * by name. `console.log` prints a table. Throws `ROLLCALL_INVALID_ARGUMENT`.
+   * by name. `console.log` prints a table, which also shows the suspicion of each node. During a freeze, it is that of the
+   * moment when the freeze began. Throws `ROLLCALL_INVALID_ARGUMENT`.
    */
   services(name?: string, options?: Pick<FilterOptions, 'node'>): readonly Instance[] {
     return this.#parts.lookups.services(name, options)

@@ -8,13 +8,21 @@ import { inspect } from 'node:util'
 
 type Node = ReturnType<Registry['nodes']>[number]
 
-const SERVICE: Columns<Instance> = {
-  name: ({ name }) => name,
-  version: ({ version }) => version,
-  node: ({ node, nodeName }) => nodeName || node,
-  address: ({ address = '' }) => address,
-  state: ({ state }) => state,
-  registered: ({ registeredAt }) => printTime(registeredAt),
+/**
+ * An instance has the state that its owner gave it, so one that hangs stays `ready`. What this node believes of the owner is in
+ * `nodes`. An instance on a node that is down is listed only if it is stale, or during a freeze.
+ */
+function serviceColumns(nodes: readonly Node[]): Columns<Instance> {
+  const doubts = new Map(nodes.map(({ id, status, suspicion }) => [id, status === 'up' ? suspicion : status]))
+  return {
+    name: ({ name }) => name,
+    version: ({ version }) => version,
+    node: ({ node, nodeName }) => nodeName || node,
+    address: ({ address = '' }) => address,
+    state: ({ state }) => state,
+    suspicion: ({ node }) => doubts.get(node) ?? '',
+    registered: ({ registeredAt }) => printTime(registeredAt),
+  }
 }
 
 const NODE: Columns<Node> = {
@@ -35,22 +43,28 @@ const EXPLANATION: Columns<Explanation> = {
   text: ({ text }) => text,
 }
 
-export const printServices = (instances: readonly Instance[], width: number): string =>
-  instances.length === 0 ? '(no services)' : printTable(instances, SERVICE, width)
+export const printServices = (
+  instances: readonly Instance[],
+  nodes: readonly Node[],
+  width: number,
+): string => (instances.length === 0 ? '(no services)' : printTable(instances, serviceColumns(nodes), width))
 
 export const printNodes = (nodes: readonly Node[], width: number): string => printTable(nodes, NODE, width)
 
 export const printExplanations = (list: readonly Explanation[], width: number): string =>
   list.length === 0 ? '(no instances)' : printTable(list, EXPLANATION, width)
 
-export const printLookup = (result: LookupResult, width: number): string =>
-  (result.ok ? printTable([result.service], SERVICE, width) : `(${result.error})`) +
+export const printLookup = (result: LookupResult, nodes: readonly Node[], width: number): string =>
+  (result.ok ? printServices([result.service], nodes, width) : `(${result.error})`) +
   printFlags(result.ok && result.stale, result.degraded)
 
 // The functions below return plain data that the console shows as a table.
 
-export const viewServices = (instances: readonly Instance[], width: number): readonly Instance[] =>
-  withPrinter(instances, () => printServices(instances, width))
+export const viewServices = (
+  instances: readonly Instance[],
+  nodes: readonly Node[],
+  width: number,
+): readonly Instance[] => withPrinter(instances, () => printServices(instances, nodes, width))
 
 export const viewNodes = (nodes: readonly Node[], width: number): readonly Node[] =>
   withPrinter(nodes, () => printNodes(nodes, width))
@@ -58,8 +72,8 @@ export const viewNodes = (nodes: readonly Node[], width: number): readonly Node[
 export const viewExplanations = (list: readonly Explanation[], width: number): readonly Explanation[] =>
   withPrinter(list, () => printExplanations(list, width))
 
-export const viewLookup = (result: LookupResult, width: number): LookupResult =>
-  withPrinter(result, () => printLookup(result, width))
+export const viewLookup = (result: LookupResult, nodes: readonly Node[], width: number): LookupResult =>
+  withPrinter(result, () => printLookup(result, nodes, width))
 
 export const viewDiagnostics = <Diagnostics extends object>(diagnostics: Diagnostics): Diagnostics =>
   withPrinter(diagnostics, () => inspect(diagnostics, { depth: null, maxArrayLength: null }))

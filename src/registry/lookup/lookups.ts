@@ -175,7 +175,7 @@ export class Lookups implements Observer {
           instances.push(record.knownHit(at)?.service ?? index.instanceOf(entry))
       }
     }
-    return serviceList(instances)
+    return serviceList(instances, index.nodes.suspicions)
   }
 
   /** Cost: proportional to the number of changes. */

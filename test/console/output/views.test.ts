@@ -24,16 +24,16 @@ test('services are shown as a table of the given width, and are still data', () 
     address: `http://${'h'.repeat(80)}`,
     registeredAt: 1e12,
   })
-  const [head, first, second, address] = lines(viewServices([instance({}), long], 120))
+  const [head, first, second, address] = lines(viewServices([instance({}), long], [], 120))
   expect(head).toMatch(/^name +version +node +address +state +registered$/)
   expect(first).toMatch(/^Orders +1\.2\.0 +billing-1 +ready$/)
   expect(second).toMatch(/^Orders +1\.2\.0 +12D3KooWx{44} +↓ +ready +2001-09-09 01:46:40Z$/)
   expect(address).toBe(`  address ${long.address}`)
-  expect(viewServices([long], 100)[0]).toBe(long)
+  expect(viewServices([long], [], 100)[0]).toBe(long)
 })
 
 test.each([Number.NaN, Infinity, 8.65e15, -1, 0])('an invalid time is omitted: %d', (registeredAt) => {
-  expect(lines(viewServices([instance({ registeredAt })], 100))).toEqual([
+  expect(lines(viewServices([instance({ registeredAt })], [], 100))).toEqual([
     'name    version  node       state',
     'Orders  1.2.0    billing-1  ready',
   ])
@@ -41,7 +41,7 @@ test.each([Number.NaN, Infinity, 8.65e15, -1, 0])('an invalid time is omitted: %
 
 test('hostile names and addresses are shown escaped', () => {
   const hostile = instance({ name: '__proto__', nodeName: '\x1b]0;owned\x07', address: 'a\u202eb' })
-  expect(lines(viewServices([hostile], 100))[1]).toBe(
+  expect(lines(viewServices([hostile], [], 100))[1]).toBe(
     '__proto__  1.2.0    \\u{1b}]0;owned\\u{7}  a\\u{202e}b  ready',
   )
   const snapshot = {
@@ -56,11 +56,27 @@ test('hostile names and addresses are shown escaped', () => {
   expect(printSnapshot(snapshot)).toBe('X\\u{1b} at revision 3: 1.2.0 on \\u{1b}]0;owned\\u{7}')
 })
 
+test('an instance is shown with what this node believes of its owner', () => {
+  const nodes = [
+    { id: 'n1', status: 'up' },
+    { id: 'n2', status: 'up', suspicion: 'unanswered' },
+    { id: 'n3', status: 'down', reason: 'silent' },
+  ] as unknown as ReturnType<Registry['nodes']>
+  const instances = ['n1', 'n2', 'n3', 'n4'].map((node) => instance({ node, nodeName: '' }))
+  expect(lines(viewServices(instances, nodes, 100))).toEqual([
+    'name    version  node  state  suspicion',
+    'Orders  1.2.0    n1    ready',
+    'Orders  1.2.0    n2    ready  unanswered',
+    'Orders  1.2.0    n3    ready  down',
+    'Orders  1.2.0    n4    ready',
+  ])
+})
+
 test('a result that may be old is marked', () => {
   const result = { ok: true, service: instance({}), stale: true, degraded: true } as const
-  expect(lines(viewLookup(result, 100))[1]).toBe('Orders  1.2.0    billing-1  ready (stale) (degraded)')
-  expect(viewLookup(result, 100)).toEqual(result)
-  expect(inspect(viewLookup({ ok: false, error: 'noversion', degraded: true }, 100))).toBe(
+  expect(lines(viewLookup(result, [], 100))[1]).toBe('Orders  1.2.0    billing-1  ready (stale) (degraded)')
+  expect(viewLookup(result, [], 100)).toEqual(result)
+  expect(inspect(viewLookup({ ok: false, error: 'noversion', degraded: true }, [], 100))).toBe(
     '(noversion) (degraded)',
   )
   const snapshot = {
