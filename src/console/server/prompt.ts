@@ -49,6 +49,7 @@ export class Prompt implements CallbackOwner {
   #scope: Context | undefined
   /** The first lines of a paste, while the `repl` collects the others. */
   #pasted: string | undefined
+  #isLineRunning = false
 
   constructor(subject: Subject, client: Client, maxBlockMs: number) {
     this.#subject = subject
@@ -72,8 +73,10 @@ export class Prompt implements CallbackOwner {
     const keys = new PassThrough()
     const repl = (this.#repl = this.#startRepl(keys, write))
     acceptSealedErrors(repl)
-    // Plain text has no prompt, also not inside a statement.
-    if (!client.terminal) repl.displayPrompt = () => undefined
+    const displayPrompt = repl.displayPrompt.bind(repl)
+    repl.displayPrompt = (keepsCursor?: boolean): void => {
+      if (this.#hasPrompt) displayPrompt(keepsCursor)
+    }
     const print = (value: unknown): void => {
       Object.assign(repl, { last: value })
       this.#print(write(value))
@@ -116,11 +119,17 @@ export class Prompt implements CallbackOwner {
   close(): void {
     if (this.hasLeft) return
     this.hasLeft = true
-    // A closed `repl` may throw when a late error makes it show its prompt.
-    this.#repl.displayPrompt = () => undefined
     this.input.stop()
     this.#commands.stopWatches()
     this.#repl.close()
+  }
+
+  /**
+   * Only a terminal that waits for input shows a prompt. While a line runs, its result would be printed behind the prompt. And a
+   * closed `repl` may throw when a late error makes it show one.
+   */
+  get #hasPrompt(): boolean {
+    return this.#client.terminal && !this.#isLineRunning && !this.hasLeft
   }
 
   #startRepl(input: PassThrough, write: (value: unknown) => string): REPLServer {
@@ -176,6 +185,7 @@ export class Prompt implements CallbackOwner {
     this.#pasted = undefined
     // Otherwise, output would be followed by the prompt of an unfinished statement.
     this.#repl.clearBufferedCommand()
+    this.#isLineRunning = true
     this.input.run(
       (signal) =>
         inputs.length > 1 ? this.#evaluateAll(inputs, signal) : this.#evaluator.evaluate(input, signal),
@@ -183,6 +193,7 @@ export class Prompt implements CallbackOwner {
         if (this.hasLeft) return
         if (outcome === undefined) this.terminal.write('Interrupted\n')
         else if ('error' in outcome) this.report(outcome.error)
+        this.#isLineRunning = false
         done(null, outcome !== undefined && 'value' in outcome ? outcome.value : undefined)
       },
     )
@@ -243,6 +254,6 @@ export class Prompt implements CallbackOwner {
       clearLine(this.terminal, 0)
     }
     this.terminal.write(`${text}\n`)
-    if (this.terminal.isTTY) this.#repl.displayPrompt(true)
+    this.#repl.displayPrompt(true)
   }
 }

@@ -55,7 +55,24 @@ test.each([
   const shown = stripVTControlCharacters(await enter(`${pasted(text)}600 * 7\r`, '4200'))
   const lines = shown.split(/\r*\n/).filter((line) => !/^(?:billing-1>|\.\.\.|\|) /.test(line))
   expect(lines).toEqual([...results, '4200'])
-  expect(shown).toMatch(/^(?:billing-1> )+600/m)
+  expect(shown).toMatch(/^billing-1> 600/m)
+})
+
+test.each([
+  ["services('billing-1')", 'No service has this name'],
+  ['help(), 1', 'Tables are plain data'],
+  ["pull({ kind: 'out-of-service', service: 'Typo', scope: 'node', reason: 'so', forMs: 60_000 })", 'Typo'],
+  ["watch('Mail'), await new Promise((done) => setImmediate(done, 1))", 'Mail at revision'],
+  ['await new Promise((done) => setImmediate(() => { setImmediate(done, 1); null.x }))', 'TypeError'],
+  ['null.x', 'TypeError'],
+])('the prompt returns only after all output of %s', async (line, output) => {
+  const { registry, enter } = await open()
+  registry.register({ name: 'Mail', version: '1.0.0' })
+  await enter(line, line)
+  const shown = stripVTControlCharacters(await enter('\r600 * 7\r', '4200'))
+  const [beforePrompt, ...afterPrompts] = shown.split('billing-1> ')
+  expect(beforePrompt).toContain(output)
+  expect(afterPrompts[0]).toMatch(/^600 \* 7/)
 })
 
 test('Ctrl-C drops the rest of a paste', async () => {
