@@ -2,14 +2,14 @@ import type { Clock } from '../../../base/time/clock.ts'
 import { internalsOf } from '../../../tracker/internals.ts'
 import type { Tracker } from '../../../tracker/tracker.ts'
 import type { NodeInfo } from '../../../tracker/types.ts'
-import { incarnationOf, ownerOf } from '../../definition/instance.ts'
+import { incarnationOf, instanceId, ownerOf } from '../../definition/instance.ts'
 import type { ProbeRun } from '../../../health/types.ts'
 import type { Instance } from '../../api/types.ts'
 import type { Lever, LeverAuthor, LeverEndReason } from '../../api/levers.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
 import { BoundedLog } from './bounded-log.ts'
 import { sizeOfChanges, sizeOfStale, STEP_BYTES, VERDICT_EVENTS } from './steps.ts'
-import type { NodeVerdict, Note, Stamp, Step } from './steps.ts'
+import type { NodeVerdict, Note, OutlierStep, Stamp, Step } from './steps.ts'
 import type { Observer, Step as IndexStep } from '../../state/steps.ts'
 
 /** Notes have their own part of the memory. So many changes of services cannot push them out, nor the reverse. */
@@ -130,7 +130,8 @@ export class Journal implements Observer {
         const { service, instance } = step
         const node = ownerOf(instance)
         const owner = { node, nodeName: index.nodes.nameOf(node), incarnation: incarnationOf(instance) }
-        return { ...step, ...owner, ...this.#stamp(STEP_BYTES + service.length + instance.length) }
+        const reason = step.kind === 'outlier_ended' ? this.#whyStillUnused(service, instance) : undefined
+        return { ...step, ...owner, reason, ...this.#stamp(STEP_BYTES + service.length + instance.length) }
       }
       case 'degraded':
       case 'restored': {
@@ -143,6 +144,15 @@ export class Journal implements Observer {
       case 'suspicion':
         return { ...step, ...this.#stamp(STEP_BYTES) }
     }
+  }
+
+  /** Cost: one pass over the instances of the service, which the next lookup makes anyway after such a step. */
+  #whyStillUnused(service: string, id: string): OutlierStep['reason'] {
+    const { index } = this.#ports
+    const node = ownerOf(id)
+    const entries = index.get(service)?.entries ?? []
+    if (!entries.some((entry) => entry.node === node && instanceId(entry) === id)) return 'gone'
+    return index.nodes.suspicionOf(node) === undefined ? undefined : 'suspected'
   }
 
   #judged(kind: NodeVerdict['kind'], { node: info, reason }: VerdictEvent): void {

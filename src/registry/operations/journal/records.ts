@@ -121,12 +121,19 @@ export function recordOfVerdict(verdict: NodeVerdict): JournalRecord {
   return Object.freeze({ ...common, ...(reason !== undefined && { reason }), silentMs, text })
 }
 
+const OUTLIERS: Readonly<Record<NonNullable<OutlierStep['reason']> | OutlierStep['kind'], string>> = {
+  outlier: 'is avoided: calls of this process to it failed',
+  outlier_ended: 'is no longer avoided',
+  suspected: 'has ended its pause after failed calls, but its node is suspected',
+  gone: 'is gone, so its failed calls are forgotten',
+}
+
 /** Puts the start or the end of an outlier into words. */
 export function recordOfOutlier(step: OutlierStep): JournalRecord {
-  const { at, revision, incarnation, kind, service, instance, node, nodeName } = step
-  const what = kind === 'outlier' ? 'is avoided: calls of this process to it failed' : 'is no longer avoided'
-  const text = `${service} on ${nodeName || node} ${what}`
-  return Object.freeze({ at, revision, incarnation, kind, service, instance, node, nodeName, text })
+  const { at, revision, incarnation, kind, service, instance, node, nodeName, reason } = step
+  const text = `${service} on ${nodeName || node} ${OUTLIERS[reason ?? kind]}`
+  const common = { at, revision, incarnation, kind, service, instance, node, nodeName }
+  return Object.freeze({ ...common, ...(reason !== undefined && { reason }), text })
 }
 
 export function recordOfProbe(note: ProbeNote): JournalRecord {

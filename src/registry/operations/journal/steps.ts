@@ -26,7 +26,10 @@ interface Subject {
 
 /** `changes` is the list that the index has applied, not a copy. */
 export type ServicesStep = core.ServicesStep & Stamp & Pick<Subject, 'nodeName'>
-export type OutlierStep = core.OutlierStep & Stamp & Subject
+export interface OutlierStep extends core.OutlierStep, Stamp, Subject {
+  /** For `outlier_ended`: why the instance does not get its calls back. */
+  readonly reason: 'gone' | 'suspected' | undefined
+}
 export type DegradedStep = core.DegradedStep & Stamp & Subject
 
 /** A step of the index, as the journal keeps it. The present and the steps together give every past state. */

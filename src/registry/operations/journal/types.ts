@@ -51,7 +51,10 @@ export interface JournalRecord {
   readonly from?: string
   /** The state of the instance afterwards. */
   readonly to?: string
-  /** The reason of the event. For `service_up` and `service_changed`: the reason that the owner gave for the state. */
+  /**
+   * The reason of the event. For `service_up` and `service_changed`: the reason that the owner gave for the state. For
+   * `outlier_ended`: `gone` or `suspected`, if that keeps the instance from getting its calls back.
+   */
   readonly reason?: string
   /** For a verdict about a node: how long it had not been heard, ms. */
   readonly silentMs?: number

@@ -91,6 +91,30 @@ test('outliers, freezes and refusals are recorded', async () => {
   ])
 })
 
+test.each([
+  ['is unregistered', 'gone', 'Billing on b is gone, so its failed calls are forgotten'],
+  ['falls silent', 'gone', 'Billing on b is gone, so its failed calls are forgotten'],
+  [
+    'is suspected',
+    'suspected',
+    'Billing on b has ended its pause after failed calls, but its node is suspected',
+  ],
+])('an outlier that %s is not said to get calls again', async (fate, reason, text) => {
+  using net = new SimulatedNetwork({ seed: 1 })
+  const pauseMs = fate === 'is suspected' ? 20_000 : 60_000
+  const options = { outlierErrors: 1, outlierBackoffMs: pauseMs, maxOutlierBackoffMs: pauseMs }
+  const [a, b] = (await cluster(3, { net, flush: 'eager', ...options })) as Three
+  const billing = b.registry.register(BILLING)
+  b.registry.register({ ...BILLING, state: 'unready' })
+  await net.run(1_000)
+  a.registry.acquire('Billing').report('error')
+  if (fate === 'is unregistered') billing.unregister()
+  else net.isolate(b)
+  await net.run(50_000)
+  const ends = a.registry.history('Billing').filter(({ kind }) => kind === 'outlier_ended')
+  expect(ends).toMatchObject([{ reason, text }])
+})
+
 test('limit keeps the newest records, also inside one diff', async () => {
   using net = new SimulatedNetwork({ seed: 1 })
   const [a, b] = (await cluster(2, { net })) as Two
