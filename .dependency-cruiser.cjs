@@ -182,7 +182,7 @@ module.exports = {
     ]),
     // It runs in a browser: of the rest it knows types alone.
     only('http/page/client', [
-      '^src/registry/(api/(types|lookups|levers)|operations/(doctor|journal)/types)\\.ts$',
+      '^src/registry/(api/(types|lookups|levers|events)|operations/(doctor|journal)/types)\\.ts$',
       '^src/tracker/(ports|types|diagnostics/diagnostics)\\.ts$',
       '^src/http/streams/status\\.ts$',
       '^node_modules/(preact|eventsource-parser)/',

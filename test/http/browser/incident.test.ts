@@ -46,16 +46,31 @@ describePage('the page helps in an incident', (fixture) => {
         await driver.click('button', 'Run the doctor')
         expect((await driver.rows('Who believes what'))[0]?.slice(1, 3)).toEqual([
           'no answer',
-          expect.stringMatching(/^down: refused/),
+          expect.stringMatching(/^dead: refused/),
         ])
       },
       { interval: 500 },
     )
     await driver.click('link', 'Cluster')
     await waitFor(async () =>
-      expect(await driver.text('.graph .bad title')).toBe('other, doubted by 1 node, did not answer'),
+      expect(await driver.text('.graph .bad title')).toBe('other, dead, doubted by 1 node, did not answer'),
     )
     expect(driver.problems).toEqual([])
+  })
+
+  test('the history of an avoided instance ends with its goodbye, which is no fault', async () => {
+    const { hub, other } = fixture()
+    other.register({ name: 'Mail', version: '1.0.0' })
+    await hub.waitFor('Mail')
+    const driver = await fixture().open({ hash: '#/services/Mail' })
+    await waitFor(() => {
+      hub.acquire('Mail').report('error')
+      expect(hub.history('Mail').at(-1)?.kind).toBe('outlier')
+    })
+    await other.close()
+    const newest = driver.page.getByLabel('Changes, newest first').locator('li').first()
+    await waitFor(async () => expect(await newest.innerText()).toContain('Mail 1.0.0 on other is gone'))
+    expect(await newest.locator('time').getAttribute('class')).toBe('dot neutral')
   })
 
   test('the page shows who calls what, and does not call a node of an earlier release healthy', async () => {

@@ -51,7 +51,7 @@ describePage('the page shows the current data', (fixture) => {
     await driver.click('link', /^Nodes/)
     await waitFor(async () =>
       expect((await driver.rows('Nodes')).map((row) => row.slice(0, 2))).toEqual([
-        ['other', 'down: refused'],
+        ['other', 'dead: refused'],
         ['hub', 'up'],
       ]),
     )

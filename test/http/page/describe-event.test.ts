@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { describeEvent } from '../../../src/http/page/client/data/describe-event.ts'
+import { describeEvent, describeRecord } from '../../../src/http/page/client/data/describe-event.ts'
 import { instance, node } from './sample-data.ts'
 
 const before = instance({ weight: 1, metadata: { a: 1 } })
@@ -7,7 +7,7 @@ const after = instance({ state: 'draining', zone: 'eu', weight: 2, metadata: { a
 
 test.each([
   ['service_up', { instance: instance() }, 'good', 'Mail 1.2.0', 'on post-1, ready'],
-  ['service_down', { instance: instance(), reason: 'left' }, 'bad', 'Mail 1.2.0', 'on post-1, left'],
+  ['service_down', { instance: instance(), reason: 'left' }, 'neutral', 'Mail 1.2.0', 'on post-1, left'],
   [
     'service_changed',
     { instance: after, previous: before },
@@ -28,7 +28,7 @@ test.each([
   ['name_conflict', { older: node(), newer: node() }, 'warn', 'post-1', 'two nodes have this name'],
   ['degraded', { reason: 'frozen' }, 'warn', '', 'frozen'],
   ['node_up', { node: node() }, 'good', 'post-1', ''],
-  ['node_down', { node: node(), reason: 'silent' }, 'bad', 'post-1', 'silent'],
+  ['node_down', { node: node(), reason: 'silent' }, 'warn', 'post-1', 'silent'],
   ['node_suspected', { node: node(), reason: 'unanswered' }, 'warn', 'post-1', 'unanswered'],
   ['node_up', { node: node({ id: 'a long id of 12345678', name: '' }) }, 'good', '…12345678', ''],
   ['isolated', { silent: 3, known: 4 }, 'warn', '', '3 of 4 nodes are silent'],
@@ -36,6 +36,22 @@ test.each([
   ['of_a_later_version', { more: true }, 'neutral', '', ''],
 ])('describes %s', (name, payload, tone, subject, detail) => {
   expect(describeEvent(name, JSON.stringify(payload))).toEqual({ name, tone, subject, detail })
+})
+
+test.each([
+  ['service_down', 'unregistered', 'neutral'],
+  ['service_down', 'drained', 'neutral'],
+  ['service_down', 'silent', 'warn'],
+  ['service_down', 'refused', 'bad'],
+  ['service_down', 'unhealthy', 'bad'],
+  ['service_down', 'of a later version', 'bad'],
+  ['node_down', 'left', 'neutral'],
+  ['node_down', 'refused', 'bad'],
+  ['node_dead', 'refused', 'bad'],
+  ['node_dead', 'replaced', 'neutral'],
+])('%s with the reason %s is %s, as an event and as a record', (kind, reason, tone) => {
+  expect(describeEvent(kind, JSON.stringify({ reason })).tone).toBe(tone)
+  expect(describeRecord({ kind, reason } as never).tone).toBe(tone)
 })
 
 test('a field named __proto__ is harmless', () => {

@@ -37,19 +37,35 @@ test('a node has the colour of the doubt of the others, and a link is marked whe
       [{ id: 'f', name: 'f', zone: 'east' }],
     ),
   )
-  expect(nodes.map(({ id, tone }) => `${id} ${tone}`)).toEqual([
-    'e bad',
-    'b warn',
-    'c good',
-    'd good',
-    'f neutral',
-    'a good',
+  expect(nodes.map(({ id, standing }) => `${id} ${standing}`)).toEqual([
+    'e lost',
+    'b doubted',
+    'c trusted',
+    'd trusted',
+    'f mute',
+    'a trusted',
   ])
   expect(links.map(({ from, to, isDoubted }) => `${from.id}-${to.id} ${isDoubted}`)).toEqual([
     'b-a true',
     'c-a false',
     'd-a true',
   ])
+})
+
+test('a node is dead only with proof, and not if it has answered', () => {
+  const REFUSED = { status: 'down', reason: 'refused' }
+  const { nodes } = graphOf(
+    examination([
+      view('a', [], { hung: SILENT, killed: REFUSED, walled: REFUSED }),
+      view('walled', [], { hung: SILENT, killed: SILENT }),
+    ]),
+  )
+  expect(Object.fromEntries(nodes.map(({ id, standing }) => [id, standing]))).toEqual({
+    a: 'trusted',
+    hung: 'lost',
+    killed: 'dead',
+    walled: 'lost',
+  })
 })
 
 test('the picture of a large cluster has 100 nodes, among them those in doubt', () => {

@@ -2,6 +2,7 @@ import type { VNode } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import type { Api } from './data/api.ts'
 import { servicesOf } from './data/catalog.ts'
+import { isDoubt } from './data/node-health.ts'
 import { hrefOf, type Route } from './data/route.ts'
 import type { PageState, Store } from './data/store.ts'
 import { Banners, Header } from './ui/header.tsx'
@@ -15,7 +16,7 @@ import { ClusterView } from './views/cluster.tsx'
 import { EventsView } from './views/events.tsx'
 import { LeversView } from './views/levers.tsx'
 import { NodeView } from './views/node.tsx'
-import { healthOfNode, NodesView } from './views/nodes.tsx'
+import { NodesView } from './views/nodes.tsx'
 import { ServiceView } from './views/service.tsx'
 import { ServicesView } from './views/services.tsx'
 
@@ -41,7 +42,7 @@ export function App({
   )
   const alerts = {
     Services: services?.filter(({ health }) => health.tone === 'bad').length,
-    Nodes: nodes?.filter((node) => ['bad', 'warn'].includes(healthOfNode(node).tone)).length,
+    Nodes: nodes?.filter(isDoubt).length,
     Levers: status?.levers.length,
   }
   const onToken = (token: string): void => {

@@ -2,6 +2,7 @@ import type { JournalRecord } from '../../../../registry/operations/journal/type
 import type { Instance } from '../../../../registry/api/types.ts'
 import type { NodeInfo } from '../../../../tracker/types.ts'
 import { hostAndPort, nodeLabel, type Tone } from './format.ts'
+import { toneOfEvent } from './tones.ts'
 
 /** One line of the event list. */
 export interface EventLine {
@@ -40,39 +41,19 @@ export function describeEvent(name: string, data: string): EventLine {
   const payload = JSON.parse(data) as Payload
   return {
     name,
-    tone: TONES.get(name) ?? 'neutral',
+    tone: toneOfEvent(name, payload.reason),
     subject: subjectOf(payload),
     detail: detailOf(name, payload),
   }
 }
 
 /** Describes a record of the journal. Its text names its subject. */
-export const describeRecord = ({ kind, text }: JournalRecord): EventLine => ({
+export const describeRecord = ({ kind, reason, text }: JournalRecord): EventLine => ({
   name: kind,
-  tone: TONES.get(kind) ?? 'neutral',
+  tone: toneOfEvent(kind, reason),
   subject: '',
   detail: text,
 })
-
-const TONES: ReadonlyMap<string, Tone> = new Map<string, Tone>([
-  ['service_up', 'good'],
-  ['service_down', 'bad'],
-  ['service_stale', 'bad'],
-  ['service_rejected', 'warn'],
-  ['node_up', 'good'],
-  ['node_recovered', 'good'],
-  ['node_down', 'bad'],
-  ['node_dead', 'bad'],
-  ['node_suspected', 'warn'],
-  ['node_flapping', 'warn'],
-  ['name_conflict', 'warn'],
-  ['rejected', 'warn'],
-  ['problem', 'warn'],
-  ['degraded', 'warn'],
-  ['isolated', 'warn'],
-  ['restored', 'good'],
-  ['isolation_ended', 'good'],
-])
 
 function subjectOf({ instance, node, older, name, from, where }: Payload): string {
   if (instance !== undefined) return `${instance.name} ${instance.version}`

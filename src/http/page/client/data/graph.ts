@@ -1,16 +1,23 @@
 import type { Examination } from '../../../../registry/operations/doctor/types.ts'
-import { GRAVITY } from './catalog.ts'
-import { compareText, nodeLabel, type Tone } from './format.ts'
+import { compareText, nodeLabel } from './format.ts'
+import { isDead, isDoubt } from './node-health.ts'
 
 /** More nodes do not fit on the circle. Those in doubt are drawn first. */
 const MAX_NODES = 100
+
+/**
+ * The gravest first. `dead`: it did not answer, and another node has proof of its death. `lost`: at least half of the others doubt
+ * it. `doubted`: some do. `mute`: none does, but it did not answer.
+ */
+const STANDINGS = ['dead', 'lost', 'doubted', 'mute', 'trusted'] as const
+
+export type Standing = (typeof STANDINGS)[number]
 
 export interface GraphNode {
   readonly id: string
   readonly name: string
   readonly zone: string
-  /** `bad`: at least half of the others doubt it. `warn`: some do. `neutral`: none does, but it did not answer. */
-  readonly tone: Tone
+  readonly standing: Standing
   /** Number of nodes that suspect it or have it as down. */
   readonly doubters: number
   readonly hasAnswered: boolean
@@ -32,9 +39,11 @@ export function graphOf({ views, unanswered }: Examination): Graph {
   const names = new Map([...unanswered, ...views].map(({ id, name }) => [id, name]))
   const zones = new Map([...unanswered, ...views].map(({ id, zone }) => [id, zone]))
   const doubters = new Map<string, Set<string>>()
+  const dead = new Set<string>()
   for (const view of views) {
-    for (const { id, name, status, reason, suspicion } of view.nodes) {
-      if ((status === 'up' && !suspicion) || reason === 'left' || reason === 'replaced') continue
+    for (const belief of view.nodes.filter(isDoubt)) {
+      const { id, name } = belief
+      if (isDead(belief) && !viewsById.has(id)) dead.add(id)
       doubters.set(id, (doubters.get(id) ?? new Set<string>()).add(view.id))
       if (!names.has(id)) names.set(id, name)
     }
@@ -42,18 +51,17 @@ export function graphOf({ views, unanswered }: Examination): Graph {
   const all = [...names].map(([id, name]) => {
     const [count, hasAnswered] = [doubters.get(id)?.size ?? 0, viewsById.has(id)]
     const others = views.length - Number(hasAnswered)
-    const tone: Tone = count === 0 ? (hasAnswered ? 'good' : 'neutral') : 2 * count >= others ? 'bad' : 'warn'
     return {
       id,
       name: nodeLabel(id, name),
       zone: zones.get(id) ?? '',
-      tone,
+      standing: dead.has(id) ? ('dead' as const) : standingOf(count, others, hasAnswered),
       doubters: count,
       hasAnswered,
     }
   })
   const drawn = all
-    .sort((a, b) => GRAVITY[a.tone] - GRAVITY[b.tone])
+    .sort((a, b) => STANDINGS.indexOf(a.standing) - STANDINGS.indexOf(b.standing))
     .slice(0, MAX_NODES)
     .sort((a, b) => compareText(a.zone, b.zone) || compareText(a.name, b.name))
   const nodes = drawn.map((node, at) => ({ ...node, angle: (2 * Math.PI * (at + 0.5)) / drawn.length }))
@@ -72,4 +80,9 @@ export function graphOf({ views, unanswered }: Examination): Graph {
     }),
   )
   return { nodes, links, omitted: all.length - nodes.length }
+}
+
+function standingOf(doubters: number, others: number, hasAnswered: boolean): Standing {
+  if (doubters === 0) return hasAnswered ? 'trusted' : 'mute'
+  return 2 * doubters >= others ? 'lost' : 'doubted'
 }

@@ -2,7 +2,7 @@ import type { VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
 import type { Examination } from '../../../../registry/operations/doctor/types.ts'
 import { counted, type Tone } from '../data/format.ts'
-import { graphOf, type GraphNode } from '../data/graph.ts'
+import { graphOf, type GraphNode, type Standing } from '../data/graph.ts'
 import { hrefOf } from '../data/route.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Empty, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
@@ -57,8 +57,16 @@ const RADIUS = 150
 const MAX_ROOMY_NODES = 20
 const MAX_LABEL_LENGTH = 13
 
-/** The sign inside a node, for people who do not see its colour. */
-const SIGNS: Readonly<Record<Tone, string>> = { good: '', warn: '!', bad: '×', neutral: '?' }
+/** The sign is inside a node, for people who do not see its colour. */
+const LOOKS: Readonly<
+  Record<Standing, { readonly tone: Tone; readonly sign: string; readonly text: string }>
+> = {
+  trusted: { tone: 'good', sign: '', text: 'nobody doubts it' },
+  doubted: { tone: 'warn', sign: '!', text: 'some doubt it' },
+  lost: { tone: 'warn', sign: '!!', text: 'half or more doubt it' },
+  dead: { tone: 'bad', sign: '×', text: 'dead' },
+  mute: { tone: 'neutral', sign: '?', text: 'no answer' },
+}
 
 const pointAt = (angle: number, radius = RADIUS): readonly [number, number] => [
   radius * Math.sin(angle),
@@ -88,8 +96,9 @@ function Picture({ examination }: { readonly examination: Examination }): VNode 
         ))}
       </svg>
       <p class="legend">
-        <span class="good">nobody doubts it</span> <span class="warn">! some doubt it</span>{' '}
-        <span class="bad">× half or more doubt it</span> <span class="neutral">? no answer</span>
+        {Object.values(LOOKS).map(({ tone, sign, text }) => (
+          <span class={tone}>{`${sign} ${text} `.trimStart()}</span>
+        ))}
       </p>
       <p class="soft">
         A dashed line is a connection that one end doubts or does not know.
@@ -100,10 +109,12 @@ function Picture({ examination }: { readonly examination: Examination }): VNode 
 }
 
 function Dot({ node, isRoomy }: { readonly node: GraphNode; readonly isRoomy: boolean }): VNode {
-  const { id, name, zone, tone, doubters, hasAnswered, angle } = node
+  const { id, name, zone, standing, doubters, hasAnswered, angle } = node
+  const { tone, sign } = LOOKS[standing]
   const title = [
     name,
     zone,
+    standing === 'dead' && 'dead',
     doubters > 0 && `doubted by ${counted(doubters, 'node')}`,
     !hasAnswered && 'did not answer',
   ]
@@ -120,7 +131,7 @@ function Dot({ node, isRoomy }: { readonly node: GraphNode; readonly isRoomy: bo
       <title>{title}</title>
       <circle cx={x} cy={y} r={isRoomy ? 12 : tone === 'good' ? 4 : 7} />
       <text class="sign" x={x} y={y}>
-        {SIGNS[tone]}
+        {sign}
       </text>
       <text
         transform={`translate(${labelX} ${isRoomy && zone !== '' ? labelY - 7 : labelY}) rotate(${turn})`}

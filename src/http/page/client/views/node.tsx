@@ -4,6 +4,7 @@ import type { NodeInfo } from '../../../../tracker/types.ts'
 import type { Examination, ExaminedNode, ViewedNode } from '../../../../registry/operations/doctor/types.ts'
 import { GRAVITY } from '../data/catalog.ts'
 import { compareText, duration, nodeLabel, number, sentence } from '../data/format.ts'
+import { healthOfNode, type Belief } from '../data/node-health.ts'
 import { hrefOf } from '../data/route.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Copyable, Empty, Facts, NodeLink, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
@@ -11,7 +12,7 @@ import { Table, type Column } from '../ui/table.tsx'
 import { useRead } from '../ui/use-read.ts'
 import { DoctorControl, Findings } from './findings.tsx'
 import { BY_SERVICE, Instances } from './instances.tsx'
-import { healthOfNode, NODE_REFRESH_MS, NodeHealth, useFreshNodes, type Belief } from './nodes.tsx'
+import { NODE_REFRESH_MS, NodeHealth, useFreshNodes } from './nodes.tsx'
 
 /** One node: its instances, its connections and options, and what it and the others believe of each other. */
 export function NodeView({ id }: { readonly id: string }): VNode {

@@ -3,7 +3,8 @@ import { useMemo } from 'preact/hooks'
 import type { NodeInfo } from '../../../../tracker/types.ts'
 import { compareVersions, GRAVITY } from '../data/catalog.ts'
 import { wordMatcher } from '../data/filter.ts'
-import { compareText, counted, duration, nodeLabel, number, type Tone } from '../data/format.ts'
+import { compareText, counted, duration, nodeLabel, number } from '../data/format.ts'
+import { healthOfNode, type Belief } from '../data/node-health.ts'
 import { FilterBar } from '../ui/filter-bar.tsx'
 import { usePage } from '../ui/page-context.ts'
 import { Copyable, NodeLink, Tag, ViewTitle } from '../ui/parts.tsx'
@@ -12,23 +13,6 @@ import { useRead } from '../ui/use-read.ts'
 
 /** Time between two reads of the data about nodes that changes without an event. */
 export const NODE_REFRESH_MS = 5_000
-
-/** What one node believes of another. */
-export interface Belief {
-  readonly status: string
-  readonly reason?: string | null | undefined
-  readonly suspicion?: string | null | undefined
-}
-
-/** A belief in words. A node that has left, or was replaced by its restart, is no fault. */
-export function healthOfNode({ status, reason, suspicion }: Belief): {
-  readonly tone: Tone
-  readonly text: string
-} {
-  if (status === 'up') return suspicion ? { tone: 'warn', text: suspicion } : { tone: 'good', text: 'up' }
-  if (reason === 'left' || reason === 'replaced') return { tone: 'neutral', text: reason }
-  return reason ? { tone: 'bad', text: `down: ${reason}` } : { tone: 'warn', text: status }
-}
 
 /** A belief as a tag. */
 export function NodeHealth({ of }: { readonly of: Belief }): VNode {
@@ -104,7 +88,15 @@ export function NodesView(): VNode {
     return nodes
       .filter((node) =>
         hasWords(
-          [node.name, node.id, healthOfNode(node).text, node.zone, node.library, ...node.addresses].join(' '),
+          [
+            node.name,
+            node.id,
+            node.status,
+            healthOfNode(node).text,
+            node.zone,
+            node.library,
+            ...node.addresses,
+          ].join(' '),
         ),
       )
       .sort(byName)

@@ -2,6 +2,7 @@ import type { VNode } from 'preact'
 import type { JournalRecord } from '../../../../registry/operations/journal/types.ts'
 import { toneOfState } from '../data/catalog.ts'
 import { counted, timeOfDay, type Tone } from '../data/format.ts'
+import { toneOfEvent } from '../data/tones.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Empty, Panel } from '../ui/parts.tsx'
 import { useRead } from '../ui/use-read.ts'
@@ -9,20 +10,12 @@ import { useRead } from '../ui/use-read.ts'
 const HOUR_MS = 3_600_000
 const MAX_RECORDS = 100
 
-/** The colours of the records that have no new state. */
-const TONES: Readonly<Partial<Record<JournalRecord['kind'], Tone>>> = {
-  service_down: 'bad',
-  node_down: 'bad',
-  node_dead: 'bad',
-  service_rejected: 'warn',
-  outlier: 'warn',
-  node_suspected: 'warn',
-  node_flapping: 'warn',
-  degraded: 'warn',
-}
+const toneOf = ({ kind, reason, to }: JournalRecord): Tone =>
+  to === undefined ? toneOfEvent(kind, reason) : toneOfState(to)
 
-const toneOf = ({ kind, to }: JournalRecord): Tone =>
-  TONES[kind] ?? (to === undefined ? 'neutral' : toneOfState(to))
+/** The record before such a one has said that the instance is gone, and why. */
+const isRepetition = ({ kind, reason }: JournalRecord): boolean =>
+  kind === 'outlier_ended' && reason === 'gone'
 
 /** The transitions of a service in the last hour, from the journal of the node. It is read again when `revision` changes. */
 export function Timeline({
@@ -35,9 +28,9 @@ export function Timeline({
   const { api, status } = usePage()
   const since = Math.max(0, Math.floor(status.at - HOUR_MS))
   const { value, error } = useRead(() => api.history(service, since, MAX_RECORDS), { key: service, revision })
-  const records = value?.filter(({ at }) => at >= since) ?? []
-  const count =
-    records.length === MAX_RECORDS ? `the newest ${MAX_RECORDS} changes` : counted(records.length, 'change')
+  const recent = value?.filter(({ at }) => at >= since) ?? []
+  const records = recent.filter((record) => !isRepetition(record))
+  const count = `${recent.length === MAX_RECORDS ? 'the newest ' : ''}${counted(records.length, 'change')}`
   return (
     <Panel title="The last hour" aside={records.length > 0 && <span class="soft">{count}</span>}>
       {records.length === 0 ? (
