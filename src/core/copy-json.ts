@@ -1,10 +1,13 @@
 import { RollcallError } from '../base/errors.ts'
+import { isBytes } from '../base/realms.ts'
 import type { Json } from './json.ts'
 import { isWellFormed } from './name.ts'
 
 export interface JsonLimits {
   /** Stops the copy once its JSON text is certainly longer. The caller checks the exact length. */
   readonly maxBytes: number
+  /** The copy goes on for so many bytes above `maxBytes`. Default 0. */
+  readonly spareBytes?: number
   /** Levels of nested objects and arrays. */
   readonly maxDepth: number
   /** Leaves out a property that is `undefined`, as JSON does. Default: it is an error. */
@@ -16,6 +19,8 @@ export interface JsonLimits {
 /** State of one copy. */
 interface Walk {
   readonly limits: JsonLimits
+  /** The copy stops when `bytes` exceeds this. */
+  readonly stopBytes: number
   /** Keys and indices from the root to the current value. */
   readonly path: (string | number)[]
   /** Objects and arrays that contain the current value, from the root. */
@@ -49,16 +54,26 @@ export function copyAndMeasure(
   value: unknown,
   limits: JsonLimits,
 ): { readonly copy: Json; readonly mostBytes: number } {
-  const walk: Walk = { limits, path: [], ancestors: [], bytes: 0 }
+  const stopBytes = limits.maxBytes + (limits.spareBytes ?? 0)
+  const walk: Walk = { limits, stopBytes, path: [], ancestors: [], bytes: 0 }
   const copy = copyValue(walk, replaced(walk, value, ''))
   return { copy, mostBytes: walk.bytes * MAX_NUMBER_BYTES }
 }
 
-function replaced({ limits }: Walk, value: unknown, key: string | number): unknown {
-  if (limits.callsToJson !== true || (typeof value !== 'object' && typeof value !== 'bigint')) return value
+function replaced(walk: Walk, value: unknown, key: string | number): unknown {
+  if (walk.limits.callsToJson !== true || (typeof value !== 'object' && typeof value !== 'bigint'))
+    return value
   const toJson = (value as { readonly toJSON?: unknown } | null)?.toJSON
-  return typeof toJson === 'function' ? toJson.call(value, String(key)) : value
+  if (typeof toJson !== 'function') return value
+  // A Buffer makes an array of all its bytes, which can fill the heap before one of them is counted.
+  if (isBytes(value) && exceeds(walk, value.byteLength) && listsBytes(toJson)) throw tooLong(walk)
+  return toJson.call(value, String(key))
 }
+
+/** Whether this is the `toJSON` that Node gives a Buffer. A program may have replaced it by one with a short result. */
+const listsBytes = (toJson: unknown): boolean =>
+  toJson === (Buffer.prototype as { readonly toJSON: unknown }).toJSON &&
+  JSON.stringify(Buffer.of(1)) === '{"type":"Buffer","data":[1]}'
 
 function copyValue(walk: Walk, value: unknown): Json {
   switch (typeof value) {
@@ -128,15 +143,16 @@ function copyObject(walk: Walk, object: object): Json {
   if (Object.getOwnPropertySymbols(object).length > 0) throw notJson(walk, 'an object with a symbol as a key')
   const copy: Record<string, Json> = {}
   for (const key of Object.keys(object)) {
-    const value = replaced(walk, (object as Record<string, unknown>)[key], key)
-    if (value === undefined && walk.limits.omitsUndefined === true) continue
     walk.path.push(key)
-    if (!isWellFormed(key)) throw notJson(walk, 'a key with a lone surrogate')
-    countBytes(walk, key.length + 4)
-    const copied = copyValue(walk, value)
-    // An assignment to `__proto__` would set the prototype instead.
-    if (key === '__proto__') Object.defineProperty(copy, key, { value: copied, enumerable: true })
-    else copy[key] = copied
+    const value = replaced(walk, (object as Record<string, unknown>)[key], key)
+    if (value !== undefined || walk.limits.omitsUndefined !== true) {
+      countBytes(walk, key.length + 4)
+      if (!isWellFormed(key)) throw notJson(walk, 'a key with a lone surrogate')
+      const copied = copyValue(walk, value)
+      // An assignment to `__proto__` would set the prototype instead.
+      if (key === '__proto__') Object.defineProperty(copy, key, { value: copied, enumerable: true })
+      else copy[key] = copied
+    }
     walk.path.pop()
   }
   return Object.freeze(copy)
@@ -154,14 +170,17 @@ function className(object: object): string {
 }
 
 function countBytes(walk: Walk, bytes: number): void {
+  if (exceeds(walk, bytes)) throw tooLong(walk)
   walk.bytes += bytes
-  if (walk.bytes > walk.limits.maxBytes) {
-    throw new RollcallError(
-      'ROLLCALL_LIMIT_EXCEEDED',
-      `meta is longer than ${walk.limits.maxBytes} bytes of JSON (limit reached at ${pathText(walk)})`,
-    )
-  }
 }
+
+const exceeds = (walk: Walk, moreBytes: number): boolean => walk.bytes + moreBytes > walk.stopBytes
+
+const tooLong = (walk: Walk): RollcallError =>
+  new RollcallError(
+    'ROLLCALL_LIMIT_EXCEEDED',
+    `meta is longer than ${walk.limits.maxBytes} bytes of JSON (limit reached at ${pathText(walk)})`,
+  )
 
 const notJson = (walk: Walk, what: string): RollcallError =>
   new RollcallError('ROLLCALL_INVALID_META', `${pathText(walk)} is ${what}, which JSON cannot represent`)
@@ -173,11 +192,14 @@ const tooDeep = (walk: Walk): RollcallError =>
   )
 
 const IDENTIFIER = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u
+/** A key may itself be what is too long. */
+const MAX_SHOWN_KEY = 64
 
 function pathText({ path }: Walk): string {
   let text = 'meta'
   for (const step of path) {
     if (typeof step === 'number') text += `[${step}]`
+    else if (step.length > MAX_SHOWN_KEY) text += `[${JSON.stringify(step.slice(0, MAX_SHOWN_KEY))}...]`
     else text += IDENTIFIER.test(step) ? `.${step}` : `[${JSON.stringify(step)}]`
   }
   return text

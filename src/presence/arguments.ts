@@ -48,8 +48,8 @@ export function keysOf(keys: unknown): string[] {
 }
 
 /** Returns the meta as JSON has it. Throws as `applyToJson`, and `ROLLCALL_INVALID_META` unless it can hold a `phx_ref`. */
-export function checkedMeta(meta: unknown): JsonObject {
-  const copy = isRecord(meta) ? applyToJson(meta) : meta
+export function checkedMeta(meta: unknown, maxBytes: number): JsonObject {
+  const copy = isRecord(meta) ? applyToJson(meta, maxBytes) : meta
   if (isRecord(copy)) return copy as JsonObject
   throw argumentError('The meta', copy, 'must be an object', 'ROLLCALL_INVALID_META')
 }

@@ -60,6 +60,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   readonly #responsibilities: Readonly<Record<'online' | 'offline', Responsibility>>
   readonly #events = new EventQueue()
   readonly #graceMs: number
+  readonly #maxMetaBytes: number
   #reporter: StatusReporter | undefined
   #closed = false
 
@@ -69,6 +70,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     const resolved = resolvePresenceOptions(options)
     this.#tracker = tracker
     this.#graceMs = resolved.graceMs
+    this.#maxMetaBytes = internalsOf(tracker).options.maxMetaBytes
     this.#checkOpen()
     this.#presenter = new Presenter(
       resolved,
@@ -139,9 +141,10 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     meta: MetaIn<Topics, Topic> = {} as MetaIn<Topics, Topic>,
   ): boolean {
     checkTopic(topic)
-    const fields = checkedMeta(meta)
     const monitor = monitorOf(connection)
-    if (monitor.closed) return false
+    const fields = monitor.closed ? undefined : checkedMeta(meta, this.#maxMetaBytes)
+    // A getter of the meta may have ended the connection.
+    if (fields === undefined || monitor.closed) return false
     this.#checkOpen()
     this.#tracker.track(monitor, topic, keyOf(key), fields)
     return true
@@ -159,7 +162,10 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     checkTopic(topic)
     const isSame =
       !this.closed &&
-      isDeepStrictEqual(checkedMeta(meta), internalsOf(this.#tracker).progress.ownEntry(ref)?.meta)
+      isDeepStrictEqual(
+        checkedMeta(meta, this.#maxMetaBytes),
+        internalsOf(this.#tracker).progress.ownEntry(ref)?.meta,
+      )
     return isSame || this.update(connection, topic, key, () => meta)
   }
 
@@ -178,7 +184,7 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     if (monitor.closed) return false
     this.#checkOpen()
     const next = (typeof meta === 'function' ? meta : () => meta) as (old: Json) => unknown
-    this.#tracker.update(monitor, topic, keyOf(key), (old) => checkedMeta(next(old)))
+    this.#tracker.update(monitor, topic, keyOf(key), (old) => checkedMeta(next(old), this.#maxMetaBytes))
     return true
   }
 

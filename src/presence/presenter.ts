@@ -68,7 +68,8 @@ export class Presenter {
   #shownFields(topic: string, { key, meta }: Row): JsonObject {
     try {
       const fields = this.#show?.call(undefined, { ...meta }, key, topic)
-      if (!hasMethods(fields, ['then'])) return checkedMeta(fields)
+      // The result goes to browsers and not to other nodes, so `maxMetaBytes` does not apply.
+      if (!hasMethods(fields, ['then'])) return checkedMeta(fields, Infinity)
       Promise.resolve(fields).catch(() => undefined)
       throw new Error('it must not be async')
     } catch (cause) {

@@ -5,6 +5,7 @@ import { RollcallError } from '../base/errors.ts'
 import { WIRE_LIMITS } from '../wire/limits.ts'
 import { NODE_TOPIC } from './membership/node-entry.ts'
 import { Monitor, refuseOtherVersion } from './monitors/monitor.ts'
+import { URGENT_META_BYTES } from './options.ts'
 import { printValue } from '../base/validation.ts'
 
 /**
@@ -31,10 +32,14 @@ export function copyMeta(meta: unknown, maxBytes: number): Json {
   return copy
 }
 
-/** Like `copyMeta` without a limit of size, but a value that has `toJSON` is replaced by its result. */
-export const applyToJson = (meta: unknown): Json =>
+/**
+ * Like `copyMeta`, but a value that has `toJSON` is replaced by its result. It only stops at a meta that no entry can have,
+ * not even after an urgent write. The write checks the exact size.
+ */
+export const applyToJson = (meta: unknown, maxBytes: number): Json =>
   copyAndMeasure(meta, {
-    maxBytes: Infinity,
+    maxBytes,
+    spareBytes: URGENT_META_BYTES,
     maxDepth: WIRE_LIMITS.maxMetaDepth,
     omitsUndefined: true,
     callsToJson: true,

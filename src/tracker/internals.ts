@@ -15,7 +15,7 @@ import type { Views } from './views/views.ts'
 export interface TrackerInternals {
   readonly clock: Clock
   readonly ticks: SharedTicks
-  readonly options: Pick<ResolvedTrackerOptions, 'broadcastPeriodMs' | 'downPeriodMs'>
+  readonly options: Pick<ResolvedTrackerOptions, 'broadcastPeriodMs' | 'downPeriodMs' | 'maxMetaBytes'>
   readonly progress: Progress
   /** Asks other nodes what they believe, and answers them. */
   readonly views: Views

@@ -76,12 +76,12 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   }
 
   #createInternals(): TrackerInternals {
-    const { clock, broadcastPeriodMs, downPeriodMs } = this.#options
+    const { clock, broadcastPeriodMs, downPeriodMs, maxMetaBytes } = this.#options
     const { ticks, progress, views, catchingUp, thaw, stalled, known, limits } = this.#engine
     return {
       clock,
       ticks,
-      options: { broadcastPeriodMs, downPeriodMs },
+      options: { broadcastPeriodMs, downPeriodMs, maxMetaBytes },
       progress,
       views,
       catchingUp,

@@ -36,3 +36,7 @@ test('shared objects count each time, for the size and for the depth', () => {
   expect(() => copyJson(value, { maxBytes: maxBytes - 1, maxDepth: 15 })).toThrow(LIMIT)
   expect(() => copyJson(value, { maxBytes, maxDepth: 14 })).toThrow(LIMIT)
 })
+
+test('the message does not repeat a huge key', () => {
+  expect(() => copyJson({ ['k'.repeat(1e6)]: 1 }, { maxBytes: 100, maxDepth: 2 })).toThrow(/^.{1,200}$/)
+})
