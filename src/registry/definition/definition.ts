@@ -1,9 +1,9 @@
 import { keyOfVersion, OTHER_COPY, sharedByCopies } from '../../base/copies.ts'
-import { copyJson } from '../../core/copy-json.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
 import { RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
 import { argumentError, checkKeys, isRecord } from '../api/check.ts'
 import { metadataFault, schemaFault } from './schema.ts'
+import { checkTableSizes, copyMetadata, MAX_SERVICE_BYTES } from './size.ts'
 import { FIELD_FAULTS, functionNameFault, serviceNameFault, stateFault } from './validation.ts'
 import type {
   CallOptions,
@@ -45,12 +45,6 @@ const CODES: Partial<Record<(typeof SPEC_FIELDS)[number], RollcallErrorCode>> = 
   address: 'ROLLCALL_INVALID_ADDRESS',
 }
 
-/**
- * The tracker's limit of nesting is 64, and a service adds one level. No message between nodes can be longer than 64 MiB.
- * `register` checks the size against `maxMetaBytes`.
- */
-const METADATA_LIMITS = { maxBytes: 64 * 1024 * 1024, maxDepth: 63 } as const
-
 export const NOTHING = Object.freeze({})
 
 /** The functions of each definition as they were given. A patch needs to know which call options a function had itself. */
@@ -71,9 +65,14 @@ export function defineService<Metadata extends object = JsonObject, Fn extends s
   spec: ServiceSpec<Metadata, Fn>,
 ): ServiceDefinition<Metadata, Fn>
 export function defineService(spec: ServiceSpec): ServiceDefinition {
+  return defineWithin(spec, MAX_SERVICE_BYTES)
+}
+
+/** As `defineService`, but stops copying a service that is certainly longer than `maxBytes`. The write checks the exact size. */
+export function defineWithin(spec: ServiceSpec, maxBytes: number): ServiceDefinition {
   if (isDefinition(spec)) return spec
   checkKeys('The service', spec, SPEC_FIELDS)
-  checkFields(spec)
+  checkFields(spec, maxBytes)
 
   const { name, version, address, zone, reason, schema } = spec
   const {
@@ -84,8 +83,7 @@ export function defineService(spec: ServiceSpec): ServiceDefinition {
   const retry = spec.retry === undefined ? SERVICE_DEFAULTS.retry : copyRetry(spec.retry)
   const functions = mapValues(spec.functions, (own) => completeCallOptions(own, timeoutMs, retry))
   const capabilities = mapValues(spec.capabilities, (capability) => capability)
-  const metadata =
-    spec.metadata === undefined ? NOTHING : (copyJson(spec.metadata, METADATA_LIMITS) as JsonObject)
+  const metadata = spec.metadata === undefined ? NOTHING : copyMetadata(spec, maxBytes)
   const definition = Object.freeze<ServiceDefinition>({
     name,
     version,
@@ -112,12 +110,16 @@ export function defineService(spec: ServiceSpec): ServiceDefinition {
  * Returns the definition with some fields changed. Functions without call options of their own follow the service. A new state
  * without a reason removes the old reason.
  */
-export function patchService(definition: ServiceDefinition, patch: ServicePatch): ServiceDefinition {
+export function patchService(
+  definition: ServiceDefinition,
+  patch: ServicePatch,
+  maxBytes: number = MAX_SERVICE_BYTES,
+): ServiceDefinition {
   checkKeys('The patch', patch, PATCH_FIELDS)
   const functions = givenFunctions.get(definition) ?? definition.functions
   const state = Object.hasOwn(patch, 'state') ? (patch.state ?? SERVICE_DEFAULTS.state) : definition.state
   const reason = state === definition.state ? definition.reason : undefined
-  return defineService({ ...definition, functions, reason, ...patch })
+  return defineWithin({ ...definition, functions, reason, ...patch }, maxBytes)
 }
 
 /** Throws `ROLLCALL_INVALID_META` unless the metadata of a service fits its schema. */
@@ -216,7 +218,7 @@ export function refuseLookalike(value: unknown): void {
   )
 }
 
-function checkFields(spec: ServiceSpec): void {
+function checkFields(spec: ServiceSpec, maxBytes: number): void {
   const name = serviceNameFault(spec.name)
   if (name !== undefined) throw argumentError('The name of the service', spec.name, name)
   const about = (field: string): string => `${field} of the service ${JSON.stringify(spec.name)}`
@@ -224,6 +226,7 @@ function checkFields(spec: ServiceSpec): void {
   if (version !== undefined) throw argumentError(about('version'), spec.version, version, CODES.version)
   const schema = spec.schema === undefined ? undefined : schemaFault(spec.schema)
   if (schema !== undefined) throw argumentError(about('schema'), spec.schema, schema)
+  checkTableSizes(spec, maxBytes)
   for (const field of PATCH_FIELDS) {
     const value = spec[field]
     if (value === undefined) continue

@@ -85,8 +85,12 @@ function retryFault(value: unknown): Fault {
   return afterMs && `afterMs is ${printValue(value['afterMs'])}: ${afterMs}`
 }
 
+/** An object of names and values. Binary data is none, and listing a key for each of its bytes could fill the heap. */
+export const isTable = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  isRecord(value) && !(ArrayBuffer.isView(value) && 0 in value)
+
 function functionsFault(value: unknown): Fault {
-  if (!isRecord(value)) return 'must be an object of name/arity and call options'
+  if (!isTable(value)) return 'must be an object of name/arity and call options'
   for (const [name, options] of Object.entries(value)) {
     const fault = functionNameFault(name) ?? callFault(options)
     if (fault !== undefined) return `${printValue(name)}: ${fault}`
@@ -104,7 +108,7 @@ function callFault(value: unknown): Fault {
 }
 
 function capabilitiesFault(value: unknown): Fault {
-  if (!isRecord(value)) return 'must be an object of names and states'
+  if (!isTable(value)) return 'must be an object of names and states'
   for (const [name, state] of Object.entries(value)) {
     const fault = labelFault(name, MAX_NAME_BYTES) ?? nameFault(state, MAX_NAME_BYTES)
     if (fault !== undefined) return `${printValue(name)}: ${fault}`

@@ -24,6 +24,7 @@ export interface RegistrationHost {
   readonly tracker: Tracker
   readonly clock: Clock
   readonly random: Random
+  readonly maxMetaBytes: number
   readonly log: Pick<RegistryLog, 'observed' | 'uselessOption'>
   /** The option `server` of a registration. */
   readonly serverOf: (registration: RegistrationHandle) => Server | undefined
@@ -231,7 +232,8 @@ export class RegistrationHandle implements AsyncDisposable {
    */
   update(patch: ServicePatch | ((current: ServiceDefinition) => ServicePatch)): void {
     const current = this.#definition
-    this.#publish(patchService(current, typeof patch === 'function' ? patch(current) : patch), false)
+    const fields = typeof patch === 'function' ? patch(current) : patch
+    this.#publish(patchService(current, fields, this.#parts.host.maxMetaBytes), false)
   }
 
   /**

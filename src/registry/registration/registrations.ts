@@ -8,6 +8,7 @@ import type { HealthOptions, ProbeRun } from '../../health/types.ts'
 import { isServer } from '../../tracker/monitors/follow.ts'
 import { Monitor, secondHandle } from '../../tracker/monitors/monitor.ts'
 import type { Clock, Random, Timer } from '../../base/time/clock.ts'
+import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { checkMonitor } from '../../tracker/arguments.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
@@ -16,7 +17,7 @@ import { RegistrationHandle } from './handle.ts'
 import type { RegistrationHost } from './handle.ts'
 import { ServerAddress, ServerAddresses } from './server-address.ts'
 import { ServerCloser } from './server-closer.ts'
-import { defineService } from '../definition/definition.ts'
+import { defineWithin } from '../definition/definition.ts'
 import type { IgnoreProbeSpec } from '../api/levers.ts'
 import type { RegistryLog } from '../observers/registry-log.ts'
 import type { Instance, ServiceSpec } from '../api/types.ts'
@@ -77,6 +78,7 @@ export class Registrations {
     this.#addresses = new ServerAddresses(parts.tracker)
     this.#host = {
       ...parts,
+      maxMetaBytes: internalsOf(parts.tracker).options.maxMetaBytes,
       // In a microtask, so that changes of many registrations make one message.
       flush: () => queueMicrotask(() => parts.tracker.flush()),
       flushAfterTurn: () => this.#flushAfterTurn(),
@@ -108,7 +110,7 @@ export class Registrations {
       throw argumentError('The option lease', leaseMs, 'must not be given together with monitor')
     }
     if (monitor !== undefined) checkMonitor(monitor)
-    const definition = defineService(spec)
+    const definition = defineWithin(spec, this.#host.maxMetaBytes)
     const { clock } = this.#parts
     const lease = leaseMs === undefined ? undefined : Monitor.lease(leaseMs, { clock })
     try {
@@ -133,7 +135,7 @@ export class Registrations {
 
   #registerServer(spec: ServiceSpec, server: Server, options: RegisterOptions): RegistrationHandle {
     checkServer(server, options)
-    const definition = defineService(spec)
+    const definition = defineWithin(spec, this.#host.maxMetaBytes)
     const address =
       definition.address === undefined ? new ServerAddress(this.#parts.tracker, server) : undefined
     const monitor = Monitor.of(server)
