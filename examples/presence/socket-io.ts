@@ -12,7 +12,7 @@ const tracker = await createTracker({ join: process.argv.slice(2), flush: 'eager
 const presence = createPresence(tracker)
 const server = createServer()
 
-const io = new Server(server)
+const io = new Server(server, { maxHttpBufferSize: 16_384 })
 io.on('connection', (socket) => {
   try {
     // A real server takes the user from the session.
