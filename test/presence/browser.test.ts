@@ -168,6 +168,65 @@ test('each connection gets the last state once', async () => {
   expect(links.map(({ sent }) => sent)).toEqual([[], ['{"status":"here"}'], [away], [away]])
 })
 
+describe('what a page has sent while offline', () => {
+  async function offlinePage() {
+    const { socket } = await openPage()
+    const share = shareState(socket)
+    share('away')
+    links[0]!.close()
+    socket.send('queued')
+    return { socket, share }
+  }
+  async function sentNext() {
+    await accept()
+    return links.at(-1)!.sent
+  }
+
+  test('arrives after a loss, and after reconnect', async () => {
+    const { socket } = await offlinePage()
+    socket.reconnect()
+    expect(await sentNext()).toEqual(['queued', '"away"'])
+  })
+
+  test('arrives after a stay in the back/forward cache', async () => {
+    await offlinePage()
+    for (const type of ['pagehide', 'pageshow'])
+      window.dispatchEvent(Object.assign(new Event(type), { persisted: true }))
+    expect(await sentNext()).toEqual(['queued', '"away"'])
+  })
+
+  test.each([
+    ['partysocket 1.3', {}],
+    ['a partysocket without drainQueuedMessages', { drainQueuedMessages: undefined }],
+  ])('is dropped by close with %s, but the shared state stays', async (_, methods) => {
+    const { socket } = await offlinePage()
+    Object.assign(socket, methods).close()
+    socket.reconnect()
+    socket.send('new')
+    expect(await sentNext()).toEqual(['new', '"away"'])
+  })
+
+  test('is dropped also if a listener sends it during close', async () => {
+    vi.spyOn(console, 'warn').mockImplementationOnce(() => undefined)
+    const { socket } = await openPage()
+    socket.addEventListener('close', () => socket.send('bye'), { once: true })
+    socket.close()
+    socket.reconnect()
+    expect(await sentNext()).toEqual([])
+  })
+
+  test('does not reach the next user after a sign-out', async () => {
+    const { socket, share } = await offlinePage()
+    share(undefined)
+    socket.close()
+    socket.reconnect()
+    const sent = await sentNext()
+    tell('a', 'presence_state', {})
+    share('here')
+    expect(sent).toEqual(['"here"'])
+  })
+})
+
 test('a page is not live before its first list', async () => {
   const { socket, views } = await openPage()
   socket.forget('a')

@@ -16,7 +16,10 @@ export interface PresenceView<Meta = JsonObject> {
   readonly lastClose?: { readonly code: number; readonly reason: string }
 }
 
-/** A WebSocket of the package `partysocket`. `close()` stops following. */
+/**
+ * A WebSocket of the package `partysocket`. `close()` stops following, and drops the messages that wait for a connection.
+ * `reconnect()` alone keeps them, so call `close()` before you connect for another user.
+ */
 export interface PresenceSocket extends ReconnectingWebSocket {
   /** Removes a topic from the view, until the server sends its whole state or its count again. */
   forget(topic: string): void
@@ -168,6 +171,9 @@ function withDiff(room: PresenceState, diff: PresenceDiff): PresenceState {
 /**
  * Returns a function that sends the page's own state as JSON. Each new connection gets the last state when it opens, and again
  * with its first list.
+ *
+ * The state outlasts `close()` and `reconnect()`, for a user who only goes offline. At a sign-out, call the function with
+ * `undefined`. That clears the state, and sends nothing.
  */
 export function shareState(socket: ReconnectingWebSocket): (state: unknown) => void {
   let text: string | undefined

@@ -117,7 +117,10 @@ export function connect(address: Address, onStop: () => void, onReset: () => voi
     listen('removeEventListener')
     listenAfterHide('removeEventListener')
     isHidden = false
+    dropQueue(socket)
     stop(code, reason)
+    // The listeners of the close may have sent more. If one has reconnected, that is for the new connection.
+    if (!socket.shouldReconnect) dropQueue(socket)
   }
   socket.reconnect = (code, reason): void => {
     reset()
@@ -135,4 +138,12 @@ export function connect(address: Address, onStop: () => void, onReset: () => voi
   const isClosedByLink = (): boolean =>
     Date.now() - navigatedAt < LINK_MS && attempts.lastClose.code === GOING_AWAY
   return { socket, lastClose: () => attempts.lastClose, isClosedByLink, giveUp }
+}
+
+/** partysocket would send its queue on the next connection, which may be that of another user. */
+function dropQueue(socket: ReconnectingWebSocket): void {
+  // Any version of partysocket may be installed, and the older ones lack the method.
+  const queue = socket as unknown as { drainQueuedMessages?: () => unknown; _messageQueue: unknown[] }
+  if (queue.drainQueuedMessages === undefined) queue._messageQueue = []
+  else queue.drainQueuedMessages()
 }
