@@ -21,8 +21,23 @@ export const splitList = (text: string): string[] =>
     .map(unquote)
     .filter((item) => item !== '')
 
-/** As `splitList`, for node ids. An id grants rights, so the rest of a line after `#` is a comment. */
-export const splitIds = (text: string): string[] => splitList(unquote(text).replaceAll(/#.*/g, ''))
+/** A quoted item stands between separators. So the apostrophe in `Bob's` neither begins nor ends one. */
+const QUOTED_ITEM_OR_COMMENT =
+  /(?<![^\s,;[])(?:"[^"\n]*"|'[^'\n]*'|[“„][^“”„\n]*[“”]|‘[^‘’\n]*’)(?=\s*(?:[,;\]#]|$)|\s+["'“„‘])|#.*/gm
+
+/**
+ * As `splitList`, for node ids. An id grants rights, so `#` begins a comment. It ends with its line, or with the quoted item
+ * that it is in. So `["#a", "b"]` gives `b`, and `[#a, b]` gives nothing.
+ */
+export const splitIds = (text: string): string[] =>
+  // A comment may have taken the closing bracket with it.
+  splitList(withoutComments(text).replace(/^\s*\[(?=[^\]]*$)/, ''))
+
+const withoutComments = (text: string): string =>
+  unquote(text).replaceAll(QUOTED_ITEM_OR_COMMENT, (part) => {
+    if (part.startsWith('#')) return ''
+    return part.includes('#') ? withoutComments(part.slice(1, -1)) : part
+  })
 
 /** What a word such as `true`, `no` or `1` says. Undefined for any other text. */
 export function switchOf(word: string): boolean | undefined {

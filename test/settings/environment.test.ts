@@ -137,6 +137,27 @@ test.each([
   ['"A #B"', ['A']],
   ['A # B\r\n# D\nC', ['A', 'C']],
   ['# B', undefined],
+  ['["A", "#B"]', ['A']],
+  ['["#B", "A"]', ['A']],
+  ['["A","# B, D","C"]', ['A', 'C']],
+  ['["A # was B", "C"]', ['A', 'C']],
+  ["['#B' 'A']", ['A']],
+  ['[“#B”, “A”]', ['A']],
+  ['"#B", "A"', ['A']],
+  ['\'["#B", "A"]\'', ['A']],
+  ['\'["#B", "A"]\' # D', ['A']],
+  ['["#B"]', undefined],
+  ['[A, #B]', ['A']],
+  ['[A, # B, D]', ['A']],
+  ['["A", # "B", "D"]', ['A']],
+  ['[A] # [B]', ['A']],
+  ['[\n  "A", # was "B"\n  # "D",\n  "C"\n]', ['A', 'C']],
+  ['A # "x", B', ['A']],
 ])('the administrators of %j are %j', (text, ids) =>
   expect(optionsFromEnv({ ROLLCALL_ADMINISTRATORS: text }).administrators).toEqual(ids),
+)
+
+test.each(["'A # Bob's B and D'", '"A # was "x", B, "y"', '"A ", # ", B', "'A\n# the admins', B\nC'"])(
+  'a quote in the comment of %j gives B no right',
+  (text) => expect(optionsFromEnv({ ROLLCALL_ADMINISTRATORS: text }).administrators).not.toContain('B'),
 )
