@@ -77,10 +77,11 @@ test('the proxy serves its routes and metrics, reads the routes again at SIGHUP,
   expect([await slow, await run.code]).toEqual([200, EXIT.ok])
 })
 
-test.each([
+test.for([
   ['is on a full disk', 'exec "$@" >/dev/full', 'ENOSPC'],
   ['is closed', 'exec "$@"', 'EPIPE'],
-])('an agent whose output %s warns, and runs', async (_, shell, code) => {
+])('an agent whose output %s warns, and runs', async ([, shell, code], { skip }) => {
+  skip(code === 'ENOSPC' && !existsSync('/dev/full'), 'this system has no /dev/full')
   const port = await freePort()
   const run = start('sh', [
     '-c',
