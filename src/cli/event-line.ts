@@ -22,15 +22,21 @@ const COLOURS: Readonly<Record<string, number>> = {
   isolated: RED,
 }
 
+/** An instance or a node that goes for one of these reasons is no fault. */
+const PLANNED_ENDS: readonly unknown[] = ['unregistered', 'drained', 'left', 'replaced']
+
+const colourOf = (event: string, data: Data): number =>
+  Object.hasOwn(COLOURS, event) && !PLANNED_ENDS.includes(data['reason'])
+    ? (COLOURS[event] ?? YELLOW)
+    : YELLOW
+
 /** The length of the longest event name. It aligns the text after the name. */
 const NAME_WIDTH = 'service_rejected'.length
 
 /** Formats an event as one line: time, name and payload. Unknown events of later versions are shown too. */
 export function printEvent({ event, at, data }: LiveEvent, hasColours: boolean): string {
   const name = printable(event).padEnd(NAME_WIDTH)
-  const label = hasColours
-    ? `\x1b[${Object.hasOwn(COLOURS, event) ? COLOURS[event] : YELLOW}m${name}\x1b[39m`
-    : name
+  const label = hasColours ? `\x1b[${colourOf(event, data)}m${name}\x1b[39m` : name
   const parts = Object.entries(data)
     .map(([field, value]) => printField(field, value))
     .filter((part) => part !== '')

@@ -45,3 +45,11 @@ test('good events are green, bad ones red and others yellow', () => {
   ])
   expect(print('service_up', {})).not.toContain('\x1b')
 })
+
+test.each([
+  ['node_down', 'left', 33],
+  ['service_down', 'drained', 33],
+  ['service_down', 'refused', 31],
+])('only a fault is red: %s, %s', (event, reason, colour) => {
+  expect(print(event, { reason }, true)).toContain(`\x1b[${colour}m${event}`)
+})
