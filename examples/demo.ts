@@ -78,7 +78,7 @@ async function callServices(registry: Registry): Promise<void> {
 async function kill(registry: Registry, { name }: Role): Promise<void> {
   section(`${name} is killed (SIGKILL), so it cannot notify the other nodes.`)
   const { goneMs, before, after } = await processes.step(`${name} is gone`, () =>
-    stopAndLookUp(registry, name, () => processes.end(name, 'SIGKILL'), failed),
+    stopAndLookUp(registry, name, () => processes.end(name, 'kill'), failed),
   )
   line(`gone ${ms(goneMs)} after the kill`)
   const untilThen = `${before.wrong} of ${before.lookups} returned ${name} until then`
@@ -89,11 +89,11 @@ async function kill(registry: Registry, { name }: Role): Promise<void> {
 }
 
 async function close(registry: Registry, { name }: Role): Promise<void> {
-  section(`${name} is stopped (SIGTERM), so it closes its registry, then its server.`)
+  section(`${name} is asked to stop, so it tells the other nodes before it closes its server.`)
   const { goneMs, exitCode } = await processes.step(`${name} is gone`, () =>
-    stopAndLookUp(registry, name, () => processes.end(name, 'SIGTERM'), failed),
+    stopAndLookUp(registry, name, () => processes.end(name, 'stop'), failed),
   )
-  line(`gone ${ms(goneMs)} after the signal`)
+  line(`gone ${ms(goneMs)} after the request`)
   for (const requirement of ['^2.2', '2.0.0']) {
     const lookup = `MasterData '${requirement}'`.padEnd(18)
     line(`${lookup}  ->  ${describeLookup(registry, 'MasterData', requirement)}`)

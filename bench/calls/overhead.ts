@@ -11,6 +11,7 @@ const T_95 = 2.776
 const COMPARISONS = [
   { bare: 'undici.request', own: 'dispatcher', requests: 500, rounds: 50 },
   { bare: 'fetch', own: 'createFetch', requests: 200, rounds: 40 },
+  { bare: 'createFetch', own: 'createClient', requests: 200, rounds: 40 },
 ] as const satisfies readonly Comparison[]
 
 const mean = (values: readonly number[]): number => values.reduce((a, b) => a + b) / values.length

@@ -7,6 +7,7 @@ import { Agent, request } from 'undici'
 import { createFetch, dispatcher } from '../../src/fetch/index.ts'
 import { createRegistry, type CreateRegistryOptions } from '../../src/index.ts'
 import { serveProxy } from '../../src/proxy/index.ts'
+import { createClient } from '../../src/service/index.ts'
 import { serve } from '../../test/processes/child-protocol.ts'
 import { quantile } from '../cluster/report.ts'
 
@@ -14,7 +15,7 @@ import { quantile } from '../cluster/report.ts'
 
 type Cluster = Pick<CreateRegistryOptions, 'cluster' | 'join'>
 
-type ClientKind = 'undici.request' | 'fetch' | 'dispatcher' | 'createFetch'
+type ClientKind = 'undici.request' | 'fetch' | 'dispatcher' | 'createFetch' | 'createClient'
 
 type Side = 'bare' | 'own'
 
@@ -67,12 +68,14 @@ const commands = {
   async openClients(cluster: Cluster): Promise<void> {
     const { registry, address } = await join(cluster)
     const [agent, services, serviceFetch] = [new Agent(), dispatcher(registry), createFetch(registry)]
+    const client = createClient(registry, { name: 'web', version: '1.0.0' })
     clients = {
       'undici.request': async () => (await request(`${address}/items/7`, { dispatcher: agent })).body.text(),
       dispatcher: async () =>
         (await request('http://web.rollcall/items/7', { dispatcher: services })).body.text(),
       fetch: async () => (await fetch(`${address}/items/7`, { dispatcher: agent as never })).text(),
       createFetch: async () => (await serviceFetch('service://web/items/7')).text(),
+      createClient: async () => (await client('/items/7')).text(),
     }
   },
 

@@ -38,7 +38,7 @@ export async function callRepeatedly(
   while (responses.length < times) {
     const found = registry.lookup(NAME, REQUIREMENT)
     if (!found.ok) throw new Error(`${NAME} '${REQUIREMENT}' cannot be called: ${found.error}`)
-    const response = await fetch(found.service.address ?? '', { signal })
+    const response = await fetch(`http://${found.service.address ?? ''}`, { signal })
     responses.push(await response.text())
   }
   return responses

@@ -72,12 +72,13 @@ export class Processes {
     return this.#running.get(name)?.pid
   }
 
-  /** Ends a process. Resolves with its exit code, or null if the signal ended it. */
-  end(name: string, signal: 'SIGTERM' | 'SIGKILL'): Promise<number | null> {
+  /** Asks a process to stop, or kills it. Resolves with its exit code, or null if a signal ended it. */
+  end(name: string, how: 'stop' | 'kill'): Promise<number | null> {
     const child = this.#running.get(name)
     if (child === undefined) return Promise.resolve(null)
     this.#stopping.add(child)
-    child.kill(signal)
+    if (how === 'stop') child.send('stop')
+    else child.kill('SIGKILL')
     return new Promise((resolve) => child.once('exit', resolve))
   }
 

@@ -1,10 +1,7 @@
-import { once } from 'node:events'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
-import { createRegistry, Monitor } from 'rollcall'
+import { serve, startRegistry } from 'rollcall/service'
 import type { Role } from './processes.ts'
 
-// A process that offers services: an HTTP server with registrations that end when the server closes.
+// A process that offers services, each with an HTTP server of its own.
 
 // The channel closes when the demo ends. Then this process has no purpose.
 if (!process.connected) process.exit()
@@ -14,20 +11,19 @@ process.on('SIGINT', () => undefined)
 
 const { name, services, join } = JSON.parse(process.argv[2] ?? '') as Role & { readonly join: string[] }
 
-const server = createServer((_request, response) => response.end(name)).listen(0, '127.0.0.1')
-await once(server, 'listening')
-const { port } = server.address() as AddressInfo
+const registry = await startRegistry({
+  name,
+  join,
+  flush: 'eager',
+  env: false,
+  console: false,
+  signals: false,
+})
+// A message and not SIGTERM, because on Windows that signal kills a process at once.
+process.once('message', () => void registry.shutdown().then(() => process.disconnect()))
 
-const registry = await createRegistry({ name, join, flush: 'eager' })
-const monitor = Monitor.of(server)
-for (const service of services) {
-  registry.register({ ...service, address: `http://127.0.0.1:${port}` }, { monitor })
-}
-
-process.once('SIGTERM', () => void close())
-
-/** Leaves the cluster before the server closes, so that no call reaches a closed server. */
-async function close(): Promise<void> {
-  await registry.close()
-  server.close(() => process.disconnect())
-}
+await Promise.all(
+  services.map((service) =>
+    serve(registry, service, (_request, response) => response.end(name), { port: 0 }),
+  ),
+)

@@ -1,3 +1,4 @@
-import { serve } from './serve.mjs'
+import { serve, startRegistry } from 'rollcall/service'
 
-await serve({ name: 'Billing', version: '2.1.0' }, (request, response) => response.end('paid'))
+const registry = await startRegistry({ graceMs: 20_000 })
+await serve(registry, { name: 'Billing', version: '2.1.0' }, (request, response) => response.end('paid'))

@@ -7,10 +7,11 @@ x-node: &node
     ROLLCALL_LISTEN: 0.0.0.0:7400
     ROLLCALL_JOIN: billing:7400,orders:7400
     ROLLCALL_REQUIRE_SEED_MAJORITY: 'true'
-    ROLLCALL_SAFE_ROLLOUTS: 'true'
+    ROLLCALL_SAFE_ROLLOUTS: 'true' # for the proxies
     ROLLCALL_ADMINISTRATORS: ${ROLLCALL_ADMINISTRATORS:-}
     ROLLCALL_SECRET_FILE: /run/secrets/rollcall
-    OBSERVE_MS: ${OBSERVE_MS:-5000}
+    ROLLCALL_OBSERVE_MS: ${ROLLCALL_OBSERVE_MS:-5000}
+    PORT: '8080'
   secrets: [rollcall]
   stop_grace_period: 30s
   read_only: true

@@ -1,7 +1,6 @@
 import cluster from 'node:cluster'
-import { once } from 'node:events'
-import { createServer } from 'node:http'
-import { createRegistry, optionsFromEnv } from 'rollcall'
+import { optionsFromEnv } from 'rollcall'
+import { serve, startRegistry } from 'rollcall/service'
 
 if (cluster.isPrimary) {
   cluster.on('online', ({ process: { pid } }) => console.log(`worker ${String(pid)}`))
@@ -12,15 +11,7 @@ if (cluster.isPrimary) {
   cluster.removeAllListeners('exit')
   for (const worker of Object.values(cluster.workers ?? {})) worker?.process.kill('SIGTERM')
 } else {
-  const server = createServer((_request, response) => response.end('paid'))
-  await once(server.listen(process.env['PORT'] ?? 0), 'listening')
   const range = '127.0.0.1:7400-7407'
-  const registry = await createRegistry({
-    listen: range,
-    join: range,
-    safeRollouts: true,
-    ...optionsFromEnv(),
-  })
-  registry.register({ name: 'Billing', version: '1.0.0' }, { server })
-  await registry.shutdown({ signals: ['SIGTERM', 'SIGINT'] })
+  const registry = await startRegistry({ listen: range, join: range, ...optionsFromEnv() })
+  await serve(registry, { name: 'Billing', version: '1.0.0' }, (_request, response) => response.end('paid'))
 }

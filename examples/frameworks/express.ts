@@ -1,11 +1,7 @@
-import { once } from 'node:events'
 import express from 'express'
-import { createRegistry, optionsFromEnv } from 'rollcall'
+import { serve, startRegistry } from 'rollcall/service'
 
 const app = express().post('/pay', (_request, response) => void response.send('paid'))
 
-const server = app.listen(process.env['PORT'] ?? 0)
-await once(server, 'listening')
-const registry = await createRegistry({ safeRollouts: true, ...optionsFromEnv() })
-registry.register({ name: 'Billing', version: '1.0.0' }, { server })
-await registry.shutdown({ signals: ['SIGTERM', 'SIGINT'] })
+const registry = await startRegistry()
+await serve(registry, { name: 'Billing', version: '1.0.0' }, app)

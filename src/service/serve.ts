@@ -5,7 +5,7 @@ import { RollcallError, toError } from '../base/errors.ts'
 import { isLoopback } from '../base/this-host.ts'
 import { argumentError, checkRegistry } from '../registry/api/check.ts'
 import type { ServiceSpec } from '../registry/api/types.ts'
-import { defineService } from '../registry/definition/definition.ts'
+import { defineWithin } from '../registry/definition/definition.ts'
 import { hostsIn } from '../registry/definition/local-addresses.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import { Registry } from '../registry/registry.ts'
@@ -43,7 +43,7 @@ export async function serve<Metadata extends object>(
   checkRegistry(registry)
   if (!((registry as unknown) instanceof Registry))
     throw argumentError('The registry', registry, `it ${OTHER_COPY}`)
-  const service = defineService(definition as ServiceSpec)
+  const service = defineWithin(definition as ServiceSpec, internalsOf(registry.tracker).options.maxMetaBytes)
   const isOwn = typeof handler === 'function'
   if (!isOwn && !isServer(handler)) {
     const rule =

@@ -25,6 +25,7 @@ export interface StartRegistryOptions
 }
 
 const ignore = (): void => undefined
+// oxlint-disable-next-line no-console -- Unlike `process.stderr`, it ignores a closed pipe.
 const toStderr = (line: string): void => console.error('rollcall: %s', line)
 const STDERR_LOGGER: Logger = { debug: ignore, info: ignore, warn: toStderr, error: toStderr }
 
@@ -74,7 +75,8 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
     if (signals !== false) void registry.shutdown({ signals, graceMs, settleMs, after })
     return registry
   } catch (error) {
-    await registry.close()
+    // Unlike `close`, it waits for the console.
+    await registry.shutdown()
     throw error
   }
 }

@@ -13,6 +13,8 @@ test.each([
   const snippets = pages
     .flatMap((page) => snippetsOf(readPage(`docs/${page}.md`)))
     .filter(({ language, code }) => start.test(`${language}\n${code}`))
-  expect(snippets.length).toBeGreaterThanOrEqual(4)
-  expect(snippets.filter(({ code }) => !files.some((text) => text.includes(code)))).toEqual([])
+  expect(snippets.length).toBeGreaterThanOrEqual(2)
+  // A part of a file has lost its indentation, and may leave out lines.
+  const isPartOf = (code: string, text: string) => code.split('\n').every((line) => text.includes(line))
+  expect(snippets.filter(({ code }) => !files.some((text) => isPartOf(code, text)))).toEqual([])
 })

@@ -6,7 +6,7 @@ const billing = (rest: string) => [
   'node',
   '--input-type=module',
   '--eval',
-  `import { serve } from "./serve.mjs"; await serve({ name: "Billing", version: "2.2.0" }, ${rest})`,
+  `import { serve, startRegistry } from "rollcall/service"; await serve(await startRegistry(), { name: "Billing", version: "2.2.0" }, ${rest})`,
 ]
 
 /** Commands for the image of the example, which run a bad release of Billing. */
@@ -14,7 +14,7 @@ export const ANSWERS_500 = billing('(_, response) => response.writeHead(500).end
 export const ROUTE_FAILS = billing(
   '({ url }, response) => response.writeHead(url === "/invoices/8" ? 500 : 200).end("paid")',
 )
-export const PROBE_FAILS = billing('() => {}, { readiness() { throw new Error("no database") } }')
+export const PROBE_FAILS = billing('() => {}, { health: { readiness() { throw new Error("no database") } } }')
 
 export const STALLED =
   /Billing 2\.2\.0 holds up the rollout.*: \d+ of its last \d+ requests failed \(the last at "\/invoices\/8"/

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { readPage } from '../docs/pages.ts'
 import { stopOneOfTwo } from './load.ts'
 import { startMachine } from './machine.ts'
 import { recipe } from './recipes.ts'
@@ -26,7 +27,7 @@ test('Jest runs its recipe, also after a test with fake timers, and ends', async
 })
 
 test('the recipe for NestJS compiles as CommonJS, and stops without a lost call', async () => {
-  const machine = await startMachine({ 'main.ts': recipe('NestFactory') })
+  const machine = await startMachine({ 'main.ts': readPage('examples/frameworks/nest.ts').text })
   await machine.run(
     'tsc --module commonjs --target es2022 --strict --skipLibCheck --types node --experimentalDecorators main.ts',
   )

@@ -100,7 +100,7 @@ test('every container of examples/deploy is replaced under load, and no call fai
 
   await run(recipe('--wait admin'))
   await release({ command: ANSWERS_500 })
-  await run('OBSERVE_MS=0 docker compose up --wait --no-recreate --scale billing=2 billing')
+  await run('ROLLCALL_OBSERVE_MS=0 docker compose up --wait --no-recreate --scale billing=2 billing')
   await followBadRollout({
     platform: 'Docker Compose',
     run,

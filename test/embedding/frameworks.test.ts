@@ -1,4 +1,5 @@
 import { beforeAll, expect, test } from 'vitest'
+import { readPage } from '../docs/pages.ts'
 import { projectWith } from '../install/project.ts'
 import { startLoad } from './load.ts'
 import { NEW_NODE_PATH, startMachine, type Machine } from './machine.ts'
@@ -28,22 +29,26 @@ const newApp = (files: Record<string, string>) =>
     PATH,
   )
 
-const NUXT = {
-  ...recipeFiles('server/plugins/cluster.js', 'server/api/pay.js'),
+const filesOf = (host: string, ...names: string[]) =>
+  Object.fromEntries(names.map((name) => [name, readPage(`examples/hosts/${host}/${name}`).text]))
+
+const NUXT: Record<string, string> = {
+  ...filesOf('nuxt', 'server/plugins/cluster.js', 'server/api/pay.js'),
   'server/utils/cluster.js': recipe('// cluster.js'),
   'nuxt.config.js': 'export default { telemetry: false, devtools: { enabled: false } }',
   'app/app.vue': '<template><p>shop</p></template>',
 }
 
 const SVELTEKIT = {
-  ...recipeFiles('cluster.js', 'src/hooks.server.js', 'server.js'),
+  ...recipeFiles('cluster.js'),
+  ...filesOf('sveltekit', 'src/hooks.server.js', 'server.js'),
   'vite.config.js': `import adapter from '@sveltejs/adapter-node'
     import { sveltekit } from '@sveltejs/kit/vite'
     export default { plugins: [sveltekit({ adapter: adapter(), csrf: { trustedOrigins: ['*'] } })] }`,
   'src/app.html': '<html><head>%sveltekit.head%</head><body><div>%sveltekit.body%</div></body></html>',
   'src/routes/api/pay/+server.js': `import { cluster } from '../../../../cluster.js'
     export async function POST() {
-      const response = await (await cluster()).fetch('service://Billing/invoices/7')
+      const response = await (await cluster()).billing('/invoices/7')
       return new Response(await response.text())
     }`,
 }
@@ -74,7 +79,9 @@ async function expectStops(machine: Machine, command: string, plain: string) {
 test('the output of Nuxt runs in another folder, and stops without a lost call or with a warning', async () => {
   const machine = await newApp(NUXT)
   await machine.run('nuxt build; mv .output ~')
-  const command = recipe('NITRO_SHUTDOWN_DISABLED').replace('.output', '~/.output')
+  const command = /`(NITRO_SHUTDOWN_DISABLED.*?)`/
+    .exec(readPage('docs/frameworks.md').text)![1]!
+    .replace('.output', '~/.output')
   await expectStops(machine, command, command.replace(/^\S+ /, ''))
 })
 
@@ -84,7 +91,7 @@ test('nuxt dev answers after each edit, and keeps one instance', async () => {
   const dev = await machine.start(`${JOIN} nuxt dev --host 127.0.0.1`)
   await expect.poll(load.state).toMatchObject({ ready: 1 })
   for (let edit = 1; edit <= 2; edit++) {
-    const route = recipe('// server/api/pay.js').replace('response.text()', `await response.text() + ${edit}`)
+    const route = NUXT['server/api/pay.js'].replace('response.text()', `await response.text() + ${edit}`)
     await machine.write({ 'server/api/pay.js': route })
     await expect.poll(() => machine.run('curl -sS 127.0.0.1:3000/api/pay')).toBe(`paid${edit}`)
   }
@@ -100,7 +107,8 @@ test('SvelteKit stops without a lost call in a server of its own, and else with 
 
 test('Astro registers before its first request', async () => {
   const machine = await newApp({
-    ...recipeFiles('cluster.js', 'start.js'),
+    ...recipeFiles('cluster.js'),
+    ...filesOf('astro', 'start.js'),
     'astro.config.js': `import node from '@astrojs/node'
       export default { output: 'server', adapter: node({ mode: 'standalone' }) }`,
     'src/pages/pay.js': `export const GET = () => new Response('paid')`,

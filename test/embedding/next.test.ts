@@ -8,14 +8,19 @@ const JOIN = 'ROLLCALL_JOIN=127.0.0.1:7400'
 /** Within one page, Next.js merges the calls of `fetch` that look the same. The page has its own copy of the package. */
 const VERSIONS = `import { connection } from 'next/server'
 import { createFetch } from 'rollcall/fetch'
+import { createClient } from 'rollcall/service'
 import { cluster, edit } from '../../cluster.js'
 
 export default async function Page() {
   await connection()
-  const { registry, fetch } = await cluster()
+  const { registry, billing } = await cluster()
   await registry.waitFor('Billing', '~> 3.0', { timeoutMs: 60_000 })
-  const url = 'service://Billing/invoices/7'
-  const calls = [fetch, createFetch(registry)].flatMap((call) =>
+  const clients = [
+    [billing, billing.url],
+    [createClient(registry, { name: 'Billing', version: '2.1.0' }), billing.url],
+    [createFetch(registry), 'service://Billing'],
+  ]
+  const calls = clients.flatMap(([call, base, url = base + '/invoices/7']) =>
     [url, new URL(url), new Request(url)].map((input) =>
       Promise.all(['~> 2.0', '~> 3.0', '~> 9.0'].map((requirement) =>
         call(input, { requirement }).then((response) => response.text(), (error) => error.code ?? error.message))).then(String)))

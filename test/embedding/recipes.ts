@@ -1,22 +1,9 @@
-import { readPage, snippetsOf } from '../docs/pages.ts'
+import { readPage, readPages, snippetsOf } from '../docs/pages.ts'
 
-const blocks = [
-  'README.md',
-  'docs/frameworks.md',
-  'docs/workers.md',
-  'docs/reference/runtimes.md',
-  'docs/testing.md',
-  'docs/presence.md',
-  'docs/presence-browser.md',
-  'docs/presence-servers.md',
-  'docs/last-seen.md',
-  'docs/upgrading.md',
-  'examples/deploy/README.md',
-  'docs/reconfiguring.md',
-  'docs/troubleshooting.md',
-]
-  .map(readPage)
-  .flatMap(snippetsOf)
+/** The README and the example come first, because other pages may repeat a command of theirs. */
+const blocks = [...['README.md', 'examples/deploy/README.md'].map(readPage), ...readPages()].flatMap(
+  snippetsOf,
+)
 
 /** The first block of code in the manual that has this text. */
 export function recipe(text: string): string {
@@ -38,3 +25,6 @@ export function slowed(code: string): string {
 
 /** The Billing of the README, slowed. It joins the caller, so that several can run. */
 export const BILLING = slowed(recipe('// billing.mjs')).replace('listen:', 'join:')
+
+/** The caller of the README. On a busy machine, Billing may need more than the 5 s that a call waits by default. */
+export const ORDERS = recipe('// orders.mjs').replace("'/invoices/7'", '$&, { deadlineMs: 80_000 }')

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { stopOneOfTwo } from './load.ts'
 import { startMachine } from './machine.ts'
-import { BILLING, recipe, recipeFiles } from './recipes.ts'
+import { BILLING, ORDERS, recipe, recipeFiles } from './recipes.ts'
 
 const RUNTIMES = recipe('bun billing.mjs').replaceAll(' billing.mjs', '').split('\n')
 
@@ -55,7 +55,7 @@ console.log(JSON.stringify({
 
 describe.each(RUNTIMES)('%s', (runtime) => {
   test('runs the two services of the README', async () => {
-    const machine = await startMachine(recipeFiles('billing.mjs', 'orders.mjs'))
+    const machine = await startMachine({ ...recipeFiles('billing.mjs'), 'orders.mjs': ORDERS })
     await machine.start(`${runtime} billing.mjs`)
     expect(await machine.run(`timeout 90 ${runtime} orders.mjs`)).toBe('paid')
   })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { startLoad, stopOneOfTwo } from './load.ts'
 import { startMachine } from './machine.ts'
-import { BILLING, recipe, recipeFiles, slowed } from './recipes.ts'
+import { BILLING, ORDERS, recipe, recipeFiles, slowed } from './recipes.ts'
 
 test.each([
   ['SIGTERM for the group of npm, as from systemd', 'npm start', 'kill -TERM -$pid'],
@@ -22,18 +22,18 @@ test('the process with the id 1 drains and ends, although a timer runs', async (
 })
 
 test('a service with the auto-instrumentation of OpenTelemetry drains and ends, although a timer runs', async () => {
-  const code = BILLING.replace(/^await registry\.shutdown.*/m, recipe('auto-instrumentation'))
+  const code = BILLING.replace(/^const registry.*/m, recipe('auto-instrumentation'))
   const machine = await startMachine({ 'billing.mjs': `setInterval(() => {}, 1_000)\n${code}` })
   const offline = ['NODE_RESOURCE_DETECTORS', 'TRACES_EXPORTER', 'METRICS_EXPORTER', 'LOGS_EXPORTER']
   const node = 'node --require @opentelemetry/auto-instrumentations-node/register billing.mjs'
-  const command = `${offline.map((name) => `OTEL_${name}=none`).join(' ')} ${node}`
+  const command = `ROLLCALL_JOIN=127.0.0.1:7400 ${offline.map((name) => `OTEL_${name}=none`).join(' ')} ${node}`
   expect(await stopOneOfTwo(machine, command, 'kill -TERM $pid')).toBe(0)
 })
 
 test.each([1, 2])('pm2 reloads %i workers without a lost call', async (workers) => {
   const machine = await startMachine({
     'worker.mjs': slowed(recipe('// worker.mjs')),
-    ...recipeFiles('orders.mjs'),
+    'orders.mjs': ORDERS,
   })
   const load = await startLoad(machine)
   await machine.run(recipe('pm2 start').replace('--instances 2', `--instances ${workers}`))
@@ -62,7 +62,7 @@ test('a reload of pm2 with a time limit stops at the first worker whose probe fa
   const load = await startLoad(machine)
   await machine.run(recipe('pm2 start').replace('60000', '12000').replace('--instances 2', '--instances 3'))
   await load.sees(3)
-  await machine.run(`sed -i 's/{ server }/{ server, health: { readiness: () => false } }/' worker.mjs`)
+  await machine.run(`sed -i '/^await serve/s/)$/, { health: { readiness: () => false } })/' worker.mjs`)
   await expect(machine.run(recipe('pm2 reload').replace('timeout 50', 'timeout 10'))).rejects.toThrow(
     'pm2 reload',
   )

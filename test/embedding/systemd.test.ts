@@ -116,7 +116,7 @@ test('the unit of examples/deploy starts, restarts without a failed call, and fi
 
   // A host whose probe fails is not ready, also if no seed answers it. The short limit only saves time.
   await first.run('systemctl stop billing')
-  await second.run(`sed -i 's/{ server }/{ server, health: { readiness: () => false } }/' /opt/billing/server.js
+  await second.run(`sed -i '/^await serve/s/)$/, { health: { readiness: () => false } })/' /opt/billing/server.js
     sed -i s/StartSec=60/StartSec=18/ /etc/systemd/system/billing.service; systemctl daemon-reload`)
   await expect(second.run('systemctl restart billing')).rejects.toThrow('timeout was exceeded')
 })

@@ -34,14 +34,14 @@ test('the demo shows how nodes start, are killed, leave and come back', async ()
     /^gone \d+ ms after the kill$/,
     /: (?<misled>\d+) of (?<lookups>\d+) returned beta until then, 0 of 1000 after$/,
     /^10 calls, answered 10 by gamma$/,
-    /^gone \d+ ms after the signal$/,
+    /^gone \d+ ms after the request$/,
     /^MasterData '\^2\.2' +-> +noversion$/,
     /^MasterData '2\.0\.0' +-> +2\.1\.0 on alpha$/,
     /^\d+ ms until it has registered, \d+ ms more until it is seen here$/,
     /^name +version +state +node +address$/,
-    /^Billing +1\.0\.0 +ready +alpha +http:\/\/127\.0\.0\.1:\d+$/,
-    /^MasterData +2\.2\.0 +ready +beta +http:\/\/127\.0\.0\.1:\d+$/,
-    /^MasterData +2\.1\.0 +ready +alpha +http:\/\/127\.0\.0\.1:\d+$/,
+    /^Billing +1\.0\.0 +ready +alpha +127\.0\.0\.1:\d+$/,
+    /^MasterData +2\.2\.0 +ready +beta +127\.0\.0\.1:\d+$/,
+    /^MasterData +2\.1\.0 +ready +alpha +127\.0\.0\.1:\d+$/,
     /^Done\./,
   ])
   const { misled, lookups } = Object.assign({}, ...matches.map(({ groups }) => groups)) as Record<
@@ -53,13 +53,13 @@ test('the demo shows how nodes start, are killed, leave and come back', async ()
   // Both take some tens of ms on an idle machine. On a busy one, the stopped process must wait for a CPU before it can
   // leave.
   expect(timeOf(/gone \d+ ms after the kill/) - timeOf(/beta is killed/)).toBeLessThan(1_000)
-  expect(timeOf(/gone \d+ ms after the signal/) - timeOf(/gamma is stopped/)).toBeLessThan(3_000)
+  expect(timeOf(/gone \d+ ms after the request/) - timeOf(/gamma is asked/)).toBeLessThan(3_000)
   // Two instances take turns, so half of the lookups return the dead one until it is removed.
   expect(Math.abs(Number(lookups) - 2 * Number(misled))).toBeLessThanOrEqual(1)
 
   // Each change must be printed exactly once. Nodes that start together can appear in any order, so these lines are
   // sorted.
-  const changes = texts.map((text) => text.replace(/ at http.*$|, pid \d+$/, ''))
+  const changes = texts.map((text) => text.replace(/ at 127.*$|, pid \d+$/, ''))
   expect(changes.filter((text) => text.startsWith('+')).sort()).toEqual([
     '+ Billing 1.0.0 on alpha',
     '+ MasterData 2.1.0 on alpha',
@@ -74,7 +74,7 @@ test('the demo shows how nodes start, are killed, leave and come back', async ()
   expect(changes.filter((text) => text.startsWith('-'))).toEqual([
     '- MasterData 2.2.0 on beta: refused',
     '- node beta: refused',
-    '- MasterData 2.2.0 on gamma: left',
+    '- MasterData 2.2.0 on gamma: drained',
     '- node gamma: left',
   ])
 })

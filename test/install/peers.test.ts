@@ -25,6 +25,18 @@ test.each([
   expect(await failureOf(`require('rollcall/${path}')`, '--no-experimental-require-module')).toMatch(message)
 })
 
+test('rollcall/service serves without undici, and createClient says at once that it needs it', async () => {
+  const program = (load: string) => `{
+    const { createClient, serve, startRegistry } = await ${load}('rollcall/service')
+    const [registry, billing] = [await startRegistry(), { name: 'Billing', version: '1.0.0' }]
+    console.log((await serve(registry, billing, () => {})).ready)
+    try { createClient(registry, billing) } finally { await registry.close() }
+  }`
+  const message = /^true\nROLLCALL_PACKAGE_ABSENT .*npm install undici@7$/
+  expect(await failureOf(program('import'))).toMatch(message)
+  expect(await failureOf(program('require'), '--no-experimental-require-module')).toMatch(message)
+})
+
 test('the command says what the proxy needs', async () => {
   await writeFiles(project, { 'routes.json': '[{ "service": "Web" }]' })
   await expect(shell(project, 'npx rollcall proxy --routes routes.json')).rejects.toThrow(

@@ -8,7 +8,7 @@ import { freePort } from '../support/free-port.ts'
 import { emptyFolder, pack, shell, USER_ENV, writeFiles } from './project.ts'
 
 const readme = readPage('README.md')
-const blocks = [readme, readPage('docs/installing.md')].flatMap(snippetsOf).map(({ code }) => code)
+const blocks = [readme, readPage('docs/getting-started.md')].flatMap(snippetsOf).map(({ code }) => code)
 
 /** The lines of the first block that installs in this way, without those that set the path. */
 const commandsWith = (text: string): string =>
@@ -35,15 +35,19 @@ test.each([
     const code = blocks.find((each) => each.startsWith(`// ${name}`))!
     await writeFiles(folder, { [name]: code.replaceAll('7400', port) })
   }
+  const ownConsoles = { XDG_RUNTIME_DIR: folder }
+  const patience = { timeout: 60_000 }
   const billing: ChildProcess = spawn('node', ['billing.mjs'], {
     cwd: folder,
-    env: USER_ENV,
+    env: { ...USER_ENV, ...ownConsoles },
     stdio: 'inherit',
   })
   onTestFinished(() => void billing.kill('SIGKILL'))
-  expect(await shell(folder, 'node orders.mjs')).toBe('paid')
+  await expect
+    .poll(() => shell(folder, 'npx --no rollcall services', ownConsoles), patience)
+    .toContain('Billing')
+  expect(await shell(folder, 'node orders.mjs 2>&1', ownConsoles)).toBe('paid')
 
-  const ownConsoles = { XDG_RUNTIME_DIR: folder }
   const watch = spawn('node', ['watch.mjs'], {
     cwd: folder,
     env: { ...USER_ENV, ...ownConsoles },
@@ -52,10 +56,9 @@ test.each([
   onTestFinished(() => void watch.kill('SIGKILL'))
   let seen = ''
   watch.stdout.on('data', (chunk: Buffer) => (seen += chunk.toString()))
-  const patience = { timeout: 60_000 }
-  await expect.poll(() => seen, patience).toBe('up Billing 2.1.0\n')
+  await expect.poll(() => seen, patience).toMatch(/^up Billing 2\.1\.0\nfound 127\.0\.0\.1:\d+\n$/)
   await expect
-    .poll(() => shell(folder, "echo 'services()' | npx --no rollcall console", ownConsoles), patience)
+    .poll(() => shell(folder, "echo 'services()' | npx --no rollcall console watch", ownConsoles), patience)
     .toMatch(/^Billing +2\.1\.0 .* ready /m)
 
   billing.kill('SIGTERM')

@@ -5,7 +5,7 @@ import { expect, test, vi } from 'vitest'
 import { RollcallError } from '../../src/base/errors.ts'
 import { mayBeKey } from '../../src/base/key-or-name.ts'
 import { printValue } from '../../src/base/validation.ts'
-import { warnOfOpenCluster } from '../../src/cli/agent/open-cluster.ts'
+import { describeOpenCluster } from '../../src/open-cluster.ts'
 import { splitCreateRegistryOptions } from '../../src/create-options.ts'
 import { resolveHttpOptions } from '../../src/http/options.ts'
 import { readBytes } from '../../src/settings/text-file.ts'
@@ -89,10 +89,10 @@ test.each([
   [{ listen: '0.0.0.0:0', allow: [] }, 0],
   [{ listen: '0.0.0.0:0' }, 1],
   [{ listen: ['127.0.0.1:0', '/ip6/::/tcp/0'] }, 1],
-])('an agent with %j gives %i warnings', (options, count) => {
-  const warn = vi.fn()
-  warnOfOpenCluster(options, warn)
-  expect(warn.mock.calls).toEqual(Array(count).fill([expect.stringContaining('without a secret')]))
+])('a node with %j gives %i warnings', (options, count) => {
+  expect(describeOpenCluster(options)).toEqual(
+    count === 0 ? undefined : expect.stringContaining('without a secret'),
+  )
 })
 
 test.each([

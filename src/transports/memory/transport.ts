@@ -250,6 +250,7 @@ export class MemoryTransport implements Transport {
       where,
       isOwn: where === this.address,
       lastFailure: failures > 0 ? lastFailure : undefined,
+      ...(failures > 0 && { found: 'nothing' as const }),
     }))
   }
 

@@ -1,0 +1,170 @@
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
+import { hostname, tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { createRegistry, createTracker } from '../../../src/index.ts'
+import { startRegistry } from '../../../src/service/index.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
+import { freePort } from '../../support/free-port.ts'
+import { keptLog } from '../../support/kept-log.ts'
+
+const SECRET = 'a secret of this test'
+let folder = ''
+let stderr = vi.fn()
+
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'start-'))
+  vi.stubEnv('XDG_RUNTIME_DIR', folder).stubEnv('ROLLCALL_CLUSTER', CLUSTER)
+  stderr = vi.spyOn(console, 'error').mockReturnValue()
+})
+afterEach(async () => {
+  vi.unstubAllEnvs()
+  vi.restoreAllMocks()
+  await rm(folder, { recursive: true })
+})
+
+async function closing(starting) {
+  const node = await starting
+  onTestFinished(() => node.close())
+  return node
+}
+const start = (options?) => closing(startRegistry(options))
+const sockets = async () =>
+  (await readdir(folder, { recursive: true })).filter((name) => name.endsWith('.sock'))
+const listeners = () => ['SIGTERM', 'SIGINT'].map((signal) => process.listenerCount(signal))
+
+/** The versions that get calls, while a new one has one instance of four. */
+function versionsCalled(registry) {
+  for (const version of ['1.0.0', '1.0.0', '1.0.0', '1.1.0']) registry.register({ name: 'Billing', version })
+  return new Set(Array.from({ length: 8 }, () => registry.lookup('Billing').service.version)).size
+}
+
+test('the defaults', async () => {
+  const before = listeners()
+  const after = vi.fn()
+  const registry = await start({ after })
+  expect(registry.tracker.name).toMatch(new RegExp(`^[\\w.-]+-[a-z\\d]{5}@${hostname()}$`))
+  expect(versionsCalled(registry)).toBe(2)
+  expect(await sockets()).toHaveLength(1)
+  expect(listeners()).toEqual(before.map((count) => count + 1))
+  await registry.close()
+  await expect.poll(() => after).toHaveBeenCalledOnce()
+  expect([await sockets(), listeners(), stderr.mock.calls]).toEqual([[], before, []])
+})
+
+test('each default can be turned off', async () => {
+  vi.stubEnv('ROLLCALL_PROFILE', 'wrong')
+  const before = listeners()
+  const registry = await start({
+    env: false,
+    name: 'mine',
+    safeRollouts: false,
+    console: false,
+    signals: false,
+    logger: false,
+  })
+  expect([registry.tracker.name, versionsCalled(registry), await sockets(), listeners()]).toEqual([
+    'mine',
+    1,
+    [],
+    before,
+  ])
+})
+
+test('nodes of one process get different names, which begin with the script', async () => {
+  vi.stubEnv('pm_exec_path', '/srv/Zahlung über/pay me.mjs')
+  const [a, b] = [await start({ console: false }), await start({ console: false })]
+  expect(a.tracker.name).toMatch(/^pay-me-\w{5}@/)
+  expect(a.tracker.name).not.toBe(b.tracker.name)
+})
+
+test('options win over variables, and variables over defaults', async () => {
+  const env = {
+    ROLLCALL_NAME: 'variable',
+    ROLLCALL_ZONE: 'variable',
+    ROLLCALL_SAFE_ROLLOUTS: 'false',
+    ROLLCALL_PROFILE: 'wrong',
+    ROLLCALL_SECRET: '',
+  }
+  const registry = await start({ env, name: undefined, zone: 'option', profile: 'lan', secret: SECRET })
+  expect(registry.nodes()[0]).toMatchObject({ name: 'variable', zone: 'option' })
+  expect(versionsCalled(registry)).toBe(1)
+})
+
+test('a console that cannot open is one warning on stderr', async () => {
+  vi.stubEnv('XDG_RUNTIME_DIR', join(folder, 'missing'))
+  expect((await start()).closed).toBe(false)
+  expect(stderr.mock.calls).toEqual([['rollcall: %s', expect.stringMatching(/without a console.*missing/)]])
+})
+
+test.each([
+  [null, 'must be an object'],
+  [{ env: 'prod' }, 'env must be an object or false'],
+  [{ secret: undefined }, 'secret is undefined'],
+  [{ signals: false, graceMs: 1 }, 'graceMs must be passed to your own call'],
+  [{ signals: ['SIGTREM'] }, 'signals'],
+  [{ graceMs: -1 }, 'graceMs is -1'],
+  [{ console: { pth: 'a' } }, 'no option "pth"'],
+  [{ allowAnyone: 'yes' }, 'allowAnyone must be true or false'],
+  [{ lisen: '' }, 'no option "lisen"'],
+])('%j leaves nothing behind', async (options, message) => {
+  const [before, listen] = [listeners(), `127.0.0.1:${await freePort()}`]
+  await expect(startRegistry(options && { listen, ...options })).rejects.toThrow(message)
+  expect([await sockets(), listeners()]).toEqual([[], before])
+  await start({ listen })
+})
+
+describe('a node that other hosts can join', () => {
+  test('is refused, also by a variable', async () => {
+    vi.stubEnv('ROLLCALL_LISTEN', '127.0.0.1:0,0.0.0.0:0')
+    await expect(startRegistry()).rejects.toMatchObject({
+      code: 'ROLLCALL_INVALID_OPTION',
+      message: expect.stringMatching(/0\.0\.0\.0:0 without a secret.*allowAnyone/),
+    })
+  })
+
+  test.each([{ secret: SECRET }, { allow: [] }, { allowAnyone: true }, { env: { ROLLCALL_SECRET: SECRET } }])(
+    'starts quietly with %j',
+    async (options) => {
+      await start({ listen: '0.0.0.0:0', ...options })
+      expect(stderr).not.toHaveBeenCalled()
+    },
+  )
+
+  test.each([createRegistry, createTracker])(
+    'gets one warning from %o, with a logger or without',
+    async (create) => {
+      const { logger, warnings } = keptLog()
+      const emitted = vi.spyOn(process, 'emitWarning').mockReturnValue()
+      const options = { cluster: CLUSTER, listen: '0.0.0.0:0' }
+      await closing(create({ ...options, logger }))
+      await closing(create(options))
+      await closing(create({ ...options, listen: 'localhost:0' }))
+      expect(warnings).toEqual([expect.stringContaining('0.0.0.0:0 without a secret')])
+      expect(emitted.mock.calls).toEqual([[warnings[0], 'RollcallWarning']])
+    },
+  )
+
+  test.each([
+    [{ advertise: '10.0.0.7:7400' }, [['open-cluster', 'info']]],
+    [{ advertise: '10.0.0.7:7400', secret: SECRET }, []],
+    [{ advertise: '10.0.0.7:7400', allow: [] }, []],
+    [{}, []],
+  ])('with %j has the findings %j', async (options, expected) => {
+    const { findings } = await (await closing(createRegistry({ cluster: CLUSTER, ...options }))).examine()
+    expect(
+      findings.filter(({ code }) => code !== 'node-blocked').map(({ code, severity }) => [code, severity]),
+    ).toEqual(expected)
+  })
+})
+
+test('a seed that comes up late causes no warning, and one that stays away does', async () => {
+  const address = `127.0.0.1:${await freePort()}`
+  const registry = await start({ join: [address, '127.0.0.1:1'] })
+  await expect.poll(() => registry.diagnostics().seeds[0].lastFailure).not.toBeNull()
+  await start({ listen: address, console: false })
+  await expect.poll(() => stderr.mock.calls, { timeout: 60_000 }).not.toEqual([])
+  expect(stderr.mock.calls).toEqual([
+    ['rollcall: %s', expect.stringMatching(/^cannot connect to 127\.0\.0\.1:1: .*firewall/)],
+  ])
+})
