@@ -73,7 +73,7 @@ export class OneService {
   #watch(): () => void {
     const registry = this.#registry
     const unsubscribe = registry.watch(this.definition.name, undefined, ANY_INSTANCE).subscribe(this.#wakeAll)
-    const detach = registry.attach({ close: () => Promise.resolve(this.#wakeAll()) })
+    const detach = registry.attach({ close: () => Promise.resolve().then(this.#wakeAll) })
     return () => {
       unsubscribe()
       detach()

@@ -15,7 +15,7 @@ import type { JsonObject } from '../core/json.ts'
 /** The defaults for all calls of a client. */
 export interface ClientOptions<Service = string>
   extends RequestOptions<Service>, CallerOptions, Pick<FetchOptions, 'fetch'> {
-  /** Default: the version of the definition. As a bare version, `2.1.0` means any 2.x. `'*'` calls any version. */
+  /** The version requirement. A bare `2.1.0` means any 2.x, and `'*'` any version. Default: the version of the definition. */
   readonly requirement?: string | undefined
   /** If the definition declares the function of a path, choose only instances that declare it too. Default: true. */
   readonly matchFunction?: boolean | undefined
@@ -23,10 +23,13 @@ export interface ClientOptions<Service = string>
   readonly maxWaiting?: number | undefined
 }
 
+/** Libraries such as tRPC pass fields that are `undefined`. */
+type AllowUndefined<Fields> = { readonly [Field in keyof Fields]?: Fields[Field] | undefined }
+
 /** A `fetch` for one service. Like `fetch`, it resolves with a response of any status. */
 export interface ServiceClient<Service = string> {
   /** Takes a path that begins with `/`, or a URL or `Request` below `url`. */
-  (input: string | URL | Request, init?: ServiceRequestInit<Service>): Promise<Response>
+  (input: string | URL | Request, init?: AllowUndefined<ServiceRequestInit<Service>>): Promise<Response>
   /** The base URL for a library that builds URLs, such as `http://billing.rollcall`. Only this client can fetch it. */
   readonly url: string
   /** Refuses new calls, fails those that wait for an instance, waits for the others, and closes the connections. */
@@ -105,7 +108,7 @@ export function createClient(
       (loaded) => loaded.close(),
       () => undefined,
     )
-  return Object.assign(client, { url, close })
+  return Object.assign(client, { url, close }) as ServiceClient
 }
 
 /** `fetch` reads its options at once, so a program may change them for its next call. */

@@ -19,9 +19,8 @@ export async function startServer(
     const { url = '' } = request
     const path =
       probes && PROBE_PATHS.find((each) => url.startsWith(each) && (url[each.length] ?? '?') === '?')
-    // A promise of the handler goes to Node, as it would without this function.
-    if (probes === undefined || path === undefined) return handler(request, response)
-    return void response.writeHead(probes[path]() ? 200 : 503).end()
+    if (probes === undefined || path === undefined) handler(request, response)
+    else response.writeHead(probes[path]() ? 200 : 503).end()
   })
   try {
     await once(server.listen(port, host), 'listening')

@@ -12,11 +12,11 @@ import { unquote } from '../settings/values.ts'
 import { PROBE_PATHS } from './own-server.ts'
 
 export interface ServeOptions extends WhenReadyOptions {
-  /** Only with a request listener. Default: the variable `PORT`, or else a free port. */
+  /** The port of the server. Only with a request listener. Default: the variable `PORT`, or else a free port. */
   readonly port?: number | undefined
-  /** Only with a request listener. Default: loopback if the node listens only there, or else all interfaces. */
+  /** The address that the server listens on. Only with a request listener. Default: loopback if the node listens only there, or else all interfaces. */
   readonly host?: string | undefined
-  /** Only with a request listener. `false` passes `/healthz` and `/readyz` to it. Default: true. */
+  /** Whether the server answers `/healthz` and `/readyz` itself. Only with a request listener. Default: true. */
   readonly probeRoutes?: boolean | undefined
   /** Health probes, which control the state of the instance. Default: none. */
   readonly health?: HealthOptions | undefined

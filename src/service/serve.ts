@@ -1,4 +1,4 @@
-import type { RequestListener } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isIP, type Server } from 'node:net'
 import { OTHER_COPY } from '../base/copies.ts'
 import { RollcallError, toError } from '../base/errors.ts'
@@ -37,7 +37,7 @@ import { isAwaitedBySystemd, notifySupervisor } from './supervisor.ts'
 export async function serve<Metadata extends object>(
   registry: Registry,
   definition: ServiceSpec<Metadata>,
-  handler: RequestListener | Server,
+  handler: ((request: IncomingMessage, response: ServerResponse) => unknown) | Server,
   options: ServeOptions = {},
 ): Promise<RegistrationHandle> {
   checkRegistry(registry)
@@ -59,7 +59,9 @@ export async function serve<Metadata extends object>(
   const probes = { '/healthz': () => !registry.closed, '/readyz': () => served?.ready === true }
   const place = { port, host: host ?? loopbackOf(registry) }
   const server = isOwn ? await startServer(handler, probeRoutes ? probes : undefined, place) : handler
-  const closeServer = (): void => void (isOwn && server.listening && server.close())
+  const closeServer = (): void => {
+    if (isOwn && server.listening) server.close()
+  }
   let registration: RegistrationHandle | undefined
   try {
     registration = registry.register(service, { server, health })

@@ -16,7 +16,7 @@ export interface StartRegistryOptions
   extends Omit<CreateRegistryOptions, 'logger'>, Pick<ShutdownOptions, 'graceMs' | 'settleMs' | 'after'> {
   /** The variables to read, see `optionsFromEnv`. `false` reads none. Default: `process.env`. */
   readonly env?: Readonly<Record<string, string | undefined>> | false | undefined
-  /** `false` logs nothing. Default: warnings and errors go to stderr. */
+  /** Receives the log. `false` logs nothing. Default: warnings and errors go to stderr. */
   readonly logger?: Logger | false | undefined
   /** The options of `openConsole`. `false` opens no console. Default: a console at the default path. */
   readonly console?: ConsoleOptions | boolean | undefined
@@ -43,7 +43,7 @@ const STDERR_LOGGER: Logger = { debug: ignore, info: ignore, warn: toStderr, err
  * const registry = await startRegistry({ join: '127.0.0.1:7400', after: () => database.end() })
  */
 export async function startRegistry(options: StartRegistryOptions = {}): Promise<Registry> {
-  checkOption(isRecord(options as unknown), 'options', options, 'must be an object')
+  checkOption(isRecord(options), 'options', options, 'must be an object')
   const {
     env = process.env,
     logger = STDERR_LOGGER,

@@ -1,4 +1,4 @@
-import { channel } from 'node:diagnostics_channel'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { CALL_CHANNELS } from '../../../src/fetch/index.ts'
 import { createClient } from '../../../src/service/index.ts'
@@ -25,9 +25,11 @@ async function setUp(spec = {}, options = {}) {
 /** Resolves when so many more events of calls are published. */
 function published(name: keyof typeof CALL_CHANNELS, count = 1) {
   return new Promise<void>((resolve) => {
-    const listener = () => void (--count === 0 && setImmediate(resolve))
-    channel(CALL_CHANNELS[name]).subscribe(listener)
-    onTestFinished(() => void channel(CALL_CHANNELS[name]).unsubscribe(listener))
+    const listener = () => {
+      if (--count === 0) setImmediate(resolve)
+    }
+    subscribe(CALL_CHANNELS[name], listener)
+    onTestFinished(() => void unsubscribe(CALL_CHANNELS[name], listener))
   })
 }
 
@@ -228,7 +230,7 @@ describe('a call waits', () => {
   test('until its client closes', async () => {
     const { web } = await setUp()
     const started = published('start')
-    const call = web('/').catch((error) => error)
+    const call = web('/').catch((error: unknown) => error)
     await started
     await web.close()
     expect(await call).toMatchObject({
@@ -241,7 +243,7 @@ describe('a call waits', () => {
   test('until its registry closes', async () => {
     const { registry, web } = await setUp()
     const started = published('start')
-    const call = web('/').catch((error) => error)
+    const call = web('/').catch((error: unknown) => error)
     await started
     await registry.close()
     expect(await call).toMatchObject({ code: 'ROLLCALL_CLOSED' })

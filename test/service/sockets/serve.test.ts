@@ -27,7 +27,7 @@ async function start(options = {}) {
 const statusOf = (port, path) =>
   fetch(`http://127.0.0.1:${port}${path}`).then(
     ({ status }) => status,
-    ({ cause }) => cause.code,
+    (error: unknown) => error.cause.code,
   )
 
 async function listening() {
@@ -145,7 +145,7 @@ test('ROLLCALL_OBSERVE_MS holds up a release that fails, whatever its probes ans
 describe('an end before the instance is ready', () => {
   const pending = async () => {
     const { registry } = await start({ join: NOBODY })
-    const serving = serve(registry, BILLING, paid).catch((error) => error)
+    const serving = serve(registry, BILLING, paid).catch((error: unknown) => error)
     await expect.poll(() => registry.registrations()).toHaveLength(1)
     return { registry, serving }
   }
@@ -181,7 +181,7 @@ describe('a node that meets nobody', () => {
   }
 
   test.each([
-    [true, 'no seed answers', async () => ({ join: [NOBODY, () => []] })],
+    [true, 'no seed answers', () => Promise.resolve({ join: [NOBODY, () => []] })],
     [
       false,
       'a seed has another secret',
@@ -271,5 +271,7 @@ test('wrong arguments are named', async () => {
   await expect(serve(registry, BILLING, { listen() {} })).rejects.toThrow('app.server in Fastify')
   await expect(serve(registry, BILLING, server, { port: 80 })).rejects.toThrow('must be left out')
   await expect(serve(registry, BILLING, createServer())).rejects.toThrow('does not listen')
-  await expect(serve(registry.tracker, BILLING, paid)).rejects.toThrow('must come from createRegistry')
+  await expect(serve(registry.tracker as never, BILLING, paid)).rejects.toThrow(
+    'must come from createRegistry',
+  )
 })

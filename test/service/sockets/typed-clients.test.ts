@@ -2,16 +2,17 @@ import { text } from 'node:stream/consumers'
 import { createTRPCClient, httpLink } from '@trpc/client'
 import { initTRPC } from '@trpc/server'
 import { createHTTPHandler } from '@trpc/server/adapters/standalone'
+import { Hono } from 'hono'
 import { hc } from 'hono/client'
 import openApiClient from 'openapi-fetch'
 import { expect, test } from 'vitest'
-import { billingRouter } from '../../../examples/trpc/router.ts'
+import { billingRouter, type Router } from '../../../examples/trpc/router.ts'
 import { createClient } from '../../../src/service/index.ts'
 import { addServer, localRegistry, LONG_MS } from '../../fetch/servers.ts'
 
 const WEB = { name: 'Web', version: '1.1.0', functions: { 'pay/0': {}, 'refund/0': {} }, timeoutMs: LONG_MS }
 
-const trpcOf = (client) => createTRPCClient({ links: [httpLink({ url: client.url, fetch: client })] })
+const trpcOf = (client) => createTRPCClient<Router>({ links: [httpLink({ url: client.url, fetch: client })] })
 
 test('tRPC: during a rollout that adds a procedure, no call fails', async () => {
   const registry = await localRegistry({ safeRollouts: true })
@@ -71,8 +72,11 @@ const ECHO = ['POST', '/invoices/7?by=card', '{"cents":5}']
 
 test('the client of Hono', async () => {
   const web = await echoClient()
+  const app = new Hono().post('/invoices/:id', (context) => context.json(ECHO))
   const call = { param: { id: '7' }, query: { by: 'card' }, json: { cents: 5 } }
-  expect(await (await hc(web.url, { fetch: web }).invoices[':id'].$post(call)).json()).toEqual(ECHO)
+  expect(await (await hc<typeof app>(web.url, { fetch: web }).invoices[':id'].$post(call)).json()).toEqual(
+    ECHO,
+  )
 })
 
 test('openapi-fetch', async () => {
