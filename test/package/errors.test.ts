@@ -14,7 +14,8 @@ test('ERROR_CODES has exactly the codes that the source uses', async () => {
   const used = new Set([...text.matchAll(/'(ROLLCALL_[A-Z_]+)'/g)].map(([, code]) => code))
   // Process warnings, not errors.
   for (const name of ['MONITOR_FORGOTTEN', 'NODES_PILE_UP']) used.delete(`ROLLCALL_${name}`)
-  // Environment variables of the command.
-  for (const name of ['URL', 'TOKEN', 'READ_TOKEN', 'ADMIN_TOKEN']) used.delete(`ROLLCALL_${name}`)
+  // Environment variables of the command, and of `serve`.
+  for (const name of ['OBSERVE_MS', 'URL', 'TOKEN', 'READ_TOKEN', 'ADMIN_TOKEN'])
+    used.delete(`ROLLCALL_${name}`)
   expect([...used].sort()).toEqual(Object.keys(ERROR_CODES).sort())
 })

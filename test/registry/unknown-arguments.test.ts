@@ -148,6 +148,7 @@ const HANDLE = {
   moveTo: NONE,
   announced: NONE,
   whenReady: NONE,
+  whenReadyOrFirst: NONE,
 } satisfies Record<string, Calls>
 
 const TRACKER = {

@@ -48,7 +48,8 @@ export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => voi
   }, ALONE_MS)
   const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void => {
     if (isDialOfDeadNode(tracker, where, error)) return
-    if (early !== undefined && error.code === 'ROLLCALL_PEER_UNREACHABLE') {
+    const isStranger = internalsOf(tracker).nodeInfo(where) === undefined
+    if (early !== undefined && error.code === 'ROLLCALL_PEER_UNREACHABLE' && isStranger) {
       early.set(where, error)
       return
     }

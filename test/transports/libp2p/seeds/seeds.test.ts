@@ -65,7 +65,7 @@ describe('a name with addresses of both IP versions', () => {
     await net.run(MINUTE)
     expectNoComplaint(net)
     expect(net.mesh.seeds.states()).toEqual([
-      { where: 'me:7400', isOwn: false, lastFailure: 'it leads only to this node' },
+      { where: 'me:7400', found: 'self', isOwn: false, lastFailure: 'it leads only to this node' },
     ])
   })
 })
@@ -76,7 +76,9 @@ describe('a range of ports', () => {
     const net = new SeedNetwork({ join })
     await net.run(5 * MINUTE)
     expectNoComplaint(net)
-    expect(net.mesh.seeds.states()).toEqual([{ where: join, isOwn: true, lastFailure: undefined }])
+    expect(net.mesh.seeds.states()).toEqual([
+      { where: join, found: 'self', isOwn: true, lastFailure: undefined },
+    ])
     net.nodes.set('10.0.0.1:7407', 'b')
     await net.run(31_000)
     expect(net.neighbours).toEqual(new Set(['b']))

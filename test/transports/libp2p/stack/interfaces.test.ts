@@ -26,7 +26,7 @@ function useInterfaces(...addresses: readonly string[]): void {
 test('a node keeps its addresses, and accepts others, while the system does not list its interfaces', async () => {
   useInterfaces('127.0.0.1')
   const warnings: string[] = []
-  const node = await startRegistry({ listen: '0.0.0.0:0' }, warnings)
+  const node = await startRegistry({ listen: '0.0.0.0:0', allowAnyone: true }, warnings)
   const { addresses } = node
   useInterfaces()
   await untilOneCluster([node, await startRegistry({ join: `127.0.0.1:${portOf(node)}` })])
@@ -37,7 +37,7 @@ test('a node keeps its addresses, and accepts others, while the system does not 
 test('a node starts where the system never lists its interfaces, and says what to set', async () => {
   useInterfaces()
   const warnings: string[] = []
-  const node = await startRegistry({ listen: '0.0.0.0:0' }, warnings)
+  const node = await startRegistry({ listen: '0.0.0.0:0', allowAnyone: true }, warnings)
   await once(node.tracker, 'problem')
   expect(warnings).toEqual([expect.stringMatching(/does not list them.*EMFILE.*AF_NETLINK/)])
   expect(node.addresses).toEqual([`/ip4/127.0.0.1/tcp/${portOf(node)}`])
