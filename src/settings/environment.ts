@@ -53,9 +53,10 @@ export const SECRET_VARIABLES = ['ROLLCALL_SECRET', 'ROLLCALL_SECRET_FILE'] as c
  * `_ADMINISTRATORS` and `_SAFE_ROLLOUTS` set. Lists take commas. Reports doubtful values with `process.emitWarning`.
  *
  * Throws `ROLLCALL_INVALID_OPTION` or `ROLLCALL_CONFIG_FILE`. An empty secret is an error, because the cluster would be
- * open to everyone.
+ * open to everyone. A malformed value of `ROLLCALL_ADMINISTRATORS` or `ROLLCALL_SAFE_ROLLOUTS` is ignored, with a warning.
  *
  * @example
+ * // Options before the variables are defaults. Options after them always count.
  * const registry = await createRegistry({ name: 'billing', ...optionsFromEnv() })
  */
 export function optionsFromEnv(env: Readonly<Record<string, string | undefined>> = process.env): EnvOptions {

@@ -19,7 +19,9 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
 ]
 
 /**
- * Reads options or routes as JSON, in which a number can also be `Infinity`. Warns of a name that an object has twice.
+ * Reads options or routes as JSON, in which a number can also be `Infinity`. Warns of a name that an object has twice,
+ * whose last value counts. Only `outlierErrors`, `http.requestsPerSecond` and the options of `http` that end in `PerAddress` accept
+ * `Infinity`.
  *
  * Throws `ROLLCALL_CONFIG_FILE`. Not with the error of `JSON.parse`, which has no line, and quotes the text.
  *

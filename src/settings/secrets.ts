@@ -35,7 +35,18 @@ const QUOTE_ADVICE = 'If a secret looks like a comment or a setting, put it in q
 const isLongEnough = (secret: string): boolean => Buffer.byteLength(secret) >= MIN_BYTES
 
 /**
- * Reads a file with one secret on each line. Throws `ROLLCALL_CONFIG_FILE`.
+ * Reads a file with one secret on each line. Throws `ROLLCALL_CONFIG_FILE`. The rules are:
+ *
+ * 1. Outer spaces, quotes, a `#` comment after the secret, and `ROLLCALL_SECRET=` before it do not count.
+ * 2. A line that begins with `#`, `//`, `/*`, `;`, `--`, `::`, `<!--` or `REM ` is a comment.
+ * 3. `NAME=value` and `NAME: value` are settings. Whole, valid Base64 that ends in `=` is a secret, also if it begins with `//`.
+ * 4. A line in quotes is always a secret.
+ * 5. A password such as `#abc…` or `aB=c…` looks like a comment or a setting. If the file has no other secret, that line is the
+ *    secret, and a warning asks for quotes.
+ * 6. A `ROLLCALL_` variable that is commented out is never a secret, also inside a block comment. But a key on a line of its own
+ *    in such a block is still a secret, with a warning.
+ *
+ * The file can be UTF-8 or UTF-16, can be a pipe, and can have up to 4 MiB.
  *
  * Older agents take each line as it stands, as UTF-8, and dial with the first. So a line with a secret is also a
  * fallback secret. A comment never is, because a stranger can guess it.
@@ -87,7 +98,13 @@ function withSecret(asUtf8: readonly string[], secrets: readonly Line[]): string
   )
 }
 
-/** Reads one secret, or a list. Throws `ROLLCALL_INVALID_OPTION`. */
+/**
+ * Reads one secret, or a list such as `["a", "b"]`. Throws `ROLLCALL_INVALID_OPTION`, also for a value such as `${NAME}`.
+ *
+ * Keys in hex or Base64 need no quotes: `a,b`, `a b` and `[a b]` are lists too. Any other line is one secret, with a warning if it
+ * seems to contain several keys. A variable of one line is never a comment or a setting, so only the first rule of `readSecretFile`
+ * holds for it. A variable of several lines is read like a file.
+ */
 export function readSecretVariable(name: string, text: string, warn: Warn): SecretOptions {
   const source = variableSource(name)
   if (/^\$(?:\(\w+\)|\{\w+\})$/.test(unquote(text)))

@@ -77,7 +77,7 @@ export async function checkIdleTraffic(world: World): Promise<void> {
     )
 }
 
-/** P8: a write, a lost beat, a kill and a hang show within the times of `docs/reference/faults.md`. */
+/** P8: a write, a lost beat, a kill and a hang show within the times of `docs/failures.md`. */
 export async function checkFreshness(world: World): Promise<void> {
   await calmDown(world)
   const { story, truth, checker, hosts } = world

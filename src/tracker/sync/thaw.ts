@@ -26,7 +26,17 @@ interface CatchUp {
   hasFreshPeer: boolean
 }
 
-/** A process that was frozen or blocked has missed writes. Its node is behind until it has synced with a node that is not. */
+/**
+ * A process that was frozen or blocked has missed writes. Its node is behind until it has synced with a node that is not. So two
+ * workers of one frozen container do not mistake each other's old copy for the truth.
+ *
+ * The node notices a pause by its late timer, so it misses one in which the monotonic clock stands still. `isBehind` shows the pause
+ * at once, and `onChange` only when that timer fires, in the next turn of the event loop.
+ *
+ * If all nodes were paused, the node syncs with each of them, four in a second. If some of them are not its neighbours, or do not
+ * answer, it stops waiting after 5 s. If it finds all other nodes dead, it tries its seeds for 5 s. If it reaches nobody, it stays
+ * behind for `downPeriodMs`, and at least for 5 s, and is then isolated. A node without peers and seeds is never behind.
+ */
 export class Thaw {
   /** Called from a timer, when the node is found behind and when that ends. */
   onChange: (isBehind: boolean) => void = () => undefined

@@ -61,6 +61,8 @@ const isSmall = ({ bytes }: { readonly bytes: number }): boolean => bytes <= SMA
  * all, with only the last write of each entry.
  *
  * Only the time in which the neighbour is heard makes a beat overdue. So the jobs of a busy process, at either end, never cause a drop.
+ * Such a process sees a change after the job that is running, or after the next one. But if a job lasts longer than half of
+ * `downPeriodMs`, a neighbour may replace the connection, and a change may then arrive only after several more jobs.
  */
 export class GossipQueue<Message> {
   readonly #clock: Clock
