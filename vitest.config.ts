@@ -95,6 +95,28 @@ const real = (
  * `npm test` runs `unit` and `sockets`. `.ci/run` names the other projects.
  *
  * `--mode full` (`npm run test:all`, CI) runs every seed. Any other mode is the quick run, see `test/support/effort.ts`.
+ *
+ * `npx vitest --project <name>` runs one project. `npm run test:slowest` runs `npm test` and lists the slowest tests. `tsc`
+ * checks only the tests whose subject is a type, which `tsconfig.check.json` lists.
+ *
+ * `npm test` skips nothing on Linux. The other projects need root, the address 127.0.0.2, and the programs that
+ * `system_packages` and `conda_packages` in `.ci/run` install. A test that misses one of them is skipped, except in CI.
+ * Chromium is enough for the browser tests, but they are faster with `chromium-headless-shell` beside it.
+ *
+ * The tests of `src/<folder>` are in `test/<folder>`. The other folders of `test` are:
+ *
+ * - `cluster`, `profiles`: whole clusters in the simulation
+ * - `processes`, `hosts`: real processes, and real hosts with broken networks
+ * - `promises`, `compare`: the checker of the promises, and the comparison of two commits
+ * - `drills`: the drills of the runbooks, and the storms. `hosts` runs them
+ * - `docs`, `examples`, `generated`: the snippets and tables of the manual, the examples, and whether generated files are
+ *   up to date
+ * - `package`, `released`: import rules and the contents of the package, and the guards of what is released
+ * - `install`, `embedding`: the packed package as users install it, and under real tools. Each has its own configuration
+ * - `hostile`, `fuzz`: members that lie, and messages that are changed at random
+ * - `soak`, `smoke`: a long run with random faults, and a short run on every version of Node
+ * - `libp2p3`: libp2p 3, which the tests use next to the libp2p 2 of rollcall itself
+ * - `support`: shared helpers, and the set-up of Vitest
  */
 export default defineConfig(({ mode }) => {
   // Only the first call has the mode of the command line. Vitest calls this again for each project.

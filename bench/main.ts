@@ -7,7 +7,15 @@ import { record } from './record/record.ts'
 /**
  * `npm run bench` runs all benchmarks, `npm run bench -- start memory` only these two. Each checks its own results. Other
  * words choose parts of the benchmark before them: `npm run bench -- cluster idle`, `npm run bench -- faults quick`.
- * `--record` writes the results into `docs/measurements.md`.
+ * `cluster release` compares with the last release. `--record` writes the results into `docs/measurements.md`, the README
+ * and the chart (see `bench/record`). Use an idle machine for that.
+ *
+ * - `cluster 'slowed 100'` and `cluster 'slowed 200'` slow the clocks of their processes, so that two cores stand for many.
+ *   They need the Debian package `faketime`, and 200 processes need 16 GB of memory.
+ * - `cluster zones` needs root, and the Debian packages `iproute2`, `nftables`, `faketime` and `serf`.
+ * - `peers`, `presence` and `fleet` compare rollcall with other systems. They skip what is not installed, and say how to
+ *   get it. For Phoenix.Tracker they need Elixir, and in `ROLLCALL_PHOENIX_EBIN` a folder with the compiled modules of
+ *   `phoenix_pubsub`.
  */
 const BENCHES = [
   'memory',

@@ -55,6 +55,10 @@ export async function findSocket(): Promise<string> {
 /**
  * Returns the socket for a path, or for the name of a node whose console is in the default folder. A text is a path if it
  * has a slash, names a socket, or ends in `.sock` and names no node. Rejects as `findSocket`.
+ *
+ * A process that hangs is found by the name file beside its socket. If another node has the same name, this waits 10 s for
+ * the hung one, and then takes the other. A hung process before 0.8.0 has no name file, so it is skipped with a warning
+ * after `OTHERS_MS`.
  */
 export async function socketOf(target: string, printer: Printer): Promise<string> {
   checkPlatform()

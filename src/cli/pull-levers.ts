@@ -13,6 +13,9 @@ type Spec = Readonly<Record<string, unknown>>
 /**
  * Pulls one lever for each combination of the fields that are lists. If the node refuses one, releases the others, and
  * rejects with that error.
+ *
+ * The flags `--service`, `--version`, `--node`, `--instance`, `--probe` and `--address` take lists. `add-instance` takes
+ * one version, and `shift` takes several versions or zones only with `--percent 0`. With `--json`, each lever is one line.
  */
 export async function pullLevers(call: CallNode, given: Spec, printer: Printer): Promise<Exit> {
   const specs = await combinationsOf(call, given)

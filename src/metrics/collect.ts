@@ -28,6 +28,14 @@ export interface MetricsCollection {
  *
  * When one process has several registries, give each its own `register` or its own `prefix`.
  *
+ * The counters of instances that appear, change and go, and of nodes that go up and down, have an exemplar with the
+ * `revision` and the `incarnation` of their last event. Only a `register` in the format OpenMetrics prints exemplars.
+ *
+ * A process has five time series for each service, two more for each service that it calls, and three for each kind of its
+ * probes. A service that has lost all its instances is reported with 0, until a running service needs its place among the
+ * `maxServices`. If more services than that are running, it keeps its place for at least 15 minutes, so that an alert can
+ * fire.
+ *
  * Throws:
  * - `ROLLCALL_INVALID_ARGUMENT`: an option is invalid, or the `register` already has a metric with one of the names
  * - `ROLLCALL_CLOSED`: the registry is closed

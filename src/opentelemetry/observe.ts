@@ -25,6 +25,9 @@ export interface MetricsObservation {
  * Gives the metrics of a registry or a tracker to OpenTelemetry: the same ones that `collectMetrics` gives to prom-client. Event counters
  * start at 0 now. Cost of a collection: proportional to the number of known instances and nodes.
  *
+ * Counters have no `_total` in their names, because the exporters for Prometheus add it. Only prom-client gets the metrics
+ * of a proxy. It alone gets exemplars too, because the observable instruments of OpenTelemetry cannot have them.
+ *
  * Throws `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_CLOSED` if the registry is closed, or `ROLLCALL_PACKAGE_MISMATCH` if the API is too old.
  */
 export function observeMetrics(source: Registry | Tracker, options: ObserveOptions = {}): MetricsObservation {

@@ -5,6 +5,26 @@ import { compareFleets } from './fleets/index.ts'
 import { versionAt, workingTree } from './versions.ts'
 
 // Plays the same random days and fleets on a commit and on the working tree: `npm run compare -- [COMMIT] --only days --seed 1 --count 40`.
+//
+// It finds regressions in situations that no test lists. The default commit is the last release. A day takes about a second
+// on each side. Its outcome is cached, so the commit is played only once.
+//
+// A day is a story of the checker, drawn by `test/promises/day.ts`. It has 2 to 40 nodes, a profile, a way of joining,
+// often a rolling update, and three to six events that overlap. It ends with a quiet time. `figures.ts` lists what is
+// compared, such as how long a dead node stays listed. The command fails with the first two of these results:
+//
+// - `day 24 breaks P1`: the checker has found a broken promise on the working tree. The shortened day follows. `--shorten
+//   0` skips that.
+// - `day 32 is clearly worse`: a figure exceeds its margin in `margins.ts`. The day was played five times with other random
+//   numbers, and was worse in most of them and in their mean.
+// - `All packets were identical`: both sides sent the same bytes at the same times. Expect this of a refactoring. It says
+//   nothing about code that no day reaches, such as that for overload and for firewalls that reject.
+//
+// It then plays as many fleets: servers with limited capacity, their callers, and one or two faults from
+// `fleets/faults.ts`. It counts the failed calls with and without `safeRollouts`, on both commits. If the working servers
+// are at most 95 % busy, the option must not be clearly worse than going without, and neither may be clearly worse than on
+// the other commit. `fleets/judge.ts` has the margin and its two allowances. `--only days` and `--only fleets` play one
+// kind.
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

@@ -7,6 +7,7 @@ import type { Drill, Result } from './result.ts'
 import { stormsWith } from './storms/storms.ts'
 
 // `npm run drill -- <name> …` runs drills, one after the other, and prints what they measured. Without a name it runs all.
+// Each drill causes an incident of `docs/runbooks`, and runs the commands of its page. It needs root.
 
 const SIZES = {
   instances: 5_000,

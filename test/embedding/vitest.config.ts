@@ -12,7 +12,20 @@ const COMPILING = ['test/embedding/{next,frameworks}.test.ts']
  */
 const HEAVY = ['test/embedding/{compose,systemd,supervisors,runtimes,manifests,commonjs}.test.ts']
 
-/** These tests need root and the built package, and download their tools. So `npm test` leaves them out. */
+/**
+ * These tests need root and the built package, and download their tools. So `npm test` leaves them out.
+ *
+ * They also need the Debian packages `openssl`, `procps` and `systemd`, and `docker-compose`, `kubernetes-server`,
+ * `kubernetes-client` and `etcd` from conda-forge. Some frameworks need Node 22.22. On Node 20, `ROLLCALL_TEST_NEW_NODE`
+ * names a newer one.
+ *
+ * Only the test with real pods may be skipped, and it then says why. `npm run test:embedding -- kubernetes` runs it alone.
+ * It starts a Kubernetes of one node in its own namespaces. It needs the Debian packages `containerd`, `runc` and
+ * `containernetworking-plugins`, `kubernetes-node` and `coredns` from conda-forge, and a kernel with cgroup v1. So it runs
+ * only where `/sys/fs/cgroup/cpu/cpu.shares` exists, such as on a Debian 12 that was booted with
+ * `systemd.unified_cgroup_hierarchy=0`. There, a missing program makes `.ci/run` fail. The runners of GitHub have only
+ * cgroup v2, and skip it. The check of the manifests needs no kubelet, and always runs.
+ */
 export default defineConfig({
   test: {
     globalSetup: ['test/embedding/tools.setup.ts'],

@@ -10,6 +10,7 @@ import { startWatchdog } from './watchdog.ts'
 // Changes valid messages at random, and gives them to every parser and to a whole node. Only a `RollcallError` may be
 // thrown, no message may take long, and the memory must stay bounded. Inputs that break a rule are added to `corpus`.
 // `ROLLCALL_FUZZ_MINUTES` sets the duration, by default 1 minute. `ROLLCALL_FUZZ_SEED` repeats the messages of a run.
+// Commit an added input together with its fix, because every run begins with the corpus.
 
 /** Messages for each parser and for the node between two checks of the time. */
 const BATCH = 100

@@ -5,6 +5,7 @@ import { failureOf } from './shorten.ts'
 import { drawAgesStory, drawHealthyStory, drawLargeStory, drawStory, tell } from './story.ts'
 
 // Plays new seeds for `--minutes`, or `--count` seeds from `--seed` on. `--real` uses processes in network namespaces.
+// That needs root. For each broken promise, it prints the seed and the shortest story that breaks it.
 const { values } = parseArgs({
   options: {
     minutes: { type: 'string' },

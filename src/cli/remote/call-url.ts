@@ -20,6 +20,9 @@ const KEEP_ALIVE_MS = 5_000
  * Runs one command over the HTTP API of a node, and yields the values that `call` yields for a console. Ends when the
  * command is done or `signal` aborts. It follows no redirect, so the token goes to no other server.
  *
+ * `events` gets only the events of `/v1/events`, and they are printed with the time of this machine. The event `reset` says
+ * that some were missed.
+ *
  * Throws `ROLLCALL_URL_NO_ROUTE`, `ROLLCALL_URL_UNREACHABLE`, `ROLLCALL_URL_TIMEOUT`, `ROLLCALL_URL_PROTOCOL`,
  * `ROLLCALL_URL_ENDED`, and every error that the node answers.
  */

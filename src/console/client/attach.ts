@@ -38,6 +38,10 @@ const PROCESS_ENDED: AttachEnd = { by: 'console', text: 'the process has ended' 
  * Connects a terminal or a pipe to the console at `path`. Resolves when the session has ended and the terminal is
  * back in its normal mode.
  *
+ * Input that is no terminal runs as a script. A program can send a line and wait for its result: complete statements run
+ * when the input ends or pauses for 25 ms, and at least twice a second. A script stops at its first error, also that of a
+ * callback.
+ *
  * Rejects with `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_CONSOLE_PATH`, `ROLLCALL_CONSOLE_ABSENT` or
  * `ROLLCALL_CONSOLE_UNTRUSTED`, and with `ROLLCALL_CONSOLE_TIMEOUT` if the process hangs.
  *

@@ -22,6 +22,10 @@ export interface ConsoleOptions {
   /**
    * How long a loop that was typed at a terminal may block the process, in ms. `Infinity` sets no limit. Default: 2,000,
    * or a quarter of `downPeriodMs` if that is less.
+   *
+   * It also clears a `setInterval` whose tick it has stopped. It cannot stop a recursion, the callback of `forEach`, or one
+   * long call of other code, such as a regular expression, `execSync`, `eval` or a module. Nor does it stop code that fills
+   * the memory or calls `process.exit()`. A piped script has no limit.
    */
   readonly maxBlockMs?: number | undefined
 }
@@ -82,6 +86,16 @@ export class Console implements AsyncDisposable {
 /**
  * Opens a console on a Unix socket, for `npx rollcall console` and `attach`. It accepts any number of sessions. They
  * share the registry or tracker, and each has its own variables. The console never keeps the process alive.
+ *
+ * The console of a tracker has only nodes, topics, entries, events, metrics and diagnostics.
+ *
+ * Listeners and timers that were typed stay after their session. Their errors show in that session. After it has ended, an
+ * error goes to the `logger` or becomes a process warning, and the listener is removed. A typed health check that throws
+ * counts as failed. A typed `authorize` that throws refuses the instance, and stays in force.
+ *
+ * The console also catches the errors of a function `f` of the program, if a line passes it directly as an argument, or has
+ * stored it with `f.bind(…)`. It does not if `f` is inside an object of options, or is passed by a typed function. An error
+ * can then end the process, so pass `(...args) => f(...args)`.
  *
  * Rejects with `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_CLOSED`, `ROLLCALL_CONSOLE_PATH`, `ROLLCALL_CONSOLE_UNTRUSTED` or
  * `ROLLCALL_CONSOLE_IN_USE`. On Windows, it rejects with `ROLLCALL_CONSOLE_UNSUPPORTED`.

@@ -41,7 +41,12 @@ type WithMoment<Options, Field extends string> = Omit<Options, Field> &
 const msOf = (moment: number | string | undefined): number | undefined =>
   typeof moment === 'string' ? readMoment(moment, systemClock.wallNow()) : moment
 
-/** A name that no service has had is taken as the name or id of a node. */
+/**
+ * A name that no service has had is taken as the name or id of a node.
+ *
+ * A service with that name wins even after it has ended, as long as the registry remembers it (the last 1,024 names).
+ * `services(undefined, { node: 'orders-1' })` always means the node.
+ */
 function servicesOf(
   registry: Registry,
   output: CommandOutput,

@@ -34,7 +34,13 @@ const cutAt = (depth: number): Attempt => ({
   isCut: true,
 })
 
-/** Prints values within limits of depth, size and time. A table prints itself, and is always whole. */
+/**
+ * Prints values within limits of depth, size and time. A table prints itself, and is always whole.
+ *
+ * Printing blocks the process and needs its memory. So a terminal shows two levels and 100 items, as the REPL of Node does.
+ * A script prints whole values, also with `console.log`, up to `MAX_SIZE` and `MAX_MS`. Both limits grow with the data of
+ * the node. A larger value is printed in a short form, followed by a line that begins with `(Cut`.
+ */
 export class ValuePrinter {
   readonly #tracker: Tracker
   readonly #isScript: boolean

@@ -34,7 +34,10 @@ export interface NodeDiagnostics {
   readonly status: 'joining' | 'up' | 'down'
   /** Why the node is not up. Null if it is up, or never was. */
   readonly reason: DownReason | null
-  /** Time since the node was last heard, ms. */
+  /**
+   * Time since the node was last heard, ms. Above 8 nodes, it counts from when any node heard it. While a node before 0.8.0
+   * is up in such a cluster, it can reach 5 minutes.
+   */
   readonly silentMs: number
   /** The node's writes that are here. Null if there are none. */
   readonly head: HeadDiagnostics | null
@@ -46,7 +49,7 @@ export interface NodeDiagnostics {
   readonly behindMs: number
   /** Number of its entries for which this node has no room. Absent if this node holds all. */
   readonly leftOut?: number
-  /** Whether the node is directly connected. */
+  /** Whether the node is directly connected. Nodes that are not still exchange entries through others. */
   readonly neighbour: boolean
   /**
    * This node's writes that the peer had when the last sync between the two began. The sync then sent the missing
@@ -148,6 +151,8 @@ export interface TrackerDiagnostics {
   readonly awareness: number
   /**
    * Seeds, nodes and stored addresses that are dialled without success. Empty if the transport does not report them.
+   *
+   * A seed is listed until it has answered. A node that was never connected is given up after about three hours.
    */
   readonly dials: readonly DialDiagnostics[]
   /** What this node was told to join. Empty if the transport does not report it. */

@@ -12,6 +12,13 @@ const NO_RESULT = 'var {} = '
  * Separates the global declarations of an input from their values. If the value of a plain `const` or `let` fails, V8
  * refuses every later use of its name. And an input that awaits runs in a function, where declarations would be local.
  *
+ * So a user can correct a declaration that has failed, and enter it again. The price is that some constants act like `let`,
+ * and a later assignment to them succeeds. There are three cases:
+ *
+ * - The constant is declared again after a declaration of its name has failed.
+ * - Its input contains an `await`, as in `const a = await f()`.
+ * - A value after the first one calls a function, as in `const a = 1, b = f()`.
+ *
  * @param isVariable - whether an input that failed has left this name as a variable
  */
 export function separateDeclarations(

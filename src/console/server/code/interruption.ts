@@ -13,7 +13,12 @@ export function addInterruption(edits: Edits, program: Program): void {
   }
 }
 
-/** Keeps a line from continuing after Ctrl-C. The work for which it waited goes on. */
+/**
+ * Keeps a line from continuing after Ctrl-C. The work for which it waited goes on.
+ *
+ * The same happens when the user leaves a terminal. Not even the `catch` and `finally` of the line run. A function that was
+ * typed is no part of the line, so it always runs to its end, even if it has a loop that awaits.
+ */
 export class Interruption {
   readonly #signal: AbortSignal
 

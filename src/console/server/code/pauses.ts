@@ -5,6 +5,10 @@ import { childrenOf, runsLater } from './syntax.ts'
 /**
  * Says before which steps of a script the event loop turns. A turn lets watches print, and reports each rejection that has
  * no handler yet. So there is none between a step that may store a promise and a later one that may handle it.
+ *
+ * A step may handle a promise if it contains one of the words in `#handlers`. While pauses are skipped, a rejection without
+ * a handler stops the script only when the script next waits. There is always a pause before a command such as `.exit`, at
+ * the end, and after `MAX_BUSY_MS` of `piped-script.ts`.
  */
 export class Pauses {
   /** The words of code that may handle a promise. The functions of the script that contain one join them. */

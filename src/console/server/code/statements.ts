@@ -14,6 +14,9 @@ const MAY_CONTINUE = /^[-+/([`]/
 /**
  * Splits the whole lines of a script into steps, and returns the text that must wait for more.
  *
+ * A statement can span lines, for example with `.filter(…)` on a line of its own. After a complete statement, a line that
+ * begins with `(`, `[`, a template, a sign or a regular expression starts a new statement, unless the line is indented.
+ *
  * @param input - `flowing` holds the last statement back, because the next line may continue it
  * @param read - reads the statements in this range of the text
  */

@@ -7,6 +7,10 @@ import { childrenOf, nodesOfLine, runsLater } from './syntax.ts'
 
 // A typed loop stops itself. The `timeout` of `node:vm` misses a loop in a callback or after an `await`. It would also
 // stop the registry in the middle of a change, without its `finally` blocks.
+//
+// The limit applies to each typed loop, also in a callback. Its time starts again each time the loop begins, so the program
+// can call a typed function as often as it likes. A loop whose steps suddenly become slow may take up to `MAX_STRIDE` more
+// steps. A loop in a function that awaits slow work is stopped late, because each wait counts at most `MAX_WAIT_MS`.
 
 /** To read the clock costs as much as 30 steps of a simple loop. So fast loops read it only once in so many steps. */
 const MAX_STRIDE = 64

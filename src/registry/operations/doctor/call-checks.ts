@@ -59,5 +59,17 @@ const failingVersion: Check = (earlier, later) => {
   })
 }
 
-/** Checks of the calls that nodes have made. */
+/**
+ * Checks of the calls that nodes have made.
+ *
+ * A view has the calls of the last five minutes, to at most 100 versions. Nodes before 0.8.0 report none. A version is
+ * reported if it fails all calls, or clearly more than another version that gets calls too. So these cases may cause no
+ * finding:
+ *
+ * - A release fails only some calls, and the lower version gets none, because the caller lacks `safeRollouts`. The metric
+ *   `rollcall_server_errors_total` still counts its 5xx answers.
+ * - A release hangs until a plain `abort()` ends each call.
+ * - Calls end by a time limit of their caller. They look like long polls, so they count only beside another version.
+ * - The node is suspected or down. The finding `no-answer` covers that.
+ */
 export const CALL_CHECKS: readonly Check[] = [failingVersion]

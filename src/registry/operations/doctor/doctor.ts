@@ -45,6 +45,17 @@ export interface DoctorParts {
 /**
  * Examines the cluster. If the first survey shows a problem, a second one follows after a pause. Only what both show is
  * a finding.
+ *
+ * An idle, healthy cluster is asked only once. So is any cluster if the timeout is shorter than the pause plus 1 s.
+ *
+ * What the doctor cannot see:
+ *
+ * - It compares the size of a service only between nodes on which the service did not change during the pause.
+ * - It compares the writes of an owner only if the owner answers.
+ * - It tells hosts apart by the addresses that nodes advertise, so a container with its own network is a host.
+ * - The address check shows that something listens at a port, but not which process that is.
+ * - All views together have at most 6 MiB, and one view at most 1 MiB and 2,000 services. A longer view leaves out healthy
+ *   nodes and services first, and counts them in `omitted`.
  */
 export class Doctor {
   readonly close: () => void

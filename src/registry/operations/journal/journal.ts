@@ -31,6 +31,9 @@ interface VerdictEvent {
 /**
  * Keeps the last steps of what lookups see, and the last verdicts and levers. It makes one object for each diff, none for
  * an entry, and no text. `history.ts` and `why.ts` read it.
+ *
+ * With the default size, it holds about 3,600 single changes of a service with an address and no metadata. If one step is
+ * larger than the journal, the steps begin again after it, and only the verdicts and levers stay.
  */
 export class Journal implements Observer {
   readonly #ports: JournalPorts

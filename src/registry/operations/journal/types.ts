@@ -76,7 +76,13 @@ export interface WhyOptions extends LookupOptions {
   readonly at?: number | undefined
 }
 
-/** What lookups of a service returned at a past moment. Frozen. */
+/**
+ * What lookups of a service returned at a past moment. Frozen.
+ *
+ * It does not list instances that were invalid or not authorized, but their rejections are among the records. It lists a
+ * stale instance, or one of a node that was down, only if the journal still has its removal. If the wall clock was set back
+ * and showed the time twice, the later moment counts.
+ */
 export interface PastLookup {
   /** Name of the service. */
   readonly service: string

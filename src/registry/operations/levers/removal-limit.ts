@@ -7,6 +7,10 @@ const ROUNDING = 1e-9
  * Decides which unready instances of one service leave the rotation. The others wait, and readers see them as ready.
  * An instance counts once in a window, however often it changes. Instances are given by their ids.
  *
+ * It applies whenever an owner reports `unready`: through a probe, `setState` or `register`. Instances that are already
+ * unready when the lever begins are treated as if they had become so at that moment. It does not hold back the lever
+ * `out-of-service`.
+ *
  * A bad probe changes a whole fleet, one diff after the other. So a change costs O(1) unless it lets waiting ones leave.
  */
 export class RemovalLimit {
