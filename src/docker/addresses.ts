@@ -37,7 +37,16 @@ export function rankedNetworks(container: Container): string[] {
   return [...ranked, INGRESS].filter((name) => name !== ingress)
 }
 
-/** By reach, then IPv4 before IPv6, then the lowest port. Undefined if the port is not published. */
+/**
+ * By reach, then IPv4 before IPv6, then the lowest port. Undefined if the port is not published.
+ *
+ * The reaches are, the best first:
+ *
+ * 1. A binding to `publishedHost`, or to all addresses of its IP version. A host name counts as IPv4.
+ * 2. A binding to another address that is not loopback.
+ * 3. A binding to all addresses of the other IP version, if `publishedHost` is set.
+ * 4. A binding to loopback.
+ */
 export function bestBinding(
   { NetworkSettings }: Container,
   port: string,

@@ -49,6 +49,17 @@ interface Known {
  * Registers the containers of Docker or Podman that have `rollcall.*` labels, for as long as they run. It only reads from the
  * engine. If the engine is out of reach, it reports a `problem` and keeps trying. It closes with the registry.
  *
+ * The names of labels may have any letter case. Spaces and quotes around a value are removed, except in the metadata. `v2.1.0`
+ * and `8080/tcp` are read too. An empty label counts as not set.
+ *
+ * A container in the network `host` has the address `publishedHost` and its own port, also with `rollcall.address=published`.
+ *
+ * A container that still runs when its drain should be over has ignored its stop signal. The registrar ends the drain when it
+ * next lists the containers. A container with a stop time-out of -1 drains until it ends, and so does a task of Swarm.
+ *
+ * If two registrars follow one engine, only one registers each container. Each needs a registry of its own. A registrar that
+ * has not joined the cluster yet may register a container a second time, until it has joined. `joinTimeoutMs` prevents that.
+ *
  * Throws `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_INVALID_ADDRESS` (the engine), `ROLLCALL_CONFIG_FILE` (TLS) or `ROLLCALL_CLOSED`.
  *
  * @example

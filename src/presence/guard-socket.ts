@@ -34,6 +34,14 @@ const PING_PREFIX = 'rollcall '
  * Ends a socket of `ws` that has an error, answers no ping, or reads too slowly. Call it once for each socket. Returns a
  * listener for `subscribe` and `subscribeCount`, which sends the messages.
  *
+ * A client can answer a ping only after it has loaded the messages before it. So for a message of more than 64 KiB, it gets 15
+ * s more for each 256 KiB, which is enough at 17 kB a second. A shorter `pingPeriodMs` does not shorten this time. For still
+ * slower clients, raise `pingPeriodMs` above 15 s: then each 256 KiB get one period. In return, a client that loses its
+ * network while it loads 1 MiB stays for up to a minute longer.
+ *
+ * The extra time ends when the client answers a ping that was sent after the message. Until then, the pings carry a text such
+ * as `rollcall 7`. So a wrapper of the socket should pass on the data of `ping` and `pong`.
+ *
  * Throws `ROLLCALL_INVALID_ARGUMENT` and `ROLLCALL_INVALID_OPTION`.
  */
 export function guardSocket(

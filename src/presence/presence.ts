@@ -123,6 +123,10 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
   /**
    * Whether a table of users may be corrected from `online` now. True only on the node that reports `status`, and only while
    * it knows all users: it is not behind, cut off or full, and has listened for `downPeriodMs` plus `graceMs`.
+   *
+   * So it is false while the node catches up on missed changes, while another node does not answer and is not yet down, and
+   * while the node has the option `join` but knows no other node. After the node was isolated or full, it stays false for
+   * `downPeriodMs` plus `graceMs`.
    */
   get authoritative(): boolean {
     return !this.closed && this.#reporter?.isAuthoritative === true
@@ -244,7 +248,15 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     >
   }
 
-  /** The keys of a topic that are online. Unlike `list`, it has those that left less than `graceMs` ago. */
+  /**
+   * The keys of a topic that are online. Unlike `list`, it has those that left less than `graceMs` ago.
+   *
+   * Keys that the node knew before `createPresence` cause no event `online`, so read them here.
+   *
+   * A full node cannot list the users whose entries it has dropped, but they stay in this result, and cause no `offline` or
+   * `status`. Nor does a visit of such a user on another node cause an event here. The node learns who has left when it has
+   * the entries again, or when their node goes down. It then fires the events for those users, with an empty meta.
+   */
   online(topic: string): string[] {
     checkTopic(topic)
     return this.#state.onlineKeys.of(topic)
@@ -254,6 +266,10 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
    * Calls the listener with `presence_state`, and then with a `presence_diff` for all later changes. It is never called
    * before this returns. Returns a function that ends the subscription. If the listener throws, the other subscribers still
    * get the message, and the error surfaces as `uncaughtException`.
+   *
+   * A busy topic sends its changes in batches. After a batch, it pauses for about 0.2 ms for each subscriber, and at most for
+   * 1 s. New subscribers get their state with the next batch. If sending each change separately would take more than 100
+   * sends, the changes of a batch are merged into one diff. That diff leaves out a meta that came and went within the batch.
    *
    * Throws `ROLLCALL_INVALID_ARGUMENT` and `ROLLCALL_CLOSED`.
    *
@@ -388,6 +404,10 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
 
 /**
  * Creates a presence on a tracker or a registry. One serves all topics of a process.
+ *
+ * After a failure of the option `fetch`, the call is repeated with pauses that grow from 1 s to 30 s. A repeated call fires no
+ * `problem`. Meanwhile subscribers get the metas without the fields that earlier calls removed or changed. But if the very
+ * first call fails, they get all fields, so hide secrets with `show`. The result of `fetch` cannot add or hide users.
  *
  * Throws `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_INVALID_OPTION` and `ROLLCALL_CLOSED`.
  *

@@ -4,7 +4,11 @@ import type { RollcallError } from '../base/errors.ts'
 /** A user. A safe integer or a bigint stands for its digits. */
 export type PresenceKey = string | number | bigint
 
-/** The meta of one connection, with the two fields that Phoenix's client needs. */
+/**
+ * The meta of one connection, with the two fields that Phoenix's client needs.
+ *
+ * If `tracker.track` wrote a meta that is no object, the field `value` has it.
+ */
 export type PresenceMeta<Meta = JsonObject> = Meta & {
   /** Identifies this version of the meta. It is unique in the cluster, and the same on all nodes. */
   readonly phx_ref: string
@@ -82,7 +86,12 @@ export interface StatusEvent {
   readonly at: number
 }
 
-/** Payloads by event name. `online` and `offline` are about the whole cluster, and every node fires them. */
+/**
+ * Payloads by event name. `online` and `offline` are about the whole cluster, and every node fires them.
+ *
+ * A visit can be so short that it ends before its node has told the others. They still fire both events for it, if `graceMs`
+ * is set or any node listens to `status`.
+ */
 export interface PresenceEvents {
   /** A key has its first meta in a topic. A key that returns within `graceMs` was never offline. */
   online: [event: KeyEvent]

@@ -47,6 +47,31 @@ const MAX_PIPELINED = 32
  * Starts a reverse proxy for HTTP/1.1 and WebSockets. It sends each request to an instance of the service that its route names.
  * Time-outs and retries are those of `rollcall/fetch`. It closes with the registry, and `registry.shutdown` waits for its requests.
  *
+ * The path of an instance's address comes before the path of the request. With `/north` stripped and the address
+ * `http://10.0.0.7/app`, `/north?x` arrives as `/app?x`. In a redirect, the path of the address is removed again, and a URL
+ * outside that path stays as it is. With `preserveHost`, a redirect to the client's host gets the stripped prefix too.
+ *
+ * A client never chooses the certificate of an `https` instance. It must be valid for the `servername` of the route. Without
+ * one, it must be valid for the `host` of the route, if that has `preserveHost` and no wildcard, or else for the host of the
+ * instance's address.
+ *
+ * Behind a trusted proxy, the balance `hash` takes the last address in `X-Forwarded-For` that is not trusted. Without that
+ * header, it reads `Forwarded`, and then `X-Real-IP`.
+ *
+ * These rules of HTTP apply:
+ *
+ * - Hop-by-hop headers are removed in both directions. A response keeps the offer of a WebSocket in `Upgrade` only with status
+ *   101 or 426.
+ * - A request that two servers could understand differently is refused: two lengths, two hosts, or `..` in the path. Node
+ *   itself answers a request that it cannot parse, with 400, 408 or 431 and no body.
+ * - An instance may answer before an upload has ended, for example with 413. The proxy then discards the rest for at most 30
+ *   s, so that the client can read the answer.
+ * - If a response breaks off, the proxy closes the connection of the client. A response whose header lines end without CR
+ *   gives 502.
+ * - A repeated `Expires` is passed on. A repeated `Transfer-Encoding: chunked` counts once.
+ * - The connection to an instance may close after `HEAD`, and after a 304 with a length.
+ * - If retries are left when all instances have been tried, one of them gets the request again.
+ *
  * Rejects with `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_INVALID_REQUIREMENT` or `ROLLCALL_CLOSED`, with
  * `ROLLCALL_PACKAGE_MISMATCH` if undici is older than version 7, or with
  * `ROLLCALL_START_FAILED` if it cannot listen.

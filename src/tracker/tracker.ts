@@ -38,6 +38,9 @@ export type MetaUpdate<Meta = Json, Input = Meta> = Input | ((meta: Meta) => Inp
  *
  * All methods that return an array return a new one.
  *
+ * The `incarnation` of an entry names one life of its `node`. With these two, `ref` identifies the entry in the cluster, and
+ * `version` one state of it.
+ *
  * @typeParam Topics - the type of the metas of each topic, as in `{ lobby: { status: string } }`. Nothing checks it at
  * run time
  */

@@ -1,7 +1,12 @@
+import { readFileSync } from 'node:fs'
 import { transform } from 'esbuild'
 import { expect, test } from 'vitest'
 import { startMachine } from './machine.ts'
 import { recipe } from './recipes.ts'
+
+const [FASTIFY, HONO, BUN] = ['fastify', 'hono', 'bun'].map((name) =>
+  readFileSync(`examples/presence/servers/${name}-chat.mjs`, 'utf8'),
+)
 
 /** It takes a while, as a real check does. */
 const SESSION = `import { setTimeout } from 'node:timers/promises'
@@ -39,14 +44,14 @@ process.exit()`
 
 const README = `import { WebSocketServer } from 'ws'
 import { userOf } from './session.mjs'
-${recipe('webSocketServer.on(').replace('webSocketServer', 'new WebSocketServer({ port: 3000 })')}`
+${recipe('webSocketServer.on(').replace('webSocketServer.on(', 'new WebSocketServer({ port: 3000 }).on(')}`
 
 test.each([
   ['the README', 'node', 'ws', README],
-  ['Fastify', 'node', 'ws', recipe('// fastify-chat.mjs')],
-  ['Hono', 'node', 'ws', recipe('// hono-chat.mjs')],
-  ['Hono with server-sent events', 'node', 'events', recipe('// hono-chat.mjs')],
-  ['Bun', 'bun', 'ws', recipe('// bun-chat.mjs')],
+  ['Fastify', 'node', 'ws', FASTIFY],
+  ['Hono', 'node', 'ws', HONO],
+  ['Hono with server-sent events', 'node', 'events', HONO],
+  ['Bun', 'bun', 'ws', BUN],
 ])('the chat of %s shows who comes and goes, and survives a bad key', async (_, runtime, kind, code) => {
   const machine = await startMachine({ 'chat.mjs': code, 'session.mjs': SESSION, 'visit.mjs': VISIT })
   await machine.start(`${runtime} chat.mjs`)
@@ -86,9 +91,9 @@ test('the page of the guide stays with each server in a quiet room, and keeps it
   const servers = [
     ['node', 'here', (await transform(first, { loader: 'ts' })).code],
     ['node', 'here', README],
-    ['node', 'away', recipe('// fastify-chat.mjs')],
-    ['node', 'away', recipe('// hono-chat.mjs')],
-    ['bun', 'away', recipe('// bun-chat.mjs')],
+    ['node', 'away', FASTIFY],
+    ['node', 'away', HONO],
+    ['bun', 'away', BUN],
   ]
   const machine = await startMachine({
     'package.json': '{"type":"module"}',

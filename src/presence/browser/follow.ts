@@ -21,7 +21,11 @@ export interface PresenceView<Meta = JsonObject> {
  * `reconnect()` alone keeps them, so call `close()` before you connect for another user.
  */
 export interface PresenceSocket extends ReconnectingWebSocket {
-  /** Removes a topic from the view, until the server sends its whole state or its count again. */
+  /**
+   * Removes a topic from the view, until the server sends its whole state or its count again.
+   *
+   * A `presence_count` that is still on its way puts the topic back. So call this after the server has confirmed the leave.
+   */
   forget(topic: string): void
 }
 
@@ -43,6 +47,23 @@ const PRESENCE_EVENTS: readonly unknown[] = ['presence_state', 'presence_diff', 
 /**
  * Opens a WebSocket to a presence, and calls `show` after each change. Connects again when the server is lost or hangs, and when the
  * page returns from the back/forward cache. The server must send heartbeats, as `guardSocket(socket, { heartbeat: true })` does.
+ *
+ * The page gives up a connection after two heartbeat periods without a message. A long list on a slow link looks like silence
+ * too, so this wait doubles each time it runs out. It is back at two periods once a connection has delivered a list and a
+ * heartbeat after it. A handshake may take 15 s. Before it connects again, each page pauses for a random 0.5 to 1.5 s. After
+ * failed connections, the pause grows to 10 s, and Firefox adds a delay of its own.
+ *
+ * If a `url` function fails or the URL is invalid, the page logs that with `console.error`, and keeps trying. If the function
+ * has not answered after 15 s, or after 5 s with `reconnect()`, the page calls it again, and uses the first URL that it gets.
+ * So if each new token voids the last, a repeated call can get one connection refused.
+ *
+ * Your own `close()` or `reconnect()` may mean that another user has signed in. So the next live view has none of the earlier
+ * rooms and counts, and a URL that was requested before the call is requested again. Do not call `reconnect()` from the `url`
+ * function: after five outdated URLs in a row, the page logs an error and uses the last one.
+ *
+ * Firefox closes the socket when the user clicks a link, also for a download. The view then stays live while the page connects
+ * again, for at most 6 s. When the page enters the back/forward cache, your listeners of `pagehide` and `visibilitychange` run
+ * before the socket closes, so they can still send.
  *
  * @param url - or a function that returns it for each connection
  * @typeParam Meta - the fields of the metas. They are not checked

@@ -9,7 +9,13 @@ const MAX_LEAVES = 250_000
 /** If the table takes other rows so long after a leave and still rejects it, it is meant to. */
 const LEAVE_MS = 3_600_000
 
-/** The rows that the table has rejected, so that only comparisons try them again, and report nothing new. */
+/**
+ * The rows that the table has rejected, so that only comparisons try them again, and report nothing new.
+ *
+ * A pool closes its connection after each error, so a batch costs up to two connections for each kind of error in it. It costs
+ * far more if the role may not use PL/pgSQL. Kept leaves are lost if the server stops before a comparison has saved them. If
+ * thousands stay rejected, a valid one can wait for several comparisons, or be forgotten first.
+ */
 export class Rejections {
   readonly #presence: Presence
   /** One for each such user who is online, in the cluster or in the table. */

@@ -4,7 +4,11 @@ import type { Presence } from '../presence.ts'
 
 export type TopicFilter = (topic: string) => boolean
 
-/** Turns the option `topics` into a function that never throws. Throws `ROLLCALL_INVALID_OPTION`. */
+/**
+ * Turns the option `topics` into a function that never throws. Throws `ROLLCALL_INVALID_OPTION`.
+ *
+ * If the program's function throws, that topic is not written. The first such error goes to the event `problem`.
+ */
 export function filterOf(topics: unknown, presence: Presence): TopicFilter {
   if (topics === undefined) return () => true
   if (typeof topics === 'function') return guarded(topics as (topic: string) => unknown, presence)

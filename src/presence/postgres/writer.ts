@@ -16,7 +16,17 @@ const COLLECT_MS = 100
 const RETRY_MS = 1_000
 const STOP_TIMEOUT_MS = 60_000
 
-/** Saves the `status` events of a presence, one statement at a time, and corrects the rows that are wrong nevertheless. */
+/**
+ * Saves the `status` events of a presence, one statement at a time, and corrects the rows that are wrong nevertheless.
+ *
+ * Each comparison saves its time in one extra row (`COMPARISON`). If a server is killed before it can write that a user has
+ * left, this time becomes the user's `since`. If the table rejects that row, the writer reports that once and goes on. Such
+ * users then get the time at which they came.
+ *
+ * A table may change keys. For example, a column of the type uuid turns capitals into small letters. The writer reports that
+ * once, with `ROLLCALL_LAST_SEEN_SCHEMA`. The rows stay right, but each comparison writes them again, and `readLastSeen`
+ * returns the table's spelling. So a program should track its users with that spelling.
+ */
 export class Writer {
   readonly #presence: Presence
   readonly #table: Table

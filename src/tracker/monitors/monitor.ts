@@ -82,6 +82,9 @@ export class Monitor implements Disposable {
    * object has already ended, the monitor is closed. A server that does not listen yet counts as alive. If its `listen`
    * fails, the monitor closes. The object references the monitor, so you need not keep it.
    *
+   * A `ServerResponse` ends when it has been sent, or when its client leaves. A socket of Socket.IO ends when it disconnects
+   * from its namespace, or when its connection closes.
+   *
    * Throws `ROLLCALL_INVALID_ARGUMENT` for any other object.
    */
   static of(source: object): Monitor {

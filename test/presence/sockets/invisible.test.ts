@@ -1,15 +1,15 @@
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { createTracker } from '../../../src/index.ts'
 import { createPresence } from '../../../src/presence/index.ts'
-import { recipe } from '../../embedding/recipes.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 
 test('the recipe hides all tabs of a user, also new ones, and brings back those that are still open', async () => {
   const { setStatus, setInvisible } = (await import(
-    `data:text/javascript,${encodeURIComponent(recipe('// invisible.mjs'))}`
+    `data:text/javascript,${encodeURIComponent(readFileSync('examples/presence/invisible.mjs', 'utf8'))}`
   )) as Record<string, (...args: unknown[]) => void>
   await using tracker = await createTracker({ cluster: CLUSTER })
   const presence = createPresence(tracker)

@@ -1,9 +1,8 @@
 import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
-import { recipeFiles } from '../../embedding/recipes.ts'
 import { projectWithPackage } from '../../support/bundled.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 
@@ -50,7 +49,7 @@ export interface Server {
 export async function createSite(shared: object = {}) {
   const folder = await mkdtemp(join(await projectWithPackage(), 'site-'))
   const files = {
-    ...recipeFiles('use-presence.js'),
+    'use-presence.js': await readFile('examples/presence/use-presence.js', 'utf8'),
     'server.mjs': SERVER,
   }
   for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text)
