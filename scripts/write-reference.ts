@@ -1,4 +1,4 @@
 import { writeFile } from 'node:fs/promises'
-import { PAGES_WITH_TABLES, updateTable } from './reference-tables.ts'
+import { PAGES_WITH_TABLES, updateTables } from './reference-tables.ts'
 
-for (const path of PAGES_WITH_TABLES) await writeFile(path, await updateTable(path))
+for (const path of PAGES_WITH_TABLES) await writeFile(path, await updateTables(path))

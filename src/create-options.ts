@@ -15,11 +15,19 @@ import {
 
 /** Network options: either the options of the default libp2p node, or a `transport`. */
 export interface NetworkOptions extends Libp2pTransportOptions {
-  /** Replaces the default libp2p node: `await fromLibp2p(node)`, or your own `Transport`. */
+  /**
+   * Replaces the default libp2p node: `await fromLibp2p(node)`, or your own `Transport`. The options of the default
+   * node, such as `cluster`, `listen`, `join`, `advertise` and `secret`, are then an error.
+   */
   readonly transport?: Transport
   /**
-   * Waits until another node is up, at most this long, ms. If none is, the node closes, and the promise rejects with
-   * `ROLLCALL_JOIN_TIMEOUT`. Needs `join` or `transport`. Default: does not wait.
+   * Makes the start wait until another node is up, at most this long, ms. Default: does not wait.
+   *
+   * If none is up by then, the node closes, and the promise rejects with `ROLLCALL_JOIN_TIMEOUT`. The message lists
+   * each address in `join` with its last failure. The option needs `join` or `transport`.
+   *
+   * Do not set it on every node of a new cluster, unless they all start within this time. The first node has nobody to
+   * wait for.
    */
   readonly joinTimeoutMs?: number
   /**
@@ -31,9 +39,9 @@ export interface NetworkOptions extends Libp2pTransportOptions {
 
 export interface ProfileOption {
   /**
-   * The kind of network. It sets the default of every period and timeout: see `PROFILES`. Default: `'default'`.
+   * The kind of network, which sets the default of every period and timeout. Default: `'default'`.
    *
-   * A `transport` of your own keeps the options that it was created with.
+   * `PROFILES` has the values. A `transport` of your own keeps the options that it was created with.
    */
   readonly profile?: Profile
 }

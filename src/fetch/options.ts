@@ -15,7 +15,7 @@ export interface RequestOptions<Service = string> extends LookupOptions<Service>
   readonly requirement?: string | undefined
   /** How long one attempt waits for the headers of the response, ms. Default: what the instance declares. */
   readonly timeoutMs?: number | undefined
-  /** Default: what the instance declares. */
+  /** `{ limit, afterMs }`: the number of retries, and the pause before each. Default: what the instance declares. */
   readonly retry?: RetryOptions | undefined
   /** Limit for all attempts and pauses together, ms. Default: their sum, as the first instance declares them. */
   readonly deadlineMs?: number | undefined
@@ -27,11 +27,20 @@ export interface RequestOptions<Service = string> extends LookupOptions<Service>
 
 /** Options for all calls together. */
 export interface CallerOptions {
-  /** Retries to one service, as a share of its calls in the last 10 s. Higher hides more faults, and adds more load to a broken service. */
+  /**
+   * Retries to one service, as a share of its calls in the last 10 s.
+   *
+   * Higher hides more faults, and adds more load to a broken service.
+   */
   readonly retryBudget?: number | undefined
-  /** Retries that are allowed in addition, so that a service with few calls has some. */
+  /** Retries that are allowed in addition to `retryBudget`, so that a service with few calls has some. */
   readonly minRetriesPerSecond?: number | undefined
-  /** Options of undici's `Pool`, for example `connections` or `connect` (TLS). Each instance has its own pool. */
+  /**
+   * Options of undici's `Pool`, for example `connections` or `connect` (TLS). `connectTimeout` is 2 s unless you set
+   * it.
+   *
+   * Each instance has its own pool.
+   */
   readonly pool?: Pool.Options | undefined
 }
 
@@ -39,8 +48,8 @@ export interface FetchOptions extends RequestOptions, CallerOptions {
   /** `http://<name>.<domain>/` calls a service. Default: `rollcall` for a dispatcher, and none for `createFetch`. */
   readonly domain?: string | undefined
   /**
-   * Only for `createFetch`: the function that sends all calls. Set it if the client becomes the global `fetch`. Default: the global
-   * `fetch` at the time of each call.
+   * Only for `createFetch` and `createClient`: the function that sends all calls. Set it if the client becomes the global
+   * `fetch`. Default: the global `fetch` at the time of each call.
    */
   readonly fetch?: typeof globalThis.fetch | undefined
 }

@@ -26,13 +26,15 @@ export interface HttpOptions {
    */
   readonly metrics?: MetricsSource | readonly MetricsSource[] | false | undefined
   /**
-   * Accepted values of the `Host` header, without the port. This stops DNS rebinding: a foreign web page cannot reach the API
-   * through a domain name that resolves to this machine. `*.example.com` accepts all names below a domain, and `*` any.
-   *
-   * Default: any host. `serveHttp` on a loopback address accepts `localhost` and loopback addresses only.
+   * Accepted values of the `Host` header, without the port. This stops DNS rebinding: a foreign web page cannot reach
+   * the API through a domain name that resolves to this machine. `*.example.com` accepts all names below a domain, and
+   * `*` any. Default: any, but only `localhost` and loopback addresses for `serveHttp` on loopback.
    */
   readonly hosts?: readonly string[] | undefined
-  /** Longest request body, in bytes. Default 65,536. A higher limit lets one request use more memory. */
+  /**
+   * Longest request body, in bytes. Default 65,536. A higher limit lets one request use more memory. The route for
+   * Envoy takes 1 MiB, unless you set less than the default.
+   */
   readonly maxBodyBytes?: number | undefined
   /**
    * Average number of requests per second that one remote address may send. Default 1,000. A burst may have twice as many.
@@ -45,8 +47,11 @@ export interface HttpOptions {
    */
   readonly maxStreams?: number | undefined
   /**
-   * Number of event streams that one remote address may have open. Default: half of `maxStreams`. Behind a proxy, all
-   * clients share its address, so set `Infinity` there. The same applies to the other limits per address.
+   * Number of event streams that one remote address may have open. Default: half of `maxStreams`.
+   *
+   * The limits per address leave room for others when one client takes all it can get. A page in a browser needs 6
+   * connections and one stream, and a program a few. All programs of a machine share its address, and the IPv6
+   * addresses of one /64 network count as one. Behind a proxy, all clients share its address, so set `Infinity` there.
    */
   readonly maxStreamsPerAddress?: number | undefined
   /** Number of registrations made over HTTP that exist at the same time. Default 1,000. */
@@ -67,11 +72,14 @@ export interface HttpOptions {
 export interface HttpServerOptions extends HttpOptions {
   /** Address to listen on. Default `127.0.0.1`. Set tokens before you listen on any address other than loopback. */
   readonly host?: string | undefined
-  /** Default 7780. 0: any free port. */
+  /** Port to listen on, or 0 for any free port. Default 7780. */
   readonly port?: number | undefined
   /** Number of connections open at the same time. Default 2,000. Further connections are closed immediately. */
   readonly maxConnections?: number | undefined
-  /** Number of connections that one remote address may have open. Default: half of `maxConnections`. */
+  /**
+   * Number of connections that one remote address may have open. Default: half of `maxConnections`. Further ones are
+   * closed at once.
+   */
   readonly maxConnectionsPerAddress?: number | undefined
 }
 

@@ -25,9 +25,12 @@ export interface PresenceOptions {
   readonly show?: PresenceShow | undefined
   /** Adds data to the messages of subscribers, such as names from a database. */
   readonly fetch?: PresenceFetch | undefined
-  /** Longest wait for `fetch`, ms. Later changes of the topic wait as long. */
+  /** Longest wait for `fetch`, ms. Then its `signal` aborts. Later changes of the topic wait as long. */
   readonly fetchTimeoutMs?: number | undefined
-  /** Time from the last leave of a key to the event `offline`, ms. Higher bridges longer reconnects. */
+  /**
+   * Time from the last leave of a key to the event `offline`, ms. About 5,000 is usual, which is longer than a
+   * reconnect. Give all nodes the same value.
+   */
   readonly graceMs?: number | undefined
 }
 

@@ -5,10 +5,11 @@ import { MAX_TIMER_MS } from '../base/validation.ts'
 import type { ProxyRoute } from './route-table.ts'
 
 export interface ProxyOptions extends CallerOptions {
+  /** Which requests go to which service. */
   readonly routes: readonly ProxyRoute[]
   /** The address to listen on. `0.0.0.0` or `::` accepts other machines. */
   readonly host?: string | undefined
-  /** 0: any free port. */
+  /** The port to listen on. 0: any free port. */
   readonly port?: number | undefined
   /** Addresses or networks, such as `10.0.0.0/8`, of the proxies before this one. Only their forwarding headers are believed. */
   readonly trustedProxies?: readonly string[] | undefined
@@ -20,10 +21,14 @@ export interface ProxyOptions extends CallerOptions {
   readonly idleTimeoutMs?: number | undefined
   /** How long a connection of a client stays open between two requests, ms. Keep it above that of a load balancer in front. */
   readonly keepAliveTimeoutMs?: number | undefined
+  /** Limit for the headers of a request. */
   readonly maxHeaderBytes?: number | undefined
   /** Limit for the body of a request. Bodies are streamed, so this does not limit memory. */
   readonly maxBodyBytes?: number | undefined
-  /** Further connections of clients are closed at once. */
+  /**
+   * Connections of clients that may be open at the same time. Further ones are closed at once. There is no limit for
+   * one address.
+   */
   readonly maxConnections?: number | undefined
 }
 

@@ -16,8 +16,10 @@ import type { PrereleasePolicy, StalePolicy } from './api/lookups.ts'
 /** Options of the registry itself. */
 export interface RegistryBehaviour {
   /**
-   * Receives an info line when a service appears or disappears, and a warning for each problem, with advice. A problem that
-   * goes on is logged again after 1 min, 10 min, and then each hour. Default: no log.
+   * Receives a warning with advice for each problem, and an info line when a service appears or disappears. `console`
+   * and pino fit. Default: no log.
+   *
+   * A problem that goes on is logged again after 1 min, 10 min, and then each hour.
    */
   readonly logger?: Logger | undefined
   /**
@@ -28,25 +30,42 @@ export interface RegistryBehaviour {
   readonly authorize?: Authorize | undefined
   /** Ids of the nodes whose levers this node obeys. A node needs its own id here to pull one for the cluster. Default: none. */
   readonly administrators?: readonly string[] | undefined
-  /** What a bare version such as `2.1.0` means in a lookup. `semver`: any version with the same major number. Or a requirement. */
+  /**
+   * What a bare version such as `2.1.0` means in a lookup, where `'semver'` is any version with the same major number.
+   * If this option is a requirement such as `'~> 2.1'`, every bare version means that requirement.
+   */
   readonly compat?: Compat | undefined
-  /** Whether a requirement that names no pre-release matches one. */
+  /**
+   * With `'exclude'`, a requirement matches a pre-release only if it names one, as in npm. With `'include'`, it need
+   * not name one.
+   */
   readonly prerelease?: PrereleasePolicy | undefined
   /**
-   * Keeps a broken new version from taking all calls of this process. `minShare` defaults to 0.5, every server error counts
-   * against its instance, and an instance or version is avoided while it does clearly worse than the others that match.
+   * Keeps a broken new version from taking all calls of this process.
+   *
+   * `minShare` defaults to 0.5, every server error counts against its instance, and an instance or version is avoided
+   * while it does clearly worse than the others that match.
    */
   readonly safeRollouts?: boolean | undefined
   /**
-   * Number of errors in a row, reported by `pick.report`, after which this process avoids an instance. Lower reacts sooner, and more
-   * often by mistake. `Infinity`: never.
+   * Number of failed calls in a row after which this process avoids an instance as an outlier. Calls report them with
+   * `pick.report`. Lower reacts sooner, and more often by mistake. `Infinity`: never.
    */
   readonly outlierErrors?: number | undefined
-  /** How long it avoids the instance, ms. After that, one success resets it; one error avoids it again for twice as long. */
+  /**
+   * How long an outlier is avoided the first time, ms. After that, one success resets it; one error avoids it again for
+   * twice as long.
+   */
   readonly outlierBackoffMs?: number | undefined
-  /** Upper limit of that time, ms. Higher sends fewer calls to a broken instance, and notices a repaired one later. */
+  /**
+   * Longest time that an outlier is avoided, ms. Higher sends fewer calls to a broken instance, and notices a repaired
+   * one later.
+   */
   readonly maxOutlierBackoffMs?: number | undefined
-  /** What lookups and watches return when no instance matches. Their own options take precedence. */
+  /**
+   * When no instance matches, `'fail-closed'` returns an error, and `'keep-last'` the instances that matched last. It
+   * applies to lookups and watches, whose own options take precedence.
+   */
   readonly stale?: StalePolicy | undefined
   /** With `keep-last`: how long a stale instance is returned, ms. Higher bridges longer outages, and calls dead instances for longer. */
   readonly maxStaleMs?: number | undefined

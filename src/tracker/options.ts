@@ -14,11 +14,16 @@ export interface TrackerOptions {
   /** Connects the node with other nodes. The tracker starts and stops it. */
   readonly transport: Transport
   /**
-   * Name of the node, for people. Default: the last eight characters of the node id. The same rules apply as for names of
-   * services: no white space at the ends, and Unicode form NFC.
+   * Name of the node, for people. Default: the last eight characters of the node id.
+   *
+   * The same rules apply as for names of services: no white space at the ends, and Unicode form NFC.
    */
   readonly name?: string
-  /** Zone of the node. Lookups can prefer instances of their own zone. Same rules as `name`. Default: none. */
+  /**
+   * Zone of the node and its services. Lookups prefer a zone only if you pass `zone` to them. Default: none.
+   *
+   * The same rules apply as for `name`.
+   */
   readonly zone?: string
   /**
    * Time between two broadcasts of new writes, ms. With a lower value other nodes see writes sooner, and there are
@@ -26,9 +31,9 @@ export interface TrackerOptions {
    */
   readonly broadcastPeriodMs?: number
   /**
-   * When writes are sent. `'period'`: with the next broadcast, so that many writes share one message. `'eager'`: in
-   * the next turn of the event loop. A node that keeps writing waits longer the more other nodes write, but at most
-   * `broadcastPeriodMs`.
+   * Whether writes are sent with the next broadcast (`'period'`), or in the next turn of the event loop (`'eager'`).
+   * With `'period'`, many writes share one message. With `'eager'`, a node that keeps writing waits longer the more
+   * other nodes write, but at most `broadcastPeriodMs`.
    */
   readonly flush?: 'period' | 'eager'
   /**
@@ -41,16 +46,19 @@ export interface TrackerOptions {
    * ones are noticed later. In a cluster of more than 8 nodes the time is longer, so that the traffic does not grow.
    */
   readonly maxSilentPeriods?: number
-  /** Silence after which a node is down, ms. A lower value detects a hung node sooner, but may take down a slow one. */
+  /**
+   * Silence after which a node is down, ms. It must be at least twice `broadcastPeriodMs`. A lower value detects a hung
+   * node sooner, but may take down a slow one.
+   */
   readonly downPeriodMs?: number
   /**
-   * Silence after which a node is purged, ms. A higher value uses more memory for dead nodes. With a lower value,
-   * more data is sent again after a long network split.
+   * Silence after which a node is purged, ms. It must be above `downPeriodMs`. A higher value uses more memory for dead
+   * nodes. With a lower value, more data is sent again after a long network split.
    */
   readonly permdownPeriodMs?: number
   /**
-   * Silence of a neighbour after which it is probed, ms. A lower value detects a hung process sooner, and costs more
-   * small messages.
+   * Silence of a watched neighbour after which it is probed, ms. Other neighbours are probed less often. A lower value
+   * detects a hung process sooner, and costs more small messages.
    */
   readonly probePeriodMs?: number
   /**
@@ -59,8 +67,8 @@ export interface TrackerOptions {
    */
   readonly probeTimeoutMs?: number
   /**
-   * A node that goes down more often than this within `flapWindowMs` is flapping: lookups avoid it until it has been
-   * up for some time. A lower value avoids nodes sooner.
+   * Lookups avoid a node that goes down more often than this within `flapWindowMs`. Such a node is flapping until it
+   * has been up for some time. A lower value avoids nodes sooner.
    */
   readonly flapLimit?: number
   /** Time window for `flapLimit`, ms. With a higher value a flapping node is avoided for longer. */
@@ -103,7 +111,7 @@ export interface TrackerOptions {
   readonly maxReplicaBytes?: number
   /** Longest topic, key and node name, bytes. Must be the same on every node. */
   readonly maxKeyBytes?: number
-  /** Largest gossip message, bytes. Larger frames travel by sync. Must be the same on every node. */
+  /** Largest frame in a gossip message, bytes. Larger frames travel by sync. Must be the same on every node. */
   readonly maxFrameBytes?: number
   /** Largest message of a sync, bytes. Must be the same on every node. */
   readonly maxSyncChunkBytes?: number

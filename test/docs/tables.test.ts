@@ -1,148 +1,38 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
-import { basename, dirname } from 'node:path'
-import ts from 'typescript'
 import { describe, expect, test, vi } from 'vitest'
 import { printFaults, Samples } from '../../bench/faults/samples.ts'
 import { printResults } from '../../bench/peers/report.ts'
 import { chartOf } from '../../bench/record/chart.ts'
 import { headlinesOf, headlineTable } from '../../bench/record/headlines.ts'
-import { PAGES_WITH_TABLES, updateTable } from '../../scripts/reference-tables.ts'
+import { membersOf } from '../../scripts/doc-comments.ts'
+import { PAGES_WITH_TABLES, PLACE, TABLES, updateTables } from '../../scripts/reference-tables.ts'
 import { LABELS } from '../../src/docker/labels.ts'
-import { REGISTRAR_DEFAULTS } from '../../src/docker/options.ts'
 import { ERROR_CODES } from '../../src/base/errors.ts'
-import { CALL_CHANNELS, CALLER_DEFAULTS } from '../../src/fetch/index.ts'
-import { HTTP_DEFAULTS, HTTP_SERVER_DEFAULTS } from '../../src/http/index.ts'
+import { CALL_CHANNELS } from '../../src/fetch/index.ts'
 import { OPENAPI } from '../../src/http/openapi/openapi.ts'
 import { METRICS, PROXY_METRICS } from '../../src/metrics/definitions.ts'
-import { METRICS_DEFAULTS } from '../../src/metrics/index.ts'
-import { PROFILES } from '../../src/profiles.ts'
-import { PROXY_DEFAULTS } from '../../src/proxy/options.ts'
-import { FINDING_CODES } from '../../src/registry/operations/doctor/types.ts'
-import { REGISTRY_DEFAULTS } from '../../src/registry/options.ts'
 import { SECRET_VARIABLES, VARIABLES } from '../../src/settings/environment.ts'
-import { TRACKER_DEFAULTS } from '../../src/tracker/options.ts'
-import { MESH_DEFAULTS, NODE_DEFAULTS } from '../../src/transports/libp2p/options.ts'
 import { runCommand } from '../cli/run-command.ts'
 import { readPage, readPages, snippetsOf, tableUnder } from './pages.ts'
 
-const ALL_VARIABLES: readonly string[] = [...Object.values(VARIABLES), ...SECRET_VARIABLES]
+const ALL_VARIABLES: readonly string[] = [
+  ...Object.values(VARIABLES),
+  ...SECRET_VARIABLES,
+  'ROLLCALL_OBSERVE_MS',
+]
 
 const reference = (name: string) => readPage(`docs/reference/${name}.md`)
 
-/** The names of the members that an interface declares itself, without inherited ones. */
-async function membersOf(file: string, name: string): Promise<string[]> {
-  const source = ts.createSourceFile(file, await readFile(file, 'utf8'), ts.ScriptTarget.Latest)
-  const found = source.statements.find(
-    (statement) => ts.isInterfaceDeclaration(statement) && statement.name.text === name,
-  )
-  expect(found, `${name} in ${file}`).toBeDefined()
-  return (found as ts.InterfaceDeclaration).members.map((member) => member.name?.getText(source) ?? '')
-}
-
-const printed = (value: unknown): string =>
-  typeof value === 'string' ? `'${value}'` : Array.isArray(value) ? '[]' : String(value)
-
-const printedAll = (defaults: object): Record<string, string> =>
-  Object.fromEntries(Object.entries(defaults).map(([option, value]) => [option, printed(value)]))
-
-/** Maps the first cell of each row to the second. */
-const secondByFirst = (rows: readonly (readonly string[])[]): Record<string, string | undefined> =>
-  Object.fromEntries(rows.map(([first = '', second]) => [first, second]))
-
-describe('options', () => {
-  const page = reference('options')
-
-  const rows = ['The first ten', 'Network', 'Tracker', 'Registry'].flatMap((heading) =>
-    tableUnder(page, heading),
-  )
-
-  test('every default is right', () => {
-    const listed = secondByFirst(rows)
-    const defaults = {
-      ...printedAll({ ...MESH_DEFAULTS, ...NODE_DEFAULTS, ...TRACKER_DEFAULTS, ...REGISTRY_DEFAULTS }),
-      ...{ profile: "'default'", name: 'end of the node id', clock: 'system clock', random: 'system random' },
-      // The empty list of `NODE_DEFAULTS` would allow no node.
-      allow: 'none',
-    }
-    const withoutDefault = Object.fromEntries(Object.keys(listed).map((option) => [option, 'none']))
-    expect(listed).toEqual({ ...withoutDefault, ...defaults })
-  })
-
-  test('the tables list every declared option once', async () => {
-    const declared = await Promise.all([
-      membersOf('src/transports/libp2p/options.ts', 'MeshOptions'),
-      membersOf('src/transports/libp2p/options.ts', 'Libp2pTransportOptions'),
-      membersOf('src/tracker/options.ts', 'TrackerOptions'),
-      membersOf('src/registry/options.ts', 'RegistryBehaviour'),
-      membersOf('src/create-options.ts', 'NetworkOptions'),
-      membersOf('src/create-options.ts', 'ProfileOption'),
-    ])
-    expect(rows.map(([option]) => option).sort()).toEqual([...new Set(declared.flat())].sort())
-    expect(tableUnder(page, 'The first ten')).toHaveLength(10)
-  })
-
-  test('profiles', () => {
-    const names = Object.keys(PROFILES) as (keyof typeof PROFILES)[]
-    const options = Object.keys(PROFILES.default) as (keyof typeof PROFILES.default)[]
-    expect(tableUnder(page, 'Profile values')).toEqual(
-      options.map((option) => [option, ...names.map((name) => printed(PROFILES[name][option]))]),
-    )
-    const head = `| option | ${names.map((name) => `\`${name}\``).join(' | ')} |`
-    expect(page.text.replaceAll(/ +/g, ' ')).toContain(head)
-  })
-
-  test('lookups', async () => {
-    const declared = [
-      ...(await membersOf('src/registry/api/lookups.ts', 'FilterOptions')),
-      ...(await membersOf('src/registry/api/lookups.ts', 'LookupOptions')),
-      ...(await membersOf('src/registry/api/lookups.ts', 'StaleOptions')),
-    ]
-    const listed = tableUnder(page, 'Lookups').map(([option]) => option)
-    expect(listed.sort()).toEqual(declared.sort())
-  })
-})
-
-test.each([
-  ['reference/calls', 'Options of a call', 'src/fetch/options.ts', ['RequestOptions'], {}],
-  [
-    'reference/calls',
-    'Options for all calls',
-    'src/fetch/options.ts',
-    ['CallerOptions', 'FetchOptions'],
-    CALLER_DEFAULTS,
-  ],
-  [
-    'reference/last-seen',
-    'Options of the writer',
-    'src/presence/postgres/last-seen.ts',
-    ['TableOptions', 'RecordOptions'],
-    {},
-  ],
-  ['proxy', 'Routes', 'src/proxy/route-table.ts', ['ProxyRoute'], {}],
-  ['proxy', 'Options', 'src/proxy/options.ts', ['ProxyOptions'], PROXY_DEFAULTS],
-  ['docker', 'Options', 'src/docker/options.ts', ['RegistrarOptions'], REGISTRAR_DEFAULTS],
-])('%s: the table "%s" has every option and its default', async (page, heading, file, names, defaults) => {
-  const listed = secondByFirst(tableUnder(readPage(`docs/${page}.md`), heading))
-  const declared = await Promise.all(names.map((name) => membersOf(file, name)))
-  expect(Object.keys(listed)).toEqual(declared.flat())
-  expect(listed).toMatchObject(printedAll(defaults))
-})
+const namesIn = (file: string, name: string): string[] => membersOf(file, name).map((member) => member.name)
 
 test.each([
   ['docker', 'Labels', [...LABELS, 'metadata.*'].map((label) => `rollcall.${label}`)],
-  ['doctor', 'Findings', [...FINDING_CODES]],
-  ['reference/calls', 'Tracing', Object.values(CALL_CHANNELS)],
-  ['proxy', 'Metrics', Object.keys(PROXY_METRICS).map((name) => `rollcall_${name}`)],
+  ['proxy', 'Routes', namesIn('src/proxy/route-table.ts', 'ProxyRoute')],
+  ['reference/events', 'Registry events', namesIn('src/registry/api/events.ts', 'RegistryEvents')],
+  ['reference/events', 'Tracker events', namesIn('src/tracker/types.ts', 'TrackerEvents')],
+  ['reference/events', 'Tracing', Object.values(CALL_CHANNELS)],
 ])('%s: the table "%s" is complete', (page, heading, names) => {
   expect(tableUnder(readPage(`docs/${page}.md`), heading).map(([name]) => name)).toEqual(names)
-})
-
-test.each([
-  ['Registry events', 'src/registry/api/events.ts', 'RegistryEvents'],
-  ['Tracker events', 'src/tracker/types.ts', 'TrackerEvents'],
-])('%s', async (heading, file, name) => {
-  const listed = tableUnder(reference('events'), heading).map(([event]) => event)
-  expect(listed).toEqual(await membersOf(file, name))
 })
 
 test('the page lists every reason why a node is down or suspected', () => {
@@ -154,20 +44,18 @@ test('the page lists every reason why a node is down or suspected', () => {
 
 describe('tables that are written by the code', () => {
   test.each(PAGES_WITH_TABLES)('%s is up to date: otherwise run `npm run generate`', async (path) => {
-    expect(readPage(path).text).toBe(await updateTable(path))
+    expect(readPage(path).text).toBe(await updateTables(path))
+  })
+
+  test('each stands in exactly one place', () => {
+    const placed = PAGES_WITH_TABLES.flatMap((path) => [...readPage(path).text.matchAll(PLACE)])
+    expect(placed.map(([, name = '']) => name).sort()).toEqual(Object.keys(TABLES).sort())
   })
 })
 
-test('options of metrics', () => {
-  expect(secondByFirst(tableUnder(reference('metrics'), 'Options'))).toEqual({
-    register: 'the global one',
-    ...printedAll(METRICS_DEFAULTS),
-  })
-})
-
-test('environment variables', () => {
-  const listed = tableUnder(readPage('docs/settings.md'), 'Environment variables').map(([name = '']) => name)
-  expect(listed.toSorted()).toEqual(ALL_VARIABLES.toSorted())
+test('the name of a metric tells its type, as the reference says', () => {
+  for (const [name, { type }] of Object.entries(METRICS))
+    expect(type, name).toBe(name.endsWith('_total') ? 'counter' : 'gauge')
 })
 
 test('every error code and every metric that a page names exists', () => {
@@ -188,24 +76,6 @@ test('every error code and every metric that a page names exists', () => {
 })
 
 describe('HTTP', () => {
-  test('routes', () => {
-    const routes = Object.entries(OPENAPI.paths).flatMap(([path, methods]) =>
-      Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
-    )
-    const listed = tableUnder(reference('http'), 'Routes').map(([route]) => route)
-    expect(listed.sort()).toEqual(routes.sort())
-  })
-
-  test('options', () => {
-    expect(secondByFirst(tableUnder(reference('http'), 'Options'))).toEqual({
-      ...{ token: 'none', readToken: 'none', adminToken: 'none', hosts: 'see below', clock: 'system clock' },
-      maxStreamsPerAddress: 'half of `maxStreams`',
-      maxRegistrationsPerAddress: 'half of `maxRegistrations`',
-      maxConnectionsPerAddress: 'half of `maxConnections`',
-      ...printedAll({ ...HTTP_DEFAULTS, ...HTTP_SERVER_DEFAULTS }),
-    })
-  })
-
   test('every request in the pages goes to an existing route', () => {
     const known = Object.entries(OPENAPI.paths).flatMap(([path, methods]) =>
       Object.keys(methods).map((method) => ({
@@ -273,25 +143,20 @@ describe('the command', () => {
   })
 })
 
-describe('the map in CONTRIBUTING.md', () => {
-  const rows = tableUnder(readPage('CONTRIBUTING.md'), 'Where things are')
-
-  test('names only folders that exist', async () => {
-    const { text } = readPage('CONTRIBUTING.md')
-    const folders = [...text.matchAll(/`((?:src|test|docs|bench|examples|scripts)(?:\/[\w-]+)*)`/g)]
+describe('the map in ARCHITECTURE.md', () => {
+  test.each(['ARCHITECTURE.md', 'CONTRIBUTING.md'])('%s names only folders that exist', async (path) => {
+    const folders = [
+      ...readPage(path).text.matchAll(/`((?:src|test|docs|bench|examples|scripts)(?:\/[\w-]+)*)`/g),
+    ]
     for (const [, folder = ''] of folders) expect((await stat(folder)).isDirectory(), folder).toBe(true)
   })
 
-  test('has a row for each folder of src, or names it in the row of its parent', async () => {
-    const contents = new Map(rows.map(([folder = '', text]) => [folder.replaceAll(/[*`]/g, ''), text]))
-    const files = await readdir('src', { recursive: true, withFileTypes: true })
-    const folders = new Set(files.filter((file) => file.isFile()).map(({ parentPath }) => parentPath))
-    folders.delete('src')
-    const missing = [...folders].filter(
-      (folder) =>
-        !contents.has(folder) && !contents.get(dirname(folder))?.includes(`\`${basename(folder)}\``),
-    )
-    expect(missing).toEqual([])
+  test('has a row for each folder directly under src', async () => {
+    const rows = tableUnder(readPage('ARCHITECTURE.md'), 'Where things are')
+    const listed = rows.map(([folder = '']) => folder.replaceAll(/[*`]/g, ''))
+    const entries = await readdir('src', { withFileTypes: true })
+    const folders = entries.filter((entry) => entry.isDirectory()).map(({ name }) => `src/${name}`)
+    expect(listed).toEqual(expect.arrayContaining(folders))
   })
 })
 

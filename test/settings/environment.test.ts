@@ -1,6 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { optionsFromEnv, SECRET_VARIABLES, VARIABLES } from '../../src/settings/environment.ts'
-import { readPage, tableUnder } from '../docs/pages.ts'
+import { optionsFromEnv, VARIABLES } from '../../src/settings/environment.ts'
 import { fileWith } from './files.ts'
 
 const KEY = '9f86d081884c7d659a2feaa0c55ad015'
@@ -110,11 +109,6 @@ test.each([
 ])('%j is refused', (env, message) => {
   expect(() => optionsFromEnv(env)).toThrow(message)
   expect(() => optionsFromEnv(env)).toThrow(expect.objectContaining({ code: 'ROLLCALL_INVALID_OPTION' }))
-})
-
-test('the documentation lists every variable', () => {
-  const listed = tableUnder(readPage('docs/settings.md'), 'Environment variables').map(([name = '']) => name)
-  expect(listed.sort()).toEqual([...Object.values(VARIABLES), ...SECRET_VARIABLES].sort())
 })
 
 test.each([

@@ -8,14 +8,27 @@ import { filterOf } from './topics.ts'
 import { Writer } from './writer.ts'
 
 export interface TableOptions {
-  /** `name` or `schema.name`. It is quoted, so its case counts. Default: `last_seen`. */
+  /**
+   * `name` or `schema.name`. It is quoted, so its case counts. Default: `last_seen`.
+   *
+   * `recordLastSeen`, `lastSeenSchema` and `readLastSeen` all take this option.
+   */
   readonly table?: string | undefined
 }
 
 export interface RecordOptions extends TableOptions {
   /** Time between two comparisons of the table with the cluster, ms. Each reads all online rows. Default: 60,000. */
   readonly comparePeriodMs?: number | undefined
-  /** The exact names of the topics to write, or a function that chooses them. It must not be async. Default: all topics. */
+  /**
+   * The exact names of the topics to write, or a function that chooses them. Give all servers the same. Default: all
+   * topics.
+   *
+   * Use it to keep short-lived topics such as `typing:1` out of the table. The writer never touches rows of other
+   * topics, so delete those that the table already has.
+   *
+   * The function must not be async. If it throws, that topic is not written, and the first such error goes to the event
+   * `problem`.
+   */
   readonly topics?: readonly string[] | ((topic: string) => boolean) | undefined
 }
 

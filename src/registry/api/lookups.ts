@@ -55,7 +55,11 @@ export type VersionPolicy = 'highest' | 'all'
 /** A value that a filter of metadata can compare. */
 export type MetadataValue = string | number | boolean | null
 
-/** Fields of the metadata, each with its accepted value or a list of accepted values. */
+/**
+ * Fields of the metadata, each with its accepted value or a list of accepted values.
+ *
+ * It compares only the top level of the metadata.
+ */
 export type MetadataFilter<Metadata = Readonly<Record<string, MetadataValue>>> = {
   readonly [Field in keyof Metadata]?:
     | Extract<Metadata[Field], MetadataValue>
@@ -68,13 +72,16 @@ export interface FilterOptions<Service = string> {
   readonly node?: string | undefined
   /** The instance lists this function, given as `name/arity`. */
   readonly function?: FunctionOf<Service> | undefined
-  /** The instance is in this state; `any` accepts all. Default `ready`. */
+  /** The instance is in this state. `'any'` accepts all. Default `ready`. */
   readonly state?: InstanceState | 'any' | undefined
   /** The instance has this capability in state `ready`. */
   readonly capability?: string | undefined
-  /** Each of these fields of the instance's metadata has the given value, or one of the given list. */
+  /**
+   * Each of these fields of the metadata has one of the given values, as in `{ region: ['eu', 'us'] }`. A single value
+   * needs no list.
+   */
   readonly metadata?: MetadataFilter<MetadataOf<Service>> | undefined
-  /** Default: the `prerelease` of the registry. */
+  /** Whether a requirement that names no pre-release matches one. Default: the option of the registry. */
   readonly prerelease?: PrereleasePolicy | undefined
 }
 
@@ -88,34 +95,50 @@ export type StalePolicy = 'fail-closed' | 'keep-last'
 
 /** What to return when no instance matches any longer. */
 export interface StaleOptions {
-  /** Default: the option of the registry. */
+  /** What to return when no instance matches. Default: the option of the registry. */
   readonly stale?: StalePolicy | undefined
   /**
-   * With `keep-last`: how long an instance may be returned after the last moment at which it matched, ms. A higher value bridges
-   * longer outages, but sends calls to dead instances for longer. Default: the option of the registry.
+   * With `keep-last`: how long an instance may be returned after it last matched, ms. Default: the option of the
+   * registry.
+   *
+   * A higher value bridges longer outages, but sends calls to dead instances for longer.
    */
   readonly maxStaleMs?: number | undefined
 }
 
 export interface LookupOptions<Service = string> extends FilterOptions<Service>, StaleOptions {
-  /** Default `highest`. */
+  /** Which of the matching versions get calls: `'highest'` or `'all'`. Default `highest`. */
   readonly versions?: VersionPolicy | undefined
   /**
-   * The highest version gets all calls only when it has at least this share of the matching instances, from 0 to 1. Until then,
-   * all versions get calls. So a rolling upgrade moves the load as it moves the instances. Default 0, or 0.5 with the
-   * option `safeRollouts` of the registry.
+   * The highest version gets all calls only when it has at least this share of the matching instances, from 0 to 1.
+   * Default 0. With the option `safeRollouts` of the registry, the default is 0.5.
+   *
+   * Until then, all versions get calls. So a rolling upgrade moves the load as it moves the instances.
    */
   readonly minShare?: number | undefined
-  /** Prefers instances in this zone. Falls back to all instances when the zone has fewer than `minZoneInstances`. */
+  /**
+   * Prefers instances in this zone.
+   *
+   * Falls back to all instances when the zone has fewer than `minZoneInstances`.
+   */
   readonly zone?: string | undefined
   /**
-   * Number of instances that the zone needs to serve its callers alone. Default 1. With fewer, instances of all zones are used.
-   * An absolute number, like the minimum cluster size of Envoy's zone-aware routing: changes in other zones do not matter.
+   * If the zone has fewer instances than this, instances of all zones are used. Default 1.
+   *
+   * It is an absolute number, like the minimum cluster size of Envoy's zone-aware routing: changes in other zones do
+   * not matter.
    */
   readonly minZoneInstances?: number | undefined
-  /** Default `round-robin`. With `versions: 'all'` or a `minShare` above 0, the default is `weighted`. */
+  /**
+   * How instances share the calls: `'round-robin'`, `'random'`, `'weighted'`, `'least-pending'`, `'hash'` or `'first'`.
+   * Default: `'round-robin'`, or `'weighted'` with `versions: 'all'` or a `minShare` above 0.
+   */
   readonly balance?: Balance | undefined
-  /** The key for the balance `hash`, such as a session or tenant id. `ServiceSelector.next` accepts one per call. */
+  /**
+   * The key for the balance `hash`, such as a tenant id. The same key returns the same instance on every node.
+   *
+   * `ServiceSelector.next` accepts one per call.
+   */
   readonly key?: string | undefined
 }
 
@@ -168,6 +191,9 @@ export interface ServicePick<Service = string>
   /**
    * Reports the result of the call and releases the pick. After `outlierErrors` errors in a row, this process avoids the instance
    * for a while. Ignored after a release. Throws `ROLLCALL_INVALID_ARGUMENT` for an unknown outcome.
+   *
+   * With `safeRollouts`, report successes too. A client that reports only errors can fail more calls with that option than
+   * without it, if an older version hangs or answers only 404.
    */
   report(outcome: CallOutcome): void
   /** Ends the call without a report. Idempotent. The end of a `using` block calls it. */

@@ -11,8 +11,8 @@ export interface DrainOptions {
   /** Longest duration of the whole drain, ms. Time in which this process is blocked does not count. Default 10,000. */
   readonly graceMs?: number | undefined
   /**
-   * Time for other nodes to learn of it, before `until` is called, ms. It starts again when this process was blocked meanwhile.
-   * Default 1,000, and at most `graceMs`.
+   * Time for other nodes to learn of the drain, ms. Then `until` is called. The time starts again when this process was
+   * blocked meanwhile. Default 1,000, and at most `graceMs`.
    */
   readonly settleMs?: number | undefined
   /**

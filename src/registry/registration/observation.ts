@@ -8,13 +8,34 @@ import { MIN_FAILURES } from '../balance/trouble.ts'
 import { numberFault } from '../definition/validation.ts'
 import { ServedRequests, type RequestCounts } from './served-requests.ts'
 
-/** Options of `registration.whenReady`. */
+/**
+ * Options of `registration.whenReady`.
+ *
+ * The observation counts the requests of the 30 s before the last one, or of `observeMs` if that is longer. It counts at
+ * least 200, however old they are. So after an outage, an instance with few calls can wait for minutes. Requests of
+ * `httpProbe`, of Kubernetes and of usual load balancers do not count.
+ *
+ * It also waits while one calling IP address has five failures and over twice `maxErrorRate`, unless that caller has been
+ * silent for 150 s. Callers that share an address can hide each other's failures.
+ *
+ * Open requests are no failures. If they could change the result, it waits for the `timeoutMs` of the service, but at most
+ * 40 s. If callers wait longer than that, raise `observeMs`.
+ */
 export interface WhenReadyOptions {
   /** How long the instance must serve real requests after its announcement, ms. 0 switches the observation off. */
   readonly observeMs?: number | undefined
-  /** The share of the latest requests that may get a 5xx or no response, from 0 to 1. One always may. Default 0.05. */
+  /**
+   * The share of the latest requests that may get a 5xx or no response during `observeMs`, from 0 to 1. One failed
+   * request is always allowed. Default 0.05.
+   */
   readonly maxErrorRate?: number | undefined
-  /** The paths whose requests do not count. Default: the usual ones, such as `/healthz` or `/readyz`. */
+  /**
+   * The paths whose requests do not count during `observeMs`. Default: the usual ones, such as `/healthz` or `/readyz`.
+   *
+   * A list replaces the usual paths. If a route of your own answers 503 until `whenReady` resolves, and is missing from the
+   * list, its requests can stall the instance for ever. You can also list the path of a long poll, whose users often leave
+   * before a response.
+   */
   readonly probePaths?: readonly string[] | undefined
 }
 

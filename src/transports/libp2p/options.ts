@@ -24,7 +24,10 @@ import { isOccupied } from './storage/state-file.ts'
 
 /**
  * Finds the addresses to join, for example in SRV records or in the API of a cloud. It is called again for as long as the
- * node runs. `signal` aborts when the node stops waiting for the result.
+ * node runs.
+ *
+ * `signal` aborts after `dialTimeoutMs`, or when the node closes. After failures, the function gets up to four times as long.
+ * If it throws, hangs or returns a wrong address, the node reports `ROLLCALL_JOIN_FAILED`, and calls it again.
  */
 export type JoinFunction = (options: {
   readonly signal: AbortSignal
@@ -33,14 +36,18 @@ export type JoinFunction = (options: {
 /** Options of every libp2p transport, for a node built by this package or by the caller. */
 export interface MeshOptions extends DeprecatedMeshOptions {
   /**
-   * Name of the cluster, 1 to 64 letters, digits, ".", "_" or "-". Nodes with different names never exchange data.
-   * Default: 'rollcall'.
+   * Name of the cluster. Nodes of different clusters never exchange data. Default: `'rollcall'`.
+   *
+   * It has 1 to 64 letters, digits, ".", "_" or "-".
    */
   readonly cluster?: string
   /**
    * Addresses of some nodes of the cluster: `host:port`, `host:7400-7407`, a TCP multiaddr, or a function that returns
-   * such addresses. A name means all its addresses, and this node dials some of them. It dials for as long as it runs, and
-   * resolves names at every attempt. Give several, so that a node that starts alone finds the cluster while some of them are down.
+   * such addresses.
+   *
+   * A name means all its addresses, and this node dials some of them. It dials for as long as it runs, and resolves
+   * names at every attempt. Give several, so that a node that starts alone finds the cluster while some of them are
+   * down.
    */
   readonly join?: string | JoinFunction | readonly (string | JoinFunction)[]
   /**
@@ -51,20 +58,27 @@ export interface MeshOptions extends DeprecatedMeshOptions {
    */
   readonly requireSeedMajority?: boolean
   /**
-   * Addresses that other nodes dial, in place of the listening addresses. Needed behind NAT or in a container. With a
-   * range of ports in `listen`, give the same range here: the node advertises the port that it took.
+   * Addresses that other nodes dial, in place of the listening addresses. Needed behind NAT or a published port.
+   *
+   * With a range of ports in `listen`, give the same range here: the node advertises the port that it took.
    */
   readonly advertise?: string | readonly string[]
   /**
-   * A file that stores the addresses of other nodes. After a restart the node finds its cluster even when no seed is
-   * running. The file is written when the addresses change, at most every 10 s, and when the node stops. It contains
-   * no secrets. A file that cannot be used is renamed to `<file>.broken` and reported. Default: addresses are not
-   * stored.
+   * A file that stores the addresses of other nodes, so that a restarted node finds its cluster even when no seed is
+   * running. Default: none.
+   *
+   * It holds up to 256 nodes with 8 addresses each, as JSON, and no secrets. It is written when the addresses change,
+   * at most every 10 s, and when the node stops. A node that is gone for ten minutes is removed from it, unless all
+   * other nodes are gone too. Give each node its own file. If two nodes share one, the last write wins.
+   *
+   * A file that cannot be used is renamed to `<file>.broken`. The event `problem` reports that, and the node starts
+   * without the file.
    */
   readonly stateFile?: string
   /**
-   * Time limit for one dial, ms. Too low: dials fail on a slow network. Too high: a dead address blocks other dials
-   * for longer. While this node has no neighbour, a seed that could not be reached gets up to four times as long.
+   * Time limit for one dial, ms. Too low: dials fail on a slow network. Too high: a dead address blocks other dials for
+   * longer. A dial gets up to four times as long under load. So does a seed that could not be reached, while this node
+   * has no neighbour.
    */
   readonly dialTimeoutMs?: number
   /**
@@ -72,7 +86,10 @@ export interface MeshOptions extends DeprecatedMeshOptions {
    * sooner, and costs more dials.
    */
   readonly maxBackoffMs?: number
-  /** How long a connected peer may take to join the gossip of the cluster, ms. After that the connection is closed. */
+  /**
+   * How long a connected peer may take to join the gossip of the cluster, ms. After that the connection is closed. A
+   * wrong `cluster` is reported sooner.
+   */
   readonly memberGraceMs?: number
   /**
    * Time between two checks of the gossip streams to all neighbours, ms. A lower value repairs lost streams sooner,
@@ -88,20 +105,31 @@ export interface MeshOptions extends DeprecatedMeshOptions {
    * In a large cluster, the number of connections that each node opens. Other nodes open connections to it as well.
    */
   readonly largeDegree?: number
-  /** Largest gossip message, in bytes. Larger messages are neither sent nor accepted. */
+  /**
+   * Largest gossip message, in bytes. Larger messages are neither sent nor accepted. It is set automatically when you
+   * set `maxFrameBytes`.
+   */
   readonly maxGossipBytes?: number
-  /** Largest message on a channel, in bytes. A larger message is refused before memory is allocated for it. */
+  /**
+   * Largest message on a channel, such as that of a sync, in bytes. A larger message is refused before memory is
+   * allocated for it. The option is set automatically when you set `maxSyncChunkBytes`.
+   */
   readonly maxMessageBytes?: number
-  /** How long a channel may make no progress before it is aborted, ms. */
+  /**
+   * How long a channel may make no progress before it is aborted, ms. That happens if the peer does not read, or does
+   * not send the data that it owes.
+   */
   readonly channelStallMs?: number
 }
 
 /** Options of the libp2p node that this package builds. */
 export interface Libp2pTransportOptions extends MeshOptions, AccessOptions, DeprecatedNodeOptions {
   /**
-   * Where to listen: `host:port` or a TCP multiaddr, one or several. Port 0 picks a free port, and
-   * `host:7400-7407` the first free one of this range. Default: a free port of the loopback interface, which other hosts
-   * cannot reach. Use '0.0.0.0:7400' to accept other hosts, or '[::]:7400' for IPv6.
+   * Where to listen: `host:port` or a TCP multiaddr, one or several. Use `'0.0.0.0:7400'` to accept other hosts, or
+   * `'[::]:7400'` for IPv6.
+   *
+   * Port 0 picks a free port, and `host:7400-7407` the first free one of this range. Default: a free port of the
+   * loopback interface, which other hosts cannot reach.
    */
   readonly listen?: string | readonly string[]
   /**
@@ -110,24 +138,25 @@ export interface Libp2pTransportOptions extends MeshOptions, AccessOptions, Depr
    */
   readonly identityFile?: string
   /**
-   * Pre-shared key of the cluster, at least 16 bytes. Nodes without it cannot connect. All traffic is then encrypted
-   * a second time. With a list, the node dials with the first, and accepts all of them: so a secret can change without
-   * an interruption.
+   * Pre-shared key of the cluster, at least 16 bytes. Nodes without it cannot connect. Passing `undefined` is an error.
+   *
+   * All traffic is then encrypted a second time. With a list, the node dials with the first, and accepts all of them:
+   * so a secret can change without an interruption.
    */
   readonly secret?: Secret | readonly Secret[]
   /**
    * Further secrets that the node accepts, and dials with when a peer refuses the first of `secret`. They end when
-   * `reload` changes `secret`. Default: none.
+   * `reload` changes `secret`. `optionsFromEnv` sets them for an upgrade with an untidy secret file. Default: none.
    */
   readonly fallbackSecret?: Secret | readonly Secret[]
   /**
    * Ids of the only other nodes in the cluster. All others may not connect, and their services are never shown, even if
-   * an allowed node tells of them. Default: every node is allowed. An empty list allows none.
+   * an allowed node tells of them. An empty list allows none. Default: all nodes.
    */
   readonly allow?: readonly string[]
   /**
-   * Open connections of one address that have not proved their identity yet. Above it, the oldest is closed. All IPv6
-   * addresses of one /64 network count as one. Default: 200, because all nodes of a host share it.
+   * Most open connections of one address that have not proved their identity yet. Above it, the oldest is closed. All
+   * IPv6 addresses of one /64 network count as one. Default: 200, because all nodes of a host share it.
    */
   readonly maxPendingConnections?: number
   /**

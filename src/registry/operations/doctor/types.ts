@@ -15,24 +15,76 @@ export type {
 
 /** The codes of all findings. Findings of one severity are listed in this order, except that `no-answer` comes first. */
 export const FINDING_CODES = [
+  /**
+   * Severity: critical. A node has lost more than half of the others.
+   *
+   * Usually only that node can report it. The others report `no-answer`.
+   */
   'node-isolated',
+  /**
+   * Severity: warning or info. The asking node was told to join, and knows no other node. It is only `info` if all its
+   * seeds lead to itself.
+   */
   'node-alone',
+  /**
+   * Severity: critical. No node has a ready instance of a service. A service without any instance is reported for an
+   * hour.
+   */
   'no-ready-instance',
+  /**
+   * Severity: warning. For any caller, a version fails all calls, or clearly more than another version.
+   *
+   * Failures at a node that is suspected or down do not count. The `calls` of each view have the counts.
+   */
   'failing-version',
+  /**
+   * Severity: warning or info. A known node gave no view. It is only `info` if the node is proven dead, or too old to
+   * have views.
+   */
   'no-answer',
+  /**
+   * Severity: critical or info. A node exceeds `maxEntriesPerNode`, `maxReplicaBytes` or `maxWritesPerSecond` of
+   * others. It is only `info` if it is down.
+   */
   'node-refused',
+  /** Severity: critical. A node lacks writes that their owner had made two broadcast periods earlier. */
   'heads-differ',
+  /** Severity: warning or critical. Nodes count different numbers of ready instances. It is critical if some count none. */
   'zones-disagree',
+  /**
+   * Severity: warning or critical. Periods, limits, `allow` or `administrators` differ. It is critical if a node does
+   * not accept the first secret of another.
+   */
   'options-conflict',
+  /**
+   * Severity: warning. No other host can connect to a running node. Or the asking node saw a host lose an address that
+   * is still in use.
+   */
   'address-unreachable',
+  /** Severity: warning. An instance has a loopback or wildcard address, and the cluster has several hosts. */
   'address-local',
+  /**
+   * Severity: warning or critical. Some nodes cannot connect to a node, but others can. It is critical if the node is
+   * down for them.
+   */
   'one-way-link',
+  /** Severity: warning. The lookups of a node are frozen. */
   'node-frozen',
+  /** Severity: warning. A tick of a node was at least 1 s late, within its last 64 ticks. */
   'node-blocked',
+  /** Severity: warning. A node goes down so often that others avoid it. */
   'node-flapping',
+  /** Severity: warning. Two running nodes have one name. */
   'name-conflict',
+  /**
+   * Severity: warning. The wall clock of a node is more than 2 s from the median.
+   *
+   * rollcall only reports the offset, and never uses it.
+   */
   'clock-offset',
+  /** Severity: info. The nodes run different versions of rollcall. */
   'library-versions',
+  /** Severity: info. Other hosts can join a node that has neither `secret` nor `allow`. */
   'open-cluster',
 ] as const
 
