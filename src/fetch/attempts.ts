@@ -37,7 +37,12 @@ export const CALL_CHANNELS = {
   end: 'rollcall:call:end',
 } as const
 
-/** One call. All events about it publish the same object. */
+/**
+ * One call. All events about it publish the same object.
+ *
+ * All of a call runs in the `AsyncLocalStorage` context of its caller, so each attempt has the right parent span. Timers and
+ * connections keep only the context in which the package was loaded, so import it outside a request.
+ */
 export interface CallEvent {
   readonly service: string
   readonly method: string

@@ -35,6 +35,10 @@ interface BoundOrigin {
  * A failed call gives a `CallError`. Throws as `registry.lookup` for invalid options, and `ROLLCALL_PACKAGE_MISMATCH`
  * if undici is too old.
  *
+ * The global `fetch` wraps every error in a `TypeError`, whose `cause` is the `CallError`. A host name has no upper case, so
+ * a call fails if two services differ only in case. Under a wrapper of `fetch` that merges or caches requests, as in
+ * Next.js, use `createFetch` instead: with a dispatcher, calls with different options have the same URL.
+ *
  * @example
  * await fetch('http://billing.rollcall/invoices/7', { dispatcher: dispatcher(registry) })
  */

@@ -215,7 +215,12 @@ export class Exchange implements AttemptOwner, UploadOwner {
       : serviceLocation(location, this.destination, new URL(origin).origin)
   }
 
-  /** A server may close an idle connection at any time, even while a request is on its way (RFC 9112, section 9.3.1). */
+  /**
+   * A server may close an idle connection at any time, even while a request is on its way (RFC 9112, section 9.3.1).
+   *
+   * An idempotent request is then sent again on a new connection, as part of the same attempt. That also works for a stream
+   * of which at most 64 KiB were sent.
+   */
   closed(how: Close, error: Error): void {
     if (this.#resend !== 'possible' || this.#upload?.canRestart === false || this.#instance === undefined) {
       // Twice in one call is a failure.

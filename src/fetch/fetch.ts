@@ -79,6 +79,25 @@ const SCHEME = 'service://'
  * A failed call rejects with a `CallError`. Throws as `registry.lookup` for invalid options, and
  * `ROLLCALL_PACKAGE_MISMATCH` if undici is too old.
  *
+ * Write unusual characters of a name with `encodeURIComponent`. Without a matching instance, a call fails at once, unless
+ * this process was paused and its node has not caught up yet.
+ *
+ * The URL of a response is an HTTP URL such as `http://billing.rollcall/invoices/7`, which the same `fetch` can call again.
+ * A name that is no valid host name is replaced by a hash. A `Location` that leads to the instance becomes such a URL too,
+ * so a redirect is a call of the service, with the same credentials, options and `deadlineMs`. For an instance at
+ * `http://10.0.0.7:4000/api`:
+ * - `http://10.0.0.7:4000/api/items` becomes `http://billing.rollcall/items`, and `/api/items` becomes `/items`.
+ * - `/login`, which is outside `/api`, becomes `/~root-…/login`. That path calls `/login`, but only from this process.
+ * - A URL of another host stays as it is. `fetch` follows it without credentials.
+ *
+ * Without the option `fetch`, each call passes the global `fetch` of that moment, except on Bun and Deno. A wrapper there
+ * may hold the call until its `signal` aborts or its `deadlineMs` ends, and an error of the wrapper reaches the caller as it
+ * is. The wrapper sees a URL with a fragment, which is a hash of the options of the call. A cache must keep that fragment in
+ * its key, and its answers are not shared between processes. No instance sees the fragment.
+ *
+ * Once a client has been the global `fetch` itself, it takes every later wrapper or mock to be around it. A direct call of
+ * the client then skips that wrapper without a warning, so call the global `fetch`.
+ *
  * @example
  * const fetch = createFetch(registry)
  * const response = await fetch('service://Billing/invoices/7', { requirement: '~> 2.0' })

@@ -1,4 +1,8 @@
 // What the installed undici can do. Version 6 takes only handlers with the old methods, version 7 both kinds, version 8 only the new.
+//
+// With undici 6, the proxy does not start. Calls work with the `fetch` of Node 20 to 24, and fail on Node 26. Early versions
+// of 7 have faults that no check finds: with 7.24 and earlier, a chunked response that breaks off can look complete. With
+// 7.16, a response header that is not ASCII can make the proxy answer 502.
 import { Client, util, type Dispatcher } from 'undici'
 import { RollcallError } from '../base/errors.ts'
 import type { LegacyMethods } from './legacy-handler.ts'

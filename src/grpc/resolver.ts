@@ -16,6 +16,12 @@ export interface ResolverOptions {
 /**
  * The options that each client with a target of rollcall needs. If `https_proxy`, `http_proxy` or `grpc_proxy` is set, a
  * client without them skips the resolver, and asks that proxy for a host with the name of the service.
+ *
+ * You can add options of your own, such as keep-alive pings. By default, most servers other than grpc-js permit one ping in
+ * five minutes, and none without calls. For a ping every 30 s, also without calls, they need:
+ * - Go: `keepalive.EnforcementPolicy{MinTime: 20 * time.Second, PermitWithoutStream: true}`
+ * - Java: `permitKeepAliveTime(20, SECONDS)` and `permitKeepAliveWithoutCalls(true)`
+ * - C++ and Python: `grpc.http2.min_ping_interval_without_data_ms` at 20000, and `grpc.keepalive_permit_without_calls` at 1
  */
 export const CHANNEL_OPTIONS = Object.freeze({ 'grpc.enable_http_proxy': 0 } as const)
 
@@ -25,6 +31,10 @@ export const CHANNEL_OPTIONS = Object.freeze({ 'grpc.enable_http_proxy': 0 } as 
  *
  * Call it before you create a client. Throws `ROLLCALL_INVALID_ARGUMENT`, or `ROLLCALL_PACKAGE_MISMATCH` if the version of
  * grpc-js does not fit. An invalid target makes each call fail with `UNAVAILABLE`, whose details say why.
+ *
+ * Write unusual characters of a target with `encodeURIComponent`, and `metadata` as JSON. A call goes to another instance
+ * than the chosen one only if the connection fails, or takes over 2 s to open. If `grpc.service_config` has a
+ * `loadBalancingConfig` of its own, that policy gets the addresses of all matching versions.
  *
  * @example
  * registerResolver(registry)

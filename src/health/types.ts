@@ -20,24 +20,33 @@ export interface Check {
 /** When a check runs, and how its results count. */
 export interface ProbeOptions {
   readonly check: Check
-  /** Time between the starts of two runs, ms. A lower value detects changes sooner, but runs the check more often. */
+  /** Time between the starts of two runs, ms. A lower value detects changes sooner, but runs the check more often. Default 10,000. */
   readonly periodMs?: number | undefined
   /**
    * Deadline of a run, ms. A slower run fails. Choose more than the slowest healthy run takes, or a busy instance fails.
-   * A run that takes longer than `periodMs` delays the next one.
+   * A run that takes longer than `periodMs` delays the next one. Default 1,000.
    */
   readonly timeoutMs?: number | undefined
-  /** Number of passes in a row after which the probe passes. */
+  /** Number of passes in a row after which the probe passes. Default 1. */
   readonly rise?: number | undefined
-  /** Number of failures in a row after which the probe fails. A higher value tolerates more, but detects failures later. */
+  /**
+   * Number of failures in a row after which the probe fails. A higher value tolerates more, but detects failures later.
+   * Default 3, or 30 for the startup probe.
+   */
   readonly fall?: number | undefined
-  /** Delay of the first run, ms. The startup probe counts it from the registration, the others from the end of startup. */
+  /** Delay of the first run, ms. The startup probe counts it from the registration, the others from the end of startup. Default 0. */
   readonly initialDelayMs?: number | undefined
-  /** Random variation of the period, as a share of it. It keeps instances that started together from probing together. */
+  /** Random variation of the period, as a share of it. It keeps instances that started together from probing together. Default 0.1. */
   readonly jitter?: number | undefined
 }
 
-/** The probes of an instance. A check alone gets the default options. An absent probe counts as passed. */
+/**
+ * The probes of an instance. A check alone gets the default options. An absent probe counts as passed.
+ *
+ * When a probe has failed `fall` times in a row, the logger of its own node gets a warning with the error. `history` shows
+ * the change to `unready`, or a record `probe_failed` if the instance is still starting. The error is in no record and on no
+ * other node, because it may hold a password.
+ */
 export interface HealthOptions extends DeprecatedHealthOptions {
   /**
    * Has the instance started? The other probes wait until it passes. If it fails, the instance ends, and everything else on its
@@ -55,7 +64,7 @@ export interface HealthOptions extends DeprecatedHealthOptions {
   readonly capabilities?: Readonly<Record<string, ProbeOptions | Check>> | undefined
   /**
    * Longest random delay before an unready instance becomes ready again, ms. It spreads replicas that recover at the same
-   * time, so that they are not all hit by traffic at once.
+   * time, so that they are not all hit by traffic at once. Default 1,000.
    */
   readonly maxRecoveryDelayMs?: number | undefined
 }

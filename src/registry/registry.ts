@@ -112,6 +112,9 @@ export class Registry extends Emitter<RegistryEvents> {
   /**
    * @internal Why a list of the instances would mislead a tool that replaces its own list with it. Undefined if it would not.
    * A node that cannot join hides the instances that it knows for a short time only.
+   *
+   * The feeds answer 503 meanwhile. A node that knows any instance answers 10 s after its start even if it has not joined,
+   * or after 30 s at the latest if its join is still under way.
    */
   get whyListIsIncomplete(): string | undefined {
     const { readiness } = this.#parts
@@ -126,6 +129,22 @@ export class Registry extends Emitter<RegistryEvents> {
    *
    * A node that meets no other keeps trying without a time limit, and logs why. Once it has met one, it waits at most 30 s
    * for the entries, and then warns. Resolves with false if the registry closes first. Never rejects.
+   *
+   * - If the first node that it meets is new as well, its other seeds get up to 5 s to answer. For the entries of a node
+   *   that nobody has heard lately, it also waits only 5 s.
+   * - A node with peers in its `stateFile` and no seeds is not ready while something at a saved address answers and rejects
+   *   it.
+   * - A node cannot wait for nodes of which it has not heard. If all seeds restart together without a `stateFile`, they are
+   *   ready before the other nodes have dialled them again.
+   *
+   * With `requireSeedMajority`, a node counts neither itself nor addresses that do not answer, so a blocked port is no
+   * refusal. It waits until it has looked up at least one entry of `join`, and uses the last result if a later lookup fails.
+   * An entry that it could never look up does not count, and a load balancer counts as one node. So list all nodes under one
+   * name, such as a headless service.
+   *
+   * That rule cannot know which side has the right settings. Suppose that three good nodes run, and a rollout adds nodes
+   * with a wrong secret. One or two of them stay unready. Three or four also keep a new good node unready. Five or more
+   * become ready, because four accept each of them and only three refuse it. So let a rollout add one node at a time.
    */
   whenReady(): Promise<boolean> {
     return this.#parts.readiness.wait()
@@ -134,6 +153,10 @@ export class Registry extends Emitter<RegistryEvents> {
   /**
    * Registers a service until its monitor, its server or this registry closes. One monitor can register a name only once.
    * Throws as `defineService` and `tracker.track`, or if the metadata does not fit the `schema`. Then nothing is registered.
+   *
+   * Each registration is an instance of its own, so a node can register the same service several times. For two versions
+   * behind one server, call `Monitor.of(server)` twice. Another node may still refuse the instance with its option
+   * `authorize`.
    */
   register<M extends object>(spec: ServiceSpec<M>, options: RegisterOptions = {}): RegistrationHandle {
     return this.#parts.registrations.register(spec as ServiceSpec, options)
@@ -148,6 +171,10 @@ export class Registry extends Emitter<RegistryEvents> {
    * Finds an instance of the highest version that matches the requirement. `service` is a name or a definition.
    * A miss is an answer, whose `error` says why (see `LookupError`). Throws `ROLLCALL_INVALID_REQUIREMENT`,
    * `ROLLCALL_LIMIT_EXCEEDED` (a requirement above 256 bytes) or `ROLLCALL_INVALID_ARGUMENT`.
+   *
+   * The requirement is an Elixir requirement or an npm range. A single comparison such as `< 3.0.0` counts as Elixir's, so
+   * it does not match `3.0.0-rc.1`. An upper bound that is a pre-release itself does match the earlier ones: `< 3.0.0-rc.2`
+   * matches `3.0.0-rc.1`.
    */
   lookup<S extends ServiceRef>(
     service: S,
@@ -224,6 +251,9 @@ export class Registry extends Emitter<RegistryEvents> {
    * inside a listener, after the current events.
    *
    * Returns a function that ends it. Throws `ROLLCALL_INVALID_ARGUMENT` or `ROLLCALL_CLOSED`.
+   *
+   * The listener runs in the `AsyncLocalStorage` context in which it subscribed. A listener of `on` runs in the context of
+   * the code that caused the event, as with every emitter.
    */
   subscribe(listener: (event: ServiceEvent) => void): () => void {
     this.#checkOpen()
@@ -353,6 +383,10 @@ export class Registry extends Emitter<RegistryEvents> {
    * it too. The code that awaits it first runs up to its next real wait, so put any clean-up into `after`.
    * A repeat within a second is the same stop. A later one stops the process at once.
    * Throws `ROLLCALL_INVALID_ARGUMENT`.
+   *
+   * The package `signal-exit` does not count as a listener of the program: its hooks run after the drain. If other code
+   * calls `close`, the servers stay open, and `after` waits at most `graceMs` for the requests that were open at that
+   * moment.
    */
   shutdown(options: ShutdownOptions = {}): Promise<void> {
     return shutDown(this, this.#parts, options)

@@ -18,7 +18,11 @@ export interface SimulatedNetworkOptions
   readonly logLimit?: number
   /** The events that nodes record for `events()`. Default: all. Those of 1,000 nodes take gigabytes. */
   readonly record?: readonly NodeEventName[]
-  /** The part of one core that each node has at its start: see `NodeClock.limitCpu`. Default: work takes no time. */
+  /**
+   * The part of one core that each node has at its start: see `NodeClock.limitCpu`. Default: work takes no time.
+   *
+   * It counts the work of rollcall, with the costs of a process that has just started. Your own listeners take no time.
+   */
   readonly cpuShare?: number
 }
 

@@ -48,6 +48,11 @@ async function deployment({ onTestFinished, task, expect }: TestContext) {
       ...process.env,
       VERSION: version,
       FAULT: fault,
+      // As under pm2, `serve` then sends the message `ready`.
+      pm_id: '0',
+      // A killed process leaves the socket of its console behind.
+      XDG_RUNTIME_DIR: folder,
+      ROLLCALL_OBSERVE_MS: '5000',
       ROLLCALL_CLUSTER: cluster,
       ROLLCALL_JOIN: registry.addresses.join(),
       ROLLCALL_SECRET: fault === 'secret' ? 'the secret of another cluster' : SECRET,

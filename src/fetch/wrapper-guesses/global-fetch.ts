@@ -3,6 +3,38 @@
 // It guesses whether a call comes from a wrapper of the global `fetch` or from the program. No rule can be right, because a call
 // from a timer of the wrapper looks the same as a call of the program from a connection that the wrapper has opened. So a rule
 // that helps one program breaks another. The guesses stay because released programs rely on them, and the first one warns.
+//
+// The guesses apply to a client without the option `fetch`, if a later wrapper of the global `fetch` calls that client.
+//
+// The first guess is whether a call is the wrapper's own, such as a login. A call skips the wrapper if it starts in the
+// wrapper's async context, before the wrapper has answered the call that it is working on. Later calls pass the wrapper, and
+// so do calls from listeners of rollcall's events. So these wrappers fail:
+// - One that renews a token from a timer, or whose login goes on after the first call has failed. If all calls wait for that
+//   token, the login waits for itself.
+// - A queue, such as p-queue, that gets a token or sends a log line inside a slot. It starts a waiting call in the async
+//   context of a finished one. So its own call needs a second slot, and a full queue waits for ever.
+// - One that waits for a call that a listener of rollcall's events makes. That call can wait for itself too. The warning
+//   comes only after 10 s, and only if the wrapper has let no call through yet.
+// - One that reports each call after it has answered, for example in batches. It reports its own reports, without end.
+//
+// The second guess is whether the wrapper is around the client, as in `globalThis.fetch = wrap(createFetch(registry))`. The
+// client cannot know that at first, so it sends its first calls to the global `fetch`, and the wrapper gives them back. The
+// client recognises such a call by its async context or its fragment, and by its URL, which must be the same or have one
+// part twice, as in `/v2/v2/items`. From then on, it uses the `fetch` that was global when it was created.
+//
+// A call that comes back with another query may be the wrapper's own, such as a dry run, so it is sent as given. The
+// exception is a wrapper that sets a request id: see `noteReplaced` and `comesFrom`. A wrapper that overwrites a timestamp
+// in the program's own calls looks the same, and must pass calls to the original `fetch` or to a separate client.
+//
+// These wrappers around a client need the option `fetch`:
+// - A queue that the first calls fill, or a wrapper that merges equal first calls. These calls wait for ever.
+// - One that changes the response. It changes the first response twice.
+// - One that sets a request id in the query. It sees each call twice until it has answered two, or always if it builds a new
+//   response.
+// - One that appends parameters and sorts them. The first call has these parameters twice, and later calls may too.
+// - One that loses the async context, as a rate limiter with a timer does, or that answers before it passes the call on. A
+//   call to an ordinary URL may pass it again and again.
+// - One that rewrites the path in another way than by doubling a part. It rewrites each call twice.
 import { queueMicrotask } from '../../base/timers.ts'
 import {
   inheritedCall,

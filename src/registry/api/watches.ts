@@ -44,6 +44,8 @@ export interface WatchOptions<Service = string> extends FilterOptions<Service>, 
  *
  * The first snapshot arrives at once, then one after each change. A slow reader skips intermediate snapshots, but never the last
  * one. A snapshot arrives after the events of the same change. All changes of one turn of the event loop make one snapshot.
+ *
+ * A change that does not affect the list makes no snapshot. A watch without readers costs nothing.
  */
 export interface ServiceWatch<Service = string>
   extends AsyncIterable<Snapshot<Service>, undefined>, DeprecatedWatchFields {
@@ -52,6 +54,9 @@ export interface ServiceWatch<Service = string>
   /**
    * Age of the oldest information in the present snapshot, ms: the longest time since any of the owning nodes was heard.
    * 0 for instances of this node. Cost: proportional to the number of instances.
+   *
+   * While nothing happens, it can reach 15 s. In a cluster of more than 8 nodes, it counts from when any node last heard the
+   * owner. While such a cluster has a node before 0.8.0, it can reach 5 minutes.
    */
   readonly silentMs: number
   /** Whether the present snapshot contains stale instances. */

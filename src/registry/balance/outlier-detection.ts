@@ -38,6 +38,29 @@ const FIRST_FAILURE: KeyFailure = { isRepeat: false, isInRow: false, hasMoved: f
 /**
  * Compares an instance and its version with their peers after each failed call. With `safeRollouts`, it pauses what does clearly
  * worse, and ends a pause when the peers turn out to be no better. Without the option, only the warning and the doctor use the verdict.
+ *
+ * With `safeRollouts`, it pauses:
+ * - An instance that fails five calls in a row while another one works.
+ * - A version that fails over twice as often as another of the same major. The other one needs a third as many instances, or
+ *   fewer if many calls fail.
+ * - A version that fails more than about 8 % of its calls, in order to try an idle lower one. If less than half fail, each
+ *   idle instance first gets one call as a test.
+ * - A lower version that answers only with 4xx while a higher one serves calls.
+ * - An instance of a lower version that fails over twice as often as a higher version, except with `versions: 'all'`. If its
+ *   whole version does, the higher one must be able to carry the calls.
+ * - An instance for one hash key, if the key fails five times in a row there and the other instances work. With few keys, a
+ *   shared outage can still move some for a moment. A key that keeps failing counts only once for the other rules.
+ *
+ * After a pause, one call tests the instance, and the others avoid it until the response begins. A cancelled test is
+ * repeated. In gRPC and with `acquire`, they avoid it until the test ends, so a long stream keeps it out for up to
+ * `maxOutlierBackoffMs`.
+ *
+ * The calls move back if the peers fail about as often, or answer with 4xx instead. An idle version is then tried again
+ * after 30 s and 200 calls. After an outage in which no instance worked, one success ends the pauses of the others.
+ *
+ * Calls that their caller gives up are compared separately from errors. So aborted long polls move nothing while they end
+ * alike on all instances. A call that reaches its caller's time limit counts as an error, so such polls can pause an
+ * instance by chance.
  */
 export class OutlierDetection {
   readonly #rules: OutlierRules

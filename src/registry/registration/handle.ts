@@ -158,6 +158,10 @@ export class RegistrationHandle implements AsyncDisposable {
    *
    * With `observeMs`, it then waits for that time, and until few enough of the latest requests to its `server` have failed.
    * It rejects only with `ROLLCALL_INVALID_ARGUMENT`: for a wrong option, or if there is no HTTP server to observe.
+   *
+   * The announcement waits until each neighbour has confirmed the instance. Other nodes get 0.5 s, or 2.5 s just after the
+   * join. After 5 s, the confirmation of one neighbour is enough, and if no other node is up, none is needed. A neighbour
+   * that has confirmed the instance may still hide it, by `authorize` or a lever.
    */
   whenReady(options?: WhenReadyOptions): Promise<boolean> {
     const { log } = this.#parts.host

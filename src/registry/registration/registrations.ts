@@ -32,6 +32,10 @@ export interface RegisterOptions {
    * The `net`, `http`, `https` or `http2` server of the service. It must listen already. Unless the service has an address,
    * it gets the port of the server, and a host that other nodes can reach. The registration ends when the server closes,
    * and `registry.shutdown` closes the server. Not together with `monitor` or `lease`.
+   *
+   * The address is `host:port`, or `https://host:port` for HTTPS. A server on all interfaces gets the host of `advertise`,
+   * or else of `listen`. If the node listens on all interfaces too, it gets the address of this machine that is closest to
+   * those of the other nodes, and the first one until another node is known.
    */
   readonly server?: Server | undefined
   /** For a service outside this process: the registration expires after so many ms without `renew`. */

@@ -39,7 +39,7 @@ const CASES = STACKS.flatMap((stack) =>
   Object.keys(URLS).map((kind) => [stack.join(' > '), kind as Kind, stack] as const),
 )
 
-/** The limits of a client inside a wrapper, which `docs/reference/fetch-wrappers.md` names. */
+/** The limits of a client inside a wrapper, which `src/fetch/wrapper-guesses/global-fetch.ts` names. */
 function needsOption(stack: Stack, kind: Kind): boolean {
   const [outer, inner = outer] = stack
   // The first response passes it twice.

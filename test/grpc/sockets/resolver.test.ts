@@ -353,9 +353,9 @@ test('with the keep-alive options of the manual, an idle connection sends pings,
     version: '2.0.0',
     address: `127.0.0.1:${(nat.address() as AddressInfo).port}`,
   })
-  const options = [...readPage('docs/grpc.md').text.matchAll(/^ {2}'(grpc\.keepalive\w+)': ([\d_]+)/gm)].map(
-    ([, name = '', text = '']) => [name, Number(text.replaceAll('_', ''))] as const,
-  )
+  const options = [
+    ...readPage('docs/calling.md').text.matchAll(/^ {2}'(grpc\.keepalive\w+)': ([\d_]+)/gm),
+  ].map(([, name = '', text = '']) => [name, Number(text.replaceAll('_', ''))] as const)
   const faster = { 'grpc.keepalive_time_ms': 50, 'grpc.keepalive_timeout_ms': 1_000 }
   expect(options.map(([name]) => name)).toEqual(expect.arrayContaining(Object.keys(faster)))
   const { call } = clientOf(registry, 'rollcall:///Echo', { ...Object.fromEntries(options), ...faster })

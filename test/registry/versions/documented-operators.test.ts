@@ -3,7 +3,7 @@ import { Requirements } from '../../../src/registry/versions/requirement.ts'
 import { versionOf } from '../../../src/registry/versions/version.ts'
 import { readPage, tableUnder } from '../../docs/pages.ts'
 
-const page = readPage('docs/looking-up.md')
+const page = readPage('docs/finding.md')
 const requirements = new Requirements('semver')
 
 const versionsIn = (cell: string): readonly string[] =>
@@ -13,7 +13,7 @@ const versionsIn = (cell: string): readonly string[] =>
 const matching = (requirement: string, versions: readonly string[]): readonly string[] =>
   versions.filter((version) => requirements.compile(requirement, 'include').matches(versionOf(version)))
 
-describe('the table of operators in docs/looking-up.md', () => {
+describe('the table of operators in docs/finding.md', () => {
   const rows = tableUnder(page, 'Operators and pre-releases')
 
   test.each(rows)('is right about %s', (requirement = '', matches = '', others = '') => {
