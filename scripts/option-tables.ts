@@ -27,7 +27,7 @@ const DEFAULT = /^Default:? /
  * The default of an option is its value in `defaults`. If that has none, it is the sentence of the doc comment that begins
  * with "Default", together with a following one that begins with "Otherwise". The other sentences are the meaning.
  */
-export function optionTable(options: readonly Documented[], defaults: object, length: Length): Table {
+function optionTable(options: readonly Documented[], defaults: object, length: Length): Table {
   const values = new Map<string, unknown>(Object.entries(defaults))
   const rows = options.map(({ name, isOptional, sentences }) => {
     const isDefault = (sentence: string, index: number): boolean =>

@@ -357,6 +357,7 @@ export class Registry extends Emitter<RegistryEvents> {
   /**
    * For an operator in an incident: until `unfreeze`, this process reads the state of this moment, flagged `degraded`, and
    * emits no service events. Stale instances do not age. Other nodes still see what this process registers.
+   * Inside a listener, it stops further changes at once, but its event `degraded` comes after the events in progress.
    * Idempotent. Does nothing after `close`.
    */
   freeze(): void {
@@ -365,7 +366,7 @@ export class Registry extends Emitter<RegistryEvents> {
 
   /**
    * Ends `freeze`, but not a lever. Events report the difference, but no instance that came and went meanwhile. Idempotent.
-   * Inside a listener, it acts after the events in progress.
+   * Inside a listener, it acts after the events in progress. The frozen time then counts as part of `maxStaleMs`.
    */
   unfreeze(): void {
     this.#parts.line.unfreeze()

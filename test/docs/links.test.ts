@@ -7,7 +7,9 @@ import type { Page } from './pages.ts'
 
 const pages = [
   ...readPages(),
-  ...['CONTRIBUTING.md', 'CHANGELOG.md', 'SECURITY.md', 'src/core/PROTOCOL.md'].map(readPage),
+  ...['CONTRIBUTING.md', 'ARCHITECTURE.md', 'CHANGELOG.md', 'SECURITY.md', 'src/core/PROTOCOL.md'].map(
+    readPage,
+  ),
 ]
 
 /** The API pages are generated when the site is built. Only its sidebar may link to them. */

@@ -38,7 +38,8 @@ export function readRunbook(name: string): Runbook {
     signs.map(([where]) => where),
     ['metric', 'doctor', 'page'],
   )
-  const [metric, finding] = signs.map(([, text = '']) => /^`([^`]+)`/.exec(text)?.[1])
+  // A cell that is only a code has lost its back-ticks.
+  const [metric, finding] = signs.map(([, text = '']) => /^[a-z]+(?:-[a-z]+)+$|(?<=^`)[^`]+/.exec(text)?.[0])
   assert(metric !== undefined, `${page.path} names no metric`)
   const steps = snippetsOf(page)
     .filter(({ language }) => language === 'sh')

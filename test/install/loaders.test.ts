@@ -21,15 +21,19 @@ const SERVICE = `async function service() {
   await b.waitFor('Api', '~> 1.1', { timeoutMs: 120000 })
   const response = await createFetch(b)('service://Api/healthz')
   await response.text()
+  const second = await createClient(b, { name: 'Api', version: '1.2.0' })('/healthz')
+  await second.text()
   await Promise.all([a.close(), b.close()])
-  return response.status
+  return Math.max(response.status, second.status)
 }`
 const IMPORTS = `import * as rollcall from 'rollcall'
 import { createFetch } from 'rollcall/fetch'
-import { serveHttp } from 'rollcall/http'`
+import { serveHttp } from 'rollcall/http'
+import { createClient } from 'rollcall/service'`
 const REQUIRES = `const rollcall = require('rollcall')
 const { createFetch } = require('rollcall/fetch')
-const { serveHttp } = require('rollcall/http')`
+const { serveHttp } = require('rollcall/http')
+const { createClient } = require('rollcall/service')`
 
 let project = ''
 beforeAll(async () => {

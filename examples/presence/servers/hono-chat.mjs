@@ -42,7 +42,7 @@ app.get('/presence', (c) =>
   streamSSE(c, async (stream) => {
     const until = Monitor.lease(60_000)
     stream.onAbort(() => until.close())
-    const send = ({ json }) => stream.writeSSE({ data: json, retry: 500 })
+    const send = ({ json }) => void stream.writeSSE({ data: json, retry: 500 })
     presence.set(until, 'room:lobby', await userOf(c.req))
     presence.subscribe('room:lobby', send, { until, grace: true })
     await new Promise((resolve) => until.onClose(resolve))

@@ -47,7 +47,12 @@ export interface AddInstanceSpec extends LeverTerms {
   readonly zone?: string | undefined
 }
 
-/** A version or a zone gets a fixed share of the lookups. Give one of the two. */
+/**
+ * A version or a zone gets a fixed share of the lookups, even if a lookup prefers another zone. Give one of the two.
+ *
+ * A caller gives no share to instances that it avoids because its calls to them fail. Lookups are divided by zone first, and
+ * then by version. Of two shifts of one version or zone, the newer one counts. Shares above 100 % in total are scaled down.
+ */
 export interface ShiftSpec extends LeverTerms {
   readonly kind: 'shift'
   /** Default: all services. */

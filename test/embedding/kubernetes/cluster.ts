@@ -46,7 +46,10 @@ export function lacksKubelet(skipped: string): boolean {
   }
   if (process.getuid?.() !== 0) return mustSkip(skipped, 'a kubelet needs root')
   const missing = existsSync(NETWORK_PLUGINS) ? firstMissing(PROGRAMS) : NETWORK_PLUGINS
-  return mustSkip(skipped, missing && `${missing} is missing. CONTRIBUTING.md lists the packages`)
+  return mustSkip(
+    skipped,
+    missing && `${missing} is missing. test/embedding/vitest.config.ts lists the packages`,
+  )
 }
 
 /** A Kubernetes of one node, with real pods. It has no kube-proxy, so cluster IPs do not work. */
