@@ -63,7 +63,7 @@ export class CallError extends RollcallError {
 
   /** The name of the service. */
   readonly service: string
-  /** Empty if no instance was found. */
+  /** Empty if no instance was found, or if `createClient` has refused a redirect. */
   readonly attempts: readonly Attempt[]
 
   /** @internal */
