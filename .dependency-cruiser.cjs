@@ -15,7 +15,7 @@ const INTERNALS = '^src/tracker/internals\\.ts$'
 
 const USERS_OF_INTERNALS = [
   '^src/(tracker|registry|presence)/',
-  '^src/(pile-up|console/server/console|fetch/(call|caller)|grpc/load-balancer|metrics/samples|service/serve)\\.ts$',
+  '^src/(pile-up|console/server/console|fetch/(call|caller|one-service)|grpc/load-balancer|metrics/samples|service/(serve|start-registry))\\.ts$',
 ]
 
 const only = (from, allowed) => ({

@@ -9,6 +9,7 @@ import { RollcallError } from './base/errors.ts'
 import { describeOpenCluster } from './open-cluster.ts'
 import { warnOfPileUp } from './pile-up.ts'
 import { createRegistry as startRegistry } from './registry/create-registry.ts'
+import { ALLOWS_ANYONE } from './registry/operations/doctor/own-facts.ts'
 import type { Registry } from './registry/registry.ts'
 import { checkLogger, warn } from './tracker/log/logger.ts'
 import { describeFirstSync } from './tracker/log/alone-warning.ts'
@@ -37,6 +38,7 @@ export async function createRegistry(options: CreateRegistryOptions = {}): Promi
   const transport = options.transport ?? (await outsideRequests(() => libp2pTransport(network)))
   const registry = await startRegistry({ ...rest, transport })
   warnOfSetup(registry.tracker, options)
+  if (options.allowAnyone === true) ALLOWS_ANYONE.add(registry.tracker)
   if (joinTimeoutMs !== undefined) await waitForFirstPeer(registry.tracker, joinTimeoutMs, options)
   return registry
 }

@@ -19,6 +19,6 @@ export function describeOpenCluster({
   if (open === undefined) return undefined
   return (
     `${open} without a secret, so everyone who reaches it can join, and offer any service. Set the option secret ` +
-    '(or the variable ROLLCALL_SECRET_FILE), or the option allow. If this is meant, set the option allowAnyone'
+    '(ROLLCALL_SECRET_FILE, or --secret-file of an agent), or the option allow. If this is meant, set the option allowAnyone'
   )
 }

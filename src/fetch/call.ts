@@ -1,4 +1,5 @@
 import { channel } from 'node:diagnostics_channel'
+import { backoff } from '../base/backoff.ts'
 import { performance } from '../base/timers.ts'
 import { outsideWrapper } from '../base/context.ts'
 import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
@@ -68,6 +69,9 @@ const STILL_BEHIND =
 /** A request that was not sent goes to so many other instances, whatever its method and its retries. */
 const MAX_FAILOVERS = 5
 
+/** The pauses after which a waiting call connects again to an instance that it could not reach. */
+const REDIAL_MS = { first: 200, most: 2_000 }
+
 const CHANNELS = {
   start: channel(CALL_CHANNELS.start),
   attempt: channel(CALL_CHANNELS.attempt),
@@ -98,8 +102,8 @@ export class Call {
   #retries = 0
   #failovers = 0
   #hasWaited = false
-  /** Whether the retries are used up, and only an instance that was not tried can still get the request. */
-  #needsUntried = false
+  /** A waiting call has used up its retries. Until this time, only an instance that was not tried gets the request. */
+  #redialAt: number | undefined
   /** When the wait for an instance ends, while the call has no deadline. */
   #waitEndsAt: number | undefined
 
@@ -147,7 +151,8 @@ export class Call {
     this.#next = undefined
     const { result } = pick
     const isUntried = this.#isUntried(pick)
-    const isUsable = result.ok && (isUntried || !this.#needsUntried)
+    if (this.#redialAt !== undefined && performance.now() >= this.#redialAt) this.#redialAt = undefined
+    const isUsable = result.ok && (isUntried || this.#redialAt === undefined)
     if ((!isUntried && this.#mayWaitForSync) || (!isUsable && this.#mayWaitForInstance)) {
       pick.release()
       return undefined
@@ -156,7 +161,7 @@ export class Call {
       pick.release()
       throw this.#missError(result.ok ? undefined : result.error)
     }
-    this.#needsUntried = false
+    this.#redialAt = undefined
     const startedAt = performance.now()
     const options = callOptionsFor(this.#request.plan, this.#request.path, result.service)
     this.#running = {
@@ -224,10 +229,11 @@ export class Call {
       cancel()
       then()
     }
+    const untilRedialMs = Math.ceil((this.#redialAt ?? Infinity) - performance.now())
     const limitMs =
       waitsIn === undefined
         ? Math.min(this.#request.plan.timeoutMs ?? SERVICE_DEFAULTS.timeoutMs, this.#leftMs)
-        : Math.max(0, this.#waitLeftMs(waitsIn))
+        : Math.max(0, Math.min(this.#waitLeftMs(waitsIn), untilRedialMs))
     const timer = setDeadline(systemClock, end, limitMs)
     const stopWaiting = waitsIn?.wait(end) ?? internalsOf(registry.tracker).thaw.whenOver(end)
     return { cancel }
@@ -294,8 +300,14 @@ export class Call {
     const mayRetry = running?.status === undefined && (!isSent || this.#request.isRepeatable)
     const pauseMs = running !== undefined && mayRetry ? this.#takeRetry(running) : undefined
     if (pauseMs !== undefined) return pauseMs
-    this.#needsUntried = running !== undefined && !isSent && this.#mayWaitForInstance
-    if (this.#needsUntried) return 0
+    const { oneService } = this.#context
+    if (running !== undefined && !isSent && oneService !== undefined && this.#mayWaitForInstance) {
+      // No event says that a registered server listens again.
+      const redialMs = backoff(REDIAL_MS.first, REDIAL_MS.most, this.#event.attempts.length - 1)
+      const hasTime = 2 * redialMs < this.#waitLeftMs(oneService)
+      this.#redialAt = hasTime ? performance.now() + redialMs : Infinity
+      return 0
+    }
     return why === 'timeout'
       ? this.#error('ROLLCALL_CALL_TIMEOUT', 'got no response in time')
       : this.#error('ROLLCALL_CALL_FAILED', 'failed')

@@ -51,6 +51,7 @@ export class Registry extends Emitter<RegistryEvents> {
   readonly tracker: Tracker
   readonly #parts: RegistryParts
   #closing: Promise<void> | undefined
+  #shutdowns: Promise<unknown> | undefined
 
   /** @internal Use `createRegistry`. */
   constructor(tracker: Tracker, options: ResolvedRegistryBehaviour) {
@@ -390,7 +391,14 @@ export class Registry extends Emitter<RegistryEvents> {
    * moment.
    */
   shutdown(options: ShutdownOptions = {}): Promise<void> {
-    return shutDown(this, this.#parts, options)
+    return shutDown(this, this.#parts, options, (finished) => {
+      this.#shutdowns = Promise.all([this.#shutdowns, finished])
+    })
+  }
+
+  /** @internal Resolves when all shutdowns that have begun have finished. Undefined if none has begun. */
+  get shutdowns(): Promise<unknown> | undefined {
+    return this.#shutdowns
   }
 
   /**

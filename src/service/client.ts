@@ -114,8 +114,25 @@ export function createClient(
 /** `fetch` reads its options at once, so a program may change them for its next call. */
 function copyOf(init: RequestInit | undefined): RequestInit | undefined {
   if (!isRecord(init) || isRequest(init)) return init
-  const { headers } = init as RequestInit
-  return { ...init, ...(headers && { headers: Object.fromEntries(new Headers(headers)) }) }
+  const { headers, body } = init as RequestInit
+  return {
+    ...init,
+    ...(headers && { headers: Object.fromEntries(new Headers(headers)) }),
+    ...(body && { body: copyOfBody(body) }),
+  }
+}
+
+/** Texts and blobs cannot change, and a stream is read only once. */
+function copyOfBody(body: NonNullable<RequestInit['body']>): NonNullable<RequestInit['body']> {
+  if (ArrayBuffer.isView(body)) return new Uint8Array(body.buffer, body.byteOffset, body.byteLength).slice()
+  const kind: unknown = Reflect.get(Object(body) as object, Symbol.toStringTag)
+  if (kind === 'ArrayBuffer') return (body as ArrayBuffer).slice(0)
+  if (kind === 'URLSearchParams') return new URLSearchParams(body as URLSearchParams)
+  if (kind !== 'FormData') return body
+  // Its own class, because the `fetch` of undici does not know that of Node.
+  const copy = new (body.constructor as typeof FormData)()
+  for (const [name, value] of body as FormData) copy.append(name, value)
+  return copy
 }
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT` for a URL that leads elsewhere. */

@@ -23,7 +23,8 @@ export async function startServer(
     else response.writeHead(probes[path]() ? 200 : 503).end()
   })
   try {
-    await once(server.listen(port, host), 'listening')
+    // Otherwise all workers of `node:cluster` or pm2 would get the same free port, even those of different services.
+    await once(server.listen({ port, host, exclusive: port === 0 }), 'listening')
     return server
   } catch (cause) {
     const cure = 'Choose another one with the option port or the variable PORT. 0 takes a free port'

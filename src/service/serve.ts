@@ -27,9 +27,12 @@ import { isAwaitedBySystemd, notifySupervisor } from './supervisor.ts'
  * `registration.ready` is true. A server that listens already, such as Fastify's, gets no routes: use the same two values
  * for your own.
  *
- * If a shutdown comes first, it resolves with the ended registration, so that the shutdown can finish. If the registration ends
- * in another way, it rejects with `ROLLCALL_MONITOR_CLOSED` or `ROLLCALL_CLOSED`. It also rejects as `registry.register` throws,
- * with `ROLLCALL_START_FAILED` if the port is in use, and with `ROLLCALL_INVALID_OPTION` for a wrong variable.
+ * If a shutdown begins first, it rejects with `ROLLCALL_CLOSED`, but only when that shutdown has finished. So the error cannot
+ * cut `after` short, and `after` must not await this function. After a signal, the process usually ends before the rejection.
+ * If only this registration is drained first, it resolves with the ended registration.
+ *
+ * It rejects with `ROLLCALL_MONITOR_CLOSED` if the registration ends in another way, with `ROLLCALL_START_FAILED` if the port is
+ * in use, with `ROLLCALL_INVALID_OPTION` for a wrong variable, and as `registry.register` throws.
  *
  * @example
  * await serve(registry, { name: 'Billing', version: '2.1.0' }, (request, response) => response.end('paid'))
@@ -62,18 +65,24 @@ export async function serve<Metadata extends object>(
   const closeServer = (): void => {
     if (isOwn && server.listening) server.close()
   }
+  const endSearch = internalsOf(registry.tracker).catchingUp.seedSearch.begin()
   let registration: RegistrationHandle | undefined
   try {
+    // A shutdown that has begun would not drain it.
+    if (isStopping(registry)) throw endedEarly(registry, service.name)
     registration = registry.register(service, { server, health })
     registration.endSignal.addEventListener('abort', closeServer)
-    if (await registration.whenReadyOrFirst(observation, firstNodeRule(registry, aloneMs)))
-      served = registration
-    else if (registration.isDraining) return registration
-    else throw endedEarly(registry, service.name)
+    const isReady = await registration.whenReadyOrFirst(observation, firstNodeRule(registry, aloneMs))
+    if (!isReady && registration.isDraining && !isStopping(registry)) return registration
+    if (!isReady) throw endedEarly(registry, service.name)
+    served = registration
   } catch (error) {
     registration?.unregister()
     closeServer()
+    await registry.shutdowns
     throw error
+  } finally {
+    endSearch()
   }
   if (notify) {
     await notifySupervisor().catch((error: unknown) => {
@@ -106,9 +115,11 @@ function firstNodeRule({ tracker }: Registry, aloneMs: number | undefined): () =
     catchingUp.hasFoundNobody
 }
 
+const isStopping = ({ closed, shutdowns }: Registry): boolean => closed || shutdowns !== undefined
+
 function endedEarly(registry: Registry, name: string): RollcallError {
   const what = `${JSON.stringify(name)} did not become ready`
-  return registry.closed
+  return isStopping(registry)
     ? new RollcallError('ROLLCALL_CLOSED', `${what}: its registry has closed`)
     : new RollcallError(
         'ROLLCALL_MONITOR_CLOSED',

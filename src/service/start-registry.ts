@@ -8,6 +8,8 @@ import type { Logger } from '../registry/api/types.ts'
 import type { ShutdownOptions } from '../registry/registration/shutdown.ts'
 import type { Registry } from '../registry/registry.ts'
 import { optionsFromEnv, SECRET_VARIABLES, VARIABLES, type Env } from '../settings/environment.ts'
+import { internalsOf } from '../tracker/internals.ts'
+import { ALONE_MS } from '../tracker/log/alone-warning.ts'
 import { warn } from '../tracker/log/logger.ts'
 import { nodeName } from './node-name.ts'
 
@@ -70,6 +72,8 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
     throw new RollcallError('ROLLCALL_INVALID_OPTION', `This node would listen on ${open}`)
 
   const registry = await createRegistry(all)
+  // Otherwise a seed that is a little late would be dialled only after the node has warned that it is alone.
+  internalsOf(registry.tracker).catchingUp.seedSearch.begin(ALONE_MS)
   try {
     if (consoleOptions !== false) await tryConsole(registry, consoleOptions === true ? {} : consoleOptions)
     if (signals !== false) void registry.shutdown({ signals, graceMs, settleMs, after })

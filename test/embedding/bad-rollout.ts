@@ -14,7 +14,9 @@ export const ANSWERS_500 = billing('(_, response) => response.writeHead(500).end
 export const ROUTE_FAILS = billing(
   '({ url }, response) => response.writeHead(url === "/invoices/8" ? 500 : 200).end("paid")',
 )
-export const PROBE_FAILS = billing('() => {}, { health: { readiness() { throw new Error("no database") } } }')
+export const PROBE_FAILS = billing(
+  '() => {}, { health: { readiness: { check() { throw new Error("no database") }, periodMs: 1000 } } }',
+)
 
 export const STALLED =
   /Billing 2\.2\.0 holds up the rollout.*: \d+ of its last \d+ requests failed \(the last at "\/invoices\/8"/

@@ -42,9 +42,8 @@ other.terminate()
 console.log('leaves', ...Object.keys((await next()).leaves))
 process.exit()`
 
-const README = `import { WebSocketServer } from 'ws'
-import { userOf } from './session.mjs'
-${recipe('webSocketServer.on(').replace('webSocketServer.on(', 'new WebSocketServer({ port: 3000 }).on(')}`
+const README = `import { userOf } from './session.mjs'
+${recipe('webSocketServer.on(').replace('port: 8080', 'port: 3000')}`
 
 test.each([
   ['the README', 'node', 'ws', README],

@@ -41,7 +41,11 @@ interface Closable {
   close(): Promise<void>
 }
 
-/** Drains all registrations, then closes the registry; with `signals`, at the first of them. See `registry.shutdown`. */
+/**
+ * Drains all registrations, then closes the registry; with `signals`, at the first of them. See `registry.shutdown`.
+ *
+ * @param onBegin - gets a promise that resolves when the shutdown has finished, unless a signal then ends the process
+ */
 export function shutDown(
   registry: Closable,
   {
@@ -50,6 +54,7 @@ export function shutDown(
     log,
   }: { readonly registrations: Registrations; readonly dependents: Dependents; readonly log: RegistryLog },
   options: ShutdownOptions,
+  onBegin: (finished: Promise<void>) => void,
 ): Promise<void> {
   const { signals, after, ...drain } = checkShutdown(options)
   const { graceMs = DRAIN_DEFAULTS.graceMs, settleMs = DRAIN_DEFAULTS.settleMs } = drain
@@ -73,7 +78,11 @@ export function shutDown(
     await cleanUp()
   }
   // A closed registry has nothing to drain. So a signal ends the process by itself.
-  if (signals === undefined || registry.tracker.closed) return drainAndClose()
+  if (signals === undefined || registry.tracker.closed) {
+    const finished = drainAndClose()
+    onBegin(finished)
+    return finished
+  }
   if (!getsSignals) {
     warnOfWorker(signals)
     return new Promise((resolve) => registry.tracker.once('close', () => resolve(cleanUp())))
@@ -85,11 +94,13 @@ export function shutDown(
       hasBegun = true
       const ports = new Set(registrations.list().map(({ instance }) => endpointOf(instance.address)?.port))
       if (ports.size > 0 && isHandled(signal)) watch.begin(signal, ports, Math.min(settleMs, graceMs))
-      void drainAndClose(watch).then(() => {
+      const finished = drainAndClose(watch).then(async () => {
         resolve()
         // The code that awaits the shutdown runs first, up to its next real wait.
-        setImmediate(finish)
+        await new Promise<void>((next) => setImmediate(next))
+        finish()
       })
+      onBegin(finished)
     })
     registry.tracker.once('close', () => {
       if (hasBegun) return

@@ -4,6 +4,7 @@ import type { KnownNodes } from '../membership/known-nodes.ts'
 import type { ResolvedTrackerOptions } from '../options.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
 import type { PeerReports } from './peer-reports.ts'
+import { SeedSearch } from './seed-search.ts'
 import type { Syncer } from './syncer.ts'
 
 /** The longest wait, ms. A dial of a silent seed takes as long. */
@@ -24,6 +25,7 @@ export interface CatchingUpParts {
 /** Waits until this node has what the cluster knows, and until the cluster has what this node wrote. Never rejects. */
 export class CatchingUp {
   readonly startedAt: number
+  readonly seedSearch: SeedSearch
   readonly #options: ResolvedTrackerOptions
   readonly #parts: CatchingUpParts
   /** The function that ends each wait. */
@@ -39,6 +41,7 @@ export class CatchingUp {
     this.#options = options
     this.#parts = parts
     this.startedAt = options.clock.now()
+    this.seedSearch = new SeedSearch(options.clock, options.transport)
   }
 
   /** Whether the first sync is still to come. False for a node that has tried all addresses, and found nobody. */
@@ -169,6 +172,7 @@ export class CatchingUp {
 
   close(): void {
     this.#isClosed = true
+    this.seedSearch.close()
     for (const end of this.#waits) end()
   }
 

@@ -236,6 +236,12 @@ export class Libp2pTransport implements Transport {
     return this.#peers.mesh.seeds.states()
   }
 
+  /** @internal */
+  dialSilentSeeds(): void {
+    const { seeds, scheduler } = this.#peers.mesh
+    scheduler.retry(seeds.silent())
+  }
+
   hasUntriedPeers(): boolean {
     return this.#peers.saved?.hasUntried ?? false
   }

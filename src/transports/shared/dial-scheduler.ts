@@ -222,6 +222,16 @@ export class DialScheduler implements Links {
     this.#schedule()
   }
 
+  /** Dials failing targets now. Such a dial does not lengthen their back-off. */
+  retry(targets: readonly OwnTarget[]): void {
+    for (const target of targets) {
+      if (target.isBusy || target.failures === 0) continue
+      target.failures = Math.max(1, target.failures - 1)
+      target.nextAt = this.#now
+    }
+    this.#schedule()
+  }
+
   isWanted(id: NodeId): boolean {
     if (this.#rules.isBorrowed === true || this.#rules.seedsOf(id).length > 0) return true
     return [...this.#chosen].some(({ where }) => where === id)

@@ -33,6 +33,12 @@ function published(name: keyof typeof CALL_CHANNELS, count = 1) {
   })
 }
 
+function formWith(name: string, value: string) {
+  const form = new FormData()
+  form.set(name, value)
+  return form
+}
+
 describe('the target', () => {
   test('is a path, or a URL or a Request below url', async () => {
     const { registry, web, text } = await setUp()
@@ -94,6 +100,23 @@ test('the first calls keep the options that they were given', async () => {
   expect(await (await first).text()).toBe('a')
 })
 
+test.each([
+  ['a Buffer', () => Buffer.from('first'), (body) => body.fill('x')],
+  [
+    'an ArrayBuffer',
+    () => new TextEncoder().encode('first').buffer,
+    (body) => new Uint8Array(body).fill(120),
+  ],
+  ['URLSearchParams', () => new URLSearchParams('a=first'), (body) => body.set('a', 'x')],
+  ['FormData', () => formWith('a', 'first'), (body) => body.set('a', 'x')],
+])('the first calls keep %s as it was given', async (_, make, change) => {
+  const [registry, body] = [await localRegistry(), make()]
+  await addServer(registry, echoes)
+  const first = createClient(registry, WEB)('/', { method: 'POST', body })
+  change(body)
+  expect(await (await first).text()).toContain('first')
+})
+
 test('the version of the definition is the requirement, unless an option gives one', async () => {
   const { registry, text } = await setUp({ version: '2.1.0' })
   for (const version of ['2.0.0', '3.0.0']) await addServer(registry, says(version), { version })
@@ -143,6 +166,19 @@ describe('a call waits', () => {
       expect(await call).toBe('POST / stream')
     },
   )
+
+  test('until the server of its only instance listens again', async () => {
+    const { registry, text } = await setUp()
+    const { server } = await addServer(registry, echoes)
+    const { port } = server.address()
+    server.close()
+    const [start, tried] = [performance.now(), published('attempt', 2)]
+    const call = text('/', { method: 'POST' })
+    await tried
+    expect(performance.now() - start).toBeGreaterThanOrEqual(199)
+    server.listen(port, '127.0.0.1')
+    expect(await call).toBe('POST /')
+  })
 
   test('until a freeze ends', async () => {
     const { registry, text } = await setUp()

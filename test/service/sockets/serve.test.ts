@@ -150,9 +150,20 @@ describe('an end before the instance is ready', () => {
     return { registry, serving }
   }
 
-  test('by a shutdown is no error', async () => {
+  test('by a shutdown is reported after its clean-up, and a later service is never announced', async () => {
     const { registry, serving } = await pending()
-    await registry.shutdown({ settleMs: 0 })
+    const order = []
+    const after = () => setTimeout(50).then(() => order.push('after'))
+    void registry.shutdown({ settleMs: 50, after })
+    const late = serve(registry, { ...BILLING, name: 'Late' }, paid).catch((error: unknown) => error)
+    await Promise.all([serving, late].map((each) => each.then(({ code }) => order.push(code))))
+    expect(order).toEqual(['after', 'ROLLCALL_CLOSED', 'ROLLCALL_CLOSED'])
+    expect(registry.history('Late')).toEqual([])
+  })
+
+  test('by a drain of the registration is no error', async () => {
+    const { registry, serving } = await pending()
+    await registry.registrations()[0].drain({ graceMs: 0 })
     expect((await serving).ready).toBe(false)
   })
 

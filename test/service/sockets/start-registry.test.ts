@@ -149,6 +149,7 @@ describe('a node that other hosts can join', () => {
     [{ advertise: '10.0.0.7:7400' }, [['open-cluster', 'info']]],
     [{ advertise: '10.0.0.7:7400', secret: SECRET }, []],
     [{ advertise: '10.0.0.7:7400', allow: [] }, []],
+    [{ advertise: '10.0.0.7:7400', allowAnyone: true }, []],
     [{}, []],
   ])('with %j has the findings %j', async (options, expected) => {
     const { findings } = await (await closing(createRegistry({ cluster: CLUSTER, ...options }))).examine()
@@ -167,4 +168,13 @@ test('a seed that comes up late causes no warning, and one that stays away does'
   expect(stderr.mock.calls).toEqual([
     ['rollcall: %s', expect.stringMatching(/^cannot connect to 127\.0\.0\.1:1: .*firewall/)],
   ])
+})
+
+test('the doctor asks only once if a missing secret is all that it finds', async () => {
+  const registry = await closing(createRegistry({ cluster: CLUSTER, advertise: '10.0.0.7:7400' }))
+  // This time is too short for a second survey, which a finding that may pass would need.
+  expect(await registry.examine({ timeoutMs: 1_000 })).toMatchObject({
+    findings: [{ code: 'open-cluster' }],
+    confirmed: true,
+  })
 })

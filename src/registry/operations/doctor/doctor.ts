@@ -138,7 +138,8 @@ export class Doctor {
     const first = await this.#survey(canRepeat ? (leftMs() - pauseMs) / 2 : leftMs())
     let survey = first
     let findings = findProblems(first, first)
-    const isSuspect = findings.length > 0 || hasPendingDials(first)
+    // A missing secret does not pass, so it needs no second look.
+    const isSuspect = findings.some(({ code }) => code !== 'open-cluster') || hasPendingDials(first)
     if (isSuspect && canRepeat) {
       await views.deadlines.wait(pauseMs)
       survey = await this.#survey(Math.max(0, leftMs()))

@@ -15,6 +15,8 @@ export interface OwnFacts {
   readonly unfinishedSync: string | undefined
   readonly hasFailingDials: boolean
   readonly safeRollouts: boolean
+  /** Whether this node has the option `allowAnyone`. */
+  readonly allowsAnyone: boolean
   readonly nodesElsewhere: readonly NodeInfo[]
   /** Instances with a loopback or wildcard address. Empty if the whole cluster is on one host. */
   readonly localInstances: readonly ServiceEntry[]
@@ -24,6 +26,9 @@ export interface OwnFacts {
   readonly lostHosts: readonly string[]
   readonly instancesOf: (service: string, version: string) => readonly ServiceEntry[]
 }
+
+/** The trackers that were started with `allowAnyone`. */
+export const ALLOWS_ANYONE = new WeakSet<Tracker>()
 
 export const instancesOf = (index: ServiceIndex, service: string, version: string): ServiceEntry[] =>
   index.get(service)?.entries.filter(({ meta }) => meta.version === version) ?? []
@@ -58,5 +63,6 @@ export function ownFacts(
     instancesOf: (service, version) => instancesOf(index, service, version),
     unfinishedSync,
     safeRollouts,
+    allowsAnyone: ALLOWS_ANYONE.has(tracker),
   }
 }

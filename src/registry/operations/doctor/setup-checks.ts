@@ -149,13 +149,13 @@ const libraryVersions: Check = (_earlier, { views }) => {
   ]
 }
 
-/** Only `info`, because a view does not say whether this is meant, and a script may rely on the exit code of the doctor. */
-const openCluster: Check = (_earlier, { views }) => {
+/** Only `info`, because a script may rely on the exit code of the doctor. */
+const openCluster: Check = (_earlier, { views, own }) => {
   const open = views.filter(
     ({ options: { secrets, allow }, addresses }) =>
       secrets?.length === 0 && allow === null && !hostsIn(addresses).every(isLocalHost),
   )
-  if (open.length === 0) return []
+  if (open.length === 0 || own?.allowsAnyone === true) return []
   return [
     {
       code: 'open-cluster',
@@ -164,7 +164,7 @@ const openCluster: Check = (_earlier, { views }) => {
       evidence: open.map((view) => `${nameOf(view)} at ${listOf(view.addresses)}`),
       cause:
         'Neither secret nor allow is set. Whoever reaches such a port can read all entries, and offer any service.',
-      advice: 'Unless this is meant, restart all nodes with a secret.',
+      advice: 'Restart all nodes with a secret. If this is meant, set the option allowAnyone.',
       nodes: idsOf(open),
     },
   ]

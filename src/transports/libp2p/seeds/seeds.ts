@@ -136,6 +136,11 @@ export class Seeds {
     })
   }
 
+  /** The addresses that lead to other hosts, at which nothing answers. No function is among them: it may call an API with a quota. */
+  silent(): readonly Seed[] {
+    return this.all.filter(({ address, isSilent, isOwn }) => 'host' in address && isSilent && isOwn !== true)
+  }
+
   /** Whether a seed is at this multiaddr, or led there at its last attempt. */
   has(address: string): boolean {
     return this.all.some(

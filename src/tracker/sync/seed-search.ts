@@ -1,0 +1,42 @@
+import type { Clock, Timer } from '../../base/time/clock.ts'
+import type { Transport } from '../ports.ts'
+
+const PERIOD_MS = 1_000
+
+/**
+ * Dials the silent seeds every second, for as long as somebody waits for what a seed may bring. Their back-off grows to 30 s,
+ * which is longer than a call waits.
+ */
+export class SeedSearch {
+  readonly #clock: Clock
+  readonly #transport: Transport
+  readonly #seekers = new Set<{ readonly until: number }>()
+  #timer: Timer | undefined
+  #isClosed = false
+
+  constructor(clock: Clock, transport: Transport) {
+    this.#clock = clock
+    this.#transport = transport
+  }
+
+  /** Begins the search, or joins it. It ends after `forMs`, or when the returned function is called. */
+  begin(forMs = Infinity): () => void {
+    const seeker = { until: this.#clock.now() + forMs }
+    this.#seekers.add(seeker)
+    if (this.#timer === undefined) this.#dial()
+    return () => void this.#seekers.delete(seeker)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer?.cancel()
+  }
+
+  #dial(): void {
+    this.#timer = undefined
+    for (const seeker of this.#seekers) if (seeker.until <= this.#clock.now()) this.#seekers.delete(seeker)
+    if (this.#isClosed || this.#seekers.size === 0 || this.#transport.dialSilentSeeds === undefined) return
+    this.#transport.dialSilentSeeds()
+    this.#timer = this.#clock.setTimer(() => this.#dial(), PERIOD_MS)
+  }
+}

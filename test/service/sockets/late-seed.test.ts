@@ -1,0 +1,46 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { createRegistry } from '../../../src/index.ts'
+import { createClient, serve, startRegistry } from '../../../src/service/index.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
+import { freePort } from '../../support/free-port.ts'
+
+const BILLING = { name: 'Billing', version: '2.1.0' }
+const paid = (_, response) => response.end('paid')
+
+async function closing(starting) {
+  const registry = await starting
+  onTestFinished(() => registry.close())
+  return registry
+}
+
+const dialOf = (registry) => registry.diagnostics().dials[0]
+
+test.concurrent.for([
+  ['a call', (registry) => createClient(registry, BILLING, { deadlineMs: 60_000 })('/')],
+  ['serve', (registry) => serve(registry, { ...BILLING, name: 'Orders' }, paid)],
+])('%s does not wait for the back-off of a seed', async ([, wait], { expect, onTestFinished }) => {
+  const address = `127.0.0.1:${await freePort()}`
+  const registry = await createRegistry({ cluster: CLUSTER, join: address })
+  onTestFinished(() => registry.close())
+  await expect.poll(() => dialOf(registry)?.nextInMs, { timeout: 90_000 }).toBeGreaterThan(4_000)
+  const seed = await createRegistry({ cluster: CLUSTER, listen: address })
+  onTestFinished(() => seed.close())
+  await serve(seed, BILLING, paid)
+  const waiting = wait(registry)
+  await expect.poll(() => dialOf(registry)?.nextInMs ?? 0, { timeout: 1_000 }).toBeLessThanOrEqual(0)
+  await waiting
+})
+
+test('startRegistry dials a silent seed every second for 10 s, but calls no function more often', async () => {
+  let calls = 0
+  const find = () => {
+    calls++
+    return []
+  }
+  const options = { cluster: CLUSTER, console: false, signals: false, logger: false }
+  const registry = await closing(startRegistry({ ...options, join: ['127.0.0.1:1', find] }))
+  const start = performance.now()
+  await expect.poll(() => dialOf(registry)?.nextInMs, { timeout: 90_000 }).toBeGreaterThan(4_000)
+  expect(performance.now() - start).toBeGreaterThan(9_000)
+  expect(calls).toBeLessThan(10)
+})
