@@ -26,8 +26,8 @@ export default defineConfig({
         text: 'Start',
         items: [
           { text: 'Getting started', link: '/getting-started' },
-          { text: 'Rolling out a version', link: '/rollouts' },
           { text: 'Deployment', link: '/deployment' },
+          { text: 'Rolling out a version', link: '/rollouts' },
           { text: 'Compose', link: '/compose' },
           { text: 'Kubernetes', link: '/kubernetes' },
           { text: 'systemd', link: '/systemd' },

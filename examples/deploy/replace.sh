@@ -20,6 +20,10 @@ for service in "$@"; do
     echo "The new containers of $service did not become ready. The old ones keep running." >&2
     exit 1
   fi
+  # A container that got no call is ready too, and warns that it is untested.
+  for id in $(docker compose ps --quiet "$service"); do
+    [[ " ${old[*]} " == *" $id "* ]] || docker logs "$id" 2>&1 | grep untested >&2 || true
+  done
   docker stop "${old[@]}"
   docker rm "${old[@]}"
 done

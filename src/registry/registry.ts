@@ -36,7 +36,7 @@ import type { RegistrationHandle } from './registration/handle.ts'
 import type { RegisterOptions } from './registration/registrations.ts'
 import { shutDown, type ShutdownOptions } from './registration/shutdown.ts'
 import { subscribe, type ServiceEvent } from './subscription.ts'
-import type { CallOptions, Instance, ServiceRef, ServiceSpec } from './api/types.ts'
+import type { CallOptions, Instance, ServiceDefinition, ServiceRef, ServiceSpec } from './api/types.ts'
 import type { ServiceWatch, WatchOptions } from './api/watches.ts'
 import { openWatch } from './watch/watch.ts'
 import { explainPast } from './operations/journal/why.ts'
@@ -161,6 +161,11 @@ export class Registry extends Emitter<RegistryEvents> {
    */
   register<M extends object>(spec: ServiceSpec<M>, options: RegisterOptions = {}): RegistrationHandle {
     return this.#parts.registrations.register(spec as ServiceSpec, options)
+  }
+
+  /** @internal The result of `serve` for a service that comes after the start of a shutdown. */
+  endedRegistration(definition: ServiceDefinition): RegistrationHandle {
+    return this.#parts.registrations.ended(definition)
   }
 
   /** The registrations of this process, oldest first. */

@@ -12,7 +12,12 @@ import { unquote } from '../settings/values.ts'
 import { PROBE_PATHS } from './own-server.ts'
 
 export interface ServeOptions extends WhenReadyOptions {
-  /** The port of the server. Only with a request listener. Default: the variable `PORT`, or else a free port. */
+  /**
+   * The port of the server. Only with a request listener. Default: the variable `PORT`, or else a free port.
+   *
+   * A free port is not shared between the workers of `node:cluster`. So the primary gets no event `listening` for it, and
+   * `worker.disconnect()` does not close it: stop such a worker with SIGTERM.
+   */
   readonly port?: number | undefined
   /** The address that the server listens on. Only with a request listener. Default: loopback if the node listens only there, or else all interfaces. */
   readonly host?: string | undefined

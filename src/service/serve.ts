@@ -27,12 +27,11 @@ import { isAwaitedBySystemd, notifySupervisor } from './supervisor.ts'
  * `registration.ready` is true. A server that listens already, such as Fastify's, gets no routes: use the same two values
  * for your own.
  *
- * If a shutdown begins first, it rejects with `ROLLCALL_CLOSED`, but only when that shutdown has finished. So the error cannot
- * cut `after` short, and `after` must not await this function. After a signal, the process usually ends before the rejection.
- * If only this registration is drained first, it resolves with the ended registration.
+ * A stop is no error. If a drain or a shutdown begins first, it resolves with an ended registration, whose `ready` is false.
+ * It first waits for that shutdown, so `after` must not await this function. After a signal, the process has usually ended by then.
  *
- * It rejects with `ROLLCALL_MONITOR_CLOSED` if the registration ends in another way, with `ROLLCALL_START_FAILED` if the port is
- * in use, with `ROLLCALL_INVALID_OPTION` for a wrong variable, and as `registry.register` throws.
+ * It rejects with `ROLLCALL_CLOSED` or `ROLLCALL_MONITOR_CLOSED` if the registration ends in another way, with
+ * `ROLLCALL_START_FAILED` if the port is in use, with `ROLLCALL_INVALID_OPTION` for a wrong variable, and as `registry.register` throws.
  *
  * @example
  * await serve(registry, { name: 'Billing', version: '2.1.0' }, (request, response) => response.end('paid'))
@@ -68,21 +67,28 @@ export async function serve<Metadata extends object>(
   const endSearch = internalsOf(registry.tracker).catchingUp.seedSearch.begin()
   let registration: RegistrationHandle | undefined
   try {
-    // A shutdown that has begun would not drain it.
-    if (isStopping(registry)) throw endedEarly(registry, service.name)
-    registration = registry.register(service, { server, health })
-    registration.endSignal.addEventListener('abort', closeServer)
-    const isReady = await registration.whenReadyOrFirst(observation, firstNodeRule(registry, aloneMs))
-    if (!isReady && registration.isDraining && !isStopping(registry)) return registration
-    if (!isReady) throw endedEarly(registry, service.name)
-    served = registration
+    // A shutdown that has begun would not drain a new instance.
+    registration =
+      registry.shutdowns === undefined
+        ? registry.register(service, { server, health })
+        : registry.endedRegistration(service)
+    if (registration.active) registration.endSignal.addEventListener('abort', closeServer)
+    else closeServer()
+    if (await registration.whenReadyOrFirst(observation, firstNodeRule(registry, aloneMs)))
+      served = registration
+    else if (!registration.isDraining && registry.shutdowns === undefined)
+      throw endedEarly(registry, service.name)
   } catch (error) {
     registration?.unregister()
     closeServer()
-    await registry.shutdowns
     throw error
   } finally {
     endSearch()
+  }
+  if (served === undefined) {
+    // The code after this call could throw on the closed registry, and so cut the clean-up short.
+    await registry.shutdowns
+    return registration
   }
   if (notify) {
     await notifySupervisor().catch((error: unknown) => {
@@ -115,11 +121,9 @@ function firstNodeRule({ tracker }: Registry, aloneMs: number | undefined): () =
     catchingUp.hasFoundNobody
 }
 
-const isStopping = ({ closed, shutdowns }: Registry): boolean => closed || shutdowns !== undefined
-
 function endedEarly(registry: Registry, name: string): RollcallError {
   const what = `${JSON.stringify(name)} did not become ready`
-  return isStopping(registry)
+  return registry.closed
     ? new RollcallError('ROLLCALL_CLOSED', `${what}: its registry has closed`)
     : new RollcallError(
         'ROLLCALL_MONITOR_CLOSED',

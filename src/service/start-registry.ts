@@ -36,7 +36,8 @@ const STDERR_LOGGER: Logger = { debug: ignore, info: ignore, warn: toStderr, err
  * `safeRollouts`, logs warnings, opens the console, and shuts down at SIGTERM and SIGINT. The node gets a name such as
  * `billing-x7k2q@web-1`: the main script, five random characters, and the host.
  *
- * Where the console cannot open, as on Windows or a read-only disk, it warns and goes on.
+ * It resolves when the node listens, so listeners that you add at once hear of every instance. The console opens a moment
+ * later. Where it cannot open, as on Windows or a read-only disk, it warns and goes on.
  *
  * Rejects as `optionsFromEnv` throws, and as `createRegistry` rejects. Also rejects with `ROLLCALL_INVALID_OPTION` if other
  * hosts could join without `secret` or `allow`, unless `allowAnyone` is set.
@@ -70,19 +71,21 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
   const open = describeOpenCluster(all)
   if (open !== undefined)
     throw new RollcallError('ROLLCALL_INVALID_OPTION', `This node would listen on ${open}`)
+  const openConsole =
+    consoleOptions === false ? undefined : await consoleOpener(consoleOptions === true ? {} : consoleOptions)
 
+  // Nothing is awaited after this, so that the listeners which the program adds next miss no event.
   const registry = await createRegistry(all)
   // Otherwise a seed that is a little late would be dialled only after the node has warned that it is alone.
   internalsOf(registry.tracker).catchingUp.seedSearch.begin(ALONE_MS)
   try {
-    if (consoleOptions !== false) await tryConsole(registry, consoleOptions === true ? {} : consoleOptions)
     if (signals !== false) void registry.shutdown({ signals, graceMs, settleMs, after })
-    return registry
   } catch (error) {
-    // Unlike `close`, it waits for the console.
-    await registry.shutdown()
+    await registry.close()
     throw error
   }
+  openConsole?.(registry)
+  return registry
 }
 
 /** A variable whose option is given is not read, so a wrong value in it does no harm. */
@@ -98,14 +101,14 @@ function withVariables(options: CreateRegistryOptions, env: Env): CreateRegistry
   return { ...optionsFromEnv(Object.fromEntries(names.map((name) => [name, env[name]]))), ...given }
 }
 
-/** Rejects only for wrong options. */
-async function tryConsole(registry: Registry, options: ConsoleOptions): Promise<void> {
-  try {
-    const { openConsole } = await import('../console/server/console.ts')
-    await openConsole(registry, options)
-  } catch (error) {
-    if (error instanceof RollcallError && error.code === 'ROLLCALL_INVALID_ARGUMENT') throw error
-    const cure = 'Set the option console to { path } or to false'
-    warn(registry.tracker, `This process runs without a console (${toError(error).message}). ${cure}`)
-  }
+/** Returns a function that opens the console in the background, or warns. Rejects for wrong options. */
+async function consoleOpener(options: ConsoleOptions): Promise<(registry: Registry) => void> {
+  const { checkConsoleOptions, openConsole } = await import('../console/server/console.ts')
+  checkConsoleOptions(options)
+  return (registry) =>
+    void openConsole(registry, options).catch((error: unknown) => {
+      if (registry.closed) return
+      const cure = 'Set the option console to { path } or to false'
+      warn(registry.tracker, `This process runs without a console (${toError(error).message}). ${cure}`)
+    })
 }

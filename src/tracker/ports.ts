@@ -221,8 +221,8 @@ export interface Transport {
   dials?(): readonly DialState[]
   /** What this node was told to join. Optional, for diagnosis. */
   seeds?(): readonly SeedState[]
-  /** @internal Dials the seeds at which nothing has answered now, without waiting for their back-off. */
-  dialSilentSeeds?(): void
+  /** @internal Dials the seeds at which nothing listens, without waiting for their back-off. */
+  dialClosedSeeds?(): void
   /** Whether peers of an earlier run remain whose dial has not failed. Optional: `announced` and `whenReady` wait for them. */
   hasUntriedPeers?(): boolean
   /** @internal Whether this item of `dials` is a peer of an earlier run, at whose addresses nothing answers. */

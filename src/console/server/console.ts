@@ -108,16 +108,11 @@ export async function openConsole(
 ): Promise<Console> {
   if (!hasMethods(subject, ['nodes', 'diagnostics']))
     throw argumentError('The registry', subject, 'must come from createRegistry or createTracker')
-  checkOptions(options, ['path', 'maxBlockMs'])
+  checkConsoleOptions(options)
   const {
     path: given,
     maxBlockMs = Math.min(DEFAULT_BLOCK_MS, internalsOf(trackerOf(subject)).options.downPeriodMs / 4),
   } = options
-  if (options.maxBlockMs !== undefined && !(typeof maxBlockMs === 'number' && maxBlockMs > 0))
-    throw argumentError('The option maxBlockMs', maxBlockMs, 'must be a number above 0')
-  if (given !== undefined && (typeof given !== 'string' || given === '' || given.includes('\0'))) {
-    throw argumentError('The option path', given, 'must be the path of a socket')
-  }
   checkOpen(subject)
   const path = resolve(given ?? (await defaultPath()))
   const sessions = new Set<Session>()
@@ -139,6 +134,16 @@ export async function openConsole(
     throw error
   }
   return console
+}
+
+/** @internal Throws `ROLLCALL_INVALID_ARGUMENT`. */
+export function checkConsoleOptions(options: ConsoleOptions): void {
+  checkOptions(options, ['path', 'maxBlockMs'])
+  const { path, maxBlockMs } = options
+  if (maxBlockMs !== undefined && !(typeof maxBlockMs === 'number' && maxBlockMs > 0))
+    throw argumentError('The option maxBlockMs', maxBlockMs, 'must be a number above 0')
+  if (path !== undefined && (typeof path !== 'string' || path === '' || path.includes('\0')))
+    throw argumentError('The option path', path, 'must be the path of a socket')
 }
 
 function checkOpen({ closed }: Subject): void {

@@ -61,6 +61,8 @@ export interface RegistrationParts {
   readonly health: HealthOptions | undefined
   /** Ms since the epoch. */
   readonly registeredAt: number
+  /** It has ended before it began, and writes nothing. */
+  readonly isEnded?: true
 }
 
 export interface RenewOptions {
@@ -82,7 +84,7 @@ export class RegistrationHandle implements AsyncDisposable {
   readonly #removeCloseListener: () => void
   /** Undefined without probes, until `setState` or `drain` needs it. */
   #health: Health | undefined
-  #active = true
+  #active: boolean
   /** Aborts when the registration ends. It is made on demand, because that takes 10 µs. */
   #ended: AbortController | undefined
   #definition: ServiceDefinition
@@ -98,9 +100,12 @@ export class RegistrationHandle implements AsyncDisposable {
     this.#definition = definition
     this.#health = parts.health === undefined ? undefined : this.#createHealth(parts.health)
     const meta = this.#describe(definition)
-    this.#ref = inServiceTerms(definition.name, () =>
-      host.tracker.track(monitor, SERVICE_TOPIC, definition.name, meta),
-    )
+    this.#active = parts.isEnded !== true
+    this.#ref = this.#active
+      ? inServiceTerms(definition.name, () =>
+          host.tracker.track(monitor, SERVICE_TOPIC, definition.name, meta),
+        )
+      : 0
     this.#published = meta as ServiceMeta
     this.#removeCloseListener = monitor.onClose(() => this.end())
     this.#health?.start()

@@ -48,7 +48,7 @@ const LOG_MS = 10_000
 /** An open request may hang, or be a long poll. Its caller shows which, by giving up after the `timeoutMs` of the service. */
 const OPEN_REQUESTS = { spareMs: 1_000, atMostMs: 40_000 }
 const UNTESTED =
-  'has passed: it had no request, so it is untested. Raise observeMs. If it shares a port with other processes, kept connections stay with those'
+  'has passed: it had no request, so it is untested. That is normal at a first deployment. Otherwise raise observeMs. On a port that several processes share, callers keep their connections to the old ones'
 
 interface Observed {
   readonly clock: Clock

@@ -20,7 +20,7 @@ import { ServerCloser } from './server-closer.ts'
 import { defineWithin } from '../definition/definition.ts'
 import type { IgnoreProbeSpec } from '../api/levers.ts'
 import type { RegistryLog } from '../observers/registry-log.ts'
-import type { Instance, ServiceSpec } from '../api/types.ts'
+import type { Instance, ServiceDefinition, ServiceSpec } from '../api/types.ts'
 
 export interface RegisterOptions {
   /**
@@ -135,6 +135,23 @@ export class Registrations {
       lease?.close()
       throw error
     }
+  }
+
+  /** A registration that has ended, and that no node has ever seen. */
+  ended(definition: ServiceDefinition): RegistrationHandle {
+    const monitor = new Monitor()
+    monitor.close()
+    const registeredAt = this.#parts.clock.wallNow()
+    return new RegistrationHandle({
+      host: this.#host,
+      monitor,
+      owned: true,
+      lease: undefined,
+      definition,
+      health: undefined,
+      registeredAt,
+      isEnded: true,
+    })
   }
 
   #registerServer(spec: ServiceSpec, server: Server, options: RegisterOptions): RegistrationHandle {

@@ -4,7 +4,7 @@ import type { Transport } from '../ports.ts'
 const PERIOD_MS = 1_000
 
 /**
- * Dials the silent seeds every second, for as long as somebody waits for what a seed may bring. Their back-off grows to 30 s,
+ * Dials the seeds at which nothing listens every second, for as long as somebody waits for what a seed may bring. Their back-off grows to 30 s,
  * which is longer than a call waits.
  */
 export class SeedSearch {
@@ -35,8 +35,8 @@ export class SeedSearch {
   #dial(): void {
     this.#timer = undefined
     for (const seeker of this.#seekers) if (seeker.until <= this.#clock.now()) this.#seekers.delete(seeker)
-    if (this.#isClosed || this.#seekers.size === 0 || this.#transport.dialSilentSeeds === undefined) return
-    this.#transport.dialSilentSeeds()
+    if (this.#isClosed || this.#seekers.size === 0 || this.#transport.dialClosedSeeds === undefined) return
+    this.#transport.dialClosedSeeds()
     this.#timer = this.#clock.setTimer(() => this.#dial(), PERIOD_MS)
   }
 }

@@ -237,9 +237,9 @@ export class Libp2pTransport implements Transport {
   }
 
   /** @internal */
-  dialSilentSeeds(): void {
+  dialClosedSeeds(): void {
     const { seeds, scheduler } = this.#peers.mesh
-    scheduler.retry(seeds.silent())
+    scheduler.retry(seeds.closed())
   }
 
   hasUntriedPeers(): boolean {

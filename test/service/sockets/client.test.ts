@@ -1,5 +1,5 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { CALL_CHANNELS } from '../../../src/fetch/index.ts'
 import { createClient } from '../../../src/service/index.ts'
 import {
@@ -117,6 +117,14 @@ test.each([
   expect(await (await first).text()).toContain('first')
 })
 
+test('the option fetch sends the calls', async () => {
+  const { text } = await setUp(
+    {},
+    { fetch: (url) => Promise.resolve(new Response(url)), maxWaiting: Infinity },
+  )
+  expect(await text('/a')).toMatch(/^http:\/\/web\.rollcall\/a#/)
+})
+
 test('the version of the definition is the requirement, unless an option gives one', async () => {
   const { registry, text } = await setUp({ version: '2.1.0' })
   for (const version of ['2.0.0', '3.0.0']) await addServer(registry, says(version), { version })
@@ -217,11 +225,20 @@ describe('a call waits', () => {
   test('as long as the instance says that it could not reach', async () => {
     const { registry, web } = await setUp()
     registerWeb(registry, { address: REFUSING, timeoutMs: 300 })
+    const [acquire, ends] = [registry.acquire.bind(registry), []]
+    vi.spyOn(registry, 'acquire').mockImplementation((...args) => {
+      const pick = acquire(...args)
+      ends.push([vi.spyOn(pick, 'release'), vi.spyOn(pick, 'report')])
+      return pick
+    })
     await expect(web('/')).rejects.toMatchObject({
       code: 'ROLLCALL_CALL_FAILED',
       message: expect.stringContaining('found no other instance'),
       attempts: [{ why: 'unreachable' }],
     })
+    // A choice that stayed open would count as a call in flight for ever.
+    expect(ends.length).toBeGreaterThan(2)
+    expect(ends.filter((spies) => spies.every(({ mock }) => mock.calls.length === 0))).toEqual([])
   })
 
   test('and then has the whole time that the instance declares', async () => {

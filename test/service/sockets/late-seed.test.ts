@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+import { createServer } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { createRegistry } from '../../../src/index.ts'
 import { createClient, serve, startRegistry } from '../../../src/service/index.ts'
@@ -43,4 +45,14 @@ test('startRegistry dials a silent seed every second for 10 s, but calls no func
   await expect.poll(() => dialOf(registry)?.nextInMs, { timeout: 90_000 }).toBeGreaterThan(4_000)
   expect(performance.now() - start).toBeGreaterThan(9_000)
   expect(calls).toBeLessThan(10)
+})
+
+test('a seed that is slow keeps its back-off, with which its time-out grows', async () => {
+  const slow = createServer((socket) => socket.on('error', () => undefined).resume())
+  await once(slow.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void slow.close())
+  const join = `127.0.0.1:${slow.address().port}`
+  const registry = await closing(createRegistry({ cluster: CLUSTER, join, dialTimeoutMs: 200 }))
+  void serve(registry, BILLING, paid).catch(String)
+  await expect.poll(() => dialOf(registry)?.nextInMs, { timeout: 90_000 }).toBeGreaterThan(2_000)
 })

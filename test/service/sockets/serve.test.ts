@@ -150,15 +150,18 @@ describe('an end before the instance is ready', () => {
     return { registry, serving }
   }
 
-  test('by a shutdown is reported after its clean-up, and a later service is never announced', async () => {
+  test('by a shutdown is no error, waits for its clean-up, and a later service is never announced', async () => {
     const { registry, serving } = await pending()
-    const order = []
+    const [order, port] = [[], await freePort()]
     const after = () => setTimeout(50).then(() => order.push('after'))
     void registry.shutdown({ settleMs: 50, after })
-    const late = serve(registry, { ...BILLING, name: 'Late' }, paid).catch((error: unknown) => error)
-    await Promise.all([serving, late].map((each) => each.then(({ code }) => order.push(code))))
-    expect(order).toEqual(['after', 'ROLLCALL_CLOSED', 'ROLLCALL_CLOSED'])
-    expect(registry.history('Late')).toEqual([])
+    const late = serve(registry, { ...BILLING, name: 'Late' }, paid, { port })
+    await Promise.all(
+      [serving, late].map((each) => each.then(({ active, ready }) => order.push([active, ready]))),
+    )
+    expect(order).toEqual(['after', [false, false], [false, false]])
+    expect([registry.history('Late'), await statusOf(port, '/')]).toEqual([[], 'ECONNREFUSED'])
+    expect((await late).instance.name).toBe('Late')
   })
 
   test('by a drain of the registration is no error', async () => {

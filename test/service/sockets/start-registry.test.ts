@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createRegistry, createTracker } from '../../../src/index.ts'
 import { startRegistry } from '../../../src/service/index.ts'
+import { MemoryNetwork, memoryTransport } from '../../../src/testing/index.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { freePort } from '../../support/free-port.ts'
 import { keptLog } from '../../support/kept-log.ts'
@@ -20,7 +21,7 @@ beforeEach(async () => {
 afterEach(async () => {
   vi.unstubAllEnvs()
   vi.restoreAllMocks()
-  await rm(folder, { recursive: true })
+  await rm(folder, { recursive: true, maxRetries: 5 })
 })
 
 async function closing(starting) {
@@ -45,11 +46,26 @@ test('the defaults', async () => {
   const registry = await start({ after })
   expect(registry.tracker.name).toMatch(new RegExp(`^[\\w.-]+-[a-z\\d]{5}@${hostname()}$`))
   expect(versionsCalled(registry)).toBe(2)
-  expect(await sockets()).toHaveLength(1)
+  await expect.poll(sockets).toHaveLength(1)
   expect(listeners()).toEqual(before.map((count) => count + 1))
   await registry.close()
   await expect.poll(() => after).toHaveBeenCalledOnce()
-  expect([await sockets(), listeners(), stderr.mock.calls]).toEqual([[], before, []])
+  await expect.poll(sockets).toEqual([])
+  expect([listeners(), stderr.mock.calls]).toEqual([before, []])
+})
+
+test('it resolves in the turn in which the node has started, so no event is missed', async () => {
+  const transport = memoryTransport(new MemoryNetwork())
+  const startTransport = transport.start.bind(transport)
+  let hasTurnEnded = false
+  transport.start = async (events) => {
+    await startTransport(events)
+    setImmediate(() => (hasTurnEnded = true))
+  }
+  const registry = await start({ env: false, transport })
+  expect(hasTurnEnded).toBe(false)
+  await expect.poll(sockets).toHaveLength(1)
+  await registry.shutdown()
 })
 
 test('each default can be turned off', async () => {
@@ -94,7 +110,9 @@ test('options win over variables, and variables over defaults', async () => {
 test('a console that cannot open is one warning on stderr', async () => {
   vi.stubEnv('XDG_RUNTIME_DIR', join(folder, 'missing'))
   expect((await start()).closed).toBe(false)
-  expect(stderr.mock.calls).toEqual([['rollcall: %s', expect.stringMatching(/without a console.*missing/)]])
+  await expect
+    .poll(() => stderr.mock.calls)
+    .toEqual([['rollcall: %s', expect.stringMatching(/without a console.*missing/)]])
 })
 
 test.each([

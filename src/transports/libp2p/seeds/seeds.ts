@@ -30,10 +30,15 @@ export interface Seed extends Target {
   attempts: number
   /** Whether the last attempt has ended, and no other process answered. */
   isSilent: boolean
+  /** Whether that attempt failed at once, because its ports were closed or its name had no address. */
+  isClosed: boolean
 }
 
 /** No event says that a connected peer has shown its cluster. So a wait looks this often, ms. */
 const REPLY_POLL_MS = 20
+
+/** The ports of eight workers in a rollout. */
+const MAX_CHEAP_PLACES = 16
 
 /** Whether an entry always means the same host. */
 const isLiteral = (entry: JoinEntry): boolean =>
@@ -106,6 +111,7 @@ export class Seeds {
         peers: new Map(),
         attempts: 0,
         isSilent: false,
+        isClosed: false,
       }
       return seed
     })
@@ -136,9 +142,15 @@ export class Seeds {
     })
   }
 
-  /** The addresses that lead to other hosts, at which nothing answers. No function is among them: it may call an API with a quota. */
-  silent(): readonly Seed[] {
-    return this.all.filter(({ address, isSilent, isOwn }) => 'host' in address && isSilent && isOwn !== true)
+  /**
+   * The seeds at which nothing listens, and which are cheap to dial again. A function is not, because it may call an API with a
+   * quota. A seed whose dial has timed out may be busy, and needs the back-off.
+   */
+  closed(): readonly Seed[] {
+    return this.all.filter(
+      ({ address, isClosed, isOwn, places }) =>
+        'host' in address && isClosed && isOwn !== true && places.length <= MAX_CHEAP_PLACES,
+    )
   }
 
   /** Whether a seed is at this multiaddr, or led there at its last attempt. */
@@ -232,6 +244,7 @@ export class Seeds {
     const { found, answers } = await this.#search(seed, goal)
     const hasNode = found.length > 0
     seed.isSilent = !hasNode && answers.every((answer) => answer.ok || answer.failure === 'unreachable')
+    seed.isClosed = seed.isSilent && answers.every((answer) => answer.ok || answer.isRefused === true)
     const { hasFailed, failure } = this.#reportFailures(seed, answers, hasNode, whereabouts.interfaces)
     const hasRestarted = answers.some(isRestart)
 
