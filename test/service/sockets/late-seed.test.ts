@@ -56,3 +56,12 @@ test('a seed that is slow keeps its back-off, with which its time-out grows', as
   void serve(registry, BILLING, paid).catch(String)
   await expect.poll(() => dialOf(registry)?.nextInMs, { timeout: 90_000 }).toBeGreaterThan(2_000)
 })
+
+test('the back-off returns when serve is ready, and when no call waits', async () => {
+  const registry = await closing(createRegistry({ cluster: CLUSTER, join: '127.0.0.1:1' }))
+  await serve(registry, BILLING, paid, { aloneMs: 0 })
+  await expect(createClient(registry, { ...BILLING, name: 'None' })('/', { deadlineMs: 50 })).rejects.toThrow(
+    'None',
+  )
+  await expect.poll(() => dialOf(registry)?.nextInMs, { timeout: 90_000 }).toBeGreaterThan(4_000)
+})

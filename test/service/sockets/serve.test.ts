@@ -1,6 +1,8 @@
 import { once } from 'node:events'
 import { readFile, writeFile, mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:http'
+import { connect } from 'node:net'
+import { text } from 'node:stream/consumers'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -100,6 +102,24 @@ describe('its own server', () => {
     await end(registration, registry)
     expect(registration.ready).toBe(false)
     expect(await statusOf(port, '/')).toBe('ECONNREFUSED')
+  })
+
+  test('keeps a connection, until a request on it finds the server closed', async () => {
+    const [{ registry }, port] = await Promise.all([start(), freePort()])
+    const registration = await serve(
+      registry,
+      BILLING,
+      (request, response) => {
+        if (request.url === '/last') registration.unregister()
+        response.end()
+      },
+      { port },
+    )
+    const socket = connect(port, '127.0.0.1')
+    socket.write(
+      ['/first', '/last', '/late'].map((path) => `GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`).join(''),
+    )
+    expect((await text(socket)).match(/(?<=Connection: )\S+/g)).toEqual(['keep-alive', 'keep-alive', 'close'])
   })
 
   test('does not stay if the registration is refused', async () => {
