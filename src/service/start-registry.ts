@@ -10,7 +10,8 @@ import type { Registry } from '../registry/registry.ts'
 import { optionsFromEnv, SECRET_VARIABLES, VARIABLES, type Env } from '../settings/environment.ts'
 import { internalsOf } from '../tracker/internals.ts'
 import { ALONE_MS } from '../tracker/log/alone-warning.ts'
-import { warn } from '../tracker/log/logger.ts'
+import { checkLogger, warn } from '../tracker/log/logger.ts'
+import { PATIENT_LOGGERS } from '../tracker/log/node-warnings.ts'
 import { nodeName } from './node-name.ts'
 
 /** The options of `createRegistry`, and some more. They win over the variables. An undefined option counts as absent. */
@@ -68,6 +69,8 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
     ...withVariables(others, env === false ? {} : env),
     logger: logger === false ? undefined : logger,
   }
+  checkLogger(all.logger)
+  if (all.logger !== undefined) PATIENT_LOGGERS.add(all.logger)
   const open = describeOpenCluster(all)
   if (open !== undefined)
     throw new RollcallError('ROLLCALL_INVALID_OPTION', `This node would listen on ${open}`)

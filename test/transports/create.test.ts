@@ -52,10 +52,7 @@ describe('joinTimeoutMs', () => {
     })
   })
 
-  test.each([
-    [5_000, 0],
-    [11_000, 1],
-  ])('a seed that comes after %i ms is logged %i times', async (lateMs, lines) => {
+  test('problems during the wait are logged once', async () => {
     await simulate({ seed: 1, delayMs: [1, 5] }, async (net) => {
       const warnings: string[] = []
       const ignore = (): void => undefined
@@ -65,12 +62,12 @@ describe('joinTimeoutMs', () => {
         warn: (line: string) => warnings.push(line),
         error: ignore,
       }
-      const creating = createRegistry({ ...nodeOf(net), logger, joinTimeoutMs: 60_000 })
-      await net.run(lateMs)
+      const creating = createRegistry({ ...nodeOf(net), logger, joinTimeoutMs: 10_000 })
+      await net.run(1_000)
       await cluster(1, { net, names: ['seed'], seeds: 0 })
       const registry = await net.settle(creating)
-      await net.run(10_000)
-      expect(warnings.filter((line) => line.includes(`cannot connect to ${SEED}`))).toHaveLength(lines)
+      await net.run(1)
+      expect(warnings.filter((line) => line.includes(SEED))).toHaveLength(1)
       await net.settle(registry.close())
     })
   })

@@ -5,6 +5,7 @@ import type { Tracker } from '../tracker.ts'
 import { WARNING_SHARE } from '../trust/own-limits.ts'
 import type { TrackerEvents } from '../types.ts'
 import { ALONE_MS, warnWhenAlone } from './alone-warning.ts'
+import { LOGGERS } from './logger.ts'
 import type { Warning } from './repeated-warnings.ts'
 
 /** What to do about an error that a peer or the network causes. */
@@ -35,11 +36,17 @@ const FULL_SHARE = 0.99
 /** Peers whose failed sync or dial is remembered. */
 const MAX_FAILED_PEERS = 256
 
+/**
+ * The loggers of `startRegistry`. Processes that start together come up in any order, so these hear of a silent seed only if it
+ * is still silent after `ALONE_MS`.
+ */
+export const PATIENT_LOGGERS = new WeakSet<object>()
+
 /** Warns of the problems that a node has with its peers and the network. Returns a function that ends this. */
 export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => void): () => void {
   const failedPeers = new BoundedMap<string, true>(MAX_FAILED_PEERS)
-  // Processes that start together come up in any order. So a silent address is news only if it is still silent after that.
-  let early: BoundedMap<string, RollcallError> | undefined = new BoundedMap(MAX_FAILED_PEERS)
+  const hasPatience = PATIENT_LOGGERS.has(LOGGERS.get(tracker) ?? {})
+  let early = hasPatience ? new BoundedMap<string, RollcallError>(MAX_FAILED_PEERS) : undefined
   const startTimer = internalsOf(tracker).clock.setTimer(() => {
     const held = [...(early ?? [])]
     early = undefined

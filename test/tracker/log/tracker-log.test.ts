@@ -127,8 +127,6 @@ test.each([
     })
     const tracker = await createTracker({ transport, clock: net.clock, logger: log.logger })
     net.onEnd(() => void tracker.close())
-    // In its first 10 s, a node does not log a seed that is silent.
-    await net.run(10_000)
     transport.events!.problem('seed', new RollcallError(code, 'seed: it failed'))
     await net.run(1_000)
     dial.lastFailure = later
