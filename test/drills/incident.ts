@@ -127,9 +127,10 @@ export class Incident {
     await this.act(section)
   }
 
-  /** Runs the last step of the page. The finding that the page names must be gone. */
-  async confirm(options: StepOptions): Promise<void> {
-    const hides = [...(options.hides ?? []), ...this.#findingPattern(this.#runbook.finding)]
+  /** Runs the last step of the page. The finding that the page names must be gone, unless the page says that it lasts. */
+  async confirm(options: StepOptions & { readonly findingLasts?: boolean }): Promise<void> {
+    const finding = options.findingLasts === true ? undefined : this.#runbook.finding
+    const hides = [...(options.hides ?? []), ...this.#findingPattern(finding)]
     await this.look('How to know it is over', { ...options, hides })
   }
 

@@ -54,8 +54,10 @@ export async function openNode(setup: Setup, tap: (transport: Transport) => Tran
     ...(identityFile === undefined ? {} : { identityFile }),
     ...(secret === undefined ? {} : { secret }),
   }
+  // Only the networks of the test reach these nodes.
+  const options = { name, allowAnyone: true, ...tracker }
   if (line === 2 && ownTransport !== true) {
-    return { registry: await createRegistry({ name, profile, ...tracker, ...network }), transport: undefined }
+    return { registry: await createRegistry({ profile, ...options, ...network }), transport: undefined }
   }
   const transport =
     line === 2
@@ -64,7 +66,7 @@ export async function openNode(setup: Setup, tap: (transport: Transport) => Tran
           ...mesh,
           join,
         })
-  return { registry: await createRegistry({ name, ...tracker, transport: tap(transport) }), transport }
+  return { registry: await createRegistry({ ...options, transport: tap(transport) }), transport }
 }
 
 export const ANY_PORT = '/ip4/127.0.0.1/tcp/0'

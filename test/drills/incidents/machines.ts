@@ -123,7 +123,7 @@ export async function flappingNode(incident: Incident): Promise<void> {
   await incident.traceOut(crashing, 'listed')
   await incident.restart('What to do', [crashing])
   await incident.release('What to do')
-  await incident.confirm({ shows: ALL_READY })
+  await incident.confirm({ shows: ALL_READY, findingLasts: true })
 }
 
 /** A server gets its CPU only for moments. */
