@@ -37,6 +37,12 @@ test('shared objects count each time, for the size and for the depth', () => {
   expect(() => copyJson(value, { maxBytes, maxDepth: 14 })).toThrow(LIMIT)
 })
 
+test('a key must be well-formed text', () => {
+  expect(() => copyJson({ '\ud800': 1 }, { maxBytes: 100, maxDepth: 2 })).toThrow(
+    'a key with a lone surrogate',
+  )
+})
+
 test('the message does not repeat a huge key', () => {
   expect(() => copyJson({ ['k'.repeat(1e6)]: 1 }, { maxBytes: 100, maxDepth: 2 })).toThrow(/^.{1,200}$/)
 })

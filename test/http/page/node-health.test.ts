@@ -4,6 +4,7 @@ import { healthOfNode, isDoubt } from '../../../src/http/page/client/data/node-h
 test.each([
   [{ status: 'up' }, 'good', 'up', false],
   [{ status: 'up', suspicion: 'unanswered' }, 'warn', 'unanswered', true],
+  [{ status: 'down' }, 'warn', 'down', true],
   [{ status: 'down', reason: 'silent' }, 'warn', 'down: silent', true],
   [{ status: 'down', reason: 'refused' }, 'bad', 'dead: refused', true],
   [{ status: 'down', reason: 'disallowed' }, 'bad', 'down: disallowed', true],
