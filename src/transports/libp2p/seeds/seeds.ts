@@ -12,7 +12,7 @@ import { failureText, type DialFailure } from '../dial-result.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
 import type { JoinEntry, ResolvedMesh } from '../options.ts'
 import { callJoinFunction, type Found } from './join-function.ts'
-import { SeedDialler, type Answer } from './seed-dialler.ts'
+import { SeedDialler, showClosedPorts, type Answer } from './seed-dialler.ts'
 import { untilSeedMajority, type Reply } from './seed-majority.ts'
 import { findPlaces, hostByHost, inBatches, type Place } from './seed-places.ts'
 import { SeedVisits, type Visit } from './seed-visits.ts'
@@ -30,15 +30,15 @@ export interface Seed extends Target {
   attempts: number
   /** Whether the last attempt has ended, and no other process answered. */
   isSilent: boolean
-  /** Whether that attempt failed at once, because its ports were closed or its name had no address. */
-  isClosed: boolean
+  /** When that attempt ended, if it found closed ports or a name without an address. */
+  closedAt: number | undefined
 }
 
 /** No event says that a connected peer has shown its cluster. So a wait looks this often, ms. */
 const REPLY_POLL_MS = 20
 
-/** The ports of eight workers in a rollout. */
-const MAX_CHEAP_PLACES = 16
+/** The least pause between two attempts at a closed seed, for each of its places, ms. So a range of 256 ports waits 6.4 s. */
+const PAUSE_PER_PLACE_MS = 25
 
 /** Whether an entry always means the same host. */
 const isLiteral = (entry: JoinEntry): boolean =>
@@ -111,7 +111,7 @@ export class Seeds {
         peers: new Map(),
         attempts: 0,
         isSilent: false,
-        isClosed: false,
+        closedAt: undefined,
       }
       return seed
     })
@@ -143,13 +143,15 @@ export class Seeds {
   }
 
   /**
-   * The seeds at which nothing listens, and which are cheap to dial again. A function is not, because it may call an API with a
-   * quota. A seed whose dial has timed out may be busy, and needs the back-off.
+   * The seeds at which nothing listens, and which may be dialled again now. A function may not, because it may call an API
+   * with a quota.
    */
   closed(): readonly Seed[] {
     return this.all.filter(
-      ({ address, isClosed, isOwn, places }) =>
-        'host' in address && isClosed && isOwn !== true && places.length <= MAX_CHEAP_PLACES,
+      ({ address, closedAt = Infinity, isOwn, places }) =>
+        'host' in address &&
+        isOwn !== true &&
+        performance.now() >= closedAt + places.length * PAUSE_PER_PLACE_MS,
     )
   }
 
@@ -244,7 +246,7 @@ export class Seeds {
     const { found, answers } = await this.#search(seed, goal)
     const hasNode = found.length > 0
     seed.isSilent = !hasNode && answers.every((answer) => answer.ok || answer.failure === 'unreachable')
-    seed.isClosed = seed.isSilent && answers.every((answer) => answer.ok || answer.isRefused === true)
+    seed.closedAt = seed.isSilent && showClosedPorts(answers) ? performance.now() : undefined
     const { hasFailed, failure } = this.#reportFailures(seed, answers, hasNode, whereabouts.interfaces)
     const hasRestarted = answers.some(isRestart)
 

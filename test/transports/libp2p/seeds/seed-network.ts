@@ -14,6 +14,8 @@ export const SELF = 'self'
 export const TWIN = 'twin'
 /** A firewall drops the packets. */
 export const DROPPED = 'dropped'
+/** The dial fails at once, as with IPv6 on a host without it. */
+export const NO_ROUTE = 'no route'
 
 /**
  * The mesh of one node at 10.0.0.1:7400, in virtual time. The test decides what names mean and who answers where. A node
@@ -95,8 +97,8 @@ export class SeedNetwork {
     const there = this.nodes.get(`${host}:${port}`)
     const peer = typeof there === 'function' ? there() : there
     await new Promise((resolve) => setTimeout(resolve, peer === DROPPED ? timeoutMs : 5))
-    if (peer === undefined || peer === DROPPED)
-      return { ok: false, failure: 'unreachable', message: 'nobody' }
+    if (peer === undefined) return { ok: false, failure: 'unreachable', message: 'nobody', isRefused: true }
+    if (peer === DROPPED || peer === NO_ROUTE) return { ok: false, failure: 'unreachable', message: 'nobody' }
     if (peer === SELF) this.#arrivals++
     if (peer === SELF || peer === TWIN) return { ok: false, failure: 'self', message: 'Can not dial self' }
     if (this.connectsAlways || !isKnown(peer)) this.#meet(peer, address.replace(/\/p2p\/.*/, ''))

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { JoinFunction } from '../../../../src/transports/libp2p/index.ts'
-import { DROPPED, SeedNetwork, SELF, TWIN } from './seed-network.ts'
+import { DROPPED, NO_ROUTE, SeedNetwork, SELF, TWIN } from './seed-network.ts'
 
 const MINUTE = 60_000
 
@@ -289,5 +289,38 @@ describe('a function', () => {
     await net.run(MINUTE)
     expect(signals).toHaveLength(1)
     expect(net.problems).toEqual([])
+  })
+})
+
+describe('a seed that may be dialled again before its back-off ends', () => {
+  test.each([
+    [undefined, undefined, true],
+    [undefined, NO_ROUTE, true],
+    [undefined, DROPPED, true],
+    [DROPPED, NO_ROUTE, false],
+    [undefined, 'b', false],
+  ])('a name that leads to %s and %s: %s', async (first, second, isClosed) => {
+    const net = new SeedNetwork({ join: 'seeds:7400' })
+    net.names.set('seeds', ['10.0.0.2', 'fd00::2'])
+    net.nodes.set('10.0.0.2:7400', () => first).set('fd00::2:7400', () => second)
+    await net.run(10_200)
+    expect(net.mesh.seeds.closed()).toHaveLength(isClosed ? 1 : 0)
+  })
+
+  test.each([
+    [1, 115, 120],
+    [32, 115, 120],
+    [256, 12, 25],
+  ])('a range of %i closed ports gets %i to %i attempts in two minutes', async (ports, least, most) => {
+    const net = new SeedNetwork({ join: `10.0.0.2:7400-${7399 + ports}` })
+    await net.run(MINUTE)
+    const [seed] = net.mesh.seeds.all
+    const before = seed.attempts
+    for (let second = 0; second < 120; second++) {
+      net.mesh.scheduler.retry(net.mesh.seeds.closed())
+      await net.run(1_000)
+    }
+    expect(seed.attempts - before).toBeGreaterThanOrEqual(least)
+    expect(seed.attempts - before).toBeLessThanOrEqual(most)
   })
 })
