@@ -34,7 +34,7 @@ import type { UnreadyReason } from './readiness.ts'
 import type { Dependent } from './registration/dependents.ts'
 import type { RegistrationHandle } from './registration/handle.ts'
 import type { RegisterOptions } from './registration/registrations.ts'
-import { shutDown, type ShutdownOptions } from './registration/shutdown.ts'
+import { shutDown, type ShutdownOptions, type StandingShutdown } from './registration/shutdown.ts'
 import { subscribe, type ServiceEvent } from './subscription.ts'
 import type { CallOptions, Instance, ServiceDefinition, ServiceRef, ServiceSpec } from './api/types.ts'
 import type { ServiceWatch, WatchOptions } from './api/watches.ts'
@@ -52,6 +52,7 @@ export class Registry extends Emitter<RegistryEvents> {
   readonly #parts: RegistryParts
   #closing: Promise<void> | undefined
   #shutdowns: Promise<unknown> | undefined
+  #standing: StandingShutdown | undefined
 
   /** @internal Use `createRegistry`. */
   constructor(tracker: Tracker, options: ResolvedRegistryBehaviour) {
@@ -394,11 +395,20 @@ export class Registry extends Emitter<RegistryEvents> {
    * The package `signal-exit` does not count as a listener of the program: its hooks run after the drain. If other code
    * calls `close`, the servers stay open, and `after` waits at most `graceMs` for the requests that were open at that
    * moment.
+   *
+   * On an open registry of `startRegistry`, it takes the `graceMs` and `settleMs` of that function as defaults, and also waits
+   * for its `after`. So that `after` must not wait for the code that awaits this method.
    */
   shutdown(options: ShutdownOptions = {}): Promise<void> {
-    return shutDown(this, this.#parts, options, (finished) => {
+    // `after` runs on a closed registry. If it calls this method, it must not wait for itself.
+    return shutDown(this, this.#parts, options, this.closed ? undefined : this.#standing, (finished) => {
       this.#shutdowns = Promise.all([this.#shutdowns, finished])
     })
+  }
+
+  /** @internal Sets up the shutdown of `startRegistry`. Throws as `shutdown`. */
+  shutDownAtSignals(options: ShutdownOptions): void {
+    this.#standing = { ...options, finished: this.shutdown(options) }
   }
 
   /** @internal Resolves when all shutdowns that have begun have finished. Undefined if none has begun. */

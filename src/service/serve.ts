@@ -65,13 +65,13 @@ export async function serve<Metadata extends object>(
     if (isOwn && server.listening) server.close()
   }
   const endSearch = internalsOf(registry.tracker).catchingUp.seedSearch.begin()
+  // A shutdown that has begun would neither drain a new instance nor close its server.
+  const isLate = registry.shutdowns !== undefined
   let registration: RegistrationHandle | undefined
   try {
-    // A shutdown that has begun would not drain a new instance.
-    registration =
-      registry.shutdowns === undefined
-        ? registry.register(service, { server, health })
-        : registry.endedRegistration(service)
+    registration = isLate
+      ? registry.endedRegistration(service)
+      : registry.register(service, { server, health })
     if (registration.active) registration.endSignal.addEventListener('abort', closeServer)
     else closeServer()
     if (await registration.whenReadyOrFirst(observation, firstNodeRule(registry, aloneMs)))
@@ -88,6 +88,8 @@ export async function serve<Metadata extends object>(
   if (served === undefined) {
     // The code after this call could throw on the closed registry, and so cut the clean-up short.
     await registry.shutdowns
+    // Not sooner, because another service may still drain on it.
+    if (isLate && server.listening) server.close()
     return registration
   }
   if (notify) {

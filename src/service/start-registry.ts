@@ -10,8 +10,8 @@ import type { Registry } from '../registry/registry.ts'
 import { optionsFromEnv, SECRET_VARIABLES, VARIABLES, type Env } from '../settings/environment.ts'
 import { internalsOf } from '../tracker/internals.ts'
 import { ALONE_MS } from '../tracker/log/alone-warning.ts'
-import { checkLogger, warn } from '../tracker/log/logger.ts'
-import { PATIENT_LOGGERS } from '../tracker/log/node-warnings.ts'
+import { warn } from '../tracker/log/logger.ts'
+import { patientLogger } from '../tracker/log/node-warnings.ts'
 import { nodeName } from './node-name.ts'
 
 /** The options of `createRegistry`, and some more. They win over the variables. An undefined option counts as absent. */
@@ -37,8 +37,9 @@ const STDERR_LOGGER: Logger = { debug: ignore, info: ignore, warn: toStderr, err
  * `safeRollouts`, logs warnings, opens the console, and shuts down at SIGTERM and SIGINT. The node gets a name such as
  * `billing-x7k2q@web-1`: the main script, five random characters, and the host.
  *
- * It resolves when the node listens, so listeners that you add at once hear of every instance. The console opens a moment
- * later. Where it cannot open, as on Windows or a read-only disk, it warns and goes on.
+ * It resolves when the node listens, so listeners that you add at once hear of every instance. With `joinTimeoutMs` it
+ * resolves later, so use `subscribe` then. The console opens a moment after the start. Where it cannot open, as on Windows or
+ * a read-only disk, it warns and goes on.
  *
  * Rejects as `optionsFromEnv` throws, and as `createRegistry` rejects. Also rejects with `ROLLCALL_INVALID_OPTION` if other
  * hosts could join without `secret` or `allow`, unless `allowAnyone` is set.
@@ -67,10 +68,8 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
     name: nodeName(),
     safeRollouts: true,
     ...withVariables(others, env === false ? {} : env),
-    logger: logger === false ? undefined : logger,
+    logger: logger === false ? undefined : patientLogger(logger),
   }
-  checkLogger(all.logger)
-  if (all.logger !== undefined) PATIENT_LOGGERS.add(all.logger)
   const open = describeOpenCluster(all)
   if (open !== undefined)
     throw new RollcallError('ROLLCALL_INVALID_OPTION', `This node would listen on ${open}`)
@@ -82,7 +81,7 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
   // Otherwise a seed that is a little late would be dialled only after the node has warned that it is alone.
   internalsOf(registry.tracker).catchingUp.seedSearch.begin(ALONE_MS)
   try {
-    if (signals !== false) void registry.shutdown({ signals, graceMs, settleMs, after })
+    if (signals !== false) registry.shutDownAtSignals({ signals, graceMs, settleMs, after })
   } catch (error) {
     await registry.close()
     throw error
@@ -104,14 +103,20 @@ function withVariables(options: CreateRegistryOptions, env: Env): CreateRegistry
   return { ...optionsFromEnv(Object.fromEntries(names.map((name) => [name, env[name]]))), ...given }
 }
 
+/** Consoles open in turn, because that of a registry which has closed at once may still hold the path. */
+let lastConsole: Promise<void> = Promise.resolve()
+
 /** Returns a function that opens the console in the background, or warns. Rejects for wrong options. */
 async function consoleOpener(options: ConsoleOptions): Promise<(registry: Registry) => void> {
   const { checkConsoleOptions, openConsole } = await import('../console/server/console.ts')
   checkConsoleOptions(options)
-  return (registry) =>
-    void openConsole(registry, options).catch((error: unknown) => {
-      if (registry.closed) return
-      const cure = 'Set the option console to { path } or to false'
-      warn(registry.tracker, `This process runs without a console (${toError(error).message}). ${cure}`)
-    })
+  return (registry) => {
+    lastConsole = lastConsole
+      .then(() => openConsole(registry, options))
+      .then(ignore, (error: unknown) => {
+        if (registry.closed) return
+        const cure = 'Set the option console to { path } or to false'
+        warn(registry.tracker, `This process runs without a console (${toError(error).message}). ${cure}`)
+      })
+  }
 }

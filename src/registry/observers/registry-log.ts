@@ -144,8 +144,8 @@ export class RegistryLog {
   }
 
   /** A line of `registration.whenReady` about the requests of an instance. */
-  observed(instance: Instance, level: 'info' | 'warn', text: string): void {
-    if (level === 'warn') this.#warnAnyway(`${who(instance)} ${text}`, 'ROLLCALL_CALL_FAILED')
+  observed(instance: Instance, level: 'info' | 'warn', text: string, code?: RollcallErrorCode): void {
+    if (level === 'warn') this.#warnAnyway(`${who(instance)} ${text}`, code)
     else this.#write(level, `${who(instance)} ${text}`)
   }
 

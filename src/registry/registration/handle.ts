@@ -197,8 +197,9 @@ export class RegistrationHandle implements AsyncDisposable {
         server: serverOf(this),
         timeoutMs: this.instance.timeoutMs,
         ended: this.endSignal,
+        isDraining: () => this.isDraining,
         untilServing: serving,
-        log: (level, text) => log.observed(this.instance, level, text),
+        log: (level, text, code) => log.observed(this.instance, level, text, code),
       },
       options,
     )

@@ -1,5 +1,5 @@
 import type { Server } from 'node:net'
-import { RollcallError } from '../../base/errors.ts'
+import { RollcallError, type RollcallErrorCode } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { sleep } from '../../base/time/waits.ts'
 import { MAX_TIMER_MS } from '../../base/validation.ts'
@@ -55,9 +55,10 @@ interface Observed {
   readonly server: Server | undefined
   readonly timeoutMs: number
   readonly ended: AbortSignal
+  readonly isDraining: () => boolean
   /** Resolves as `whenReady` does without options. */
   readonly untilServing: () => Promise<boolean>
-  readonly log: (level: 'info' | 'warn', text: string) => void
+  readonly log: (level: 'info' | 'warn', text: string, code?: RollcallErrorCode) => void
 }
 
 /** See `RegistrationHandle.whenReady`. */
@@ -87,7 +88,7 @@ export async function untilProven(observed: Observed, options: WhenReadyOptions)
 }
 
 async function observe(
-  { clock, timeoutMs, ended, log }: Observed,
+  { clock, timeoutMs, ended, isDraining, log }: Observed,
   served: ServedRequests,
   observeMs: number,
   maxErrorRate: number,
@@ -98,7 +99,7 @@ async function observe(
   await sleep(clock, observeMs, ended).catch(() => undefined)
   const openUntil = clock.now() + Math.min(timeoutMs + OPEN_REQUESTS.spareMs, OPEN_REQUESTS.atMostMs)
   let logAt = clock.now()
-  while (!ended.aborted) {
+  while (!ended.aborted && !isDraining()) {
     const counts = served.count()
     const { requests, failures, open } = counts
     // The only caller of a broken route soon avoids the instance, and the requests of the others would hide its failures.
@@ -116,6 +117,7 @@ async function observe(
       log(
         isFailing ? 'warn' : 'info',
         `holds up the rollout${hurt ? ` for the caller ${hurt.caller}` : ''}: ${describe(hurt ?? counts)}. maxErrorRate is ${maxErrorRate}`,
+        'ROLLCALL_CALL_FAILED',
       )
       logAt = clock.now() + LOG_MS
     }

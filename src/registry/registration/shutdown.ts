@@ -35,6 +35,12 @@ const SIGNALS = [
   'SIGXCPU',
 ] as const satisfies readonly NodeJS.Signals[]
 
+/** The shutdown that `startRegistry` has set up for the signals. Its settings also hold for one that the program starts. */
+export interface StandingShutdown extends Pick<DrainOptions, 'graceMs' | 'settleMs'> {
+  /** Resolves after its `after`. */
+  readonly finished: Promise<void>
+}
+
 /** The registry that a shutdown closes. */
 interface Closable {
   readonly tracker: Tracker
@@ -54,9 +60,15 @@ export function shutDown(
     log,
   }: { readonly registrations: Registrations; readonly dependents: Dependents; readonly log: RegistryLog },
   options: ShutdownOptions,
+  standing: StandingShutdown | undefined,
   onBegin: (finished: Promise<void>) => void,
 ): Promise<void> {
-  const { signals, after, ...drain } = checkShutdown(options)
+  const { signals, after, ...given } = checkShutdown(options)
+  const drain = {
+    ...given,
+    graceMs: given.graceMs ?? standing?.graceMs,
+    settleMs: given.settleMs ?? standing?.settleMs,
+  }
   const { graceMs = DRAIN_DEFAULTS.graceMs, settleMs = DRAIN_DEFAULTS.settleMs } = drain
   const cleanUp = async (): Promise<void> => {
     await dependents.close()
@@ -76,6 +88,7 @@ export function shutDown(
     await dependents.drain(graceMs)
     await registry.close()
     await cleanUp()
+    if (standing !== undefined) await standing.finished
   }
   // A closed registry has nothing to drain. So a signal ends the process by itself.
   if (signals === undefined || registry.tracker.closed) {

@@ -5,7 +5,7 @@ import type { Tracker } from '../tracker.ts'
 import { WARNING_SHARE } from '../trust/own-limits.ts'
 import type { TrackerEvents } from '../types.ts'
 import { ALONE_MS, warnWhenAlone } from './alone-warning.ts'
-import { LOGGERS } from './logger.ts'
+import { checkLogger, LOGGERS, type Logger } from './logger.ts'
 import type { Warning } from './repeated-warnings.ts'
 
 /** What to do about an error that a peer or the network causes. */
@@ -36,11 +36,23 @@ const FULL_SHARE = 0.99
 /** Peers whose failed sync or dial is remembered. */
 const MAX_FAILED_PEERS = 256
 
+const PATIENT_LOGGERS = new WeakSet<object>()
+
 /**
- * The loggers of `startRegistry`. Processes that start together come up in any order, so these hear of a silent seed only if it
- * is still silent after `ALONE_MS`.
+ * Wraps a logger, so that it hears of a silent seed only if that is still silent after `ALONE_MS`. Processes that start together
+ * come up in any order. Throws `ROLLCALL_INVALID_OPTION`.
  */
-export const PATIENT_LOGGERS = new WeakSet<object>()
+export function patientLogger(logger: Logger): Logger {
+  checkLogger(logger)
+  const patient: Logger = {
+    debug: (line) => logger.debug(line),
+    info: (line) => logger.info(line),
+    warn: (line) => logger.warn(line),
+    error: (line) => logger.error(line),
+  }
+  PATIENT_LOGGERS.add(patient)
+  return patient
+}
 
 /** Warns of the problems that a node has with its peers and the network. Returns a function that ends this. */
 export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => void): () => void {

@@ -184,6 +184,14 @@ describe('an end before the instance is ready', () => {
     expect((await late).instance.name).toBe('Late')
   })
 
+  test('by an earlier shutdown closes a given server, but only after its drain', async () => {
+    const [{ registry }, server] = [await start(), await listening()]
+    let wasListening
+    void registry.shutdown({ after: () => setTimeout(20).then(() => (wasListening = server.listening)) })
+    await serve(registry, BILLING, server)
+    expect([wasListening, server.listening]).toEqual([true, false])
+  })
+
   test('by a drain of the registration is no error', async () => {
     const { registry, serving } = await pending()
     await registry.registrations()[0].drain({ graceMs: 0 })

@@ -1,10 +1,12 @@
 import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { setTimeout } from 'node:timers/promises'
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createRegistry, createTracker } from '../../../src/index.ts'
 import { startRegistry } from '../../../src/service/index.ts'
 import { MemoryNetwork, memoryTransport } from '../../../src/testing/index.ts'
+import { runCommand } from '../../cli/run-command.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { freePort } from '../../support/free-port.ts'
 import { keptLog } from '../../support/kept-log.ts'
@@ -17,11 +19,12 @@ beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'start-'))
   vi.stubEnv('XDG_RUNTIME_DIR', folder).stubEnv('ROLLCALL_CLUSTER', CLUSTER)
   stderr = vi.spyOn(console, 'error').mockReturnValue()
-})
-afterEach(async () => {
-  vi.unstubAllEnvs()
-  vi.restoreAllMocks()
-  await rm(folder, { recursive: true, maxRetries: 5 })
+  // Unlike `afterEach`, this runs after the registries have closed.
+  onTestFinished(async () => {
+    vi.unstubAllEnvs()
+    vi.restoreAllMocks()
+    await rm(folder, { recursive: true, maxRetries: 5 })
+  })
 })
 
 async function closing(starting) {
@@ -66,6 +69,56 @@ test('it resolves in the turn in which the node has started, so no event is miss
   expect(hasTurnEnded).toBe(false)
   await expect.poll(sockets).toHaveLength(1)
   await registry.shutdown()
+})
+
+describe('a shutdown that the program starts', () => {
+  test('has the times of startRegistry, and waits for its after', async () => {
+    const order = []
+    const after = () => setTimeout(50).then(() => order.push('after'))
+    const registry = await start({ after, graceMs: 20 })
+    registry.register({ name: 'Billing', version: '1.0.0' })
+    const began = performance.now()
+    await registry.shutdown({ after: () => order.push('own') })
+    expect(order).toEqual(['own', 'after'])
+    expect(performance.now() - began).toBeLessThan(9_000)
+  })
+
+  test('settles as long as startRegistry says, unless it has a time of its own', async () => {
+    const until = vi.fn(() => performance.now())
+    const registry = await start({ settleMs: 1_300 })
+    const began = performance.now()
+    await registry.shutdown({ until })
+    expect(until.mock.results[0].value - began).toBeGreaterThan(1_200)
+    await (await start({ settleMs: 6e6, graceMs: 6e6 })).shutdown({ settleMs: 0, until })
+    expect(until).toHaveBeenCalledTimes(2)
+  })
+
+  test('may be repeated by after', async () => {
+    const after = vi.fn(() => registry.shutdown())
+    const registry = await start({ after })
+    await registry.shutdown()
+    expect(after).toHaveResolvedTimes(1)
+  })
+})
+
+test.each(['close', 'shutdown'])('a start just after %s has its console', async (method) => {
+  for (let round = 0; round < 5; round++) {
+    const options = () => ({ env: false, transport: memoryTransport(new MemoryNetwork()) })
+    await (await start(options()))[method]()
+    const registry = await start(options())
+    await expect
+      .poll(() => runCommand(['nodes', '--socket', registry.tracker.name]))
+      .toMatchObject({ code: 0 })
+    await registry.shutdown()
+  }
+  expect(stderr.mock.calls).toEqual([])
+})
+
+test('its logger gets the warnings of createRegistry without a delay', async () => {
+  const { logger, warnings } = keptLog()
+  await start({ logger, console: false })
+  await closing(createRegistry({ cluster: CLUSTER, logger, join: '127.0.0.1:1' }))
+  await expect.poll(() => warnings, { timeout: 8_000 }).toEqual([expect.stringContaining('cannot connect')])
 })
 
 test('each default can be turned off', async () => {

@@ -54,6 +54,13 @@ test('an instance without requests passes after observeMs, warns of that, and le
   expect(server.listeners('request')).toEqual(listeners)
 })
 
+test('an instance that drains does not pass', async () => {
+  const { after, warnings, registration } = await setUp()
+  await after(1_000)
+  void registration.drain({ graceMs: 8_000 })
+  expect([await after(6_000), await after(3_000), warnings]).toEqual([undefined, false, []])
+})
+
 test('failures stall it however old they are, until enough requests have succeeded', async () => {
   const { after, send, warnings } = await setUp()
   await send('/pay?500', 2)
