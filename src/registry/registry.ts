@@ -396,8 +396,8 @@ export class Registry extends Emitter<RegistryEvents> {
    * calls `close`, the servers stay open, and `after` waits at most `graceMs` for the requests that were open at that
    * moment.
    *
-   * On an open registry of `startRegistry`, it takes the `graceMs` and `settleMs` of that function as defaults, and also waits
-   * for its `after`. So that `after` must not wait for the code that awaits this method.
+   * On an open registry of `startRegistry`, it has the `graceMs` and `settleMs` of that function, unless you pass `graceMs`. It
+   * also waits for the `after` of that function, for that `graceMs` or 10 s, whichever is longer. Then it warns, and resolves.
    */
   shutdown(options: ShutdownOptions = {}): Promise<void> {
     // `after` runs on a closed registry. If it calls this method, it must not wait for itself.

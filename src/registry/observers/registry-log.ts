@@ -201,6 +201,14 @@ export class RegistryLog {
     this.#warnAnyway(`the option after of shutdown failed: ${message}`)
   }
 
+  cleanUpIsLate(waitedMs: number): void {
+    const cure =
+      'If after closes your app, call registry.close() in the hooks of the app, not shutdown(). If it is only slow, raise graceMs'
+    this.#warnAnyway(
+      `shutdown() stops waiting for the option after of startRegistry after ${waitedMs / 1_000} s. ${cure}`,
+    )
+  }
+
   /** Without a logger, it is a warning of the process. */
   #warnAnyway(message: string, code?: RollcallErrorCode): void {
     if (this.silent) process.emitWarning(message, { code })

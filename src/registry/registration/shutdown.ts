@@ -1,6 +1,9 @@
 import { callAsOwner } from '../../base/owned-callbacks.ts'
 import { getsSignals, isHandled, onFirstSignal } from '../../base/signals.ts'
+import type { Timer } from '../../base/time/clock.ts'
+import { setDeadline } from '../../base/time/deadline.ts'
 import { setImmediate } from '../../base/timers.ts'
+import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
 import { endpointOf } from '../definition/address.ts'
@@ -64,11 +67,11 @@ export function shutDown(
   onBegin: (finished: Promise<void>) => void,
 ): Promise<void> {
   const { signals, after, ...given } = checkShutdown(options)
-  const drain = {
-    ...given,
-    graceMs: given.graceMs ?? standing?.graceMs,
-    settleMs: given.settleMs ?? standing?.settleMs,
-  }
+  // The `settleMs` of another shutdown could use up all of this `graceMs`.
+  const drain =
+    given.graceMs === undefined
+      ? { ...given, graceMs: standing?.graceMs, settleMs: given.settleMs ?? standing?.settleMs }
+      : given
   const { graceMs = DRAIN_DEFAULTS.graceMs, settleMs = DRAIN_DEFAULTS.settleMs } = drain
   const cleanUp = async (): Promise<void> => {
     await dependents.close()
@@ -88,7 +91,7 @@ export function shutDown(
     await dependents.drain(graceMs)
     await registry.close()
     await cleanUp()
-    if (standing !== undefined) await standing.finished
+    if (standing !== undefined && signals === undefined) await untilCleanedUp(registry, standing, log)
   }
   // A closed registry has nothing to drain. So a signal ends the process by itself.
   if (signals === undefined || registry.tracker.closed) {
@@ -123,6 +126,21 @@ export function shutDown(
       resolve(cleanUp())
     })
   })
+}
+
+/** The wait has a limit, because that `after` may close an app, whose hook in turn awaits this shutdown. */
+async function untilCleanedUp(
+  { tracker }: Closable,
+  { finished, graceMs = 0 }: StandingShutdown,
+  log: RegistryLog,
+): Promise<void> {
+  const limitMs = Math.max(graceMs, DRAIN_DEFAULTS.graceMs)
+  let timer: Timer | undefined
+  const late = new Promise<'late'>((resolve) => {
+    timer = setDeadline(internalsOf(tracker).clock, () => resolve('late'), limitMs)
+  })
+  if ((await Promise.race([finished, late])) === 'late') log.cleanUpIsLate(limitMs)
+  timer?.cancel()
 }
 
 function warnOfWorker(signals: readonly NodeJS.Signals[]): void {

@@ -5,7 +5,7 @@ import { setTimeout } from 'node:timers/promises'
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createRegistry, createTracker } from '../../../src/index.ts'
 import { startRegistry } from '../../../src/service/index.ts'
-import { MemoryNetwork, memoryTransport } from '../../../src/testing/index.ts'
+import { MemoryNetwork, memoryTransport, VirtualClock } from '../../../src/testing/index.ts'
 import { runCommand } from '../../cli/run-command.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { freePort } from '../../support/free-port.ts'
@@ -79,7 +79,7 @@ describe('a shutdown that the program starts', () => {
     registry.register({ name: 'Billing', version: '1.0.0' })
     const began = performance.now()
     await registry.shutdown({ after: () => order.push('own') })
-    expect(order).toEqual(['own', 'after'])
+    expect([order, stderr.mock.calls]).toEqual([['own', 'after'], []])
     expect(performance.now() - began).toBeLessThan(9_000)
   })
 
@@ -91,6 +91,30 @@ describe('a shutdown that the program starts', () => {
     expect(until.mock.results[0].value - began).toBeGreaterThan(1_200)
     await (await start({ settleMs: 6e6, graceMs: 6e6 })).shutdown({ settleMs: 0, until })
     expect(until).toHaveBeenCalledTimes(2)
+  })
+
+  test('with a graceMs of its own does not take the settleMs of startRegistry', async () => {
+    const until = vi.fn()
+    await (await start({ settleMs: 6e6, graceMs: 6e6 })).shutdown({ graceMs: 6e6, until })
+    expect(until).toHaveBeenCalledOnce()
+  })
+
+  test.each([
+    [0, 10],
+    [30_000, 30],
+  ])('with graceMs %i stops waiting after %i s for an after that waits for it', async (graceMs, seconds) => {
+    const { logger, warnings } = keptLog()
+    const clock = new VirtualClock()
+    const transport = memoryTransport(new MemoryNetwork({ clock }))
+    const after = vi.fn(() => finished)
+    const registry = await start({ env: false, console: false, transport, clock, logger, graceMs, after })
+    const finished = registry.shutdown()
+    while (after.mock.calls.length === 0) await clock.advance(10)
+    await clock.advance(seconds * 1_000 - 100)
+    expect(warnings).toEqual([])
+    await clock.advance(200)
+    await finished
+    expect(warnings).toEqual([expect.stringContaining(`after ${seconds} s. If after closes your app`)])
   })
 
   test('may be repeated by after', async () => {
