@@ -109,6 +109,7 @@ const REGISTRY = {
   attach: NONE,
   hasLost: NONE,
   endedRegistration: NONE,
+  shutDownAtSignals: NONE,
   whyMissed: NONE,
   reload: [
     ...withOptions(({ registry }, changes) => registry.reload(changes)),
