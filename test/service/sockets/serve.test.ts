@@ -192,6 +192,13 @@ describe('an end before the instance is ready', () => {
     expect([wasListening, server.listening]).toEqual([true, false])
   })
 
+  test('by a drain of the registration leaves a given server open', async () => {
+    const [{ registry }, server] = [await start({ join: NOBODY }), await listening()]
+    const serving = serve(registry, BILLING, server)
+    await registry.registrations()[0].drain({ graceMs: 0 })
+    expect([(await serving).ready, server.listening]).toEqual([false, true])
+  })
+
   test('by a drain of the registration is no error', async () => {
     const { registry, serving } = await pending()
     await registry.registrations()[0].drain({ graceMs: 0 })

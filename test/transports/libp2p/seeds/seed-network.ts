@@ -16,6 +16,8 @@ export const TWIN = 'twin'
 export const DROPPED = 'dropped'
 /** The dial fails at once, as with IPv6 on a host without it. */
 export const NO_ROUTE = 'no route'
+/** A process accepts the connection, but not in time for the handshake. */
+export const SLOW = 'slow'
 
 /**
  * The mesh of one node at 10.0.0.1:7400, in virtual time. The test decides what names mean and who answers where. A node
@@ -98,6 +100,7 @@ export class SeedNetwork {
     const peer = typeof there === 'function' ? there() : there
     await new Promise((resolve) => setTimeout(resolve, peer === DROPPED ? timeoutMs : 5))
     if (peer === undefined) return { ok: false, failure: 'unreachable', message: 'nobody', isRefused: true }
+    if (peer === SLOW) return { ok: false, failure: 'unreachable', message: 'too late', isSlow: true }
     if (peer === DROPPED || peer === NO_ROUTE) return { ok: false, failure: 'unreachable', message: 'nobody' }
     if (peer === SELF) this.#arrivals++
     if (peer === SELF || peer === TWIN) return { ok: false, failure: 'self', message: 'Can not dial self' }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { JoinFunction } from '../../../../src/transports/libp2p/index.ts'
-import { DROPPED, NO_ROUTE, SeedNetwork, SELF, TWIN } from './seed-network.ts'
+import { DROPPED, NO_ROUTE, SeedNetwork, SELF, SLOW, TWIN } from './seed-network.ts'
 
 const MINUTE = 60_000
 
@@ -293,18 +293,31 @@ describe('a function', () => {
 })
 
 describe('a seed that may be dialled again before its back-off ends', () => {
+  /** Asks twice, because an attempt may just have ended. */
+  async function closedSeeds(net: SeedNetwork) {
+    await net.run(10_000)
+    const earlier = net.mesh.seeds.closed()
+    await net.run(100)
+    return [...new Set([...earlier, ...net.mesh.seeds.closed()])]
+  }
+
   test.each([
     [undefined, undefined, true],
     [undefined, NO_ROUTE, true],
     [undefined, DROPPED, true],
     [DROPPED, NO_ROUTE, false],
+    [undefined, SLOW, false],
     [undefined, 'b', false],
   ])('a name that leads to %s and %s: %s', async (first, second, isClosed) => {
     const net = new SeedNetwork({ join: 'seeds:7400' })
     net.names.set('seeds', ['10.0.0.2', 'fd00::2'])
     net.nodes.set('10.0.0.2:7400', () => first).set('fd00::2:7400', () => second)
-    await net.run(10_200)
-    expect(net.mesh.seeds.closed()).toHaveLength(isClosed ? 1 : 0)
+    expect(await closedSeeds(net)).toHaveLength(isClosed ? 1 : 0)
+  })
+
+  test('a name that has no address yet, but no function', async () => {
+    const net = new SeedNetwork({ join: ['seeds:7400', () => ['10.0.0.2:7400']] })
+    expect(await closedSeeds(net)).toMatchObject([{ address: { text: 'seeds:7400' } }])
   })
 
   test.each([
