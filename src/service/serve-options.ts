@@ -31,8 +31,8 @@ export interface ServeOptions extends WhenReadyOptions {
   readonly notify?: boolean | undefined
   /**
    * After this time, a node that has met no other one, and has no answer from any seed, counts as the first of its cluster.
-   * Its instance then becomes ready. Default: 10,000 ms if an entry of `join` leads only to this node, or if systemd has started
-   * the process. Otherwise `Infinity`, so that a process behind a firewall does not replace a working one.
+   * Its instance then becomes ready. Default: 10,000 ms if an entry of `join` leads only to this node, or in a systemd unit with
+   * `Type=notify`. Otherwise `Infinity`, so that a process behind a firewall does not replace a working one.
    */
   readonly aloneMs?: number | undefined
 }
