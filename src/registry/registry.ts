@@ -396,8 +396,9 @@ export class Registry extends Emitter<RegistryEvents> {
    * calls `close`, the servers stay open, and `after` waits at most `graceMs` for the requests that were open at that
    * moment.
    *
-   * On an open registry of `startRegistry`, it has the `graceMs` and `settleMs` of that function, unless you pass `graceMs`. It
-   * also waits for the `after` of that function, for that `graceMs` or 10 s, whichever is longer. Then it warns, and resolves.
+   * On an open registry of `startRegistry`, the `graceMs` and `settleMs` of that function are the defaults, except a `settleMs`
+   * that would use up the `graceMs` of this call. It also waits for the `after` of that function, for 10 s or the longer of
+   * the two `graceMs`, whichever is more. If that time passes, it warns and resolves.
    */
   shutdown(options: ShutdownOptions = {}): Promise<void> {
     // `after` runs on a closed registry. If it calls this method, it must not wait for itself.

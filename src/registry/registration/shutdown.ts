@@ -67,22 +67,20 @@ export function shutDown(
   onBegin: (finished: Promise<void>) => void,
 ): Promise<void> {
   const { signals, after, ...given } = checkShutdown(options)
-  // The `settleMs` of another shutdown could use up all of this `graceMs`.
-  const drain =
-    given.graceMs === undefined
-      ? { ...given, graceMs: standing?.graceMs, settleMs: given.settleMs ?? standing?.settleMs }
-      : given
+  const drain = standing === undefined ? given : withTimesOf(standing, given)
   const { graceMs = DRAIN_DEFAULTS.graceMs, settleMs = DRAIN_DEFAULTS.settleMs } = drain
   const cleanUp = async (): Promise<void> => {
     await dependents.close()
-    if (after === undefined) return
-    // Other code may have closed the registry, which leaves the servers as they are.
-    await registrations.untilAnswered(graceMs)
-    try {
-      await callAsOwner(after, undefined)
-    } catch (error) {
-      log.cleanUpFailed(error)
+    if (after !== undefined) {
+      // Other code may have closed the registry, which leaves the servers as they are.
+      await registrations.untilAnswered(graceMs)
+      try {
+        await callAsOwner(after, undefined)
+      } catch (error) {
+        log.cleanUpFailed(error)
+      }
     }
+    if (standing !== undefined) await untilCleanedUp(registry, standing, graceMs, log)
   }
   const drainAndClose = async (watch?: DrainWatch): Promise<void> => {
     dependents.stopRegistering()
@@ -91,7 +89,6 @@ export function shutDown(
     await dependents.drain(graceMs)
     await registry.close()
     await cleanUp()
-    if (standing !== undefined && signals === undefined) await untilCleanedUp(registry, standing, log)
   }
   // A closed registry has nothing to drain. So a signal ends the process by itself.
   if (signals === undefined || registry.tracker.closed) {
@@ -128,13 +125,24 @@ export function shutDown(
   })
 }
 
+/** Fills in the times of `standing`, but no `settleMs` that would use up all of a given `graceMs`. */
+function withTimesOf({ graceMs, settleMs }: StandingShutdown, given: DrainOptions): DrainOptions {
+  const fits = (settleMs ?? 0) < (given.graceMs ?? Infinity)
+  return {
+    ...given,
+    graceMs: given.graceMs ?? graceMs,
+    settleMs: given.settleMs ?? (fits ? settleMs : undefined),
+  }
+}
+
 /** The wait has a limit, because that `after` may close an app, whose hook in turn awaits this shutdown. */
 async function untilCleanedUp(
   { tracker }: Closable,
   { finished, graceMs = 0 }: StandingShutdown,
+  ownGraceMs: number,
   log: RegistryLog,
 ): Promise<void> {
-  const limitMs = Math.max(graceMs, DRAIN_DEFAULTS.graceMs)
+  const limitMs = Math.max(graceMs, ownGraceMs, DRAIN_DEFAULTS.graceMs)
   let timer: Timer | undefined
   const late = new Promise<'late'>((resolve) => {
     timer = setDeadline(internalsOf(tracker).clock, () => resolve('late'), limitMs)

@@ -93,29 +93,50 @@ describe('a shutdown that the program starts', () => {
     expect(until).toHaveBeenCalledTimes(2)
   })
 
-  test('with a graceMs of its own does not take the settleMs of startRegistry', async () => {
-    const until = vi.fn()
+  test('with a graceMs of its own has the settleMs of startRegistry, unless that uses it up', async () => {
+    const until = vi.fn(() => performance.now())
     await (await start({ settleMs: 6e6, graceMs: 6e6 })).shutdown({ graceMs: 6e6, until })
     expect(until).toHaveBeenCalledOnce()
+    const registry = await start({ settleMs: 1_300 })
+    const began = performance.now()
+    await registry.shutdown({ graceMs: 30_000, until })
+    expect(until.mock.results[1].value - began).toBeGreaterThan(1_200)
   })
 
   test.each([
-    [0, 10],
-    [30_000, 30],
-  ])('with graceMs %i stops waiting after %i s for an after that waits for it', async (graceMs, seconds) => {
-    const { logger, warnings } = keptLog()
-    const clock = new VirtualClock()
-    const transport = memoryTransport(new MemoryNetwork({ clock }))
-    const after = vi.fn(() => finished)
-    const registry = await start({ env: false, console: false, transport, clock, logger, graceMs, after })
-    const finished = registry.shutdown()
-    while (after.mock.calls.length === 0) await clock.advance(10)
-    await clock.advance(seconds * 1_000 - 100)
-    expect(warnings).toEqual([])
-    await clock.advance(200)
+    // With a listener of the program, the signal does not end this process.
+    ['its signal', () => process.once('SIGUSR2', vi.fn()).emit('SIGUSR2', 'SIGUSR2')],
+    ['a close', (registry) => registry.close()],
+  ])('with signals waits for after at %s', async (_, stop) => {
+    const after = vi.fn(() => setTimeout(50))
+    const registry = await start({ after, settleMs: 0 })
+    const finished = registry.shutdown({ signals: ['SIGUSR2'] })
+    void stop(registry)
     await finished
-    expect(warnings).toEqual([expect.stringContaining(`after ${seconds} s. If after closes your app`)])
+    expect(after).toHaveResolvedTimes(1)
   })
+
+  test.each([
+    [0, undefined, 10],
+    [30_000, 5_000, 30],
+    [20_000, 40_000, 40],
+  ])(
+    'with graceMs %i and %s gives up on an after that waits for it at %i s',
+    async (graceMs, own, seconds) => {
+      const { logger, warnings } = keptLog()
+      const clock = new VirtualClock()
+      const transport = memoryTransport(new MemoryNetwork({ clock }))
+      const after = vi.fn(() => finished)
+      const registry = await start({ env: false, console: false, transport, clock, logger, graceMs, after })
+      const finished = registry.shutdown({ graceMs: own })
+      while (after.mock.calls.length === 0) await clock.advance(10)
+      await clock.advance(seconds * 1_000 - 100)
+      expect(warnings).toEqual([])
+      await clock.advance(200)
+      await finished
+      expect(warnings).toEqual([expect.stringContaining(`after ${seconds} s. If after closes your app`)])
+    },
+  )
 
   test('may be repeated by after', async () => {
     const after = vi.fn(() => registry.shutdown())
