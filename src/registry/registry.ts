@@ -397,8 +397,9 @@ export class Registry extends Emitter<RegistryEvents> {
    * moment.
    *
    * On an open registry of `startRegistry`, the `graceMs` and `settleMs` of that function are the defaults, except a `settleMs`
-   * that would use up the `graceMs` of this call. It also waits for the `after` of that function, for 10 s or the longer of
-   * the two `graceMs`, whichever is more. If that time passes, it warns and resolves.
+   * that would use up the `graceMs` of this call. Without `signals`, it also waits for the `after` of that function, for 10 s
+   * or the longer of the two `graceMs`, whichever is more. If that time passes, it warns and resolves. With `signals`, it
+   * resolves without that wait, so do not call `process.exit()` then: the signal ends the process when `after` has finished.
    */
   shutdown(options: ShutdownOptions = {}): Promise<void> {
     // `after` runs on a closed registry. If it calls this method, it must not wait for itself.

@@ -71,16 +71,14 @@ export function shutDown(
   const { graceMs = DRAIN_DEFAULTS.graceMs, settleMs = DRAIN_DEFAULTS.settleMs } = drain
   const cleanUp = async (): Promise<void> => {
     await dependents.close()
-    if (after !== undefined) {
-      // Other code may have closed the registry, which leaves the servers as they are.
-      await registrations.untilAnswered(graceMs)
-      try {
-        await callAsOwner(after, undefined)
-      } catch (error) {
-        log.cleanUpFailed(error)
-      }
+    if (after === undefined) return
+    // Other code may have closed the registry, which leaves the servers as they are.
+    await registrations.untilAnswered(graceMs)
+    try {
+      await callAsOwner(after, undefined)
+    } catch (error) {
+      log.cleanUpFailed(error)
     }
-    if (standing !== undefined) await untilCleanedUp(registry, standing, graceMs, log)
   }
   const drainAndClose = async (watch?: DrainWatch): Promise<void> => {
     dependents.stopRegistering()
@@ -89,6 +87,8 @@ export function shutDown(
     await dependents.drain(graceMs)
     await registry.close()
     await cleanUp()
+    if (standing !== undefined && signals === undefined)
+      await untilCleanedUp(registry, standing, graceMs, log)
   }
   // A closed registry has nothing to drain. So a signal ends the process by itself.
   if (signals === undefined || registry.tracker.closed) {
@@ -111,6 +111,7 @@ export function shutDown(
         resolve()
         // The code that awaits the shutdown runs first, up to its next real wait.
         await new Promise<void>((next) => setImmediate(next))
+        if (standing !== undefined) await standing.finished
         finish()
       })
       onBegin(finished)

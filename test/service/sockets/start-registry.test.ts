@@ -103,17 +103,14 @@ describe('a shutdown that the program starts', () => {
     expect(until.mock.results[1].value - began).toBeGreaterThan(1_200)
   })
 
-  test.each([
-    // With a listener of the program, the signal does not end this process.
-    ['its signal', () => process.once('SIGUSR2', vi.fn()).emit('SIGUSR2', 'SIGUSR2')],
-    ['a close', (registry) => registry.close()],
-  ])('with signals waits for after at %s', async (_, stop) => {
-    const after = vi.fn(() => setTimeout(50))
+  test('with a further signal resolves before after has finished, but ends the process later', async () => {
+    const order = []
+    vi.spyOn(process, 'kill').mockImplementation((_, signal) => order.push(signal) > 0)
+    const after = () => setTimeout(50).then(() => order.push('after'))
     const registry = await start({ after, settleMs: 0 })
-    const finished = registry.shutdown({ signals: ['SIGUSR2'] })
-    void stop(registry)
-    await finished
-    expect(after).toHaveResolvedTimes(1)
+    void registry.shutdown({ signals: ['SIGUSR2'] }).then(() => order.push('resolved'))
+    process.emit('SIGUSR2', 'SIGUSR2')
+    await expect.poll(() => order).toEqual(['resolved', 'after', 'SIGUSR2'])
   })
 
   test.each([
