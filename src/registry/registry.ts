@@ -400,6 +400,9 @@ export class Registry extends Emitter<RegistryEvents> {
    * that would use up the `graceMs` of this call. Without `signals`, it also waits for the `after` of that function, for 10 s
    * or the longer of the two `graceMs`, whichever is more. If that time passes, it warns and resolves. With `signals`, it
    * resolves without that wait, so do not call `process.exit()` then: the signal ends the process when `after` has finished.
+   *
+   * If shutdowns overlap, the shortest `graceMs` holds. So set the time for SIGTERM in `startRegistry`. Keep all clean-up in
+   * one `after`: a signal does not wait for the `after` of a call that it has not started, except as described above.
    */
   shutdown(options: ShutdownOptions = {}): Promise<void> {
     // `after` runs on a closed registry. If it calls this method, it must not wait for itself.
