@@ -45,6 +45,26 @@ describe('a newcomer', () => {
       expect(named('node_down', [newcomer])).toEqual([])
     })
   })
+
+  test('drops a node that died during the pause of its seed in time, and no other', async () => {
+    await onSeeds(2, REALISTIC, async (net) => {
+      const nodes = await cluster(24, { net })
+      await net.run(90_000)
+      const [seed, lost] = nodes.splice(-2)
+      seed.stall(40_000)
+      await net.run(1_000)
+      net.isolate(lost)
+      lost.crash()
+      await net.run(38_900)
+      const newcomer = await SimNode.start({ net, name: 'new', join: [seed.address], options: {} })
+      const downs: string[] = []
+      newcomer.tracker.on('node_down', ({ node }) => downs.push(node.name))
+      // The seed wakes up after 100 ms, and may then read a last message of the lost node.
+      await net.run(100 + DOWN_MS + PERIOD_MS)
+      expect([...nodes, seed, lost].filter((node) => !shows(newcomer, node))).toEqual([lost])
+      expect(downs.filter((name) => name !== lost.name)).toEqual([])
+    })
+  })
 })
 
 test('spokes that remember many dead nodes trust each other behind a new hub that knows few', async () => {

@@ -129,9 +129,9 @@ export class Incident {
 
   /** Runs the last step of the page. The finding that the page names must be gone, unless the page says that it lasts. */
   async confirm(options: StepOptions & { readonly findingLasts?: boolean }): Promise<void> {
-    const finding = options.findingLasts === true ? undefined : this.#runbook.finding
-    const hides = [...(options.hides ?? []), ...this.#findingPattern(finding)]
-    await this.look('How to know it is over', { ...options, hides })
+    const finding = this.#findingPattern(this.#runbook.finding)
+    const list = options.findingLasts === true ? 'shows' : 'hides'
+    await this.look('How to know it is over', { ...options, [list]: [...(options[list] ?? []), ...finding] })
   }
 
   /** Waits until calls succeed at their first attempt, from now on. Returns the nodes that served them. */
