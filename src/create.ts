@@ -8,7 +8,7 @@ import {
 import { RollcallError } from './base/errors.ts'
 import { describeOpenCluster } from './open-cluster.ts'
 import { warnOfPileUp } from './pile-up.ts'
-import { createRegistry as startRegistry } from './registry/create-registry.ts'
+import { createRegistry as createRegistryOnTransport } from './registry/create-registry.ts'
 import { ALLOWS_ANYONE } from './registry/operations/doctor/own-facts.ts'
 import type { Registry } from './registry/registry.ts'
 import { checkLogger, warn } from './tracker/log/logger.ts'
@@ -36,7 +36,7 @@ import { libp2pTransport } from './transports/libp2p/create.ts'
 export async function createRegistry(options: CreateRegistryOptions = {}): Promise<Registry> {
   const { network, rest, joinTimeoutMs } = splitCreateRegistryOptions(options)
   const transport = options.transport ?? (await outsideRequests(() => libp2pTransport(network)))
-  const registry = await startRegistry({ ...rest, transport })
+  const registry = await createRegistryOnTransport({ ...rest, transport })
   warnOfSetup(registry.tracker, options)
   if (options.allowAnyone === true) ALLOWS_ANYONE.add(registry.tracker)
   if (joinTimeoutMs !== undefined) await waitForFirstPeer(registry.tracker, joinTimeoutMs, options)

@@ -396,13 +396,17 @@ export class Registry extends Emitter<RegistryEvents> {
    * calls `close`, the servers stay open, and `after` waits at most `graceMs` for the requests that were open at that
    * moment.
    *
-   * On an open registry of `startRegistry`, the `graceMs` and `settleMs` of that function are the defaults, except a `settleMs`
-   * that would use up the `graceMs` of this call. Without `signals`, it also waits for the `after` of that function, for 10 s
-   * or the longer of the two `graceMs`, whichever is more. If that time passes, it warns and resolves. With `signals`, it
-   * resolves without that wait, so do not call `process.exit()` then: the signal ends the process when `after` has finished.
+   * If two shutdowns overlap, the shorter `graceMs` holds. Keep all clean-up in one `after`: a signal waits only for the `after`
+   * of the calls that it has started, and for that of `startRegistry`. Once the registry has closed, a signal that did not
+   * start the shutdown stops the process at once, even while `after` runs.
    *
-   * If shutdowns overlap, the shortest `graceMs` holds. So set the time for SIGTERM in `startRegistry`. Keep all clean-up in
-   * one `after`: a signal does not wait for the `after` of a call that it has not started, except as described above.
+   * `startRegistry` has set up a shutdown for SIGTERM and SIGINT already. If you also call this method on its open registry:
+   *
+   * - `graceMs` and `settleMs` default to those of `startRegistry`. If that `settleMs` is not shorter than the `graceMs` that you
+   *   pass, it is 1 s instead.
+   * - Without `signals`, the promise also waits for the `after` of `startRegistry`. The limit is the longest of 10 s and the two
+   *   values of `graceMs`. At that limit, it logs a warning and resolves.
+   * - With `signals`, the promise does not wait for that `after`. So do not call `process.exit()` when it resolves.
    */
   shutdown(options: ShutdownOptions = {}): Promise<void> {
     // `after` runs on a closed registry. If it calls this method, it must not wait for itself.

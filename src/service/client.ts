@@ -82,7 +82,7 @@ export function createClient(
     ({ createServiceFetch }) =>
       (fetch = createServiceFetch(registry, defaults, { service, matchFunction, maxWaiting })),
   )
-  // Each call gets its error.
+  // Each call rejects with this error, so it must not also be an unhandled rejection.
   loading.catch(() => undefined)
   const url = new ServiceOrigins().originOf(service)
 

@@ -112,8 +112,9 @@ function loopbackOf({ tracker }: Registry): string | undefined {
 }
 
 /**
- * Returns a test whether this node is the first of its cluster. It cannot know that, because a firewall looks the same. But a
- * seed must be able to start first. And systemd has stopped the old process already, so waiting would protect nothing.
+ * Returns a test whether this node is the first of its cluster. That is a guess, because a firewall also keeps all seeds
+ * silent. So by default it is made only for a seed, which must be able to start first, and under systemd, which has stopped
+ * the old process already, so that waiting would protect nothing.
  */
 function firstNodeRule({ tracker }: Registry, aloneMs: number | undefined): () => boolean {
   const { clock, catchingUp } = internalsOf(tracker)

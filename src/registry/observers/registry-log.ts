@@ -203,9 +203,9 @@ export class RegistryLog {
 
   cleanUpIsLate(waitedMs: number): void {
     const cure =
-      'If after closes your app, call registry.close() in the hooks of the app, not shutdown(). If it is only slow, raise graceMs'
+      'If it closes your app, call registry.close() in the hooks of the app, not shutdown(). If it is only slow, raise graceMs'
     this.#warnAnyway(
-      `shutdown() stops waiting for the option after of startRegistry after ${waitedMs / 1_000} s. ${cure}`,
+      `the function "after" of startRegistry has not finished within ${waitedMs / 1_000} s, so shutdown() stops waiting. ${cure}`,
     )
   }
 

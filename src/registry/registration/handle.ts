@@ -61,7 +61,7 @@ export interface RegistrationParts {
   readonly health: HealthOptions | undefined
   /** Ms since the epoch. */
   readonly registeredAt: number
-  /** It has ended before it began, and writes nothing. */
+  /** Creates a registration that has ended already, and is never published. */
   readonly isEnded?: true
 }
 

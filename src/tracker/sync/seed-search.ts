@@ -4,8 +4,8 @@ import type { Transport } from '../ports.ts'
 const PERIOD_MS = 1_000
 
 /**
- * Dials the seeds at which nothing listens every second, for as long as somebody waits for what a seed may bring. Their back-off grows to 30 s,
- * which is longer than a call waits.
+ * While a call or `serve` waits, this dials each seed at which nothing listens once a second. The usual back-off grows to 30 s,
+ * so a call would time out before its node found a seed that has restarted.
  */
 export class SeedSearch {
   readonly #clock: Clock

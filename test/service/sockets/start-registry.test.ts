@@ -131,7 +131,9 @@ describe('a shutdown that the program starts', () => {
       expect(warnings).toEqual([])
       await clock.advance(200)
       await finished
-      expect(warnings).toEqual([expect.stringContaining(`after ${seconds} s. If after closes your app`)])
+      expect(warnings).toEqual([
+        expect.stringContaining(`within ${seconds} s, so shutdown() stops waiting. If it closes your app`),
+      ])
     },
   )
 

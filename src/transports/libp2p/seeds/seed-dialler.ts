@@ -7,10 +7,11 @@ import type { SeedNode } from './seed-node.ts'
 export type Answer = DialResult & { readonly place: Place }
 
 /**
- * Whether the dials of a seed without a node have found its port closed. Its other addresses may fail in other ways, such as
- * IPv6 on a host without it. But a process that was slow to answer may be busy, and needs the back-off.
+ * Whether nothing listens at a seed where no node has answered: an address has refused the connection, or none has failed.
+ * One refusal is enough, because other addresses may fail in other ways, such as IPv6 on a host without it. A seed that was
+ * slow to answer is not closed: it may be busy, and needs the back-off.
  */
-export function showClosedPorts(answers: readonly Answer[]): boolean {
+export function isClosedSeed(answers: readonly Answer[]): boolean {
   const failures = answers.filter((answer) => !answer.ok)
   if (failures.some(({ isSlow }) => isSlow === true)) return false
   return failures.length === 0 || failures.some(({ isRefused }) => isRefused === true)

@@ -12,7 +12,7 @@ import { failureText, type DialFailure } from '../dial-result.ts'
 import type { PeerBook } from '../dialling/peer-book.ts'
 import type { JoinEntry, ResolvedMesh } from '../options.ts'
 import { callJoinFunction, type Found } from './join-function.ts'
-import { SeedDialler, showClosedPorts, type Answer } from './seed-dialler.ts'
+import { SeedDialler, isClosedSeed, type Answer } from './seed-dialler.ts'
 import { untilSeedMajority, type Reply } from './seed-majority.ts'
 import { findPlaces, hostByHost, inBatches, type Place } from './seed-places.ts'
 import { SeedVisits, type Visit } from './seed-visits.ts'
@@ -143,8 +143,8 @@ export class Seeds {
   }
 
   /**
-   * The seeds at which nothing listens, and which may be dialled again now. A function may not, because it may call an API
-   * with a quota.
+   * The seeds at which nothing listens, and which may be dialled again now. A function in `join` is never among them,
+   * because it may call an API with a quota.
    */
   closed(): readonly Seed[] {
     return this.all.filter(
@@ -246,7 +246,7 @@ export class Seeds {
     const { found, answers } = await this.#search(seed, goal)
     const hasNode = found.length > 0
     seed.isSilent = !hasNode && answers.every((answer) => answer.ok || answer.failure === 'unreachable')
-    seed.closedAt = seed.isSilent && showClosedPorts(answers) ? performance.now() : undefined
+    seed.closedAt = seed.isSilent && isClosedSeed(answers) ? performance.now() : undefined
     const { hasFailed, failure } = this.#reportFailures(seed, answers, hasNode, whereabouts.interfaces)
     const hasRestarted = answers.some(isRestart)
 
