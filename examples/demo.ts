@@ -93,7 +93,7 @@ async function close(registry: Registry, { name }: Role): Promise<void> {
   const { goneMs, exitCode } = await processes.step(`${name} is gone`, () =>
     stopAndLookUp(registry, name, () => processes.end(name, 'stop'), failed),
   )
-  line(`gone ${ms(goneMs)} after the request`)
+  line(`out of lookups ${ms(goneMs)} after the request, when its drain began`)
   for (const requirement of ['^2.2', '2.0.0']) {
     const lookup = `MasterData '${requirement}'`.padEnd(18)
     line(`${lookup}  ->  ${describeLookup(registry, 'MasterData', requirement)}`)

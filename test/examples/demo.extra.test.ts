@@ -34,7 +34,7 @@ test('the demo shows how nodes start, are killed, leave and come back', async ()
     /^gone \d+ ms after the kill$/,
     /: (?<misled>\d+) of (?<lookups>\d+) returned beta until then, 0 of 1000 after$/,
     /^10 calls, answered 10 by gamma$/,
-    /^gone \d+ ms after the request$/,
+    /^out of lookups \d+ ms after the request, when its drain began$/,
     /^MasterData '\^2\.2' +-> +noversion$/,
     /^MasterData '2\.0\.0' +-> +2\.1\.0 on alpha$/,
     /^\d+ ms until it has registered, \d+ ms more until it is seen here$/,
@@ -53,7 +53,7 @@ test('the demo shows how nodes start, are killed, leave and come back', async ()
   // Both take some tens of ms on an idle machine. On a busy one, the stopped process must wait for a CPU before it can
   // leave.
   expect(timeOf(/gone \d+ ms after the kill/) - timeOf(/beta is killed/)).toBeLessThan(1_000)
-  expect(timeOf(/gone \d+ ms after the request/) - timeOf(/gamma is asked/)).toBeLessThan(3_000)
+  expect(timeOf(/\d+ ms after the request/) - timeOf(/gamma is asked/)).toBeLessThan(3_000)
   // Two instances take turns, so half of the lookups return the dead one until it is removed.
   expect(Math.abs(Number(lookups) - 2 * Number(misled))).toBeLessThanOrEqual(1)
 
