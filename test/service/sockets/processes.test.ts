@@ -3,6 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { projectWithPackage } from '../../support/bundled.ts'
+import { freePort } from '../../support/free-port.ts'
 
 /** Runs a program on the built package. */
 async function run(code: string) {
@@ -17,7 +18,11 @@ async function run(code: string) {
   )
 }
 
-test('workers of node:cluster with different services get different free ports', async () => {
+test.each([
+  ['get different free ports', false, 2],
+  ['share a given port', true, 1],
+])('workers of node:cluster %s', async (_, isGiven, ports) => {
+  const port = isGiven ? await freePort() : 0
   const result = await run(`import cluster from 'node:cluster'
     import { once } from 'node:events'
     if (cluster.isPrimary) {
@@ -27,9 +32,9 @@ test('workers of node:cluster with different services get different free ports',
       for (const worker of workers) worker.process.kill()
     } else {
       const service = { name: 'Service' + cluster.worker.id, version: '1.0.0' }
-      process.send((await serve(await startRegistry({ settleMs: 0 }), service, () => {})).instance.address)
+      process.send((await serve(await startRegistry({ settleMs: 0 }), service, () => {}, { port: ${port} })).instance.address)
     }`)
-  expect(result).toMatchObject({ stdout: '2\n', stderr: '' })
+  expect(result).toMatchObject({ stdout: `${ports}\n`, stderr: '' })
 })
 
 test.each([

@@ -12,6 +12,7 @@ import { serve } from '../../../src/service/index.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { freePort } from '../../support/free-port.ts'
 import { keptLog } from '../../support/kept-log.ts'
+import { hasIPv6 } from '../../support/loopback.ts'
 
 const BILLING = { name: 'Billing', version: '2.1.0' }
 const paid = (_, response) => response.end('paid')
@@ -69,6 +70,8 @@ describe('its own server', () => {
     [{}, {}, '127.0.0.1'],
     [{ listen: '0.0.0.0:0', allowAnyone: true, advertise: '127.0.0.1:7400' }, {}, /^(?:::|0\.0\.0\.0)$/],
     [{ advertise: '10.0.0.7:7400' }, {}, /^(?:::|0\.0\.0\.0)$/],
+    [{ advertise: ['127.0.0.1:7400', '10.0.0.7:7400'] }, {}, /^(?:::|0\.0\.0\.0)$/],
+    [{ advertise: 'localhost:7400' }, {}, '127.0.0.1'],
     [{}, { host: '0.0.0.0' }, '0.0.0.0'],
   ])('of a node with %j and the options %j is bound to %s', async (node, options, bound) => {
     const [{ registry }, port] = await Promise.all([start(node), freePort()])
@@ -79,6 +82,13 @@ describe('its own server', () => {
       { port, ...options },
     )
     expect(await (await fetch(`http://127.0.0.1:${port}`)).text()).toMatch(bound)
+  })
+
+  test.runIf(hasIPv6)('of a node on ::1 answers there', async () => {
+    const { registry } = await start({ listen: '[::1]:0' })
+    const { address } = (await serve(registry, BILLING, paid)).instance
+    expect(address).toMatch(/^\[::1\]:\d+$/)
+    expect(await (await fetch(`http://${address}`)).text()).toBe('paid')
   })
 
   test('takes the variable PORT, unless the option is given', async () => {
@@ -252,6 +262,10 @@ describe('a node that meets nobody', () => {
     expect(await isReadyAsFirst(await optionsOf(), { aloneMs: 0 })).toBe(isReady)
   })
 
+  test('is not ready before aloneMs', async () => {
+    expect(await isReadyAsFirst({ join: NOBODY }, { aloneMs: 600_000 })).toBe(false)
+  })
+
   test('is not ready while its probe fails', async () => {
     expect(await isReadyAsFirst({ join: NOBODY }, { aloneMs: 0, health: { readiness: () => false } })).toBe(
       false,
@@ -289,6 +303,13 @@ describe('the supervisor', () => {
     expect([await told(), warnings]).toEqual(['--ready\n', []])
   })
 
+  test('systemd-notify is not run outside such a unit', async () => {
+    const [{ registry, warnings }] = await Promise.all([start(), underSystemd('exit 1')])
+    vi.stubEnv('NOTIFY_SOCKET', undefined)
+    await serve(registry, BILLING, paid)
+    expect(warnings).toEqual([])
+  })
+
   test('a failure to tell systemd is a warning', async () => {
     const [{ registry, warnings }] = await Promise.all([start(), underSystemd('echo no access >&2; exit 1')])
     expect((await serve(registry, BILLING, paid)).ready).toBe(true)
@@ -317,7 +338,9 @@ test.each([
 
 test('wrong arguments are named', async () => {
   const [{ registry }, server] = await Promise.all([start(), listening()])
-  await expect(serve(registry, BILLING, { listen() {} })).rejects.toThrow('app.server in Fastify')
+  await expect(serve(registry, BILLING, { listen() {} })).rejects.toThrow(
+    /The handler.*such as an Express app/,
+  )
   await expect(serve(registry, BILLING, server, { port: 80 })).rejects.toThrow('must be left out')
   await expect(serve(registry, BILLING, createServer())).rejects.toThrow('does not listen')
   await expect(serve(registry.tracker as never, BILLING, paid)).rejects.toThrow(
