@@ -48,7 +48,9 @@ test('good events are green, bad ones red and others yellow', () => {
 
 test.each([
   ['node_down', 'left', 33],
+  ['node_down', 'replaced', 33],
   ['service_down', 'drained', 33],
+  ['service_down', 'unregistered', 33],
   ['service_down', 'refused', 31],
 ])('only a fault is red: %s, %s', (event, reason, colour) => {
   expect(print(event, { reason }, true)).toContain(`\x1b[${colour}m${event}`)

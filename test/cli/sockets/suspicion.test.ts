@@ -61,4 +61,5 @@ test('behind a proxy that does not pass the nodes, the table comes with a warnin
   const { code, out, errors } = await runCommand(['services', '--url', url])
   expect([code, linesOf(out).length]).toEqual([EXIT.ok, 3])
   expect(errors).toContain('the table shows no suspicions')
+  expect(await runCommand(['services', '--json', '--url', url])).toMatchObject({ code: EXIT.ok, errors: '' })
 })
