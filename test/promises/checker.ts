@@ -1,6 +1,6 @@
-import { LAST_RELEASE } from '../released/project.ts'
 import { addressOf, route } from './layout.ts'
 import type { Report } from './program.ts'
+import { EARLIER_RELEASES } from './story.ts'
 import { GOSSIP_MS, type Life, type Truth } from './truth.ts'
 
 export class BrokenPromise extends Error {
@@ -118,7 +118,8 @@ export class Checker {
     const longer = (period: 'downPeriodMs' | 'permdownPeriodMs' | 'broadcastPeriodMs') =>
       Math.max(observer.periods[period], dead.periods[period])
     const { size, earlier } = this.#truth.story
-    const needsReports = size > 8 && (earlier?.hosts.length ?? 0) > 0 && earlier?.release !== LAST_RELEASE
+    const needsReports =
+      size > 8 && (earlier?.hosts.length ?? 0) > 0 && EARLIER_RELEASES.includes(earlier.release)
     // Earlier releases count anew when a node comes up, and so does every node that has to rely on their reports.
     const countsAnew = needsReports || earlier?.hosts.includes(observer.host) === true
     const periodMs = longer('broadcastPeriodMs')

@@ -111,5 +111,5 @@ testWithRelease(
       expect(JSON.parse(stdout)).toEqual(EXPECTED)
     }
   },
-  ['74b88497', 'f28e9b70', LAST_RELEASE],
+  ['74b88497', 'f28e9b70', '79f86928', LAST_RELEASE],
 )

@@ -6,6 +6,7 @@ import { expect, test } from 'vitest'
 import { readAgentConfig } from '../../src/cli/agent/agent-config.ts'
 import { fileWith } from '../settings/files.ts'
 import { lacksHistory } from './project.ts'
+import { RELEASES } from './release.ts'
 
 type Reader = typeof readAgentConfig
 
@@ -41,7 +42,7 @@ async function read(reader: Reader, secretFile: string | undefined, env = {}) {
   return { keys, warnings, isAlone: warnings.join().includes('joins no other') }
 }
 
-test.for(['06e5e51', '7a8595d', 'd5246d0', '1eb0fab1', '74b88497', 'bb45c113', 'f28e9b70', '79f86928'])(
+test.for(RELEASES.slice(RELEASES.indexOf('06e5e51')))(
   '%s: a password in the variable keeps its keys, and gets no warning',
   async (release, { skip }) => {
     skip(lacksHistory(release))
@@ -55,18 +56,7 @@ test.for(['06e5e51', '7a8595d', 'd5246d0', '1eb0fab1', '74b88497', 'bb45c113', '
   },
 )
 
-test.for([
-  '3b99ea0',
-  '1da77e8',
-  '06e5e51',
-  '7a8595d',
-  'd5246d0',
-  '1eb0fab1',
-  '74b88497',
-  'bb45c113',
-  'f28e9b70',
-  '79f86928',
-])(
+test.for(['3b99ea0', ...RELEASES])(
   '%s: a password in a file keeps its keys, unless a warning calls it a setting',
   async (release, { skip }) => {
     skip(lacksHistory(release))

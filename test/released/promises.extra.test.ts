@@ -5,7 +5,7 @@ import { LAST_RELEASE, LAST_WITHOUT_AGES } from './project.ts'
 import { testWithRelease } from './release.ts'
 
 for (const seed of [9, 11, 39]) {
-  for (const release of [...EARLIER_RELEASES, LAST_RELEASE]) {
+  for (const release of [...EARLIER_RELEASES, '79f86928', LAST_RELEASE]) {
     const play = async () => {
       const story = drawLargeStory(seed)
       const { hosts } = story.earlier!

@@ -17,7 +17,7 @@ import { lacksHistory, releasedProject } from './project.ts'
 // `npm run surface`.
 
 /** The released commits that speak protocol 2. */
-const RELEASES = [
+export const RELEASES = [
   '1da77e8',
   '06e5e51',
   '7a8595d',
@@ -27,6 +27,7 @@ const RELEASES = [
   'bb45c113',
   'f28e9b70',
   '79f86928',
+  '32e6b42f',
 ]
 
 /** One test for each release. It gets the folder of `releasedProject`. A shallow clone skips it. */
