@@ -37,6 +37,7 @@ const REGISTRY_FOLDERS = [
   'watch',
   'observers',
   'registration',
+  'lifecycle',
   'operations/journal',
   'operations/levers',
   'operations/doctor',
@@ -143,7 +144,7 @@ module.exports = {
     only('service', [
       REGISTRY_API,
       '^src/(create|create-options|open-cluster|core/json|health/types|console/server/console)\\.ts$',
-      '^src/registry/(definition/(definition|local-addresses)|registration/(handle|observation|shutdown))\\.ts$',
+      '^src/registry/(definition/(definition|local-addresses)|registration/(handle|observation)|lifecycle/options)\\.ts$',
       '^src/tracker/(log/(logger|alone-warning|node-warnings)|monitors/follow)\\.ts$',
       '^src/(fetch|settings|optional-packages)/',
       '^(node:)?(child_process|crypto|events|http|net|os|path|util)$',
@@ -151,6 +152,7 @@ module.exports = {
     only('proxy', [
       REGISTRY_API,
       '^src/registry/lookup/query\\.ts$',
+      '^src/tracker/log/logger\\.ts$',
       '^src/fetch/',
       '^src/http/(requests/body|responses/(problem|response))\\.ts$',
       '^node_modules/undici/',

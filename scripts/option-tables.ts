@@ -97,8 +97,8 @@ const nodeDefaults = {
 
 const start = [
   ...from('service/start-registry', 'StartRegistryOptions'),
-  ...pick(from('registry/registration/drain', 'DrainOptions'), ['graceMs', 'settleMs']),
-  ...pick(from('registry/registration/shutdown', 'ShutdownOptions'), ['after']),
+  ...pick(from('registry/registration/drain', 'DrainOptions'), ['graceMs', 'settleMs', 'until']),
+  ...pick(from('registry/lifecycle/options', 'ShutdownOptions'), ['after']),
 ]
 const serve = [
   ...from('service/serve-options', 'ServeOptions'),

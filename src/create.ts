@@ -33,13 +33,22 @@ import { libp2pTransport } from './transports/libp2p/create.ts'
  * @example
  * const registry = await createRegistry({ listen: '0.0.0.0:7400', join: '10.0.0.1:7400', secret })
  */
-export async function createRegistry(options: CreateRegistryOptions = {}): Promise<Registry> {
+export function createRegistry(options: CreateRegistryOptions = {}): Promise<Registry> {
+  return createStoppableRegistry(options)
+}
+
+/** @param stopRequested - ends the wait of `joinTimeoutMs`, without an error */
+export async function createStoppableRegistry(
+  options: CreateRegistryOptions,
+  stopRequested?: Promise<void>,
+): Promise<Registry> {
   const { network, rest, joinTimeoutMs } = splitCreateRegistryOptions(options)
   const transport = options.transport ?? (await outsideRequests(() => libp2pTransport(network)))
   const registry = await createRegistryOnTransport({ ...rest, transport })
   warnOfSetup(registry.tracker, options)
   if (options.allowAnyone === true) ALLOWS_ANYONE.add(registry.tracker)
-  if (joinTimeoutMs !== undefined) await waitForFirstPeer(registry.tracker, joinTimeoutMs, options)
+  if (joinTimeoutMs !== undefined)
+    await waitForFirstPeer(registry.tracker, joinTimeoutMs, options, stopRequested)
   return registry
 }
 
@@ -79,6 +88,7 @@ async function waitForFirstPeer(
   tracker: Tracker,
   timeoutMs: number,
   { join = [], clock = systemClock }: Pick<CreateTrackerOptions, 'join' | 'clock'>,
+  stopRequested?: Promise<void>,
 ): Promise<void> {
   let settle: (error?: RollcallError) => void = () => undefined
   const settled = new Promise<RollcallError | undefined>((resolve) => (settle = resolve))
@@ -94,6 +104,7 @@ async function waitForFirstPeer(
   )
   tracker.on('node_up', nodeUp).on('error', settle)
   if (tracker.nodes().some(({ self, status }) => !self && status === 'up')) settle()
+  void stopRequested?.then(() => settle())
 
   const error = await settled
   timer.cancel()

@@ -29,3 +29,21 @@ export function inThisContext<Value>(listener: (value: Value) => void): (value: 
   const context = outsideWrapper(currentContext)
   return (value) => context.runInAsyncScope(listener, undefined, value)
 }
+
+/** Tells the code that some work has started, also through timers and promises, from all other code. */
+export class Scope {
+  readonly #storage = new AsyncLocalStorage<true>()
+
+  get isInside(): boolean {
+    return this.#storage.getStore() === true
+  }
+
+  run<Result>(work: () => Result): Result {
+    return this.#storage.run(true, work)
+  }
+
+  /** Call it when the work has finished, because a storage in use slows all promises before Node 24. */
+  end(): void {
+    this.#storage.disable()
+  }
+}

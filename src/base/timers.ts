@@ -10,6 +10,9 @@ const real = { ...timers }
 /** For a limit on the program's own code. A test that runs all its fake timers at once must not reach it before its mock has answered. */
 export const realTimers: Pick<typeof timers, 'setTimeout' | 'clearTimeout'> = real
 
+/** Resolves in a later turn of the event loop, also if a test fakes the timers. */
+export const nextTurn = (): Promise<void> => new Promise((resolve) => real.setImmediate(resolve))
+
 /** The function that cancels a spare and its fake timer. */
 const cancels = new WeakMap<object, ClearTimer>()
 /** A timer that a real timer sets is real too. So a test that runs all its timers does not run periodic work for ever. */

@@ -1,6 +1,7 @@
 import { clearInterval, setInterval } from '../base/timers.ts'
 import { RollcallError } from '../base/errors.ts'
 import { argumentError, checkRegistry } from '../registry/api/check.ts'
+import { isDraining } from '../registry/api/life.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
 import { Emitter } from '../base/emitter.ts'
@@ -87,7 +88,6 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
   /** Ties this registrar's entry in `TOPIC` to its connection. Undefined while the engine is out of reach. */
   #presence: { readonly monitor: Monitor; readonly key: string } | undefined
   #hasReportedLoss = false
-  #isShuttingDown = false
 
   /** @internal Use `createRegistrar`. */
   constructor(registry: Registry, options: ResolvedRegistrarOptions) {
@@ -114,8 +114,7 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
       this.close()
       return this.#ended
     }
-    const stopRegistering = (): void => void (this.#isShuttingDown = true)
-    this.#ended = this.#containers.run().then(registry.attach({ stopRegistering, drain: end, close: end }))
+    this.#ended = this.#containers.run().then(registry.attach({ drain: end, close: end }))
   }
 
   /** Ends all its registrations, and stops following the engine. The containers are not touched. Idempotent. */
@@ -163,7 +162,7 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
 
   #reconcile(id: string): void {
     const { tracker, closed } = this.#registry
-    if (this.#presence === undefined || closed || this.#isShuttingDown) return
+    if (this.#presence === undefined || closed || isDraining(this.#registry)) return
     const isSecond = tracker.getByKey(TOPIC, this.#presence.key).some(({ node }) => node < tracker.id)
     for (const offer of this.#known.get(id)?.offers.values() ?? []) {
       try {

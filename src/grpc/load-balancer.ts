@@ -2,6 +2,7 @@ import { connectivityState, experimental, status, type ChannelOptions } from '@g
 import { clearTimeout, setImmediate, setTimeout } from '../base/timers.ts'
 import type { ServicePick } from '../registry/api/lookups.ts'
 import type { Registry } from '../registry/registry.ts'
+import { allowsCalls } from '../registry/api/life.ts'
 import type { Instance } from '../registry/api/types.ts'
 import { endpointOf } from '../registry/definition/address.ts'
 import { Connection } from './connection.ts'
@@ -107,7 +108,7 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
   pick(args: experimental.PickArgs): experimental.PickResult {
     const source = this.#source
     // No further snapshot would wake a call that waits.
-    if (source === undefined || source.registry.closed)
+    if (source === undefined || !allowsCalls(source.registry))
       return new experimental.UnavailablePicker({ details: 'The registry is closed' }).pick(args)
     const { thaw } = internalsOf(source.registry.tracker)
     if (thaw.pauses > this.#pauses) {

@@ -1,6 +1,7 @@
 import { experimental, Metadata, status, type ChannelOptions, type ServiceConfig } from '@grpc/grpc-js'
 import { clearImmediate, setImmediate } from '../base/timers.ts'
 import { RollcallError } from '../base/errors.ts'
+import { allowsCalls } from '../registry/api/life.ts'
 import { checkGiven, checkOptions, checkRegistry } from '../registry/api/check.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
@@ -107,6 +108,11 @@ class WatchResolver implements experimental.Resolver {
       const target = readTarget(this.#path)
       const { service, requirement, lookup, watch } = target
       this.#registry.select(service, requirement, lookup)
+      // A node that has left learns of no more changes.
+      if (this.#registry.closed && allowsCalls(this.#registry)) {
+        this.#report(target, this.#registry.lookupAll(service, requirement, target.filters))
+        return
+      }
       this.#stop = this.#registry
         .watch(service, requirement, watch)
         .subscribe(({ instances }) => this.#report(target, instances))

@@ -2,7 +2,7 @@ import { readOptions, readQueryString } from '../http/requests/query-string.ts'
 import { decodeParameter } from '../http/routes/router.ts'
 import { argumentError } from '../registry/api/check.ts'
 import { FILTER_FIELDS, LOOKUP_FIELDS, STALE_FIELDS } from '../registry/lookup/query.ts'
-import type { LookupOptions } from '../registry/api/lookups.ts'
+import type { FilterOptions, LookupOptions } from '../registry/api/lookups.ts'
 import type { WatchOptions } from '../registry/api/watches.ts'
 
 /** The parts of a target such as `rollcall:///Billing?requirement=~>2.0&zone=north`. */
@@ -13,6 +13,7 @@ export interface GrpcTarget {
   readonly lookup: LookupOptions | undefined
   /** Chooses the instances to connect to. */
   readonly watch: WatchOptions | undefined
+  readonly filters: FilterOptions | undefined
   /** For the balance `hash`: the metadata of a call that has its key. */
   readonly keyHeader: string | undefined
 }
@@ -31,6 +32,7 @@ export function readTarget(path: string): GrpcTarget {
     service: decodeParameter(name),
     requirement: query.get('requirement'),
     lookup: readOptions(query, LOOKUP_FIELDS),
+    filters: readOptions(query, FILTER_FIELDS),
     watch: readOptions(query, [...FILTER_FIELDS, ...STALE_FIELDS]),
     keyHeader,
   }

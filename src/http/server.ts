@@ -14,8 +14,6 @@ import { HTTP_DEFAULTS, splitServerOptions } from './options.ts'
 import type { HttpServerOptions, ListenOptions } from './options.ts'
 import { httpTurns } from './turns.ts'
 
-export { markStopping } from './routes/health-routes.ts'
-
 /** A running HTTP server for the API of one registry. */
 export interface HttpServer extends AsyncDisposable {
   /** Base URL, without a trailing slash. */

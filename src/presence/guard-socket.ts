@@ -1,6 +1,8 @@
+import { isAbortSignal } from '../base/realms.ts'
 import { setDeadline } from '../base/time/deadline.ts'
 import { backgroundClock } from '../base/time/system.ts'
 import { argumentError, checkOption, checkOptions, hasMethods } from '../base/validation.ts'
+import { follow } from '../tracker/monitors/follow.ts'
 import { monitorOf } from './arguments.ts'
 import { LoadTime, LONG_BYTES } from './load-time.ts'
 import { checkDuration } from './options.ts'
@@ -12,6 +14,8 @@ export interface GuardedSocket {
   send(text: string): void
   ping(data?: string): void
   terminate(): void
+  /** Needed only for the option `until`. */
+  close?(code?: number): void
   on(event: 'error' | 'pong', listener: (data?: unknown) => void): unknown
 }
 
@@ -22,9 +26,18 @@ export interface GuardOptions {
   readonly maxBufferedBytes?: number | undefined
   /** Also sends the message `heartbeat`, at first and with each ping, because a page cannot see pings. Default: false. */
   readonly heartbeat?: boolean | undefined
+  /**
+   * When this signal aborts, or if it has already, the socket closes with the code 1001, after which a page reconnects. Pass
+   * `registry.stopping`. A client that does not confirm the close within a second is cut off.
+   */
+  readonly until?: AbortSignal | undefined
 }
 
 const OPEN = 1
+/** The close code of a server that goes down: RFC 6455, section 7.4.1. */
+const GOING_AWAY = 1001
+/** `ws` would wait 30 s for the close frame of a client that has lost its network, ms. */
+const CLOSE_MS = 1_000
 /** A ping follows each so many bytes. So a client that is loading answers, although the last ping waits behind the rest. */
 const BYTES_PER_PING = 32 * 1024
 /** A pong repeats the data of its ping. The prefix tells our pings from those of the program. */
@@ -51,12 +64,15 @@ export function guardSocket(
   if (!hasMethods(socket, ['send', 'ping', 'terminate', 'on'])) {
     throw argumentError('The socket', socket, 'must be a socket of the package ws')
   }
-  checkOptions(options, ['pingPeriodMs', 'maxBufferedBytes', 'heartbeat'])
-  const { pingPeriodMs = 15_000, maxBufferedBytes = 4 * 1024 * 1024, heartbeat = false } = options
+  checkOptions(options, ['pingPeriodMs', 'maxBufferedBytes', 'heartbeat', 'until'])
+  const { pingPeriodMs = 15_000, maxBufferedBytes = 4 * 1024 * 1024, heartbeat = false, until } = options
   checkDuration('pingPeriodMs', pingPeriodMs, 1)
   const isSize = Number.isSafeInteger(maxBufferedBytes) && maxBufferedBytes >= 0
   checkOption(isSize, 'maxBufferedBytes', maxBufferedBytes, 'must be an integer of at least 0')
   checkOption(typeof heartbeat === 'boolean', 'heartbeat', heartbeat, 'must be true or false')
+  checkOption(until === undefined || isAbortSignal(until), 'until', until, 'must be an AbortSignal')
+  if (until !== undefined && !hasMethods(socket, ['close']))
+    throw argumentError('The socket', socket, 'must have the method close for the option until')
 
   let sincePing = 0
   /** Periods that have begun since the last answer. */
@@ -105,9 +121,20 @@ export function guardSocket(
     load.answered(text.startsWith(PING_PREFIX) ? Number(text.slice(PING_PREFIX.length)) : undefined)
   })
   socket.on('error', () => socket.terminate())
+  if (until !== undefined) closeAt(until, socket)
   showLife()
   return ({ json }) => {
     if (socket.bufferedAmount > maxBufferedBytes) socket.terminate()
     else send(json)
   }
+}
+
+function closeAt(signal: AbortSignal, socket: GuardedSocket): void {
+  const close = (): void => {
+    socket.close?.(GOING_AWAY)
+    // It does nothing to a socket that has closed by then.
+    setDeadline(backgroundClock, () => socket.terminate(), CLOSE_MS)
+  }
+  if (signal.aborted) close()
+  else monitorOf(socket).onClose(follow(signal, close))
 }

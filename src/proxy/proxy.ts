@@ -1,14 +1,17 @@
 import { once } from 'node:events'
 import { createServer, ServerResponse, type IncomingMessage, type Server } from 'node:http'
 import { isIPv6, type AddressInfo, type Socket } from 'node:net'
-import { clearInterval, performance, setInterval } from '../base/timers.ts'
+import { performance } from '../base/timers.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Caller } from '../fetch/caller.ts'
 import { ACCEPTS_MODERN, undiciTooOld } from '../fetch/undici-api.ts'
 import { hasBody } from '../http/requests/body.ts'
 import { checkGiven, checkOptions, checkRegistry } from '../registry/api/check.ts'
 import { numberFault } from '../registry/definition/validation.ts'
+import { isDraining } from '../registry/api/life.ts'
 import type { Registry } from '../registry/registry.ts'
+import { IdleConnections } from '../base/idle-connections.ts'
+import { warn } from '../tracker/log/logger.ts'
 import { Emitter } from '../base/emitter.ts'
 import { setDeadline } from '../base/time/deadline.ts'
 import { systemClock } from '../base/time/system.ts'
@@ -121,6 +124,7 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
   readonly #context: ForwardingContext
   /** The connections of clients, each with its running requests. */
   readonly #connections = new Map<Socket, Set<Forwarding>>()
+  readonly #idleConnections: IdleConnections
   readonly #detach: () => void
   #table: RouteTable
   #closing: Promise<void> | undefined
@@ -133,6 +137,7 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
     this.#registry = registry
     this.#server = server
     this.#table = table
+    this.#idleConnections = new IdleConnections(server)
     this.#context = {
       options,
       caller: new Caller(registry, options.caller),
@@ -170,14 +175,17 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
   }
 
   async #drain(graceMs: number): Promise<void> {
-    // A response that began before the drain leaves its connection open.
-    const sweep = setInterval(() => this.#server.closeIdleConnections(), 50)
+    const endSweep = this.#idleConnections.sweep()
     const closeAll = (): void => {
+      const count = [...this.#connections.values()].reduce((sum, { size }) => sum + size, 0)
+      const what = count === 1 ? '1 open request or WebSocket' : `${count} open requests or WebSockets`
+      const line = `graceMs (${graceMs} ms) has passed, so the proxy cuts ${what}. Raise graceMs if they need more time`
+      if (count > 0 && isDraining(this.#registry)) warn(this.#registry.tracker, line)
       for (const socket of this.#connections.keys()) socket.destroy()
     }
     const deadline = setDeadline(systemClock, closeAll, graceMs)
     await new Promise((resolve) => this.#server.close(resolve))
-    clearInterval(sweep)
+    endSweep()
     deadline.cancel()
     await this.#context.caller.close()
     this.#detach()

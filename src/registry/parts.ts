@@ -1,8 +1,11 @@
 import type { RollcallError } from '../base/errors.ts'
 import type { Clock } from '../base/time/clock.ts'
+import { inBackground } from '../base/time/system.ts'
 import { internalsOf } from '../tracker/internals.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { CallTracker } from './balance/call-tracker.ts'
+import { Dependents } from './lifecycle/dependents.ts'
+import { Lifecycle } from './lifecycle/lifecycle.ts'
 import { Lookups } from './lookup/lookups.ts'
 import type { QueryContext } from './lookup/query.ts'
 import { Announcer } from './observers/announcer.ts'
@@ -16,7 +19,6 @@ import { LeverDesk } from './operations/levers/lever-desk.ts'
 import { Overlay } from './operations/levers/overlay.ts'
 import type { ResolvedRegistryBehaviour } from './options.ts'
 import { Readiness } from './readiness.ts'
-import { Dependents } from './registration/dependents.ts'
 import { Registrations } from './registration/registrations.ts'
 import { Authorizer } from './stages/authorizer.ts'
 import { Line } from './stages/line.ts'
@@ -36,6 +38,7 @@ export class RegistryParts {
   readonly announcer: Announcer
   readonly registrations: Registrations
   readonly dependents: Dependents
+  readonly lifecycle: Lifecycle
   readonly journal: Journal
   readonly unavailable: UnavailableServices
   readonly levers: LeverDesk
@@ -64,7 +67,8 @@ export class RegistryParts {
 
     this.calls = new CallTracker({
       warnings: log,
-      clock,
+      // Calls may outlast the node, and their results must not keep the process alive.
+      clock: inBackground(clock),
       rules: options.outliers,
       isGone: (service) => core.index.get(service) === undefined,
       silenceOf: (node) => tracker.silenceOf(node),
@@ -92,6 +96,16 @@ export class RegistryParts {
       failed: (instance, run) => outlet.dispatch('service_unhealthy', { instance, run }),
     }))
 
+    this.lifecycle = new Lifecycle({
+      tracker,
+      clock,
+      log,
+      registrations,
+      dependents: this.dependents,
+      leave: (reason) => this.#leave(reason),
+      forget: () => this.#forget(),
+    })
+
     const journal = (this.journal = new Journal(core))
     const unavailable = (this.unavailable = new UnavailableServices(index, clock))
     this.levers = new LeverDesk({ ...core, overlay: overrides, journal, registrations })
@@ -108,13 +122,12 @@ export class RegistryParts {
     return this.index.revision
   }
 
-  /** @param closed - called when the tracker has closed */
-  start(closed: (reason: RollcallError) => void): void {
+  start(): void {
     this.log.follow(this.#tracker, this)
     this.journal.start()
     this.#unfollow = followTracker(this.#tracker, this.line, (reason) => {
       if (reason.code === 'ROLLCALL_IDENTITY_CONFLICT') this.log.identityConflict(reason)
-      closed(reason)
+      this.lifecycle.trackerClosed(reason)
     })
     // Whatever a listener asks agrees with its event, because the announcer is the last.
     this.line.start([this.journal, this.unavailable, this.lookups, this.watches, this.announcer])
@@ -123,7 +136,7 @@ export class RegistryParts {
   }
 
   /** Closes the tracker and all parts. Those who still wait for an instance get `reason`. */
-  async close(reason: RollcallError): Promise<void> {
+  async #leave(reason: RollcallError): Promise<void> {
     this.#audit.stop()
     this.readiness.close()
     this.lookups.rejectWaiters(reason)
@@ -132,11 +145,15 @@ export class RegistryParts {
     this.levers.stop()
     this.doctor.close()
     this.#unfollow()
-    this.calls.clear()
     this.journal.stop()
     this.unavailable.clear()
     this.log.stop()
     this.registrations.end()
+  }
+
+  /** Drops what lookups read. */
+  #forget(): void {
+    this.calls.clear()
     this.line.stop()
   }
 }

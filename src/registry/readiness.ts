@@ -7,7 +7,7 @@ import type { RegistryLog } from './observers/registry-log.ts'
 
 /**
  * Why a node is not ready to answer lookups:
- * - `closed`: the registry is closed or closing, or its standalone node stops
+ * - `closed`: the registry is closed or closing. The route `/readyz` says so from the start of a shutdown
  * - `joining`: it tries to reach other nodes, or their entries have not all arrived yet.
  *   With `requireSeedMajority`, also while too few nodes at its seeds accept it
  * - `isolated`: more than half of the known nodes fell silent together

@@ -18,6 +18,9 @@ import type {
   UnavailableService,
   WhyOptions,
 } from './operations/journal/types.ts'
+import type { Dependent } from './lifecycle/dependents.ts'
+import type { Lifecycle } from './lifecycle/lifecycle.ts'
+import type { ShutdownOptions } from './lifecycle/options.ts'
 import type { CachedResolver, CachedResolverOptions } from './lookup/cached-resolver.ts'
 import type {
   Explanation,
@@ -31,10 +34,8 @@ import type {
 import { splitReloadOptions, type ReloadOptions, type ResolvedRegistryBehaviour } from './options.ts'
 import { RegistryParts } from './parts.ts'
 import type { UnreadyReason } from './readiness.ts'
-import type { Dependent } from './registration/dependents.ts'
 import type { RegistrationHandle } from './registration/handle.ts'
 import type { RegisterOptions } from './registration/registrations.ts'
-import { shutDown, type ShutdownOptions, type StandingShutdown } from './registration/shutdown.ts'
 import { subscribe, type ServiceEvent } from './subscription.ts'
 import type { CallOptions, Instance, ServiceDefinition, ServiceRef, ServiceSpec } from './api/types.ts'
 import type { ServiceWatch, WatchOptions } from './api/watches.ts'
@@ -50,9 +51,6 @@ export class Registry extends Emitter<RegistryEvents> {
   /** The tracker underneath: topics of your own, node events, counters. */
   readonly tracker: Tracker
   readonly #parts: RegistryParts
-  #closing: Promise<void> | undefined
-  #shutdowns: Promise<unknown> | undefined
-  #standing: StandingShutdown | undefined
 
   /** @internal Use `createRegistry`. */
   constructor(tracker: Tracker, options: ResolvedRegistryBehaviour) {
@@ -63,7 +61,7 @@ export class Registry extends Emitter<RegistryEvents> {
       isHeard: (event) => this.listenerCount(event) > 0,
       dispatch: (event, ...payload) => void this.dispatch(event, ...payload),
     })
-    this.#parts.start((reason) => void (this.#closing ??= this.#parts.close(reason)))
+    this.#parts.start()
   }
 
   /** Temporary overrides for an incident, on this node or on all. See `Levers`. */
@@ -78,7 +76,20 @@ export class Registry extends Emitter<RegistryEvents> {
 
   /** True from the first call of `close` on, or after the tracker has closed itself. */
   get closed(): boolean {
-    return this.#closing !== undefined || this.tracker.closed
+    return this.#parts.lifecycle.isClosed
+  }
+
+  /**
+   * Aborts when this process should take on no more work: in a shutdown when its servers stop accepting, at once if it
+   * offers nothing, and at `close`. End streams and queue consumers by it. It can have any number of listeners.
+   */
+  get stopping(): AbortSignal {
+    return this.#parts.lifecycle.stopping
+  }
+
+  /** @internal A registry before 0.10.0 has none. */
+  get lifecycle(): Lifecycle {
+    return this.#parts.lifecycle
   }
 
   /** Counts the changes that this node has applied. Log lines and the records of `history` have the same numbers. */
@@ -158,9 +169,10 @@ export class Registry extends Emitter<RegistryEvents> {
    *
    * Each registration is an instance of its own, so a node can register the same service several times. For two versions
    * behind one server, call `Monitor.of(server)` twice. Another node may still refuse the instance with its option
-   * `authorize`.
+   * `authorize`. During a shutdown, the instance begins as `draining`.
    */
   register<M extends object>(spec: ServiceSpec<M>, options: RegisterOptions = {}): RegistrationHandle {
+    this.#checkOpen()
     return this.#parts.registrations.register(spec as ServiceSpec, options)
   }
 
@@ -380,49 +392,20 @@ export class Registry extends Emitter<RegistryEvents> {
   }
 
   /**
-   * Stops without a lost call: drains every registration (see `RegistrationHandle.drain`), and closes. Keep serving until it
-   * resolves. Never rejects; an error of `until` is logged.
+   * Stops without losing work: drains every registration (see `RegistrationHandle.drain`), closes each server that was given
+   * to `register`, leaves the cluster, and runs `after`. It also waits for proxies, HTTP servers, registrars and consoles.
+   * Calls work until it resolves. Never rejects; an error of `until` is logged. Throws `ROLLCALL_INVALID_ARGUMENT`.
    *
-   * It also closes each server that was given to `register`, when its last request has ended.
-   * It waits for all that closes with the registry: proxies, HTTP servers, registrars and consoles. After the drain, the running
-   * requests of a proxy get `graceMs` of their own.
+   * A registry stops once, so a further call only adds its `until` and `after`, and can shorten the times. The times of
+   * `startRegistry` are the defaults. Each call waits for every `after`: for those of other calls at most 10 s, or the longest
+   * `graceMs`.
    *
    * With `signals`, it starts at the first signal. Afterwards that signal stops the process, unless the program listens for
-   * it too. The code that awaits it first runs up to its next real wait, so put any clean-up into `after`.
+   * it too, which the package `signal-exit` does not count as. The code that awaits it first runs up to its next real wait.
    * A repeat within a second is the same stop. A later one stops the process at once.
-   * Throws `ROLLCALL_INVALID_ARGUMENT`.
-   *
-   * The package `signal-exit` does not count as a listener of the program: its hooks run after the drain. If other code
-   * calls `close`, the servers stay open, and `after` waits at most `graceMs` for the requests that were open at that
-   * moment.
-   *
-   * If two shutdowns overlap, the shorter `graceMs` holds. Keep all clean-up in one `after`: a signal waits only for the `after`
-   * of the calls that it has started, and for that of `startRegistry`. Once the registry has closed, a signal that did not
-   * start the shutdown stops the process at once, even while `after` runs.
-   *
-   * `startRegistry` has set up a shutdown for SIGTERM and SIGINT already. If you also call this method on its open registry:
-   *
-   * - `graceMs` and `settleMs` default to those of `startRegistry`. If that `settleMs` is not shorter than the `graceMs` that you
-   *   pass, it is 1 s instead.
-   * - Without `signals`, the promise also waits for the `after` of `startRegistry`. The limit is the longest of 10 s and the two
-   *   values of `graceMs`. At that limit, it logs a warning and resolves.
-   * - With `signals`, the promise does not wait for that `after`. So do not call `process.exit()` when it resolves.
    */
   shutdown(options: ShutdownOptions = {}): Promise<void> {
-    // `after` runs on a closed registry. If it calls this method, it must not wait for itself.
-    return shutDown(this, this.#parts, options, this.closed ? undefined : this.#standing, (finished) => {
-      this.#shutdowns = Promise.all([this.#shutdowns, finished])
-    })
-  }
-
-  /** @internal Sets up the shutdown of `startRegistry`. Throws as `shutdown`. */
-  shutDownAtSignals(options: ShutdownOptions): void {
-    this.#standing = { ...options, finished: this.shutdown(options) }
-  }
-
-  /** @internal Resolves when all shutdowns that have begun have finished. Undefined if none has begun. */
-  get shutdowns(): Promise<unknown> | undefined {
-    return this.#shutdowns
+    return this.#parts.lifecycle.shutdown(options)
   }
 
   /**
@@ -433,9 +416,9 @@ export class Registry extends Emitter<RegistryEvents> {
     return this.#parts.dependents.add(dependent)
   }
 
-  /** Leaves the cluster and ends every registration. Idempotent. Never rejects. */
+  /** Leaves the cluster, ends every registration, and refuses new calls. Idempotent. Never rejects. */
   close(): Promise<void> {
-    return (this.#closing ??= this.#parts.close(new RollcallError('ROLLCALL_CLOSED')))
+    return this.#parts.lifecycle.close()
   }
 
   /** `await using registry = await createRegistry(…)` closes it at the end of the block. */

@@ -65,8 +65,9 @@ export async function serve<Metadata extends object>(
     if (isOwn && server.listening) server.close()
   }
   const endSearch = internalsOf(registry.tracker).catchingUp.seedSearch.begin()
-  // A shutdown that has begun would neither drain a new instance nor close its server.
-  const isLate = registry.shutdowns !== undefined
+  const { lifecycle } = registry
+  // It could never become ready, so other nodes need not hear of it.
+  const isLate = lifecycle.isShutDown
   let registration: RegistrationHandle | undefined
   try {
     registration = isLate
@@ -76,8 +77,7 @@ export async function serve<Metadata extends object>(
     else closeServer()
     if (await registration.whenReadyOrFirst(observation, firstNodeRule(registry, aloneMs)))
       served = registration
-    else if (!registration.isDraining && registry.shutdowns === undefined)
-      throw endedEarly(registry, service.name)
+    else if (!registration.isDraining && !lifecycle.isShutDown) throw endedEarly(registry, service.name)
   } catch (error) {
     registration?.unregister()
     closeServer()
@@ -87,7 +87,7 @@ export async function serve<Metadata extends object>(
   }
   if (served === undefined) {
     // The code after this call could throw on the closed registry, and so cut the clean-up short.
-    await registry.shutdowns
+    if (lifecycle.isShutDown) await lifecycle.finished
     // Not sooner, because another service may still drain on it.
     if (isLate && server.listening) server.close()
     return registration

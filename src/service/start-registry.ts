@@ -1,11 +1,13 @@
 import { RollcallError, toError } from '../base/errors.ts'
+import { getsSignals } from '../base/signals.ts'
+import { StopListener } from '../base/stop-listener.ts'
 import { checkOption, isRecord } from '../base/validation.ts'
 import type { ConsoleOptions } from '../console/server/console.ts'
 import type { CreateRegistryOptions } from '../create-options.ts'
-import { createRegistry } from '../create.ts'
+import { createStoppableRegistry } from '../create.ts'
 import { describeOpenCluster } from '../open-cluster.ts'
 import type { Logger } from '../registry/api/types.ts'
-import type { ShutdownOptions } from '../registry/registration/shutdown.ts'
+import { checkShutdown, type ShutdownOptions, warnOfWorker } from '../registry/lifecycle/options.ts'
 import type { Registry } from '../registry/registry.ts'
 import { optionsFromEnv, SECRET_VARIABLES, VARIABLES, type Env } from '../settings/environment.ts'
 import { internalsOf } from '../tracker/internals.ts'
@@ -16,14 +18,16 @@ import { nodeName } from './node-name.ts'
 
 /** The options of `createRegistry`, and some more. They win over the variables. An undefined option counts as absent. */
 export interface StartRegistryOptions
-  extends Omit<CreateRegistryOptions, 'logger'>, Pick<ShutdownOptions, 'graceMs' | 'settleMs' | 'after'> {
+  extends
+    Omit<CreateRegistryOptions, 'logger'>,
+    Pick<ShutdownOptions, 'graceMs' | 'settleMs' | 'until' | 'after'> {
   /** The variables to read, see `optionsFromEnv`. `false` reads none. Default: `process.env`. */
   readonly env?: Readonly<Record<string, string | undefined>> | false | undefined
   /** Receives the log. `false` logs nothing. Default: warnings and errors go to stderr. */
   readonly logger?: Logger | false | undefined
   /** The options of `openConsole`. `false` opens no console. Default: a console at the default path. */
   readonly console?: ConsoleOptions | boolean | undefined
-  /** The signals that start `registry.shutdown`. With `false`, call it yourself. Default: SIGTERM and SIGINT. */
+  /** The signals that start `registry.shutdown`. With `false`, call it yourself. Default: SIGTERM and SIGINT. Under pm2, its message `shutdown` counts too. */
   readonly signals?: readonly NodeJS.Signals[] | false | undefined
 }
 
@@ -41,6 +45,8 @@ const STDERR_LOGGER: Logger = { debug: ignore, info: ignore, warn: toStderr, err
  * resolves later, so use `subscribe` then. The console opens a moment after the start. Where it cannot open, as on Windows or
  * a read-only disk, it warns and goes on.
  *
+ * A signal during the start is not lost: it then resolves with a registry whose shutdown has begun.
+ *
  * Rejects as `optionsFromEnv` throws, and as `createRegistry` rejects. Also rejects with `ROLLCALL_INVALID_OPTION` if other
  * hosts could join without `secret` or `allow`, unless `allowAnyone` is set.
  *
@@ -56,38 +62,56 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
     signals = ['SIGTERM', 'SIGINT'],
     graceMs,
     settleMs,
+    until,
     after,
     ...others
   } = options
   checkOption(env === false || isRecord(env), 'env', env, 'must be an object or false')
-  for (const [option, value] of Object.entries({ graceMs, settleMs, after })) {
+  const shutdown = { graceMs, settleMs, until, after }
+  for (const [option, value] of Object.entries(shutdown)) {
     const rule = 'must be passed to your own call of registry.shutdown if signals is false'
     checkOption(signals !== false || value === undefined, option, value, rule)
   }
+  if (signals !== false) checkShutdown({ signals, ...shutdown })
+  if (signals !== false && options.signals !== undefined && !getsSignals) warnOfWorker(signals)
+  const listener = signals === false ? undefined : new StopListener(signals, true)
+  const stopRequested = new Promise<void>((resolve) => listener?.onRequest(() => resolve()))
+  try {
+    const all = nodeOptions(others, env, logger)
+    const openConsole =
+      consoleOptions === false
+        ? undefined
+        : await consoleOpener(consoleOptions === true ? {} : consoleOptions)
+
+    // Nothing is awaited after this, so that the listeners which the program adds next miss no event.
+    const registry = await createStoppableRegistry(all, stopRequested)
+    // Otherwise a seed that is a little late would be dialled only after the node has warned that it is alone.
+    internalsOf(registry.tracker).catchingUp.seedSearch.begin(ALONE_MS)
+    if (listener !== undefined) registry.lifecycle.adopt(listener, shutdown)
+    openConsole?.(registry)
+    return registry
+  } catch (error) {
+    listener?.finish()
+    throw error
+  }
+}
+
+/** Throws as `optionsFromEnv`, and if other hosts could join the node unchecked. */
+function nodeOptions(
+  given: CreateRegistryOptions,
+  env: Env | false,
+  logger: Logger | false,
+): CreateRegistryOptions {
   const all: CreateRegistryOptions = {
     name: nodeName(),
     safeRollouts: true,
-    ...withVariables(others, env === false ? {} : env),
+    ...withVariables(given, env === false ? {} : env),
     logger: logger === false ? undefined : patientLogger(logger),
   }
   const open = describeOpenCluster(all)
   if (open !== undefined)
     throw new RollcallError('ROLLCALL_INVALID_OPTION', `This node would listen on ${open}`)
-  const openConsole =
-    consoleOptions === false ? undefined : await consoleOpener(consoleOptions === true ? {} : consoleOptions)
-
-  // Nothing is awaited after this, so that the listeners which the program adds next miss no event.
-  const registry = await createRegistry(all)
-  // Otherwise a seed that is a little late would be dialled only after the node has warned that it is alone.
-  internalsOf(registry.tracker).catchingUp.seedSearch.begin(ALONE_MS)
-  try {
-    if (signals !== false) registry.shutDownAtSignals({ signals, graceMs, settleMs, after })
-  } catch (error) {
-    await registry.close()
-    throw error
-  }
-  openConsole?.(registry)
-  return registry
+  return all
 }
 
 /** A variable whose option is given is not read, so a wrong value in it does no harm. */

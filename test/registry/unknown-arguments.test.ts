@@ -109,7 +109,6 @@ const REGISTRY = {
   attach: NONE,
   hasLost: NONE,
   endedRegistration: NONE,
-  shutDownAtSignals: NONE,
   whyMissed: NONE,
   reload: [
     ...withOptions(({ registry }, changes) => registry.reload(changes)),
@@ -148,6 +147,7 @@ const HANDLE = {
   end: NONE,
   reviewIgnoredProbes: NONE,
   moveTo: NONE,
+  drainUntil: NONE,
   announced: NONE,
   whenReady: NONE,
   whenReadyOrFirst: NONE,

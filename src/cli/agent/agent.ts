@@ -59,7 +59,7 @@ async function serve(
   // For example by a command in its console. After an identity conflict, `error` comes first.
   const closed = new Promise<void>((resolve) => registry.tracker.once('close', resolve))
   // Loaded on demand, because no other command needs it. The HTTP server and the console close with the registry.
-  const { markStopping, serveHttp } = await import('../../http/server.ts')
+  const { serveHttp } = await import('../../http/server.ts')
   const httpOptions = config.http && { metrics: await metricsOf(registry), ...config.http }
   const console = config.console && (await openConsole(registry, config.console))
   const role = config.role && (await startRole(config.role, registry, log))
@@ -73,12 +73,12 @@ async function serve(
   )
   logJoin(registry, log)
   const error = await Promise.race([stopped, fatalError, closed])
-  markStopping(registry)
-  await role?.stop()
-  if (error !== undefined) throw error
+  // First, because a registrar that stops ends its registrations.
+  const roleStopped = role?.stop()
   // Calls do not pass through this process, so there is nothing to wait for: other nodes only have to see `draining`.
-  if (!registry.closed && registry.registrations().length > 0)
-    await registry.shutdown({ until: () => undefined })
+  const until = registry.registrations().length > 0 ? (): void => undefined : undefined
+  await Promise.all([roleStopped, registry.shutdown({ until })])
+  if (error !== undefined) throw error
 }
 
 /**

@@ -1,11 +1,7 @@
 import type { Registry } from '../../registry/registry.ts'
+import { isDraining } from '../../registry/api/life.ts'
 import { json } from '../responses/response.ts'
 import type { Routes } from './route.ts'
-
-const stopping = new WeakSet<Registry>()
-
-/** Makes a node unready for good. For a process that finishes other work before it closes its registry. */
-export const markStopping = (registry: Registry): void => void stopping.add(registry)
 
 /** Liveness and readiness, for supervisors and load balancers. */
 export function healthRoutes(registry: Registry): Routes {
@@ -22,7 +18,7 @@ export function healthRoutes(registry: Registry): Routes {
         access: 'open',
         isUnconditional: true,
         handle: () => {
-          const why = stopping.has(registry) ? 'closed' : registry.unreadyReason
+          const why = isDraining(registry) ? 'closed' : registry.unreadyReason
           return why === undefined ? json({ status: 'ready' }) : json({ status: 'unready', why }, 503)
         },
       },

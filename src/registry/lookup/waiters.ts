@@ -1,4 +1,5 @@
 import { ChurnMap } from '../../base/churn-map.ts'
+import { deferred } from '../../base/deferred.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { follow } from '../../tracker/monitors/follow.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -100,19 +101,4 @@ function timeout(name: string, timeoutMs: number, selector: Finder): RollcallErr
     'ROLLCALL_WAIT_TIMEOUT',
     `No matching instance of ${JSON.stringify(name)} appeared within ${timeoutMs} ms${why}.${causes}`,
   )
-}
-
-/** `Promise.withResolvers`, which Node 20 does not have. */
-function deferred<T>(): {
-  readonly promise: Promise<T>
-  readonly resolve: (value: T) => void
-  readonly reject: (error: unknown) => void
-} {
-  let resolve: (value: T) => void = () => undefined
-  let reject: (error: unknown) => void = () => undefined
-  const promise = new Promise<T>((onValue, onError) => {
-    resolve = onValue
-    reject = onError
-  })
-  return { promise, resolve, reject }
 }

@@ -201,11 +201,16 @@ export class RegistryLog {
     this.#warnAnyway(`the option after of shutdown failed: ${message}`)
   }
 
+  /** @param what - how much was cut, and what to do */
+  drainCut(graceMs: number, what: string): void {
+    this.#warnAnyway(`graceMs (${graceMs} ms) has passed, so the shutdown cuts ${what}`)
+  }
+
   cleanUpIsLate(waitedMs: number): void {
     const cure =
       'If it closes your app, call registry.close() in the hooks of the app, not shutdown(). If it is only slow, raise graceMs'
     this.#warnAnyway(
-      `the function "after" of startRegistry has not finished within ${waitedMs / 1_000} s, so shutdown() stops waiting. ${cure}`,
+      `a function "after" has not finished within ${waitedMs / 1_000} s, so shutdown() stops waiting. ${cure}`,
     )
   }
 

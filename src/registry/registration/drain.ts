@@ -83,7 +83,7 @@ export async function untilDrained(
 }
 
 /** Waits until calls that were sent before other nodes knew of the drain have been read. Rejects when the signal aborts. */
-async function settle(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
+export async function settle(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
   let lateMs = Infinity
   while (lateMs > SLACK_MS) {
     const dueAt = clock.now() + ms

@@ -1,5 +1,3 @@
-import { once } from 'node:events'
-import { callAsOwner } from '../../base/owned-callbacks.ts'
 import { outsideRequests } from '../../base/context.ts'
 import type { Server } from 'node:net'
 import { queueMicrotask } from '../../base/timers.ts'
@@ -12,9 +10,9 @@ import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { checkMonitor } from '../../tracker/arguments.ts'
 import { argumentError, checkOptions } from '../api/check.ts'
-import { untilDrained, type DrainOptions } from './drain.ts'
+import { untilDrained } from './drain.ts'
 import { RegistrationHandle } from './handle.ts'
-import type { RegistrationHost } from './handle.ts'
+import type { RegistrationHost } from './host.ts'
 import { ServerAddress, ServerAddresses } from './server-address.ts'
 import { ServerCloser } from './server-closer.ts'
 import { defineWithin } from '../definition/definition.ts'
@@ -62,7 +60,7 @@ export interface RegistrationsParts {
 /** The registrations of this process. */
 export class Registrations {
   readonly #parts: RegistrationsParts
-  readonly #host: RegistrationHost
+  readonly #host: RegistrationHost<RegistrationHandle>
   // The reference keeps the registrations and their own monitors alive when a caller drops the handle. It does not keep
   // monitors of callers alive.
   readonly #registrations = new Set<RegistrationHandle>()
@@ -76,6 +74,8 @@ export class Registrations {
   readonly #ended = new AbortController()
   #ignored: readonly IgnoreProbeSpec[] = []
   #flushTimer: Timer | undefined
+  /** Set by `drainUntil`. */
+  #drain: { readonly over: Promise<void>; readonly onServer: (server: ServerCloser) => void } | undefined
 
   constructor(parts: RegistrationsParts) {
     this.#parts = parts
@@ -127,8 +127,11 @@ export class Registrations {
         health,
         // Other nodes refuse a time before 1970, which only a wrong clock gives.
         registeredAt: Math.max(0, clock.wallNow()),
+        begins: this.#drain === undefined ? 'open' : 'draining',
       })
       this.#registrations.add(registration)
+      // A listener of its first event may have begun the drain.
+      if (this.#drain !== undefined) void registration.drainUntil(this.#drain.over)
       return registration
     } catch (error) {
       // Its timer would keep the process running.
@@ -150,7 +153,7 @@ export class Registrations {
       definition,
       health: undefined,
       registeredAt,
-      isEnded: true,
+      begins: 'ended',
     })
   }
 
@@ -171,11 +174,11 @@ export class Registrations {
         monitor.close()
       }
       this.#served.set(registration, { server, end })
-      if (!this.#servers.has(server))
-        this.#servers.set(
-          server,
-          outsideRequests(() => new ServerCloser(server, () => this.#servers.delete(server))),
-        )
+      const closer =
+        this.#servers.get(server) ??
+        outsideRequests(() => new ServerCloser(server, () => this.#servers.delete(server)))
+      this.#servers.set(server, closer)
+      this.#drain?.onServer(closer)
       return registration
     } catch (error) {
       monitor.close()
@@ -190,41 +193,21 @@ export class Registrations {
     for (const registration of this.#registrations) registration.reviewIgnoredProbes()
   }
 
-  /** Drains all registrations together: `until` is called once, and each step is one message. An error of `until` is logged. */
-  async drainAll(options: DrainOptions): Promise<void> {
-    const { clock, log } = this.#parts
-    const all = [...this.#registrations]
-    // Their callers receive their errors.
-    const earlier = all
-      .filter(({ isDraining }) => isDraining)
-      .map((registration) => registration.drain().catch(() => undefined))
-    const { until } = options
-    const servers = [...this.#servers.values()]
-    // Nobody calls a process that offers nothing.
-    if (all.length + servers.length === 0 && until === undefined) return
-    for (const server of servers) server.beginDrain()
-    const callUntil = async (signal: AbortSignal): Promise<void> => {
-      try {
-        await (until && callAsOwner(until, signal))
-      } catch (error) {
-        // After `graceMs`, nobody waits for it any more.
-        if (!signal.aborted) log.drainFailed(error)
-      }
-    }
-    // Only a server or `until` can tell when the calls of a service have ended.
-    const isEndKnown = until !== undefined || all.every((registration) => this.#served.has(registration))
-    const finish = (signal: AbortSignal): Promise<unknown> =>
-      Promise.all([
-        callUntil(signal),
-        ...servers.map((server) => server.close(signal)),
-        ...earlier,
-        isEndKnown || signal.aborted || once(signal, 'abort'),
-      ])
-    const drained = untilDrained(clock, { ...options, until: finish }, this.#ended.signal)
-    const together = { ...options, settleMs: 0, until: () => drained }
-    const others = all.filter(({ isDraining }) => !isDraining)
-    await Promise.all(others.map((registration) => registration.drain(together)))
-    await drained
+  hasServer(registration: RegistrationHandle): boolean {
+    return this.#served.has(registration)
+  }
+
+  /**
+   * Makes all registrations `draining` in one message, and later ones from their start. Resolves when `over` has resolved, and
+   * the present ones are removed.
+   *
+   * @param onServer - gets each server, now or when it is registered
+   */
+  drainUntil(over: Promise<void>, onServer: (server: ServerCloser) => void): Promise<unknown> {
+    this.#drain = { over, onServer }
+    for (const server of this.#servers.values()) onServer(server)
+    const others = this.list().filter(({ isDraining }) => !isDraining)
+    return Promise.all(others.map((registration) => registration.drainUntil(over)))
   }
 
   /** Waits for the requests that the servers had when the registry closed, at most `graceMs`. After a drain, there are none. */

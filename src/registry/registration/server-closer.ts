@@ -1,13 +1,20 @@
 import type { ServerResponse } from 'node:http'
 import type { Http2ServerResponse, ServerHttp2Session, ServerHttp2Stream } from 'node:http2'
 import type { Server, Socket } from 'node:net'
-import { clearInterval, setInterval } from '../../base/timers.ts'
-
-/** How often a closing server looks for connections whose last response has ended, ms. */
-const SWEEP_MS = 100
+import { IdleConnections } from '../../base/idle-connections.ts'
 
 /** The methods that only a server for HTTP/1 has. */
-type AnyServer = Server & { closeIdleConnections?(): void; closeAllConnections?(): void }
+type AnyServer = Server & { closeAllConnections?(): void }
+
+/** What a server still had when its time was up. */
+export interface CutWork {
+  /** Requests whose response had not begun. */
+  readonly requests: number
+  readonly streams: number
+  readonly upgrades: number
+  /** Those of a server that does not speak HTTP. */
+  readonly connections: number
+}
 
 /**
  * Closes a server of the program without a lost request. `server.close()` alone does not: a busy client never lets its
@@ -16,19 +23,29 @@ type AnyServer = Server & { closeIdleConnections?(): void; closeAllConnections?(
 export class ServerCloser {
   readonly #server: AnyServer
   readonly #sockets = new Set<Socket>()
+  /** Those for which a server with TLS has finished the handshake. */
+  readonly #secureSockets = new Set<Socket>()
   readonly #responses = new Set<ServerResponse>()
   readonly #streams = new Set<ServerHttp2Stream>()
   readonly #sessions = new Set<ServerHttp2Session>()
+  /** Undefined for another protocol than HTTP, in which a silent client may be waiting for the server. */
+  readonly #idle: IdleConnections | undefined
   readonly #closed: Promise<void>
   #onClose = (): void => undefined
+  #endSweep: (() => void) | undefined
   #isDraining = false
 
   /** @param onClosed - called when the server has closed, for whatever reason */
   constructor(server: Server, onClosed: () => void) {
     this.#server = server
-    server.on('connection', this.#onConnection).on('session', this.#onSession)
+    server
+      .on('connection', this.#onConnection)
+      .on('secureConnection', this.#onSecureConnection)
+      .on('session', this.#onSession)
+    const isHttp1 = 'closeIdleConnections' in server
     // An HTTP/2 server that handles streams itself would change its behaviour if it got a listener for requests.
-    if ('closeIdleConnections' in server) server.prependListener('request', this.#onRequest)
+    if (isHttp1) server.prependListener('request', this.#onRequest)
+    this.#idle = isHttp1 || 'updateSettings' in server ? new IdleConnections(this.#server) : undefined
     this.#closed = new Promise((resolve) => {
       this.#onClose = () => {
         this.detach()
@@ -50,35 +67,49 @@ export class ServerCloser {
     for (const response of this.#responses) askToClose(response)
   }
 
-  /** Accepts no more connections, and resolves when the last has ended. When the signal aborts, it ends those that are left. */
-  async close(signal: AbortSignal): Promise<void> {
-    const server = this.#server
-    if (server.listening) server.close()
+  /** Accepts no more connections, closes the idle ones, and resolves when the last has ended. */
+  async close(): Promise<void> {
+    if (this.#server.listening) this.#server.close()
     for (const session of this.#sessions) session.close()
-    // A response whose headers were sent before the drain leaves its connection open.
-    const sweep = setInterval(() => server.closeIdleConnections?.(), SWEEP_MS).unref()
-    const cut = (): void => {
-      clearInterval(sweep)
-      server.closeAllConnections?.()
-      for (const socket of this.#sockets) socket.destroy()
-    }
-    if (signal.aborted) cut()
-    signal.addEventListener('abort', cut, { once: true })
+    this.#endSweep = this.#idle?.sweep()
     await this.#closed
-    clearInterval(sweep)
+    this.#endSweep?.()
+  }
+
+  /** Ends all connections, and tells what work they had. */
+  cut(): CutWork {
+    this.#endSweep?.()
+    const open = [...this.#responses, ...this.#streams].filter(({ writableFinished }) => !writableFinished)
+    const streams = open.filter(({ headersSent }) => headersSent).length
+    this.#server.closeAllConnections?.()
+    // That method leaves out the connections that have switched to another protocol.
+    const others = [...(this.#secureSockets.size > 0 ? this.#secureSockets : this.#sockets)].filter(
+      ({ destroyed, bytesRead }) => !destroyed && (this.#idle === undefined || bytesRead > 0),
+    ).length
+    for (const socket of this.#sockets) socket.destroy()
+    return {
+      requests: open.length - streams,
+      streams,
+      upgrades: this.#idle === undefined ? 0 : Math.max(0, others - this.#sessions.size),
+      connections: this.#idle === undefined ? others : 0,
+    }
   }
 
   /** Leaves the server as it is. */
   detach(): void {
     this.#server
       .off('connection', this.#onConnection)
+      .off('secureConnection', this.#onSecureConnection)
       .off('session', this.#onSession)
       .off('request', this.#onRequest)
       .off('close', this.#onClose)
+    this.#idle?.detach()
     for (const session of this.#sessions) session.off('stream', this.#onStream)
   }
 
   readonly #onConnection = (socket: Socket): void => keepWhileOpen(this.#sockets, socket)
+
+  readonly #onSecureConnection = (socket: Socket): void => keepWhileOpen(this.#secureSockets, socket)
 
   readonly #onSession = (session: ServerHttp2Session): void => {
     session.on('stream', this.#onStream)

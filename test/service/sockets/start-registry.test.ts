@@ -103,14 +103,14 @@ describe('a shutdown that the program starts', () => {
     expect(until.mock.results[1].value - began).toBeGreaterThan(1_200)
   })
 
-  test('with a further signal resolves before after has finished, but ends the process later', async () => {
+  test('with a further signal also waits for after, and then ends the process', async () => {
     const order = []
     vi.spyOn(process, 'kill').mockImplementation((_, signal) => order.push(signal) > 0)
     const after = () => setTimeout(50).then(() => order.push('after'))
     const registry = await start({ after, settleMs: 0 })
     void registry.shutdown({ signals: ['SIGUSR2'] }).then(() => order.push('resolved'))
     process.emit('SIGUSR2', 'SIGUSR2')
-    await expect.poll(() => order).toEqual(['resolved', 'after', 'SIGUSR2'])
+    await expect.poll(() => order).toEqual(['after', 'resolved', 'SIGUSR2'])
   })
 
   test.each([

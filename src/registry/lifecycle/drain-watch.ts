@@ -19,6 +19,7 @@ export class DrainWatch {
 
   /** Call it at the signal, before the other handlers run. `ports` are those of the instances that drain. */
   begin(signal: NodeJS.Signals, ports: ReadonlySet<number | undefined>, settleMs: number): void {
+    this.#endWatch()
     const warn = (what: string): void => {
       this.stop()
       const message = `${what}, so calls may be lost. Another handler of ${signal} does not wait for the drain. ${CURE}`

@@ -3,8 +3,6 @@ import type { Tracker } from '../../tracker/tracker.ts'
 
 /** Something that closes with its registry, such as a proxy. Its methods are idempotent, and never reject. */
 export interface Dependent {
-  /** Called when a shutdown begins to drain the registrations. */
-  readonly stopRegistering?: () => void
   /** Lets running work end, within `graceMs`. A shutdown calls it while the registry still answers lookups. */
   readonly drain?: (graceMs: number) => Promise<void>
   /** Called when the registry has closed. */
@@ -23,10 +21,6 @@ export class Dependents {
   add(dependent: Dependent): () => void {
     this.#open.add(dependent)
     return () => void this.#open.delete(dependent)
-  }
-
-  stopRegistering(): void {
-    for (const { stopRegistering } of this.#open) stopRegistering?.()
   }
 
   async drain(graceMs: number): Promise<void> {

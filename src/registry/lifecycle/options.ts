@@ -1,0 +1,56 @@
+import { argumentError, checkOptions } from '../api/check.ts'
+import { checkDrain, DRAIN_FIELDS, type DrainOptions } from '../registration/drain.ts'
+
+export interface ShutdownOptions extends DrainOptions {
+  /** Starts at the first of these signals. A worker thread never gets one, and warns. Default: starts at once. */
+  readonly signals?: readonly NodeJS.Signals[] | undefined
+  /**
+   * The program's own clean-up, such as closing a database. It is called once, when the registry has closed and the open
+   * requests have ended. It is awaited without a time limit before a signal ends the process. Its error is logged.
+   */
+  readonly after?: (() => unknown) | undefined
+}
+
+/** Signals that can ask a process to end. Node accepts a listener for any name, so a misspelt one would never fire. */
+const SIGNALS = [
+  'SIGTERM',
+  'SIGINT',
+  'SIGHUP',
+  'SIGQUIT',
+  'SIGBREAK',
+  'SIGABRT',
+  'SIGALRM',
+  'SIGPWR',
+  'SIGUSR1',
+  'SIGUSR2',
+  'SIGXCPU',
+] as const satisfies readonly NodeJS.Signals[]
+
+export function warnOfWorker(signals: readonly NodeJS.Signals[]): void {
+  process.emitWarning(
+    `The option signals (${signals.join(', ')}) has no effect in a worker thread: Node passes signals only to the main thread.`,
+    {
+      type: 'RollcallWarning',
+      code: 'ROLLCALL_INVALID_ARGUMENT',
+      detail:
+        'A development server needs no drain. Elsewhere, call shutdown() without signals before the worker ends.',
+    },
+  )
+}
+
+/** Throws `ROLLCALL_INVALID_ARGUMENT`. */
+export function checkShutdown(options: ShutdownOptions): ShutdownOptions {
+  checkOptions(options, [...DRAIN_FIELDS, 'signals', 'after'])
+  const { signals, after, ...drain } = options
+  if (after !== undefined && typeof after !== 'function')
+    throw argumentError('The option after', after, 'must be a function')
+  checkDrain(drain)
+  const isList =
+    Array.isArray(signals) &&
+    signals.length > 0 &&
+    signals.every((each) => (SIGNALS as readonly unknown[]).includes(each))
+  if (signals !== undefined && !isList) {
+    throw argumentError('The option signals', signals, `must be an array with some of ${SIGNALS.join(', ')}`)
+  }
+  return options
+}
