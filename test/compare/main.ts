@@ -2,9 +2,10 @@ import { parseArgs } from 'node:util'
 import { LAST_RELEASE } from '../released/project.ts'
 import { compareDays } from './days.ts'
 import { compareFleets } from './fleets/index.ts'
+import { compareStops } from './stops/index.ts'
 import { versionAt, workingTree } from './versions.ts'
 
-// Plays the same random days and fleets on a commit and on the working tree: `npm run compare -- [COMMIT] --only days --seed 1 --count 40`.
+// Plays the same random days, fleets and stops on a commit and on the working tree: `npm run compare -- [COMMIT] --only days --seed 1 --count 40`.
 //
 // It finds regressions in situations that no test lists. The default commit is the last release. A day takes about a second
 // on each side. Its outcome is cached, so the commit is played only once.
@@ -23,8 +24,13 @@ import { versionAt, workingTree } from './versions.ts'
 // It then plays as many fleets: servers with limited capacity, their callers, and one or two faults from
 // `fleets/faults.ts`. It counts the failed calls with and without `safeRollouts`, on both commits. If the working servers
 // are at most 95 % busy, the option must not be clearly worse than going without, and neither may be clearly worse than on
-// the other commit. `fleets/judge.ts` has the margin and its two allowances. `--only days` and `--only fleets` play one
-// kind.
+// the other commit. `fleets/judge.ts` has the margin and the allowances.
+//
+// Last, it plays as many stops, which take about two seconds each. A stop is a real process with some kinds of work, which
+// is stopped in one or two ways: see `stops/story.ts`. It must keep the promises S1 to S4, end in the same way as on the
+// other commit, and not take clearly longer. That commit must have `rollcall/service`.
+//
+// `--only days`, `--only fleets` and `--only stops` play one kind.
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -56,16 +62,19 @@ const [first, count, shortening] = [
 const [commit = LAST_RELEASE, ...more] = positionals
 if (more.length > 0) reject(`name one commit, not ${positionals.join(' ')}`)
 const { only } = values
-if (only !== undefined && only !== 'days' && only !== 'fleets')
-  reject(`--only must be days or fleets, not ${only}`)
+if (only !== undefined && !['days', 'fleets', 'stops'].includes(only))
+  reject(`--only must be days, fleets or stops, not ${only}`)
 const before = versionAt(commit) ?? reject(`this clone has no commit ${commit}`)
 const after = await workingTree()
 const seeds = Array.from({ length: count }, (_, index) => first + index)
 const print = (line: string) => void process.stdout.write(`${line}\n`)
 
 print(`${commit} → the working tree`)
-const areDaysGood = only === 'fleets' || (await compareDays({ before, after, seeds, shortening, print }))
-const areFleetsGood =
-  only === 'days' ||
-  (await compareFleets({ before: await before.folder(), after: await after.folder(), seeds }))
-process.exitCode = areDaysGood && areFleetsGood ? 0 : 1
+const plays = (kind: string) => (only ?? kind) === kind
+const folders = async () => ({ before: await before.folder(), after: await after.folder() })
+const results = [
+  !plays('days') || (await compareDays({ before, after, seeds, shortening, print })),
+  !plays('fleets') || (await compareFleets({ ...(await folders()), seeds })),
+  !plays('stops') || (await compareStops({ ...(await folders()), seeds, print })),
+]
+process.exitCode = results.every(Boolean) ? 0 : 1

@@ -1,0 +1,57 @@
+import type { Outcome } from './play.ts'
+import { isSignal, type Story, type Way } from './story.ts'
+
+const GOING_AWAY = '1001'
+
+/** The promises that an outcome breaks, each with its case. They are those of `docs/stopping.md`. */
+export function brokenPromises(story: Story, outcome: Outcome): string[] {
+  const { lines, results, end } = outcome
+  const uses = (way: Way) => story.stops.some((stop) => stop.way === way)
+  const valueOf = (start: string) => lines.find((line) => line.startsWith(start))?.slice(start.length)
+  const count = (line: string) => lines.filter((each) => each === line).length
+  // `close()` ends calls, and leaves the servers to the program.
+  const isOrderly = !uses('close') && !uses('crash')
+  const broken: string[] = []
+  const check = (holds: boolean, what: string) => void (holds || broken.push(what))
+
+  for (const work of isOrderly ? story.work : []) {
+    if (work === 'job') check(valueOf('job: ') === 'ok', 'S1: the job did not finish')
+    if (work === 'request' || work === 'own-server')
+      check(results[work] === 'ok', `S1: ${work} did not finish`)
+    if (work === 'stream') check(results.stream === 'begun, ended', 'S2: the stream was cut')
+    if (work === 'page') check(results.page === GOING_AWAY, 'S2: the page got no close frame')
+  }
+  check(
+    [undefined, 'ROLLCALL_CLOSED'].includes(valueOf('call after close: ')),
+    'S1: a call worked after close()',
+  )
+  check(outcome.stopMs < story.graceMs, 'S2: the stop took all of graceMs')
+
+  const resolvedAt = lines.indexOf('shutdown resolved')
+  for (let index = 0; index < story.registries; index++) {
+    const endsAt = lines.indexOf(`after ends ${index}`)
+    check(count(`after begins ${index}`) === 1, 'S3: after did not begin exactly once')
+    check(uses('crash') || endsAt >= 0, 'S3: after was cut')
+    check(
+      resolvedAt < 0 || (endsAt >= 0 && endsAt < resolvedAt),
+      'S3: shutdown() resolved before the end of after',
+    )
+  }
+
+  check(end !== 'hung', 'S4: the process did not end')
+  check(
+    ![valueOf('late service: '), ...outcome.lateStates].includes('ready'),
+    'S4: a late service looked ready',
+  )
+  check(end === 'hung' || endsOf(story).includes(end), `it ended with ${end}`)
+  return [...new Set(broken)]
+}
+
+/** With two stops, either may end the process. As PID 1, a signal cannot: the process runs out of work, or exits with its number. */
+function endsOf({ stops, isPid1 }: Story): (string | number)[] {
+  return stops.flatMap((stop) => {
+    if (stop.way === 'crash') return 1
+    if (stop.way === 'handler' || !isSignal(stop)) return 0
+    return isPid1 ? ['SIGINT', 0, 130] : 'SIGINT'
+  })
+}

@@ -1,0 +1,146 @@
+// The process that a story stops. It reads commands from standard input, and prints one line for each thing that happens.
+// It is written as the manual says, and leaves out the names that the release under test does not have.
+import { once } from 'node:events'
+import { readFileSync, writeSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { WebSocketServer } from 'ws'
+
+const { story, folder, node } = JSON.parse(process.argv[2])
+const { createRegistry } = await import(`${folder}/dist/index.js`)
+const { createClient, serve, startRegistry } = await import(`${folder}/dist/service/index.js`)
+const { guardSocket } = await import(`${folder}/dist/presence/index.js`)
+
+const say = (line) => writeSync(1, `${line}\n`)
+const hasStopping = JSON.parse(readFileSync(new URL(`${folder}/package.json`), 'utf8')).version !== '0.9.0'
+const uses = (way) => story.stops.some((stop) => stop.way === way)
+const { settleMs, graceMs } = story
+const commands = createInterface(process.stdin)
+process.stdin.unref()
+const command = (name) => new Promise((resolve) => commands.on('line', (line) => line === name && resolve()))
+const mayFinish = command('finish')
+
+let client
+let job
+let ownServer
+let ownServerClosed
+const closeOwnServer = () =>
+  (ownServerClosed ??= ownServer && new Promise((resolve) => ownServer.close(resolve)))
+const isHandlerOnly = story.stops.every(({ way }) => way === 'handler')
+const ownWork = () => Promise.all([job, isHandlerOnly || closeOwnServer()])
+
+const call = () =>
+  client('/', { method: 'POST' }).then(
+    (response) => response.text(),
+    (error) => error.code,
+  )
+
+/** Work that lasts beyond the start of the stop, and then needs another service. */
+async function work(name) {
+  const busy = setInterval(() => {}, 1_000)
+  say(`${name} accepted`)
+  await mayFinish
+  const result = await call()
+  clearInterval(busy)
+  return result
+}
+
+async function start(index) {
+  const waitsInUntil = story.waitsIn === 'until' && (hasStopping || story.entry === 'createRegistry')
+  const after = async () => {
+    say(`after begins ${index}`)
+    if (!waitsInUntil) await ownWork()
+    await sleep(story.afterMs)
+    say(`after ends ${index}`)
+  }
+  const shutdown = { settleMs, graceMs, after, ...(waitsInUntil && { until: ownWork }) }
+  if (story.entry === 'startRegistry')
+    return startRegistry({ ...node, ...shutdown, env: false, console: false, logger: false })
+  const registry = await createRegistry(node)
+  void registry.shutdown({ signals: ['SIGTERM', 'SIGINT'], ...shutdown })
+  return registry
+}
+
+const starting = Promise.all(Array.from({ length: story.registries }, (_, index) => start(index)))
+const each = async (action) => Promise.all((await starting).map(action))
+async function shutDown() {
+  await each((registry) => registry.shutdown({ settleMs, graceMs }))
+  say('shutdown resolved')
+}
+
+if (uses('handler')) {
+  process.on('SIGTERM', async () => {
+    await closeOwnServer()
+    await shutDown()
+    process.exit(0)
+  })
+}
+void command('shutdown').then(async () => {
+  await shutDown()
+  if (story.exitsAfterShutdown) process.exit(0)
+})
+void command('close').then(async () => {
+  await each((registry) => registry.close())
+  if (client !== undefined) say(`call after close: ${await call()}`)
+  await shutDown()
+  process.exit(0)
+})
+void command('crash').then(() => {
+  process.once('uncaughtException', async () => {
+    await each((registry) => registry.close())
+    process.exit(1)
+  })
+  setImmediate(() => JSON.parse('a bug'))
+})
+say('starting')
+
+const registries = await starting
+const [registry] = registries
+say('started')
+
+async function answer({ url }, response) {
+  if (url === '/quick') response.end()
+  else if (url === '/stream') {
+    response.write('begun, ')
+    registry.stopping?.addEventListener('abort', () => response.end('ended'))
+  } else response.setHeader('Connection', 'close').end(await work(url.slice(1)))
+}
+
+async function listening() {
+  const server = createServer((request, response) => void answer(request, response))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return server
+}
+
+async function offer() {
+  const server = await listening()
+  new WebSocketServer({ server }).on('connection', (socket) =>
+    guardSocket(socket, hasStopping ? { until: registry.stopping } : {}),
+  )
+  registry.on('service_changed', ({ instance }) => {
+    if (instance.name === 'Subject' && instance.state === 'draining')
+      say(`late service: ${registry.register({ name: 'Late', version: '1.0.0' }).instance.state}`)
+  })
+  await serve(registry, { name: 'Subject', version: '1.0.0' }, server).catch((error) => {
+    server.close()
+    throw error
+  })
+  return server.address()?.port
+}
+
+try {
+  const port = story.offers ? await offer() : undefined
+  // After a signal, the client of one registry must also last for the work of the other.
+  const isBySignal = story.stops.every(({ way }) => way === 'signal' || way === 'handler')
+  const caller = isBySignal ? registries.at(-1) : registry
+  await caller.waitFor('Backend')
+  client = createClient(caller, { name: 'Backend', version: '1.0.0' })
+  await call()
+  if (story.work.includes('own-server')) ownServer = await listening()
+  if (story.work.includes('job')) job = work('job').then((result) => say(`job: ${result}`))
+  say(`ready ${JSON.stringify({ port, ownPort: ownServer?.address().port })}`)
+} catch (error) {
+  // A stop during the set-up has closed the registry.
+  if (error.code !== 'ROLLCALL_CLOSED') throw error
+}
