@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { readPage, snippetsOf } from './pages.ts'
 
 test.each([
-  [['systemd', 'compose', 'kubernetes'], 'examples/deploy', /^(?:dockerfile|ini|js|yaml)\n/],
+  [['systemd', 'compose', 'kubernetes', 'workers'], 'examples/deploy', /^(?:dockerfile|ini|js|yaml)\n/],
   [['frameworks', 'workers'], 'examples/frameworks', /^ts no-run\nimport /],
 ])('the pages %j take their snippets from %s', (pages, folder, start) => {
   const files = readdirSync(folder, { recursive: true, withFileTypes: true })
