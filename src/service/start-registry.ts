@@ -45,7 +45,7 @@ const STDERR_LOGGER: Logger = { debug: ignore, info: ignore, warn: toStderr, err
  * resolves later, so use `subscribe` then. The console opens a moment after the start. Where it cannot open, as on Windows or
  * a read-only disk, it warns and goes on.
  *
- * A signal during the start is not lost: it then resolves with a registry whose shutdown has begun.
+ * A signal during the start is not lost, and ends the wait of `joinTimeoutMs`. So the registry may be stopping already.
  *
  * Rejects as `optionsFromEnv` throws, and as `createRegistry` rejects. Also rejects with `ROLLCALL_INVALID_OPTION` if other
  * hosts could join without `secret` or `allow`, unless `allowAnyone` is set.

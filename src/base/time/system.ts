@@ -15,8 +15,10 @@ const systemClocks = sharedByCopies(keyOfVersion('system clocks'), () => new Wea
   systemClock,
 )
 
+export const isSystemClock = (clock: Clock): boolean => systemClocks.has(clock)
+
 /** The same clock, but its timers do not keep the process alive. A clock of a test stays as it is. */
-export const inBackground = (clock: Clock): Clock => (systemClocks.has(clock) ? backgroundClock : clock)
+export const inBackground = (clock: Clock): Clock => (isSystemClock(clock) ? backgroundClock : clock)
 
 export const systemRandom: Random = { next: () => Math.random() }
 

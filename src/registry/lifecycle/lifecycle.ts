@@ -5,7 +5,7 @@ import { getsSignals, isHandled } from '../../base/signals.ts'
 import { StopListener, type StopCause } from '../../base/stop-listener.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
-import { inBackground } from '../../base/time/system.ts'
+import { inBackground, isSystemClock } from '../../base/time/system.ts'
 import { nextTurn } from '../../base/timers.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { endpointOf } from '../definition/address.ts'
@@ -241,10 +241,9 @@ export class Lifecycle {
   /** Removes the listeners that have got no signal. */
   async #dropIdleListeners(): Promise<void> {
     const idle = (): StopListener[] => [...this.#listeners.keys()].filter(({ isRequested }) => !isRequested)
-    if (idle().length === 0) return
-    // Node drops a signal that it has not read when its last listener goes. It reads between any two turns.
-    await nextTurn()
-    await nextTurn()
+    // Node drops a signal that it has not read when its last listener goes. It reads between any two turns. A
+    // simulation would run on for seconds in that time.
+    if (idle().length > 0 && isSystemClock(this.#parts.clock)) await nextTurn().then(nextTurn)
     for (const listener of idle()) {
       this.#listeners.delete(listener)
       listener.finish()

@@ -367,3 +367,18 @@ test('with the keep-alive options of the manual, an idle connection sends pings,
   await expect.poll(() => links.at(-1) !== link).toBe(true)
   expect(await call()).toBe('fine')
 })
+
+test('in after, an open channel and a new one call the instances that the node last knew', async () => {
+  const provider = await openRegistry()
+  await addServer(provider, 'a')
+  const registry = await createRegistry({ cluster: CLUSTER, join: provider.addresses })
+  await registry.waitFor('Echo')
+  const { call } = clientOf(registry, 'rollcall:///Echo')
+  await call()
+  const after = vi.fn(() =>
+    Promise.all([call(), clientOf(registry, 'rollcall:///Echo?stale=keep-last').call()]),
+  )
+  await registry.shutdown({ after })
+  expect(after).toHaveResolvedWith(['a', 'a'])
+  expect(await call()).toMatchObject({ code: status.UNAVAILABLE })
+})

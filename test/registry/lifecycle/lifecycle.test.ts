@@ -1,0 +1,336 @@
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import type { Instance } from '../../../src/index.ts'
+import { cluster, SimulatedNetwork } from '../../../src/testing/index.ts'
+import { keptLog } from '../../support/kept-log.ts'
+
+const BILLING = { name: 'Billing', version: '1.0.0' }
+const SIGNALS = ['SIGUSR2'] as const
+
+/** The registry under test knows Stock, which runs on `other`. */
+async function start({ offers = true } = {}) {
+  const net = new SimulatedNetwork({ seed: 1 })
+  const { logger, warnings } = keptLog()
+  const [other, own] = await cluster(2, { net, each: (index) => (index === 0 ? {} : { logger }) })
+  const { registry } = own!
+  other!.registry.register({ name: 'Stock', version: '1.0.0' })
+  if (offers) registry.register(BILLING)
+  await net.run(3_000)
+  const kill = vi.spyOn(process, 'kill').mockReturnValue(true)
+  const listeners = process.listenerCount('SIGUSR2')
+  onTestFinished(async () => {
+    await net.settle(registry.close())
+    await expect.poll(() => process.listenerCount('SIGUSR2')).toBe(listeners)
+    kill.mockRestore()
+    net.end()
+  })
+  const began = net.clock.now()
+  /** In tenths of a second, rounded down. */
+  const now = () => Math.floor((net.clock.now() - began) / 100) * 100
+  const sleep = (ms: number) => new Promise<void>((resolve) => net.clock.setTimer(resolve, ms))
+  const timeOf = (promise: Promise<unknown>) => net.settle(promise.then(now), 200_000)
+  const raise = () => process.emit('SIGUSR2', 'SIGUSR2')
+  const canCall = () => [registry.lifecycle.allowsCalls, registry.lookup('Stock').ok]
+  return { net, registry, other: other!.registry, warnings, kill, now, sleep, timeOf, raise, canCall }
+}
+
+describe('S1: calls and lookups', () => {
+  test('work during after, and end with the shutdown', async () => {
+    const { registry, sleep, timeOf, canCall } = await start()
+    const after = vi.fn(() => sleep(60_000).then(() => [registry.closed, ...canCall()]))
+    await timeOf(registry.shutdown({ after }))
+    expect(after).toHaveResolvedWith([true, true, true])
+    expect(canCall()).toEqual([false, false])
+  })
+
+  test('work for graceMs after a signal', async () => {
+    const { net, registry, timeOf, raise, canCall } = await start({ offers: false })
+    const stopped = registry.shutdown({ signals: SIGNALS, graceMs: 5_000 })
+    raise()
+    await net.run(4_900 - (await timeOf(stopped)) - 100)
+    expect(canCall()).toEqual([true, true])
+    await net.run(300)
+    expect(canCall()).toEqual([false, false])
+  })
+
+  test('outlast the graceMs of a signal while after runs', async () => {
+    const { registry, sleep, timeOf, raise, canCall } = await start()
+    const after = vi.fn(() => sleep(60_000).then(canCall))
+    const stopped = registry.shutdown({ signals: SIGNALS, after })
+    raise()
+    await timeOf(stopped)
+    expect(after).toHaveResolvedWith([true, true])
+  })
+
+  test.each([
+    ['close() in the drain', 500, 'registry'],
+    ['close() in after', 15_000, 'registry'],
+    ['the tracker in the drain', 500, 'tracker'],
+  ])('end with %s, and a signal does not bring them back', async (_, atMs, what) => {
+    const { net, registry, sleep, timeOf, raise, canCall } = await start()
+    const stopped = registry.shutdown({ signals: SIGNALS, after: () => sleep(20_000) })
+    void registry.shutdown()
+    await net.run(atMs)
+    const closed = (what === 'tracker' ? registry.tracker : registry).close()
+    expect(registry.lifecycle.allowsCalls).toBe(false)
+    await net.settle(closed)
+    await net.run(100)
+    raise()
+    expect(canCall()).toEqual([false, false])
+    await timeOf(stopped)
+  })
+})
+
+describe('S2: stopping', () => {
+  test('aborts after settleMs, before until', async () => {
+    const { registry, now, timeOf } = await start()
+    const onAbort = vi.fn(now)
+    registry.stopping.addEventListener('abort', onAbort)
+    const until = vi.fn(() => registry.stopping.aborted)
+    expect(await timeOf(registry.shutdown({ settleMs: 700, until }))).toBe(700)
+    expect(onAbort).toHaveReturnedWith(700)
+    expect(until).toHaveReturnedWith(true)
+  })
+
+  test.each([
+    ['shutdown', false],
+    ['close', true],
+  ] as const)('aborts at once at %s, if the process offers something: %s', async (method, offers) => {
+    const { registry, timeOf } = await start({ offers })
+    expect(registry.stopping.aborted).toBe(false)
+    const stopped = registry[method]()
+    expect(registry.stopping.aborted).toBe(true)
+    expect(await timeOf(stopped)).toBe(0)
+  })
+
+  test.each(['shutdown', 'close'] as const)('may have a listener that calls %s', async (method) => {
+    const { registry, timeOf } = await start({ offers: false })
+    const after = vi.fn()
+    registry.stopping.addEventListener('abort', () => void registry[method]())
+    await timeOf(registry.shutdown({ after }))
+    expect(after).toHaveBeenCalledOnce()
+  })
+
+  test('an until that graceMs cuts is in the log, and its signal aborts', async () => {
+    const { registry, warnings, timeOf } = await start()
+    void registry.shutdown({ until: () => undefined })
+    const until = vi.fn((signal: AbortSignal) => new Promise((_, reject) => (signal.onabort = reject)))
+    expect(await timeOf(registry.shutdown({ graceMs: 3_000, until }))).toBe(3_000)
+    expect(until.mock.calls[0]![0].aborted).toBe(true)
+    expect(warnings).toEqual([
+      'graceMs (3000 ms) has passed, so the shutdown cuts 1 unfinished function "until". Raise graceMs if the work needs more time',
+    ])
+  })
+
+  test('an until that gets no time is called, but not blamed', async () => {
+    const { registry, warnings, timeOf } = await start()
+    const until = vi.fn(({ aborted }: AbortSignal) => aborted)
+    expect(await timeOf(registry.shutdown({ graceMs: 500, until }))).toBe(500)
+    expect([until.mock.results, warnings]).toEqual([[{ type: 'return', value: true }], []])
+  })
+})
+
+describe('shutdowns that overlap', () => {
+  test.each([
+    [{ settleMs: 5_000 }, {}, 5_000],
+    [{ settleMs: 5_000 }, { settleMs: 300 }, 500],
+    [{ settleMs: 300 }, { settleMs: 5_000 }, 300],
+    [{ settleMs: 5_000 }, { graceMs: 5_000 }, 1_200],
+  ])('%j, and %j after 200 ms, call each until at %i ms', async (first, second, atMs) => {
+    const { net, registry, now, timeOf } = await start()
+    const untils = [vi.fn(now), vi.fn(now)] as const
+    void registry.shutdown({ ...first, until: untils[0] })
+    await net.run(200)
+    await timeOf(registry.shutdown({ ...second, until: untils[1] }))
+    expect(untils.map(({ mock }) => mock.results)).toEqual(
+      untils.map(() => [{ type: 'return', value: atMs }]),
+    )
+  })
+
+  test.each([
+    [30_000, undefined, 12_000],
+    [30_000, 1_000, 3_000],
+    [4_000, 30_000, 4_000],
+  ])('graceMs %i, and %s after 2 s, end at %i ms', async (first, second, atMs) => {
+    const { net, registry, timeOf } = await start()
+    const stopped = registry.shutdown({ graceMs: first })
+    await net.run(2_000)
+    void registry.shutdown({ graceMs: second })
+    expect(await timeOf(stopped)).toBe(atMs)
+  })
+
+  test('wait for an until that comes after the others have begun, and call each once', async () => {
+    const { net, registry, sleep, timeOf } = await start()
+    const until = vi.fn(() => sleep(2_000))
+    const stopped = registry.shutdown({ until })
+    await net.run(2_000)
+    void registry.shutdown({ until })
+    void registry.shutdown({ until: () => sleep(3_000) })
+    expect([await timeOf(stopped), until.mock.calls.length]).toEqual([5_000, 1])
+  })
+
+  test('end with a late until that tells the end of the calls', async () => {
+    const { net, registry, timeOf } = await start()
+    const stopped = registry.shutdown()
+    await net.run(2_000)
+    void registry.shutdown({ until: () => undefined })
+    expect(await timeOf(stopped)).toBe(2_000)
+  })
+
+  test('wait for the until of a handler of the same signal, although nothing is offered', async () => {
+    const { registry, sleep, timeOf, raise } = await start({ offers: false })
+    const stopped = registry.shutdown({ signals: SIGNALS })
+    process.once('SIGUSR2', () => void registry.shutdown({ until: () => sleep(2_000) }))
+    raise()
+    expect(await timeOf(stopped)).toBe(3_000)
+  })
+
+  test.each([
+    ['before', false, 7_000],
+    ['after', false, 7_000],
+    ['before', true, 10_000],
+    ['after', true, 10_000],
+  ])(
+    'run the until of a call that began to wait for its signal %s, but ignore its times. Offers: %s',
+    async (when, offers, atMs) => {
+      const { registry, sleep, timeOf } = await start({ offers })
+      const listen = () => registry.shutdown({ signals: SIGNALS, graceMs: 1, until: () => sleep(6_000) })
+      if (when === 'before') void listen()
+      const stopped = registry.shutdown()
+      if (when === 'after') void listen()
+      expect(await timeOf(stopped)).toBe(atMs)
+    },
+  )
+
+  test('wait for a drain of one registration that began earlier', async () => {
+    const { registry, timeOf } = await start()
+    void registry.registrations()[0]!.drain({ graceMs: 4_000 })
+    expect(await timeOf(registry.shutdown({ until: () => undefined }))).toBe(4_000)
+  })
+
+  test('end at close(), which calls no until', async () => {
+    const { net, registry, timeOf } = await start()
+    const until = vi.fn()
+    const stopped = registry.shutdown({ until })
+    await net.run(200)
+    void registry.close()
+    expect(await timeOf(stopped)).toBe(200)
+    await timeOf(registry.shutdown({ until }))
+    await net.run(20_000)
+    expect(until).not.toHaveBeenCalled()
+  })
+})
+
+describe('S3: after', () => {
+  test.each([0, 2_000])('of another call is awaited by a shutdown at %i ms', async (atMs) => {
+    const { net, registry, sleep, timeOf, warnings } = await start({ offers: false })
+    void registry.shutdown({ after: () => sleep(5_000) })
+    await net.run(atMs)
+    expect(await timeOf(registry.shutdown())).toBe(5_000)
+    await net.run(20_000)
+    expect(warnings).toEqual([])
+  })
+
+  test.each([
+    [undefined, 10_000],
+    [1_000, 10_000],
+    [25_000, 25_000],
+  ])('of another call with graceMs %s is awaited for %i ms', async (graceMs, atMs) => {
+    const { registry, sleep, timeOf, warnings } = await start({ offers: false })
+    const first = registry.shutdown({ graceMs, after: () => sleep(60_000) })
+    expect(await timeOf(Promise.all([registry.shutdown(), registry.lifecycle.finished]))).toBe(atMs)
+    expect(await timeOf(first)).toBe(60_000)
+    expect(warnings).toEqual([expect.stringContaining(`has not finished within ${atMs / 1_000} s`)])
+  })
+
+  test('does not wait for itself if it calls shutdown', async () => {
+    const { registry, timeOf, warnings } = await start({ offers: false })
+    const inner = vi.fn()
+    void registry.shutdown({ after: () => undefined })
+    const after = async () => {
+      await new Promise(setImmediate)
+      await registry.shutdown({ after: inner })
+    }
+    expect(await timeOf(registry.shutdown({ after }))).toBeLessThan(1_000)
+    expect([inner.mock.calls.length, warnings]).toEqual([1, []])
+  })
+
+  test('runs on a registry that has ended, and takes no listener', async () => {
+    const { registry, sleep, timeOf } = await start({ offers: false })
+    await timeOf(registry.shutdown())
+    const before = process.listenerCount('SIGUSR2')
+    const stopped = registry.shutdown({ signals: SIGNALS, after: () => sleep(3_000) })
+    expect(process.listenerCount('SIGUSR2')).toBe(before)
+    expect([await timeOf(registry.shutdown()), await timeOf(stopped)]).toEqual([3_000, 3_000])
+  })
+
+  test.each(['shutdown', 'close'] as const)(
+    'is not cut by a first signal after %s, which ends the process later',
+    async (method) => {
+      const { net, registry, sleep, kill, raise } = await start({ offers: false })
+      void registry.shutdown({ signals: SIGNALS, after: () => sleep(60_000) })
+      void registry[method]()
+      await net.run(5_000)
+      raise()
+      await net.run(54_000)
+      expect(kill).not.toHaveBeenCalled()
+      await net.settle(registry.lifecycle.finished)
+      expect(kill.mock.calls).toEqual([[process.pid, 'SIGUSR2']])
+    },
+  )
+
+  test.each([
+    ['close', undefined],
+    ['shutdown', () => undefined],
+  ] as const)('%s leaves no listener, and raises no signal', async (method, after) => {
+    const { net, registry, kill } = await start({ offers: false })
+    const counts = () => ['SIGUSR2', 'exit'].map((event) => process.listenerCount(event))
+    const before = counts()
+    void registry.shutdown({ signals: SIGNALS, after })
+    expect(await net.settle(registry[method]().then(counts))).toEqual(before)
+    await net.settle(registry.lifecycle.finished)
+    expect(kill).not.toHaveBeenCalled()
+  })
+
+  test.each(['shutdown', 'close'] as const)('begins once if the process exits after %s', async (method) => {
+    const { registry, timeOf } = await start()
+    const after = vi.fn()
+    const before = process.listeners('exit')
+    const added = () => process.listeners('exit').filter((each) => !before.includes(each))
+    const stopped = registry.shutdown({ signals: SIGNALS, after })
+    void registry.shutdown({ signals: SIGNALS, after })
+    expect(added()).toEqual([])
+    void registry[method]()
+    expect(added()).toHaveLength(1)
+    added()[0]!(1)
+    expect(after).toHaveBeenCalledTimes(2)
+    await timeOf(stopped)
+    expect(after).toHaveBeenCalledTimes(2)
+  })
+})
+
+describe('S4: a service that is registered', () => {
+  test.each([200, 2_000])('%i ms into a shutdown is draining from its start', async (atMs) => {
+    const { net, registry, other, timeOf } = await start()
+    const seen: string[] = []
+    const check = vi.fn(() => true)
+    other.subscribe((event: { instance: Instance; reason?: string }) => {
+      if (event.instance.name === 'Late') seen.push(event.reason ?? event.instance.state)
+    })
+    const stopped = registry.shutdown()
+    await net.run(atMs)
+    const late = registry.register({ name: 'Late', version: '1.0.0' }, { health: { readiness: check } })
+    late.setState('ready')
+    expect(late.ready).toBe(false)
+    await timeOf(stopped)
+    await net.run(1_000)
+    expect([seen, check.mock.calls]).toEqual([['draining', 'drained'], []])
+  })
+
+  test('by a listener of stopping at close() is refused', async () => {
+    const { registry, timeOf } = await start()
+    const register = vi.fn(() => expect(() => registry.register(BILLING)).toThrow(/closed/))
+    registry.stopping.addEventListener('abort', register)
+    await timeOf(registry.close())
+    expect(register).toHaveReturned()
+  })
+})

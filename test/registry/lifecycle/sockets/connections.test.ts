@@ -1,0 +1,229 @@
+import { once } from 'node:events'
+import * as http from 'node:http'
+import * as http2 from 'node:http2'
+import * as https from 'node:https'
+import * as net from 'node:net'
+import { text } from 'node:stream/consumers'
+import * as tls from 'node:tls'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket, WebSocketServer } from 'ws'
+import { createFetch } from '../../../../src/fetch/index.ts'
+import { serveHttp } from '../../../../src/http/index.ts'
+import { createRegistry } from '../../../../src/index.ts'
+import { createPresence, guardSocket } from '../../../../src/presence/index.ts'
+import { serveProxy } from '../../../../src/proxy/index.ts'
+import { makeCertificate } from '../../../support/certificate.ts'
+import { CLUSTER } from '../../../support/cluster-name.ts'
+import { keptLog } from '../../../support/kept-log.ts'
+
+const BILLING = { name: 'Billing', version: '1.0.0' }
+/** Longer than any test may take, so a shutdown that waits for all of it fails. */
+const QUICK = { settleMs: 0, graceMs: 3_600_000 }
+const host = '127.0.0.1'
+const ignore = () => undefined
+
+async function start(join: readonly string[] = []) {
+  const { logger, warnings } = keptLog()
+  const registry = await createRegistry({ cluster: CLUSTER, flush: 'eager', logger, join })
+  onTestFinished(() => registry.close())
+  return { registry, warnings }
+}
+
+async function listen(server: net.Server) {
+  await once(server.listen(0, host), 'listening')
+  onTestFinished(() => void server.close())
+  return (server.address() as net.AddressInfo).port
+}
+
+async function offer(server: net.Server) {
+  const port = await listen(server)
+  const started = await start()
+  started.registry.register(BILLING, { server })
+  return { ...started, port }
+}
+
+const plain = (port: number) => net.connect(port, host)
+const secure = (port: number) => tls.connect({ port, host, rejectUnauthorized: false })
+
+test.each([
+  ['HTTP', () => http.createServer(), plain, 'connection'],
+  [
+    'HTTPS before the handshake',
+    async () => https.createServer(await makeCertificate()),
+    plain,
+    'connection',
+  ],
+  [
+    'HTTPS after the handshake',
+    async () => https.createServer(await makeCertificate()),
+    secure,
+    'secureConnection',
+  ],
+  ['HTTP/2', () => http2.createServer(), plain, 'connection'],
+  [
+    'HTTP/2 before the handshake',
+    async () => http2.createSecureServer(await makeCertificate()),
+    plain,
+    'connection',
+  ],
+])('an unused connection of %s does not hold up the stop', async (_, create, connect, event) => {
+  const server = await create()
+  const { registry, port, warnings } = await offer(server)
+  const socket = connect(port).on('error', ignore).resume()
+  await once(server, event)
+  await Promise.all([registry.shutdown(QUICK), new Promise((resolve) => socket.on('close', resolve))])
+  expect(warnings).toEqual([])
+})
+
+test('an unused connection does not hold up the stop of a proxy', async () => {
+  const { registry, warnings } = await start()
+  const { url } = await serveProxy(registry, { host, port: 0, routes: [{ service: 'Billing', path: '/' }] })
+  const socket = plain(Number(new URL(url).port)).resume()
+  await text((await fetch(url)).body!)
+  await Promise.all([registry.shutdown(QUICK), once(socket, 'close')])
+  expect(warnings).toEqual([])
+})
+
+test('a request is answered that comes just after the stop, or that takes long to arrive', async () => {
+  const server = http.createServer((_, response) => response.end('paid'))
+  const { registry, port } = await offer(server)
+  const accepted = async () => (await Promise.all([plain(port), once(server, 'connection')]))[0]
+  const [slow, unused, fresh] = [await accepted(), await accepted(), await accepted()]
+  slow.write('GET / HTTP/1.1\r\n')
+  const stopped = registry.shutdown(QUICK)
+  await once(registry.stopping, 'abort')
+  fresh.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n')
+  await once(unused.resume(), 'close')
+  slow.write('Host: a\r\n\r\n')
+  expect(await Promise.all([text(fresh), text(slow)])).toEqual(Array(2).fill(expect.stringMatching(/paid$/)))
+  await stopped
+})
+
+test.each([
+  ['http', () => http.createServer()],
+  ['https', async () => https.createServer(await makeCertificate())],
+])('the log counts what graceMs cuts over %s, and says what to do', async (scheme, create) => {
+  const server = (await create()).on(
+    'request',
+    ({ url }, response) => url === '/stream' && response.write('a'),
+  )
+  new WebSocketServer({ server }).on('connection', ignore)
+  const { registry, port, warnings } = await offer(server)
+  const options = { rejectUnauthorized: false, agent: false }
+  const page = new WebSocket(`${scheme}://${host}:${port}`, options).on('error', ignore)
+  await once(page, 'open')
+  for (const path of ['/', '/', '/stream']) {
+    ;(scheme === 'http' ? http : https).get({ host, port, path, ...options }).on('error', ignore)
+    await once(server, 'request')
+  }
+  plain(port).on('error', ignore)
+  await once(server, 'connection')
+  await Promise.all([registry.shutdown({ settleMs: 0, graceMs: 50 }), once(page, 'close')])
+  expect(warnings).toEqual([
+    expect.stringMatching(
+      /cuts 2 open requests, 1 streaming response, 1 WebSocket or other upgraded connection\. Raise graceMs.*End streams.*guardSocket/,
+    ),
+  ])
+})
+
+test('the log counts the streams of HTTP/2, and the connections of other protocols', async () => {
+  const [server, other] = [http2.createServer(), net.createServer()]
+  const { registry, port, warnings } = await offer(server)
+  const otherPort = await listen(other)
+  registry.register(BILLING, { server: other })
+  http2.connect(`http://${host}:${port}`).on('error', ignore).request().on('error', ignore)
+  plain(otherPort).on('error', ignore)
+  await Promise.all([once(server, 'stream'), once(other, 'connection')])
+  await registry.shutdown({ settleMs: 0, graceMs: 800 })
+  expect(warnings).toEqual([expect.stringContaining('cuts 1 open request, 1 TCP connection. ')])
+})
+
+test('a server that is registered during a shutdown closes with the others, and eleven cause no warning', async () => {
+  const emitWarning = vi.spyOn(process, 'emitWarning')
+  onTestFinished(() => emitWarning.mockRestore())
+  const { registry } = await start()
+  const servers = Array.from({ length: 13 }, () => http.createServer())
+  await Promise.all(servers.map(listen))
+  const [settling, working] = servers
+  for (const server of servers.slice(2)) registry.register(BILLING, { server })
+  for (const _ of servers) registry.stopping.addEventListener('abort', () => undefined)
+  const stopped = registry.shutdown({
+    ...QUICK,
+    until: () => registry.register(BILLING, { server: working }),
+  })
+  registry.register(BILLING, { server: settling })
+  await stopped
+  expect([servers.filter(({ listening }) => listening), emitWarning.mock.calls]).toEqual([[], []])
+})
+
+test('after calls the instances that the node last knew, and a miss fails at once', async () => {
+  const provider = await offer(http.createServer((_, response) => response.end('paid')))
+  const { registry } = await start(provider.registry.addresses)
+  await registry.waitFor('Billing')
+  const fetch = createFetch(registry)
+  const call = (name: string) =>
+    fetch(`service://${name}/`).then(
+      (response) => response.text(),
+      ({ code }: { code: string }) => code,
+    )
+  const after = vi.fn(async () => [await call('Billing'), await call('Stock')])
+  await registry.shutdown({ after })
+  expect(after).toHaveResolvedWith(['paid', 'ROLLCALL_CLOSED'])
+  expect(await call('Billing')).toBe('ROLLCALL_CLOSED')
+})
+
+test('/readyz of the HTTP API fails from the start of a shutdown', async () => {
+  const { registry } = await start()
+  const { url } = await serveHttp(registry, { host, port: 0 })
+  const statuses = () =>
+    Promise.all(['readyz', 'healthz'].map(async (path) => (await fetch(`${url}/${path}`)).status))
+  expect(await statuses()).toEqual([200, 200])
+  const until = vi.fn(statuses)
+  await registry.shutdown({ ...QUICK, until })
+  expect(until).toHaveResolvedWith([503, 200])
+})
+
+async function chat() {
+  const [server, sockets] = [http.createServer(), new WebSocketServer({ host, port: 0 })]
+  onTestFinished(() => sockets.close())
+  await once(sockets, 'listening')
+  const { registry, port } = await offer(server)
+  const presence = createPresence(registry)
+  for (const each of [sockets, new WebSocketServer({ server })]) {
+    each.on('connection', (socket) => {
+      const send = guardSocket(socket, { heartbeat: true, until: registry.stopping })
+      presence.set(socket, 'room', 'ada')
+      presence.subscribe('room', send, { until: socket })
+    })
+  }
+  const open = (at = port) => new WebSocket(`ws://${host}:${at}`)
+  return { registry, open, otherPort: (sockets.address() as net.AddressInfo).port }
+}
+
+test('guardSocket closes a page at the stop, and one that connects during after', async () => {
+  const { registry, open, otherPort } = await chat()
+  const codeOf = async (page: WebSocket) => ((await once(page, 'close')) as [number])[0]
+  const page = open()
+  await once(page, 'message')
+  const after = vi.fn(() => codeOf(open(otherPort)))
+  expect((await Promise.all([codeOf(page), registry.shutdown({ ...QUICK, after })]))[0]).toBe(1001)
+  expect(after).toHaveResolvedWith(1001)
+})
+
+test('guardSocket cuts off a page that does not confirm the close', async () => {
+  const { registry, open } = await chat()
+  const page = open()
+  onTestFinished(() => page.terminate())
+  await once(page, 'message')
+  page.pause()
+  void registry.shutdown(QUICK)
+  await expect.poll(() => registry.closed, { timeout: 12_000 }).toBe(true)
+})
+
+test.each([
+  [{ close: ignore }, {}, /until must be an AbortSignal/],
+  [{}, AbortSignal.abort(), /must have the method close/],
+])('guardSocket refuses the socket %j with until %o', (more, until, message) => {
+  const socket = { send: ignore, ping: ignore, terminate: ignore, on: ignore, ...more }
+  expect(() => guardSocket(socket as never, { until: until as never })).toThrow(message)
+})

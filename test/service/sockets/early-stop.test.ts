@@ -1,0 +1,70 @@
+import { expect, test } from 'vitest'
+import { runProgram } from '../../base/sockets/program.ts'
+
+const run = (body) =>
+  runProgram(`
+    import { serve, startRegistry } from 'rollcall/service'
+    const raise = () => process.kill(process.pid, 'SIGTERM')
+    const options = { console: false, env: false, until: () => console.log('until'), after: () => console.log('after') }
+    ${body}`)
+
+test.each([
+  ['at once', '{}', `process.emit('SIGTERM', 'SIGTERM')`],
+  [
+    'while it waits to join',
+    `{ join: '127.0.0.1:1', joinTimeoutMs: 3_600_000, logger: false }`,
+    'setTimeout(raise, 1_500)',
+  ],
+])('a signal %s stops a start, whose service never looks ready', async (_, more, stop) => {
+  const result = await run(`
+    const starting = startRegistry({ ...options, ...${more} })
+    ${stop}
+    const registry = await starting
+    console.log(registry.stopping.aborted, registry.register({ name: 'A', version: '1.0.0' }).instance.state)
+    await serve(registry, { name: 'B', version: '1.0.0' }, () => {})
+    console.log('served')`)
+  expect(result).toEqual({ end: 'SIGTERM', lines: ['true draining', 'until', 'after'] })
+})
+
+test('a signal ends a process whose start then fails', async () => {
+  const result = await run(`
+    setInterval(() => {}, 1_000)
+    const starting = startRegistry({ ...options, identityFile: import.meta.url.slice(7) + '/a\\0' })
+    process.emit('SIGTERM', 'SIGTERM')
+    await starting.catch(() => {})`)
+  expect(result).toEqual({ end: 'SIGTERM', lines: [] })
+})
+
+test.each([
+  ['under pm2', `process.env.pm_id = '0'`, 'shutdown', ['true', 'until', 'after']],
+  ['under pm2, with another text,', `process.env.pm_id = '0'`, 'reload', ['false', 'after']],
+  ['under another parent', '', 'shutdown', ['false', 'after']],
+])('a message %s stops the registry or not', async (_, setUp, message, lines) => {
+  const result = await run(`${setUp}
+    const registry = await startRegistry({ ...options, settleMs: 0 })
+    process.emit('message', '${message}')
+    console.log(String(registry.stopping.aborted))
+    if (!registry.stopping.aborted) await registry.close()`)
+  expect(result).toEqual({ end: 0, lines })
+})
+
+test('the until of startRegistry ends each shutdown of a service without a server', async () => {
+  const result = await run(`
+    const registry = await startRegistry({ ...options, graceMs: 3_600_000 })
+    registry.register({ name: 'A', version: '1.0.0' })
+    await registry.shutdown({ settleMs: 0 })`)
+  expect(result).toEqual({ end: 0, lines: ['until', 'after'] })
+})
+
+test.each([
+  ['', []],
+  [`signals: ['SIGTERM']`, ['ROLLCALL_INVALID_ARGUMENT']],
+])('in a worker thread, the options {%s} cause the warnings %j', async (more, warnings) => {
+  const code = `
+    process.emitWarning = (_, { code }) => console.log(code)
+    import('rollcall/service').then(async ({ startRegistry }) => (await startRegistry({ console: false, ${more} })).shutdown())`
+  const result = await run(`
+    import { Worker } from 'node:worker_threads'
+    new Worker(${JSON.stringify(code)}, { eval: true, execArgv: [] })`)
+  expect(result).toEqual({ end: 0, lines: warnings })
+})
