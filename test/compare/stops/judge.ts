@@ -12,7 +12,7 @@ export function brokenPromises(story: Story, outcome: Outcome): string[] {
   // `close()` ends calls, and leaves the servers to the program.
   const isOrderly = !uses('close') && !uses('crash')
   const broken: string[] = []
-  const check = (holds: boolean, what: string) => void (holds || broken.push(what))
+  const check = (holds: boolean, what: string) => holds || broken.push(what)
 
   for (const work of isOrderly ? story.work : []) {
     if (work === 'job') check(valueOf('job: ') === 'ok', 'S1: the job did not finish')

@@ -69,7 +69,7 @@ async function startBackend() {
   const registry = await createRegistry({ cluster: CLUSTER, flush: 'eager' })
   registry.register({ name: 'Backend', version: '1.0.0' }, { server })
   const lateStates: string[] = []
-  registry.subscribe(({ instance }) => void (instance.name === 'Late' && lateStates.push(instance.state)))
+  registry.subscribe(({ instance }) => instance.name === 'Late' && lateStates.push(instance.state))
   return {
     address: registry.addresses[0],
     lateStates,

@@ -69,13 +69,12 @@ async function shutDown() {
   say('shutdown resolved')
 }
 
-if (uses('handler')) {
-  process.on('SIGTERM', async () => {
-    await closeOwnServer()
-    await shutDown()
-    process.exit(0)
-  })
+async function onSigterm() {
+  await closeOwnServer()
+  await shutDown()
+  process.exit(0)
 }
+if (uses('handler')) process.on('SIGTERM', () => void onSigterm())
 void command('shutdown').then(async () => {
   await shutDown()
   if (story.exitsAfterShutdown) process.exit(0)
@@ -87,10 +86,10 @@ void command('close').then(async () => {
   process.exit(0)
 })
 void command('crash').then(() => {
-  process.once('uncaughtException', async () => {
-    await each((registry) => registry.close())
-    process.exit(1)
-  })
+  process.once(
+    'uncaughtException',
+    () => void each((registry) => registry.close()).then(() => process.exit(1)),
+  )
   setImmediate(() => JSON.parse('a bug'))
 })
 say('starting')

@@ -87,7 +87,8 @@ test('an unused connection does not hold up the stop of a proxy', async () => {
 test('a request is answered that comes just after the stop, or that takes long to arrive', async () => {
   const server = http.createServer((_, response) => response.end('paid'))
   const { registry, port } = await offer(server)
-  const accepted = async () => (await Promise.all([plain(port), once(server, 'connection')]))[0]
+  const accepted = async () =>
+    (await Promise.all([Promise.resolve(plain(port)), once(server, 'connection')]))[0]
   const [slow, unused, fresh] = [await accepted(), await accepted(), await accepted()]
   slow.write('GET / HTTP/1.1\r\n')
   const stopped = registry.shutdown(QUICK)
@@ -164,7 +165,7 @@ test('after calls the instances that the node last knew, and a miss fails at onc
   const call = (name: string) =>
     fetch(`service://${name}/`).then(
       (response) => response.text(),
-      ({ code }: { code: string }) => code,
+      (error: unknown) => (error as { code: string }).code,
     )
   const after = vi.fn(async () => [await call('Billing'), await call('Stock')])
   await registry.shutdown({ after })
