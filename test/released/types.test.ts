@@ -7,6 +7,7 @@ import {
   type EntryUpdate,
   type Json,
   type MetaUpdate,
+  type ShutdownOptions,
   type Tracker,
 } from '../../src/index.ts'
 import type { JsonInput } from '../../src/core/json.ts'
@@ -19,6 +20,7 @@ import type {
   PresenceMessage,
   PresenceState,
 } from '../../src/presence/index.ts'
+import type { StartRegistryOptions } from '../../src/service/index.ts'
 import { CLUSTER } from '../support/cluster-name.ts'
 
 /** The methods that have type parameters, as commit 1da77e8 declares them. */
@@ -81,4 +83,8 @@ test('followPresence takes the URLs and views of 0.5.0', () => {
     Parameters<typeof followPresence>[0]
   >()
   expectTypeOf<Pick<PresenceView, 'isLive' | 'rooms' | 'counts'>>().toExtend<PresenceView>()
+})
+
+test('startRegistry takes the options of a shutdown that 0.9.0 picks', () => {
+  expectTypeOf<Pick<ShutdownOptions, 'graceMs' | 'settleMs' | 'after'>>().toExtend<StartRegistryOptions>()
 })

@@ -7,7 +7,6 @@ try {
   const registry = await startRegistry({ listen: range, join: range, ...optionsFromEnv() })
   await serve(registry, { name: 'Billing', version: '2.1.0' }, (request, response) => response.end('paid'))
 } catch (error) {
-  // pm2 would only log the error, and keep the process online.
-  console.error(error)
-  process.exit(1)
+  // pm2 would only log the error, and keep the process online. It writes its log later, so wait for that.
+  process.stderr.write(`${error.stack}\n`, () => process.exit(1))
 }
