@@ -40,7 +40,12 @@ const test = {
   isolate: false,
   testTimeout: 300_000,
 }
-writeFileSync('.stryker/vitest.config.mjs', `export default ${JSON.stringify({ test })}`)
+// Stryker runs the tests in threads, where rollcall would not listen for the signals that they emit.
+const plugin = `{ name: 'main-thread', transform: (code) => code.replace('getsSignals = isMainThread', 'getsSignals = true') }`
+writeFileSync(
+  '.stryker/vitest.config.mjs',
+  `export default { plugins: [${plugin}], test: ${JSON.stringify(test)} }`,
+)
 
 const config = {
   mutate: globs(sources, '*.ts'),
