@@ -7,6 +7,8 @@ export interface Request {
   readonly isNew: boolean
   /** One user makes the share of the calls that the fault names. */
   readonly isOfBigUser: boolean
+  /** Its place among the calls for one page. Undefined if users make single calls. */
+  readonly step: number | undefined
   /** A random number from 0 to 1, for this call and this fault. */
   readonly chance: number
 }
@@ -35,11 +37,12 @@ export interface Fault {
   readonly needsNew?: true
   readonly hasBigUser?: true
   readonly hangs?: boolean
-  /** One server fails a part of its calls, for a fault or for lack of capacity. */
-  readonly isFlaky?: true
+  /** A user loads a page with one call, and then makes its other calls at once. */
+  readonly hasPages?: true
   readonly client?: 'reports only errors' | 'has a time limit of its own'
 }
 
+export const CALLS_PER_PAGE = 5
 const OUTAGE_AT_MS = 10_000
 const FLAPPING = { everyMs: 20_000, forMs: 6_000 }
 
@@ -47,6 +50,8 @@ type Hits = (request: Request, extent: Extent) => boolean
 const always: Hits = () => true
 const sometimes: Hits = ({ chance }, { share }) => chance < share
 const ofBigUser: Hits = ({ isOfBigUser }) => isOfBigUser
+/** All calls for a page but the first go to the route of the API. */
+const toApi: Hits = ({ step, chance }) => (step ?? Math.floor(chance * CALLS_PER_PAGE)) > 0
 const during = (at: number, ms: number): boolean => at > OUTAGE_AT_MS && at < OUTAGE_AT_MS + ms
 
 /** Without `how`, the calls get the status that the fleet has drawn. */
@@ -82,8 +87,8 @@ export const FAULTS = {
   'a server fails all calls': onOne(always),
   'a server hangs': onOne(always, 'hang'),
   'a server flaps': onOne(({ at }) => at % FLAPPING.everyMs < FLAPPING.forMs),
-  'a server is flaky': { ...onOne(sometimes), works: () => 1, isFlaky: true },
-  'a server is small': { works: ({ server }, one) => (server === one.server ? 2 / 3 : 1), isFlaky: true },
+  'a server is flaky': { ...onOne(sometimes), works: () => 1 },
+  'a server is small': { works: ({ server }, one) => (server === one.server ? 2 / 3 : 1) },
   'two of three servers fail': on(({ server }) => server % 3 > 0, always),
   'a database is down': everywhere(({ at }, { ms }) => during(at, ms)),
   'all servers stall': everywhere(({ at }, { ms }) => during(at, ms / 10), 'hang'),
@@ -99,4 +104,6 @@ export const FAULTS = {
   },
   'the client reports only errors': { client: 'reports only errors' },
   'the client gives up first': { client: 'has a time limit of its own' },
+  'a route fails on one server': onOne(toApi),
+  'users make several calls for a page': { hasPages: true },
 } as const satisfies Record<string, Fault>

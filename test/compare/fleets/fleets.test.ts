@@ -60,7 +60,7 @@ test.each([
   ['less than 2 % more', fleetWith([], {}), [0, 0.019], [0, 0], 0],
   ['a worse option', fleetWith([], {}), [0.1, 0.16], [0.1, 0.16], 1],
   ['a better release', fleetWith([], {}), [0.2, 0.2], [0.1, 0.1], 2],
-  ['a better release with a flaky server', fleetWith(['a server is flaky'], {}), [0.1, 0.1], [0.1, 0], 0],
+  ['a better release with a flaky server', fleetWith(['a server is flaky'], {}), [0.1, 0.1], [0.1, 0], 1],
   ['a fleet that is too full', fleetWith(['a server hangs'], { load: 0.7 }), [0.1, 0.9], [0.1, 0.1], 0],
   [
     'learning of a broken old version',

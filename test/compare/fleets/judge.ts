@@ -33,10 +33,6 @@ function learningShareOf(fleet: Fleet): number {
   )
 }
 
-/** 0.8.0 paused a server that failed a part of its calls, which could overload the others. `first` sends all calls to one. */
-const hasFlakyServer = (fleet: Fleet): boolean =>
-  faultsOf(fleet).some(({ isFlaky }) => isFlaky) || (fleet.balance === 'first' && demandOf(fleet) > MAX_BUSY)
-
 /** In which ways a fleet is clearly worse than it should be. */
 export function complaintsAbout(fleet: Fleet, now: Shares, released: Shares | undefined): string[] {
   if (!hasRoom(fleet)) return []
@@ -46,7 +42,7 @@ export function complaintsAbout(fleet: Fleet, now: Shares, released: Shares | un
   if (released === undefined) return complaints
   if (isClearlyWorse(now.plain, released.plain))
     complaints.push('worse than the release without safeRollouts')
-  if (isClearlyWorse(now.safe, released.safe) && !hasFlakyServer(fleet))
+  if (isClearlyWorse(now.safe, released.safe))
     complaints.push('worse than the release with safeRollouts')
   return complaints
 }

@@ -1,6 +1,6 @@
 import type { ServicePick } from '../../../src/index.ts'
 import * as present from '../../../src/testing/index.ts'
-import type { Fault, Request } from './faults.ts'
+import { CALLS_PER_PAGE, type Fault, type Request } from './faults.ts'
 import { capacitiesOf, demandOf, faultsOf, type Fleet } from './fleet.ts'
 import { CALLS_PER_SECOND, Server } from './server.ts'
 
@@ -16,10 +16,19 @@ const POLL_MS = 1_500
 const ERROR_MS = 5
 const USERS = 500
 
+/** What a call has, whichever server gets it. */
+interface Call extends Pick<Request, 'isOfBigUser' | 'step'> {
+  readonly key: string
+  readonly size: number
+  readonly caller: number
+  /** One for each fault. */
+  readonly chances: readonly number[]
+}
+
 const ignore = (): void => undefined
 const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
 
-/** Returns the share of the calls that failed. On one day, a fleet gets the same calls at the same times, whatever code plays it. */
+/** Returns the share of the calls that failed. On one day, a fleet gets the same visits at the same times, whatever code plays it. */
 export async function play(
   testing: Testing,
   fleet: Fleet,
@@ -30,6 +39,8 @@ export async function play(
   const faults = faultsOf(fleet)
   const clients = faults.map(({ client }) => client)
   const bigShare = faults.find(({ hasBigUser }) => hasBigUser)?.share ?? 0
+  const steps = faults.some(({ hasPages }) => hasPages) ? [...Array(CALLS_PER_PAGE).keys()] : [undefined]
+  const visitsPerSecond = (CALLS_PER_SECOND * demandOf(fleet)) / steps.length
   const servers = capacitiesOf(fleet).map((capacity) => new Server(capacity || 1, fleet.sheds))
   const random = new present.SeededRandom(`calls ${seed} ${day}`)
   const exponential = (): number => -Math.log(1 - random.next())
@@ -52,15 +63,26 @@ export async function play(
     const selectors = registries.map((registry) => registry.select('Web', '^1.0.0', { balance }))
     const faultsAt = clock.now() + WARM_UP_MS
 
-    function call(): void {
-      const at = clock.now() - faultsAt
-      if (at < DAY_MS) clock.setTimer(call, (1_000 * exponential()) / (CALLS_PER_SECOND * demandOf(fleet)))
-      const [isOfBigUser, user, size] = [random.chance(bigShare), random.uint32() % USERS, exponential()]
+    function visit(): void {
+      if (clock.now() - faultsAt < DAY_MS) clock.setTimer(visit, (1_000 * exponential()) / visitsPerSecond)
+      const [isOfBigUser, user] = [random.chance(bigShare), random.uint32() % USERS]
       const key = isOfBigUser ? 'big user' : `user ${user}`
-      const pick = random.pick(selectors).acquire(balance === 'hash' ? key : undefined)
+      const [first, ...others] = steps.map((step): Call => {
+        const [size, caller] = [exponential(), random.pick([...selectors.keys()])]
+        return { key, isOfBigUser, step, size, caller, chances: faults.map(() => random.next()) }
+      })
+      const ms = send(first!)
+      if (others.length > 0) clock.setTimer(() => others.forEach(send), ms)
+    }
+
+    /** Returns the time until the call ends. */
+    function send({ key, isOfBigUser, step, size, caller, chances }: Call): number {
+      const at = clock.now() - faultsAt
+      const pick = selectors[caller]!.acquire(balance === 'hash' ? key : undefined)
       const server = Number(pick.service?.metadata['server'])
-      const effects = faults.map((fault) => {
-        const request: Request = { at, server, isNew: server >= old, isOfBigUser, chance: random.next() }
+      const effects = faults.map((fault, place) => {
+        const chance = chances[place]!
+        const request: Request = { at, server, isNew: server >= old, isOfBigUser, step, chance }
         return at < 0
           ? {}
           : { answer: fault.answer?.(request, fault), leaves: fault.leavesAfter?.(request, fault) }
@@ -77,9 +99,10 @@ export async function play(
       if (at >= 0) counts.calls++
       if (at >= 0 && end !== 200 && end !== 'left') counts.failed++
       clock.setTimer(() => report(pick, end, clients), endMs)
+      return endMs
     }
 
-    call()
+    visit()
     await net.run(WARM_UP_MS + DAY_MS + TIMEOUT_MS)
   })
   return counts.failed / counts.calls
