@@ -9,11 +9,12 @@ import {
 } from '../test/fetch/faulty-servers.ts'
 import { callFaultyBrokers } from './calls/moleculer.ts'
 import { overhead } from './calls/overhead.ts'
+import { picks } from './calls/picks.ts'
 import { quantile } from './cluster/report.ts'
 import { formatTime, tableOfRecords } from './markdown.ts'
 import { publish } from './record/publish.ts'
 
-// What `rollcall/fetch` costs, and which requests fail when servers do. Parts: `npm run bench -- calls overhead failures`.
+// What `rollcall/fetch` costs, and which requests fail when servers do. Parts: `npm run bench -- calls overhead failures picks`.
 
 const FAULTS: readonly Fault[] = ['restarted', 'killed', 'hung', 'slow', 'unavailable']
 const DECLARED = { timeoutMs: 1_000, retry: { limit: 2, afterMs: 0 } }
@@ -71,7 +72,7 @@ async function failedRequests(): Promise<void> {
   publish('calls failures', tableOfRecords('failed of 100,000 (p99)', table))
 }
 
-const PARTS: Readonly<Record<string, () => Promise<void>>> = { overhead, failures: failedRequests }
+const PARTS: Readonly<Record<string, () => Promise<void>>> = { overhead, failures: failedRequests, picks }
 const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(PARTS)
 for (const name of chosen) {
   const part = PARTS[name]

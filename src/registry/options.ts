@@ -43,13 +43,14 @@ export interface RegistryBehaviour {
   /**
    * Keeps a broken new version from taking all calls of this process.
    *
-   * `minShare` defaults to 0.5, every server error counts against its instance, and an instance or version is avoided
-   * while it does clearly worse than the others that match.
+   * `minShare` defaults to 0.5, every server error counts against its instance, and an instance or version gets fewer
+   * calls while it fails clearly more often than the others that match.
    */
   readonly safeRollouts?: boolean | undefined
   /**
    * Number of failed calls in a row after which this process avoids an instance as an outlier. Calls report them with
-   * `pick.report`. Lower reacts sooner, and more often by mistake. `Infinity`: never.
+   * `pick.report`. Lower reacts sooner, and more often by mistake. `Infinity`: never. With `safeRollouts`, it also takes so many
+   * recent failures, in a row or not, to reduce the share of an instance.
    */
   readonly outlierErrors?: number | undefined
   /**
@@ -59,7 +60,7 @@ export interface RegistryBehaviour {
   readonly outlierBackoffMs?: number | undefined
   /**
    * Longest time that an outlier is avoided, ms. Higher sends fewer calls to a broken instance, and notices a repaired
-   * one later.
+   * one later. With `safeRollouts`, the failures that reduce a share lose half of their weight within this time.
    */
   readonly maxOutlierBackoffMs?: number | undefined
   /**

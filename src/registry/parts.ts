@@ -10,6 +10,7 @@ import { Lookups } from './lookup/lookups.ts'
 import type { QueryContext } from './lookup/query.ts'
 import { Announcer } from './observers/announcer.ts'
 import { AuditTrail } from './observers/audit-trail.ts'
+import { Blame } from './observers/blame/blame.ts'
 import type { Outlet } from './observers/outlet.ts'
 import type { RegistryLog } from './observers/registry-log.ts'
 import { Doctor } from './operations/doctor/doctor.ts'
@@ -66,17 +67,18 @@ export class RegistryParts {
     const core = { ...options, tracker, epoch, index, line, authorizer, overrides, audit, outlet }
 
     this.calls = new CallTracker({
-      warnings: log,
       // Calls may outlast the node, and their results must not keep the process alive.
       clock: inBackground(clock),
       rules: options.outliers,
       isGone: (service) => core.index.get(service) === undefined,
-      silenceOf: (node) => tracker.silenceOf(node),
       isInDoubt: (node) =>
         tracker.suspicionOf(node) !== undefined || internalsOf(tracker).nodeInfo(node)?.status === 'down',
       changed: (service, instance, isOutlier) =>
         line.avoid({ kind: isOutlier ? 'outlier' : 'outlier_ended', service, instance }),
+      touched: (service) => index.touch(service),
     })
+    const blame = new Blame(this.calls, options.outliers, log, (node) => tracker.silenceOf(node))
+    this.calls.listener = blame
     const readiness = (this.readiness = new Readiness(tracker, log))
     this.lookups = new Lookups({ ...core, calls: this.calls, whyNotJoined: () => readiness.whyNotJoined() })
     this.watches = new Watches(core)
@@ -109,7 +111,7 @@ export class RegistryParts {
     const journal = (this.journal = new Journal(core))
     const unavailable = (this.unavailable = new UnavailableServices(index, clock))
     this.levers = new LeverDesk({ ...core, overlay: overrides, journal, registrations })
-    this.doctor = new Doctor({ ...core, unavailable, calls: this.calls.recent, levers: this.levers })
+    this.doctor = new Doctor({ ...core, unavailable, calls: blame, levers: this.levers })
   }
 
   /** The present incarnation of this node. */

@@ -1,13 +1,19 @@
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Instance } from '../api/types.ts'
+import { noWindows, type Failure, type FailureWindows } from './failure-window.ts'
+import type { InstanceCounts } from './instance-counts.ts'
+import type { Outcomes } from './outcome-counts.ts'
 import { pauseMsOf, type OutlierRules } from './outlier.ts'
-import { noTroubles, type Failure, type Troubles } from './trouble.ts'
 import type { VersionCalls } from './version-calls.ts'
 
-/** Why an instance is avoided: its failures in a row, or the share of failures of its version. */
-interface Cause {
-  readonly kind: Failure
-  readonly rule: 'row' | 'version'
+/** An instance that gets less than its usual calls. */
+interface Reduction {
+  /** The part of them that it gets, from 0 to 1. */
+  share: number
+  /** It gets almost none. */
+  isOutlier: boolean
+  /** How often a balancer has chosen it during this reduction. */
+  turns: number
 }
 
 /** Calls of this process to one instance. */
@@ -18,89 +24,105 @@ export interface CallRecord {
   readonly version: string
   /** Those of its version. Kept here to save two lookups in each call. */
   calls: VersionCalls | undefined
+  /** Those of its service, for the same reason. */
+  outcomes: Outcomes | undefined
   /** Calls in flight. */
   pending: number
   /** Reported errors since the last success, without those of an outlier. Only a registry without `safeRollouts` needs it. */
   errors: number
-  /** How often it was avoided since the last success. */
-  avoidances: number
+  /** How often it was paused since the last success. */
+  pauses: number
   /** The order of the next result when the first of these pauses began. */
-  avoidedSince: number
+  firstPausedAt: number
   /** The same when the last one began. */
   pausedAt: number
   /** During the pause before the last one, all calls to its peers failed too. */
   isInOutage: boolean
   /** Only with `safeRollouts`. */
-  readonly troubles: Troubles
-  /** Why it was avoided last. */
-  cause: Cause | undefined
-  /** Set while the instance is an outlier. */
+  readonly windows: FailureWindows
+  /** The kind of the streak that caused its last pause. */
+  cause: Failure | undefined
+  /** Set while the breaker keeps calls away from the instance. */
   timer: Timer | undefined
   /**
-   * With `safeRollouts`, one call tests an instance that was avoided, and the others avoid it until that call is answered. Otherwise
+   * With `safeRollouts`, one call tests an instance after its pause, and the others avoid it until that call is answered. Otherwise
    * an instance that hangs would get calls for a whole time-out.
    */
-  trial: 'due' | 'running' | undefined
+  halfOpen: 'due' | 'running' | undefined
   /** The last test call ended without a result. */
-  wasTrialReleased: boolean
+  wasTestReleased: boolean
+  /** What its share is computed from. Only with `safeRollouts`. */
+  counts: InstanceCounts | undefined
+  reduction: Reduction | undefined
   /** The instance is gone. If it comes back, it gets a new record. */
   isForgotten: boolean
 }
 
-export interface CallRecordParts {
+interface CallRecordParts {
   readonly clock: Clock
   readonly rules: OutlierRules
-  /** An instance of this service became an outlier, or is no longer one. */
-  readonly changed: (service: string, instance: string, isOutlier: boolean) => void
+  /** The `timer` of a record was set or has ended. */
+  readonly changed: (record: CallRecord) => void
 }
 
 /** Up to so many records, blank ones stay. Making one anew for each call would cost more than the rest of `acquire`. */
 const KEPT_RECORDS = 1_024
 
 /** The calls that end during a pause began before it, or had no other instance. They do not lengthen it. */
-export const isPaused = ({ timer, trial }: CallRecord): boolean => timer !== undefined && trial !== 'running'
+export const isPaused = ({ timer, halfOpen }: CallRecord): boolean =>
+  timer !== undefined && halfOpen !== 'running'
 
-const isBlank = ({ pending, errors, timer, trial, troubles }: CallRecord): boolean =>
-  pending + errors === 0 && (timer ?? trial ?? troubles.error ?? troubles.abandoned) === undefined
+const isBlank = ({ pending, errors, timer, halfOpen, windows }: CallRecord): boolean =>
+  pending + errors === 0 && (timer ?? halfOpen ?? windows.error ?? windows.abandoned) === undefined
+
+const hasShareState = ({ reduction, counts }: CallRecord): boolean =>
+  reduction !== undefined || counts?.hasFaults === true
 
 /**
- * Has a record for each instance with a call in flight or recent failures, and runs the pauses and test calls of outliers. Others
- * decide which instances those are.
+ * Has a record for each instance with a call in flight or recent failures, and runs the pauses and test calls that the
+ * `Breaker` orders.
  */
 export class CallRecords {
   readonly byId = new Map<string, CallRecord>()
   /** The number of calls that have had a result, which is the order of the next one. */
   results = 0
   readonly #parts: CallRecordParts
-  #outliers = 0
+  #paused = 0
 
   constructor(parts: CallRecordParts) {
     this.#parts = parts
   }
 
-  get outliers(): number {
-    return this.#outliers
+  /** The number of records with a `timer`. */
+  get paused(): number {
+    return this.#paused
   }
 
   of({ id, name, version }: Instance): CallRecord {
     let record = this.byId.get(id)
-    if (record === undefined || (record.version !== version && isBlank(record))) {
+    if (
+      record === undefined ||
+      (record.version !== version && isBlank(record) && record.reduction === undefined)
+    ) {
       record = {
         id,
         name,
         version,
         calls: undefined,
+        outcomes: undefined,
         pending: 0,
         errors: 0,
-        avoidances: 0,
-        avoidedSince: 0,
+        pauses: 0,
+        firstPausedAt: 0,
         pausedAt: 0,
         isInOutage: false,
-        troubles: noTroubles(),
+        windows: noWindows(),
         cause: undefined,
         timer: undefined,
-        trial: undefined,
-        wasTrialReleased: false,
+        halfOpen: undefined,
+        wasTestReleased: false,
+        counts: undefined,
+        reduction: undefined,
         isForgotten: false,
       }
       this.byId.set(id, record)
@@ -111,8 +133,8 @@ export class CallRecords {
   begin(instance: Instance): CallRecord {
     const record = this.of(instance)
     record.pending++
-    if (record.trial === 'due') {
-      record.trial = 'running'
+    if (record.halfOpen === 'due') {
+      record.halfOpen = 'running'
       this.#avoid(record, this.#parts.rules.maxOutlierBackoffMs, undefined)
     }
     return record
@@ -121,23 +143,21 @@ export class CallRecords {
   dropIfBlank(record: CallRecord): void {
     if (!isBlank(record)) return
     record.cause = undefined
-    record.avoidances = 0
-    if (this.byId.size > KEPT_RECORDS) this.byId.delete(record.id)
+    record.pauses = 0
+    if (this.byId.size > KEPT_RECORDS && !hasShareState(record)) this.byId.delete(record.id)
   }
 
-  forget(id: string): void {
-    const record = this.byId.get(id)
-    if (record === undefined) return
+  forget(record: CallRecord): void {
     this.readmit(record)
     record.isForgotten = true
-    this.byId.delete(id)
+    this.byId.delete(record.id)
   }
 
   /** A test without a result is repeated, but only once: a client that reports only errors must get its instance back. */
   release(record: CallRecord): void {
-    if (record.trial !== 'running') return
-    this.readmit(record, record.wasTrialReleased ? undefined : 'due')
-    record.wasTrialReleased = true
+    if (record.halfOpen !== 'running') return
+    this.readmit(record, record.wasTestReleased ? undefined : 'due')
+    record.wasTestReleased = true
   }
 
   /** Ends the pauses of some instances, and lets their back-offs begin anew. */
@@ -145,40 +165,40 @@ export class CallRecords {
     for (const { id } of instances) {
       const record = this.byId.get(id)
       if (record === undefined || !isChosen(record)) continue
-      record.avoidances = 0
+      record.pauses = 0
       record.isInOutage = false
-      if (isPaused(record)) this.readmit(record, this.#trialAfterPause)
+      if (isPaused(record)) this.readmit(record, this.#stateAfterPause)
     }
   }
 
-  get #trialAfterPause(): 'due' | undefined {
+  get #stateAfterPause(): 'due' | undefined {
     return this.#parts.rules.safeRollouts ? 'due' : undefined
   }
 
-  pause(record: CallRecord, cause: Cause, round: number): void {
+  pause(record: CallRecord, cause: Failure, round: number): void {
     record.cause = cause
-    if (round === 0) record.avoidedSince = this.results
+    if (round === 0) record.firstPausedAt = this.results
     record.pausedAt = this.results
-    record.trial = undefined
-    record.wasTrialReleased = false
-    this.#avoid(record, pauseMsOf(this.#parts.rules, round), this.#trialAfterPause)
+    record.halfOpen = undefined
+    record.wasTestReleased = false
+    this.#avoid(record, pauseMsOf(this.#parts.rules, round), this.#stateAfterPause)
   }
 
-  #avoid(record: CallRecord, ms: number, trialAfterwards: 'due' | undefined): void {
+  #avoid(record: CallRecord, ms: number, afterwards: 'due' | undefined): void {
     const { timer } = record
     timer?.cancel()
-    record.timer = this.#parts.clock.setTimer(() => this.readmit(record, trialAfterwards), ms)
+    record.timer = this.#parts.clock.setTimer(() => this.readmit(record, afterwards), ms)
     if (timer !== undefined) return
-    this.#outliers++
-    this.#parts.changed(record.name, record.id, true)
+    this.#paused++
+    this.#parts.changed(record)
   }
 
-  readmit(record: CallRecord, trial?: 'due'): void {
-    record.trial = trial
+  readmit(record: CallRecord, halfOpen?: 'due'): void {
+    record.halfOpen = halfOpen
     if (record.timer === undefined) return
     record.timer.cancel()
     record.timer = undefined
-    this.#outliers--
-    this.#parts.changed(record.name, record.id, false)
+    this.#paused--
+    this.#parts.changed(record)
   }
 }

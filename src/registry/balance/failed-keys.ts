@@ -1,7 +1,13 @@
 import { BoundedMap } from '../../base/bounded-map.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { pauseMsOf, type OutlierRules } from './outlier.ts'
-import { addFailure, noTroubles, type Failure, type Trouble, type Troubles } from './trouble.ts'
+import {
+  addFailure,
+  noWindows,
+  type Failure,
+  type FailureWindow,
+  type FailureWindows,
+} from './failure-window.ts'
 import type { Result } from './version-calls.ts'
 
 const MAX_KEYS = 1_024
@@ -10,7 +16,7 @@ interface FailedKey {
   /** Its last failure. */
   last: Result
   /** Its failures since its last success or move. */
-  troubles: Troubles
+  windows: FailureWindows
   /** The instances that it has left. Each move makes a new set. */
   left: ReadonlySet<string> | undefined
   /** The order of the result that caused the last move. */
@@ -58,7 +64,7 @@ export class FailedKeys {
     const known = this.#get(service, key)
     if (known === undefined) return
     if (known.left?.has(instance) ?? true) this.#keys.delete(nameOf(service, key))
-    known.troubles = noTroubles()
+    known.windows = noWindows()
     known.testAt ??= at + pauseMsOf(this.#rules, known.tests)
   }
 
@@ -68,11 +74,11 @@ export class FailedKeys {
     key: string,
     kind: Failure,
     result: Result,
-    mayMove: (row: Trouble) => boolean,
+    mayMove: (window: FailureWindow) => boolean,
   ): void {
     const known = this.#get(service, key) ?? {
       last: result,
-      troubles: noTroubles(),
+      windows: noWindows(),
       left: undefined,
       movedAt: -1,
       testAt: undefined,
@@ -83,11 +89,11 @@ export class FailedKeys {
     const isBack = known.left?.has(result.instance) === true
     const isTest = isBack && known.testAt !== undefined
     if (isTest || result.begun <= known.movedAt) return
-    const row = addFailure(known.troubles, kind, result, false)
-    if (row.failuresInRow < this.#rules.outlierErrors || !mayMove(row)) return
+    const window = addFailure(known.windows, kind, result, false)
+    if (window.streak < this.#rules.outlierErrors || !mayMove(window)) return
     // A key is back when it has failed everywhere. The cause may have been an outage, so it tries all instances anew.
     known.left = new Set([...((isBack ? undefined : known.left) ?? []), result.instance])
-    known.troubles = noTroubles()
+    known.windows = noWindows()
     known.movedAt = result.order
     known.testAt = undefined
   }

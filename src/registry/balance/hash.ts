@@ -1,3 +1,9 @@
+/**
+ * Steps of the golden ratio cover the range from 0 to 1 evenly, after any number of steps. They have no period, so they cannot
+ * fall in step with a pattern of calls.
+ */
+export const GOLDEN_STEP = (Math.sqrt(5) - 1) / 2
+
 /** Rotates 32 bits to the left. */
 const rotate = (x: number, by: number): number => (x << by) | (x >>> (32 - by))
 

@@ -3,18 +3,18 @@ import type { CallOutcome } from '../api/lookups.ts'
 /** Further services are counted together, as `other`, until they get the place of one that is gone. */
 const MAX_COUNTED_SERVICES = 1_024
 
-type Counts = Record<CallOutcome | 'serverErrors', number>
+export type Outcomes = Record<CallOutcome | 'serverErrors', number>
 
 /** The reported results of calls since the start, for the metrics. */
 export class OutcomeCounts {
-  readonly byService = new Map<string, Counts>()
+  readonly byService = new Map<string, Outcomes>()
   readonly #isGone: ((service: string) => boolean) | undefined
 
   constructor(isGone: ((service: string) => boolean) | undefined) {
     this.#isGone = isGone
   }
 
-  of(service: string): Counts {
+  of(service: string): Outcomes {
     const known = this.byService.get(service)
     if (known !== undefined) return known
     if (this.byService.size >= MAX_COUNTED_SERVICES && service !== 'other' && !this.#dropGone())

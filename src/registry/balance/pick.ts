@@ -5,7 +5,7 @@ import type { Instance } from '../api/types.ts'
 import type { CallOutcome, CallSymptom, LookupResult, ServicePick } from '../api/lookups.ts'
 import type { CallRecord } from './call-records.ts'
 import type { CallTracker } from './call-tracker.ts'
-import type { Matching } from './comparison.ts'
+import type { Matching } from './matching.ts'
 
 const isOutcome = (value: unknown): boolean => value === 'ok' || value === 'error'
 
@@ -22,6 +22,7 @@ export class AcquiredPick implements ServicePick {
   readonly #matching: Matching
   readonly #key: string | undefined
   readonly #begun: number
+  readonly #begunAt: number | undefined
   #symptom: CallSymptom | undefined
   #isRejected = false
   /** Undefined after the release, and for a miss. */
@@ -36,6 +37,7 @@ export class AcquiredPick implements ServicePick {
   ) {
     this.#key = key
     this.#begun = calls.results
+    this.#begunAt = calls.shares.startTiming()
     this.#matching = matching
     this.revision = revision
     this.result = result
@@ -87,6 +89,7 @@ export class AcquiredPick implements ServicePick {
         this.#key,
         this.#isRejected,
         this.#begun,
+        this.#begunAt,
       )
   }
 }

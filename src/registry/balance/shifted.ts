@@ -3,10 +3,7 @@ import type { Balance, LookupHit } from '../api/lookups.ts'
 import type { Balancer, Edited, Hits, SharedHits } from './balancer.ts'
 import type { CallTracker } from './call-tracker.ts'
 import { createBalancer } from './create-balancer.ts'
-import { hashText } from './hash.ts'
-
-/** Steps of the golden ratio cover the range from 0 to 1 evenly, after any number of steps. */
-const STEP = (Math.sqrt(5) - 1) / 2
+import { GOLDEN_STEP, hashText } from './hash.ts'
 
 /** Another seed than those of `Rendezvous`, so that the part says nothing about the instance. */
 const SEED = 0x5f3759df
@@ -52,7 +49,7 @@ export class Shifted {
   }
 
   pick(key: string): LookupHit | undefined {
-    let point = this.#isHashed ? hashText(key, SEED) / 2 ** 32 : (this.#point[0] ?? 0) + STEP
+    let point = this.#isHashed ? hashText(key, SEED) / 2 ** 32 : (this.#point[0] ?? 0) + GOLDEN_STEP
     if (point >= 1) point -= 1
     this.#point[0] = point
     for (const section of this.#sections)

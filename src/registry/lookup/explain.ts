@@ -37,11 +37,21 @@ export function explainService(
   for (const [entry] of index.staleInstances.hidden(query.name)) hidden.set(instanceId(entry), entry)
   // During a freeze, lookups may still find an instance whose node is down by now.
   for (const entry of index.entries(query.name)) hidden.delete(instanceId(entry))
-  const returned = new Set(answer.instances.map(({ id }) => id))
+  const returned = new Set([...answer.instances, ...takingOver(answer, index, calls)].map(({ id }) => id))
   return {
     visible: explainVisible(answer, returned, index, calls),
     hidden: [...hidden].map(([id, entry]) => explainHidden(index.instanceOf(entry), returned.has(id))),
   }
+}
+
+/** The instances that get the calls which those with a reduced share lose. They may have a lower version, or another zone. */
+function takingOver({ query, instances }: Answer, index: ServiceIndex, calls: Outliers): readonly Instance[] {
+  const isReduced = (id: string): boolean => (calls.shareOf?.(id) ?? 1) < 1
+  if (!instances.some(({ id }) => isReduced(id))) return []
+  const isOutlier = (id: string): boolean => isReduced(id) || calls.isOutlier(id)
+  const others = new Answer(query, index, { outliers: Infinity, isOutlier })
+  others.refresh()
+  return others.instances.filter(({ id }) => !isOutlier(id))
 }
 
 function explainVisible(
@@ -82,9 +92,18 @@ function explainVisible(
       node: entry.node,
       returned: reason === 'returned' || reason === 'stale',
       reason,
-      text: describe(reason, instance, query, best, suspicion) + describeLevers(instance),
+      text:
+        describe(reason, instance, query, best, suspicion) +
+        describeShare(reason, calls.shareOf?.(instance.id)) +
+        describeLevers(instance),
     }
   })
+}
+
+function describeShare(reason: VisibleReason, share = 1): string {
+  if (share === 1 || (reason !== 'returned' && reason !== 'outlier')) return ''
+  const percent = share < 0.01 ? 'under 1' : Math.round(100 * share)
+  return `. It fails more calls than its peers, so its share is ${percent} % of the usual one`
 }
 
 /** Why an entry fails a filter of the query. */

@@ -13,6 +13,7 @@ import type { ServiceIndex } from '../state/service-index.ts'
 import type { Instance } from '../api/types.ts'
 import type { LookupHit, LookupMiss, LookupResult, ServicePick, ServiceSelector } from '../api/lookups.ts'
 import { Answer, asDegraded } from './answer.ts'
+import { Detour } from './detour.ts'
 
 /** See `ServiceSelector`. It balances between the instances of an `Answer`. */
 export class Selector implements ServiceSelector {
@@ -30,6 +31,8 @@ export class Selector implements ServiceSelector {
   #retryBalancer: Balancer | undefined
   /** Where each moved hash key goes, by the instances that it avoids. Finding that costs a pass over the service. */
   #moved: WeakMap<object, { readonly edition: number; readonly hit: LookupHit | undefined }> | undefined
+  /** Takes the calls that instances with a reduced share do not get. */
+  #detour: Detour | undefined
   /** The answer of `all`. */
   #matching: Answer | undefined
   /** The edition of the index that the fields below belong to. They are copied here, because `next` must be fast. */
@@ -52,7 +55,7 @@ export class Selector implements ServiceSelector {
     this.#counts = counts
     this.#random = random
     this.#isBehind = isBehind
-    this.#answer = new Answer(query, index, calls)
+    this.#answer = new Answer(query, index, calls.paused)
     this.#balancer = createBalancer(query.balance, random, calls)
     this.#miss = this.#answer.miss
   }
@@ -71,8 +74,22 @@ export class Selector implements ServiceSelector {
     else this.#counts.found++
     const moved = key === undefined ? undefined : this.#nextOfMoved(key)
     if (moved !== undefined) return moved
-    if (this.#shifted !== undefined) return this.#shifted.pick(key ?? '') ?? this.#miss
-    return hits.at(this.#balancer.pick(hits, key ?? '')) ?? this.#miss
+    const hit =
+      this.#shifted === undefined
+        ? hits.at(this.#balancer.pick(hits, key ?? ''))
+        : this.#shifted.pick(key ?? '')
+    if (hit === undefined) return this.#miss
+    return this.#calls.shares.reductions > 0 ? this.#applyShare(hit, key) : hit
+  }
+
+  /** Returns another instance if this one has a reduced share, and the call is not part of it. */
+  #applyShare(hit: LookupHit, key: string | undefined): LookupHit {
+    const { shares } = this.#calls
+    const reduced = shares.divert(hit.service, key)
+    if (reduced === undefined) return hit
+    this.#detour ??= new Detour(this.query, this.#index, this.#random, this.#calls)
+    const other = this.#detour.pick(reduced, key ?? '')
+    return other !== undefined && shares.canTakeMore(other.service) ? other : hit
   }
 
   acquire(key: string | undefined = this.query.key, tried?: readonly Pick<Instance, 'id'>[]): ServicePick {
@@ -86,9 +103,14 @@ export class Selector implements ServiceSelector {
       throw argumentError('The argument tried', tried, 'must be a list of instances')
     if (tried.length === 0) return undefined
     this.#checkKey(key)
-    const hit = this.#pickWithout(new Set(tried.map(({ id }) => id)), key)
-    if (hit !== undefined) this.#counts.found++
-    return hit
+    const { shares } = this.#calls
+    const ids = tried.map(({ id }) => id)
+    const hit = this.#pickWithout(new Set(ids), key)
+    if (hit === undefined) return undefined
+    this.#counts.found++
+    const reduced = shares.divert(hit.service, key)
+    const other = reduced && this.#pickWithout(new Set([...ids, ...reduced]), key)
+    return other !== undefined && shares.canTakeMore(other.service) ? other : hit
   }
 
   /** Undefined unless the key has left its usual instance, and another one can take it. */

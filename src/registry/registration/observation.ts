@@ -4,7 +4,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import { sleep } from '../../base/time/waits.ts'
 import { MAX_TIMER_MS } from '../../base/validation.ts'
 import { argumentError, checkGiven, checkOptions } from '../api/check.ts'
-import { MIN_FAILURES } from '../balance/trouble.ts'
+import { MIN_FAILURES } from '../balance/failure-window.ts'
 import { numberFault } from '../definition/validation.ts'
 import { ServedRequests, type RequestCounts } from './served-requests.ts'
 

@@ -20,6 +20,7 @@ const drawn = Array.from({ length: 40 }, (_, at) => drawFleet(at + 1)).filter(ha
 test.each([
   ...drawn.map((fleet): [string, Fleet] => [`the fleet ${fleet.seed}`, fleet]),
   ['a busy fleet with a flaky server', fleetWith(['a server is flaky'], { load: 0.75 }, { share: 0.2 })],
+  ['a fleet that needs its flaky server', fleetWith(['a server is flaky'], { load: 0.9 }, { share: 0.2 })],
   ['a flaky server of the old version', fleetWith(['a server is flaky'], { old: 4, fresh: 2, load: 0.3 })],
   [
     'an old version that answers 404, when a new server fails',
@@ -44,6 +45,22 @@ test.each(['a release fails all calls', 'a release hangs', 'a route of the relea
     expect(isClearlyWorse(plain, safe)).toBe(true)
   },
 )
+
+test.each<[string, Fleet]>([
+  ['one server is flaky', fleetWith(['a server is flaky'], { old: 4, load: 0.4 })],
+  [
+    'sticky users load pages, and a route fails on one server',
+    fleetWith(
+      ['users make several calls for a page', 'a route fails on one server'],
+      { old: 4, load: 0.4, balance: 'hash' },
+      { status: 503 },
+    ),
+  ],
+])('with safeRollouts, under 2 %% of the calls fail if %s', async (_, fleet) => {
+  const { plain, safe } = await sharesOf(fleet)
+  expect(plain).toBeGreaterThan(0.05)
+  expect(safe).toBeLessThan(0.02)
+})
 
 test.each([true, false])(
   'servers fail no call at half of their capacity, and many above it (sheds: %s)',

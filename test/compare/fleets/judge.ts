@@ -42,7 +42,6 @@ export function complaintsAbout(fleet: Fleet, now: Shares, released: Shares | un
   if (released === undefined) return complaints
   if (isClearlyWorse(now.plain, released.plain))
     complaints.push('worse than the release without safeRollouts')
-  if (isClearlyWorse(now.safe, released.safe))
-    complaints.push('worse than the release with safeRollouts')
+  if (isClearlyWorse(now.safe, released.safe)) complaints.push('worse than the release with safeRollouts')
   return complaints
 }

@@ -22,6 +22,8 @@ function registryWith(count: number, seed?: number): TestRegistry {
 const acquire = (registry: TestRegistry, options: LookupOptions = {}): ServicePick =>
   registry.pool.select('s', undefined, options).acquire(options.key)
 
+const counted = ({ calls }: TestRegistry) => calls.recent.all().filter(({ results }) => results.length > 0)
+
 describe('acquire', () => {
   test('a pick has the present revision of the service, also for a retry after the service was empty', () => {
     const registry = registryWith(1)
@@ -122,7 +124,7 @@ describe('acquire', () => {
     pick.release()
     expect(registry.calls.pendingOf(idOf(1))).toBe(0)
     acquire(registry).report('error')
-    expect(registry.calls.recent.view(0, () => 1)).toMatchObject([{ version: '1.1.0', failures: 1 }])
+    expect(counted(registry)).toMatchObject([{ version: '1.1.0', results: [{ kind: 'error' }] }])
   })
 
   test('of 3,000 instances whose calls have ended, at most 1,024 keep a record', () => {
@@ -143,7 +145,7 @@ describe('acquire', () => {
     acquire(registry).report('ok')
     for (let at = 0; at < count; at++) registry.calls.recent.of(...nameOf(at))
     acquire(registry).report('error')
-    expect(registry.calls.recent.view(0, () => 1)).toMatchObject([{ service: 's', calls: 1, failures: 1 }])
+    expect(counted(registry)).toMatchObject([{ service: 's', results: [{ kind: 'error' }] }])
   })
 
   test('20,000 instances that were called and removed leave nothing behind', () => {

@@ -92,8 +92,12 @@ test.each([
 ])(
   'beside %s, with %j, the calls of a 2.1.0 that fails every second one go to %j',
   async (lower, options, places) => {
-    const { registry, chosen } = await setUp([lower, '2.1.0'], options)
-    for (let done = 0; done < 10; done++) registry.acquire('Billing').report(done % 2 === 0 ? 'ok' : 'error')
+    const { registry, clock, chosen } = await setUp([lower, '2.1.0'], options)
+    for (let done = 0, calls = 0; done < 200; done++) {
+      const pick = registry.acquire('Billing')
+      pick.report(pick.service!.version === '2.1.0' && ++calls % 2 === 0 ? 'error' : 'ok')
+      await clock.advance(50)
+    }
     expect(chosen()).toEqual(places)
   },
 )

@@ -1,6 +1,6 @@
 import type { ExaminedNode, ViewedCalls } from '../../../tracker/views/types.ts'
-import { adviceOnFailingVersion } from '../../balance/recent-calls.ts'
-import { failsAll } from '../../balance/verdict.ts'
+import { adviceOnFailingVersion } from '../../observers/blame/blame.ts'
+import { failsAll } from '../../observers/blame/failure-rates.ts'
 import { nameOf, namesOf, short } from '../../observers/words.ts'
 import { groupBy, type Check, type Look } from './look.ts'
 

@@ -7,7 +7,7 @@ import { checkGiven, checkOptions, checkSignal } from '../../api/check.ts'
 import { freeze } from '../../../tracker/diagnostics/diagnostics.ts'
 import { viewOfLever } from '../../api/describe-lever.ts'
 import type { OutlierRules } from '../../balance/outlier.ts'
-import type { RecentCalls } from '../../balance/recent-calls.ts'
+import type { Blame } from '../../observers/blame/blame.ts'
 import type { LeverDesk } from '../levers/lever-desk.ts'
 import { findProblems } from './findings.ts'
 import { pauseMsOf, type Observation } from './look.ts'
@@ -38,7 +38,7 @@ export interface DoctorParts {
   readonly line: Pick<Line, 'frozen'>
   readonly unavailable: UnavailableServices
   readonly levers: LeverDesk
-  readonly calls: RecentCalls
+  readonly calls: Blame
   readonly outliers: Pick<OutlierRules, 'safeRollouts'>
 }
 

@@ -1,72 +1,14 @@
-import { describe, expect, onTestFinished, test } from 'vitest'
-import type { ServicePick } from '../../../src/index.ts'
-import { observer } from '../../cluster/scripted.ts'
-import { keptLog } from '../../support/kept-log.ts'
+import { describe, expect, test } from 'vitest'
+import { NEW, OLD, secondIsBroken, setUp, type End } from './caller.ts'
 
-type End = 'ok' | 'error' | 'rejected' | 'abandoned' | 'overdue' | 'released' | 'open'
-const [OLD, NEW] = ['1.0.0', '1.0.1']
-
-function finish(pick: ServicePick, end: End) {
-  if (end === 'open') return
-  if (end === 'released') pick.release()
-  if (end === 'abandoned' || end === 'overdue') pick.note!(end)
-  if (end === 'rejected') pick.endTrial!(true)
-  pick.report(end === 'error' ? end : 'ok')
-}
-
-/** One instance for each version. It is known by its place in that list. */
-async function setUp(versions: string[], options = {}) {
-  const { logger, warnings } = keptLog()
-  const { registry, clock } = await observer({ safeRollouts: true, logger, ...options })
-  onTestFinished(() => registry.close())
-  for (const [at, version] of versions.entries())
-    registry.register({ name: 'Web', version, metadata: { at } })
-  const totals = versions.map(() => 0)
-  /** Returns how many of the calls each instance got. `answer` gets the instance, and the number of its call. */
-  function call(count: number, answer: (at: number, number: number) => End, key?: string) {
-    const loads = versions.map(() => 0)
-    for (let done = 0; done < count; done++) {
-      const pick = registry.acquire('Web', OLD, key === undefined ? undefined : { balance: 'hash', key })
-      const at = Number(pick.service!.metadata['at'])
-      loads[at]++
-      finish(pick, answer(at, ++totals[at]))
-    }
-    return loads
-  }
-  const outliers = () => registry.diagnostics().services.outliers
-  /** Waits until no instance is avoided, and returns the seconds. */
-  async function pause() {
-    let seconds = 0
-    for (; outliers() > 0; seconds++) await clock.advance(1_000)
-    return seconds
-  }
-  return { registry, clock, warnings, call, outliers, pause }
-}
-
-const secondIsFlaky = (at: number, number: number): End => (at === 1 && number % 3 === 0 ? 'error' : 'ok')
-const secondIsBroken = (at: number): End => (at === 1 ? 'error' : 'ok')
-
-test.each([
-  ['a broken instance', OLD, secondIsBroken],
-  ['a flaky version', NEW, secondIsFlaky],
-])('the pauses of %s double', async (_, version, answer) => {
-  const { call, pause } = await setUp([OLD, version])
+test('the pauses of a broken instance double', async () => {
+  const { call, pause } = await setUp([OLD, OLD])
   const pauses: number[] = []
   while (pauses.length < 3) {
-    call(100, answer)
+    call(100, secondIsBroken)
     pauses.push(await pause())
   }
   expect(pauses).toEqual([1, 2, 4])
-})
-
-test('a flaky version is avoided only after outlierErrors failures', async () => {
-  const { call } = await setUp([OLD, NEW], { outlierErrors: 20 })
-  expect(call(200, secondIsFlaky)[1]).toBe(60)
-})
-
-test('a flaky instance keeps its calls, because the others may have no room for them', async () => {
-  const { call } = await setUp([OLD, OLD, OLD])
-  expect(call(600, secondIsFlaky)).toEqual([200, 200, 200])
 })
 
 test('when all calls fail, an instance that was broken before stays out', async () => {
@@ -106,26 +48,6 @@ test('an outage ends for all instances, also if a new one has worked first', asy
     await clock.advance(100)
   }
   expect([...seen]).toEqual([3, 0])
-})
-
-describe('an idle version beside a flaky one', () => {
-  const beside = (end: End) => (at: number, number: number) => (at === 0 ? end : secondIsFlaky(at, number))
-
-  test.each([
-    ['open', 1],
-    ['error', 3],
-    ['rejected', 3],
-  ] as const)('whose calls are %s gets only %i', async (end, calls) => {
-    const { call } = await setUp([OLD, NEW])
-    expect(call(60, beside(end))[0]).toBe(calls)
-  })
-
-  test('gets all calls without a test if most of them fail', async () => {
-    const { call } = await setUp([OLD, NEW])
-    expect(
-      call(60, (at, number) => (at === 0 ? 'open' : number % 4 === 0 ? 'ok' : 'error'))[0],
-    ).toBeGreaterThan(30)
-  })
 })
 
 test('a burst of errors moves no call to an idle version', async () => {
@@ -369,59 +291,6 @@ test('errors that end during a pause do not lengthen it', async () => {
   const { call, pause } = await setUp([OLD])
   call(9, () => 'error')
   expect(await pause()).toBe(1)
-})
-
-describe('an old version that shares the calls', () => {
-  test.each<[string, (number: number) => End]>([
-    ['answers only 4xx', () => 'rejected'],
-    ['fails a third of them', (number) => (number % 3 === 0 ? 'error' : 'ok')],
-  ])('loses them for longer and longer if it %s', async (_, end) => {
-    const { call, pause } = await setUp([OLD, OLD, NEW])
-    const pauses: number[] = []
-    while (pauses.length < 3) {
-      call(300, (at, number) => (at === 2 ? 'ok' : end(number)))
-      pauses.push(await pause())
-    }
-    expect(pauses).toEqual([1, 2, 4])
-  })
-
-  test('keeps them if all versions answer 4xx, and gets them back when it works', async () => {
-    const { call, clock, pause } = await setUp([OLD, OLD, NEW])
-    expect(call(30, () => 'rejected')).toEqual([10, 10, 10])
-    await clock.advance(1_000)
-    expect(call(300, (at) => (at === 2 ? 'ok' : 'rejected'))[2]).toBeGreaterThan(250)
-    await pause()
-    call(30, () => 'ok')
-    expect(call(300, (at, number) => (at < 2 && number % 2 === 0 ? 'rejected' : 'ok'))).toEqual([
-      100, 100, 100,
-    ])
-  })
-
-  test('keeps its flaky instance if the lookup asks for all versions', async () => {
-    const { registry } = await setUp([OLD, OLD, OLD, OLD, NEW])
-    for (let done = 0; done < 1_000; done++) {
-      const pick = registry.acquire('Web', OLD, { versions: 'all' })
-      finish(pick, secondIsFlaky(Number(pick.service!.metadata['at']), done))
-    }
-    expect(registry.history('Web').filter(({ kind }) => kind === 'outlier')).toEqual([])
-  })
-
-  test('keeps them if all its instances are flaky, and the new version has no room', async () => {
-    const { call } = await setUp([...Array<string>(9).fill(OLD), NEW])
-    const loads = call(3_000, (at, number) => (at < 9 && number % 7 === 0 ? 'error' : 'ok'))
-    expect(loads[9]).toBeLessThan(400)
-  })
-
-  test('loses only the calls of its one flaky instance', async () => {
-    const { call } = await setUp([OLD, OLD, OLD, OLD, NEW])
-    call(500, secondIsFlaky)
-    expect(call(100, secondIsFlaky)).toEqual([25, 0, 25, 25, 25])
-  })
-})
-
-test('a new version that answers only 4xx keeps its calls', async () => {
-  const { call } = await setUp([OLD, OLD, NEW])
-  expect(call(300, (at) => (at === 2 ? 'rejected' : 'ok'))).toEqual([100, 100, 100])
 })
 
 test('a client that reports only errors gets all instances back when the last one has a row of them too', async () => {

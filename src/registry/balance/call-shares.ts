@@ -1,0 +1,226 @@
+import { BoundedMap } from '../../base/bounded-map.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
+import type { Instance } from '../api/types.ts'
+import type { CallRecord, CallRecords } from './call-records.ts'
+import { GOLDEN_STEP, hashText, mix } from './hash.ts'
+import { InstanceCounts } from './instance-counts.ts'
+import type { Matching } from './matching.ts'
+import type { OutlierRules } from './outlier.ts'
+import { planShares } from './share-plan.ts'
+import type { Result } from './version-calls.ts'
+
+/** Each state begins below one share and lasts up to a higher one, so that a share near a limit does not flood the journal. */
+const REDUCED = { below: 0.3, until: 0.96 }
+const OUTLIER = { below: 0.05, until: 0.25 }
+/**
+ * Shares first fall to this part, and again with each further fault. So the failures go on until they also suffice to name the
+ * version in the log, and a reduction by chance stays mild.
+ */
+const STEP = 0.4
+/** For the same reason, they stop at the first step below this share for a while: failures within one second may be a single burst. */
+const HOLD = { share: 0.05, ms: 1_000 }
+/** While a share is reduced, the shares of its service are computed at least this often. */
+const REVIEW_MS = 250
+/** A computation passes over all instances. So between two of them, it waits for one call for each instance beyond these. */
+const CHEAP_INSTANCES = 16
+const MAX_LOOKUPS = 8
+/** While no share is reduced, one call in so many is timed. Reading the clock is a large part of the cost of a call. */
+const CALLS_PER_TIMING = 8
+/** Another seed than those of the balancers, so that a share takes a fair sample of the keys. */
+const SEED = 0x2545f491
+
+/** A service that has had a fault just now, or has a reduced share. */
+interface Service {
+  /** The latest lookups whose calls had faults. */
+  readonly lookups: Map<Matching, true>
+  /** The ids of the instances with a reduced share. Each change makes a new set. */
+  reduced: ReadonlySet<string>
+  /** The order of the next result when the first of them was reduced. */
+  reducedSince: number
+  /** The time of that. */
+  reducedAt: number
+  /** See `STEP`. */
+  lowestShare: number
+  /** The order of the first result that may cause a computation. */
+  nextPlan: number
+  timer: Timer | undefined
+}
+
+interface CallSharesParts {
+  readonly clock: Clock
+  readonly rules: OutlierRules
+  readonly records: CallRecords
+  /** `reduction.isOutlier` of a record has changed. */
+  readonly changed: (record: CallRecord) => void
+  /** See `CallListener.reducing`. */
+  readonly reducing: (service: string) => void
+}
+
+/**
+ * With `safeRollouts`, gives an instance that fails a part of its calls a smaller share of them. The balancers know nothing of
+ * this. They choose as usual, and the selector then asks whether the call is to go elsewhere.
+ */
+export class CallShares {
+  /** The number of instances with a reduced share, in all services. */
+  reductions = 0
+  readonly #parts: CallSharesParts
+  readonly #isOn: boolean
+  readonly #services = new Map<string, Service>()
+
+  constructor(parts: CallSharesParts) {
+    this.#parts = parts
+    this.#isOn = parts.rules.safeRollouts && parts.rules.outlierErrors < Infinity
+  }
+
+  /** Returns the time, if the call that begins is to be timed. */
+  startTiming(): number | undefined {
+    if (!this.#isOn) return undefined
+    const { records, clock } = this.#parts
+    // Without the hash, the turns of a balancer could leave out some instances.
+    return this.reductions > 0 || (mix(records.results) >>> 8) % CALLS_PER_TIMING === 0
+      ? clock.now()
+      : undefined
+  }
+
+  /**
+   * @param begunAt - from `startTiming`
+   * @param wasPaused - see `InstanceCounts.add`
+   */
+  add(
+    record: CallRecord,
+    result: Result,
+    matching: Matching,
+    begunAt: number | undefined,
+    wasPaused: boolean,
+  ): void {
+    if (!this.#isOn) return
+    const counts = (record.counts ??= new InstanceCounts(result.at))
+    const isPlain = begunAt === undefined && record.reduction === undefined
+    if (!isPlain || !counts.addIfPlainSuccess(result))
+      this.#add(record, counts, result, matching, begunAt, wasPaused)
+  }
+
+  /**
+   * Undefined if the chosen instance gets this call. Otherwise the instances to avoid instead. A hash key gets the same answer
+   * until the share changes.
+   */
+  divert({ id, name }: Instance, key: string | undefined): ReadonlySet<string> | undefined {
+    const record = this.#parts.records.byId.get(id)
+    const reduction = record?.reduction
+    if (reduction === undefined) return undefined
+    const point =
+      key === undefined ? (++reduction.turns * GOLDEN_STEP) % 1 : hashText(key, hashText(id, SEED)) / 2 ** 32
+    if (point < reduction.share) return undefined
+    record?.counts?.skipTurn()
+    return this.#services.get(name)?.reduced
+  }
+
+  /** Whether an instance may get a diverted call. It may hang, so it gets one at a time until it has served one. */
+  canTakeMore({ id, name }: Instance): boolean {
+    const record = this.#parts.records.byId.get(id)
+    if (record === undefined) return true
+    if (record.timer !== undefined || record.reduction !== undefined) return false
+    return (
+      record.pending === 0 || (record.counts?.servedAt ?? -1) >= (this.#ifReducing(name)?.reducedSince ?? 0)
+    )
+  }
+
+  forget(record: CallRecord): void {
+    this.#setShare(record, 1)
+  }
+
+  stop(): void {
+    for (const { timer } of this.#services.values()) timer?.cancel()
+    this.#services.clear()
+  }
+
+  #add(
+    record: CallRecord,
+    counts: InstanceCounts,
+    result: Result,
+    matching: Matching,
+    begunAt: number | undefined,
+    wasPaused: boolean,
+  ): void {
+    const { name, reduction } = record
+    const reducing = this.#ifReducing(name)
+    if (result.kind === 'ok') {
+      if (begunAt !== undefined) counts.times.add(begunAt, result.at, reducing === undefined)
+    } else if (reducing !== undefined) {
+      const isHeld = reducing.lowestShare < HOLD.share && result.at - reducing.reducedAt < HOLD.ms
+      if (reduction !== undefined && !isHeld) reducing.lowestShare *= STEP
+      // A peer that was idle may have broken meanwhile.
+      if (reduction === undefined && counts.servedAt < reducing.reducedSince) counts.discount()
+    }
+    if (!counts.add(result, wasPaused, this.#parts.rules) && reduction === undefined) return
+    const service = this.#services.get(name) ?? this.#watch(name)
+    service.lookups.set(matching, true)
+    if (result.order >= service.nextPlan) this.#plan(service)
+  }
+
+  #ifReducing(name: string): Service | undefined {
+    const service = this.reductions === 0 ? undefined : this.#services.get(name)
+    return service?.reduced.size === 0 ? undefined : service
+  }
+
+  #watch(name: string): Service {
+    const lookups = new BoundedMap<Matching, true>(MAX_LOOKUPS)
+    const service: Service = {
+      lookups,
+      reduced: new Set(),
+      reducedSince: 0,
+      reducedAt: 0,
+      lowestShare: STEP,
+      nextPlan: 0,
+      timer: undefined,
+    }
+    const review = (): void => {
+      this.#plan(service)
+      if (service.reduced.size === 0) return void this.#services.delete(name)
+      service.timer = this.#parts.clock.setTimer(review, REVIEW_MS)
+      this.#parts.reducing(name)
+    }
+    service.timer = this.#parts.clock.setTimer(review, REVIEW_MS)
+    this.#services.set(name, service)
+    return service
+  }
+
+  /** If several lookups match an instance, the smallest of its shares applies. */
+  #plan(service: Service): void {
+    const { clock, rules, records } = this.#parts
+    const now = clock.now()
+    const recordOf = (id: string): CallRecord | undefined => {
+      const record = records.byId.get(id)
+      record?.counts?.update(now, rules)
+      return record
+    }
+    const shares = new Map(
+      [...service.reduced].flatMap((id) => recordOf(id) ?? []).map((record) => [record, 1]),
+    )
+    let instances = 0
+    for (const matching of service.lookups.keys()) {
+      instances += matching.all().length
+      for (const [record, share] of planShares(matching, recordOf, rules.outlierErrors))
+        shares.set(record, Math.min(share, shares.get(record) ?? 1))
+    }
+    service.nextPlan = records.results + instances - CHEAP_INSTANCES
+    if (service.reduced.size === 0)
+      Object.assign(service, { reducedSince: records.results, reducedAt: now, lowestShare: STEP })
+    for (const [record, share] of shares) this.#setShare(record, share, service.lowestShare)
+    const reduced = [...shares.keys()].filter(({ reduction }) => reduction !== undefined).map(({ id }) => id)
+    if (reduced.length !== service.reduced.size || !reduced.every((id) => service.reduced.has(id)))
+      service.reduced = new Set(reduced)
+  }
+
+  /** @param lowest - it gets at least this share, whatever is planned */
+  #setShare(record: CallRecord, planned: number, lowest = 0): void {
+    const share = Math.max(planned, lowest)
+    const before = record.reduction
+    const wasOutlier = before?.isOutlier === true
+    const isOutlier = share < (wasOutlier ? OUTLIER.until : OUTLIER.below)
+    const isReduced = planned < (before === undefined ? REDUCED.below : REDUCED.until)
+    record.reduction = isReduced ? { share, isOutlier, turns: before?.turns ?? 0 } : undefined
+    this.reductions += +isReduced - +(before !== undefined)
+    if (isOutlier !== wasOutlier) this.#parts.changed(record)
+  }
+}

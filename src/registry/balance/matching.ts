@@ -1,0 +1,35 @@
+import type { Balance, VersionPolicy } from '../api/lookups.ts'
+import type { Instance } from '../api/types.ts'
+
+/** The lookup that chose the instance of a call. Only the instances that it matches are the peers of that one. */
+export interface Matching {
+  /** `text` is its requirement. */
+  readonly query: {
+    readonly text: string | undefined
+    readonly versions: VersionPolicy
+    readonly balance: Balance
+  }
+  /** All instances that it matches now, the highest version first. */
+  all(): readonly Instance[]
+}
+
+export interface Matches {
+  /** The highest first. */
+  readonly versions: readonly string[]
+  readonly ids: ReadonlySet<string>
+  readonly byVersion: ReadonlyMap<string, readonly Instance[]>
+}
+
+/** A lookup returns the same list until its service changes. */
+const cache = new WeakMap<readonly Instance[], Matches>()
+
+export function matchesOf(matching: Matching): Matches {
+  const instances = matching.all()
+  const known = cache.get(instances)
+  if (known !== undefined) return known
+  const byVersion = new Map(instances.map(({ version }): [string, Instance[]] => [version, []]))
+  for (const instance of instances) byVersion.get(instance.version)?.push(instance)
+  const matches = { ids: new Set(instances.map(({ id }) => id)), byVersion, versions: [...byVersion.keys()] }
+  cache.set(instances, matches)
+  return matches
+}
