@@ -24,6 +24,32 @@ describe('a newcomer', () => {
     })
   })
 
+  test('waits neither at its start nor later for a host that was lost before a rolling update', async () => {
+    await onSeeds(3, REALISTIC, async (net) => {
+      const old = await cluster(14, { net })
+      await net.run(30_000)
+      const lost = old.pop()!
+      net.isolate(lost)
+      lost.crash()
+      const [fresh, readyMs]: [SimNode[], number[]] = [[], []]
+      while (old.length > 0) {
+        const join = addressesOf([...fresh.slice(-2), ...old.slice(-2)])
+        const node = await SimNode.start({ net, name: `new${fresh.length}`, join, options: {} })
+        const from = net.clock.now()
+        void node.registry.whenReady().then(() => readyMs.push(net.clock.now() - from))
+        fresh.push(node)
+        await net.run(2_000)
+        void old.shift()!.close()
+      }
+      await net.run(DOWN_MS)
+      const statuses = fresh.flatMap(({ tracker }) =>
+        tracker.diagnostics().nodes.flatMap(({ id, status }) => (id === lost.id ? status : [])),
+      )
+      expect(new Set(statuses)).toEqual(new Set(['down']))
+      expect([readyMs.length, Math.max(...readyMs) < 3_000]).toEqual([fresh.length, true])
+    })
+  })
+
   test('shows only the living nodes of a seed that has just woken up, takes none of them down, and gets ready', async () => {
     await onSeeds(2, REALISTIC, async (net) => {
       const nodes = await cluster(24, { net })

@@ -3,8 +3,8 @@ import { drawDay } from '../promises/day.ts'
 import { effort } from '../support/effort.ts'
 import { playDay } from './play-day.ts'
 
-/** Days on which 0.8.0 lists a lost host for too long, or suspects living nodes. */
-const SEEDS = [32, 69, 104, 24, 45, 50, 59].slice(0, effort(7, 3))
+/** Days on which 0.8.0 lists a lost host for too long, or suspects living nodes. On day 9, 0.9.0 leaves a dead node `joining`. */
+const SEEDS = [9, 32, 69, 104, 24, 45, 50, 59].slice(0, effort(8, 4))
 
 test.each(SEEDS)('day %i keeps the promises, and ends without a false alarm', async (seed) => {
   const { broken, figures } = await playDay(drawDay(seed))

@@ -41,6 +41,7 @@ describe('a comparison', () => {
     quietSuspicions: 0,
     failingDials: 0,
     messages: 100,
+    ready: 0,
   }
   const versionWith = (outcomeOf: (day: Story) => object) => ({
     folder: () => Promise.resolve(''),

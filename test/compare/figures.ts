@@ -19,6 +19,8 @@ export interface Figures {
   failingDials: number
   /** The gossip messages that all nodes have published, apart from writes. */
   messages: number
+  /** The mean time until `whenReady` of the nodes that join the running cluster, each at most a down period. */
+  ready: number
 }
 
 /** Works out the figures from the events of the nodes. */
@@ -51,7 +53,7 @@ export class Observations {
     if (report.reason === 'silent') this.#downs.silent++
   }
 
-  figuresAt(end: number): Omit<Figures, 'failingDials' | 'messages'> {
+  figuresAt(end: number): Omit<Figures, 'failingDials' | 'messages' | 'ready'> {
     for (const [observer, shown] of this.#shown)
       for (const other of shown) this.#noteListed(observer, other, Math.min(end, observer.diedAt))
     return { ...this.#figures, silentShare: this.#downs.silent / Math.max(1, this.#downs.all) }

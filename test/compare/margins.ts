@@ -16,6 +16,7 @@ function marginsOf(day: Story, before: Figures): Figures {
     quietSuspicions: 0,
     failingDials: 0,
     messages: before.messages / 5 + 10,
+    ready: before.ready / 4 + 0.5,
   }
 }
 

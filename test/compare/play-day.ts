@@ -2,7 +2,8 @@ import { createHash } from 'node:crypto'
 import { BrokenPromise, Checker } from '../promises/checker.ts'
 import { simulatedStage, type Code } from '../promises/simulated-stage.ts'
 import { periodsOf, type Story } from '../promises/story.ts'
-import { World } from '../promises/world.ts'
+import type { Life } from '../promises/truth.ts'
+import { World, type Stage } from '../promises/world.ts'
 import { Observations, type Figures } from './figures.ts'
 
 export interface Outcome {
@@ -26,6 +27,7 @@ export async function playDay(day: Story, code?: Code): Promise<Outcome> {
       if (payload !== undefined) hash.update(payload)
     },
   })
+  const meanReadyMs = timeUntilReady(stage)
   let broken: string | undefined
   const world: World = new World(day, stage, (...report) => {
     observations.receive(...report)
@@ -45,17 +47,48 @@ export async function playDay(day: Story, code?: Code): Promise<Outcome> {
     await world.run(2 * Math.max(downPeriodMs, day.maxBackoffMs))
     observations.isQuiet = checker.forbidsSuspicion = true
     await world.run(2 * downPeriodMs)
-    const difference = checker.difference()
+    const difference = checker.difference() ?? endlessWait(world)
     if (difference !== undefined) broken ??= new BrokenPromise('P5', stage.now(), difference).message
     const figures = {
       ...observations.figuresAt(stage.now()),
       failingDials: failingDials(world),
       messages: stage.messages(),
+      ready: meanReadyMs(downPeriodMs) / 1_000,
     }
     return { figures, broken, packets: hash.copy().digest('base64') }
   } finally {
     await stage.end()
   }
+}
+
+/** Times `whenReady` in each process that joins the running cluster. One that is never ready waits until its end. */
+function timeUntilReady(stage: Stage): (mostMs: number) => number {
+  const waits: { life: Life; from: number; to: number }[] = []
+  const [start, firstAt] = [stage.start.bind(stage), stage.now()]
+  stage.start = async (life, ...rest) => {
+    const process = await start(life, ...rest)
+    const wait = { life, from: stage.now(), to: Infinity }
+    if (wait.from - firstAt < START_MS) return process
+    waits.push(wait)
+    void process.inside!.registry.whenReady().then(() => (wait.to = stage.now()))
+    return process
+  }
+  const msOf = ({ life, from, to: readyAt }: (typeof waits)[number]) => {
+    const to = Math.min(readyAt, life.diedAt, stage.now())
+    return to - from - life.pausedMs({ from, to })
+  }
+  return (mostMs) =>
+    waits.reduce((sum, wait) => sum + Math.min(msOf(wait), mostMs), 0) / Math.max(1, waits.length)
+}
+
+/** After the quiet time, no node may still wait for another one to come up. */
+function endlessWait({ truth, hosts }: World): string | undefined {
+  for (const { host, name } of truth.living) {
+    const { nodes } = hosts[host]!.process.inside!.registry.tracker.diagnostics()
+    const awaited = nodes.find(({ status }) => status === 'joining')
+    if (awaited !== undefined) return `${name} still counts ${awaited.id} as joining`
+  }
+  return undefined
 }
 
 /** Spokes cannot dial each other, so their dials are meant to fail. */

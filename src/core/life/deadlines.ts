@@ -25,6 +25,9 @@ export const OF_DOWN_PERIOD = {
 /** A former neighbour checks the port of a suspected node once in so many probe periods. */
 const PORT_CHECK_PERIODS = 3
 
+/** How long a new node that is too silent to be shown stays `joining`, ms. A node that lives is heard within that time. */
+export const FIRST_SIGN_MS = 5_000
+
 type Timing = Pick<Surroundings, 'limits' | 'runTime' | 'counts' | 'ages' | 'load' | 'haveManyDied'>
 
 /** The longer down period of both nodes. If the member does not tell its own, its promise shows one that is much longer. */
@@ -86,13 +89,20 @@ export function deadlines(
 }
 
 /**
- * Whether the member has been silent for too long to be shown. A peer that was paused offers such nodes. If their heartbeats are rare,
- * they need the time of an ask, or they would go down again before their first age has arrived.
+ * From this run time on, the member has been silent for too long to be shown. A peer that was paused offers such nodes. If their
+ * heartbeats are rare, they need the time of an ask, or they would go down again before their first age has arrived.
  */
-export function isTooSilentToShow(member: Member, now: number, timing: Timing): boolean {
+function showableUntil(member: Member, timing: Timing): number {
   const part = beatsRarely(member, timing.limits) ? 1 - OF_DOWN_PERIOD.ask : 1
-  return timing.runTime(now) > silentSinceOf(member, timing) + part * deadlines(member, timing).periodMs
+  return silentSinceOf(member, timing) + part * deadlines(member, timing).periodMs
 }
+
+export const isTooSilentToShow = (member: Member, now: number, timing: Timing): boolean =>
+  timing.runTime(now) > showableUntil(member, timing)
+
+/** From this run time on, a new member cannot come up without a sign of life. While its entries are missing, only its heartbeats count. */
+export const admissibleUntil = (member: Member, timing: Timing): number =>
+  Math.min(showableUntil(member, timing), deadlines(member, timing).downAt)
 
 /** Whether its age alone keeps the member suspected. */
 export const isTooOld = (member: Member, now: number, timing: Timing): boolean =>
@@ -120,5 +130,12 @@ export function dueAt(member: Member, timing: Timing): number {
   const { suspectAt, askAt, downAt, purgeAt } = deadlines(member, timing)
   if (member.status === 'up')
     return Math.min(askAt, downAt, member.life.is === 'up' ? suspectAt : checkPortAt(member, timing))
+  if (member.life.is === 'joining') {
+    const { tooSilentAt } = member.doubt
+    return Math.min(
+      purgeAt,
+      tooSilentAt === undefined ? admissibleUntil(member, timing) : tooSilentAt + FIRST_SIGN_MS,
+    )
+  }
   return member.life.is === 'returning' ? downAt : Math.min(purgeAt, repeatQuestionAt(member))
 }

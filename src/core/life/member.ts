@@ -34,6 +34,7 @@ export type HintKind = 'late' | 'silent' | 'lost'
  * | ------------------- | ----------- | ------------------------------------------------------------------------- |
  * | unknown             | `joining`   | it is heard for the first time                                            |
  * | `joining`           | `up`        | the replica has all its writes, and nodes with its name have been dialled |
+ * | `joining`           | `down`      | it stays too silent to be shown (`return.ts`)                             |
  * | `up`                | `suspected` | probes or a search get no answer, its age is high, or it exceeds a limit  |
  * | `suspected`         | `up`        | it answers, or is within the limits again                                 |
  * | `up`, `suspected`   | `down`      | it is silent for too long                                                 |
@@ -107,6 +108,8 @@ export interface Member {
 export interface Doubt {
   /** The run time at which it was last asked for a beat, because its time was nearly over. */
   readonly askedAt?: number
+  /** The run time at which it was found too silent to come up for the first time. */
+  readonly tooSilentAt?: number | undefined
   /** The run time at which its port was last checked because it is suspected. */
   readonly portCheckedAt?: number
   /** When it was last dialled because of what others say, or will be. By kind, since a node is often late before it dies. */

@@ -1,6 +1,6 @@
 import type { NodeId } from '../frame.ts'
 import { areMany, mayConnectToAll } from '../scale.ts'
-import { deadlines, isTooSilentToShow } from './deadlines.ts'
+import { admissibleUntil, deadlines, FIRST_SIGN_MS, isTooSilentToShow } from './deadlines.ts'
 import {
   chain,
   lateHint,
@@ -48,7 +48,18 @@ function comeUp(was: Member, downPeriodMs: number | undefined, now: number, arou
   if (reasonOf(was) === 'replaced') member = ignoreFinding(member, 'replaced')
   if (was.status === 'down') member = withProof(member, { link: undefined })
   member = become(member, { is: 'up', upAt: now })
-  return isTooSilentToShow(member, now, around) ? to(was) : to(member, { do: 'emit', event: 'up' })
+  if (!isTooSilentToShow(member, now, around)) return to(member, { do: 'emit', event: 'up' })
+  return was.life.is === 'joining' ? awaitFirstSign(was, now, around) : to(was)
+}
+
+/** A new node that nobody has heard lately gets a short time for a sign of life. Then it is down, like any other silent node. */
+export function awaitFirstSign(member: Member, now: number, around: Surroundings): Step {
+  const [{ tooSilentAt }, ranTo] = [member.doubt, around.runTime(now)]
+  if (ranTo <= admissibleUntil(member, around))
+    return to(tooSilentAt === undefined ? member : withDoubt(member, { tooSilentAt: undefined }))
+  if (tooSilentAt === undefined) return to(withDoubt(member, { tooSilentAt: ranTo }))
+  if (ranTo < tooSilentAt + FIRST_SIGN_MS) return to(member)
+  return to(become(member, { is: 'down', reason: 'silent', since: now }))
 }
 
 /** True if the node may be shown as soon as the replica has all its known writes. */

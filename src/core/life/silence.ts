@@ -4,7 +4,7 @@ import { deadlines, isTooOld, OF_DOWN_PERIOD, repeatQuestionAt } from './deadlin
 import { chain, down, to, type EvidenceOf, type Step, type Surroundings } from './evidence.ts'
 import { become, isUnheard, reasonOf, withDoubt, withProof, type Member } from './member.ts'
 import { beatDisproves, messageDisproves, purge, recheckFirewall, restart } from './proof.ts'
-import { challenge } from './return.ts'
+import { awaitFirstSign, challenge } from './return.ts'
 import { endSearch, heardAt, isOrWasNeighbour } from './search.ts'
 import { suspect, trust } from './suspicion.ts'
 
@@ -37,6 +37,7 @@ function passTime(member: Member, now: number, around: Surroundings): Step {
   const { suspectAt, askAt, downAt, purgeAt, periodMs } = deadlines(member, around)
   const ranTo = around.runTime(now)
   if (ranTo > purgeAt) return purge(member, reasonOf(member) ?? 'silent')
+  if (life.is === 'joining') return awaitFirstSign(member, now, around)
   if (life.is === 'returning' && ranTo > downAt)
     return to(become(member, { is: 'down', reason: life.reason, since: now }))
   if (status !== 'up')

@@ -30,9 +30,9 @@ export interface NodeDiagnostics {
   readonly id: NodeId
   /** '' until the node has sent it. */
   readonly name: string
-  /** `joining`: the node was heard, but is not up yet. Its entries are not complete here, or it may be dead. */
+  /** `joining`: the node was heard, but is not up yet. Its entries are not complete here, or nobody has heard it lately. If that lasts, it is `down`. */
   readonly status: 'joining' | 'up' | 'down'
-  /** Why the node is not up. Null if it is up, or never was. */
+  /** Why the node is not up. Null if it is up or joining. */
   readonly reason: DownReason | null
   /**
    * Time since the node was last heard, ms. Above 8 nodes, it counts from when any node heard it. While a node before 0.8.0
@@ -192,7 +192,8 @@ export interface DiagnosticSources {
 export function diagnose(sources: DiagnosticSources): TrackerDiagnostics {
   const { now, closed, self, gossip, syncs, lateness, transport } = sources
   const neighbours = new Set(transport.neighbours())
-  const nodes = [...sources.members].map((member) => nodeOf(sources, member, neighbours))
+  const members = [...sources.members]
+  const nodes = members.map((member) => nodeOf(sources, member, neighbours))
   const seeds = (transport.seeds?.() ?? []).map(seedOf)
   return freeze({
     closed,
@@ -217,7 +218,7 @@ export function diagnose(sources: DiagnosticSources): TrackerDiagnostics {
     awareness: sources.awareness,
     dials: (transport.dials?.() ?? []).map(dialOf),
     seeds,
-    alone: !closed && seeds.some(({ own }) => !own) && nodes.every(({ status }) => status === 'joining'),
+    alone: !closed && seeds.some(({ own }) => !own) && members.every(({ status }) => status === 'joining'),
   })
 }
 
@@ -244,7 +245,7 @@ function nodeOf(
   return {
     id: node,
     name: nameOf(node),
-    status,
+    status: reason === undefined ? status : 'down',
     reason: reason ?? null,
     silentMs: toTenths(silenceOf(node)),
     head: headDiagnostics(headOf(node)),

@@ -87,9 +87,11 @@ export class CatchingUp {
     return this.#firstNodes.filter((node) => isHidden(node) && !this.#isProbablyDead(node)).length === 0
   }
 
-  /** A node whose entries have arrived stays hidden if nobody has heard it lately. That may never change. */
+  /** A node whose entries have arrived stays hidden if nobody has heard it lately. Only the word of a paused peer is doubted. */
   #isProbablyDead(node: NodeId): boolean {
-    if (this.#parts.known.isBehind(node)) return false
+    const { known, syncer } = this.#parts
+    if (known.isBehind(node)) return false
+    if (known.membership.get(node)?.doubt.tooSilentAt !== undefined && !syncer.hasMetPausedPeer) return true
     const now = this.#options.clock.now()
     const since = this.#hiddenSince.get(node) ?? now
     this.#hiddenSince.set(node, since)

@@ -5,7 +5,7 @@ const PERIOD_MS = 1_000
 
 /**
  * While a call or `serve` waits, this dials each seed at which nothing listens once a second. The usual back-off grows to 30 s,
- * so a call would time out before its node found a seed that has restarted.
+ * so a call would time out before its node found a seed that has restarted. The transport chooses the seeds that are worth it.
  */
 export class SeedSearch {
   readonly #clock: Clock

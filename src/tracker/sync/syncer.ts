@@ -60,6 +60,8 @@ export class Syncer {
   firstSyncAt: number | undefined
   /** Whether a peer of that sync had finished its own first one. Otherwise it may have known as little as this node. */
   isFirstSyncInformed = false
+  /** Whether a peer has offered its heads just after a pause of its own. Its times of silence then say nothing about the owners. */
+  hasMetPausedPeer = false
   readonly #options: ResolvedTrackerOptions
   readonly #reconciler: Reconciler
   readonly #membership: Membership
@@ -290,6 +292,7 @@ export class Syncer {
         uncompared = heads.length
         const own = heads.find(({ owner }) => owner === peer)
         fetch.isPeerBehind = own?.isBehind === true
+        this.hasMetPausedPeer ||= fetch.isPeerBehind
         fetch.hasPeerJoined = own?.hasJoined === true
         this.#load.observe(this.#now - startedAt, peer)
         reconciler.headsArrived(peer, heads)

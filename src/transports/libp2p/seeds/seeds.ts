@@ -32,6 +32,10 @@ export interface Seed extends Target {
   isSilent: boolean
   /** When that attempt ended, if it found closed ports or a name without an address. */
   closedAt: number | undefined
+  /** When it last fell silent. At first, the start of this node. */
+  lostAt: number
+  /** Whether another process has answered since. */
+  isBack: boolean
 }
 
 /** No event says that a connected peer has shown its cluster. So a wait looks this often, ms. */
@@ -39,6 +43,9 @@ const REPLY_POLL_MS = 20
 
 /** The least pause between two attempts at a closed seed, for each of its places, ms. So a range of 256 ports waits 6.4 s. */
 const PAUSE_PER_PLACE_MS = 25
+
+/** A seed that restarts is back within this time. One that stays away for longer may be gone for good, ms. */
+const RESTART_MS = 60_000
 
 /** Whether an entry always means the same host. */
 const isLiteral = (entry: JoinEntry): boolean =>
@@ -112,6 +119,8 @@ export class Seeds {
         attempts: 0,
         isSilent: false,
         closedAt: undefined,
+        lostAt: performance.now(),
+        isBack: false,
       }
       return seed
     })
@@ -144,14 +153,17 @@ export class Seeds {
 
   /**
    * The seeds at which nothing listens, and which may be dialled again now. A function in `join` is never among them,
-   * because it may call an API with a quota.
+   * because it may call an API with a quota. A node with neighbours leaves out those that have been silent for long.
    */
   closed(): readonly Seed[] {
+    const now = performance.now()
+    const lostSince = this.#node.hasNeighbours() ? now - RESTART_MS : -Infinity
     return this.all.filter(
-      ({ address, closedAt = Infinity, isOwn, places }) =>
+      ({ address, closedAt = Infinity, lostAt, isOwn, places }) =>
         'host' in address &&
         isOwn !== true &&
-        performance.now() >= closedAt + places.length * PAUSE_PER_PLACE_MS,
+        lostAt >= lostSince &&
+        now >= closedAt + places.length * PAUSE_PER_PLACE_MS,
     )
   }
 
@@ -247,6 +259,8 @@ export class Seeds {
     const hasNode = found.length > 0
     seed.isSilent = !hasNode && answers.every((answer) => answer.ok || answer.failure === 'unreachable')
     seed.closedAt = seed.isSilent && isClosedSeed(answers) ? performance.now() : undefined
+    if (seed.isBack && seed.isSilent) seed.lostAt = performance.now()
+    seed.isBack = !seed.isSilent
     const { hasFailed, failure } = this.#reportFailures(seed, answers, hasNode, whereabouts.interfaces)
     const hasRestarted = answers.some(isRestart)
 

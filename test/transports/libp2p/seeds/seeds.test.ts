@@ -320,6 +320,24 @@ describe('a seed that may be dialled again before its back-off ends', () => {
     expect(await closedSeeds(net)).toMatchObject([{ address: { text: 'seeds:7400' } }])
   })
 
+  test('with a neighbour, only for a minute after the start, or after it was lost', async () => {
+    const net = new SeedNetwork({ join: ['10.0.0.2:7400', 'provider:7400', '10.0.0.4:7400'] })
+    const closed = async () => (await closedSeeds(net)).map(({ address }) => address.text)
+    net.nodes.set('10.0.0.2:7400', 'b').set('10.0.0.3:7400', 'c')
+    net.names.set('provider', ['10.0.0.3'])
+    await net.run(45_000)
+    expect(await closed()).toEqual(['10.0.0.4:7400'])
+    expect(await closed()).toEqual([])
+    await net.run(10 * MINUTE)
+    net.names.set('provider', ['10.0.0.5'])
+    await net.run(31_000)
+    expect(await closed()).toEqual(['provider:7400'])
+    await net.run(MINUTE)
+    expect(await closed()).toEqual([])
+    net.neighbours.clear()
+    expect(await closed()).toEqual(['provider:7400', '10.0.0.4:7400'])
+  })
+
   test.each([
     [1, 115, 120],
     [32, 115, 120],
