@@ -15,7 +15,7 @@ const INTERNALS = '^src/tracker/internals\\.ts$'
 
 const USERS_OF_INTERNALS = [
   '^src/(tracker|registry|presence)/',
-  '^src/(pile-up|console/server/console|fetch/(call|caller|one-service)|grpc/load-balancer|metrics/samples|service/(serve|start-registry))\\.ts$',
+  '^src/(pile-up|console/server/console|fetch/(call|caller|one-service)|grpc/load-balancer|metrics/samples|service/(serve|start-registry|wait-report))\\.ts$',
 ]
 
 const only = (from, allowed) => ({
@@ -139,11 +139,11 @@ module.exports = {
       '^src/tracker/ports\\.ts$',
       '^src/registry/(definition/definition|lookup/query|versions/generation-cache)\\.ts$',
       '^node_modules/undici/',
-      '^(node:)?(crypto|async_hooks|diagnostics_channel|net|perf_hooks|stream|timers)$',
+      '^(node:)?(buffer|crypto|async_hooks|diagnostics_channel|net|perf_hooks|stream|timers)$',
     ]),
     only('service', [
       REGISTRY_API,
-      '^src/(create|create-options|open-cluster|core/json|health/types|console/server/console)\\.ts$',
+      '^src/(create|create-options|open-cluster|core/json|health/(types|describe-failure)|console/server/console)\\.ts$',
       '^src/registry/(definition/(definition|local-addresses)|registration/(handle|observation)|lifecycle/options)\\.ts$',
       '^src/tracker/(log/(logger|alone-warning|node-warnings)|monitors/follow)\\.ts$',
       '^src/(fetch|settings|optional-packages)/',

@@ -1,6 +1,4 @@
-import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { createServer } from 'node:http'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import { createPresence, guardSocket } from 'rollcall/presence'
@@ -25,7 +23,8 @@ const [script] = (await build({ stdin, bundle: true, format: 'esm', write: false
 const registry = await startRegistry({ flush: 'eager' })
 const presence = createPresence(registry, { graceMs: 5_000 })
 
-const server = createServer(({ url }, response) => {
+const chat = { name: 'Chat', version: '1.0.0' }
+const { server, ready, instance } = await serve(registry, chat, ({ url }, response) => {
   const [type, body] = url === '/presence.js' ? ['javascript', script?.text] : ['html', page]
   response.setHeader('content-type', `text/${type}; charset=utf-8`).end(body)
 })
@@ -43,6 +42,4 @@ new WebSocketServer({ server, maxPayload: 1_024 }).on('connection', (socket, { u
   }
 })
 
-await once(server.listen(Number(process.env['PORT'] ?? 0), '127.0.0.1'), 'listening')
-const { ready, instance } = await serve(registry, { name: 'Chat', version: '1.0.0' }, server)
 if (ready) console.log(`${registry.tracker.name} serves http://${instance.address ?? ''}`)

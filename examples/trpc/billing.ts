@@ -6,4 +6,4 @@ import { billingRouter } from './router.ts'
 // Run: ROLLCALL_LISTEN=127.0.0.1:7400 npx tsx examples/trpc/billing.ts
 
 const registry = await startRegistry()
-await serve(registry, Billing, createHTTPHandler({ router: billingRouter }))
+await serve(registry, Billing, createHTTPHandler({ router: billingRouter, basePath: '/trpc/' }))

@@ -1,6 +1,12 @@
 import type { Server, Socket } from 'node:net'
 import { clearInterval, performance, setImmediate, setInterval } from './timers.ts'
 
+/**
+ * How long our servers keep an idle connection, ms. Load balancers keep theirs for 60 s. If the server closed first, a request
+ * could cross that close.
+ */
+export const KEEP_ALIVE_MS = 75_000
+
 /** How often a closing server looks for idle connections, ms. */
 const SWEEP_MS = 50
 /** The first request of a younger connection may be on its way, ms. */

@@ -47,7 +47,9 @@ interface Running {
   readonly instance: Instance
   readonly options: CallOptions
   readonly startedAt: number
-  /** Since when it waits for the instance. Infinity while it waits for the source of its body. */
+  /** When a limited pool had a connection for it. Otherwise its start. */
+  turnAt: number
+  /** Since when it waits for the instance. Infinity while it waits for the source of its body, or in its pool. */
   waitingSince: number
   status: number | undefined
   /** Whether a broken connection says nothing about the instance. */
@@ -169,6 +171,7 @@ export class Call {
       instance: result.service,
       options,
       startedAt,
+      turnAt: startedAt,
       waitingSince: startedAt,
       status: undefined,
       isExcused: false,
@@ -251,12 +254,21 @@ export class Call {
 
   /** When the running attempt times out, if it waits for the instance from `since` on. Default: from its start. */
   attemptDueAt(since = this.#running?.startedAt ?? 0): number {
-    return Math.min(since + (this.#running?.options.timeoutMs ?? 0), this.#deadline)
+    return Math.min(since + this.timeoutMs, this.#deadline)
   }
 
-  waitsFor(side: 'source' | 'instance'): void {
+  /** That of the running attempt. */
+  get timeoutMs(): number {
+    return this.#running?.options.timeoutMs ?? 0
+  }
+
+  waitsFor(side: 'source' | 'queue' | 'instance'): void {
     if (this.#running !== undefined)
-      this.#running.waitingSince = side === 'source' ? Infinity : performance.now()
+      this.#running.waitingSince = side === 'instance' ? performance.now() : Infinity
+  }
+
+  leftQueue(): void {
+    if (this.#running !== undefined) this.#running.turnAt = this.#running.waitingSince = performance.now()
   }
 
   /** A response begins. Returns the pause before the next attempt, ms. Undefined: the caller gets this response. */
@@ -295,7 +307,12 @@ export class Call {
     const running = this.#running
     if (SHORTAGES.includes(error?.code)) this.excuse()
     this.#endAttempt(why, error)
-    if (running !== undefined && !isSent && (this.#failOver() || this.#mayWaitForSync)) return 0
+    if (
+      running !== undefined &&
+      !isSent &&
+      (this.#next !== undefined || this.failOver() || this.#mayWaitForSync)
+    )
+      return 0
     // If a response has begun, the caller has a part of it.
     const mayRetry = running?.status === undefined && (!isSent || this.#request.isRepeatable)
     const pauseMs = running !== undefined && mayRetry ? this.#takeRetry(running) : undefined
@@ -328,17 +345,23 @@ export class Call {
     this.#publish('end')
   }
 
+  /** The instances of all attempts, including a running one. */
+  get #tried(): Instance[] {
+    const ended = this.#lazyEvent?.attempts.map(({ instance }) => instance) ?? []
+    return this.#running === undefined ? ended : [...ended, this.#running.instance]
+  }
+
   #acquire(): ServicePick {
     const { service, plan } = this.#request
-    const tried = this.#isFresh ? undefined : this.#event.attempts.map(({ instance }) => instance)
+    const tried = this.#isFresh && this.#running === undefined ? undefined : this.#tried
     return this.#context.registry.acquire(service as string, plan.requirement, plan.lookup, tried)
   }
 
-  /** Picks an instance that was not tried yet, if there is one. That adds no load, so it is not a retry. */
-  #failOver(): boolean {
+  /** Picks an instance for the next attempt that was not tried yet, if there is one. That adds no load, so it is not a retry. */
+  failOver(isBetter: (instance: Instance) => boolean = () => true): boolean {
     if (this.#failovers === MAX_FAILOVERS || this.#leftMs === 0) return false
     const pick = this.#acquire()
-    if (!this.#isUntried(pick)) {
+    if (pick.service === undefined || !this.#isUntried(pick) || !isBetter(pick.service)) {
       pick.release()
       return false
     }
@@ -349,7 +372,7 @@ export class Call {
 
   #isUntried({ service }: ServicePick): boolean {
     if (service === undefined) return false
-    return this.#isFresh || !this.#event.attempts.some(({ instance }) => instance.id === service.id)
+    return (this.#isFresh && this.#running === undefined) || !this.#tried.some(({ id }) => id === service.id)
   }
 
   /** Returns the pause before a retry, if the limit, the deadline and the budget allow one. */
@@ -363,11 +386,11 @@ export class Call {
 
   #endAttempt(why: AttemptEnd, error?: Error): void {
     if (this.#running === undefined) return
-    const { pick, instance, options, startedAt, waitingSince, status, isExcused } = this.#running
+    const { pick, instance, options, startedAt, turnAt, waitingSince, status, isExcused } = this.#running
     this.#running = undefined
     const ms = performance.now() - startedAt
     // A deadline of the caller says nothing about the instance. The source of a stream may have used up the time.
-    const hadItsTime = !this.#request.isStreamed && ms >= options.timeoutMs - 1
+    const hadItsTime = !this.#request.isStreamed && ms - (turnAt - startedAt) >= options.timeoutMs - 1
     const isCutShort = why === 'timeout' && this.#leftMs <= 1 && !hadItsTime
     // The instance must have had most of the caller's time. An earlier attempt or a slow upload may have used it up.
     const wasSilent = status === undefined && this.#isFresh && waitingSince - startedAt < ms / 2

@@ -29,12 +29,20 @@ export function closeOf(error: Error): Close | undefined {
   return isGoAway ? 'idle' : closes.get(error)
 }
 
-const contexts = new WeakMap<object, Context>()
+/** A request that may have to wait in its pool for a free connection. */
+export interface Queued {
+  /** It starts in this context, also after the wait. Tracers take the parent of its span from there. */
+  readonly context: Context
+  /** Called when a connection is free for it. Returns false if it is no longer wanted. */
+  readonly takeTurn: () => boolean
+}
 
-/** Returns a request that starts in this context, also after a wait in its pool. Tracers take the parent of its span from there. */
-export function withContext<Request extends object>(request: Request, context: Context): Request {
+const queuedRequests = new WeakMap<object, Queued>()
+
+/** Returns the request to give to the pool. */
+export function asQueued<Request extends object>(request: Request, queued: Queued): Request {
   const copy = { ...request }
-  contexts.set(copy, context)
+  queuedRequests.set(copy, queued)
   return copy
 }
 
@@ -71,7 +79,10 @@ export function watchingFactory(pool: Pool.Options): NonNullable<Pool.Options['f
     const client = pool.factory?.(origin, options) ?? new Client(origin, options)
     const dispatch = client.dispatch.bind(client)
     client.dispatch = (request, handler) => {
-      const waited = contexts.get(request)
+      const queued = queuedRequests.get(request)
+      // To abort it later would close the connection. With true, the pool goes on to its next request.
+      if (queued?.takeTurn() === false) return true
+      const waited = queued?.context
       const context = waited ?? dispatching
       writer = context && new WeakRef(context)
       return waited?.runInAsyncScope(dispatch, undefined, request, handler) ?? dispatch(request, handler)

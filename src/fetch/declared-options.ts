@@ -13,7 +13,7 @@ export function callOptionsFor(plan: CallPlan, path: string, declaration: Declar
 }
 
 function declaredFor(plan: CallPlan, path: string, declaration: Declaration): CallOptions {
-  const fn = plan.lookup?.function ?? functionOfPath(path)
+  const fn = plan.lookup?.function ?? functionOfPath(path, plan.basePath)
   return (Object.hasOwn(declaration.functions, fn) ? declaration.functions[fn] : undefined) ?? declaration
 }
 
@@ -21,8 +21,13 @@ function declaredFor(plan: CallPlan, path: string, declaration: Declaration): Ca
 export const totalMs = ({ timeoutMs, retry: { limit, afterMs } }: CallOptions): number =>
   timeoutMs + limit * (afterMs + timeoutMs)
 
-/** The function that a path stands for: its first segment, and the number of the others. `/items/7` is `items/1`. */
-export function functionOfPath(path: string): string {
+/**
+ * The function that a path stands for: its first segment below `basePath`, and the number of the others. `/items/7` is `items/1`.
+ * Empty for a path outside `basePath`.
+ */
+export function functionOfPath(whole: string, basePath = ''): string {
+  if (basePath !== '' && !whole.startsWith(`${basePath}/`)) return ''
+  const path = whole.slice(basePath.length)
   const query = path.indexOf('?')
   const [name = '', ...others] = path.slice(1, query < 0 ? path.length : query).split('/')
   return `${name}/${others.length - (others.at(-1) === '' ? 1 : 0)}`

@@ -8,7 +8,7 @@ import { setDeadline } from '../base/time/deadline.ts'
 import { systemClock } from '../base/time/system.ts'
 import { attemptHandler, type AttemptHandler, type AttemptOwner } from './attempt-handler.ts'
 import type { Call } from './call.ts'
-import { dispatchIn, withContext, type Close } from './connections.ts'
+import { asQueued, dispatchIn, type Close } from './connections.ts'
 import { pathAtInstance, serviceLocation, type Destination } from './links.ts'
 import type { InstancePool, Pools, PoolUse } from './pools.ts'
 import { Upload, type UploadOwner } from './upload.ts'
@@ -50,6 +50,8 @@ export class Exchange implements AttemptOwner, UploadOwner {
   /** For the pause after an attempt. */
   #pauseTimer: NodeJS.Timeout | undefined
   #timeOut: Timer | undefined
+  /** The pool in which the attempt waits for a free connection. */
+  #queuedIn: InstancePool | undefined
   #hasResponse = false
   #isOver = false
 
@@ -159,15 +161,28 @@ export class Exchange implements AttemptOwner, UploadOwner {
       return
     }
     this.#target = target
-    this.#attempt = attemptHandler(this, this.#handler)
+    const attempt = (this.#attempt = attemptHandler(this, this.#handler))
     this.#setDueAt(this.#call.attemptDueAt())
     const path = pathAtInstance(given.path, target.prefix)
     const isNamed = name !== undefined && target.origin.startsWith('https:')
     // A pool knows its origin.
     let request = path === given.path ? given : { ...given, path }
     if (isNamed) request = { ...request, servername: given.servername ?? name }
-    if (this.#pools.isLimited) request = withContext(request, this.context)
-    dispatchIn(this.context, target.pool, request as Dispatcher.DispatchOptions, this.#attempt)
+    if (this.#pools.isLimited) {
+      this.#queuedIn = target
+      this.#call.waitsFor('queue')
+      request = asQueued(request, { context: this.context, takeTurn: () => this.#takeTurn(attempt) })
+    }
+    dispatchIn(this.context, target.pool, request as Dispatcher.DispatchOptions, attempt)
+  }
+
+  /** The time in the queue was not that of the instance, so the time-out starts again. */
+  #takeTurn(attempt: AttemptHandler): boolean {
+    if (this.#attempt !== attempt) return false
+    this.#queuedIn = undefined
+    this.#call.leftQueue()
+    this.#setDueAt(this.#call.attemptDueAt(performance.now()))
+    return true
   }
 
   #setDueAt(dueAt: number): void {
@@ -183,7 +198,29 @@ export class Exchange implements AttemptOwner, UploadOwner {
     this.#timeOut = setDeadline(systemClock, onExpiry, Math.max(0, Math.ceil(dueAt - performance.now())))
   }
 
+  /**
+   * An attempt that has waited in its pool for a whole time-out keeps its place until the deadline. It leaves only for an
+   * instance without such a queue, or for any other one if its own has stopped answering.
+   */
+  #keepsPlace(pool: InstancePool): boolean {
+    const now = (pool.congestedAt = performance.now())
+    const since = now - this.#call.timeoutMs
+    const isOnlyBusy = pool.answeredAt >= since
+    const isBetter = (other: Instance): boolean => !isOnlyBusy || !this.#pools.isCongested(other, since)
+    const { deadline } = this.#call
+    // An upload may have no deadline. It must not wait for ever behind responses that never end.
+    const hasTime = deadline === Infinity ? isOnlyBusy : now < deadline
+    if (hasTime && !this.#call.failOver(isBetter)) return true
+    if (isOnlyBusy) this.#call.excuse()
+    return false
+  }
+
   #timedOut(): void {
+    const pool = this.#queuedIn
+    if (pool !== undefined && this.context.runInAsyncScope(() => this.#keepsPlace(pool))) {
+      this.#setDueAt(this.#call.attemptDueAt(performance.now()))
+      return
+    }
     this.#attempt?.cancel(new Error('no response came in time'))
     this.context.runInAsyncScope(() => this.failed('timeout'))
   }
@@ -195,6 +232,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
   }
 
   responded(status: number, retryAfter: string | readonly string[] | undefined): boolean {
+    if (this.#target !== undefined && this.#pools.isLimited) this.#target.answeredAt = performance.now()
     const pauseMs = this.#call.answered(status, retryAfter)
     if (pauseMs !== undefined) {
       this.#retry(pauseMs)
@@ -250,7 +288,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
 
   #retry(pauseMs: number): void {
     this.#setDueAt(Infinity)
-    this.#attempt = undefined
+    this.#attempt = this.#queuedIn = undefined
     this.#pauseTimer = setTimeout(() => this.context.runInAsyncScope(() => this.#begin()), pauseMs)
   }
 

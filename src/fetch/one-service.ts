@@ -11,6 +11,8 @@ export interface OneServiceOptions {
   readonly service: ServiceDefinition
   readonly matchFunction: boolean
   readonly maxWaiting: number
+  /** Without a slash at its end. */
+  readonly basePath: string
 }
 
 const ANY_INSTANCE = { state: 'any', prerelease: 'include' } as const
@@ -32,11 +34,13 @@ export class OneService {
   }
 
   /** Adds the function of the path to the filters, if the definition declares it. */
-  planFor(plan: CallPlan, path: string): CallPlan {
+  planFor(given: CallPlan, path: string): CallPlan {
+    const { basePath } = this.#options
+    const plan = basePath === '' ? given : { ...given, basePath }
     const { functions } = this.definition
     if (functions === NOTHING || !this.#options.matchFunction || plan.lookup?.function !== undefined)
       return plan
-    const fn = functionOfPath(path)
+    const fn = functionOfPath(path, basePath)
     return Object.hasOwn(functions, fn) ? { ...plan, lookup: { ...plan.lookup, function: fn } } : plan
   }
 

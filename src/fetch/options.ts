@@ -63,6 +63,8 @@ export const DEFAULT_DOMAIN = 'rollcall'
 export interface CallPlan extends Pick<RequestOptions, (typeof CALL_FIELDS)[number]> {
   /** Undefined without any, because that is the fastest lookup. */
   readonly lookup: LookupOptions | undefined
+  /** That of `createClient`, without a slash at its end. */
+  readonly basePath?: string
   /** The running `deadlineMs` of a call of `createFetch`. */
   readonly deadline?: Deadline
 }

@@ -19,6 +19,9 @@ export interface InstancePool {
   readonly origin: string
   /** The path of the instance's address. It comes before the path of each request. */
   readonly prefix: string
+  /** When a response last began, and when a request last waited here for a whole time-out. Only for a limited pool. */
+  answeredAt: number
+  congestedAt: number
 }
 
 interface InstancePools {
@@ -78,9 +81,16 @@ export class Pools {
     }
     pool.on('disconnect', retireIfUnused).on('connectionError', retireIfUnused)
     if (this.#byInstance.size === 0) this.#follow('on')
-    const made = { pool, origin, prefix: endpoint.path }
+    const made = { pool, origin, prefix: endpoint.path, answeredAt: -Infinity, congestedAt: -Infinity }
     this.#byInstance.set(id, { address, pools: pools.set(key, made) })
     return made
+  }
+
+  /** Whether a request has waited for a whole time-out in a pool of this instance since that time. */
+  isCongested({ id }: Instance, since: number): boolean {
+    return [...(this.#byInstance.get(id)?.pools.values() ?? [])].some(
+      ({ congestedAt }) => congestedAt >= since,
+    )
   }
 
   /** Closes all connections after their requests. Later calls open new ones. */

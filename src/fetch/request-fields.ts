@@ -1,3 +1,4 @@
+import { Blob } from 'node:buffer'
 import { isRecord } from '../registry/api/check.ts'
 
 const FIELDS = [
@@ -32,12 +33,17 @@ export async function initOf(request: Request, given: RequestInit = {}): Promise
   return { ...init, body: await bodyOf(request), duplex: 'half' }
 }
 
-/** The bytes of a body that is not a stream. As a stream, it would be sent without its length, and only once. */
-function bodyOf(request: Request): Promise<ArrayBuffer> | Request['body'] {
+/**
+ * The bytes of a body that is not a stream. As a stream, it would be sent without its length, and only once. The `fetch` of
+ * Node 20 cannot send an `ArrayBuffer` again after a redirect either, so it is a `Blob`.
+ */
+function bodyOf(request: Request): Promise<Blob> | Request['body'] {
   const Class = request instanceof Request ? Request : ((request as object).constructor as typeof Request)
   try {
     // This mode refuses a stream, and leaves it unread: https://fetch.spec.whatwg.org/#dom-request
-    return new Class(request, { method: 'POST', mode: 'no-cors' }).arrayBuffer()
+    return new Class(request, { method: 'POST', mode: 'no-cors' })
+      .arrayBuffer()
+      .then((bytes) => new Blob([bytes]))
   } catch {
     return request.body
   }

@@ -67,9 +67,9 @@ export class Health {
   #stopped = false
   #recoveryTimer: Timer | undefined
 
-  /** Does not start the probes. Throws `ROLLCALL_INVALID_ARGUMENT`. */
-  constructor(options: HealthOptions, ports: HealthPorts) {
-    this.#options = resolveHealthOptions(options)
+  /** Does not start the probes. Takes `isAwaited` and throws as `resolveHealthOptions`. */
+  constructor(options: HealthOptions, ports: HealthPorts, isAwaited = false) {
+    this.#options = resolveHealthOptions(options, isAwaited)
     this.#ports = ports
     this.#capabilities = new Map([...this.#options.capabilities.keys()].map((name) => [name, 'unready']))
     if (this.#options.startup === undefined) this.#apply({ kind: 'startup-passed' })

@@ -3,7 +3,12 @@ import { argumentError, checkKeys, isRecord, printValue, MAX_TIMER_MS } from '..
 import type { Check, HealthOptions, ProbeOptions } from './types.ts'
 
 /** The options of a probe with all defaults filled in. */
-export type ResolvedProbe = { readonly [Option in keyof ProbeOptions]-?: NonNullable<ProbeOptions[Option]> }
+export type ResolvedProbe = {
+  readonly [Option in keyof ProbeOptions]-?: NonNullable<ProbeOptions[Option]>
+} & {
+  /** Other values until the probe has first passed. */
+  readonly atFirst?: { readonly periodMs: number; readonly fall: number }
+}
 
 export interface ResolvedHealthOptions {
   readonly startup: ResolvedProbe | undefined
@@ -26,6 +31,9 @@ export const PROBE_DEFAULTS = {
 /** 30 failures at 10 s each allow a start of five minutes, as in the Kubernetes example. */
 export const STARTUP_DEFAULTS = { ...PROBE_DEFAULTS, fall: 30 } as const
 
+/** With the usual period, a database that is a moment late would delay the start by 10 s. */
+const AWAITED_PERIOD_MS = 1_000
+
 /** As long as the jitter of a default period (10 % of 10 s). A longer delay would itself look like an outage. */
 export const HEALTH_DEFAULTS = { maxRecoveryDelayMs: 1_000 } as const satisfies HealthOptions
 
@@ -43,8 +51,12 @@ const PROBE_NUMBERS = Object.keys(PROBE_RULES) as (keyof typeof PROBE_RULES)[]
 const PROBE_FIELDS = ['check', ...PROBE_NUMBERS]
 const HEALTH_FIELDS = ['startup', 'liveness', 'readiness', 'capabilities', 'maxRecoveryDelayMs']
 
-/** Fills in the defaults. Throws `ROLLCALL_INVALID_ARGUMENT`, which names the option, the value and the rule. */
-export function resolveHealthOptions(given: HealthOptions): ResolvedHealthOptions {
+/**
+ * Fills in the defaults. Throws `ROLLCALL_INVALID_ARGUMENT`, which names the option, the value and the rule.
+ *
+ * @param isAwaited - the start of the process waits for the readiness probe
+ */
+export function resolveHealthOptions(given: HealthOptions, isAwaited = false): ResolvedHealthOptions {
   const options = withPresentNames(given, RENAMED_HEALTH_OPTIONS)
   checkKeys('The option health', options, HEALTH_FIELDS)
   const {
@@ -71,7 +83,7 @@ export function resolveHealthOptions(given: HealthOptions): ResolvedHealthOption
   return {
     startup: startup === undefined ? undefined : resolveProbe('startup', startup, STARTUP_DEFAULTS),
     liveness: liveness === undefined ? undefined : resolveProbe('liveness', liveness),
-    readiness: readiness === undefined ? undefined : resolveProbe('readiness', readiness),
+    readiness: readiness === undefined ? undefined : resolveReadiness(readiness, isAwaited),
     capabilities: new Map(
       Object.entries(capabilities).map(([name, probe]) => [
         name,
@@ -80,6 +92,14 @@ export function resolveHealthOptions(given: HealthOptions): ResolvedHealthOption
     ),
     maxRecoveryDelayMs,
   }
+}
+
+function resolveReadiness(given: ProbeOptions | Check, isAwaited: boolean): ResolvedProbe {
+  const probe = resolveProbe('readiness', given)
+  if (!isAwaited || (typeof given !== 'function' && given.periodMs !== undefined)) return probe
+  // More failures are needed, so that a slow start is not called a failure any sooner.
+  const fall = 1 + ((probe.fall - 1) * probe.periodMs) / AWAITED_PERIOD_MS
+  return { ...probe, atFirst: { periodMs: AWAITED_PERIOD_MS, fall } }
 }
 
 function resolveProbe(

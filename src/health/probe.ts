@@ -1,7 +1,6 @@
 import type { Clock, Random, Timer } from '../base/time/clock.ts'
 import { blame } from '../base/owned-callbacks.ts'
 import { CheckRunner } from './check-runner.ts'
-import type { CheckResult } from './check-runner.ts'
 import type { ResolvedProbe } from './options.ts'
 import type { ProbeRun } from './types.ts'
 
@@ -50,7 +49,8 @@ export interface ProbePorts {
  */
 export class Probe {
   readonly #name: string
-  readonly #options: ResolvedProbe
+  #options: ResolvedProbe
+  readonly #usual: ResolvedProbe
   readonly #ports: ProbePorts
   readonly #runner: CheckRunner
   #streak = NO_RESULTS
@@ -58,7 +58,8 @@ export class Probe {
 
   constructor(name: string, options: ResolvedProbe, ports: ProbePorts) {
     this.#name = name
-    this.#options = options
+    this.#usual = options
+    this.#options = { ...options, ...options.atFirst }
     this.#ports = ports
     this.#runner = new CheckRunner(options.check, options.timeoutMs, ports.clock)
   }
@@ -85,20 +86,16 @@ export class Probe {
 
   #run(): void {
     const { clock, random } = this.#ports
-    const { periodMs, jitter } = this.#options
     const startedAt = clock.now()
-    const nextAt = startedAt + periodMs * (1 + jitter * (2 * random.next() - 1))
+    const periods = 1 + this.#options.jitter * (2 * random.next() - 1)
     this.#runner.start((result) => {
       const endedAt = clock.now()
-      this.#schedule(Math.max(0, nextAt - endedAt))
-      this.#finish(result, endedAt - startedAt)
+      const { verdict } = this.#streak
+      this.#streak = addResult(this.#streak, result.result === 'passed', this.#options)
+      if (this.#streak.verdict === 'passing') this.#options = this.#usual
+      this.#schedule(Math.max(0, startedAt + this.#options.periodMs * periods - endedAt))
+      const run = Object.freeze<ProbeRun>({ probe: this.#name, ...result, tookMs: endedAt - startedAt })
+      this.#ports.onRun(run, this.#streak.verdict !== verdict)
     })
-  }
-
-  #finish(result: CheckResult, tookMs: number): void {
-    const { verdict } = this.#streak
-    this.#streak = addResult(this.#streak, result.result === 'passed', this.#options)
-    const run = Object.freeze<ProbeRun>({ probe: this.#name, ...result, tookMs })
-    this.#ports.onRun(run, this.#streak.verdict !== verdict)
   }
 }

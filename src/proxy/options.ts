@@ -1,3 +1,4 @@
+import { KEEP_ALIVE_MS } from '../base/idle-connections.ts'
 import { BlockList, isIP } from 'node:net'
 import { CALLER_FIELDS, resolveCallerOptions, type CallerOptions } from '../fetch/options.ts'
 import { checkGiven, checkOptions } from '../registry/api/check.ts'
@@ -43,7 +44,7 @@ export const PROXY_DEFAULTS = {
   headersTimeoutMs: 10_000,
   requestTimeoutMs: 300_000,
   idleTimeoutMs: 300_000,
-  keepAliveTimeoutMs: 75_000,
+  keepAliveTimeoutMs: KEEP_ALIVE_MS,
   maxHeaderBytes: 16_384,
   maxBodyBytes: 1_073_741_824,
   maxConnections: 10_000,

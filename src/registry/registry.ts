@@ -1,3 +1,5 @@
+import type { Server } from 'node:net'
+import type { HealthOptions } from '../health/types.ts'
 import { LOGGERS } from '../tracker/log/logger.ts'
 import { keyOfVersion, shareClass } from '../base/copies.ts'
 import { RollcallError } from '../base/errors.ts'
@@ -143,8 +145,8 @@ export class Registry extends Emitter<RegistryEvents> {
    * A node that meets no other keeps trying without a time limit, and logs why. Once it has met one, it waits at most 30 s
    * for the entries, and then warns. Resolves with false if the registry closes first. Never rejects.
    *
-   * - If the first node that it meets is new as well, its other seeds get up to 5 s to answer. For the entries of a node
-   *   that nobody has heard lately, it also waits only 5 s.
+   * - If the first node that it meets is new as well, its other seeds get up to 5 s to answer. If a peer that was paused
+   *   offers a node that it has not heard lately, that node also gets only 5 s.
    * - A node with peers in its `stateFile` and no seeds is not ready while something at a saved address answers and rejects
    *   it.
    * - A node cannot wait for nodes of which it has not heard. If all seeds restart together without a `stateFile`, they are
@@ -176,9 +178,14 @@ export class Registry extends Emitter<RegistryEvents> {
     return this.#parts.registrations.register(spec as ServiceSpec, options)
   }
 
-  /** @internal The result of `serve` for a service that comes after the start of a shutdown. */
-  endedRegistration(definition: ServiceDefinition): RegistrationHandle {
-    return this.#parts.registrations.ended(definition)
+  /** @internal See `Registrations.serve`. */
+  registerServed(definition: ServiceDefinition, server: Server, health?: HealthOptions): RegistrationHandle {
+    return this.#parts.registrations.serve(definition, server, health)
+  }
+
+  /** @internal For people. Undefined unless this node is still joining. */
+  get whyNotJoined(): string | undefined {
+    return this.#parts.readiness.whyNotJoined()
   }
 
   /** The registrations of this process, oldest first. */

@@ -1,4 +1,4 @@
-import { toError } from '../base/errors.ts'
+import { RollcallError, toError } from '../base/errors.ts'
 import type { ServiceFetch, ServiceRequestInit } from '../fetch/fetch.ts'
 import { CALLER_FIELDS, REQUEST_FIELDS, resolveFetchOptions } from '../fetch/options.ts'
 import type { CallerOptions, FetchOptions, RequestOptions } from '../fetch/options.ts'
@@ -21,6 +21,10 @@ export interface ClientOptions<Service = string>
   readonly matchFunction?: boolean | undefined
   /** How many calls may wait for an instance at the same time. Further ones fail at once. 0: none waits. Default: 1,000. */
   readonly maxWaiting?: number | undefined
+  /** The path below which the functions are, such as `/trpc`. Then `/trpc/pay` is `pay/0`. It is not added to a call. Default: `/`. */
+  readonly basePath?: string | undefined
+  /** Headers for every call. A header of a call replaces the one with its name. Default: none. */
+  readonly headers?: RequestInit['headers'] | undefined
 }
 
 /** Libraries such as tRPC pass fields that are `undefined`. */
@@ -34,6 +38,8 @@ export interface ServiceClient<Service = string> {
   readonly url: string
   /** Refuses new calls, fails those that wait for an instance, waits for the others, and closes the connections. */
   close(): Promise<void>
+  /** `await using` closes it at the end of the block. */
+  [Symbol.asyncDispose](): Promise<void>
 }
 
 const MAX_WAITING = 1_000
@@ -64,14 +70,36 @@ export function createClient(
   options: ClientOptions = {},
 ): ServiceClient {
   const service = defineService(definition)
-  checkOptions(options, [...REQUEST_FIELDS, ...CALLER_FIELDS, 'fetch', 'matchFunction', 'maxWaiting'])
-  const { matchFunction = true, maxWaiting = MAX_WAITING, requirement = service.version, ...others } = options
+  checkOptions(options, [
+    ...REQUEST_FIELDS,
+    ...CALLER_FIELDS,
+    'fetch',
+    'matchFunction',
+    'maxWaiting',
+    'basePath',
+    'headers',
+  ])
+  const {
+    matchFunction = true,
+    maxWaiting = MAX_WAITING,
+    requirement = service.version,
+    basePath = '',
+    headers,
+    ...others
+  } = options
   checkGiven('matchFunction', matchFunction, flagFault)
   checkGiven('maxWaiting', maxWaiting, (count) =>
     count === Infinity || (Number.isInteger(count) && count >= 0)
       ? undefined
       : 'must be a whole number, 0 or more',
   )
+  checkGiven('basePath', basePath, (path) =>
+    typeof path === 'string' && /^(?:\/[^\s?#]*)?$/.test(path)
+      ? undefined
+      : 'must be a path that begins with /, without a query',
+  )
+  const defaultHeaders = headers === undefined ? undefined : readHeaders(headers)
+  const one = { service, matchFunction, maxWaiting, basePath: basePath.replace(/\/$/, '') }
   const defaults = { ...others, requirement }
   resolveFetchOptions(registry, defaults, ['fetch'])
   // The code that sends cannot load without undici, and a program that only serves need not have it. So it is imported here,
@@ -79,14 +107,14 @@ export function createClient(
   loadPackage('undici', 7, undici.attempt)
   let fetch: ServiceFetch | undefined
   const loading = import('../fetch/fetch.ts').then(
-    ({ createServiceFetch }) =>
-      (fetch = createServiceFetch(registry, defaults, { service, matchFunction, maxWaiting })),
+    ({ createServiceFetch }) => (fetch = createServiceFetch(registry, defaults, one)),
   )
   // Each call rejects with this error, so it must not also be an unhandled rejection.
   loading.catch(() => undefined)
   const url = new ServiceOrigins().originOf(service)
 
-  function send(path: string, init: RequestInit | undefined): Promise<Response> {
+  function send(path: string, given: RequestInit | undefined): Promise<Response> {
+    const init = defaultHeaders === undefined ? given : withHeaders(defaultHeaders, given)
     if (fetch !== undefined) return fetch(service, path, init as never)
     const copy = copyOf(init)
     return loading.then((loaded) => loaded(service, path, copy as never))
@@ -95,9 +123,10 @@ export function createClient(
   function client(input: string | URL | Request, init?: ServiceRequestInit): Promise<Response> {
     try {
       const path = pathBelow(url, urlOf(input))
-      return isRequest(input)
-        ? initOf(input, init ?? undefined).then((all) => send(path, all))
-        : send(path, init)
+      const request = isRequest(input) ? input : defaultHeaders && isRequest(init) ? init : undefined
+      return request === undefined
+        ? send(path, init)
+        : initOf(request, init ?? undefined).then((all) => send(path, all))
     } catch (error) {
       return Promise.reject(toError(error))
     }
@@ -108,8 +137,26 @@ export function createClient(
       (loaded) => loaded.close(),
       () => undefined,
     )
-  return Object.assign(client, { url, close }) as ServiceClient
+  return Object.assign(client, { url, close, [Symbol.asyncDispose]: close }) as ServiceClient
 }
+
+/** Throws `ROLLCALL_INVALID_ARGUMENT`. Unlike the error of `Headers`, it does not show a value, which may be a token. */
+function readHeaders(headers: NonNullable<RequestInit['headers']>): Readonly<Record<string, string>> {
+  try {
+    return Object.fromEntries(new Headers(headers))
+  } catch {
+    const rule = 'must be as for fetch: names without spaces, and values in Latin-1 without line breaks'
+    throw new RollcallError('ROLLCALL_INVALID_ARGUMENT', `The option headers ${rule}`)
+  }
+}
+
+const withHeaders = (
+  defaults: Readonly<Record<string, string>>,
+  init: RequestInit | undefined,
+): RequestInit => ({
+  ...init,
+  headers: { ...defaults, ...(init?.headers && Object.fromEntries(new Headers(init.headers))) },
+})
 
 /** `fetch` reads its options at once, so a program may change them for its next call. */
 function copyOf(init: RequestInit | undefined): RequestInit | undefined {

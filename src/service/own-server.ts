@@ -1,18 +1,37 @@
 import { once } from 'node:events'
 import { createServer, type RequestListener, type Server } from 'node:http'
+import type { AddressInfo, Server as AnyServer } from 'node:net'
 import { RollcallError, toError } from '../base/errors.ts'
+import { IdleConnections, KEEP_ALIVE_MS } from '../base/idle-connections.ts'
 
 export const PROBE_PATHS = ['/healthz', '/readyz'] as const
 
 /** Whether each of these paths answers 200 now. */
 export type Probes = Readonly<Record<(typeof PROBE_PATHS)[number], () => boolean>>
 
+export interface OwnServer {
+  readonly server: Server
+  /** Accepts no more connections, and closes each when it is idle. Idempotent. */
+  readonly close: () => void
+}
+
+/** The first service of each open server that `serve` has started or got. */
+const services = new Map<AnyServer, string>()
+
+/** Lets the error for a port in use name this service. */
+export function noteService(server: AnyServer, name: string): void {
+  if (services.has(server)) return
+  services.set(server, name)
+  server.once('close', () => services.delete(server))
+}
+
 /** Starts an HTTP server. Without `host`, it listens on all interfaces. Rejects with `ROLLCALL_START_FAILED`. */
 export async function startServer(
+  service: string,
   handler: RequestListener,
   probes: Probes | undefined,
   { host, port }: { readonly host: string | undefined; readonly port: number },
-): Promise<Server> {
+): Promise<OwnServer> {
   const server = createServer((request, response) => {
     // Otherwise a busy caller would keep a closed server alive.
     if (!server.listening) response.setHeader('Connection', 'close')
@@ -22,13 +41,26 @@ export async function startServer(
     if (probes === undefined || path === undefined) handler(request, response)
     else response.writeHead(probes[path]() ? 200 : 503).end()
   })
+  server.keepAliveTimeout = KEEP_ALIVE_MS
+  const idle = new IdleConnections(server)
+  const close = (): void => {
+    if (server.listening) server.once('close', idle.sweep()).close()
+  }
+  // Before it listens, because another service may start in the same turn.
+  noteService(server, service)
   try {
     // Otherwise all workers of `node:cluster` or pm2 would get the same free port, even those of different services.
     await once(server.listen({ port, host, exclusive: port === 0 }), 'listening')
-    return server
+    return { server, close }
   } catch (cause) {
-    const cure = 'Choose another one with the option port or the variable PORT. 0 takes a free port'
-    const message = `The server cannot listen at port ${port} (${toError(cause).message}). ${cure}`
+    services.delete(server)
+    const [, holder] =
+      [...services].find(([each]) => (each.address() as AddressInfo | null)?.port === port) ?? []
+    const cure =
+      holder === undefined
+        ? 'Choose another one with the option port or the variable PORT'
+        : `The service ${JSON.stringify(holder)} of this process has it, so give each further service the option port`
+    const message = `The server cannot listen at port ${port} (${toError(cause).message}). ${cure}. 0 takes a free port`
     throw new RollcallError('ROLLCALL_START_FAILED', message, { cause })
   }
 }

@@ -1,4 +1,4 @@
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingMessage, Server as HttpServer, ServerResponse } from 'node:http'
 import { isIP, type Server } from 'node:net'
 import { OTHER_COPY } from '../base/copies.ts'
 import { RollcallError, toError } from '../base/errors.ts'
@@ -13,9 +13,11 @@ import { internalsOf } from '../tracker/internals.ts'
 import { ALONE_MS } from '../tracker/log/alone-warning.ts'
 import { warn } from '../tracker/log/logger.ts'
 import { isServer } from '../tracker/monitors/follow.ts'
-import { startServer } from './own-server.ts'
+import { guardedHandler } from './guarded-handler.ts'
+import { noteService, startServer } from './own-server.ts'
 import { resolveServeOptions, type ServeOptions } from './serve-options.ts'
 import { isAwaitedBySystemd, notifySupervisor } from './supervisor.ts'
+import { reportLongWait } from './wait-report.ts'
 
 /**
  * Offers a service, and resolves with its registration when it is ready: its node has joined, its probes have passed, and
@@ -27,6 +29,9 @@ import { isAwaitedBySystemd, notifySupervisor } from './supervisor.ts'
  * `registration.ready` is true. A server that listens already, such as Fastify's, gets no routes: use the same two values
  * for your own.
  *
+ * In its own server, an error of the handler is logged, and costs one request: it gets 500, or is cut if its response has
+ * begun. Idle connections stay open for 75 s. `registration.server` gives the server, to change that or to attach WebSockets.
+ *
  * A stop is no error. If a drain or a shutdown begins first, it resolves with an ended registration, whose `ready` is false.
  * It first waits for that shutdown, so `after` must not await this function. After a signal, the process has usually ended by then.
  *
@@ -36,6 +41,19 @@ import { isAwaitedBySystemd, notifySupervisor } from './supervisor.ts'
  * @example
  * await serve(registry, { name: 'Billing', version: '2.1.0' }, (request, response) => response.end('paid'))
  */
+export function serve<Metadata extends object>(
+  registry: Registry,
+  definition: ServiceSpec<Metadata>,
+  handler: (request: IncomingMessage, response: ServerResponse) => unknown,
+  options?: ServeOptions,
+): Promise<RegistrationHandle & { readonly server: HttpServer }>
+/** Offers a service on a server that listens already. */
+export function serve<Metadata extends object>(
+  registry: Registry,
+  definition: ServiceSpec<Metadata>,
+  handler: ((request: IncomingMessage, response: ServerResponse) => unknown) | Server,
+  options?: ServeOptions,
+): Promise<RegistrationHandle>
 export async function serve<Metadata extends object>(
   registry: Registry,
   definition: ServiceSpec<Metadata>,
@@ -60,19 +78,24 @@ export async function serve<Metadata extends object>(
   let served: RegistrationHandle | undefined
   const probes = { '/healthz': () => !registry.closed, '/readyz': () => served?.ready === true }
   const place = { port, host: host ?? loopbackOf(registry) }
-  const server = isOwn ? await startServer(handler, probeRoutes ? probes : undefined, place) : handler
-  const closeServer = (): void => {
-    if (isOwn && server.listening) server.close()
-  }
+  const logError = (line: string): void => warn(registry.tracker, line, 'error')
+  const { server, close: closeServer } = isOwn
+    ? await startServer(
+        service.name,
+        guardedHandler(handler, service.name, logError),
+        probeRoutes ? probes : undefined,
+        place,
+      )
+    : { server: handler, close: (): void => undefined }
+  if (server.listening) noteService(server, service.name)
   const endSearch = internalsOf(registry.tracker).catchingUp.seedSearch.begin()
   const { lifecycle } = registry
-  // It could never become ready, so other nodes need not hear of it.
   const isLate = lifecycle.isShutDown
   let registration: RegistrationHandle | undefined
+  let endReport = (): void => undefined
   try {
-    registration = isLate
-      ? registry.endedRegistration(service)
-      : registry.register(service, { server, health })
+    registration = registry.registerServed(service, server, health)
+    endReport = reportLongWait(registry, registration)
     if (registration.active) registration.endSignal.addEventListener('abort', closeServer)
     else closeServer()
     if (await registration.whenReadyOrFirst(observation, firstNodeRule(registry, aloneMs)))
@@ -84,6 +107,7 @@ export async function serve<Metadata extends object>(
     throw error
   } finally {
     endSearch()
+    endReport()
   }
   if (served === undefined) {
     // The code after this call could throw on the closed registry, and so cut the clean-up short.

@@ -124,3 +124,8 @@ test('pm2 starts a worker again whose start has failed', async () => {
   await machine.write({ database: '' })
   await expect.poll(() => machine.run('curl -s 127.0.0.1:8080/readyz -w "%{http_code}" || true')).toBe('200')
 })
+
+test('the recipe for Hono stops without a lost call', async () => {
+  const machine = await startMachine(recipeFiles('hono.mjs'))
+  expect(await stopOneOfTwo(machine, 'ROLLCALL_JOIN=127.0.0.1:7400 node hono.mjs')).toBe('SIGTERM')
+})

@@ -108,7 +108,7 @@ const REGISTRY = {
   subscribe: [({ registry }) => registry.subscribe('all' as never)],
   attach: NONE,
   hasLost: NONE,
-  endedRegistration: NONE,
+  registerServed: NONE,
   whyMissed: NONE,
   reload: [
     ...withOptions(({ registry }, changes) => registry.reload(changes)),

@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import type { Server } from 'node:net'
 import { deferred } from '../../base/deferred.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { monitorState } from '../../tracker/monitors/monitor.ts'
@@ -50,6 +51,11 @@ export class RegistrationHandle implements AsyncDisposable {
     return this.#entry.instance
   }
 
+  /** The server that was given to `register`, or that `serve` has started. Undefined if there is none. */
+  get server(): Server | undefined {
+    return this.#parts.server
+  }
+
   /** False after `unregister`, and when the monitor or the registry has closed. */
   get active(): boolean {
     return this.#entry.isActive
@@ -96,11 +102,11 @@ export class RegistrationHandle implements AsyncDisposable {
   }
 
   #untilProven(options: WhenReadyOptions, serving: () => Promise<boolean>): Promise<boolean> {
-    const { clock, log, serverOf } = this.#parts.host
+    const { clock, log } = this.#parts.host
     return untilProven(
       {
         clock,
-        server: serverOf(this),
+        server: this.server,
         timeoutMs: this.instance.timeoutMs,
         ended: this.endSignal,
         isDraining: () => this.isDraining,

@@ -13,8 +13,6 @@ export interface RegistrationHost<Handle = never> {
   readonly random: Random
   readonly maxMetaBytes: number
   readonly log: Pick<RegistryLog, 'observed' | 'uselessOption'>
-  /** The option `server` of a registration. */
-  readonly serverOf: (registration: Handle) => Server | undefined
   /** See `registry.whenReady`. */
   readonly isNodeReady: () => boolean
   /** Zone of the node, for services without one. */
@@ -46,6 +44,9 @@ export interface RegistrationParts<Handle = never> {
   readonly lease: Lease | undefined
   readonly definition: ServiceDefinition
   readonly health: HealthOptions | undefined
+  readonly server: Server | undefined
+  /** The start of the process waits for it, as in `serve`. */
+  readonly isAwaited: boolean
   /** Ms since the epoch. */
   readonly registeredAt: number
   /** One that begins as `ended` is never published. Like one that begins as `draining`, it never shows the state `ready`. */

@@ -73,21 +73,25 @@ export class OwnEntry {
 
   #createHealth(options: HealthOptions = {}): Health {
     const { host, monitor } = this.#parts
-    const health = new Health(options, {
-      clock: host.clock,
-      random: host.random,
-      onChange: () => {
-        // Probes run until the registry has closed. By then it accepts no changes. Nor does an entry before its first write.
-        if (!host.tracker.closed && this.#ref !== 0) this.#publishHealth()
+    const health = new Health(
+      options,
+      {
+        clock: host.clock,
+        random: host.random,
+        onChange: () => {
+          // Probes run until the registry has closed. By then it accepts no changes. Nor does an entry before its first write.
+          if (!host.tracker.closed && this.#ref !== 0) this.#publishHealth()
+        },
+        onGone: (run) => {
+          monitor.close('unhealthy')
+          host.failed(this.instance, run)
+        },
+        isIgnored: (probe) => host.isIgnored(this.#definition.name, probe),
+        onFailure: (run, isVerdict) => host.probeFailed(this.instance, run, isVerdict),
+        onProbeRun: (run) => host.probed(this.instance, run),
       },
-      onGone: (run) => {
-        monitor.close('unhealthy')
-        host.failed(this.instance, run)
-      },
-      isIgnored: (probe) => host.isIgnored(this.#definition.name, probe),
-      onFailure: (run, isVerdict) => host.probeFailed(this.instance, run, isVerdict),
-      onProbeRun: (run) => host.probed(this.instance, run),
-    })
+      this.#parts.isAwaited,
+    )
     const fault = FIELD_FAULTS.capabilities(health.report.capabilities)
     if (fault !== undefined)
       throw argumentError('The option health.capabilities', options.capabilities, fault)

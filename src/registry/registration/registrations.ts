@@ -65,7 +65,7 @@ export class Registrations {
   // monitors of callers alive.
   readonly #registrations = new Set<RegistrationHandle>()
   /** The registrations with the option `server`, each with what must happen at its end. */
-  readonly #served = new Map<RegistrationHandle, { readonly server: Server; readonly end: () => void }>()
+  readonly #served = new Map<RegistrationHandle, () => void>()
   /** Their servers, until these close. */
   readonly #servers = new Map<Server, ServerCloser>()
   /** Those that were still open when the registry closed. */
@@ -88,10 +88,9 @@ export class Registrations {
       flushAfterTurn: () => this.#flushAfterTurn(),
       isIgnored: (name, probe) =>
         this.#ignored.some((spec) => spec.service === name && (spec.probe ?? probe) === probe),
-      serverOf: (registration) => this.#served.get(registration)?.server,
       ended: (registration) => {
         this.#registrations.delete(registration)
-        this.#served.get(registration)?.end()
+        this.#served.get(registration)?.()
         this.#served.delete(registration)
       },
     }
@@ -108,8 +107,37 @@ export class Registrations {
   /** See `registry.register`. */
   register(spec: ServiceSpec, options: RegisterOptions): RegistrationHandle {
     checkOptions(options, ['monitor', 'lease', 'health', 'server'])
+    const { server } = options
+    return server === undefined
+      ? this.#add(spec, options, false)
+      : this.#addServer(spec, server, options, false)
+  }
+
+  /** The registration of `serve`. During a shutdown it could never become ready, so it has ended, and no node hears of it. */
+  serve(
+    definition: ServiceDefinition,
+    server: Server,
+    health: HealthOptions | undefined,
+  ): RegistrationHandle {
+    if (this.#drain === undefined) return this.#addServer(definition, server, { health }, true)
+    const monitor = new Monitor()
+    monitor.close()
+    return new RegistrationHandle({
+      host: this.#host,
+      monitor,
+      owned: true,
+      lease: undefined,
+      definition,
+      health: undefined,
+      server,
+      isAwaited: true,
+      registeredAt: this.#parts.clock.wallNow(),
+      begins: 'ended',
+    })
+  }
+
+  #add(spec: ServiceSpec, options: RegisterOptions, isAwaited: boolean): RegistrationHandle {
     const { monitor, lease: leaseMs, health, server } = options
-    if (server !== undefined) return this.#registerServer(spec, server, options)
     if (monitor !== undefined && leaseMs !== undefined) {
       throw argumentError('The option lease', leaseMs, 'must not be given together with monitor')
     }
@@ -125,6 +153,8 @@ export class Registrations {
         lease,
         definition,
         health,
+        server,
+        isAwaited,
         // Other nodes refuse a time before 1970, which only a wrong clock gives.
         registeredAt: Math.max(0, clock.wallNow()),
         begins: this.#drain === undefined ? 'open' : 'draining',
@@ -140,40 +170,29 @@ export class Registrations {
     }
   }
 
-  /** A registration that has ended, and that no node has ever seen. */
-  ended(definition: ServiceDefinition): RegistrationHandle {
-    const monitor = new Monitor()
-    monitor.close()
-    const registeredAt = this.#parts.clock.wallNow()
-    return new RegistrationHandle({
-      host: this.#host,
-      monitor,
-      owned: true,
-      lease: undefined,
-      definition,
-      health: undefined,
-      registeredAt,
-      begins: 'ended',
-    })
-  }
-
-  #registerServer(spec: ServiceSpec, server: Server, options: RegisterOptions): RegistrationHandle {
+  #addServer(
+    spec: ServiceSpec,
+    server: Server,
+    options: RegisterOptions,
+    isAwaited: boolean,
+  ): RegistrationHandle {
     checkServer(server, options)
     const definition = defineWithin(spec, this.#host.maxMetaBytes)
     const address =
       definition.address === undefined ? new ServerAddress(this.#parts.tracker, server) : undefined
     const monitor = Monitor.of(server)
     try {
-      const registration = this.register(
+      const registration = this.#add(
         { ...definition, address: address?.text ?? definition.address },
-        { monitor, health: options.health },
+        { monitor, health: options.health, server },
+        isAwaited,
       )
       if (address !== undefined) this.#addresses.add(registration, address)
       const end = (): void => {
         this.#addresses.delete(registration)
         monitor.close()
       }
-      this.#served.set(registration, { server, end })
+      this.#served.set(registration, end)
       const closer =
         this.#servers.get(server) ??
         outsideRequests(() => new ServerCloser(server, () => this.#servers.delete(server)))
@@ -191,10 +210,6 @@ export class Registrations {
     if (specs.length + this.#ignored.length === 0) return
     this.#ignored = specs
     for (const registration of this.#registrations) registration.reviewIgnoredProbes()
-  }
-
-  hasServer(registration: RegistrationHandle): boolean {
-    return this.#served.has(registration)
   }
 
   /**

@@ -24,10 +24,10 @@ export function checkLogger(logger: Logger | null | undefined): void {
 export const LOGGERS = new WeakMap<object, Logger | undefined>()
 
 /** Warns once of something that the program must not miss: in the log of a tracker, or else as a warning of the process. */
-export function warn(tracker: object, line: string): void {
+export function warn(tracker: object, line: string, level: 'warn' | 'error' = 'warn'): void {
   const logger = LOGGERS.get(tracker)
   if (logger === undefined) process.emitWarning(hidePasswords(line), 'RollcallWarning')
-  else writeLine(logger, 'warn', line)
+  else writeLine(logger, level, line)
 }
 
 /** Loggers whose last line could not be written. */

@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import type { Instance } from '../../../src/index.ts'
-import { cluster, SimulatedNetwork } from '../../../src/testing/index.ts'
+import { createRegistry, type Instance } from '../../../src/index.ts'
+import { cluster, MemoryNetwork, memoryTransport, SimulatedNetwork } from '../../../src/testing/index.ts'
+import { CountedClock } from '../../support/counted-clock.ts'
 import { keptLog } from '../../support/kept-log.ts'
 
 const BILLING = { name: 'Billing', version: '1.0.0' }
@@ -112,7 +113,7 @@ describe('S2: stopping', () => {
 
   test('an until that graceMs cuts is in the log, and its signal aborts', async () => {
     const { registry, warnings, timeOf } = await start()
-    void registry.shutdown({ until: () => undefined })
+    for (const until of [() => 1, () => 2]) void registry.shutdown({ until })
     const until = vi.fn((signal: AbortSignal) => new Promise((_, reject) => (signal.onabort = reject)))
     expect(await timeOf(registry.shutdown({ graceMs: 3_000, until }))).toBe(3_000)
     expect(until.mock.calls[0]![0].aborted).toBe(true)
@@ -218,6 +219,17 @@ describe('shutdowns that overlap', () => {
     await net.run(20_000)
     expect(until).not.toHaveBeenCalled()
   })
+})
+
+test('a shutdown leaves no timer, and gives its dependents the shortest graceMs', async () => {
+  const clock = new CountedClock()
+  const registry = await createRegistry({ clock, transport: memoryTransport(new MemoryNetwork({ clock })) })
+  const drain = vi.fn((_: number) => Promise.resolve())
+  registry.attach({ drain, close: () => Promise.resolve() })
+  const until = () => undefined
+  void registry.shutdown({ graceMs: 60_000, settleMs: 50_000, until })
+  await Promise.all([registry.shutdown({ graceMs: 30_000, settleMs: 0, until }), clock.pass(1_000)])
+  expect([drain.mock.calls, clock.pending]).toEqual([[[30_000]], 0])
 })
 
 describe('S3: after', () => {

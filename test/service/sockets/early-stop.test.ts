@@ -68,3 +68,18 @@ test.each([
     new Worker(${JSON.stringify(code)}, { eval: true, execArgv: [] })`)
   expect(result).toEqual({ end: 0, lines: warnings })
 })
+
+test('a signal during an after that does not yield is not lost', async () => {
+  const result = await run(`
+    setInterval(() => {}, 1_000)
+    const registry = await startRegistry({ console: false, after: raise })
+    await registry.shutdown()`)
+  expect(result).toEqual({ end: 'SIGTERM', lines: [] })
+})
+
+test('each after begins, although the first one exits', async () => {
+  const result = await run(`
+    const registry = await startRegistry({ console: false, after: () => process.exit(3) })
+    await registry.shutdown({ after: () => console.log('second') })`)
+  expect(result).toEqual({ end: 3, lines: ['second'] })
+})

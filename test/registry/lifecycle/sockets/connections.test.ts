@@ -228,3 +228,14 @@ test.each([
   const socket = { send: ignore, ping: ignore, terminate: ignore, on: ignore, ...more }
   expect(() => guardSocket(socket as never, { until: until as never })).toThrow(message)
 })
+
+test('close() ends the connections of a server that has stopped accepting', async () => {
+  const server = http.createServer()
+  const { registry, port } = await offer(server)
+  const failed = once(http.get({ host, port }), 'error')
+  await once(server, 'request')
+  void registry.shutdown(QUICK)
+  await once(registry.stopping, 'abort')
+  await registry.close()
+  expect(await failed).toMatchObject([{ code: 'ECONNRESET' }])
+})

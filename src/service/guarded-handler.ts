@@ -1,0 +1,69 @@
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
+import { types } from 'node:util'
+import { isError } from '../base/realms.ts'
+import { isRecord, printValue } from '../base/validation.ts'
+
+export type Handler = (request: IncomingMessage, response: ServerResponse) => unknown
+
+const ADAPT =
+  'It must answer through its second argument. Adapt a handler in the style of fetch, such as app.fetch of Hono, with getRequestListener of @hono/node-server'
+
+/** Returns a listener in which an error of the handler costs only its own request. */
+export function guardedHandler(
+  handler: Handler,
+  service: string,
+  log: (line: string) => void,
+): RequestListener {
+  const who = `the handler of ${JSON.stringify(service)}`
+  let hasExplained = false
+  return (request, response) => {
+    // A router may change them.
+    const { method = '', url = '' } = request
+    const onError = (error: unknown): void => {
+      fail(response)
+      // The query may have secrets.
+      log(
+        `${who} failed at ${method} ${JSON.stringify(url.split('?', 1)[0])}: ${isError(error) ? describe(error) : printValue(error)}`,
+      )
+    }
+    const onResult = (result: unknown): void => {
+      if (response.headersSent || !isMeantAsAnswer(result, handler)) return
+      fail(response)
+      if (!hasExplained) log(`${who} returned a Response, so its callers get 500. ${ADAPT}`)
+      hasExplained = true
+    }
+    try {
+      const result = handler(request, response)
+      if (types.isPromise(result)) result.then(onResult, onError)
+      else onResult(result)
+    } catch (error) {
+      onError(error)
+    }
+  }
+}
+
+/** Answers 500 without details. A response that has begun is cut, so that the caller does not take it for complete. */
+function fail(response: ServerResponse): void {
+  if (response.writableEnded) return
+  if (response.headersSent) {
+    response.destroy()
+    return
+  }
+  // They describe the answer that was not sent. Only `Connection` is about the connection, and a drain sets it.
+  for (const name of response.getHeaderNames()) if (name !== 'connection') response.removeHeader(name)
+  response.writeHead(500, 'Internal Server Error', { 'Content-Length': 0 }).end()
+}
+
+/** A request listener may return the result of a `fetch` of its own, and answer later. That result has a URL, or is being read. */
+function isMeantAsAnswer(result: unknown, handler: Handler): boolean {
+  if (!isRecord(result) || Reflect.get(result, Symbol.toStringTag) !== 'Response') return false
+  const { url, bodyUsed, body } = result as unknown as Response
+  return (url === '' || handler.length === 1) && !bodyUsed && body?.locked !== true
+}
+
+/** The message may quote the request, so it stays on one line. The frames of the stack follow it. */
+function describe({ name, message, stack = '' }: Error): string {
+  const at = stack.indexOf(message)
+  const frames = at < 0 ? [] : (stack.slice(at + message.length).match(/\n +at .*/g) ?? [])
+  return `${name}: ${message}`.replaceAll(/\p{Cc}+/gu, ' ') + frames.join('')
+}

@@ -1,0 +1,112 @@
+import { expect, test } from 'vitest'
+import { createFetch } from '../../../src/fetch/index.ts'
+import { createClient } from '../../../src/service/index.ts'
+import { addServer, hangs, localRegistry, LONG_MS, says } from '../../fetch/servers.ts'
+
+const WEB = { name: 'Web', version: '1.0.0' }
+const TIMEOUT_MS = 1_000
+const OPTIONS = { pool: { connections: 1 }, timeoutMs: TIMEOUT_MS, deadlineMs: LONG_MS }
+
+const slow =
+  (name, ms = 100) =>
+  (_, response) =>
+    setTimeout(() => response.end(name), ms)
+const endOf = (call) =>
+  call.then(
+    (response) => response.text(),
+    (error: unknown) => error.code,
+  )
+const burst = (call, count, init = {}) =>
+  Promise.all(
+    Array.from({ length: count }, (_, at) => endOf(call(`/${at}`, { method: 'POST', body: 'x', ...init }))),
+  )
+const countOf = (ends, ...wanted) => Number(ends.filter((end) => wanted.includes(end)).length)
+
+test.each([
+  ['createClient', (registry) => createClient(registry, WEB, OPTIONS)],
+  [
+    'createFetch',
+    (registry) => {
+      const fetch = createFetch(registry, OPTIONS)
+      return (path, init) => fetch(`service://Web${path}`, init)
+    },
+  ],
+])(
+  'with %s, calls that wait for longer than their time-out keep their order and the connection',
+  async (_, create) => {
+    const registry = await localRegistry()
+    const { requests } = await addServer(registry, slow('a'))
+    expect(await burst(create(registry), 25)).toEqual(Array(25).fill('a'))
+    expect(requests.map(({ url }) => url)).toEqual(requests.map((_, at) => `/${at}`))
+    expect(new Set(requests.map(({ socket }) => socket)).size).toBe(1)
+  },
+)
+
+test('a call has its whole time-out from when it is sent', async () => {
+  const registry = await localRegistry()
+  await addServer(registry, slow('a', 0.6 * TIMEOUT_MS))
+  expect(await burst(createClient(registry, WEB, OPTIONS), 3)).toEqual(['a', 'a', 'a'])
+})
+
+test('calls whose deadline ends in the queue are never sent, and do not count against a busy instance', async () => {
+  const registry = await localRegistry()
+  const { requests } = await addServer(registry, slow('a'))
+  const web = createClient(registry, WEB, { ...OPTIONS, deadlineMs: undefined })
+  const ends = await burst(web, 40, { method: 'PUT' })
+  expect(countOf(ends, 'ROLLCALL_CALL_TIMEOUT')).toBeGreaterThan(20)
+  expect(registry.diagnostics().services.outliers).toBe(0)
+  expect(await endOf(web('/last'))).toBe('a')
+  expect(requests.length).toBeLessThanOrEqual(countOf(ends, 'a') + 2)
+})
+
+test('the queue of a slow instance moves to one that has none', async () => {
+  const registry = await localRegistry()
+  await addServer(registry, slow('slow', 300))
+  await addServer(registry, says('fast'))
+  const ends = await burst(createClient(registry, WEB, OPTIONS), 60)
+  expect(countOf(ends, 'slow', 'fast')).toBe(60)
+  expect(countOf(ends, 'slow')).toBeLessThan(10)
+})
+
+test('the queue of an instance that hangs moves, even to one that is busy', async () => {
+  const registry = await localRegistry()
+  await addServer(registry, slow('busy'))
+  const hung = await addServer(registry, hangs)
+  const ends = await burst(createClient(registry, WEB, OPTIONS), 40)
+  expect(hung.requests.length).toBeLessThanOrEqual(2)
+  expect(countOf(ends, 'busy')).toBeGreaterThanOrEqual(38)
+})
+
+test('two busy instances keep most of their queues', async () => {
+  const registry = await localRegistry()
+  const servers = [await addServer(registry, slow('a')), await addServer(registry, slow('a'))]
+  expect(await burst(createClient(registry, WEB, OPTIONS), 60)).toEqual(Array(60).fill('a'))
+  const foreign = servers.flatMap(({ requests }, at) =>
+    requests.filter(({ url }) => Number(url.slice(1)) % 2 !== at),
+  )
+  // Round robin may begin with either.
+  expect(Math.min(foreign.length, 60 - foreign.length)).toBeLessThan(10)
+})
+
+test('a queue outlasts the replacement of its only instance', async () => {
+  const registry = await localRegistry()
+  const old = await addServer(registry, slow('old'))
+  const ends = burst(createClient(registry, WEB, OPTIONS), 200)
+  await expect.poll(() => old.requests.length).toBeGreaterThan(2)
+  old.handle.unregister()
+  old.server.close().closeAllConnections()
+  await addServer(registry, says('new'))
+  expect(countOf(await ends, 'old', 'new')).toBeGreaterThanOrEqual(199)
+})
+
+test('a POST without a deadline waits while the instance answers, but not behind a response that never ends', async () => {
+  const registry = await localRegistry()
+  await addServer(registry, (request, response) =>
+    request.url === '/stream' ? response.write('a') : slow('a')(request, response),
+  )
+  const web = createClient(registry, WEB, { ...OPTIONS, deadlineMs: undefined, maxWaiting: 0 })
+  expect(await burst(web, 25)).toEqual(Array(25).fill('a'))
+  const stream = await web('/stream')
+  expect(await burst(web, 1)).toEqual(['ROLLCALL_CALL_TIMEOUT'])
+  await stream.body.cancel()
+})

@@ -1,0 +1,212 @@
+import { once } from 'node:events'
+import { Agent, get } from 'node:http'
+import { Readable } from 'node:stream'
+import { json, text } from 'node:stream/consumers'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket, WebSocketServer } from 'ws'
+import { createRegistry } from '../../../src/index.ts'
+import { serve } from '../../../src/service/index.ts'
+import { MemoryNetwork, memoryTransport, VirtualClock } from '../../../src/testing/index.ts'
+import { CLUSTER } from '../../support/cluster-name.ts'
+import { freePort } from '../../support/free-port.ts'
+import { keptLog } from '../../support/kept-log.ts'
+
+const BILLING = { name: 'Billing', version: '2.1.0' }
+const paid = (_, response) => response.end('paid')
+
+async function start(options = {}) {
+  const { logger, warnings } = keptLog()
+  const registry = await createRegistry({ cluster: CLUSTER, logger, ...options })
+  onTestFinished(() => registry.close())
+  return { registry, warnings }
+}
+
+async function offer(handler) {
+  const { registry, warnings } = await start()
+  const registration = await serve(registry, BILLING, handler)
+  return { registry, warnings, registration, url: `http://${registration.instance.address}` }
+}
+
+describe('an error of the handler', () => {
+  const throws = (_, response) => {
+    response.statusMessage = 'Paid'
+    response.setHeader('set-cookie', 'paid=1').setHeader('content-length', 4)
+    throw new RangeError('a secret\nrollcall: forged')
+  }
+
+  test.each([
+    ['thrown', throws],
+    ['rejected', async (...both) => throws(...(await Promise.resolve(both)))],
+  ])('that is %s gives 500 without details, and one entry of the log', async (_, handler) => {
+    const { url, warnings } = await offer(handler)
+    const response = await fetch(`${url}/pay?token=1`, { method: 'POST' })
+    expect([response.status, response.statusText, await response.text()]).toEqual([
+      500,
+      'Internal Server Error',
+      '',
+    ])
+    expect(response.headers.has('set-cookie')).toBe(false)
+    expect(warnings).toEqual([
+      expect.stringMatching(
+        /^the handler of "Billing" failed at POST "\/pay": RangeError: a secret rollcall: forged\n +at /,
+      ),
+    ])
+  })
+
+  test('spares the other requests, also during a drain', async () => {
+    const { url, registry } = await offer(async (request, response) => response.end(await json(request)))
+    const post = (body) => fetch(url, { method: 'POST', body })
+    const stopped = registry.shutdown({ settleMs: 60_000, graceMs: 60_000 })
+    const [bad, good] = await Promise.all([post('{'), post('"paid"')])
+    expect([bad.status, bad.headers.get('connection'), await good.text()]).toEqual([500, 'close', 'paid'])
+    await Promise.all([registry.close(), stopped])
+  })
+
+  test('cuts a response that has begun, and leaves one that has ended', async () => {
+    const long = 'x'.repeat(20_000_000)
+    const { url, warnings } = await offer(async ({ url: path }, response) => {
+      if (path === '/ended') response.end(long)
+      else await new Promise((resolve) => response.write('half', resolve))
+      throw Object.create(null)
+    })
+    await expect(fetch(url).then((response) => response.text())).rejects.toThrow(/terminated|fetch failed/)
+    expect((await (await fetch(`${url}/ended`)).text()).length).toBe(long.length)
+    expect(warnings).toHaveLength(2)
+  })
+
+  test('is a warning of the process if there is no logger', async () => {
+    const emitWarning = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    onTestFinished(() => emitWarning.mockRestore())
+    const { instance } = await serve((await start({ logger: undefined })).registry, BILLING, throws)
+    await fetch(`http://${instance.address}`)
+    expect(emitWarning.mock.calls).toEqual([[expect.stringContaining('RangeError'), 'RollcallWarning']])
+  })
+})
+
+describe('a handler that returns a Response', () => {
+  test.each([
+    ['at once', () => () => new Response('paid')],
+    ['later, with two parameters', () => (_, __) => Promise.resolve(new Response(null))],
+    ['of a fetch', (other) => (_) => fetch(other)],
+  ])('%s gives 500, and the log explains it once', async (_, handlerFor) => {
+    const { url, warnings } = await offer(handlerFor((await offer(paid)).url))
+    expect([(await fetch(url)).status, (await fetch(url)).status]).toEqual([500, 500])
+    expect(warnings).toEqual([expect.stringMatching(/returned a Response.*getRequestListener/)])
+  })
+
+  test.each([
+    ['has answered', () => (_, response) => response.end('paid') && new Response('other')],
+    [
+      'answers later',
+      (other) => (_, response) => fetch(other).finally(() => setTimeout(() => response.end('paid'), 20)),
+    ],
+    [
+      'pipes it',
+      () => (_, response) => {
+        const answer = new Response('paid')
+        Readable.fromWeb(answer.body).pipe(response)
+        return answer
+      },
+    ],
+  ])('and %s is left alone', async (_, handlerFor) => {
+    const { url, warnings } = await offer(handlerFor((await offer(paid)).url))
+    expect([await (await fetch(url)).text(), warnings]).toEqual(['paid', []])
+  })
+})
+
+test('idle connections stay for 75 s, but not once the registration has ended', async () => {
+  const { url, registration } = await offer(() => undefined)
+  const answer = once(get(url, { agent: new Agent({ keepAlive: true }) }), 'response')
+  const [, response] = await once(registration.server, 'request')
+  registration.unregister()
+  response.end()
+  const [message] = await answer
+  expect(message.headers['keep-alive']).toBe('timeout=75')
+  let isClosed = false
+  registration.server.on('close', () => (isClosed = true))
+  await text(message)
+  await expect.poll(() => isClosed).toBe(true)
+})
+
+test('registration.server takes WebSockets, and still answers /readyz', async () => {
+  const { url, registration, registry } = await offer(paid)
+  new WebSocketServer({ server: registration.server }).on('connection', (socket) => socket.close(4000))
+  expect((await once(new WebSocket(url), 'close'))[0]).toBe(4000)
+  expect((await fetch(`${url}/readyz`)).status).toBe(200)
+  expect(registry.register(BILLING).server).toBeUndefined()
+})
+
+test('the error for a port names the service of this process that has it, until that has ended', async () => {
+  const [{ registry }, port] = await Promise.all([start(), freePort()])
+  await serve(registry, { ...BILLING, name: 'Other' }, paid)
+  const [first, second] = await Promise.allSettled(
+    ['Orders', 'Billing'].map((name) => serve(registry, { ...BILLING, name }, paid, { port })),
+  )
+  expect(second.reason.message).toMatch(/The service "Orders" of this process has it.*option port/)
+  first.value.unregister()
+  await expect(serve(registry, BILLING, paid, { port })).resolves.toMatchObject({ ready: true })
+})
+
+describe('a slow start', () => {
+  async function waiting(health, join = []) {
+    const clock = new VirtualClock()
+    const transport = memoryTransport(new MemoryNetwork({ clock }), { join })
+    const { registry, warnings } = await start({ cluster: undefined, clock, transport })
+    void serve(registry, { ...BILLING, address: 'billing:80' }, paid, { health }).catch(() => undefined)
+    await expect.poll(() => registry.registrations()).toHaveLength(1)
+    const reports = () => warnings.filter((line) => line.startsWith('serve'))
+    return { clock, registry, reports, warnings, registration: registry.registrations()[0] }
+  }
+
+  test.each([
+    ['a function', (check) => check, 5, 1],
+    ['an object', (check) => ({ check, jitter: 0 }), 5, 1],
+    ['one with periodMs', (check) => ({ check, periodMs: 10_000, jitter: 0 }), 1, 1],
+  ])(
+    'tries a readiness probe that is %s every second, unless it has a period',
+    async (_, probeOf, before, after) => {
+      const check = vi.fn(() => false)
+      const { clock, registration } = await waiting({ readiness: probeOf(check) })
+      await clock.advance(4_500)
+      expect([check.mock.calls.length, registration.instance.state]).toEqual([before, 'starting'])
+      check.mockClear().mockReturnValue(true)
+      await clock.advance(8_000)
+      expect([check.mock.calls.length, registration.ready]).toEqual([after, true])
+    },
+  )
+
+  test('is called a failure no sooner than with the usual period, and register keeps that period', async () => {
+    const { clock, registry, warnings } = await waiting({ readiness: { check: () => false, jitter: 0 } })
+    const check = vi.fn(() => false)
+    registry.register({ ...BILLING, name: 'Other' }, { health: { readiness: check } })
+    const verdicts = () => warnings.filter((line) => line.includes('Billing 2.1.0 fails'))
+    await clock.advance(19_500)
+    expect(verdicts()).toEqual([])
+    await clock.advance(1_000)
+    expect([verdicts().length, check.mock.calls.length <= 3]).toEqual([1, true])
+  })
+
+  test.each([
+    [
+      {
+        readiness: () => Promise.reject(new Error('no database')),
+        liveness: { check: () => true, periodMs: 10 },
+      },
+      [],
+      /2\.1\.0: its readiness probe does not pass \(no database\)$/,
+    ],
+    [{ startup: { check: () => true, initialDelayMs: 60_000 } }, [], /: it is starting/],
+    [undefined, ['/memory/nobody'], /2\.1\.0: its node has not joined \(.*nobody/],
+    [
+      { startup: () => false },
+      ['/memory/nobody'],
+      /startup probe does not pass.*, and its node has not joined/,
+    ],
+  ])('with %o and the seeds %j says after 5 s what it waits for', async (health, join, line) => {
+    const { clock, reports } = await waiting(health, join)
+    await clock.advance(4_900)
+    expect(reports()).toEqual([])
+    await clock.advance(60_000)
+    expect(reports()).toEqual([expect.stringMatching(line)])
+  })
+})
