@@ -144,7 +144,7 @@ module.exports = {
     only('service', [
       REGISTRY_API,
       '^src/(create|create-options|open-cluster|core/json|health/(types|describe-failure)|console/server/console)\\.ts$',
-      '^src/registry/(definition/(definition|local-addresses)|registration/(handle|observation)|lifecycle/options)\\.ts$',
+      '^src/registry/(definition/(definition|local-addresses)|registration/(handle|observation|drain)|lifecycle/options)\\.ts$',
       '^src/tracker/(log/(logger|alone-warning|node-warnings)|monitors/follow)\\.ts$',
       '^src/(fetch|settings|optional-packages)/',
       '^(node:)?(child_process|crypto|events|http|net|os|path|util)$',

@@ -26,6 +26,8 @@ export class IdleConnections {
 
   constructor(server: HttpServer) {
     this.#server = server
+    // Bun before 1.5 counts no bytes, so every connection would look unused there.
+    if ('bun' in process.versions) return
     server.on('connection', this.#onConnection).on('secureConnection', this.#onConnection)
   }
 

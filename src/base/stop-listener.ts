@@ -1,4 +1,5 @@
-import { getsSignals, onFirstSignal, type SignalListener } from './signals.ts'
+import { overhearMessages } from './parent-messages.ts'
+import { getsSignals, isHandled, onFirstSignal, type SignalListener } from './signals.ts'
 
 /** A signal, or `message` for the message `shutdown` of pm2. */
 export type StopCause = NodeJS.Signals | 'message'
@@ -6,18 +7,29 @@ export type StopCause = NodeJS.Signals | 'message'
 /** Listens for requests to stop this process. It keeps those that come before anybody can act on them. */
 export class StopListener {
   readonly #signals: SignalListener | undefined
+  readonly #endMessages: (() => void) | undefined
+  #isFatal = false
   readonly #causes: StopCause[] = []
   #onRequest: (cause: StopCause) => void = () => undefined
 
   /** @param takesMessage - also listens for the message of pm2. Under any other parent, that text may mean something else. */
   constructor(signals: readonly NodeJS.Signals[], takesMessage = false) {
     if (!getsSignals) return
-    this.#signals = onFirstSignal(signals, (signal) => this.#note(signal))
-    if (takesMessage && process.env['pm_id'] !== undefined) process.on('message', this.#onMessage)
+    this.#signals = onFirstSignal(signals, (signal) => {
+      this.#isFatal = !isHandled(signal)
+      this.#note(signal)
+    })
+    if (takesMessage && process.env['pm_id'] !== undefined)
+      this.#endMessages = overhearMessages(this.#onMessage)
   }
 
   get isRequested(): boolean {
     return this.#causes.length > 0
+  }
+
+  /** Whether a signal has come that the program did not listen for. Without this listener, it would have ended the process. */
+  get isFatal(): boolean {
+    return this.#isFatal
   }
 
   /** Replaces the callback. It gets the first signal and the first message, at once if they have come already. */
@@ -33,8 +45,7 @@ export class StopListener {
    * work does: only the channel to pm2 stops keeping it alive.
    */
   finish(): void {
-    if (!getsSignals) return
-    process.off('message', this.#onMessage)
+    this.#endMessages?.()
     if (this.#causes.includes('message')) process.channel?.unref()
     this.#signals?.finish()
   }

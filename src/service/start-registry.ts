@@ -1,6 +1,8 @@
 import { RollcallError, toError } from '../base/errors.ts'
 import { getsSignals } from '../base/signals.ts'
 import { StopListener } from '../base/stop-listener.ts'
+import { systemClock } from '../base/time/system.ts'
+import { sleep } from '../base/time/waits.ts'
 import { checkOption, isRecord } from '../base/validation.ts'
 import type { ConsoleOptions } from '../console/server/console.ts'
 import type { CreateRegistryOptions } from '../create-options.ts'
@@ -8,6 +10,7 @@ import { createStoppableRegistry } from '../create.ts'
 import { describeOpenCluster } from '../open-cluster.ts'
 import type { Logger } from '../registry/api/types.ts'
 import { checkShutdown, type ShutdownOptions, warnOfWorker } from '../registry/lifecycle/options.ts'
+import { DRAIN_DEFAULTS } from '../registry/registration/drain.ts'
 import type { Registry } from '../registry/registry.ts'
 import { optionsFromEnv, SECRET_VARIABLES, VARIABLES, type Env } from '../settings/environment.ts'
 import { internalsOf } from '../tracker/internals.ts'
@@ -45,7 +48,8 @@ const STDERR_LOGGER: Logger = { debug: ignore, info: ignore, warn: toStderr, err
  * resolves later, so use `subscribe` then. The console opens a moment after the start. Where it cannot open, as on Windows or
  * a read-only disk, it warns and goes on.
  *
- * A signal during the start is not lost, and ends the wait of `joinTimeoutMs`. So the registry may be stopping already.
+ * A signal during the start runs `after` and ends the process, without a result. If the program listens for that signal too,
+ * or at the message of pm2, it resolves with a registry that is stopping.
  *
  * Rejects as `optionsFromEnv` throws, and as `createRegistry` rejects. Also rejects with `ROLLCALL_INVALID_OPTION` if other
  * hosts could join without `secret` or `allow`, unless `allowAnyone` is set.
@@ -75,7 +79,11 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
   if (signals !== false) checkShutdown({ signals, ...shutdown })
   if (signals !== false && options.signals !== undefined && !getsSignals) warnOfWorker(signals)
   const listener = signals === false ? undefined : new StopListener(signals, true)
-  const stopRequested = new Promise<void>((resolve) => listener?.onRequest(() => resolve()))
+  const stopRequested = new Promise<void>((resolve) =>
+    listener?.onRequest(() => {
+      if (listener.isFatal) resolve()
+    }),
+  )
   try {
     const all = nodeOptions(others, env, logger)
     const openConsole =
@@ -87,6 +95,7 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
     const registry = await createStoppableRegistry(all, stopRequested)
     // Otherwise a seed that is a little late would be dialled only after the node has warned that it is alone.
     internalsOf(registry.tracker).catchingUp.seedSearch.begin(ALONE_MS)
+    if (listener?.isFatal === true) return await stopUnused(registry, listener, shutdown)
     if (listener !== undefined) registry.lifecycle.adopt(listener, shutdown)
     openConsole?.(registry)
     return registry
@@ -94,6 +103,21 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
     listener?.finish()
     throw error
   }
+}
+
+/**
+ * The program must not go on with a node that is about to close, and may not have joined. So it does not get the registry before
+ * the signal has ended the process. The wait has a limit, because `after` may wait for the code that awaits the start.
+ */
+async function stopUnused(
+  registry: Registry,
+  listener: StopListener,
+  { after }: ShutdownOptions,
+): Promise<Registry> {
+  // No work was accepted, so there is nothing for `until` to wait for.
+  registry.lifecycle.adopt(listener, { after })
+  await sleep(systemClock, DRAIN_DEFAULTS.graceMs)
+  return registry
 }
 
 /** Throws as `optionsFromEnv`, and if other hosts could join the node unchecked. */

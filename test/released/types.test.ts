@@ -1,3 +1,5 @@
+import type { RequestListener } from 'node:http'
+import type { Server } from 'node:net'
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import {
   createTracker,
@@ -7,6 +9,9 @@ import {
   type EntryUpdate,
   type Json,
   type MetaUpdate,
+  type RegistrationHandle,
+  type Registry,
+  type ServiceSpec,
   type ShutdownOptions,
   type Tracker,
 } from '../../src/index.ts'
@@ -20,7 +25,7 @@ import type {
   PresenceMessage,
   PresenceState,
 } from '../../src/presence/index.ts'
-import type { StartRegistryOptions } from '../../src/service/index.ts'
+import type { serve, StartRegistryOptions } from '../../src/service/index.ts'
 import { CLUSTER } from '../support/cluster-name.ts'
 
 /** The methods that have type parameters, as commit 1da77e8 declares them. */
@@ -87,4 +92,14 @@ test('followPresence takes the URLs and views of 0.5.0', () => {
 
 test('startRegistry takes the options of a shutdown that 0.9.0 picks', () => {
   expectTypeOf<Pick<ShutdownOptions, 'graceMs' | 'settleMs' | 'after'>>().toExtend<StartRegistryOptions>()
+})
+
+test('serve takes a handler or a server in one signature, as in 0.9.0', () => {
+  expectTypeOf<typeof serve>().toExtend<
+    (
+      registry: Registry,
+      definition: ServiceSpec,
+      handler: RequestListener | Server,
+    ) => Promise<RegistrationHandle>
+  >()
 })

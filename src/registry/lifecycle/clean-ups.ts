@@ -1,20 +1,26 @@
 import { Scope } from '../../base/context.ts'
 import { deferred } from '../../base/deferred.ts'
+import { atExit, IGNORED_EXIT } from '../../base/exit-hooks.ts'
 import { callAsOwner } from '../../base/owned-callbacks.ts'
 
-/** The clean-ups that are due and have not begun, of all registries. They share one listener of `exit`. */
-const due = new Set<() => void>()
-
-function beginAll(): void {
-  for (const begin of due) begin()
+export interface CleanUp {
+  /** Never rejects. */
+  readonly finished: Promise<void>
+  /** Puts it behind all that were added so far. */
+  readonly moveToEnd: () => void
 }
 
-/** The functions `after` of one registry. Each runs once. */
+interface Steps {
+  readonly makeDue: () => void
+  readonly release: () => void
+}
+
+/** The functions `after` of one registry. Each runs once. They begin in their order, and run side by side. */
 export class CleanUps {
   readonly #onError: (error: unknown) => void
+  #stage: 'held' | 'due' | 'released' = 'held'
+  readonly #waiting = new Set<Steps>()
   readonly #unfinished = new Set<Promise<void>>()
-  /** Those that wait for `makeDue`. Undefined after it. */
-  #early: (() => void)[] | undefined = []
   readonly #scope = new Scope()
 
   constructor(onError: (error: unknown) => void) {
@@ -30,44 +36,47 @@ export class CleanUps {
     return this.#scope.isInside
   }
 
-  /** Calls `after` when `ready` resolves. Resolves at its end, and never rejects. */
-  add(after: () => unknown, ready: Promise<void>): Promise<void> {
-    const { promise, resolve } = deferred()
+  /** After `release`, it awaits `untilReady`, and calls `after`. */
+  add(after: () => unknown, untilReady: () => Promise<void>): CleanUp {
+    const { promise: finished, resolve } = deferred()
     const run = async (): Promise<void> => {
       try {
         await this.#scope.run(() => callAsOwner(after, undefined))
       } catch (error) {
-        this.#onError(error)
+        if (error !== IGNORED_EXIT) this.#onError(error)
       }
-      this.#unfinished.delete(promise)
+      this.#unfinished.delete(finished)
       if (this.areFinished) this.#scope.end()
       resolve()
     }
-    const begin = (): void => {
-      if (!due.delete(begin)) return
-      if (due.size === 0) process.off('exit', beginAll)
-      void run()
+    let begin = (): void => undefined
+    const steps: Steps = {
+      makeDue: () => (begin = atExit(() => void run())),
+      release: () => void untilReady().then(() => begin()),
     }
-    this.#unfinished.add(promise)
-    if (this.#early === undefined) makeDue(begin)
-    else this.#early.push(begin)
-    void ready.then(begin)
-    return promise
+    this.#unfinished.add(finished)
+    if (this.#stage !== 'held') steps.makeDue()
+    if (this.#stage === 'released') steps.release()
+    else this.#waiting.add(steps)
+    return { finished, moveToEnd: () => this.#waiting.delete(steps) && this.#waiting.add(steps) }
   }
 
   /** The registry has begun to stop. If the process exits from now on, each function at least begins. Idempotent. */
   makeDue(): void {
-    for (const begin of this.#early ?? []) makeDue(begin)
-    this.#early = undefined
+    if (this.#stage !== 'held') return
+    this.#stage = 'due'
+    for (const { makeDue } of this.#waiting) makeDue()
+  }
+
+  /** The registry has closed. Call it once, after `makeDue`. */
+  release(): void {
+    this.#stage = 'released'
+    for (const { release } of this.#waiting) release()
+    this.#waiting.clear()
   }
 
   /** Also waits for those that are added meanwhile. */
   async untilFinished(): Promise<void> {
     for (const each of this.#unfinished) await each
   }
-}
-
-function makeDue(begin: () => void): void {
-  if (due.size === 0) process.on('exit', beginAll)
-  due.add(begin)
 }

@@ -12,7 +12,7 @@ import { endpointOf } from '../definition/address.ts'
 import type { RegistryLog } from '../observers/registry-log.ts'
 import { DRAIN_DEFAULTS, type DrainOptions } from '../registration/drain.ts'
 import type { Registrations } from '../registration/registrations.ts'
-import { CleanUps } from './clean-ups.ts'
+import { CleanUps, type CleanUp } from './clean-ups.ts'
 import type { Dependents } from './dependents.ts'
 import { DrainWatch } from './drain-watch.ts'
 import { checkShutdown, warnOfWorker, type ShutdownOptions } from './options.ts'
@@ -49,6 +49,7 @@ export class Lifecycle {
   #state: LifecycleState = 'open'
   readonly #stopping = new AbortController()
   #drain: SharedDrain | undefined
+  #dropProvisional: (() => void) | undefined
   #watch: DrainWatch | undefined
   readonly #cleanUps: CleanUps
   /** The calls that listen for signals. */
@@ -103,24 +104,25 @@ export class Lifecycle {
   shutdown(options: ShutdownOptions): Promise<void> {
     const { signals, after, ...drain } = checkShutdown(options)
     const isInside = this.#cleanUps.isInside
-    const own = this.#addCleanUp(after, drain)
+    const cleanUp = this.#addCleanUp(after, drain)
     if (!this.isClosed) {
       if (signals === undefined) this.#join(drain)
       else {
         if (!getsSignals) warnOfWorker(signals)
-        this.#listen(new StopListener(signals), drain)
+        this.#listen(new StopListener(signals), drain, cleanUp)
       }
     }
+    const own = cleanUp.finished
     return isInside ? own : own.then(() => this.#untilCleanedUp())
   }
 
   /** Sets up the shutdown of `startRegistry`, whose listener is older than the registry. The options are checked. */
   adopt(listener: StopListener, { after, ...drain }: Omit<ShutdownOptions, 'signals'>): void {
     this.#defaults = drain
-    void this.#addCleanUp(after, drain)
+    const cleanUp = this.#addCleanUp(after, drain)
     // Nobody knows this node yet, so there is nothing to settle. The `until` keeps it open until the program has got it.
     if (listener.isRequested) this.#join({ settleMs: 0, until: () => undefined })
-    this.#listen(listener, drain)
+    this.#listen(listener, drain, cleanUp)
   }
 
   /** See `registry.close`. */
@@ -137,24 +139,27 @@ export class Lifecycle {
     this.#leave(reason)
   }
 
-  #addCleanUp(after: ShutdownOptions['after'], drain: DrainOptions): Promise<void> {
+  #addCleanUp(after: ShutdownOptions['after'], drain: DrainOptions): CleanUp {
     const { graceMs } = this.#timesOf(drain)
     const { dependents, registrations } = this.#parts
     this.#patienceMs = Math.max(this.#patienceMs, graceMs)
-    const closed = this.#left.promise.then(() => dependents.close())
-    if (after === undefined) return closed
+    if (after === undefined)
+      return { finished: this.#left.promise.then(() => dependents.close()), moveToEnd: () => undefined }
     // `close` leaves the servers as they are, so requests may still be open.
-    return this.#cleanUps.add(
-      after,
-      closed.then(() => registrations.untilAnswered(graceMs)),
+    return this.#cleanUps.add(after, () =>
+      dependents.close().then(() => registrations.untilAnswered(graceMs)),
     )
   }
 
-  #listen(listener: StopListener, drain: DrainOptions): void {
+  #listen(listener: StopListener, drain: DrainOptions, cleanUp: CleanUp): void {
     this.#listeners.set(listener, drain)
     if (getsSignals) this.#watch ??= new DrainWatch()
     if (drain.until !== undefined) this.#drain?.addUntil(drain.until, drain === this.#defaults)
-    listener.onRequest((cause) => this.#onRequest(cause, drain))
+    listener.onRequest((cause) => {
+      // The last call hears a signal first. So what was set up last is cleaned up first.
+      cleanUp.moveToEnd()
+      this.#onRequest(cause, drain)
+    })
   }
 
   #onRequest(cause: StopCause, drain: DrainOptions): void {
@@ -169,23 +174,31 @@ export class Lifecycle {
     const ports = new Set(registrations.list().map(({ instance }) => endpointOf(instance.address)?.port))
     if (cause !== 'message' && ports.size > 0 && isHandled(cause))
       this.#watch?.begin(cause, ports, Math.min(settleMs, graceMs))
-    this.#join(drain)
+    this.#join(drain, cause === 'message')
   }
 
   /** A call without `settleMs` shares that of the running drain or of `startRegistry`, unless that would use up its `graceMs`. */
   #timesOf(given: DrainOptions): DrainTimes {
     const graceMs = given.graceMs ?? this.#defaults.graceMs ?? DRAIN_DEFAULTS.graceMs
-    const shared = this.#drain?.times?.settleMs ?? this.#defaults.settleMs ?? Infinity
-    return { graceMs, settleMs: given.settleMs ?? (shared < graceMs ? shared : DRAIN_DEFAULTS.settleMs) }
+    const [running, { settleMs: inherited = Infinity }] = [
+      this.#drain?.shortest('settleMs') ?? Infinity,
+      this.#defaults,
+    ]
+    const otherwise = inherited < (given.graceMs ?? Infinity) ? inherited : DRAIN_DEFAULTS.settleMs
+    return { graceMs, settleMs: given.settleMs ?? (running < graceMs ? running : otherwise) }
   }
 
-  #join(options: DrainOptions): void {
+  /** @param isProvisional - the next call replaces its times. A program that handles the message of pm2 may have longer ones. */
+  #join(options: DrainOptions, isProvisional = false): void {
+    if (isProvisional && this.#drain !== undefined) return
+    this.#dropProvisional?.()
     const times = this.#timesOf(options)
     const drain = (this.#drain ??= new SharedDrain({
       ...this.#parts,
       stopAccepting: () => this.#stopping.abort(),
     }))
-    drain.limit(times)
+    const drop = drain.limit(times)
+    this.#dropProvisional = isProvisional ? drop : undefined
     if (this.#state === 'open') void this.#drainAndLeave(drain)
     if (options.until !== undefined) drain.addUntil(options.until, true)
   }
@@ -201,7 +214,7 @@ export class Lifecycle {
     await drain.over
     await removed
     this.#watch?.stop()
-    if (!this.isClosed) await this.#parts.dependents.drain(drain.times?.graceMs ?? 0)
+    if (!this.isClosed) await this.#parts.dependents.drain(drain.shortest('graceMs'))
     this.#leave(new RollcallError('ROLLCALL_CLOSED'))
   }
 
@@ -222,6 +235,7 @@ export class Lifecycle {
     if (this.#callHolds.size === 0) forget()
     if (this.#cleanUps.areFinished) await this.#dropIdleListeners()
     this.#left.resolve()
+    this.#cleanUps.release()
     await dependents.close()
     await this.#cleanUps.untilFinished()
     await this.#dropIdleListeners()

@@ -1,6 +1,6 @@
 import { deferred } from '../../base/deferred.ts'
 import { callAsOwner } from '../../base/owned-callbacks.ts'
-import type { Clock, Timer } from '../../base/time/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import { setDeadline } from '../../base/time/deadline.ts'
 import { queueMicrotask } from '../../base/timers.ts'
 import type { RegistryLog } from '../observers/registry-log.ts'
@@ -34,8 +34,8 @@ export interface SharedDrainParts {
 export class SharedDrain {
   readonly #parts: SharedDrainParts
   #phase: 'settling' | 'working' | 'over' = 'settling'
-  #times: DrainTimes | undefined
-  readonly #timers: Timer[] = []
+  /** The times of each call, and the function that cancels their timers. */
+  readonly #limits = new Map<DrainTimes, () => void>()
   /** Each function, and whether it has finished. */
   readonly #untils = new Map<Until, boolean>()
   readonly #servers = new Set<ServerCloser>()
@@ -55,9 +55,9 @@ export class SharedDrain {
     return this.#over.promise
   }
 
-  /** The shortest times so far. */
-  get times(): DrainTimes | undefined {
-    return this.#times
+  /** The shortest value of all calls. */
+  shortest(time: keyof DrainTimes): number {
+    return [...this.#limits.keys()].reduce((least, times) => Math.min(least, times[time]), Infinity)
   }
 
   /** Announces the drain. Listeners of the program run inside it, and may call any other method. */
@@ -77,23 +77,28 @@ export class SharedDrain {
     return removed
   }
 
-  /** Both times count from now. They only matter if they end before those of earlier calls. */
-  limit({ graceMs, settleMs }: DrainTimes): void {
-    const before = this.#times ?? { graceMs, settleMs }
-    this.#times = {
-      graceMs: Math.min(graceMs, before.graceMs),
-      settleMs: Math.min(settleMs, before.settleMs),
-    }
-    if (this.#phase === 'over') return
-    const { clock } = this.#parts
-    this.#timers.push(setDeadline(clock, () => this.#expire(graceMs), graceMs))
-    if (this.#phase !== 'settling') return
+  /**
+   * Both times count from now. They only matter if they end before those of other calls. Returns a function that takes them
+   * back.
+   */
+  limit(times: DrainTimes): () => void {
+    if (this.#phase === 'over') return () => undefined
+    const [{ clock }, { graceMs, settleMs }] = [this.#parts, times]
     const settling = new AbortController()
-    this.#timers.push({ cancel: () => settling.abort() })
+    const timer = setDeadline(clock, () => this.#expire(graceMs), graceMs)
     settle(clock, Math.min(settleMs, graceMs), settling.signal).then(
       () => this.#settled(),
       () => undefined,
     )
+    const cancel = (): void => {
+      settling.abort()
+      timer.cancel()
+    }
+    this.#limits.set(times, cancel)
+    return () => {
+      if (this.#phase !== 'over') this.#limits.delete(times)
+      cancel()
+    }
   }
 
   /**
@@ -115,7 +120,7 @@ export class SharedDrain {
   end(): void {
     const wasWorking = this.#phase === 'working'
     this.#phase = 'over'
-    for (const timer of this.#timers) timer.cancel()
+    for (const cancel of this.#limits.values()) cancel()
     if (wasWorking) for (const server of this.#servers) server.cut()
     this.#bound.abort()
     this.#over.resolve()

@@ -224,7 +224,7 @@ describe('shutdowns that overlap', () => {
 test('a shutdown leaves no timer, and gives its dependents the shortest graceMs', async () => {
   const clock = new CountedClock()
   const registry = await createRegistry({ clock, transport: memoryTransport(new MemoryNetwork({ clock })) })
-  const drain = vi.fn((_: number) => Promise.resolve())
+  const drain = vi.fn((_graceMs: number) => Promise.resolve())
   registry.attach({ drain, close: () => Promise.resolve() })
   const until = () => undefined
   void registry.shutdown({ graceMs: 60_000, settleMs: 50_000, until })

@@ -15,15 +15,28 @@ test.each([
     `{ join: '127.0.0.1:1', joinTimeoutMs: 3_600_000, logger: false }`,
     'setTimeout(raise, 1_500)',
   ],
-])('a signal %s stops a start, whose service never looks ready', async (_, more, stop) => {
-  const result = await run(`
+])(
+  'a signal %s ends the process after its clean-up, and the program does not go on',
+  async (_, more, stop) => {
+    const result = await run(`
     const starting = startRegistry({ ...options, ...${more} })
     ${stop}
+    await starting
+    console.log('started')`)
+    expect(result).toEqual({ end: 'SIGTERM', lines: ['after'] })
+  },
+)
+
+test('a program that handles an early signal gets a registry whose service never looks ready', async () => {
+  const result = await run(`
+    process.once('SIGTERM', () => {})
+    const starting = startRegistry(options)
+    process.emit('SIGTERM', 'SIGTERM')
     const registry = await starting
-    console.log(registry.stopping.aborted, registry.register({ name: 'A', version: '1.0.0' }).instance.state)
-    await serve(registry, { name: 'B', version: '1.0.0' }, () => {})
-    console.log('served')`)
-  expect(result).toEqual({ end: 'SIGTERM', lines: ['true draining', 'until', 'after'] })
+    console.log(String(registry.stopping.aborted), registry.register({ name: 'A', version: '1.0.0' }).instance.state)
+    const { ready, instance } = await serve(registry, { name: 'B', version: '1.0.0' }, () => {})
+    console.log(String(ready), instance.state)`)
+  expect(result).toEqual({ end: 0, lines: ['true draining', 'until', 'after', 'false draining'] })
 })
 
 test('a signal ends a process whose start then fails', async () => {
@@ -82,4 +95,60 @@ test('each after begins, although the first one exits', async () => {
     const registry = await startRegistry({ console: false, after: () => process.exit(3) })
     await registry.shutdown({ after: () => console.log('second') })`)
   expect(result).toEqual({ end: 3, lines: ['second'] })
+})
+
+test.each([
+  ['an exit with 2', 'process.exit(2)', 2, []],
+  [
+    'a crash',
+    `process.on('exit', () => console.log('later hook')); setImmediate(() => { throw 'an intended crash' })`,
+    1,
+    ['later hook'],
+  ],
+])('an after that exits does not hide %s during the drain', async (_, fail, end, lines) => {
+  const result = await run(`
+    const after = () => { console.log('after'); process.exitCode = 0; process.exit(0) }
+    void (await startRegistry({ ...options, after })).shutdown()
+    ${fail}`)
+  expect(result).toEqual({ end, lines: ['after', ...lines] })
+})
+
+test('at a signal, the after that was set up last begins first', async () => {
+  const result = await run(`
+    const registry = await startRegistry({ ...options, until: undefined })
+    void registry.shutdown({ signals: ['SIGTERM'], after: () => console.log('flush') })
+    raise()`)
+  expect(result).toEqual({ end: 'SIGTERM', lines: ['flush', 'after'] })
+})
+
+test('messages that come before the program listens reach its first listener, once', async () => {
+  const result = await run(`
+    process.env.pm_id = '0'
+    const registry = await startRegistry({ console: false })
+    for (const message of ['a', 'b']) process.emit('message', message)
+    process.on('message', (message) => console.log(message))
+    await new Promise(setImmediate)
+    process.emit('message', 'c')
+    process.on('message', () => console.log('second'))
+    await registry.close()`)
+  expect(result).toEqual({ end: 0, lines: ['a', 'b', 'c'] })
+})
+
+test('a handler of the message of pm2 can give the drain more time', async () => {
+  const result = await run(`
+    process.env.pm_id = '0'
+    const registry = await startRegistry({ console: false, graceMs: 50, settleMs: 0 })
+    registry.register({ name: 'A', version: '1.0.0' })
+    const until = () => new Promise((resolve) => setTimeout(resolve, 300))
+    process.on('message', () => registry.shutdown({ graceMs: 60_000, until: () => until().then(() => console.log(String(registry.closed))) }))
+    process.emit('message', 'shutdown')`)
+  expect(result).toEqual({ end: 0, lines: ['false'] })
+})
+
+test('a shutdown without times has a settleMs of startRegistry that is as long as graceMs', async () => {
+  const result = await run(`
+    const registry = await startRegistry({ console: false, graceMs: 1_500, settleMs: 1_500 })
+    const began = performance.now()
+    await registry.shutdown({ until: () => console.log(String(performance.now() - began > 1_400)) })`)
+  expect(result).toEqual({ end: 0, lines: ['true'] })
 })

@@ -86,8 +86,8 @@ describe('an error of the handler', () => {
 describe('a handler that returns a Response', () => {
   test.each([
     ['at once', () => () => new Response('paid')],
-    ['later, with two parameters', () => (_, __) => Promise.resolve(new Response(null))],
-    ['of a fetch', (other) => (_) => fetch(other)],
+    ['later, with two parameters', () => (_request, _response) => Promise.resolve(new Response(null))],
+    ['of a fetch', (other) => (_request) => fetch(other)],
   ])('%s gives 500, and the log explains it once', async (_, handlerFor) => {
     const { url, warnings } = await offer(handlerFor((await offer(paid)).url))
     expect([(await fetch(url)).status, (await fetch(url)).status]).toEqual([500, 500])
