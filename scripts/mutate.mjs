@@ -30,11 +30,13 @@ if (!existsSync(STRYKER)) {
   execFileSync('npm', ['install', ...flags, ...packages], { stdio: 'inherit' })
 }
 
-// Only simulated tests: the others are too slow to run for each mutant. A slow simulated one runs only if it is named.
+// Only simulated tests: the others are too slow to run for each mutant. A slow simulated one, or one on sockets, runs only
+// if it is named.
+const hasSockets = tests.some((path) => path.includes('/sockets'))
 const test = {
   include: globs(tests, '!(*.heap|*.extra).test.ts'),
-  exclude: ['**/{node_modules,sockets,browser}/**'],
-  setupFiles: ['no-sockets', 'fixed-seed', 'forgotten-monitors.setup'].map(
+  exclude: [`**/{node_modules,browser${hasSockets ? '' : ',sockets'}}/**`],
+  setupFiles: [...(hasSockets ? [] : ['no-sockets']), 'fixed-seed', 'forgotten-monitors.setup'].map(
     (name) => `test/support/${name}.ts`,
   ),
   isolate: false,
@@ -55,7 +57,7 @@ const config = {
   tempDirName: '.stryker/sandbox',
   cleanTempDir: 'always',
   disableTypeChecks: false,
-  concurrency: 1,
+  concurrency: hasSockets ? 3 : 1,
   // A mutant that times out counts as dead. A busy machine must not cause that.
   timeoutMS: 30_000,
   reporters: ['clear-text', 'progress', 'json'],
