@@ -108,7 +108,7 @@ module.exports = {
       '^src/tracker/(tracker|types|log/logger)\\.ts$',
       '^src/metrics/collect\\.ts$',
       '^node_modules/(acorn|fast-string-width|prom-client)/',
-      '^(node:)?(async_hooks|console|events|fs/promises|fs|module|net|os|path|readline|repl|stream|string_decoder|util|vm|worker_threads)$',
+      '^(node:)?(async_hooks|console|crypto|events|fs/promises|fs|module|net|os|path|readline|repl|stream|string_decoder|util|vm|worker_threads)$',
     ]),
     only('settings', [
       '^src/(create-options|profiles)\\.ts$',
@@ -132,7 +132,7 @@ module.exports = {
       '^src/(create|create-options)\\.ts$',
       '^(node:)?timers/promises$',
       '^node_modules/(commander|eventsource-parser)/',
-      '^(node:)?(events|https?|fs/promises)$',
+      '^(node:)?(events|https?|fs/promises|path)$',
     ]),
     only('fetch', [
       REGISTRY_API,

@@ -86,7 +86,7 @@ export const ERROR_CODES = {
   ROLLCALL_PACKAGE_ABSENT: 'A sub-path or a command needs a package that is not installed.',
   ROLLCALL_PACKAGE_MISMATCH:
     'An installed package cannot run on this Node, or lacks an API that rollcall needs.',
-  ROLLCALL_CONSOLE_UNSUPPORTED: 'The console needs a Unix socket, which Node lacks on Windows.',
+  ROLLCALL_CONSOLE_UNSUPPORTED: 'On Windows, a console needs a user with a profile, which holds its secret.',
   ROLLCALL_CONSOLE_PATH:
     'A console socket cannot use this path: it is too long, its folder does not exist, or another kind of file is there.',
   ROLLCALL_CONSOLE_UNTRUSTED: 'Other users can change the console socket or its folder.',

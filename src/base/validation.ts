@@ -54,13 +54,21 @@ export function checkOptions(options: unknown, known: readonly string[]): void {
   }
 }
 
+/** Puts a text into quotes, and escapes its control characters. On Windows, a path keeps its single backslashes. */
+export function quote(text: string): string {
+  const json = JSON.stringify(text)
+  // A browser has no process.
+  const isWindows = typeof process !== 'undefined' && process.platform === 'win32'
+  return isWindows ? json.replaceAll('\\\\', '\\') : json
+}
+
 /** Prints any value for an error message, short and on one line. */
 export function printValue(value: unknown): string {
   switch (typeof value) {
     case 'string': {
       // Before the cut, which could remove the @ after a password.
       const text = hidePasswords(value.slice(0, 4_096))
-      return JSON.stringify(text.length > 64 ? `${text.slice(0, 61)}...` : text)
+      return quote(text.length > 64 ? `${text.slice(0, 61)}...` : text)
     }
     case 'number':
     case 'boolean':

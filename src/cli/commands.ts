@@ -130,7 +130,7 @@ function queryOnRun(command: Command, names: readonly string[], sendQuery: SendQ
 /** Adds the flags of every command that asks a node. */
 export const withConsoleFlags = (command: Command): Command =>
   command
-    .option('--socket <path>', 'socket or node name. Default: the only console')
+    .option('--socket <path>', 'node, pid, script, service or socket')
     .option('--json', 'print JSON, also for errors')
 
 const withFilters = (command: Command): Command =>

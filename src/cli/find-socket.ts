@@ -1,14 +1,17 @@
-import { stat } from 'node:fs/promises'
+import { basename, parse, sep } from 'node:path'
 import { RollcallError } from '../base/errors.ts'
 import { clearTimeout, setTimeout } from '../base/timers.ts'
 import { printValue } from '../base/validation.ts'
 import { call } from '../console/client/call.ts'
 import { readName } from '../console/name-file.ts'
-import { checkPlatform, codeOf, hasListener, listSockets } from '../console/socket-file.ts'
+import { endpoints, listSockets } from '../console/endpoints.ts'
+import { codeOf } from '../console/path-errors.ts'
+import { SCRIPT_COMMAND } from '../console/message.ts'
+import type { Instance } from '../registry/api/types.ts'
 import type { Registry } from '../registry/registry.ts'
 import { UsageError } from './exit.ts'
 import type { Printer } from './printer.ts'
-import { valuesOf } from './targets.ts'
+import { allOf } from './targets.ts'
 
 type Node = ReturnType<Registry['nodes']>[number]
 
@@ -18,6 +21,10 @@ const OTHERS_MS = 500
 interface Named {
   readonly socket: string
   readonly name: string | undefined
+  /** The file of its main script, with and without the extension. */
+  readonly scripts?: readonly string[]
+  /** The names of the services that it offers. */
+  readonly services?: readonly string[]
   /** Its process runs, but has not answered. The name then comes from a file. */
   readonly isSilent: boolean
 }
@@ -32,9 +39,8 @@ interface Named {
  * `ROLLCALL_CONSOLE_UNTRUSTED`.
  */
 export async function findSocket(): Promise<string> {
-  checkPlatform()
   const sockets = await listSockets()
-  const isOpen = await Promise.all(sockets.map(hasListener))
+  const isOpen = await Promise.all(sockets.map((socket) => endpoints.hasListener(socket)))
   const open = sockets.filter((_, at) => isOpen[at])
   const [only] = open.length > 0 ? open : sockets
   if (only === undefined) {
@@ -44,62 +50,95 @@ export async function findSocket(): Promise<string> {
     )
   }
   if (open.length > 1) {
-    const lines = (await askNames(open, () => true)).map(({ socket, name }) =>
-      `${socket}  ${name ?? '(no answer)'}`.trimEnd(),
-    )
+    const lines = (await askNames(open, () => true)).map(lineOf)
     throw new UsageError(`several consoles are open; give the name or the path of one:\n${lines.join('\n')}`)
   }
   return only
 }
 
+/** The ways in which a text can mean a process, in the order in which they are tried. */
+const WAYS: readonly { readonly phrase: string; readonly fits: (text: string, named: Named) => boolean }[] = [
+  { phrase: 'are named', fits: (text, { name }) => name === text },
+  {
+    phrase: 'are in the process',
+    fits: (text, { socket, name }) =>
+      name !== undefined && /^(\d+)(?:-\d+)?\.sock$/.exec(basename(socket))?.[1] === text,
+  },
+  {
+    phrase: 'run the script',
+    // A process that hangs, or that is older, shows its script only in a name that `startRegistry` has made.
+    fits: (text, { scripts, name = '' }) =>
+      scripts?.includes(text) === true || /^(.+)-[a-z\d]{5}@/.exec(name)?.[1] === text,
+  },
+  { phrase: 'offer', fits: (text, { services }) => services?.includes(text) === true },
+]
+
 /**
- * Returns the socket for a path, or for the name of a node whose console is in the default folder. A text is a path if it
- * has a slash, names a socket, or ends in `.sock` and names no node. Rejects as `findSocket`.
+ * Returns the socket for a path, or for a process whose console is in the default folder: see `WAYS`. A text is a path if it
+ * has a slash, names a socket, or ends in `.sock` and names no process. Rejects as `findSocket`.
  *
  * A process that hangs is found by the name file beside its socket. If another node has the same name, this waits 10 s for
  * the hung one, and then takes the other. A hung process before 0.8.0 has no name file, so it is skipped with a warning
  * after `OTHERS_MS`.
  */
 export async function socketOf(target: string, printer: Printer): Promise<string> {
-  checkPlatform()
-  if (target.includes('/') || (await stat(target).catch(() => undefined))?.isSocket() === true) return target
-  const isWanted = (name: string | undefined): boolean => name === target.normalize('NFC')
-  const all = await askNames(await listSockets(), isWanted)
-  const found = await dropHungTwins(all.filter(({ name }) => isWanted(name)))
+  if (target.includes('/') || target.includes(sep) || (await endpoints.isConsole(target))) return target
+  const text = target.normalize('NFC')
+  const all = await askNames(await listSockets(), (named) => WAYS.some(({ fits }) => fits(text, named)), text)
+  const way = WAYS.find(({ fits }) => all.some((named) => fits(text, named)))
+  const matches = all.filter((named) => way?.fits(text, named))
+  const found = way === WAYS[0] ? await dropHungTwins(matches) : matches
   if (found.length === 0 && target.endsWith('.sock')) return target
+  if (found.length > 1) {
+    const lines = found.map(way === WAYS[0] ? ({ socket }) => socket : lineOf).join('\n')
+    const what = way === WAYS[0] ? 'the path' : 'the name or the path'
+    throw new UsageError(`several nodes ${way?.phrase} ${printValue(target)}; give ${what} of one:\n${lines}`)
+  }
+  // Of a process that hangs, only the name is known, if that.
+  const mayFit = ({ name }: Named): boolean => name === undefined || name === text || way === WAYS[3]
   const silent = all
-    .filter(({ name, isSilent }) => isSilent && (name === undefined || isWanted(name)))
-    .flatMap(({ socket }) => (found.includes(socket) ? [] : socket))
+    .filter((named) => named.isSilent && mayFit(named) && named.socket !== found[0]?.socket)
+    .map(({ socket }) => socket)
     .join(', ')
-  if (found.length > 1)
-    throw new UsageError(
-      `several nodes are named ${printValue(target)}; give the path of one:\n${found.join('\n')}`,
-    )
   if (silent !== '') {
     const message = `these consoles did not answer, and may have the name ${printValue(target)}: ${silent}`
     if (found.length === 0) throw new RollcallError('ROLLCALL_CONSOLE_TIMEOUT', message)
     printer.printWarning(message)
   }
-  if (found[0] !== undefined) return found[0]
+  if (found[0] !== undefined) return found[0].socket
   const others = all.flatMap(({ name }) => (name === undefined ? [] : printValue(name))).join(', ') || 'none'
   throw new RollcallError(
     'ROLLCALL_CONSOLE_ABSENT',
-    `${printValue(target)} must be a socket, or the name of a node with a console in the default folder. Nodes that answered there: ${others}`,
+    `${printValue(target)} must be a socket, or the name, pid, script or service of a node with a console in the default folder. Nodes that answered there: ${others}`,
   )
 }
+
+const lineOf = ({ socket, name }: Named): string => `${socket}  ${name ?? '(no answer)'}`.trimEnd()
 
 const hasAnswered = ({ name, isSilent }: Named): boolean => name !== undefined && !isSilent
 
 /** Of nodes with one name, those that answer count. They get the whole time-out, because a busy one may be the wanted one. */
-async function dropHungTwins(twins: readonly Named[]): Promise<string[]> {
-  const sockets = twins.map(({ socket }) => socket)
-  if (twins.length < 2 || !twins.some(hasAnswered)) return sockets
-  const answering = (await askNames(sockets, () => false)).filter(hasAnswered)
-  return answering.length > 0 ? answering.map(({ socket }) => socket) : sockets
+async function dropHungTwins(twins: readonly Named[]): Promise<readonly Named[]> {
+  if (twins.length < 2 || !twins.some(hasAnswered)) return twins
+  const answering = (
+    await askNames(
+      twins.map(({ socket }) => socket),
+      () => false,
+    )
+  ).filter(hasAnswered)
+  return answering.length > 0 ? answering : twins
 }
 
-/** Asks each console for the name of its node. A process that hangs must not keep the user out of the others. */
-async function askNames(sockets: readonly string[], isEnough: (name: string) => boolean): Promise<Named[]> {
+/**
+ * Asks each console for the name of its node. A process that hangs must not keep the user out of the others.
+ *
+ * @param wanted - a node with another name is also asked for its script and its services
+ */
+async function askNames(
+  sockets: readonly string[],
+  isEnough: (named: Named) => boolean,
+  wanted?: string,
+): Promise<Named[]> {
   let timer: ReturnType<typeof setTimeout> | undefined
   const asked = sockets.map((socket) => ({ socket, abort: new AbortController() }))
   const giveUp = (): void => {
@@ -107,14 +146,35 @@ async function askNames(sockets: readonly string[], isEnough: (name: string) => 
   }
   const answers = asked.map(async ({ socket, abort: { signal } }): Promise<Named> => {
     try {
-      const nodes = await valuesOf<Node>((...query) => call(socket, ...query), 'nodes', {}, signal)
-      const name = nodes.find(({ self }) => self)?.name
-      if (name !== undefined && isEnough(name)) timer ??= setTimeout(giveUp, OTHERS_MS)
-      if (name !== undefined) return { socket, name, isSilent: false }
+      const nodes = await allOf<Node>(call(socket, 'nodes', {}, signal))
+      const node = nodes.find(({ self }) => self)
+      if (node !== undefined) {
+        const details = (wanted ?? node.name) === node.name ? {} : await askDetails(socket, node, signal)
+        const named = { socket, name: node.name, isSilent: false, ...details }
+        if (isEnough(named)) timer ??= setTimeout(giveUp, OTHERS_MS)
+        return named
+      }
     } catch (error) {
       if (codeOf(error) !== 'ROLLCALL_CONSOLE_TIMEOUT') return { socket, name: undefined, isSilent: false }
     }
     return { socket, name: await readName(socket), isSilent: true }
   })
   return await Promise.all(answers).finally(() => clearTimeout(timer))
+}
+
+/** An older console tells no script, and that of a tracker no services. */
+async function askDetails(
+  socket: string,
+  { id }: Node,
+  signal: AbortSignal,
+): Promise<Pick<Named, 'scripts' | 'services'>> {
+  const [[script], instances] = await Promise.all([
+    allOf<string>(call(socket, SCRIPT_COMMAND, {}, signal)).catch(() => []),
+    allOf<Instance>(call(socket, 'services', { node: id }, signal)).catch(() => []),
+  ])
+  const { base, name } = parse(script ?? '')
+  return {
+    scripts: base === '' ? [] : [base, name].map((text) => text.normalize('NFC')),
+    services: instances.map((instance) => instance.name),
+  }
 }

@@ -47,7 +47,8 @@ export function buildProgram(actions: CommandActions): Command {
   define(
     'console [process]',
     'open an interactive session in the process',
-    'Choose the process by the path of its socket, or by the name of its node.',
+    'Choose the process by the name of its node, its pid, its script, a service that',
+    'it offers, or the path of its socket.',
     'The process runs your input as JavaScript. Type help() for a list of commands.',
     'Ctrl-D ends the session, and the process keeps running. If the process hangs,',
     'use Ctrl-\\. Piped input runs line by line and prints plain text.',

@@ -1,5 +1,4 @@
 import type { CommandName } from '../console/server/remote-commands.ts'
-import type { LiveEvent } from '../console/server/live-events.ts'
 import {
   printLookup,
   printExplanations,
@@ -20,7 +19,7 @@ import type { Instance } from '../registry/api/types.ts'
 import type { Explanation, LookupResult } from '../registry/api/lookups.ts'
 import type { Snapshot } from '../registry/api/watches.ts'
 import { runDoctor, watchDoctor } from './doctor.ts'
-import { printEvent } from './event-line.ts'
+import { printEvent, type LiveEvent } from '../console/output/event-line.ts'
 import { EXIT } from './exit.ts'
 import type { Exit } from './exit.ts'
 import type { Printer } from './printer.ts'

@@ -1,7 +1,7 @@
 import { CommanderError } from 'commander'
 import { HIDDEN_KEY, mayBeKey } from '../base/key-or-name.ts'
 import type { AttachOptions } from '../console/client/attach.ts'
-import { attach } from '../console/client/attach.ts'
+import { attachWith } from '../console/client/attach.ts'
 import { call } from '../console/client/call.ts'
 import { findSocket, socketOf } from './find-socket.ts'
 import { queryConsole } from './query-console.ts'
@@ -86,8 +86,9 @@ async function callerOf(
 
 /** Runs an interactive or piped session in the process. */
 async function runSession(path: string, streams: Streams, printer: Printer): Promise<Exit> {
-  const { input, output } = streams
-  const { by, text, failed } = await attach(path, { input, output })
+  const { input, output, errors } = streams
+  const isTerminal = (errors as Partial<NodeJS.WriteStream>).isTTY === true
+  const { by, text, failed } = await attachWith(path, { input, output }, isTerminal ? errors : undefined)
   if (by === 'user') return failed === true ? EXIT.failed : EXIT.ok
   // The cursor may stand behind a prompt.
   streams.errors.write('\n')

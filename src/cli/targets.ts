@@ -8,14 +8,16 @@ type Args = Readonly<Record<string, unknown>>
 export type CallNode = (command: CommandName, args: Args, signal?: AbortSignal) => AsyncIterable<unknown>
 
 /** Runs a command that ends by itself, and returns its values. */
-export async function valuesOf<T>(
+export const valuesOf = async <T>(
   call: CallNode,
   command: CommandName,
   args: Args,
   signal?: AbortSignal,
-): Promise<T[]> {
+): Promise<T[]> => await allOf(call(command, args, signal))
+
+export async function allOf<T>(result: AsyncIterable<unknown>): Promise<T[]> {
   const values: T[] = []
-  for await (const value of call(command, args, signal)) values.push(value as T)
+  for await (const value of result) values.push(value as T)
   return values
 }
 

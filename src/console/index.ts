@@ -1,5 +1,5 @@
 /**
- * A console into a running process. `openConsole` opens it on a Unix socket. `npx rollcall console` and `attach`
+ * A console into a running process. `openConsole` opens it on a Unix socket, or on Windows on a named pipe. `npx rollcall console` and `attach`
  * connect to it.
  */
 
@@ -7,4 +7,4 @@ export { attach } from './client/attach.ts'
 export type { AttachEnd, AttachOptions } from './client/attach.ts'
 export { openConsole } from './server/console.ts'
 export type { Console, ConsoleOptions } from './server/console.ts'
-export { listSockets } from './socket-file.ts'
+export { listSockets } from './endpoints.ts'

@@ -42,6 +42,9 @@ export interface Call {
  */
 export const OTHER_PROTOCOL = 'the client speaks another protocol'
 
+/** The command that returns the path of the main script. Only the search for a console sends it. Consoles before 0.10.0 refuse it. */
+export const SCRIPT_COMMAND = 'script'
+
 /** In characters. */
 export interface TerminalSize {
   readonly columns: number
@@ -54,6 +57,8 @@ export interface TerminalInfo extends TerminalSize {
   readonly colours: boolean
   /** A person types the input, so it is no script, even if the output is plain text. Older clients omit it. */
   readonly typed?: boolean
+  /** Such a client records the session. So it gets prompts, and sends Ctrl-C as a terminal does. Older consoles ignore it. */
+  readonly prompts?: boolean
 }
 
 type Message = ClientMessage | ConsoleMessage

@@ -1,7 +1,7 @@
 import type { Stats } from 'node:fs'
 import { lstat } from 'node:fs/promises'
 import { RollcallError } from '../base/errors.ts'
-import { argumentError } from '../base/validation.ts'
+import { argumentError, quote } from '../base/validation.ts'
 
 /** The status of a file or link. Undefined if there is none. Errors name `path`. */
 export async function statOf(file: string, path = file): Promise<Stats | undefined> {
@@ -18,7 +18,7 @@ export async function statOf(file: string, path = file): Promise<Stats | undefin
 export const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException).code ?? String(error)
 
 export const pathError = (path: string, rule: string, cause?: unknown): RollcallError =>
-  new RollcallError('ROLLCALL_CONSOLE_PATH', `The path is ${JSON.stringify(path)}: ${rule}`, { cause })
+  new RollcallError('ROLLCALL_CONSOLE_PATH', `The path is ${quote(path)}: ${rule}`, { cause })
 
 export const untrusted = (path: string, rule: string): RollcallError =>
   argumentError('The path', path, rule, 'ROLLCALL_CONSOLE_UNTRUSTED')
@@ -27,6 +27,12 @@ export const absent = (path: string, rule: string): RollcallError =>
   argumentError('The path', path, rule, 'ROLLCALL_CONSOLE_ABSENT')
 
 export const inUse = (path: string, cause?: unknown): RollcallError =>
-  new RollcallError('ROLLCALL_CONSOLE_IN_USE', `Another console already listens at ${JSON.stringify(path)}`, {
+  new RollcallError('ROLLCALL_CONSOLE_IN_USE', `Another console already listens at ${quote(path)}`, {
     cause,
   })
+
+export const hangs = (path: string, seconds: number): RollcallError =>
+  new RollcallError(
+    'ROLLCALL_CONSOLE_TIMEOUT',
+    `The process at ${path} did not answer for ${seconds} s: it hangs or is stopped. It may still run the request when it continues`,
+  )

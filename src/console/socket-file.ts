@@ -1,8 +1,7 @@
-import { chmod, link, lstat, mkdtemp, readdir, rmdir, unlink } from 'node:fs/promises'
-import { connect } from 'node:net'
+import { chmod, link, lstat, mkdtemp, rmdir, stat, unlink } from 'node:fs/promises'
+import { connect, createServer } from 'node:net'
 import type { Server, Socket } from 'node:net'
 import { basename, dirname, join } from 'node:path'
-import { isMainThread, threadId } from 'node:worker_threads'
 import { RollcallError } from '../base/errors.ts'
 import { absent, codeOf, inUse, pathError, statOf, untrusted } from './path-errors.ts'
 import {
@@ -12,43 +11,10 @@ import {
   isDefaultFolder,
   isTrusted,
 } from './socket-folder.ts'
-
-export { codeOf }
+import { listen, type Endpoints, type Listening } from './socket-server.ts'
 
 /** The shortest limit of all systems for the path of a socket: 104 bytes on macOS, including the final zero. */
 const MAX_PATH_BYTES = 103
-
-/** On Windows, Node has only named pipes, and cannot say who may open one. A console runs any code. */
-export function checkPlatform(): void {
-  if (process.platform !== 'win32') return
-  throw new RollcallError(
-    'ROLLCALL_CONSOLE_UNSUPPORTED',
-    'The console needs a Unix socket, which Node lacks on Windows. Serve the HTTP API, and use rollcall --url',
-  )
-}
-
-/** Returns `<pid>.sock` in the default folder, and `<pid>-<threadId>.sock` in a worker thread. Creates the folder. */
-export async function defaultPath(): Promise<string> {
-  checkPlatform()
-  const name = isMainThread ? `${process.pid}.sock` : `${process.pid}-${threadId}.sock`
-  return join(await createDefaultFolder(), name)
-}
-
-/**
- * Returns the paths of all sockets in the default folder, sorted. A socket stays there when its process was killed, so
- * some may have no listener.
- *
- * Rejects with `ROLLCALL_CONSOLE_UNTRUSTED` if other users can change the folder.
- */
-export async function listSockets(): Promise<string[]> {
-  const folder = defaultFolder()
-  const read = (from: string): Promise<string[]> => readdir(from).catch(() => [])
-  if ((await read(folder)).length === 0) return []
-  return (await inPrivateFolder(folder, read))
-    .filter((name) => name.endsWith('.sock'))
-    .sort()
-    .map((name) => join(folder, name))
-}
 
 /** A socket, or the place for one. */
 interface Place {
@@ -65,27 +31,21 @@ const atPrivatePlace = <T>(path: string, use: (place: Place) => Promise<T>): Pro
 const atExistingPlace = <T>(path: string, use: (place: Place) => Promise<T>): Promise<T> =>
   isDefaultFolder(dirname(path)) ? atPrivatePlace(path, use) : use({ path, safePath: path })
 
-/** The socket file of a listening server. */
-export interface SocketFile {
-  /** Deletes the file, unless another socket has replaced it. Never rejects. */
-  remove(): Promise<void>
-}
-
 /**
- * Makes the server listen at `path`. Replaces a socket without a listener.
+ * Listens at `path`. Replaces a socket without a listener.
  *
  * Other users can never connect, not even for a moment: the socket is created in a private folder and linked to `path`
  * only after its mode is 0600.
  *
  * Rejects with `ROLLCALL_CONSOLE_PATH`, `ROLLCALL_CONSOLE_UNTRUSTED` or `ROLLCALL_CONSOLE_IN_USE`.
  */
-export async function listenAt(server: Server, path: string): Promise<SocketFile> {
-  checkPlatform()
+async function open(path: string, accept: (socket: Socket) => void): Promise<Listening> {
+  const server = createServer(accept)
   const ino = await atPrivatePlace(path, (place) => createSocket(server, place))
   const removeOwn = async ({ safePath }: Place): Promise<void> => {
     if ((await lstat(safePath)).ino === ino) await unlink(safePath)
   }
-  return { remove: () => atExistingPlace(path, removeOwn).catch(() => undefined) }
+  return { server, remove: () => atExistingPlace(path, removeOwn).catch(() => undefined) }
 }
 
 /** Resolves with the inode of the socket. */
@@ -120,7 +80,6 @@ async function createSocket(server: Server, { path, safePath }: Place): Promise<
  * Rejects with `ROLLCALL_CONSOLE_PATH`, `ROLLCALL_CONSOLE_ABSENT` or `ROLLCALL_CONSOLE_UNTRUSTED`.
  */
 export async function connectTo(path: string): Promise<Socket> {
-  checkPlatform()
   checkLength(path)
   if ((await statOf(path)) === undefined) throw absent(path, 'must be an existing socket')
   // The caller gets the socket at once, while the descriptor of its folder is still closing. If we waited for that, the socket
@@ -166,8 +125,7 @@ async function removeUnusedSocket({ path, safePath }: Place): Promise<void> {
   })
 }
 
-/** Whether a process listens at a socket. True if this cannot be determined. */
-export const hasListener = (path: string): Promise<boolean> =>
+const hasListener = (path: string): Promise<boolean> =>
   new Promise((resolve) => {
     const socket = connect(path)
     socket.once('connect', () => {
@@ -177,19 +135,6 @@ export const hasListener = (path: string): Promise<boolean> =>
     socket.once('error', (error) => resolve(codeOf(error) !== 'ECONNREFUSED'))
   })
 
-const listen = (server: Server, path: string): Promise<void> =>
-  new Promise((resolve, reject) => {
-    server.once('error', reject)
-    // Without `exclusive`, a worker of node:cluster would let the primary process create the socket.
-    server.listen({ path, exclusive: true }, () => {
-      server.off('error', reject)
-      server.on('error', ({ message }) =>
-        process.emitWarning(`The console cannot accept a connection: ${message}`),
-      )
-      resolve()
-    })
-  })
-
 function checkLength(path: string): void {
   if (Buffer.byteLength(path) > MAX_PATH_BYTES) {
     const cure = isDefaultFolder(dirname(path))
@@ -197,4 +142,14 @@ function checkLength(path: string): void {
       : 'use a folder with a shorter path'
     throw pathError(path, `must have at most ${MAX_PATH_BYTES} bytes; ${cure}`)
   }
+}
+
+export const SOCKETS: Endpoints = {
+  defaultFolder,
+  createDefaultFolder,
+  inPrivateFolder,
+  open,
+  connectTo,
+  hasListener,
+  isConsole: async (path) => (await stat(path).catch(() => undefined))?.isSocket() === true,
 }

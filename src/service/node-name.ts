@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto'
 import { hostname } from 'node:os'
 import { parse } from 'node:path'
+import { mainScript } from '../base/main-script.ts'
 
 const RANDOM_CHARACTERS = 5
 
@@ -15,10 +16,8 @@ const plain = (text: string, length: number): string =>
  * do containers that use the name of their host.
  */
 export function nodeName(): string {
-  // pm2 runs the program inside a script of its own.
-  const script = process.env['pm_exec_path'] ?? process.argv[1] ?? ''
   const random = randomInt(36 ** RANDOM_CHARACTERS)
     .toString(36)
     .padStart(RANDOM_CHARACTERS, '0')
-  return `${plain(parse(script).name, 40) || 'node'}-${random}@${plain(hostname(), 64)}`
+  return `${plain(parse(mainScript()).name, 40) || 'node'}-${random}@${plain(hostname(), 64)}`
 }

@@ -45,8 +45,8 @@ const STDERR_LOGGER: Logger = { debug: ignore, info: ignore, warn: toStderr, err
  * `billing-x7k2q@web-1`: the main script, five random characters, and the host.
  *
  * It resolves when the node listens, so listeners that you add at once hear of every instance. With `joinTimeoutMs` it
- * resolves later, so use `subscribe` then. The console opens a moment after the start. Where it cannot open, as on Windows or
- * a read-only disk, it warns and goes on.
+ * resolves later, so use `subscribe` then. The console opens a moment after the start. Where it cannot open, as on a
+ * read-only disk, it warns and goes on.
  *
  * A signal during the start runs `after` and ends the process, without a result. If the program listens for that signal too,
  * or at the message of pm2, it resolves with a registry that is stopping.

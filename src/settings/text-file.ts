@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { causeWithoutPath, HIDDEN_KEY, mayBeKey } from '../base/key-or-name.ts'
 import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
 import { readBoundedFile } from './bounded-file.ts'
+import { quote } from '../base/validation.ts'
 
 /** Receives what is doubtful in a setting, but does not stop the start. */
 export type Warn = (message: string) => void
@@ -16,7 +17,7 @@ export interface Source {
 }
 
 export function fileSource(path: string): Source {
-  const name = JSON.stringify(path)
+  const name = quote(path)
   return {
     place: (line) => (line === undefined ? `The file ${name}` : `The file ${name}, line ${line},`),
     code: 'ROLLCALL_CONFIG_FILE',

@@ -1,5 +1,5 @@
 import { promRegistriesOf } from '../../console/server/metrics-text.ts'
-import { codeOf } from '../../console/socket-file.ts'
+import { codeOf } from '../../console/path-errors.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { ProxiedRequest, ServiceProxy } from '../../proxy/proxy.ts'
 import type { ProxyRoute } from '../../proxy/route-table.ts'

@@ -2,8 +2,9 @@ import { StringDecoder } from 'node:string_decoder'
 import type { Readable, Writable } from 'node:stream'
 import { RollcallError } from '../../base/errors.ts'
 import { watchForHang } from './hang-watch.ts'
+import { recordInput } from './recorded-input.ts'
 import { checkOptions } from '../../base/validation.ts'
-import { connectTo } from '../socket-file.ts'
+import { endpoints } from '../endpoints.ts'
 import { CONSOLE_SCHEMA, encodeMessage, MessageReader } from '../message.ts'
 import type { ClientMessage, ConsoleMessage, TerminalInfo, TerminalSize } from '../message.ts'
 
@@ -49,10 +50,19 @@ const PROCESS_ENDED: AttachEnd = { by: 'console', text: 'the process has ended' 
  */
 export async function attach(path: string, options: AttachOptions): Promise<AttachEnd> {
   checkOptions(options, ['input', 'output'])
-  const { input, output } = options
-  const socket = await connectTo(path)
+  return await attachWith(path, options, undefined)
+}
+
+/** @param terminal - where a person can edit a line, if the output is no terminal. The session is then recorded in the output. */
+export async function attachWith(
+  path: string,
+  { input, output }: AttachOptions,
+  terminal: NodeJS.WritableStream | undefined,
+): Promise<AttachEnd> {
+  const socket = await endpoints.connectTo(path)
   const typed = input.isTTY === true
   const isTerminal = typed && output.isTTY === true
+  const isRecorded = typed && !isTerminal && terminal !== undefined
   const size = (): TerminalSize => ({
     columns: output.columns || DEFAULT_SIZE.columns,
     rows: output.rows || DEFAULT_SIZE.rows,
@@ -60,6 +70,7 @@ export async function attach(path: string, options: AttachOptions): Promise<Atta
   const info: TerminalInfo = {
     terminal: isTerminal,
     typed,
+    ...(isRecorded && { prompts: true }),
     colours: isTerminal && output.hasColors?.() === true,
     ...size(),
   }
@@ -80,13 +91,20 @@ export async function attach(path: string, options: AttachOptions): Promise<Atta
 
     const onInput = (chunk: Buffer | string): void => {
       const text = typeof chunk === 'string' ? chunk : decoder.write(chunk)
-      if (isTerminal && text.includes(DETACH_KEY)) {
+      if ((isTerminal || isRecorded) && text.includes(DETACH_KEY)) {
         end = { by: 'user', text: '' }
         socket.destroy()
-      } else if (!send({ kind: 'input', text })) input.pause()
+      } else if (!isRecorded && !send({ kind: 'input', text })) input.pause()
     }
     const onInputEnd = (): void => void send({ kind: 'end' })
     const onResize = (): void => void send({ kind: 'resize', ...size() })
+    const recorded = isRecorded
+      ? recordInput({ input, output, terminal }, (text) => void send({ kind: 'input', text }), onInputEnd)
+      : undefined
+    const show = (text: string): void => {
+      output.write(text)
+      recorded?.shown(text)
+    }
 
     socket.on('data', (chunk: Buffer) => {
       const messages = reader.read(chunk)
@@ -95,7 +113,7 @@ export async function attach(path: string, options: AttachOptions): Promise<Atta
         socket.destroy()
       }
       for (const message of messages ?? []) {
-        if (message.kind === 'output') output.write(message.text)
+        if (message.kind === 'output') show(message.text)
         else if (message.kind === 'bye')
           end = { by: message.by, text: message.text, ...(message.failed && { failed: true }) }
       }
@@ -107,6 +125,7 @@ export async function attach(path: string, options: AttachOptions): Promise<Atta
       input.off('data', onInput).off('end', onInputEnd)
       output.off('resize', onResize)
       setModes(false)
+      recorded?.close()
       input.pause()
       if (socket.errored instanceof RollcallError) reject(socket.errored)
       else resolve(end)

@@ -3,9 +3,10 @@ import { watchForHang } from './hang-watch.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { RollcallErrorCode } from '../../base/errors.ts'
 import type { CommandName } from '../server/remote-commands.ts'
-import { connectTo } from '../socket-file.ts'
+import { endpoints } from '../endpoints.ts'
+import { codeOf } from '../path-errors.ts'
 import { CONSOLE_SCHEMA, encodeMessage, MessageReader, OTHER_PROTOCOL } from '../message.ts'
-import type { Call, ConsoleMessage } from '../message.ts'
+import type { Call, ConsoleMessage, SCRIPT_COMMAND } from '../message.ts'
 
 /**
  * Runs one command in the process that has the console at `path`, and yields each value of the result. Ends when the
@@ -16,11 +17,15 @@ import type { Call, ConsoleMessage } from '../message.ts'
  */
 export async function* call(
   path: string,
-  command: CommandName,
+  command: CommandName | typeof SCRIPT_COMMAND,
   args: Call['args'],
   signal?: AbortSignal,
 ): AsyncGenerator<unknown, undefined> {
-  const socket = await connectTo(path)
+  const socket = await endpoints.connectTo(path, signal).catch((error: unknown) => {
+    if (signal?.aborted === true && codeOf(error) === 'ROLLCALL_CONSOLE_TIMEOUT') return undefined
+    throw error
+  })
+  if (socket === undefined) return
   watchForHang(socket, path)
   const disconnect = (): void => void socket.destroy()
   signal?.addEventListener('abort', disconnect)

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net'
-import { RollcallError } from '../../base/errors.ts'
 import { clearInterval, setInterval } from '../../base/timers.ts'
 import { encodeMessage } from '../message.ts'
-import { connectTo } from '../socket-file.ts'
+import { endpoints } from '../endpoints.ts'
+import { codeOf, hangs } from '../path-errors.ts'
 
 const FIRST_ANSWER_SECONDS = 10
 /** Work that has begun gets as long as a silent node does by default. */
@@ -27,6 +27,10 @@ export function watchForHang(socket: Socket, path: string): () => void {
     probe = undefined
     heard()
   }
+  // On Windows, the connection itself needs an answer.
+  const failed = (error: unknown): undefined =>
+    codeOf(error) === 'ROLLCALL_CONSOLE_TIMEOUT' ? (probe = undefined) : answered()
+  const stopped = new AbortController()
   const ask = (other: Socket): Socket => {
     other.on('error', () => undefined).once('close', answered)
     other.write(encodeMessage({ kind: 'call', command: '', args: {} }))
@@ -34,14 +38,12 @@ export function watchForHang(socket: Socket, path: string): () => void {
   }
   const timer = setInterval(() => {
     if (socket.bytesRead > bytesRead) heard()
-    else if (++silentSeconds < limit) probe ??= connectTo(path).then(ask, answered)
-    else {
-      const message = `The process at ${path} did not answer for ${limit} s: it hangs or is stopped. It may still run the request when it continues`
-      socket.destroy(new RollcallError('ROLLCALL_CONSOLE_TIMEOUT', message))
-    }
+    else if (++silentSeconds < limit) probe ??= endpoints.connectTo(path, stopped.signal).then(ask, failed)
+    else socket.destroy(hangs(path, limit))
   }, 1_000)
   const stop = (): void => {
     clearInterval(timer)
+    stopped.abort()
     void probe?.then((other) => other?.destroy())
   }
   socket.once('close', stop)

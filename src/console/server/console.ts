@@ -1,5 +1,3 @@
-import { createServer } from 'node:net'
-import type { Server } from 'node:net'
 import { resolve } from 'node:path'
 import { RollcallError } from '../../base/errors.ts'
 import type { Registry } from '../../registry/registry.ts'
@@ -9,14 +7,15 @@ import { argumentError, checkOptions, hasMethods } from '../../base/validation.t
 import { Session } from './session.ts'
 import { isRegistry, nounOf, trackerOf, type Subject } from '../subject.ts'
 import { removeName, writeName } from '../name-file.ts'
-import { defaultPath, listenAt } from '../socket-file.ts'
-import type { SocketFile } from '../socket-file.ts'
+import { defaultPath, endpoints } from '../endpoints.ts'
+import type { Listening } from '../socket-server.ts'
 
 export interface ConsoleOptions {
   /**
    * Path of the Unix socket. Its folder must exist, belong to this user or root, and not be writable by others.
    * Default: `$XDG_RUNTIME_DIR/rollcall/<pid>.sock`. Without `$XDG_RUNTIME_DIR`, the folder is `rollcall-<uid>` in the
-   * system's temporary folder.
+   * system's temporary folder. On Windows, the path is a file that leads to a named pipe. It must be inside the user's
+   * profile, by default in `AppData\Local\rollcall`.
    */
   readonly path?: string | undefined
   /**
@@ -39,23 +38,15 @@ const DEFAULT_BLOCK_MS = 2_000
 export class Console implements AsyncDisposable {
   /** Absolute path of the socket. */
   readonly path: string
-  readonly #server: Server
-  readonly #socketFile: SocketFile
+  readonly #listening: Listening
   readonly #sessions: Set<Session>
   readonly #detach: () => void
   #closing: Promise<void> | undefined
 
   /** @internal See `openConsole`. */
-  constructor(
-    path: string,
-    subject: Subject,
-    server: Server,
-    socketFile: SocketFile,
-    sessions: Set<Session>,
-  ) {
+  constructor(path: string, subject: Subject, listening: Listening, sessions: Set<Session>) {
     this.path = path
-    this.#server = server
-    this.#socketFile = socketFile
+    this.#listening = listening
     this.#sessions = sessions
     const owner = isRegistry(subject) ? subject : internalsOf(subject)
     this.#detach = owner.attach({ close: () => this.#close(`the ${nounOf(subject)} has closed`) })
@@ -76,15 +67,15 @@ export class Console implements AsyncDisposable {
   }
 
   async #shutDown(reason: string): Promise<void> {
-    this.#server.close()
+    this.#listening.server.close()
     for (const session of this.#sessions) session.close(reason)
-    await Promise.all([this.#socketFile.remove(), removeName(this.path)])
+    await Promise.all([this.#listening.remove(), removeName(this.path)])
     this.#detach()
   }
 }
 
 /**
- * Opens a console on a Unix socket, for `npx rollcall console` and `attach`. It accepts any number of sessions. They
+ * Opens a console on a Unix socket or a named pipe, for `npx rollcall console` and `attach`. It accepts any number of sessions. They
  * share the registry or tracker, and each has its own variables. The console never keeps the process alive.
  *
  * The console of a tracker has only nodes, topics, entries, events, metrics and diagnostics.
@@ -98,7 +89,7 @@ export class Console implements AsyncDisposable {
  * can then end the process, so pass `(...args) => f(...args)`.
  *
  * Rejects with `ROLLCALL_INVALID_ARGUMENT`, `ROLLCALL_CLOSED`, `ROLLCALL_CONSOLE_PATH`, `ROLLCALL_CONSOLE_UNTRUSTED` or
- * `ROLLCALL_CONSOLE_IN_USE`. On Windows, it rejects with `ROLLCALL_CONSOLE_UNSUPPORTED`.
+ * `ROLLCALL_CONSOLE_IN_USE`. For a user of Windows without a profile, it rejects with `ROLLCALL_CONSOLE_UNSUPPORTED`.
  *
  *     const { path } = await openConsole(registry)
  */
@@ -116,16 +107,15 @@ export async function openConsole(
   checkOpen(subject)
   const path = resolve(given ?? (await defaultPath()))
   const sessions = new Set<Session>()
-  const server = createServer((socket) => {
+  const listening = await endpoints.open(path, (socket) => {
     socket.unref()
     const session = new Session(socket, subject, maxBlockMs)
     sessions.add(session)
     socket.once('close', () => sessions.delete(session))
   })
-  const socketFile = await listenAt(server, path)
   await writeName(path, trackerOf(subject).name)
-  const console = new Console(path, subject, server, socketFile, sessions)
-  server.unref()
+  const console = new Console(path, subject, listening, sessions)
+  listening.server.unref()
   try {
     // It may have closed while the socket was created.
     checkOpen(subject)

@@ -2,16 +2,8 @@ import { Readable } from 'node:stream'
 import { RollcallError } from '../../base/errors.ts'
 import { FORWARDED_EVENTS, onForwardedEvents } from '../../registry/forwarded-events.ts'
 import { systemClock } from '../../base/time/system.ts'
+import type { LiveEvent } from '../output/event-line.ts'
 import { nounOf, trackerOf, type Subject } from '../subject.ts'
-
-/** An event of the registry or its tracker, as plain JSON. */
-export interface LiveEvent {
-  readonly event: string
-  /** Ms since the epoch. */
-  readonly at: number
-  /** The payload, by field name. */
-  readonly data: Readonly<Record<string, unknown>>
-}
 
 /**
  * Events that may wait for the reader. 100,000 instances can appear in one turn, in which no reader can take any. A reader

@@ -66,6 +66,7 @@ export class Prompt implements CallbackOwner {
       get width() {
         return terminal.isTTY ? terminal.columns : Infinity
       },
+      hasColours: client.colours,
       print: (text) => this.#print(text),
     })
     this.#names = Object.keys(this.#commands.globals)
@@ -83,11 +84,11 @@ export class Prompt implements CallbackOwner {
     }
     this.input = this.#isScript
       ? new PipedScript(repl, {
-          evaluate: (input) => this.run(() => this.#evaluator.evaluate(input)),
+          evaluate: (input) => this.run(() => this.#evaluate(input)),
           print,
           fail: (error) => this.report(error),
         })
-      : new TypedKeys(keys)
+      : new TypedKeys(keys, client.terminal ? undefined : () => this.#interruptPlain())
     // The first evaluation reveals the scope.
     repl.eval('', repl.context, '', () => undefined)
     this.#defineGlobals()
@@ -129,13 +130,17 @@ export class Prompt implements CallbackOwner {
    * closed `repl` may throw when a late error makes it show one.
    */
   get #hasPrompt(): boolean {
-    return this.#client.terminal && !this.#isLineRunning && !this.hasLeft
+    return this.#wantsPrompts && !this.#isLineRunning && !this.hasLeft
+  }
+
+  get #wantsPrompts(): boolean {
+    return this.#client.terminal || this.#client.prompts === true
   }
 
   #startRepl(input: PassThrough, write: (value: unknown) => string): REPLServer {
     const { terminal, colours } = this.#client
     return nodeRepl().start({
-      prompt: terminal ? `${printable(this.#subject.nodes()[0]?.name ?? '') || 'rollcall'}> ` : '',
+      prompt: this.#wantsPrompts ? `${printable(this.#subject.nodes()[0]?.name ?? '') || 'rollcall'}> ` : '',
       input,
       output: this.terminal,
       terminal,
@@ -187,8 +192,7 @@ export class Prompt implements CallbackOwner {
     this.#repl.clearBufferedCommand()
     this.#isLineRunning = true
     this.input.run(
-      (signal) =>
-        inputs.length > 1 ? this.#evaluateAll(inputs, signal) : this.#evaluator.evaluate(input, signal),
+      (signal) => (inputs.length > 1 ? this.#evaluateAll(inputs, signal) : this.#evaluate(input, signal)),
       (outcome) => {
         if (this.hasLeft) return
         if (outcome === undefined) this.terminal.write('Interrupted\n')
@@ -196,6 +200,16 @@ export class Prompt implements CallbackOwner {
         this.#isLineRunning = false
         done(null, outcome !== undefined && 'value' in outcome ? outcome.value : undefined)
       },
+    )
+  }
+
+  /** Like `Evaluator.evaluate`, but waits for a function of the console that takes its time. */
+  #evaluate(input: Reading, signal?: AbortSignal): Outcome | Promise<Outcome> {
+    const outcome = this.#evaluator.evaluate(input, signal)
+    if (!('value' in outcome) || !this.#commands.isAwaited(outcome.value)) return outcome
+    return outcome.value.then(
+      (value) => ({ value }),
+      (error: unknown) => ({ error }),
     )
   }
 
@@ -209,7 +223,7 @@ export class Prompt implements CallbackOwner {
         Object.assign(this.#repl, { last: outcome.value })
         this.terminal.write(`${this.#repl.writer(outcome.value)}\n`)
       }
-      const started = this.#evaluator.evaluate(input, signal)
+      const started = this.#evaluate(input, signal)
       outcome = started instanceof Promise ? await started : started
     }
     return outcome
@@ -247,12 +261,19 @@ export class Prompt implements CallbackOwner {
     repl.on('SIGTSTP', () => undefined)
   }
 
+  /** Ctrl-C between two lines. A `repl` knows that key only at a terminal. */
+  #interruptPlain(): void {
+    this.#commands.stopWatches()
+    this.#repl.clearBufferedCommand()
+    this.#repl.displayPrompt()
+  }
+
   /** Prints above the line that the user is typing. */
   #print(text: string): void {
     if (this.terminal.isTTY) {
       cursorTo(this.terminal, 0)
       clearLine(this.terminal, 0)
-    }
+    } else if (this.#hasPrompt) this.terminal.write('\n')
     this.terminal.write(`${text}\n`)
     this.#repl.displayPrompt(true)
   }

@@ -1,4 +1,5 @@
 import { RollcallError } from '../../base/errors.ts'
+import { mainScript } from '../../base/main-script.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Instance } from '../../registry/api/types.ts'
 import type { LeverSpec } from '../../registry/api/levers.ts'
@@ -6,7 +7,7 @@ import type { LookupOptions } from '../../registry/api/lookups.ts'
 import type { Snapshot, WatchOptions } from '../../registry/api/watches.ts'
 import { argumentError, checkKeys } from '../../base/validation.ts'
 import { liveEvents } from './live-events.ts'
-import type { ConsoleMessage } from '../message.ts'
+import { SCRIPT_COMMAND, type ConsoleMessage } from '../message.ts'
 import { entriesIn, registryOf, topicsOf, trackerOf, type Subject } from '../subject.ts'
 import { printMetrics } from './metrics-text.ts'
 
@@ -92,6 +93,7 @@ export async function runCommand(
   args: Readonly<Record<string, unknown>>,
   signal: AbortSignal,
 ): Promise<Result> {
+  if (command === SCRIPT_COMMAND) return [mainScript()]
   if (!isCommand(command)) {
     throw argumentError('The command', command, `must be one of ${Object.keys(COMMANDS).join(', ')}`)
   }
@@ -121,7 +123,10 @@ async function* watch(
  * Drains the registrations of this process, or only those with this name. Returns their last instances. The drain
  * continues if the client disconnects.
  */
-async function drain(registry: Registry, { name, graceMs, settleMs }: Args): Promise<readonly Instance[]> {
+export async function drain(
+  registry: Registry,
+  { name, graceMs, settleMs }: Args,
+): Promise<readonly Instance[]> {
   const registrations = registry
     .registrations()
     .filter(({ instance }) => name === undefined || instance.name === name)

@@ -1,4 +1,10 @@
-import type { ExamineOptions } from '../../registry/operations/doctor/types.ts'
+import { EventEmitter } from 'node:events'
+import { FORWARDED_EVENTS, onForwardedEvents } from '../../registry/forwarded-events.ts'
+import { printEvent } from '../output/event-line.ts'
+import { helpText } from './help.ts'
+import { printMetrics } from './metrics-text.ts'
+import { drain } from './remote-commands.ts'
+import type { Examination, ExamineOptions } from '../../registry/operations/doctor/types.ts'
 import type { Registry } from '../../registry/registry.ts'
 import type { Instance } from '../../registry/api/types.ts'
 import type { Explanation, LookupResult, LookupOptions } from '../../registry/api/lookups.ts'
@@ -13,6 +19,7 @@ import type {
   PastLookup,
   WhyOptions,
 } from '../../registry/operations/journal/types.ts'
+import { argumentError, checkOptions } from '../../base/validation.ts'
 import { systemClock } from '../../base/time/system.ts'
 import { readMoment } from '../moment.ts'
 import { entriesIn, isRegistry, topicsOf, trackerOf, type Subject } from '../subject.ts'
@@ -31,6 +38,7 @@ import {
 export interface CommandOutput {
   /** In characters. */
   readonly width: number
+  readonly hasColours: boolean
   print(text: string): void
 }
 
@@ -64,35 +72,43 @@ function servicesOf(
   return ofNode
 }
 
-const REGISTRY_HELP = `services(), services('X')            all services, or the instances of one
-services('node-1')                   the services of one node
-lookup('X', '~> 2.1')                look up an instance of a service
-explain('X', '~> 2.1')               why each instance is returned or not
-why('X', '2.1.0', { at: '13:02' })   what lookups returned then, and what changed
-history(), history('X')              the last changes, with their reasons
-watch('X')                           a line per change, until Ctrl-C or .stop
-levers()                             the levers in force
-pull({ kind, reason, forMs })        pull a lever; release('id') ends it
-await examine()                      ask all nodes, and list what is wrong
-registry                             the registry itself, with its whole API
-`
+interface DrainTimes {
+  readonly graceMs?: number
+  readonly settleMs?: number
+}
 
-const HELP = `nodes()                              this node and all nodes that it knows
-topics()                             all topics, with the number of their entries
-list('room:lobby')                   the entries of a topic
-diagnostics()                        the internal state of this node
-tracker                              the tracker itself, with its whole API
-help()                               this text
-.exit, Ctrl-D                        leave; the process keeps running
+/** A mistake such as `drain({ graceMs })` must not drain anything. */
+async function drainOf(
+  registry: Registry,
+  name: string | undefined,
+  times: DrainTimes,
+): Promise<readonly Instance[]> {
+  if (name !== undefined && typeof name !== 'string')
+    throw argumentError('The name', name, 'must be that of a service')
+  checkOptions(times, ['graceMs', 'settleMs'])
+  return await drain(registry, { ...times, ...(name !== undefined && { name }) })
+}
 
-Tables are plain data: try nodes()[0].name
-Tab completes the names of services, topics and nodes: try list(' and Tab`
+/** A `repl` offers Node's module under the name `events`. So the function also works as that module, which is a class. */
+function besideNodeEvents(print: () => void): object {
+  function events(this: unknown, ...args: unknown[]): unknown {
+    if ((new.target as unknown) !== undefined) return Reflect.construct(EventEmitter, args, new.target)
+    if (this instanceof EventEmitter) return Reflect.apply(EventEmitter, this, args)
+    print()
+    return undefined
+  }
+  return Object.setPrototypeOf(
+    Object.assign(events, { prototype: EventEmitter.prototype }),
+    EventEmitter,
+  ) as object
+}
 
 /** The functions and variables that a session offers in addition to JavaScript. */
 export class ReplCommands {
   readonly #subject: Subject
   readonly #output: CommandOutput
   readonly #unsubscribes = new Set<() => void>()
+  readonly #awaited = new WeakSet<object>()
 
   constructor(subject: Subject, output: CommandOutput) {
     this.#subject = subject
@@ -104,19 +120,43 @@ export class ReplCommands {
     const subject = this.#subject
     const tracker = trackerOf(subject)
     const output = this.#output
-    return {
+    const globals: Readonly<Record<string, unknown>> = {
       ...(isRegistry(subject) && this.#globalsOf(subject)),
       tracker,
       nodes: () => viewNodes(subject.nodes(), output.width),
       topics: () => viewTopics(topicsOf(tracker), output.width),
       list: (topic: string) => viewEntries(entriesIn(tracker, topic), output.width),
       diagnostics: () => viewDiagnostics(subject.diagnostics()),
-      help: (): void => output.print(isRegistry(subject) ? REGISTRY_HELP + HELP : HELP),
+      events: besideNodeEvents(() => this.#printEvents()),
+      metrics: () => this.#slow(printMetrics(subject).then((text) => output.print(text.trimEnd()))),
+      help: (topic?: unknown): void => output.print(helpText(globals, topic)),
     }
+    return globals
+  }
+
+  /** Whether a line with this result waits for it without `await`, as the command of the same name does. */
+  isAwaited(value: unknown): value is Promise<unknown> {
+    return this.#awaited.has(value as object)
+  }
+
+  #slow<Result>(result: Promise<Result>): Promise<Result> {
+    this.#awaited.add(result)
+    return result
+  }
+
+  #printEvents(): void {
+    const output = this.#output
+    this.#unsubscribes.add(
+      onForwardedEvents(this.#subject, FORWARDED_EVENTS, (event, data) =>
+        output.print(printEvent({ event, at: systemClock.wallNow(), data }, output.hasColours)),
+      ),
+    )
   }
 
   #globalsOf(registry: Registry): Readonly<Record<string, unknown>> {
     const output = this.#output
+    const examine = async (options?: ExamineOptions): Promise<Examination> =>
+      viewExamination(await registry.examine(options))
     return {
       registry,
       services: (name?: string, options?: { readonly node?: string }): readonly Instance[] =>
@@ -134,7 +174,12 @@ export class ReplCommands {
       levers: () => viewLevers(registry.levers.list(), output.width),
       pull: (spec: LeverSpec) => viewLever(this.#pull(registry, spec), output.width),
       release: (id: string) => viewLever(registry.levers.release(id), output.width),
-      examine: async (options?: ExamineOptions) => viewExamination(await registry.examine(options)),
+      examine,
+      doctor: (options?: ExamineOptions) => this.#slow(examine(options)),
+      drain: (name?: string, times: DrainTimes = {}) =>
+        this.#slow(
+          drainOf(registry, name, times).then((instances) => viewServices(instances, [], output.width)),
+        ),
     }
   }
 

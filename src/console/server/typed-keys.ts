@@ -27,9 +27,12 @@ export class TypedKeys {
   #isAhead = false
   #isScheduled = false
   #hasEnded = false
+  readonly #onInterrupt: (() => void) | undefined
 
-  constructor(repl: Writable) {
+  /** @param onInterrupt - gets a Ctrl-C between two lines. Default: the `repl` gets it */
+  constructor(repl: Writable, onInterrupt?: () => void) {
     this.#repl = repl
+    this.#onInterrupt = onInterrupt
   }
 
   write(text: string): void {
@@ -105,7 +108,8 @@ export class TypedKeys {
     this.#isAhead = false
     const part = this.#waiting.shift()
     if (part !== undefined) {
-      this.#repl.write(part.keys)
+      if (part.keys === CTRL_C && this.#onInterrupt !== undefined) this.#onInterrupt()
+      else this.#repl.write(part.keys)
       this.#schedule()
     } else if (this.#hasEnded) this.#repl.end()
   }

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { attach } from '../../../src/console/client/attach.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
-import { listSockets } from '../../../src/console/socket-file.ts'
+import { listSockets } from '../../../src/console/endpoints.ts'
 import { makeFolder, pipe, runLines, startRegistry } from '../fixtures.ts'
 import { waitFor } from '../../support/wait-for.ts'
 

@@ -3,7 +3,6 @@ import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import net from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { attach, openConsole } from '../../../src/console/index.ts'
 import { Connections } from '../../../src/transports/libp2p/dialling/connections.ts'
 import { resolveMeshOptions } from '../../../src/transports/libp2p/options.ts'
 import { borrowedOrigin } from '../../../src/transports/libp2p/origin/borrowed-origin.ts'
@@ -49,14 +48,4 @@ test.each([
   const book = { conclusiveEndpoints: () => [{ host: '127.0.0.1', port: 1 }] }
   const origin = borrowedOrigin({ node } as never, resolveMeshOptions({}))
   expect(await new Connections(origin, book as never).checkProcess('peer')).toBe(verdict)
-})
-
-test('on Windows, both ends of the console say what to use instead', async () => {
-  const registry = await startRegistry({})
-  imitate('win32')
-  const path = String.raw`\\.\pipe\billing`
-  const error = { code: 'ROLLCALL_CONSOLE_UNSUPPORTED', message: expect.stringContaining('--url') as unknown }
-  await expect(openConsole(registry)).rejects.toMatchObject(error)
-  await expect(openConsole(registry, { path })).rejects.toMatchObject(error)
-  await expect(attach(path, { input: process.stdin, output: process.stdout })).rejects.toMatchObject(error)
 })

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { open, readdir, rename, stat, unlink } from 'node:fs/promises'
 import { isIPv4, isIPv6 } from 'node:net'
 import { basename, dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { NodeId } from '../../../core/frame.ts'
 import { writeNewFile } from './new-file.ts'
 
@@ -31,6 +32,10 @@ const LEFTOVER_MS = 60_000
 
 /** Errors that say that the process lacks descriptors or memory. They say nothing about a file. */
 const SHORTAGES: ReadonlySet<string> = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
+
+const BUSY: ReadonlySet<string> = new Set(['EPERM', 'EACCES', 'EBUSY'])
+/** About 2.5 s in all, because a node that closes waits for its last write. */
+const RENAME_PAUSES_MS = [10, 20, 40, 80, 150, 200, 400, 600, 1_000]
 
 /** Result of reading a state file. `nothing`: the file does not exist yet. `shortage`: it may be fine. */
 export type StateRead =
@@ -131,16 +136,31 @@ export async function writeState(path: string, text: string): Promise<void> {
   const temporary = `${path}.${randomBytes(6).toString('hex')}.tmp`
   try {
     await writeNewFile(temporary, text)
-    await rename(temporary, path)
+    await replace(temporary, path)
   } catch (error) {
     await unlink(temporary).catch(() => undefined)
     throw error
   }
 }
 
+/** Windows refuses a rename while another write, a reader or a virus scanner has one of the files open. That passes. */
+async function replace(from: string, to: string): Promise<void> {
+  for (const pauseMs of process.platform === 'win32' ? RENAME_PAUSES_MS : []) {
+    try {
+      await rename(from, to)
+      return
+    } catch (error) {
+      if (!BUSY.has((error as NodeJS.ErrnoException).code ?? '')) throw error
+      // At random, or writers that have met once would meet again.
+      await sleep(pauseMs * (0.5 + Math.random()))
+    }
+  }
+  await rename(from, to)
+}
+
 /** Renames the file to `<path>.broken`, so that people can inspect it. Returns whether that worked. */
 export async function setAside(path: string): Promise<boolean> {
-  return rename(path, `${path}.broken`).then(
+  return replace(path, `${path}.broken`).then(
     () => true,
     () => false,
   )

@@ -52,9 +52,17 @@ export function servicesOf(
 export const stateOf = ({ instance, doubt }: InstanceRow): string =>
   doubt === 'down' ? doubt : instance.state
 
+/** For counts. A process that hangs cannot change its state, so its instances do not count as ready. */
+const standingOf = (row: InstanceRow): string =>
+  stateOf(row) === 'ready' && row.doubt !== undefined ? 'suspected' : stateOf(row)
+
 /** Number of rows in the state `ready`. */
 export const readyCount = (rows: readonly InstanceRow[]): number =>
   rows.reduce((count, row) => count + Number(stateOf(row) === 'ready'), 0)
+
+/** Number of rows in the state `ready` whose node is not suspected. */
+export const soundCount = (rows: readonly InstanceRow[]): number =>
+  rows.reduce((count, row) => count + Number(standingOf(row) === 'ready'), 0)
 
 const HEALTHY = { tone: 'good', text: 'all ready' } as const
 
@@ -74,6 +82,7 @@ const STATE_TONES: ReadonlyMap<string, Tone> = new Map<string, Tone>([
   ['ready', 'good'],
   ['starting', 'neutral'],
   ['draining', 'warn'],
+  ['suspected', 'warn'],
 ])
 
 /** The colour of a state. An unknown state is not ready. */
@@ -88,7 +97,7 @@ function sharesOf(rows: readonly InstanceRow[], valueOf: (row: InstanceRow) => s
 
 /** Counts by state, `ready` first. */
 export const statesOf = (rows: readonly InstanceRow[]): Share[] =>
-  sharesOf(rows, stateOf).sort(([a], [b]) => GRAVITY[toneOfState(b)] - GRAVITY[toneOfState(a)])
+  sharesOf(rows, standingOf).sort(([a], [b]) => GRAVITY[toneOfState(b)] - GRAVITY[toneOfState(a)])
 
 /** Counts by version, the highest first. */
 export const versionsOf = (rows: readonly InstanceRow[]): Share[] =>

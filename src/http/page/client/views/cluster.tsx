@@ -3,6 +3,7 @@ import { useMemo } from 'preact/hooks'
 import type { Examination } from '../../../../registry/operations/doctor/types.ts'
 import { counted, type Tone } from '../data/format.ts'
 import { graphOf, type GraphNode, type Standing } from '../data/graph.ts'
+import { endOf, labelsOf } from '../data/labels.ts'
 import { hrefOf } from '../data/route.ts'
 import { usePage } from '../ui/page-context.ts'
 import { Empty, Panel, Tag, ViewTitle } from '../ui/parts.tsx'
@@ -55,7 +56,6 @@ function NoFindings({ examination }: { readonly examination: Examination }): VNo
 const RADIUS = 150
 /** With more nodes, names point away from the centre, and the nodes are too small for a finger. */
 const MAX_ROOMY_NODES = 20
-const MAX_LABEL_LENGTH = 13
 
 /** The sign is inside a node, for people who do not see its colour. */
 const LOOKS: Readonly<
@@ -80,6 +80,7 @@ function Picture({ examination }: { readonly examination: Examination }): VNode 
       .filter((link) => link.isDoubted === isDoubted)
       .map(({ from, to }) => `M${pointAt(from.angle).join()}L${pointAt(to.angle).join()}`)
       .join('')
+  const labels = useMemo(() => labelsOf(nodes), [nodes])
   const isRoomy = nodes.length <= MAX_ROOMY_NODES
   return (
     <>
@@ -91,8 +92,8 @@ function Picture({ examination }: { readonly examination: Examination }): VNode 
       >
         <path class="link" d={pathOf(false)} />
         <path class="link doubted" d={pathOf(true)} />
-        {nodes.map((node) => (
-          <Dot key={node.id} node={node} isRoomy={isRoomy} />
+        {nodes.map((node, at) => (
+          <Dot key={node.id} node={node} label={labels[at] ?? ''} isRoomy={isRoomy} />
         ))}
       </svg>
       <p class="legend">
@@ -108,7 +109,15 @@ function Picture({ examination }: { readonly examination: Examination }): VNode 
   )
 }
 
-function Dot({ node, isRoomy }: { readonly node: GraphNode; readonly isRoomy: boolean }): VNode {
+function Dot({
+  node,
+  label,
+  isRoomy,
+}: {
+  readonly node: GraphNode
+  readonly label: string
+  readonly isRoomy: boolean
+}): VNode {
   const { id, name, zone, standing, doubters, hasAnswered, angle } = node
   const { tone, sign } = LOOKS[standing]
   const title = [
@@ -124,8 +133,6 @@ function Dot({ node, isRoomy }: { readonly node: GraphNode; readonly isRoomy: bo
   const isLeft = angle > Math.PI
   const [labelX, labelY] = pointAt(angle, RADIUS + (isRoomy ? 20 + 12 * Math.abs(Math.cos(angle)) : 9))
   const turn = isRoomy ? 0 : (angle * 180) / Math.PI + (isLeft ? 90 : -90)
-  const short = (text: string): string =>
-    text.length > MAX_LABEL_LENGTH ? `…${text.slice(1 - MAX_LABEL_LENGTH)}` : text
   return (
     <a href={hrefOf('nodes', id)} class={tone} aria-label={title}>
       <title>{title}</title>
@@ -137,10 +144,10 @@ function Dot({ node, isRoomy }: { readonly node: GraphNode; readonly isRoomy: bo
         transform={`translate(${labelX} ${isRoomy && zone !== '' ? labelY - 7 : labelY}) rotate(${turn})`}
         text-anchor={isRoomy && Math.abs(x) < 1 ? 'middle' : isLeft ? 'end' : 'start'}
       >
-        {short(name)}
+        {label}
         {isRoomy && (
           <tspan class="zone" x={0} dy={14}>
-            {short(zone)}
+            {endOf(zone)}
           </tspan>
         )}
       </text>

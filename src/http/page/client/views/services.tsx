@@ -4,7 +4,7 @@ import {
   describeSize,
   GRAVITY,
   instanceCount,
-  readyCount,
+  soundCount,
   statesOf,
   toneOfState,
   versionsOf,
@@ -48,8 +48,8 @@ const COLUMNS: readonly Column<Service>[] = [
     title: 'Ready',
     width: '1.3fr',
     narrow: '5rem',
-    cell: ({ rows }) => `${number(readyCount(rows))} / ${number(rows.length)}`,
-    compare: (a, b) => readyCount(a.rows) - readyCount(b.rows),
+    cell: ({ rows }) => `${number(soundCount(rows))} / ${number(rows.length)}`,
+    compare: (a, b) => soundCount(a.rows) - soundCount(b.rows),
   },
   { title: 'States', width: '3.4fr', cell: ({ rows }) => <StatesBar rows={rows} /> },
   { title: 'Versions', width: '3.4fr', cell: ({ rows }) => <VersionsBar rows={rows} /> },
@@ -68,7 +68,7 @@ export function ServicesView(): VNode {
     route: { params },
   } = usePage()
   const rows = useMemo(() => services.flatMap((service) => service.rows), [services])
-  const ready = useMemo(() => readyCount(rows), [rows])
+  const ready = useMemo(() => soundCount(rows), [rows])
   const shown = useMemo(() => filterServices(services, params), [services, params])
   const withTone = (tone: Tone): number => services.filter(({ health }) => health.tone === tone).length
   const up = nodes.filter(({ status }) => status === 'up').length

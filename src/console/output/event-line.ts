@@ -1,7 +1,15 @@
-import type { LiveEvent } from '../console/server/live-events.ts'
-import { printable } from '../console/output/table.ts'
-import { printTime } from '../console/output/views.ts'
-import { isRecord } from '../base/validation.ts'
+import { printable } from './table.ts'
+import { printTime } from './views.ts'
+import { isRecord } from '../../base/validation.ts'
+
+/** An event of the registry or its tracker, as plain JSON. */
+export interface LiveEvent {
+  readonly event: string
+  /** Ms since the epoch. */
+  readonly at: number
+  /** The payload, by field name. */
+  readonly data: Readonly<Record<string, unknown>>
+}
 
 type Data = Readonly<Record<string, unknown>>
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { printEvent } from '../../src/cli/event-line.ts'
+import { printEvent } from '../../../src/console/output/event-line.ts'
 
 const AT = Date.UTC(2026, 0, 31, 13, 5, 0)
 const instance = { name: 'Orders', version: '1.2.0', node: 'n1', nodeName: 'billing-1', state: 'ready' }
