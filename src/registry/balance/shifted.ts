@@ -1,5 +1,6 @@
 import type { Random } from '../../base/time/clock.ts'
 import type { Balance, LookupHit } from '../api/lookups.ts'
+import type { Instance } from '../api/types.ts'
 import type { Balancer, Edited, Hits, SharedHits } from './balancer.ts'
 import type { CallTracker } from './call-tracker.ts'
 import { createBalancer } from './create-balancer.ts'
@@ -7,6 +8,10 @@ import { GOLDEN_STEP, hashText } from './hash.ts'
 
 /** Another seed than those of `Rendezvous`, so that the part says nothing about the instance. */
 const SEED = 0x5f3759df
+
+/** Equal for the instances of one part. */
+const shiftsOf = ({ levers = [] }: Partial<Pick<Instance, 'levers'>>): string =>
+  levers.flatMap(({ id, shift }) => (shift === undefined ? [] : [id])).join()
 
 interface Section {
   readonly hits: Hits
@@ -46,6 +51,13 @@ export class Shifted {
 
   edited(...edit: Parameters<Edited>): void {
     for (const { balancer } of this.#sections) balancer.edited?.(...edit)
+  }
+
+  /** Chooses in the part to which this instance would belong. If there is no such part, it chooses as `pick`. */
+  pickBeside({ service }: LookupHit, key: string): LookupHit | undefined {
+    const own = shiftsOf(service)
+    const section = this.#sections.find(({ hits }) => shiftsOf(hits.at(0)?.service ?? {}) === own)
+    return section === undefined ? this.pick(key) : section.hits.at(section.balancer.pick(section.hits, key))
   }
 
   pick(key: string): LookupHit | undefined {

@@ -30,7 +30,7 @@ export class Detour {
   }
 
   /** Returns a reduced or paused instance only if no other one matches. */
-  pick(reduced: ReadonlySet<string>, key: string): LookupHit | undefined {
+  pick(instead: LookupHit, reduced: ReadonlySet<string>, key: string): LookupHit | undefined {
     if (this.#answer === undefined || reduced !== this.#reduced) {
       const isOutlier = (id: string): boolean => reduced.has(id) || this.#calls.paused.isOutlier(id)
       this.#answer = new Answer(this.#query, this.#index, { outliers: reduced.size, isOutlier })
@@ -38,7 +38,9 @@ export class Detour {
     }
     const hasChanged = this.#answer.refresh(this.#edited)
     const { parts } = this.#answer
-    if (parts.length > 1) return (hasChanged ? this.#shifted.over(parts) : this.#shifted).pick(key)
+    // The percentages of a lever `shift` stay as they are.
+    if (parts.length > 1)
+      return (hasChanged ? this.#shifted.over(parts) : this.#shifted).pickBeside(instead, key)
     const hits = parts[0]?.items
     return hits?.at(this.#balancer.pick(hits, key))
   }

@@ -88,7 +88,7 @@ export class Selector implements ServiceSelector {
     const reduced = shares.divert(hit.service, key)
     if (reduced === undefined) return hit
     this.#detour ??= new Detour(this.query, this.#index, this.#random, this.#calls)
-    const other = this.#detour.pick(reduced, key ?? '')
+    const other = this.#detour.pick(hit, reduced, key ?? '')
     return other !== undefined && shares.canTakeMore(other.service) ? other : hit
   }
 

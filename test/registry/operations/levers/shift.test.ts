@@ -2,8 +2,16 @@ import { expect, test } from 'vitest'
 import { serversOf } from '../../../../src/http/discovery/servers.ts'
 import type { LookupOptions } from '../../../../src/registry/api/lookups.ts'
 import type { RegistrationHandle } from '../../../../src/registry/registration/handle.ts'
-import type { SimNode } from '../../../../src/testing/index.ts'
-import { MINUTE_MS, percentages, pull, TOLD_MS, withCluster, withNode } from './lever-cluster.ts'
+import { cluster, simulate, type SimNode } from '../../../../src/testing/index.ts'
+import {
+  ADMINISTRATORS,
+  MINUTE_MS,
+  percentages,
+  pull,
+  TOLD_MS,
+  withCluster,
+  withNode,
+} from './lever-cluster.ts'
 
 /** Registers instances of Billing, each given as `version zone`. Their ports count from 1. */
 const offer = ({ registry }: SimNode, ...instances: readonly string[]): RegistrationHandle[] =>
@@ -132,5 +140,26 @@ test('Traefik and Envoy get the shares as weights', async () => {
       [2, 1_000],
       [3, 1_000],
     ])
+  })
+})
+
+test('the calls that a flaky instance loses stay in its part of the lever', async () => {
+  await simulate({ seed: 1 }, async (net) => {
+    const [node] = await cluster(1, {
+      net,
+      names: ['admin'],
+      administrators: ADMINISTRATORS,
+      safeRollouts: true,
+    })
+    offer(node, '1.1.0', '1.0.0', '1.0.0')
+    shiftVersion(node, '1.1.0', 20)
+    let flakyCalls = 0
+    for (let done = 0; done < 1_000; done++) {
+      const pick = node.registry.acquire('Billing')
+      pick.report(pick.service!.address === 'host:2' && ++flakyCalls % 3 === 0 ? 'error' : 'ok')
+    }
+    const percents = shares(node, 'address')
+    expect(percents['host:2'] ?? 0).toBeLessThanOrEqual(2)
+    expect(percents['host:1']).toBe(20)
   })
 })
