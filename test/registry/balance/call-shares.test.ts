@@ -136,6 +136,31 @@ describe('an instance that fails a part of its calls', () => {
     expect(homes(() => 'released')).toEqual(after)
   })
 
+  test('loses them also to instances that start later, and to none that has gone', async () => {
+    const { registry, registrations, call } = await withOutlier()
+    registrations[0]!.unregister()
+    registry.register({ name: 'Web', version: OLD, metadata: { at: 3 } })
+    const [gone, , one, two] = call(400, () => 'released')
+    expect(gone).toBe(0)
+    expect(two! / one!).toBeCloseTo(2, 1)
+  })
+
+  test('gets no call while it is paused too, and stays one outlier', async () => {
+    const { registry, call, clock, outliers } = await withOutlier()
+    for (let done = 0; done < 5; done++) registry.acquire('Web', OLD, { metadata: { at: 1 } }).report('error')
+    expect([call(1_000, () => 'released')[1], outliers()]).toEqual([0, 1])
+    await clock.advance(1_000)
+    expect(call(1_000, works)[1]).toBeGreaterThan(0)
+  })
+
+  test('is found among 1,500, although not all of them keep a record', async () => {
+    const { call } = await setUp(fleet(1_500))
+    const lastIsFlaky = (at: number, number: number): End =>
+      at >= 1_490 && number % 2 === 0 ? 'error' : 'ok'
+    call(30_000, lastIsFlaky)
+    expect(sum(call(30_000, lastIsFlaky).slice(1_490))).toBeLessThan(20)
+  })
+
   test('is found among 300', async () => {
     const { call } = await setUp(fleet(300))
     call(15_000, secondIsFlaky)
@@ -227,6 +252,18 @@ describe('the load stays even', () => {
     expect(made.call(100, works)).toEqual([50, 50])
   })
 
+  test('if three hash keys fail every second call, wherever they are', async () => {
+    const { call, clock, registry } = await setUp(fleet(4))
+    const homes = () => Array.from({ length: 40 }, (_, user) => call(1, works, `user ${user}`))
+    const before = homes()
+    for (let round = 0; round < 200; round++) {
+      for (const key of ['a', 'b', 'c']) call(1, () => (round % 2 === 0 ? 'error' : 'ok'), key)
+      expect(homes()).toEqual(before)
+      await clock.advance(500)
+    }
+    expect(registry.explain('Web').filter(({ text }) => text.includes('share is'))).toEqual([])
+  })
+
   test('if one instance of a version answers many 4xx', async () => {
     const { call } = await setUp(fleet(3))
     expect(call(300, (at) => (at === 1 ? 'rejected' : 'ok'))).toEqual([100, 100, 100])
@@ -262,6 +299,14 @@ describe('an instance with almost no share', () => {
     const { length } = made.registry.history('Web').filter(({ kind }) => kind.startsWith('outlier'))
     expect(length).toBeGreaterThan(0)
     expect(length).toBeLessThanOrEqual(10)
+  })
+
+  test('leaves no timer when the registry closes', async () => {
+    const { registry, clock } = await withOutlier()
+    await Promise.all([registry.close(), clock.advance(5_000)])
+    const { steps } = clock
+    await clock.advance(60_000)
+    expect(clock.steps).toBe(steps)
   })
 
   test('is no longer one when it has gone', async () => {
