@@ -115,6 +115,7 @@ const real = (
  * - `install`, `embedding`: the packed package as users install it, and under real tools. Each has its own configuration
  * - `hostile`, `fuzz`: members that lie, and messages that are changed at random
  * - `soak`, `smoke`: a long run with random faults, and a short run on every version of Node
+ * - `windows`: the set-up of Wine, and the session of the README without a shell
  * - `libp2p3`: libp2p 3, which the tests use next to the libp2p 2 of rollcall itself
  * - `support`: shared helpers, and the set-up of Vitest
  */

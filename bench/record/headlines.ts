@@ -1,5 +1,5 @@
 import { markdownTable } from '../markdown.ts'
-import { cellOf, processorOf } from './places.ts'
+import { cellOf, processorOf, versionOf } from './places.ts'
 
 const SYSTEMS = ['rollcall', 'Phoenix.Tracker', 'Redis', 'Moleculer', 'etcd'] as const
 
@@ -16,6 +16,7 @@ export interface Headline {
   /** Only those that were measured. */
   readonly figures: readonly Figure[]
   readonly processor: string
+  readonly version: string
 }
 
 interface Source {
@@ -63,7 +64,7 @@ export const headlinesOf = (page: string): Headline[] =>
         ? read(also.row, own).map((value) => ({ system, value, setting: also.setting }))
         : []),
     ])
-    return { what, figures, processor: processorOf(page, id) }
+    return { what, figures, processor: processorOf(page, id), version: versionOf(page, id) }
   })
 
 const cellFor = ({ figures }: Headline, system: Figure['system']): string =>
@@ -77,6 +78,7 @@ export function headlineTable(headlines: readonly Headline[]): string {
     headline.what,
     ...SYSTEMS.map((system) => cellFor(headline, system)),
   ])
-  const processors = [...new Set(headlines.map(({ processor }) => processor))]
-  return `${markdownTable(['less is better', ...SYSTEMS], rows)}\n\nProcessor: ${processors.join(' or ')}.`
+  const all = (field: 'version' | 'processor'): string =>
+    [...new Set(headlines.map((headline) => headline[field]))].join(' or ')
+  return `${markdownTable(['less is better', ...SYSTEMS], rows)}\n\nMeasured with rollcall ${all('version')}. Processor: ${all('processor')}.`
 }

@@ -22,6 +22,10 @@ export const processorOf = (page: string, id: string): string =>
     .exec(page.slice(...(placeOf(page, id) ?? [0, 0])))?.[1]
     ?.replaceAll(/\(R\)| Processor| @/g, '') ?? ''
 
+/** The version of rollcall with which a place was recorded. */
+export const versionOf = (page: string, id: string): string =>
+  /`: (\S+), Node /.exec(page.slice(...(placeOf(page, id) ?? [0, 0])))?.[1] ?? ''
+
 /** A recorded cell, by the start of its row and of its column. A row is its cells, joined by ` | `. Undefined if there is none. */
 export function cellOf(page: string, id: string, row: string, column: string): string | undefined {
   const [heads = [], , ...rows] = page

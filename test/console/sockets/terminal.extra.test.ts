@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises'
 import { stripVTControlCharacters } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { isProgramMissing } from '../../support/programs.ts'
@@ -32,6 +33,35 @@ describe.skipIf(isProgramMissing('python3', 'skipping the tests of the command i
       await untilShown(run, /services\(\)\[0\]\.version$/)
       run.type('\x15\x04')
       expect(await run.code).toBe(0)
+    })
+
+    test('with tee, the record has the prompt and the typed lines, and Ctrl-C ends only the running line', async () => {
+      const { path } = await startConsoleProcess()
+      const shell = ['sh', '-c', '"$@" | tee "$0"', `${path}.log`]
+      const run = start('python3', [
+        'test/console/terminal.py',
+        ...shell,
+        process.execPath,
+        ...COMMAND,
+        'console',
+        path,
+      ])
+      await untilShown(run, /billing-1> $/)
+      run.type('4x\x7f0 + 2\r')
+      await untilShown(run, /\s42\s+billing-1> $/)
+      run.type('console.log(7 * 7), await new Promise(() => {})\r')
+      await untilShown(run, /49\s+$/)
+      run.type('\x03')
+      await untilShown(run, /\^C.*billing-1> $/s)
+      run.type('8 * 8\r')
+      await untilShown(run, /\s64\s+billing-1> $/)
+      run.type('\x04')
+      expect(await run.code).toBe(0)
+      const record = await readFile(`${path}.log`, 'utf8')
+      expect(record).toMatch(
+        /billing-1> 40 \+ 2\n42\nbilling-1> console.*\n49\n\^C\n(?:.*\n)?billing-1> 8 \* 8\n64\n/,
+      )
+      expect(record).not.toContain('\x1b')
     })
 
     test('a watch prints above the typed text, and Ctrl-C ends the watch but not the session', async () => {

@@ -1,6 +1,11 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { compareVersions, servicesOf } from '../../../src/http/page/client/data/catalog.ts'
+import {
+  compareVersions,
+  servicesOf,
+  soundCount,
+  statesOf,
+} from '../../../src/http/page/client/data/catalog.ts'
 import { filterServices } from '../../../src/http/page/client/data/filter.ts'
 import { dayAndTime, duration } from '../../../src/http/page/client/data/format.ts'
 import { impactOf, specOf } from '../../../src/http/page/client/data/lever-kinds.ts'
@@ -26,6 +31,15 @@ test('each service has a health, also one without instances', () => {
     'Old: bad, only stale',
     'web-9: good, all ready',
     'web-10: bad, none ready',
+  ])
+})
+
+test('an instance on a suspected node does not count as ready', () => {
+  const { rows } = services.find(({ name }) => name === 'Mail')!
+  expect(soundCount(rows)).toBe(1)
+  expect(statesOf(rows)).toEqual([
+    ['ready', 1],
+    ['suspected', 1],
   ])
 })
 
