@@ -47,7 +47,7 @@ interface Running {
   readonly instance: Instance
   readonly options: CallOptions
   readonly startedAt: number
-  /** When a limited pool had a connection for it. Otherwise its start. */
+  /** Its start, or when it left the queue of an instance that was busy. */
   turnAt: number
   /** Since when it waits for the instance. Infinity while it waits for the source of its body, or in its pool. */
   waitingSince: number
@@ -267,8 +267,17 @@ export class Call {
       this.#running.waitingSince = side === 'instance' ? performance.now() : Infinity
   }
 
-  leftQueue(): void {
-    if (this.#running !== undefined) this.#running.turnAt = this.#running.waitingSince = performance.now()
+  /**
+   * The running attempt has got a connection. Returns when it times out. Its wait counts as time of the instance only if that
+   * has answered nothing meanwhile. An attempt that has outlasted its time-out in the queue gets a new one in any case.
+   */
+  leftQueue(answeredAt: number): number {
+    const [running, now] = [this.#running, performance.now()]
+    if (running === undefined) return Infinity
+    if (answeredAt >= running.startedAt) running.turnAt = now
+    running.waitingSince = running.turnAt
+    const dueAt = this.attemptDueAt(running.turnAt)
+    return dueAt > now ? dueAt : this.attemptDueAt(now)
   }
 
   /** A response begins. Returns the pause before the next attempt, ms. Undefined: the caller gets this response. */

@@ -171,17 +171,15 @@ export class Exchange implements AttemptOwner, UploadOwner {
     if (this.#pools.isLimited) {
       this.#queuedIn = target
       this.#call.waitsFor('queue')
-      request = asQueued(request, { context: this.context, takeTurn: () => this.#takeTurn(attempt) })
+      request = asQueued(request, { context: this.context, takeTurn: () => this.#takeTurn(attempt, target) })
     }
     dispatchIn(this.context, target.pool, request as Dispatcher.DispatchOptions, attempt)
   }
 
-  /** The time in the queue was not that of the instance, so the time-out starts again. */
-  #takeTurn(attempt: AttemptHandler): boolean {
+  #takeTurn(attempt: AttemptHandler, pool: InstancePool): boolean {
     if (this.#attempt !== attempt) return false
     this.#queuedIn = undefined
-    this.#call.leftQueue()
-    this.#setDueAt(this.#call.attemptDueAt(performance.now()))
+    this.#setDueAt(this.#call.leftQueue(pool.answeredAt))
     return true
   }
 
@@ -232,7 +230,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
   }
 
   responded(status: number, retryAfter: string | readonly string[] | undefined): boolean {
-    if (this.#target !== undefined && this.#pools.isLimited) this.#target.answeredAt = performance.now()
+    this.#noteAnswer()
     const pauseMs = this.#call.answered(status, retryAfter)
     if (pauseMs !== undefined) {
       this.#retry(pauseMs)
@@ -273,6 +271,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
   }
 
   completed(upgradeStatus?: number): void {
+    this.#noteAnswer()
     if (upgradeStatus !== undefined) this.#call.answered(upgradeStatus, undefined)
     this.#end()
   }
@@ -284,6 +283,10 @@ export class Exchange implements AttemptOwner, UploadOwner {
       this.#end(next)
       this.#handler.onResponseError?.(this, next)
     }
+  }
+
+  #noteAnswer(): void {
+    if (this.#target !== undefined && this.#pools.isLimited) this.#target.answeredAt = performance.now()
   }
 
   #retry(pauseMs: number): void {

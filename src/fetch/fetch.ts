@@ -197,7 +197,7 @@ export function createServiceFetch(
     // A wrapper that makes this call may have answered by the time that the body is read.
     const open = openCallOf(given)
     if (request === undefined) return send(fetch, marked, dispatcher, open, given)
-    return initOf(request, given).then((init) => send(fetch, marked, dispatcher, open, init))
+    return initOf(request, given, defaults.fetch).then((init) => send(fetch, marked, dispatcher, open, init))
   }
 
   function send(

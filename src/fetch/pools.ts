@@ -19,7 +19,7 @@ export interface InstancePool {
   readonly origin: string
   /** The path of the instance's address. It comes before the path of each request. */
   readonly prefix: string
-  /** When a response last began, and when a request last waited here for a whole time-out. Only for a limited pool. */
+  /** When a response last began or ended, and when a request last waited here for a whole time-out. Only for a limited pool. */
   answeredAt: number
   congestedAt: number
 }

@@ -25,25 +25,35 @@ export const urlOf = (input: unknown): string =>
 /**
  * The options of `fetch` that say the same as a request. Those of `given` take precedence. A wrapper of `fetch` that got the
  * request itself might build it again, and lose the dispatcher.
+ *
+ * @param fetch - the function that will get them
  */
-export async function initOf(request: Request, given: RequestInit = {}): Promise<RequestInit> {
+export async function initOf(
+  request: Request,
+  given: RequestInit = {},
+  fetch: unknown = globalThis.fetch,
+): Promise<RequestInit> {
   const init: Record<string, unknown> = isRequest(given) ? {} : { ...given }
   for (const field of FIELDS) if (init[field] === undefined) init[field] = Reflect.get(request, field)
   if (request.body === null || (init['body'] ?? null) !== null) return init
-  return { ...init, body: await bodyOf(request), duplex: 'half' }
+  const body = await bodyOf(request)
+  const isLost = body !== null && 'byteLength' in body && losesBuffers(fetch)
+  return { ...init, body: isLost ? new Blob([body]) : body, duplex: 'half' }
 }
 
 /**
- * The bytes of a body that is not a stream. As a stream, it would be sent without its length, and only once. The `fetch` of
- * Node 20 cannot send an `ArrayBuffer` again after a redirect either, so it is a `Blob`.
+ * Node's own `fetch` with undici 6 cannot send an `ArrayBuffer` again after a redirect. No other one gets a `Blob` instead: a
+ * wrapper may read the bytes, and Node 24.16 never frees a `Blob` that it has sent.
  */
-function bodyOf(request: Request): Promise<Blob> | Request['body'] {
+const losesBuffers = (fetch: unknown): boolean =>
+  parseInt(process.versions['undici'] ?? '') < 7 && String(fetch).includes('internal/deps/undici')
+
+/** The bytes of a body that is not a stream. As a stream, it would be sent without its length, and only once. */
+function bodyOf(request: Request): Promise<ArrayBuffer> | Request['body'] {
   const Class = request instanceof Request ? Request : ((request as object).constructor as typeof Request)
   try {
     // This mode refuses a stream, and leaves it unread: https://fetch.spec.whatwg.org/#dom-request
-    return new Class(request, { method: 'POST', mode: 'no-cors' })
-      .arrayBuffer()
-      .then((bytes) => new Blob([bytes]))
+    return new Class(request, { method: 'POST', mode: 'no-cors' }).arrayBuffer()
   } catch {
     return request.body
   }

@@ -36,10 +36,8 @@ export interface ServiceClient<Service = string> {
   (input: string | URL | Request, init?: AllowUndefined<ServiceRequestInit<Service>>): Promise<Response>
   /** The base URL for a library that builds URLs, such as `http://billing.rollcall`. Only this client can fetch it. */
   readonly url: string
-  /** Refuses new calls, fails those that wait for an instance, waits for the others, and closes the connections. */
+  /** Refuses new calls, fails those that wait for an instance, waits for the others, and closes the connections. `await using` calls it. */
   close(): Promise<void>
-  /** `await using` closes it at the end of the block. */
-  [Symbol.asyncDispose](): Promise<void>
 }
 
 const MAX_WAITING = 1_000
@@ -63,12 +61,12 @@ export function createClient<Metadata extends object = JsonObject, Fn extends st
   registry: Registry,
   definition: ServiceSpec<Metadata, Fn>,
   options?: ClientOptions<ServiceDefinition<Metadata, Fn>>,
-): ServiceClient<ServiceDefinition<Metadata, Fn>>
+): ServiceClient<ServiceDefinition<Metadata, Fn>> & AsyncDisposable
 export function createClient(
   registry: Registry,
   definition: ServiceSpec,
   options: ClientOptions = {},
-): ServiceClient {
+): ServiceClient & AsyncDisposable {
   const service = defineService(definition)
   checkOptions(options, [
     ...REQUEST_FIELDS,
@@ -126,7 +124,7 @@ export function createClient(
       const request = isRequest(input) ? input : defaultHeaders && isRequest(init) ? init : undefined
       return request === undefined
         ? send(path, init)
-        : initOf(request, init ?? undefined).then((all) => send(path, all))
+        : initOf(request, init ?? undefined, options.fetch).then((all) => send(path, all))
     } catch (error) {
       return Promise.reject(toError(error))
     }
@@ -137,7 +135,8 @@ export function createClient(
       (loaded) => loaded.close(),
       () => undefined,
     )
-  return Object.assign(client, { url, close, [Symbol.asyncDispose]: close }) as ServiceClient
+  return Object.assign(client, { url, close, [Symbol.asyncDispose]: close }) as ServiceClient &
+    AsyncDisposable
 }
 
 /** Throws `ROLLCALL_INVALID_ARGUMENT`. Unlike the error of `Headers`, it does not show a value, which may be a token. */

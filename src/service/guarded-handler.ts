@@ -8,6 +8,9 @@ export type Handler = (request: IncomingMessage, response: ServerResponse) => un
 const ADAPT =
   'It must answer through its second argument. Adapt a handler in the style of fetch, such as app.fetch of Hono, with getRequestListener of @hono/node-server'
 
+const HEADER_METHODS = ['writeHead', 'setHeader', 'setHeaders', 'appendHeader', 'removeHeader'] as const
+const MAX_CAUSES = 5
+
 /** Returns a listener in which an error of the handler costs only its own request. */
 export function guardedHandler(
   handler: Handler,
@@ -22,9 +25,7 @@ export function guardedHandler(
     const onError = (error: unknown): void => {
       fail(response)
       // The query may have secrets.
-      log(
-        `${who} failed at ${method} ${JSON.stringify(url.split('?', 1)[0])}: ${isError(error) ? describe(error) : printValue(error)}`,
-      )
+      log(`${who} failed at ${method} ${JSON.stringify(url.split('?', 1)[0])}: ${describe(error)}`)
     }
     const onResult = (result: unknown): void => {
       if (response.headersSent || !isMeantAsAnswer(result, handler)) return
@@ -52,6 +53,9 @@ function fail(response: ServerResponse): void {
   // They describe the answer that was not sent. Only `Connection` is about the connection, and a drain sets it.
   for (const name of response.getHeaderNames()) if (name !== 'connection') response.removeHeader(name)
   response.writeHead(500, 'Internal Server Error', { 'Content-Length': 0 }).end()
+  // A callback of the handler may still answer. Node would throw there, and so end the process.
+  for (const method of HEADER_METHODS) Reflect.set(response, method, () => response)
+  response.on('error', () => undefined)
 }
 
 /** A request listener may return the result of a `fetch` of its own, and answer later. That result has a URL, or is being read. */
@@ -61,9 +65,20 @@ function isMeantAsAnswer(result: unknown, handler: Handler): boolean {
   return (url === '' || handler.length === 1) && !bodyUsed && body?.locked !== true
 }
 
-/** The message may quote the request, so it stays on one line. The frames of the stack follow it. */
-function describe({ name, message, stack = '' }: Error): string {
+/** The message may quote the request, so it stays on one line. The frames of the stack follow it, and then its causes. */
+function describe(error: unknown, depth = 0): string {
+  if (!isError(error)) return printValue(error)
+  const [name, message, stack] = [error.name, error.message, error.stack].map(textOf) as [
+    string,
+    string,
+    string,
+  ]
   const at = stack.indexOf(message)
   const frames = at < 0 ? [] : (stack.slice(at + message.length).match(/\n +at .*/g) ?? [])
-  return `${name}: ${message}`.replaceAll(/\p{Cc}+/gu, ' ') + frames.join('')
+  const hasCause = error.cause !== undefined && depth < MAX_CAUSES
+  const cause = hasCause ? `\n  caused by ${describe(error.cause, depth + 1)}` : ''
+  return `${name}: ${message}`.replaceAll(/\p{Cc}+/gu, ' ') + frames.join('') + cause
 }
+
+/** A program can set the fields of an error to anything. */
+const textOf = (value: unknown): string => (typeof value === 'string' ? value : printValue(value))

@@ -1,4 +1,4 @@
-import type { IncomingMessage, Server as HttpServer, ServerResponse } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isIP, type Server } from 'node:net'
 import { OTHER_COPY } from '../base/copies.ts'
 import { RollcallError, toError } from '../base/errors.ts'
@@ -41,19 +41,6 @@ import { reportLongWait } from './wait-report.ts'
  * @example
  * await serve(registry, { name: 'Billing', version: '2.1.0' }, (request, response) => response.end('paid'))
  */
-export function serve<Metadata extends object>(
-  registry: Registry,
-  definition: ServiceSpec<Metadata>,
-  handler: (request: IncomingMessage, response: ServerResponse) => unknown,
-  options?: ServeOptions,
-): Promise<RegistrationHandle & { readonly server: HttpServer }>
-/** Offers a service on a server that listens already. */
-export function serve<Metadata extends object>(
-  registry: Registry,
-  definition: ServiceSpec<Metadata>,
-  handler: ((request: IncomingMessage, response: ServerResponse) => unknown) | Server,
-  options?: ServeOptions,
-): Promise<RegistrationHandle>
 export async function serve<Metadata extends object>(
   registry: Registry,
   definition: ServiceSpec<Metadata>,

@@ -25,7 +25,7 @@ import type {
   PresenceMessage,
   PresenceState,
 } from '../../src/presence/index.ts'
-import type { serve, StartRegistryOptions } from '../../src/service/index.ts'
+import type { serve, ServiceClient, StartRegistryOptions } from '../../src/service/index.ts'
 import { CLUSTER } from '../support/cluster-name.ts'
 
 /** The methods that have type parameters, as commit 1da77e8 declares them. */
@@ -102,4 +102,11 @@ test('serve takes a handler or a server in one signature, as in 0.9.0', () => {
       handler: RequestListener | Server,
     ) => Promise<RegistrationHandle>
   >()
+})
+
+test('a client without a disposer, and a result of register, fit where they did in 0.9.0', () => {
+  expectTypeOf<
+    (() => Promise<Response>) & { url: string; close(): Promise<void> }
+  >().toExtend<ServiceClient>()
+  expectTypeOf<RegistrationHandle>().toEqualTypeOf<Awaited<ReturnType<typeof serve>>>()
 })

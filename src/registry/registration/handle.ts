@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import type { Server } from 'node:net'
+import type { Server as HttpServer } from 'node:http'
 import { deferred } from '../../base/deferred.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { monitorState } from '../../tracker/monitors/monitor.ts'
@@ -51,9 +51,15 @@ export class RegistrationHandle implements AsyncDisposable {
     return this.#entry.instance
   }
 
-  /** The server that was given to `register`, or that `serve` has started. Undefined if there is none. */
-  get server(): Server | undefined {
-    return this.#parts.server
+  /** The HTTP or HTTPS server that `serve` has started, or that was given to it or to `register`. Otherwise undefined. */
+  get server(): HttpServer | undefined {
+    const { server } = this.#parts
+    return server !== undefined && 'closeIdleConnections' in server ? (server as HttpServer) : undefined
+  }
+
+  /** A program may keep a value of its own under this name. */
+  set server(value: HttpServer | undefined) {
+    Object.defineProperty(this, 'server', { value, writable: true, enumerable: true, configurable: true })
   }
 
   /** False after `unregister`, and when the monitor or the registry has closed. */
@@ -106,7 +112,7 @@ export class RegistrationHandle implements AsyncDisposable {
     return untilProven(
       {
         clock,
-        server: this.server,
+        server: this.#parts.server,
         timeoutMs: this.instance.timeoutMs,
         ended: this.endSignal,
         isDraining: () => this.isDraining,

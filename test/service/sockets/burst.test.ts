@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { createFetch } from '../../../src/fetch/index.ts'
 import { createClient } from '../../../src/service/index.ts'
@@ -109,4 +110,33 @@ test('a POST without a deadline waits while the instance answers, but not behind
   const stream = await web('/stream')
   expect(await burst(web, 1)).toEqual(['ROLLCALL_CALL_TIMEOUT'])
   await stream.body.cancel()
+})
+
+test('an instance that hangs becomes an outlier, although most of its calls have waited in the queue', async () => {
+  const registry = await localRegistry()
+  await addServer(registry, hangs)
+  const web = createClient(registry, WEB, { pool: { connections: 1 }, timeoutMs: 300 })
+  const calls = []
+  while (calls.length < 12) {
+    calls.push(endOf(web('/')))
+    await sleep(50)
+  }
+  await Promise.all(calls)
+  expect(registry.diagnostics().services.outliers).toBe(1)
+})
+
+test('the wait behind a call that hangs leaves time for the retry', async () => {
+  const registry = await localRegistry()
+  const hung = await addServer(registry, hangs)
+  const web = createClient(registry, WEB, {
+    pool: { connections: 1 },
+    timeoutMs: TIMEOUT_MS,
+    retry: { limit: 1, afterMs: 0 },
+  })
+  const first = endOf(web('/first'))
+  await expect.poll(() => hung.requests).toHaveLength(1)
+  await sleep(0.1 * TIMEOUT_MS)
+  const second = endOf(web('/second'))
+  await addServer(registry, slow('a', 0.3 * TIMEOUT_MS))
+  expect([await first, await second]).toEqual(['a', 'a'])
 })

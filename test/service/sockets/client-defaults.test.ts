@@ -97,3 +97,18 @@ test.each([307, 308])('a Request with a body follows a %i, with both clients', a
     Array.from({ length: 4 }, () => ['3', undefined]),
   )
 })
+
+test('a wrapper of fetch gets the bytes of a Request', async () => {
+  const registry = await localRegistry()
+  await addServer(registry, redirects)
+  const bodies = []
+  const wrapper = (url, init) => (bodies.push(String(Buffer.from(init.body))), fetch(url, init))
+  const web = createClient(registry, WEB, { fetch: wrapper })
+  await textOf(web(new Request(`${web.url}/new`, { method: 'POST', body: 'one' })))
+  await textOf(
+    createFetch(registry, { fetch: wrapper })(
+      new Request('service://Web/new', { method: 'POST', body: 'two' }),
+    ),
+  )
+  expect(bodies).toEqual(['one', 'two'])
+})

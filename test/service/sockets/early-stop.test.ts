@@ -124,12 +124,13 @@ test('at a signal, the after that was set up last begins first', async () => {
 test('messages that come before the program listens reach its first listener, once', async () => {
   const result = await run(`
     process.env.pm_id = '0'
-    const registry = await startRegistry({ console: false })
+    const [registry, other] = [await startRegistry({ console: false }), await startRegistry({ console: false })]
     for (const message of ['a', 'b']) process.emit('message', message)
     process.on('message', (message) => console.log(message))
     await new Promise(setImmediate)
     process.emit('message', 'c')
     process.on('message', () => console.log('second'))
+    await other.close()
     await registry.close()`)
   expect(result).toEqual({ end: 0, lines: ['a', 'b', 'c'] })
 })

@@ -53,6 +53,29 @@ describe('an error of the handler', () => {
     ])
   })
 
+  test('is logged with its causes, whatever their fields are', async () => {
+    const cause = Object.assign(new Error('refused', { cause: 7 }), { stack: null })
+    const circle = new Error('again')
+    const errors = [new TypeError('fetch failed', { cause }), Object.assign(circle, { cause: circle })]
+    const { url, warnings } = await offer(() => {
+      throw errors.shift()!
+    })
+    for (const _ of [1, 2]) await fetch(url)
+    expect(warnings[0]).toMatch(/fetch failed\n.*\n {2}caused by Error: refused\n {2}caused by 7$/s)
+    expect(warnings[1].match(/caused by/g)).toHaveLength(5)
+  })
+
+  test('makes a later answer of that handler harmless', async () => {
+    const responses = []
+    const { url } = await offer((request, response) => {
+      responses.push(response)
+      queueMicrotask(() => response.end('late'))
+      throw new Error('broken')
+    })
+    expect((await fetch(url)).status).toBe(500)
+    expect(() => responses[0].setHeader('retry-after', 1).writeHead(504).end('late')).not.toThrow()
+  })
+
   test('spares the other requests, also during a drain', async () => {
     const { url, registry } = await offer(async (request, response) => response.end(await json(request)))
     const post = (body) => fetch(url, { method: 'POST', body })
@@ -134,6 +157,12 @@ test('registration.server takes WebSockets, and still answers /readyz', async ()
   expect((await once(new WebSocket(url), 'close'))[0]).toBe(4000)
   expect((await fetch(`${url}/readyz`)).status).toBe(200)
   expect(registry.register(BILLING).server).toBeUndefined()
+})
+
+test('a program can keep its own value in registration.server', async () => {
+  const { registration } = await offer(paid)
+  registration.server = 'own'
+  expect(registration.server).toBe('own')
 })
 
 test('the error for a port names the service of this process that has it, until that has ended', async () => {
