@@ -99,7 +99,8 @@ const real = (
  * `npx vitest --project <name>` runs one project. `npm run test:slowest` runs `npm test` and lists the slowest tests. `tsc`
  * checks only the tests whose subject is a type, which `tsconfig.check.json` lists.
  *
- * `npm test` skips nothing on Linux. The other projects need root, the address 127.0.0.2, and the programs that
+ * On Linux, `npm test` skips only the tests of the console on Windows. On Windows, `test/support/systems.ts` skips those whose
+ * subject exists only on Unix. The other projects need root, the address 127.0.0.2, and the programs that
  * `system_packages` and `conda_packages` in `.ci/run` install. A test that misses one of them is skipped, except in CI.
  * Chromium is enough for the browser tests, but they are faster with `chromium-headless-shell` beside it.
  *

@@ -1,5 +1,5 @@
 import { existsSync, readdirSync, statSync } from 'node:fs'
-import { dirname, join, normalize } from 'node:path'
+import { dirname, join, normalize } from 'node:path/posix'
 import { expect, test } from 'vitest'
 import { headingSlug } from '../../scripts/heading-slug.ts'
 import { readPage, readPages, withoutCode } from './pages.ts'

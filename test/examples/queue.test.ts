@@ -1,9 +1,10 @@
-import { expect, test } from 'vitest'
+import { expect } from 'vitest'
 import { CLUSTER } from '../support/cluster-name.ts'
 import { freePort } from '../support/free-port.ts'
 import { Run } from './run.ts'
+import { onUnix } from '../support/systems.ts'
 
-test('a rolling restart of two workers loses no job', async () => {
+onUnix('signals')('a rolling restart of two workers loses no job', async () => {
   const address = `127.0.0.1:${await freePort()}`
   const queue = new Run('queue/queue.ts', [], { ROLLCALL_CLUSTER: CLUSTER, ROLLCALL_LISTEN: address })
   async function startWorker() {

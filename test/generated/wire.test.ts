@@ -19,7 +19,9 @@ async function filesIn(directory: string): Promise<Record<string, string>> {
 test('the generated code matches the proto file', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'rollcall-generated-'))
   onTestFinished(() => rm(directory, { recursive: true }))
-  await run(join(ROOT, 'node_modules/.bin/buf'), ['generate', '--output', directory], { cwd: ROOT })
+  await run(process.execPath, ['node_modules/@bufbuild/buf/bin/buf', 'generate', '--output', directory], {
+    cwd: ROOT,
+  })
   const generated = await filesIn(join(directory, GENERATED))
   expect(Object.keys(generated)).toEqual(['rollcall.ts'])
   expect(await filesIn(join(ROOT, GENERATED))).toEqual(generated)

@@ -2,6 +2,7 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import { allSee, cluster, LINES, print, useProcesses, type Member } from './cluster.ts'
 import { monotonicNow } from './child-protocol.ts'
 import { startStopwatch } from '../support/stopwatch.ts'
+import { onUnix } from '../support/systems.ts'
 
 /** The documentation promises 100 ms, which the benchmarks measure. A node that is only silent goes down after 30 s. */
 const GONE_MS = 5_000
@@ -56,7 +57,7 @@ describe.each(LINES)('$title', ({ lines }) => {
     }
   })
 
-  test('a process that closes on SIGTERM is gone at once, and ends by itself', async () => {
+  onUnix('signals')('a process that closes on SIGTERM is gone at once, and ends by itself', async () => {
     const { gone, observers } = next()
     await gone.child.ask('closeOnTerm')
     const at = gone.child.signal('SIGTERM')

@@ -7,6 +7,7 @@ import { expect, test } from 'vitest'
 import { projectWithPackage } from '../support/bundled.ts'
 import { cluster, LINES, PERIOD_MS, SLACK_MS, useProcesses } from './cluster.ts'
 import { startStopwatch } from '../support/stopwatch.ts'
+import { onUnix } from '../support/systems.ts'
 
 useProcesses()
 
@@ -29,24 +30,27 @@ async function terminate(callMs: number, { alsoListens = false } = {}) {
   return { child, observer: observer!.child, at, isOf }
 }
 
-test('on SIGTERM, services drain until the last call ends, and then the process ends', async () => {
-  const { child, observer, at, isOf } = await terminate(CALL_MS)
-  const down = await observer.waitFor('service_down', isOf)
-  expect(down.reason).toBe('drained')
-  expect(down.at - at).toBeGreaterThan(CALL_MS)
-  expect((await observer.waitFor('node_down', isOf)).reason).toBe('left')
-  const end = await child.ended
-  expect(end).toMatchObject({ code: null, signal: 'SIGTERM' })
-})
+onUnix('signals')(
+  'on SIGTERM, services drain until the last call ends, and then the process ends',
+  async () => {
+    const { child, observer, at, isOf } = await terminate(CALL_MS)
+    const down = await observer.waitFor('service_down', isOf)
+    expect(down.reason).toBe('drained')
+    expect(down.at - at).toBeGreaterThan(CALL_MS)
+    expect((await observer.waitFor('node_down', isOf)).reason).toBe('left')
+    const end = await child.ended
+    expect(end).toMatchObject({ code: null, signal: 'SIGTERM' })
+  },
+)
 
-test('a process with its own SIGTERM listener is not killed by the signal', async () => {
+onUnix('signals')('a process with its own SIGTERM listener is not killed by the signal', async () => {
   const { child, observer, isOf } = await terminate(0, { alsoListens: true })
   await child.waitFor('terminated')
   expect((await observer.waitFor('node_down', isOf)).reason).toBe('left')
   expect(await child.ended).toMatchObject({ code: 0, signal: null })
 })
 
-test('a later SIGTERM ends the process at once', async () => {
+onUnix('signals')('a later SIGTERM ends the process at once', async () => {
   const { child, observer, isOf } = await terminate(GRACE_MS)
   const elapsedMs = startStopwatch()
   const again = setInterval(() => child.signal('SIGTERM'), 100)

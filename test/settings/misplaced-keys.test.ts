@@ -15,6 +15,7 @@ import { swarmKey } from '../../src/transports/libp2p/stack/swarm-key.ts'
 import { loadIdentity } from '../../src/transports/libp2p/storage/identity-file.ts'
 import { runCommand } from '../cli/run-command.ts'
 import { fileWith } from './files.ts'
+import { IS_WINDOWS } from '../support/systems.ts'
 
 const KEY = 'n4bQgYhMfWWaL/qgxVrQFaO/TxsrC4Is0V1sFbDwCgg='
 const PATHS = [
@@ -116,7 +117,7 @@ test.each([
   'shop-cluster-secret',
   '$HOME/schlüssel',
 ])('the missing file %s is named', (path) => {
-  expect(() => readBytes(path)).toThrow(JSON.stringify(path))
+  expect(() => readBytes(path)).toThrow(IS_WINDOWS ? `"${path}"` : JSON.stringify(path))
 })
 
 test.each([`--secret=${KEY}`, '--token=hunter', `-s${KEY}`, KEY])(

@@ -7,15 +7,15 @@ type UnixSubject =
   | 'signals'
   | 'Unix sockets'
   | 'file modes'
-  | 'symbolic links'
+  | 'symbolic links for ordinary users'
   | 'special files'
-  | 'a Unix shell'
-  | 'limits of descriptors'
+  | 'Unix shell'
+  | 'systemd'
 
 /** `test` for a subject that exists only on Unix. On Windows, the test is skipped with that reason. */
 export const onUnix = (subject: UnixSubject): typeof test =>
   IS_WINDOWS
     ? test.extend<{ system: undefined }>({
-        system: [({ skip }) => skip(`Windows has no ${subject.replace(/^a /, '')}`), { auto: true }],
+        system: [({ skip }) => skip(`Windows has no ${subject}`), { auto: true }],
       })
     : test

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { runProgram } from './program.ts'
 
 test('a program that freezes Promise itself starts, if that has withResolvers', async () => {
@@ -28,6 +28,8 @@ test('under --frozen-intrinsics, the start names the flag, and a memory transpor
     registry.register({ name: 'Billing', version: '1.0.0' })
     console.log(registry.lookupAll('Billing').length)
     process.exit()`
-  const { lines } = await runProgram(source, ['env', 'NODE_OPTIONS=--no-warnings --frozen-intrinsics'])
+  vi.stubEnv('NODE_OPTIONS', '--no-warnings --frozen-intrinsics')
+  onTestFinished(() => void vi.unstubAllEnvs())
+  const { lines } = await runProgram(source)
   expect(lines).toEqual([expect.stringMatching(/^ROLLCALL_START_FAILED .* --frozen-intrinsics/), '1'])
 })

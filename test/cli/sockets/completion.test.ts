@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { completionScript } from '../../../src/cli/completion.ts'
 import { EXIT } from '../../../src/cli/exit.ts'
 import { runCommand } from '../run-command.ts'
+import { onUnix } from '../../support/systems.ts'
 
 /** Asks bash what Tab offers after these words. It calls the function that the script has registered. */
 function completeInBash(script: string, line: string): string[] {
@@ -13,7 +14,7 @@ function completeInBash(script: string, line: string): string[] {
   return out.toString().match(/\S+/g) ?? []
 }
 
-test.each([
+onUnix('Unix shell').each([
   ['look', ['lookup']],
   ['--u', ['--url']],
   // Bash splits a word at each colon.
@@ -30,7 +31,7 @@ test.each([
   expect(completeInBash(out, line)).toEqual(expected)
 })
 
-test('a new command appears by itself, also below another command', () => {
+onUnix('Unix shell')('a new command appears by itself, also below another command', () => {
   const program = new Command('rollcall')
   program.command('brew').command('tea').option('--cups <n>')
   const script = completionScript(program, 'bash')

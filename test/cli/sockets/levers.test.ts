@@ -12,6 +12,7 @@ import { makeFolder, startRegistry } from '../../console/fixtures.ts'
 import { waitFor } from '../../support/wait-for.ts'
 import { linesOf, runCommand } from '../run-command.ts'
 import { startSidecar } from '../sidecar.ts'
+import { onUnix } from '../../support/systems.ts'
 
 const TERMS = '--reason test --for 15m'
 
@@ -159,60 +160,63 @@ test('the console pulls, lists and releases, and escapes the reason', async () =
   expect(registry.frozen).toBe(false)
 })
 
-test('a lever goes from the command, over HTTP and an administrator, to another agent', async () => {
-  const folder = await makeFolder()
-  const tokenFile = join(folder, 'token')
-  await writeFile(tokenFile, 'pull-me\n')
-  const own = ['--cluster', CLUSTER, '--identity-file', join(folder, 'id'), '--admin-token-file', tokenFile]
-  const first = await startSidecar(own)
-  first.child.kill('SIGTERM')
-  await first.code
-  const listed = ['--administrator', first.ready.node]
-  const { ready: admin, child } = await startSidecar([...own, ...listed])
-  const { ready: other } = await startSidecar([
-    '--cluster',
-    CLUSTER,
-    ...listed,
-    '--join',
-    admin.addresses[0] ?? '',
-  ])
-  const asAdmin = (line: string) =>
-    runCommand(['--url', admin.url, '--token-file', tokenFile, ...line.split(' ')])
-  const lookup = async () => (await runCommand(['--url', other.url, 'lookup', 'A'])).code
+onUnix('signals')(
+  'a lever goes from the command, over HTTP and an administrator, to another agent',
+  async () => {
+    const folder = await makeFolder()
+    const tokenFile = join(folder, 'token')
+    await writeFile(tokenFile, 'pull-me\n')
+    const own = ['--cluster', CLUSTER, '--identity-file', join(folder, 'id'), '--admin-token-file', tokenFile]
+    const first = await startSidecar(own)
+    first.child.kill('SIGTERM')
+    await first.code
+    const listed = ['--administrator', first.ready.node]
+    const { ready: admin, child } = await startSidecar([...own, ...listed])
+    const { ready: other } = await startSidecar([
+      '--cluster',
+      CLUSTER,
+      ...listed,
+      '--join',
+      admin.addresses[0] ?? '',
+    ])
+    const asAdmin = (line: string) =>
+      runCommand(['--url', admin.url, '--token-file', tokenFile, ...line.split(' ')])
+    const lookup = async () => (await runCommand(['--url', other.url, 'lookup', 'A'])).code
 
-  const { out } = await asAdmin(
-    `lever add-instance --service A --version 1.0.0 --address h:1 ${TERMS} --json`,
-  )
-  await waitFor(async () => expect(await lookup()).toBe(EXIT.ok))
-  const { id } = JSON.parse(out) as Lever
-  expect((await runCommand(['--url', other.url, 'levers'])).out).toContain(id)
-  const freeze = JSON.parse((await asAdmin(`lever freeze --scope node ${TERMS} --json`)).out) as Lever
-  const all = await runCommand(['--url', other.url, 'levers', '--all', '--json'])
-  expect([all.code, JSON.parse(all.out)]).toMatchObject([
-    EXIT.ok,
-    [
-      { id, scope: 'cluster' },
-      {
-        id: freeze.id,
-        scope: 'node',
-        by: { id: admin.node },
-        reason: 'test',
-        effect: 'lookups keep their present state',
-      },
-    ],
-  ])
-  expect((await asAdmin(`lever release ${id}`)).code).toBe(EXIT.ok)
-  await waitFor(async () => expect(await lookup()).toBe(EXIT.notFound))
+    const { out } = await asAdmin(
+      `lever add-instance --service A --version 1.0.0 --address h:1 ${TERMS} --json`,
+    )
+    await waitFor(async () => expect(await lookup()).toBe(EXIT.ok))
+    const { id } = JSON.parse(out) as Lever
+    expect((await runCommand(['--url', other.url, 'levers'])).out).toContain(id)
+    const freeze = JSON.parse((await asAdmin(`lever freeze --scope node ${TERMS} --json`)).out) as Lever
+    const all = await runCommand(['--url', other.url, 'levers', '--all', '--json'])
+    expect([all.code, JSON.parse(all.out)]).toMatchObject([
+      EXIT.ok,
+      [
+        { id, scope: 'cluster' },
+        {
+          id: freeze.id,
+          scope: 'node',
+          by: { id: admin.node },
+          reason: 'test',
+          effect: 'lookups keep their present state',
+        },
+      ],
+    ])
+    expect((await asAdmin(`lever release ${id}`)).code).toBe(EXIT.ok)
+    await waitFor(async () => expect(await lookup()).toBe(EXIT.notFound))
 
-  child.kill('SIGSTOP')
-  const partial = await runCommand(['--url', other.url, 'levers', '--all']).finally(() =>
-    child.kill('SIGCONT'),
-  )
-  expect([partial.code, partial.errors]).toEqual([
-    EXIT.failed,
-    `rollcall: these nodes may have further levers: ${admin.name}\n`,
-  ])
-})
+    child.kill('SIGSTOP')
+    const partial = await runCommand(['--url', other.url, 'levers', '--all']).finally(() =>
+      child.kill('SIGCONT'),
+    )
+    expect([partial.code, partial.errors]).toEqual([
+      EXIT.failed,
+      `rollcall: these nodes may have further levers: ${admin.name}\n`,
+    ])
+  },
+)
 
 test('the command counts the nodes that obey a lever, and names the others', async () => {
   await using admin = await createRegistry({ cluster: CLUSTER })

@@ -4,9 +4,10 @@ import { describe, expect, test } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
 import { COMMAND, spawnCommand, startConsoleProcess, withoutPackage } from '../../console/processes.ts'
 import { waitFor } from '../../support/wait-for.ts'
+import { onUnix } from '../../support/systems.ts'
 
 describe('Ctrl-C', () => {
-  test('ends a watch with exit code 0', async () => {
+  onUnix('signals')('ends a watch with exit code 0', async () => {
     const { path } = await startConsoleProcess()
     const run = spawnCommand(['watch', 'Orders', '--socket', path])
     await waitFor(() => expect(run.out()).toMatch(/^Orders at revision \d+: 1\.2\.0 on billing-1\n$/))
@@ -15,7 +16,7 @@ describe('Ctrl-C', () => {
     expect(run.errors()).toBe('')
   })
 
-  test('ends the command events with exit code 0', async () => {
+  onUnix('signals')('ends the command events with exit code 0', async () => {
     const { path } = await startConsoleProcess()
     const run = spawnCommand(['events', '--json', '--socket', path])
     // Creates events until the first one arrives, because nothing else shows that the command listens.
@@ -39,7 +40,7 @@ test('a watch ends with exit code 3 when the process is killed', async () => {
   expect(run.errors()).toMatch(/^rollcall: .+ \(ROLLCALL_CONSOLE_ENDED\)\n$/)
 })
 
-test('a reader that closes the pipe early, such as head, causes no error', async () => {
+onUnix('Unix shell')('a reader that closes the pipe early, such as head, causes no error', async () => {
   const { path } = await startConsoleProcess()
   const command = [process.execPath, ...COMMAND, 'watch', 'Orders', '--socket', path]
   const writer = spawnCommand(['console', path])

@@ -1,9 +1,9 @@
 import { writeFile } from 'node:fs/promises'
-import { createServer } from 'node:net'
 import { dirname, join } from 'node:path'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
+import { endpoints } from '../../../src/console/endpoints.ts'
 import type { LiveEvent } from '../../../src/console/output/event-line.ts'
 import type { Registry } from '../../../src/registry/registry.ts'
 import type { Snapshot } from '../../../src/registry/api/watches.ts'
@@ -329,8 +329,7 @@ describe('errors', () => {
     const results = []
     for (const [name, text] of Object.entries(replies)) {
       const path = join(folder, name)
-      const server = createServer((socket) => socket.end(text).resume())
-      await new Promise<void>((done) => void server.listen(path, done))
+      const { server } = await endpoints.open(path, (socket) => socket.end(text).resume())
       const { code, errors } = await runCommand(['nodes', '--socket', path])
       results.push([code, errors])
       server.close()

@@ -11,6 +11,7 @@ import { COMMAND, spawnCommand, start } from '../../console/processes.ts'
 import { addServer } from '../../fetch/servers.ts'
 import { freePort } from '../../support/free-port.ts'
 import { waitFor } from '../../support/wait-for.ts'
+import { onUnix } from '../../support/systems.ts'
 
 async function fileWith(text: string): Promise<string> {
   const path = join(await makeFolder(), 'file.json')
@@ -24,60 +25,68 @@ const statusAt = (port: number, path: string) =>
     () => 'refused',
   )
 
-test('the proxy serves its routes and metrics, reads the routes again at SIGHUP, and drains at SIGTERM', async () => {
-  const registry = await createRegistry({ cluster: CLUSTER })
-  onTestFinished(() => registry.close())
-  const held: ServerResponse[] = []
-  await addServer(registry, ({ url }, response) => (url === '/b/slow' ? held.push(response) : response.end()))
-  const routes = await fileWith('[{ "path": "/a", "service": "Web" }]')
-  const flags = [
-    '--routes',
-    routes,
-    '--port',
-    '0',
-    '--http-port',
-    '0',
-    '--cluster',
-    CLUSTER,
-    '--join',
-    registry.addresses[0]!,
-  ]
-  const run = spawnCommand(['proxy', '--json', ...flags])
-  await waitFor(() => expect(run.out()).toContain('\n'))
-  const { proxy, url } = JSON.parse(run.out()) as { proxy: string; url: string }
-  const statusOf = async (path: string) => (await fetch(proxy + path)).status
-  await expect.poll(() => statusOf('/a')).toBe(200)
-  expect(await (await fetch(`${url}/metrics`)).text()).toContain(
-    'rollcall_proxy_requests_total{route="/a",status="200"} 1',
-  )
+onUnix('signals')(
+  'the proxy serves its routes and metrics, reads the routes again at SIGHUP, and drains at SIGTERM',
+  async () => {
+    const registry = await createRegistry({ cluster: CLUSTER })
+    onTestFinished(() => registry.close())
+    const held: ServerResponse[] = []
+    await addServer(registry, ({ url }, response) =>
+      url === '/b/slow' ? held.push(response) : response.end(),
+    )
+    const routes = await fileWith('[{ "path": "/a", "service": "Web" }]')
+    const flags = [
+      '--routes',
+      routes,
+      '--port',
+      '0',
+      '--http-port',
+      '0',
+      '--cluster',
+      CLUSTER,
+      '--join',
+      registry.addresses[0]!,
+    ]
+    const run = spawnCommand(['proxy', '--json', ...flags])
+    await waitFor(() => expect(run.out()).toContain('\n'))
+    const { proxy, url } = JSON.parse(run.out()) as { proxy: string; url: string }
+    const statusOf = async (path: string) => (await fetch(proxy + path)).status
+    await expect.poll(() => statusOf('/a')).toBe(200)
+    expect(await (await fetch(`${url}/metrics`)).text()).toContain(
+      'rollcall_proxy_requests_total{route="/a",status="200"} 1',
+    )
 
-  const reload = async (text: string, line: string): Promise<void> => {
-    await writeFile(routes, text)
-    run.child.kill('SIGHUP')
-    await waitFor(() => expect(run.errors()).toContain(line))
-  }
-  await reload(
-    '[{ "path": "b", "service": "Web" }]',
-    'The routes stay as they were: routes[0]: The option path',
-  )
-  expect(await statusOf('/a')).toBe(200)
-  await reload('[{ "path": "/b", "service": "Web" }, { "service": "Nobody" }]', 'The routes were read again')
-  expect(await statusOf('/a')).toBe(503)
-  await waitFor(() => expect(run.errors()).toContain('ROLLCALL_CALL_NOSERVICE'))
+    const reload = async (text: string, line: string): Promise<void> => {
+      await writeFile(routes, text)
+      run.child.kill('SIGHUP')
+      await waitFor(() => expect(run.errors()).toContain(line))
+    }
+    await reload(
+      '[{ "path": "b", "service": "Web" }]',
+      'The routes stay as they were: routes[0]: The option path',
+    )
+    expect(await statusOf('/a')).toBe(200)
+    await reload(
+      '[{ "path": "/b", "service": "Web" }, { "service": "Nobody" }]',
+      'The routes were read again',
+    )
+    expect(await statusOf('/a')).toBe(503)
+    await waitFor(() => expect(run.errors()).toContain('ROLLCALL_CALL_NOSERVICE'))
 
-  const slow = statusOf('/b/slow')
-  await expect.poll(() => held.length).toBe(1)
-  const health = () =>
-    Promise.all(['/readyz', '/healthz'].map(async (path) => (await fetch(url + path)).status))
-  expect(await health()).toEqual([200, 200])
-  run.child.kill('SIGTERM')
-  await expect.poll(() => statusOf('/b').catch(() => 'refused')).toBe('refused')
-  expect(await health()).toEqual([503, 200])
-  held[0]?.end()
-  expect([await slow, await run.code]).toEqual([200, EXIT.ok])
-})
+    const slow = statusOf('/b/slow')
+    await expect.poll(() => held.length).toBe(1)
+    const health = () =>
+      Promise.all(['/readyz', '/healthz'].map(async (path) => (await fetch(url + path)).status))
+    expect(await health()).toEqual([200, 200])
+    run.child.kill('SIGTERM')
+    await expect.poll(() => statusOf('/b').catch(() => 'refused')).toBe('refused')
+    expect(await health()).toEqual([503, 200])
+    held[0]?.end()
+    expect([await slow, await run.code]).toEqual([200, EXIT.ok])
+  },
+)
 
-test.for([
+onUnix('Unix shell').for([
   ['is on a full disk', 'exec "$@" >/dev/full', 'ENOSPC'],
   ['is closed', 'exec "$@"', 'EPIPE'],
 ])('an agent whose output %s warns, and runs', async ([, shell, code], { skip }) => {
@@ -123,7 +132,7 @@ test.each([
   expect([await run.code, run.errors()]).toEqual([EXIT.failed, expect.stringContaining(message)])
 })
 
-test('a registrar without an engine says so, and runs until SIGTERM', async () => {
+onUnix('signals')('a registrar without an engine says so, and runs until SIGTERM', async () => {
   const run = spawnCommand(['docker', '--cluster', CLUSTER], { DOCKER_HOST: 'unix:///nowhere.sock' })
   await waitFor(() =>
     expect(run.errors()).toContain('warn The engine at unix:///nowhere.sock is out of reach'),

@@ -1,9 +1,9 @@
 import { once } from 'node:events'
-import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { call } from '../../../src/console/client/call.ts'
+import { endpoints } from '../../../src/console/endpoints.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { CONSOLE_SCHEMA, encodeMessage, MessageReader } from '../../../src/console/message.ts'
 import type { ClientMessage, ConsoleMessage } from '../../../src/console/message.ts'
@@ -19,8 +19,8 @@ async function open() {
 }
 
 /** Connects and sends these messages at once. */
-function send(path: string, ...messages: ClientMessage[]): Socket {
-  const socket = connect(path).pause()
+async function send(path: string, ...messages: ClientMessage[]): Promise<Socket> {
+  const socket = (await endpoints.connectTo(path)).pause()
   onTestFinished(() => void socket.destroy())
   socket.write(messages.map(encodeMessage).join(''))
   return socket
@@ -44,10 +44,12 @@ test('a connection serves one command or one session, and ignores further ones',
   const { registry, path } = await open()
   const nodes: ClientMessage = { kind: 'call', command: 'nodes', args: {} }
   const hello: ClientMessage = { kind: 'hello', terminal: false, colours: false, columns: 80, rows: 24 }
-  const messages = await receiveAll(send(path, nodes, nodes, hello))
+  const messages = await receiveAll(await send(path, nodes, nodes, hello))
   expect(messages).toMatchObject([{ kind: 'item', value: { name: 'billing-1' } }, { kind: 'done' }])
   const input: ClientMessage = { kind: 'input', text: '1 + 1\n' }
-  const output = await receiveAll(send(path, hello, { ...nodes, command: 'events' }, input, { kind: 'end' }))
+  const output = await receiveAll(
+    await send(path, hello, { ...nodes, command: 'events' }, input, { kind: 'end' }),
+  )
   expect(new Set(output.map(({ kind }) => kind))).toEqual(new Set(['output', 'bye']))
   expect(output).toContainEqual({ kind: 'output', text: '2\n' })
   expect(isWatched(registry)).toBe(false)
@@ -61,7 +63,7 @@ test('a slow reader of a watch gets the last snapshot, and only some of the othe
     metadata: { text: 'x'.repeat(8_000) },
   })
   const watch = vi.spyOn(registry, 'watch')
-  const socket = send(path, { kind: 'call', command: 'watch', args: { name: 'Orders' } })
+  const socket = await send(path, { kind: 'call', command: 'watch', args: { name: 'Orders' } })
   await waitFor(() => expect(watch).toHaveBeenCalled())
   const turns = 1_000
   for (let weight = 1; weight <= 10 * turns; weight++) {
@@ -96,7 +98,7 @@ test('a command stops when its client disconnects or aborts', async () => {
 test('a drain continues after its client has disconnected', async () => {
   const { registry, path } = await open()
   registry.register({ name: 'Orders', version: '1.2.0' })
-  const socket = send(path, { kind: 'call', command: 'drain', args: { graceMs: 300, settleMs: 0 } })
+  const socket = await send(path, { kind: 'call', command: 'drain', args: { graceMs: 300, settleMs: 0 } })
   await waitFor(() => expect(registry.services()[0]?.state).toBe('draining'))
   socket.destroy()
   await once(socket, 'close')

@@ -1,7 +1,7 @@
 import { copyFile, mkdir, writeFile } from 'node:fs/promises'
-import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { endpoints } from '../../../src/console/endpoints.ts'
 import { openConsole } from '../../../src/console/index.ts'
 import { createRegistry } from '../../../src/index.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
@@ -67,7 +67,8 @@ test('--socket takes the name of the node itself, and does not wait for a consol
   vi.stubEnv('XDG_RUNTIME_DIR', folder)
   onTestFinished(() => void vi.unstubAllEnvs())
   let connections = 0
-  const hung = createServer(() => connections++).listen(join(folder, 'rollcall/hung.sock'))
+  const { server: hung } = await endpoints.open(join(folder, 'rollcall/hung.sock'), () => undefined)
+  hung.on('connection', () => connections++)
   onTestFinished(() => void hung.close())
   await using orders = await createRegistry({ name: 'orders', cluster: CLUSTER })
   await using billing = await createRegistry({ name: 'billing', cluster: CLUSTER, join: orders.addresses })

@@ -3,7 +3,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { chmod, lstat, mkdir, readdir, rename, symlink, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -16,6 +16,7 @@ import { bundled } from '../../support/bundled.ts'
 import { waitFor } from '../../support/wait-for.ts'
 import { makeFolder, runLines, startRegistry } from '../fixtures.ts'
 import { spawnCommand, start } from '../processes.ts'
+import { onUnix } from '../../support/systems.ts'
 
 const UNTRUSTED = { code: 'ROLLCALL_CONSOLE_UNTRUSTED' }
 
@@ -31,7 +32,8 @@ async function useTemporaryFolder(mode: number): Promise<string> {
 }
 
 test('the main thread and each worker thread have their own default path, and the command finds all', async () => {
-  const folder = await useTemporaryFolder(0o700)
+  const folder = join(await makeFolder(), 'rollcall')
+  vi.stubEnv('XDG_RUNTIME_DIR', dirname(folder))
   const script = await bundled(new URL('worker-console.ts', import.meta.url))
   const { child, out, errors } = start(process.execPath, [fileURLToPath(script)])
   await waitFor(() => expect(out(), errors()).toBe('open\n'.repeat(3)))
@@ -43,23 +45,26 @@ test('the main thread and each worker thread have their own default path, and th
   expect(names).toEqual(["'thread-1'\n", "'thread-2'\n", "'thread-0'\n"])
 })
 
-test('a session ends if its process hangs up just after the connection is made', async () => {
-  const folder = await useTemporaryFolder(0o700)
-  await mkdir(folder, { mode: 0o700 })
-  const path = join(folder, 'ending.sock')
-  await using server = createServer((socket) => socket.destroy()).listen(path)
-  await once(server, 'listening')
-  // With all threads of libuv busy, the socket closes before its folder is released.
-  const occupyThreads = () => {
-    for (let thread = 0; thread < 4; thread++) pbkdf2('a', 'b', 100_000, 32, 'sha256', () => undefined)
-  }
-  subscribe('net.client.socket', occupyThreads)
-  onTestFinished(() => void unsubscribe('net.client.socket', occupyThreads))
-  const end = await attach(path, { input: new PassThrough(), output: new PassThrough() })
-  expect(end).toEqual({ by: 'console', text: 'the process has ended' })
-})
+onUnix('Unix sockets')(
+  'a session ends if its process hangs up just after the connection is made',
+  async () => {
+    const folder = await useTemporaryFolder(0o700)
+    await mkdir(folder, { mode: 0o700 })
+    const path = join(folder, 'ending.sock')
+    await using server = createServer((socket) => socket.destroy()).listen(path)
+    await once(server, 'listening')
+    // With all threads of libuv busy, the socket closes before its folder is released.
+    const occupyThreads = () => {
+      for (let thread = 0; thread < 4; thread++) pbkdf2('a', 'b', 100_000, 32, 'sha256', () => undefined)
+    }
+    subscribe('net.client.socket', occupyThreads)
+    onTestFinished(() => void unsubscribe('net.client.socket', occupyThreads))
+    const end = await attach(path, { input: new PassThrough(), output: new PassThrough() })
+    expect(end).toEqual({ by: 'console', text: 'the process has ended' })
+  },
+)
 
-test('a default folder that fsGroup has opened to the group is closed again', async () => {
+onUnix('file modes')('a default folder that fsGroup has opened to the group is closed again', async () => {
   const folder = await useTemporaryFolder(0o700)
   await mkdir(folder)
   await chmod(folder, 0o2770)

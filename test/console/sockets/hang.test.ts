@@ -4,11 +4,16 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { call } from '../../../src/console/client/call.ts'
 import { waitFor } from '../../support/wait-for.ts'
 import { pipe, runLines } from '../fixtures.ts'
-import { spawnCommand, startConsoleProcess } from '../processes.ts'
+import { spawnCommand, startConsoleProcess, type Run } from '../processes.ts'
 
 function fakeIntervals() {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
   onTestFinished(() => void vi.useRealTimers())
+}
+
+async function hang(server: Run) {
+  server.type('\n')
+  await waitFor(() => expect(server.out()).toContain('hangs'))
 }
 
 async function expectTimeout(result: Promise<unknown>) {
@@ -25,14 +30,15 @@ test.each([
   ['script', (path: string) => pipe(path).end],
   ['terminal', (path: string) => pipe(path, { isTTY: true }).end],
 ])('a %s gives up on a process that hangs', async (_, ask) => {
-  const { path, child } = await startConsoleProcess()
-  child.kill('SIGSTOP')
+  const server = await startConsoleProcess()
+  await hang(server)
   fakeIntervals()
-  await expectTimeout(ask(path))
+  await expectTimeout(ask(server.path))
 })
 
 test('a quiet watch lasts until its process hangs', async () => {
-  const { path, child } = await startConsoleProcess()
+  const server = await startConsoleProcess()
+  const { path } = server
   fakeIntervals()
   const watch = call(path, 'watch', { name: 'Mail' })
   await watch.next()
@@ -42,7 +48,7 @@ test('a quiet watch lasts until its process hangs', async () => {
   }
   await runLines(path, "void registry.register({ name: 'Mail', version: '1.0.0' })")
   expect((await watch.next()).value.instances).toHaveLength(1)
-  child.kill('SIGSTOP')
+  await hang(server)
   await expectTimeout(watch.next())
 })
 

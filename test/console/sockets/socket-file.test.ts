@@ -6,9 +6,10 @@ import { promisify } from 'node:util'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { attach } from '../../../src/console/client/attach.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
-import { listSockets } from '../../../src/console/endpoints.ts'
+import { endpoints, listSockets } from '../../../src/console/endpoints.ts'
 import { makeFolder, pipe, runLines, startRegistry } from '../fixtures.ts'
 import { waitFor } from '../../support/wait-for.ts'
+import { IS_WINDOWS, onUnix } from '../../support/systems.ts'
 
 afterEach(() => vi.unstubAllEnvs())
 
@@ -16,13 +17,14 @@ const modeOf = async (path: string): Promise<number> => (await lstat(path)).mode
 
 /** Creates a socket whose process was killed. */
 async function leaveUnusedSocket(path: string): Promise<void> {
+  if (IS_WINDOWS) return void (await endpoints.open(path, () => undefined)).server.close()
   const code = `require('node:net').createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, 'SIGKILL'))`
   await promisify(execFile)(process.execPath, ['--eval', code]).catch(() => undefined)
   expect((await lstat(path)).isSocket()).toBe(true)
 }
 
 describe('opening', () => {
-  test('is refused if another user can replace a folder above the socket', async () => {
+  onUnix('file modes')('is refused if another user can replace a folder above the socket', async () => {
     const open = join(await makeFolder(), 'open')
     const folder = join(open, 'own')
     await mkdir(folder, { recursive: true, mode: 0o700 })
@@ -37,7 +39,7 @@ describe('opening', () => {
     expect(console.path).toBe(path)
   })
 
-  test('creates a socket that only this user can access, and no other file', async () => {
+  onUnix('file modes')('creates a socket that only this user can access, and no other file', async () => {
     const folder = await makeFolder()
     await using console = await openConsole(await startRegistry(), { path: join(folder, 'c.sock') })
     expect(await modeOf(console.path)).toBe(0o600)
@@ -50,13 +52,13 @@ describe('opening', () => {
     vi.stubEnv('XDG_RUNTIME_DIR', await makeFolder())
     expect(await listSockets()).toEqual([])
     await using console = await openConsole(await startRegistry())
-    expect(console.path).toMatch(new RegExp(`/rollcall/${process.pid}\\.sock$`))
-    expect(await modeOf(join(console.path, '..'))).toBe(0o700)
+    expect(console.path).toBe(join(process.env['XDG_RUNTIME_DIR']!, 'rollcall', `${process.pid}.sock`))
+    if (!IS_WINDOWS) expect(await modeOf(join(console.path, '..'))).toBe(0o700)
     expect(await listSockets()).toEqual([console.path])
     expect(await runLines(console.path, '6 * 7\n')).toBe('42\n')
   })
 
-  test('without $XDG_RUNTIME_DIR, uses the temporary folder', async () => {
+  onUnix('Unix sockets')('without $XDG_RUNTIME_DIR, uses the temporary folder', async () => {
     vi.stubEnv('XDG_RUNTIME_DIR', '')
     vi.stubEnv('TMPDIR', await makeFolder())
     await using console = await openConsole(await startRegistry())
@@ -95,7 +97,7 @@ describe('opening', () => {
     expect(await runLines(path, '6 * 7\n')).toBe('42\n')
   })
 
-  test('refuses a file that is not a socket, and keeps it', async () => {
+  onUnix('Unix sockets')('refuses a file that is not a socket, and keeps it', async () => {
     const path = join(await makeFolder(), 'notes')
     await writeFile(path, 'mine')
     const error = {
@@ -106,26 +108,32 @@ describe('opening', () => {
     expect((await lstat(path)).size).toBe(4)
   })
 
-  test('refuses a folder that does not exist, is a file, or is a link to a missing folder', async () => {
-    const folder = await makeFolder()
-    await writeFile(join(folder, 'file'), '')
-    await symlink(join(folder, 'absent'), join(folder, 'link'))
-    const registry = await startRegistry()
-    for (const name of ['absent', 'file', 'link']) {
-      const opened = openConsole(registry, { path: join(folder, name, 'c.sock') })
-      await expect(opened).rejects.toMatchObject({ code: 'ROLLCALL_CONSOLE_PATH' })
-    }
-  })
+  onUnix('symbolic links for ordinary users')(
+    'refuses a folder that does not exist, is a file, or is a link to a missing folder',
+    async () => {
+      const folder = await makeFolder()
+      await writeFile(join(folder, 'file'), '')
+      await symlink(join(folder, 'absent'), join(folder, 'link'))
+      const registry = await startRegistry()
+      for (const name of ['absent', 'file', 'link']) {
+        const opened = openConsole(registry, { path: join(folder, name, 'c.sock') })
+        await expect(opened).rejects.toMatchObject({ code: 'ROLLCALL_CONSOLE_PATH' })
+      }
+    },
+  )
 
-  test.each([0o770, 0o707, 0o1777])('refuses a folder that others can write to: %o', async (mode) => {
-    const folder = await makeFolder()
-    await chmod(folder, mode)
-    const opened = openConsole(await startRegistry(), { path: join(folder, 'c.sock') })
-    await expect(opened).rejects.toMatchObject({ code: 'ROLLCALL_CONSOLE_UNTRUSTED' })
-    expect(await readdir(folder)).toEqual([])
-  })
+  onUnix('file modes').each([0o770, 0o707, 0o1777])(
+    'refuses a folder that others can write to: %o',
+    async (mode) => {
+      const folder = await makeFolder()
+      await chmod(folder, mode)
+      const opened = openConsole(await startRegistry(), { path: join(folder, 'c.sock') })
+      await expect(opened).rejects.toMatchObject({ code: 'ROLLCALL_CONSOLE_UNTRUSTED' })
+      expect(await readdir(folder)).toEqual([])
+    },
+  )
 
-  test('refuses a path that is too long for the system', async () => {
+  onUnix('Unix sockets')('refuses a path that is too long for the system', async () => {
     const folder = await makeFolder()
     const registry = await startRegistry()
     const long = join(folder, 'x'.repeat(104 - folder.length - 1))
@@ -137,7 +145,7 @@ describe('opening', () => {
     expect(await runLines(console.path, '6 * 7\n')).toBe('42\n')
   })
 
-  test('names the cure if the default folder is too long', async () => {
+  onUnix('Unix sockets')('names the cure if the default folder is too long', async () => {
     const folder = join(await makeFolder(), 'x'.repeat(90))
     await mkdir(folder)
     vi.stubEnv('XDG_RUNTIME_DIR', folder)
@@ -182,7 +190,7 @@ describe('closing', () => {
     await expect(pipe(path).end).rejects.toMatchObject({ code: 'ROLLCALL_CONSOLE_ABSENT' })
   })
 
-  test('does not delete a socket that has replaced its own', async () => {
+  onUnix('Unix sockets')('does not delete a socket that has replaced its own', async () => {
     const folder = await makeFolder()
     const path = join(folder, 'c.sock')
     const console = await openConsole(await startRegistry(), { path })

@@ -1,6 +1,6 @@
-import { connect } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { endpoints } from '../../../src/console/endpoints.ts'
 import { CONSOLE_SCHEMA, encodeMessage, MessageReader } from '../../../src/console/message.ts'
 import type { ConsoleMessage } from '../../../src/console/message.ts'
 import { openConsole } from '../../../src/console/server/console.ts'
@@ -15,7 +15,7 @@ async function typeKeys(keys: string): Promise<() => string> {
     registry.register({ name, version: '1.0.0' })
   }
   const { path } = await openConsole(registry, { path: join(await makeFolder(), 'c.sock') })
-  const socket = connect(path)
+  const socket = await endpoints.connectTo(path)
   onTestFinished(() => void socket.destroy())
   const reader = new MessageReader<ConsoleMessage>(CONSOLE_SCHEMA)
   let shown = ''

@@ -16,6 +16,7 @@ import { freezeTime } from '../../support/frozen-time.ts'
 import { stall } from '../../support/stall.ts'
 import { containerWith, WEB } from '../containers.ts'
 import { FakeEngine } from './fake-engine.ts'
+import { IS_WINDOWS } from '../../support/systems.ts'
 
 async function openRegistry(join: readonly string[] = []): Promise<Registry> {
   const registry = await createRegistry({ cluster: CLUSTER, join })
@@ -402,7 +403,7 @@ test('of two registrars at one engine, one registers each container, and the oth
 
 describe('the address of the engine', () => {
   test.each([
-    [{}, { socketPath: '/var/run/docker.sock' }],
+    [{}, { socketPath: IS_WINDOWS ? '//./pipe/docker_engine' : '/var/run/docker.sock' }],
     [{ DOCKER_HOST: 'unix:///run/podman.sock', DOCKER_TLS_VERIFY: '1' }, { socketPath: '/run/podman.sock' }],
     [{ DOCKER_HOST: 'tcp://[::1]' }, { host: '::1', port: 2375 }],
     [{ DOCKER_HOST: 'engine:1234' }, { host: 'engine', port: 1234 }],

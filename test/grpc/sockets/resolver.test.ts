@@ -22,6 +22,7 @@ import { keptLog } from '../../support/kept-log.ts'
 import { Fleet } from '../../processes/fleet.ts'
 import { ECHO, listen } from '../echo.ts'
 import type { GrpcCommands } from '../server-process.ts'
+import { onUnix } from '../../support/systems.ts'
 
 /** A client. Its calls resolve with the name of the server, or with the error. */
 function clientOf(registry: Registry, target: string, options: ChannelOptions = {}) {
@@ -63,7 +64,7 @@ async function addServer(
   return registry.register({ name: 'Echo', version: '2.0.0', address, ...spec })
 }
 
-test('three server processes: one is killed, one drains, and a new version comes', async () => {
+onUnix('signals')('three server processes: one is killed, one drains, and a new version comes', async () => {
   const registry = await openRegistry()
   const fleet = new Fleet<GrpcCommands>(await bundled(new URL('../server-process.ts', import.meta.url)))
   onTestFinished(() => fleet.end())

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { runProgram } from '../../base/sockets/program.ts'
+import { onUnix } from '../../support/systems.ts'
 
 const run = (body) =>
   runProgram(`
@@ -8,7 +9,7 @@ const run = (body) =>
     const options = { console: false, env: false, until: () => console.log('until'), after: () => console.log('after') }
     ${body}`)
 
-test.each([
+onUnix('signals').each([
   ['at once', '{}', `process.emit('SIGTERM', 'SIGTERM')`],
   [
     'while it waits to join',
@@ -39,7 +40,7 @@ test('a program that handles an early signal gets a registry whose service never
   expect(result).toEqual({ end: 0, lines: ['true draining', 'until', 'after', 'false draining'] })
 })
 
-test('a signal ends a process whose start then fails', async () => {
+onUnix('signals')('a signal ends a process whose start then fails', async () => {
   const result = await run(`
     setInterval(() => {}, 1_000)
     const starting = startRegistry({ ...options, identityFile: import.meta.url.slice(7) + '/a\\0' })
@@ -82,7 +83,7 @@ test.each([
   expect(result).toEqual({ end: 0, lines: warnings })
 })
 
-test('a signal during an after that does not yield is not lost', async () => {
+onUnix('signals')('a signal during an after that does not yield is not lost', async () => {
   const result = await run(`
     setInterval(() => {}, 1_000)
     const registry = await startRegistry({ console: false, after: raise })
@@ -113,7 +114,7 @@ test.each([
   expect(result).toEqual({ end, lines: ['after', ...lines] })
 })
 
-test('at a signal, the after that was set up last begins first', async () => {
+onUnix('signals')('at a signal, the after that was set up last begins first', async () => {
   const result = await run(`
     const registry = await startRegistry({ ...options, until: undefined })
     void registry.shutdown({ signals: ['SIGTERM'], after: () => console.log('flush') })

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { projectWithPackage } from '../../support/bundled.ts'
 import { freePort } from '../../support/free-port.ts'
+import { onUnix } from '../../support/systems.ts'
 
 /** Runs a program on the built package. */
 async function run(code: string) {
@@ -37,7 +38,7 @@ test.each([
   expect(result).toMatchObject({ stdout: `${ports}\n`, stderr: '' })
 })
 
-test.each([
+onUnix('signals').each([
   ['before serve', 'signal(); await once(registry.tracker, "close")'],
   ['while serve waits', 'registry.once("service_up", signal)'],
 ])('a signal %s ends the process after its clean-up, without an error', async (_, line) => {

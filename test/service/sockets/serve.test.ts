@@ -13,6 +13,7 @@ import { CLUSTER } from '../../support/cluster-name.ts'
 import { freePort } from '../../support/free-port.ts'
 import { keptLog } from '../../support/kept-log.ts'
 import { hasIPv6 } from '../../support/loopback.ts'
+import { onUnix } from '../../support/systems.ts'
 
 const BILLING = { name: 'Billing', version: '2.1.0' }
 const paid = (_, response) => response.end('paid')
@@ -292,7 +293,7 @@ describe('the supervisor', () => {
     return () => readFile(join(folder, 'told'), 'utf8').catch(() => '')
   }
 
-  test('systemd is told by the last service', async () => {
+  onUnix('systemd')('systemd is told by the last service', async () => {
     const [{ registry, warnings }, told] = await Promise.all([
       start(),
       underSystemd('echo "$@" >>"$NOTIFY_SOCKET"'),
@@ -310,7 +311,7 @@ describe('the supervisor', () => {
     expect(warnings).toEqual([])
   })
 
-  test('a failure to tell systemd is a warning', async () => {
+  onUnix('systemd')('a failure to tell systemd is a warning', async () => {
     const [{ registry, warnings }] = await Promise.all([start(), underSystemd('echo no access >&2; exit 1')])
     expect((await serve(registry, BILLING, paid)).ready).toBe(true)
     expect(warnings).toEqual([expect.stringMatching(/systemd was not told.*no access.*NotifyAccess/s)])

@@ -1,7 +1,8 @@
 import { execFileSync, spawn } from 'node:child_process'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
 import { readBytes } from '../../../src/settings/text-file.ts'
 import { fileWith } from '../files.ts'
+import { onUnix } from '../../support/systems.ts'
 
 function pipeFrom(command: string): string {
   const path = `${fileWith('')}.pipe`
@@ -11,11 +12,11 @@ function pipeFrom(command: string): string {
   return path
 }
 
-test('a pipe is read to its end', () => {
+onUnix('special files')('a pipe is read to its end', () => {
   expect(readBytes(pipeFrom('seq 50000')).toString()).toMatch(/^1\n.*\n50000\n$/s)
 })
 
-test.each([
+onUnix('special files').each([
   ['it is a device', () => '/dev/urandom'],
   ['it is too large', () => pipeFrom('yes')],
 ])('a source without an end is refused: %s', (fault, open) => {

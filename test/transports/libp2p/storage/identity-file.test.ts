@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { libp2pTransport } from '../../../../src/transports/libp2p/index.ts'
+import { IS_WINDOWS, onUnix } from '../../../support/systems.ts'
 
 describe('the identity file', () => {
   let directory: string
@@ -14,19 +15,22 @@ describe('the identity file', () => {
   test('keeps the node id, and is readable by its owner only', async () => {
     const file = join(directory, 'key')
     const id = await idOf(file)
-    expect((await stat(file)).mode & 0o777).toBe(0o600)
+    if (!IS_WINDOWS) expect((await stat(file)).mode & 0o777).toBe(0o600)
     expect(await idOf(file)).toBe(id)
     expect(await idOf(join(directory, 'other'))).not.toBe(id)
     expect(await readdir(directory)).toEqual(['key', 'other'])
   })
 
-  test('can be a link to a file that does not exist yet, for example on a persistent disk', async () => {
-    const [file, link] = [join(directory, 'disk'), join(directory, 'link')]
-    await symlink(file, link)
-    const id = await idOf(link)
-    expect(await idOf(link)).toBe(id)
-    expect(await idOf(file)).toBe(id)
-  })
+  onUnix('symbolic links for ordinary users')(
+    'can be a link to a file that does not exist yet, for example on a persistent disk',
+    async () => {
+      const [file, link] = [join(directory, 'disk'), join(directory, 'link')]
+      await symlink(file, link)
+      const id = await idOf(link)
+      expect(await idOf(link)).toBe(id)
+      expect(await idOf(file)).toBe(id)
+    },
+  )
 
   test('has one key when it is created several times at once', async () => {
     const file = join(directory, 'race')
@@ -44,7 +48,7 @@ describe('the identity file', () => {
     },
   )
 
-  test.each([
+  onUnix('file modes').each([
     ['0660', 'a volume with fsGroup', ['the users of its group']],
     ['0440', 'a Secret with fsGroup', ['the users of its group']],
     ['0644', 'a Secret', ['all users']],
@@ -65,15 +69,18 @@ describe('the identity file', () => {
     )
   })
 
-  test('is refused when every user can write it, and the error contains the command that fixes it', async () => {
-    const file = join(directory, 'open')
-    await idOf(file)
-    await chmod(file, 0o666)
-    await expect(idOf(file)).rejects.toMatchObject({
-      code: 'ROLLCALL_IDENTITY_FILE',
-      message: expect.stringContaining(`run chmod 600 ${file}`) as string,
-    })
-  })
+  onUnix('file modes')(
+    'is refused when every user can write it, and the error contains the command that fixes it',
+    async () => {
+      const file = join(directory, 'open')
+      await idOf(file)
+      await chmod(file, 0o666)
+      await expect(idOf(file)).rejects.toMatchObject({
+        code: 'ROLLCALL_IDENTITY_FILE',
+        message: expect.stringContaining(`run chmod 600 ${file}`) as string,
+      })
+    },
+  )
 
   test('is refused when its folder is missing, or when the path is a folder', async () => {
     await expect(idOf(join(directory, 'no', 'key'))).rejects.toMatchObject({ code: 'ROLLCALL_IDENTITY_FILE' })

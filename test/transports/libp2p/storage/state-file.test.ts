@@ -16,6 +16,7 @@ import {
 import { bundled } from '../../../support/bundled.ts'
 import { until } from '../harness.ts'
 import { fakePeers } from './state-peers.ts'
+import { IS_WINDOWS } from '../../../support/systems.ts'
 
 let folder = ''
 beforeEach(async () => (folder = await mkdtemp(join(tmpdir(), 'rollcall-state-'))))
@@ -96,7 +97,7 @@ describe('writing', () => {
     await writeState(pathOf(), 'two')
     expect(await readdir(folder)).toEqual(['state'])
     expect(await readFile(pathOf(), 'utf8')).toBe('two')
-    expect((await stat(pathOf())).mode & 0o777).toBe(0o600)
+    if (!IS_WINDOWS) expect((await stat(pathOf())).mode & 0o777).toBe(0o600)
   })
 
   test('leaves the old file unchanged and no temporary file when it fails', async () => {
