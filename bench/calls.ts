@@ -7,6 +7,7 @@ import {
   type FaultOptions,
   type LoadResult,
 } from '../test/fetch/faulty-servers.ts'
+import { burst } from './calls/burst.ts'
 import { callFaultyBrokers } from './calls/moleculer.ts'
 import { overhead } from './calls/overhead.ts'
 import { picks } from './calls/picks.ts'
@@ -14,7 +15,7 @@ import { quantile } from './cluster/report.ts'
 import { formatTime, tableOfRecords } from './markdown.ts'
 import { publish } from './record/publish.ts'
 
-// What `rollcall/fetch` costs, and which requests fail when servers do. Parts: `npm run bench -- calls overhead failures picks`.
+// What `rollcall/fetch` costs, and which requests fail when servers do. Parts: `npm run bench -- calls overhead failures picks burst`.
 
 const FAULTS: readonly Fault[] = ['restarted', 'killed', 'hung', 'slow', 'unavailable']
 const DECLARED = { timeoutMs: 1_000, retry: { limit: 2, afterMs: 0 } }
@@ -72,7 +73,12 @@ async function failedRequests(): Promise<void> {
   publish('calls failures', tableOfRecords('failed of 100,000 (p99)', table))
 }
 
-const PARTS: Readonly<Record<string, () => Promise<void>>> = { overhead, failures: failedRequests, picks }
+const PARTS: Readonly<Record<string, () => Promise<void>>> = {
+  overhead,
+  failures: failedRequests,
+  picks,
+  burst,
+}
 const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(PARTS)
 for (const name of chosen) {
   const part = PARTS[name]

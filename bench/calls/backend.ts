@@ -5,8 +5,8 @@ import { Fleet } from '../../test/processes/fleet.ts'
 import type { WebCommands } from '../../test/processes/web.ts'
 import type { WorkerCommands } from './worker.ts'
 
-/** Starts one server of the service `web` that answers at once with `answer`, and a fleet for its clients. */
-export async function startBackend() {
+/** Starts one server of the service `web` that answers with `answer` after `workMs`, and a fleet for its clients. */
+export async function startBackend(workMs = 0) {
   const servers = new Fleet<WebCommands>(
     await bundled(new URL('../../test/processes/web.ts', import.meta.url)),
   )
@@ -14,7 +14,7 @@ export async function startBackend() {
   const registry = await createRegistry({ cluster: CLUSTER })
   const cluster = { cluster: CLUSTER, join: registry.addresses }
   const server = servers.spawn()
-  await server.ask('behave', { workMs: 0 })
+  await server.ask('behave', { workMs })
   await server.ask('open', cluster)
   const { address = '' } = await registry.waitFor('web', undefined, { timeoutMs: 60_000 })
   const end = () => Promise.all([servers.end(), workers.end(), registry.close()])

@@ -9,7 +9,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 folder=$(realpath -m "$1")
 shift
-export WINEPREFIX=$folder/prefix WINEDEBUG=-all
+export WINEPREFIX=$folder/prefix WINEDEBUG=-all WINEPATH=Z:${folder//\//\\}\\node
 
 # Each command has a network of its own with only loopback, and leaves no process of Wine behind.
 isolated() {
