@@ -13,7 +13,7 @@ import type { Result } from './version-calls.ts'
 const REDUCED = { below: 0.3, until: 0.96 }
 const OUTLIER = { below: 0.05, until: 0.25 }
 /**
- * Shares first fall to this part, and again with each further fault. So the failures go on until they also suffice to name the
+ * Shares first fall to this part, and again with each further streak of faults. So the failures go on until they also suffice to name the
  * version in the log, and a reduction by chance stays mild.
  */
 const STEP = 0.4
@@ -23,6 +23,7 @@ const HOLD = { share: 0.05, ms: 1_000 }
 const REVIEW_MS = 250
 /** A computation passes over all instances. So between two of them, it waits for one call for each instance beyond these. */
 const CHEAP_INSTANCES = 16
+const PROBE_MS = 1_000
 const MAX_LOOKUPS = 8
 /** While no share is reduced, one call in so many is timed. Reading the clock is a large part of the cost of a call. */
 const CALLS_PER_TIMING = 8
@@ -66,6 +67,7 @@ export class CallShares {
   readonly #parts: CallSharesParts
   readonly #isOn: boolean
   readonly #services = new Map<string, Service>()
+  readonly #probedAt = new WeakMap<Instance, number>()
 
   constructor(parts: CallSharesParts) {
     this.#parts = parts
@@ -115,14 +117,18 @@ export class CallShares {
     return this.#services.get(name)?.reduced
   }
 
-  /** Whether an instance may get a diverted call. It may hang, so it gets one at a time until it has served one. */
-  canTakeMore({ id, name }: Instance): boolean {
-    const record = this.#parts.records.byId.get(id)
-    if (record === undefined) return true
-    if (record.timer !== undefined || record.reduction !== undefined) return false
-    return (
-      record.pending === 0 || (record.counts?.servedAt ?? -1) >= (this.#ifReducing(name)?.reducedSince ?? 0)
-    )
+  /**
+   * Whether an instance takes this diverted call. It may hang, so until it has served one, it takes one at a time. Its open calls
+   * may be streams, so it takes one in each `PROBE_MS` in any case.
+   */
+  takes(instance: Instance): boolean {
+    const { pending = 0, timer, reduction, counts } = this.#parts.records.byId.get(instance.id) ?? {}
+    if (timer !== undefined || reduction !== undefined) return false
+    if ((counts?.servedAt ?? -1) >= (this.#ifReducing(instance.name)?.reducedSince ?? 0)) return true
+    const now = this.#parts.clock.now()
+    if (pending > 0 && now - (this.#probedAt.get(instance) ?? -Infinity) < PROBE_MS) return false
+    this.#probedAt.set(instance, now)
+    return true
   }
 
   forget(record: CallRecord): void {
@@ -148,7 +154,8 @@ export class CallShares {
       if (begunAt !== undefined) counts.times.add(begunAt, result.at, reducing === undefined)
     } else if (reducing !== undefined) {
       const isHeld = reducing.lowestShare < HOLD.share && result.at - reducing.reducedAt < HOLD.ms
-      if (reduction !== undefined && !isHeld) reducing.lowestShare *= STEP
+      const isInStreak = result.kind !== 'rejected' && (record.windows[result.kind]?.streak ?? 0) > 1
+      if (reduction !== undefined && !isHeld && !isInStreak) reducing.lowestShare *= STEP
       // A peer that was idle may have broken meanwhile.
       if (reduction === undefined && counts.servedAt < reducing.reducedSince) counts.discount()
     }

@@ -24,6 +24,7 @@ interface Member {
   readonly seen: Counts
   readonly blamed: Counts
   readonly isPeer: boolean
+  readonly latestMs: number
 }
 
 /** The matching instances of one version. Its peers are those that could take more calls, and their counts are added up. */
@@ -38,6 +39,7 @@ interface Version {
   /** The response times of the peers, each multiplied by its calls. */
   latestMs: number
   usualMs: number
+  timedCalls: number
 }
 
 type RecordOf = (id: string) => CallRecord | undefined
@@ -59,7 +61,7 @@ export function planShares(
     sumUp(version, instances, recordOf),
   )
   // With `first`, a peer that takes over gets no more calls than the instance before it had.
-  const slowdown = matching.query.balance === 'first' ? 1 : slowdownOf(versions)
+  const times = matching.query.balance === 'first' ? undefined : timesOf(versions)
   const shares: [CallRecord, number][] = []
   for (const own of versions) {
     for (const fault of FAULTS) {
@@ -76,6 +78,8 @@ export function planShares(
         const isReduced = record.reduction !== undefined
         // The counts fade, so 4.6 faults may be five.
         const isEnough = (counts: Counts): boolean => isReduced || Math.round(counts[fault]) >= minFaults
+        // If it is as slow as its peers, the cause is not their load.
+        const slowdown = times === undefined ? 1 : times.latestMs / Math.max(times.usualMs, member.latestMs)
         let share = 1
         if (isEnough(blamed)) {
           const best = Math.min(bestRateFor(blamed), siblingsRate(own, member, fault))
@@ -103,6 +107,7 @@ function sumUp(version: string, instances: readonly Instance[], recordOf: Record
     peerCount: 0,
     latestMs: 0,
     usualMs: 0,
+    timedCalls: 0,
   }
   for (const { id, weight } of instances) {
     const record = recordOf(id)
@@ -110,20 +115,27 @@ function sumUp(version: string, instances: readonly Instance[], recordOf: Record
     if (isPeer) sums.peerCount++
     if (record?.counts === undefined) continue
     const { seen, blamed, times } = record.counts
-    sums.members.push({ record, seen, blamed, isPeer })
+    sums.members.push({ record, seen, blamed, isPeer, latestMs: times.latestMs })
     addTo(sums.blamed, blamed)
     if (!isPeer) continue
     addTo(sums.peers, seen)
     sums.latestMs += seen.calls * times.latestMs
     sums.usualMs += seen.calls * times.usualMs
+    if (times.usualMs > 0) sums.timedCalls += seen.calls
   }
   return sums
 }
 
-function slowdownOf(versions: readonly Version[]): number {
-  const total = (field: 'latestMs' | 'usualMs'): number =>
-    versions.reduce((sum, each) => sum + each[field], 0)
-  return total('usualMs') > 0 ? total('latestMs') / total('usualMs') : 1
+/** The mean response times of all peers. Undefined if none was timed. */
+function timesOf(versions: readonly Version[]): Pick<Version, 'latestMs' | 'usualMs'> | undefined {
+  const total = (of: (version: Version) => number): number =>
+    versions.reduce((sum, each) => sum + of(each), 0)
+  const calls = total(({ timedCalls }) => timedCalls)
+  if (calls === 0) return undefined
+  return {
+    latestMs: total(({ latestMs }) => latestMs) / calls,
+    usualMs: total(({ usualMs }) => usualMs) / calls,
+  }
 }
 
 /** The counts of a version if its worst instance had no more faults than the next one. So one bad host does not make a bad release. */

@@ -89,7 +89,7 @@ export class Selector implements ServiceSelector {
     if (reduced === undefined) return hit
     this.#detour ??= new Detour(this.query, this.#index, this.#random, this.#calls)
     const other = this.#detour.pick(hit, reduced, key ?? '')
-    return other !== undefined && shares.canTakeMore(other.service) ? other : hit
+    return other !== undefined && shares.takes(other.service) ? other : hit
   }
 
   acquire(key: string | undefined = this.query.key, tried?: readonly Pick<Instance, 'id'>[]): ServicePick {
@@ -110,7 +110,7 @@ export class Selector implements ServiceSelector {
     this.#counts.found++
     const reduced = shares.divert(hit.service, key)
     const other = reduced && this.#pickWithout(new Set([...ids, ...reduced]), key)
-    return other !== undefined && shares.canTakeMore(other.service) ? other : hit
+    return other !== undefined && shares.takes(other.service) ? other : hit
   }
 
   /** Undefined unless the key has left its usual instance, and another one can take it. */

@@ -72,7 +72,7 @@ describe('an instance that fails a part of its calls', () => {
   test('loses them if the harmless call of each batch resets its streak', async () => {
     const made = await setUp(fleet(4))
     const loads = await callFor(made, 20, (at, number) => (at === 1 && number % 5 > 0 ? 'error' : 'ok'))
-    expect(loads[1]).toBeLessThan(25)
+    expect(loads[1]).toBeLessThan(30)
   })
 
   test('loses them if its users give up more often than those of the others', async () => {
@@ -343,6 +343,56 @@ describe('an idle version beside a flaky one', () => {
     const [load] = call(60, beside(end))
     expect(load).toBeGreaterThan(0)
     expect(load).toBeLessThanOrEqual(calls)
+  })
+
+  test('takes over although a stream to it is open, and gets one call a second if it hangs', async () => {
+    const made = await setUp([OLD])
+    made.call(1, () => 'open')
+    made.registry.register({ name: 'Web', version: NEW, metadata: { at: 1 } })
+    const picks = []
+    let failures = 0
+    for (let done = 0; done < 1_000; done++) {
+      const pick = made.registry.acquire('Web', OLD)
+      if (pick.service!.version === NEW) finish(pick, done % 3 === 0 && ++failures > 0 ? 'error' : 'ok')
+      else if (done < 300) picks.push(pick)
+      else finish(pick, 'ok')
+      await made.clock.advance(10)
+    }
+    expect(picks).toHaveLength(3)
+    expect(failures).toBeLessThan(130)
+  })
+
+  test('takes over although all calls have become slower, as with a slow database', async () => {
+    const { registry, clock } = await setUp([OLD])
+    const ends = { ok: 0, error: 0 }
+    async function run(calls: number, ms: number) {
+      for (let done = 0; done < calls; done++) {
+        const pick = registry.acquire('Web', OLD)
+        await clock.advance(ms)
+        const end = pick.service!.version === NEW && (ends.ok + ends.error) % 4 === 0 ? 'error' : 'ok'
+        ends[end]++
+        finish(pick, end)
+      }
+    }
+    await run(2_000, 10)
+    registry.register({ name: 'Web', version: NEW, metadata: { at: 1 } })
+    await run(2_000, 50)
+    expect(ends.error).toBeLessThan(40)
+  })
+
+  test.each([2, 4])('takes over with the balance hash and only %i keys', async (keys) => {
+    const { call, clock } = await setUp([OLD, NEW])
+    const random = new SeededRandom(1)
+    let failures = 0
+    for (let done = 0; done < 2_000; done++) {
+      call(
+        1,
+        (at) => (at === 1 && random.chance(0.2) && ++failures > 0 ? 'error' : 'ok'),
+        `zone ${done % keys}`,
+      )
+      await clock.advance(20)
+    }
+    expect(failures).toBeLessThan(60)
   })
 
   test('gets only a few if it has broken since its last calls', async () => {
