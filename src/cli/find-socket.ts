@@ -56,8 +56,18 @@ export async function findSocket(): Promise<string> {
   return only
 }
 
+interface Way {
+  readonly phrase: string
+  readonly fits: (text: string, named: Named) => boolean
+  /** Whether only an answer would tell if a silent process fits. */
+  readonly mayFit?: (named: Named) => boolean
+}
+
+/** A process that hangs, or that is older, shows its script only in a name that `startRegistry` has made. */
+const scriptIn = ({ name = '' }: Named): string | undefined => /^(.+)-[a-z\d]{5}@/.exec(name)?.[1]
+
 /** The ways in which a text can mean a process, in the order in which they are tried. */
-const WAYS: readonly { readonly phrase: string; readonly fits: (text: string, named: Named) => boolean }[] = [
+const WAYS: readonly Way[] = [
   { phrase: 'are named', fits: (text, { name }) => name === text },
   {
     phrase: 'are in the process',
@@ -66,11 +76,10 @@ const WAYS: readonly { readonly phrase: string; readonly fits: (text: string, na
   },
   {
     phrase: 'run the script',
-    // A process that hangs, or that is older, shows its script only in a name that `startRegistry` has made.
-    fits: (text, { scripts, name = '' }) =>
-      scripts?.includes(text) === true || /^(.+)-[a-z\d]{5}@/.exec(name)?.[1] === text,
+    fits: (text, named) => named.scripts?.includes(text) === true || scriptIn(named) === text,
+    mayFit: (named) => scriptIn(named) === undefined,
   },
-  { phrase: 'offer', fits: (text, { services }) => services?.includes(text) === true },
+  { phrase: 'offer', fits: (text, { services }) => services?.includes(text) === true, mayFit: () => true },
 ]
 
 /**
@@ -86,22 +95,25 @@ export async function socketOf(target: string, printer: Printer): Promise<string
   const text = target.normalize('NFC')
   const all = await askNames(await listSockets(), (named) => WAYS.some(({ fits }) => fits(text, named)), text)
   const way = WAYS.find(({ fits }) => all.some((named) => fits(text, named)))
-  const matches = all.filter((named) => way?.fits(text, named))
+  const matches = all.filter(
+    (named) => way?.fits(text, named) === true || (named.isSilent && way?.mayFit?.(named)),
+  )
   const found = way === WAYS[0] ? await dropHungTwins(matches) : matches
   if (found.length === 0 && target.endsWith('.sock')) return target
   if (found.length > 1) {
     const lines = found.map(way === WAYS[0] ? ({ socket }) => socket : lineOf).join('\n')
+    const phrase = found.every((named) => way?.fits(text, named)) ? way?.phrase : 'may be meant by'
     const what = way === WAYS[0] ? 'the path' : 'the name or the path'
-    throw new UsageError(`several nodes ${way?.phrase} ${printValue(target)}; give ${what} of one:\n${lines}`)
+    throw new UsageError(`several nodes ${phrase} ${printValue(target)}; give ${what} of one:\n${lines}`)
   }
   // Of a process that hangs, only the name is known, if that.
-  const mayFit = ({ name }: Named): boolean => name === undefined || name === text || way === WAYS[3]
+  const mayFit = ({ name }: Named): boolean => name === undefined || name === text || way === undefined
   const silent = all
     .filter((named) => named.isSilent && mayFit(named) && named.socket !== found[0]?.socket)
     .map(({ socket }) => socket)
     .join(', ')
   if (silent !== '') {
-    const message = `these consoles did not answer, and may have the name ${printValue(target)}: ${silent}`
+    const message = `these consoles did not answer, and may have the name${way === undefined ? ', script or service' : ''} ${printValue(target)}: ${silent}`
     if (found.length === 0) throw new RollcallError('ROLLCALL_CONSOLE_TIMEOUT', message)
     printer.printWarning(message)
   }

@@ -269,14 +269,18 @@ export class Call {
 
   /**
    * The running attempt has got a connection. Returns when it times out. Its wait counts as time of the instance only if that
-   * has answered nothing meanwhile. An attempt that has outlasted its time-out in the queue gets a new one in any case.
+   * has answered nothing meanwhile, or if the default deadline needs the time for a retry. An attempt that has outlasted its
+   * time-out in the queue gets a new one in any case.
    */
   leftQueue(answeredAt: number): number {
     const [running, now] = [this.#running, performance.now()]
     if (running === undefined) return Infinity
     if (answeredAt >= running.startedAt) running.turnAt = now
     running.waitingSince = running.turnAt
-    const dueAt = this.attemptDueAt(running.turnAt)
+    const { isRepeatable, plan } = this.#request
+    const needsTime =
+      isRepeatable && plan.deadlineMs === undefined && this.#retries < running.options.retry.limit
+    const dueAt = this.attemptDueAt(needsTime ? running.startedAt : running.turnAt)
     return dueAt > now ? dueAt : this.attemptDueAt(now)
   }
 
@@ -360,17 +364,21 @@ export class Call {
     return this.#running === undefined ? ended : [...ended, this.#running.instance]
   }
 
-  #acquire(): ServicePick {
+  #acquire(avoided = this.#isFresh ? undefined : this.#tried): ServicePick {
     const { service, plan } = this.#request
-    const tried = this.#isFresh && this.#running === undefined ? undefined : this.#tried
-    return this.#context.registry.acquire(service as string, plan.requirement, plan.lookup, tried)
+    return this.#context.registry.acquire(service as string, plan.requirement, plan.lookup, avoided)
   }
 
-  /** Picks an instance for the next attempt that was not tried yet, if there is one. That adds no load, so it is not a retry. */
-  failOver(isBetter: (instance: Instance) => boolean = () => true): boolean {
+  /**
+   * Picks another instance for the next attempt, if there is one. That adds no load, so it is not a retry.
+   *
+   * @param avoided - default: all that were tried
+   */
+  failOver(isBetter: (instance: Instance) => boolean = () => true, avoided = this.#tried): boolean {
     if (this.#failovers === MAX_FAILOVERS || this.#leftMs === 0) return false
-    const pick = this.#acquire()
-    if (pick.service === undefined || !this.#isUntried(pick) || !isBetter(pick.service)) {
+    const pick = this.#acquire(avoided)
+    const { service } = pick
+    if (service === undefined || avoided.some(({ id }) => id === service.id) || !isBetter(service)) {
       pick.release()
       return false
     }
@@ -381,7 +389,7 @@ export class Call {
 
   #isUntried({ service }: ServicePick): boolean {
     if (service === undefined) return false
-    return (this.#isFresh && this.#running === undefined) || !this.#tried.some(({ id }) => id === service.id)
+    return this.#isFresh || !this.#tried.some(({ id }) => id === service.id)
   }
 
   /** Returns the pause before a retry, if the limit, the deadline and the budget allow one. */

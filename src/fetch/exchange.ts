@@ -198,7 +198,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
 
   /**
    * An attempt that has waited in its pool for a whole time-out keeps its place until the deadline. It leaves only for an
-   * instance without such a queue, or for any other one if its own has stopped answering.
+   * instance without such a queue. If its own has stopped answering, it leaves for any new one, or one that answers again.
    */
   #keepsPlace(pool: InstancePool): boolean {
     const now = (pool.congestedAt = performance.now())
@@ -208,7 +208,10 @@ export class Exchange implements AttemptOwner, UploadOwner {
     const { deadline } = this.#call
     // An upload may have no deadline. It must not wait for ever behind responses that never end.
     const hasTime = deadline === Infinity ? isOnlyBusy : now < deadline
-    if (hasTime && !this.#call.failOver(isBetter)) return true
+    const goesBack = (): boolean =>
+      this.#instance !== undefined &&
+      this.#call.failOver((other) => this.#pools.hasRecovered(other), [this.#instance])
+    if (hasTime && !this.#call.failOver(isBetter) && (isOnlyBusy || !goesBack())) return true
     if (isOnlyBusy) this.#call.excuse()
     return false
   }

@@ -93,6 +93,13 @@ export class Pools {
     )
   }
 
+  /** Whether it has answered since a request last waited there for a whole time-out. */
+  hasRecovered({ id }: Instance): boolean {
+    return [...(this.#byInstance.get(id)?.pools.values() ?? [])].some(
+      ({ answeredAt, congestedAt }) => answeredAt > congestedAt,
+    )
+  }
+
   /** Closes all connections after their requests. Later calls open new ones. */
   readonly close = (): void => {
     for (const id of this.#byInstance.keys()) this.#retire(id)

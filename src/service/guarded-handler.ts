@@ -1,5 +1,5 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
-import { types } from 'node:util'
+import { inspect, types } from 'node:util'
 import { isError } from '../base/realms.ts'
 import { isRecord, printValue } from '../base/validation.ts'
 
@@ -52,7 +52,12 @@ function fail(response: ServerResponse): void {
   }
   // They describe the answer that was not sent. Only `Connection` is about the connection, and a drain sets it.
   for (const name of response.getHeaderNames()) if (name !== 'connection') response.removeHeader(name)
-  response.writeHead(500, 'Internal Server Error', { 'Content-Length': 0 }).end()
+  try {
+    response.writeHead(500, 'Internal Server Error', { 'Content-Length': 0 }).end()
+  } catch {
+    // Middleware can hook into `writeHead`.
+    response.destroy()
+  }
   // A callback of the handler may still answer. Node would throw there, and so end the process.
   for (const method of HEADER_METHODS) Reflect.set(response, method, () => response)
   response.on('error', () => undefined)
@@ -67,7 +72,7 @@ function isMeantAsAnswer(result: unknown, handler: Handler): boolean {
 
 /** The message may quote the request, so it stays on one line. The frames of the stack follow it, and then its causes. */
 function describe(error: unknown, depth = 0): string {
-  if (!isError(error)) return printValue(error)
+  if (!isError(error)) return oneLine(inspect(error, { breakLength: Infinity, compact: true }))
   const [name, message, stack] = [error.name, error.message, error.stack].map(textOf) as [
     string,
     string,
@@ -75,10 +80,18 @@ function describe(error: unknown, depth = 0): string {
   ]
   const at = stack.indexOf(message)
   const frames = at < 0 ? [] : (stack.slice(at + message.length).match(/\n +at .*/g) ?? [])
-  const hasCause = error.cause !== undefined && depth < MAX_CAUSES
-  const cause = hasCause ? `\n  caused by ${describe(error.cause, depth + 1)}` : ''
-  return `${name}: ${message}`.replaceAll(/\p{Cc}+/gu, ' ') + frames.join('') + cause
+  const { code, errors, cause } = error as Error & { readonly code?: unknown; readonly errors?: unknown }
+  // An `AggregateError` has several. They are listed only near the top, because they may form a circle.
+  const parts: unknown[] = depth < 2 ? [errors].flat().slice(0, MAX_CAUSES) : []
+  const causes = [cause, ...parts].filter((each) => each !== undefined && depth < MAX_CAUSES)
+  return [
+    oneLine(`${name}: ${message}${code === undefined ? '' : ` (${textOf(code)})`}`),
+    ...frames,
+    ...causes.map((each) => `\n  caused by ${describe(each, depth + 1)}`),
+  ].join('')
 }
+
+const oneLine = (text: string): string => text.replaceAll(/\p{Cc}+/gu, ' ')
 
 /** A program can set the fields of an error to anything. */
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : printValue(value))

@@ -19,12 +19,20 @@ export function recordInput(
     input,
     output,
     terminal,
-  }: { readonly input: Readable; readonly output: Writable; readonly terminal: NodeJS.WritableStream },
+  }: {
+    readonly input: Readable & { setRawMode?(isRaw: boolean): unknown }
+    readonly output: Writable
+    readonly terminal: NodeJS.WritableStream
+  },
   send: (text: string) => void,
   end: () => void,
 ): RecordedInput {
   const editor = createInterface({ input, output: terminal, terminal: true, prompt: '' })
-  const shown = (text: string): void => editor.setPrompt((editor.getPrompt() + text).split('\n').at(-1) ?? '')
+  let hasPrompted = false
+  const shown = (text: string): void => {
+    editor.setPrompt((editor.getPrompt() + text).split('\n').at(-1) ?? '')
+    hasPrompted ||= editor.getPrompt() !== ''
+  }
   const record = (line: string): void => {
     output.write(`${line}\n`)
     shown('\n')
@@ -41,7 +49,18 @@ export function recordInput(
     record(line)
     send(`${line}\n`)
   })
+  editor.on('SIGTSTP', () => {
+    input.setRawMode?.(false)
+    // As the terminal would, this stops all programs of the pipe. It returns when they continue.
+    process.kill(0, 'SIGTSTP')
+    input.setRawMode?.(true)
+  })
   editor.on('SIGINT', () => {
+    // A console before 0.10.0 sends no prompt, and would take the key for code.
+    if (!hasPrompted) {
+      editor.close()
+      return
+    }
     editor.write('', { ctrl: true, name: 'e' })
     editor.write('', { ctrl: true, name: 'u' })
     record('^C')

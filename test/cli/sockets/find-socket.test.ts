@@ -2,6 +2,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
+import { endpoints } from '../../../src/console/endpoints.ts'
 import { openConsole } from '../../../src/console/index.ts'
 import { createRegistry } from '../../../src/index.ts'
 import { makeFolder, startRegistry } from '../../console/fixtures.ts'
@@ -71,4 +72,13 @@ test.each([
   expect(errors).toContain(`several nodes ${phrase} "${target}"`)
   expect(errors).toContain(`${pathOf(11)}  one\n${pathOf(12)}  two`)
   expect(registries.map((registry) => registry.registrations()[0].ready)).toEqual([true, true])
+})
+
+test.each(['Mail', 'shop'])('a process that does not answer may be meant by %s too', async (target) => {
+  const { registries, pathOf } = await openAll([11, 'one', 'Mail'])
+  const { server } = await endpoints.open(pathOf(12), () => undefined)
+  onTestFinished(() => void server.close())
+  const { code, errors } = await runCommand(['drain', '--socket', target])
+  expect([code, errors]).toEqual([EXIT.usage, expect.stringContaining(`${pathOf(12)}  (no answer)`)])
+  expect(registries[0].registrations()[0].ready).toBe(true)
 })

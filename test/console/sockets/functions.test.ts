@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { makeFolder, runLines, startRegistry, terminal } from '../fixtures.ts'
 
@@ -64,4 +64,11 @@ test('help explains one function, given by its value or its name', async () => {
   expect(await runLines(path, 'help(examine)\n')).toMatch(/^doctor\(\)/)
   expect(await runLines(path, 'help(events)\n')).toMatch(/^events\(\)/)
   expect(await runLines(path, 'help(Math.max)\n')).toContain('no function of the console')
+})
+
+test('a global variable of the program stays visible under the name of a new function', async () => {
+  vi.stubGlobal('drain', () => 'own').stubGlobal('metrics', { hits: 3 })
+  onTestFinished(() => void vi.unstubAllGlobals())
+  const { path } = await open()
+  expect(await runLines(path, 'drain()\nmetrics.hits\ntypeof doctor\n')).toBe("'own'\n3\n'function'\n")
 })

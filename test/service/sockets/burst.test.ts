@@ -141,3 +141,18 @@ test('the wait behind a call that hangs leaves time for the retry', async () => 
   await addServer(registry, slow('a', 0.3 * TIMEOUT_MS))
   expect([await first, await second]).toEqual(['a', 'a'])
 })
+
+test('a queue that has moved to an instance that hangs returns to one that answers again', async () => {
+  const registry = await localRegistry()
+  let calls = 0
+  await addServer(registry, (request, response) =>
+    slow('a', calls++ === 0 ? 1.5 * TIMEOUT_MS : 1)(request, response),
+  )
+  await addServer(registry, hangs)
+  const web = createClient(registry, WEB, {
+    pool: { connections: 1 },
+    timeoutMs: TIMEOUT_MS,
+    retry: { limit: 3, afterMs: 0 },
+  })
+  expect(await burst(web, 16, { method: 'GET', body: null })).toEqual(Array(16).fill('a'))
+})

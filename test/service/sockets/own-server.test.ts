@@ -65,6 +65,31 @@ describe('an error of the handler', () => {
     expect(warnings[1].match(/caused by/g)).toHaveLength(5)
   })
 
+  test.each([
+    [{ code: 'P116', hint: 'a\nb' }, /: \{ code: 'P116', hint: 'a\\nb' \}$/],
+    [
+      Object.assign(new AggregateError([new Error('at ::1'), new Error('at 127.0.0.1')]), {
+        code: 'ECONNREFUSED',
+      }),
+      /\(ECONNREFUSED\)\n.*caused by Error: at ::1\n.*caused by Error: at 127/s,
+    ],
+  ])('is logged with its fields: %o', async (error, expected) => {
+    const { url, warnings } = await offer(vi.fn().mockRejectedValue(error))
+    await fetch(url)
+    expect(warnings).toEqual([expect.stringMatching(expected)])
+  })
+
+  test('cuts the response if a hook throws at the 500', async () => {
+    const { url, warnings } = await offer((_, response) => {
+      response.writeHead = () => {
+        throw new Error('of the hook')
+      }
+      throw new Error('of the handler')
+    })
+    await expect(fetch(url)).rejects.toThrow('fetch failed')
+    expect(warnings).toEqual([expect.stringContaining('of the handler')])
+  })
+
   test('makes a later answer of that handler harmless', async () => {
     const responses = []
     const { url } = await offer((request, response) => {
