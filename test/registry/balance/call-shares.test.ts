@@ -426,6 +426,27 @@ describe('an idle version beside a flaky one', () => {
   })
 })
 
+test('one flaky host does not move the calls of its version to a lower one', async () => {
+  const made = await setUp(fleet(1, 4))
+  const loads = await callFor(made, 20, secondIsFlaky)
+  expect(loads[0]).toBe(0)
+  expect(loads[1]).toBeLessThan(100)
+})
+
+test('the calls that a flaky instance loses stay even when instances come and go', async () => {
+  const made = await withOutlier()
+  made.registrations[0]!.unregister()
+  made.registry.register({
+    name: 'Web',
+    version: OLD,
+    metadata: { at: 0 },
+    weight: 2 * made.registrations[2]!.instance.weight,
+  })
+  const [heavy, , light, other] = made.call(1_000, secondIsFlaky)
+  expect(heavy / light).toBeCloseTo(2, 0)
+  expect(Math.abs(light - other)).toBeLessThan(10)
+})
+
 describe('an old version that shares the calls', () => {
   test.each<[string, (number: number) => End]>([
     ['answers only 4xx', () => 'rejected'],

@@ -61,7 +61,9 @@ describe('an error of the handler', () => {
       throw errors.shift()!
     })
     for (const _ of [1, 2]) await fetch(url)
-    expect(warnings[0]).toMatch(/fetch failed\n.*\n {2}caused by Error: refused\n {2}caused by 7$/s)
+    expect(warnings[0]).toMatch(
+      /fetch failed\n +at .*own-server\.test\.ts.*\n {2}caused by Error: refused\n {2}caused by 7$/s,
+    )
     expect(warnings[1].match(/caused by/g)).toHaveLength(5)
   })
 
@@ -138,7 +140,7 @@ describe('a handler that returns a Response', () => {
     ['of a fetch', (other) => (_request) => fetch(other)],
   ])('%s gives 500, and the log explains it once', async (_, handlerFor) => {
     const { url, warnings } = await offer(handlerFor((await offer(paid)).url))
-    expect([(await fetch(url)).status, (await fetch(url)).status]).toEqual([500, 500])
+    expect([(await fetch(url)).status, warnings.length, (await fetch(url)).status]).toEqual([500, 1, 500])
     expect(warnings).toEqual([expect.stringMatching(/returned a Response.*getRequestListener/)])
   })
 
