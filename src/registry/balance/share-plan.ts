@@ -42,6 +42,7 @@ interface Version {
   timedCalls: number
 }
 
+type Times = Pick<Version, 'latestMs' | 'usualMs'>
 type RecordOf = (id: string) => CallRecord | undefined
 
 /**
@@ -78,17 +79,22 @@ export function planShares(
         const isReduced = record.reduction !== undefined
         // The counts fade, so 4.6 faults may be five.
         const isEnough = (counts: Counts): boolean => isReduced || Math.round(counts[fault]) >= minFaults
-        // If it is as slow as its peers, the cause is not their load.
-        const slowdown = times === undefined ? 1 : times.latestMs / Math.max(times.usualMs, member.latestMs)
+        // A whole version that is as slow as its peers shows that their load is not the cause. One instance may just be small.
+        const slowdown = slowdownOf(times, 0)
+        const beyondOwn = slowdownOf(times, member.latestMs)
         let share = 1
         if (isEnough(blamed)) {
           const best = Math.min(bestRateFor(blamed), siblingsRate(own, member, fault))
-          share = shareFor(lowestRate(blamed, fault, isReduced), best, slowdown)
+          share = shareFor(
+            lowestRate(blamed, fault, isReduced),
+            best,
+            hasSiblings(own, member) ? slowdown : beyondOwn,
+          )
         }
         // The faults of its version show sooner than its own. They count as far as its own results allow.
         if (bestForCommon < 1 && isEnough(common)) {
           const rate = Math.min(lowestRate(common, fault, isReduced), highestRate(blamed, fault))
-          share = Math.min(share, shareFor(rate, bestForCommon, slowdown))
+          share = Math.min(share, shareFor(rate, bestForCommon, beyondOwn))
         }
         if (share < 1) shares.push([record, share])
       }
@@ -127,7 +133,7 @@ function sumUp(version: string, instances: readonly Instance[], recordOf: Record
 }
 
 /** The mean response times of all peers. Undefined if none was timed. */
-function timesOf(versions: readonly Version[]): Pick<Version, 'latestMs' | 'usualMs'> | undefined {
+function timesOf(versions: readonly Version[]): Times | undefined {
   const total = (of: (version: Version) => number): number =>
     versions.reduce((sum, each) => sum + of(each), 0)
   const calls = total(({ timedCalls }) => timedCalls)
@@ -137,6 +143,11 @@ function timesOf(versions: readonly Version[]): Pick<Version, 'latestMs' | 'usua
     usualMs: total(({ usualMs }) => usualMs) / calls,
   }
 }
+
+const slowdownOf = (times: Times | undefined, atLeastMs: number): number =>
+  times === undefined ? 1 : times.latestMs / Math.max(times.usualMs, atLeastMs)
+
+const hasSiblings = ({ peerCount }: Version, { isPeer }: Member): boolean => peerCount > +isPeer
 
 /** The counts of a version if its worst instance had no more faults than the next one. So one bad host does not make a bad release. */
 function withoutWorst(version: Version, fault: Fault): Counts {
@@ -149,8 +160,9 @@ function withoutWorst(version: Version, fault: Fault): Counts {
 }
 
 /** 1 if the rest of its version is no alternative. */
-function siblingsRate({ peers, peerCount }: Version, { seen, blamed, isPeer }: Member, fault: Fault): number {
-  if (fault === 'rejected' || peerCount === +isPeer) return 1
+function siblingsRate(version: Version, member: Member, fault: Fault): number {
+  if (fault === 'rejected' || !hasSiblings(version, member)) return 1
+  const [{ peers }, { seen, blamed, isPeer }] = [version, member]
   return expectedRate(isPeer ? addTo({ ...peers }, seen, -1) : peers, blamed, fault)
 }
 
