@@ -198,7 +198,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
 
   /**
    * An attempt that has waited in its pool for a whole time-out keeps its place until the deadline. It leaves only for an
-   * instance without such a queue. If its own has stopped answering, it leaves for any new one, or one that answers again.
+   * instance without such a queue. If its own has stopped answering, it leaves for any other. It returns to one only if that answers again.
    */
   #keepsPlace(pool: InstancePool): boolean {
     const now = (pool.congestedAt = performance.now())
@@ -210,8 +210,8 @@ export class Exchange implements AttemptOwner, UploadOwner {
     const hasTime = deadline === Infinity ? isOnlyBusy : now < deadline
     const goesBack = (): boolean =>
       this.#instance !== undefined &&
-      this.#call.failOver((other) => this.#pools.hasRecovered(other), [this.#instance])
-    if (hasTime && !this.#call.failOver(isBetter) && (isOnlyBusy || !goesBack())) return true
+      this.#call.failOver((other) => this.#pools.hasRecovered(other) && isBetter(other), [this.#instance])
+    if (hasTime && !this.#call.failOver(isBetter) && !goesBack()) return true
     if (isOnlyBusy) this.#call.excuse()
     return false
   }

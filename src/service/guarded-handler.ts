@@ -10,6 +10,8 @@ const ADAPT =
 
 const HEADER_METHODS = ['writeHead', 'setHeader', 'setHeaders', 'appendHeader', 'removeHeader'] as const
 const MAX_CAUSES = 5
+const FLAT = { depth: 0, breakLength: Infinity, compact: true }
+const MAX_LENGTH = 1_000
 
 /** Returns a listener in which an error of the handler costs only its own request. */
 export function guardedHandler(
@@ -72,7 +74,9 @@ function isMeantAsAnswer(result: unknown, handler: Handler): boolean {
 
 /** The message may quote the request, so it stays on one line. The frames of the stack follow it, and then its causes. */
 function describe(error: unknown, depth = 0): string {
-  if (!isError(error)) return oneLine(inspect(error, { breakLength: Infinity, compact: true }))
+  // A cause that is no error may be a request or a response, with its secrets.
+  if (!isError(error))
+    return depth > 0 ? printValue(error) : oneLine(inspect(error, FLAT)).slice(0, MAX_LENGTH)
   const [name, message, stack] = [error.name, error.message, error.stack].map(textOf) as [
     string,
     string,
@@ -80,7 +84,10 @@ function describe(error: unknown, depth = 0): string {
   ]
   const at = stack.indexOf(message)
   const frames = at < 0 ? [] : (stack.slice(at + message.length).match(/\n +at .*/g) ?? [])
-  const { code, errors, cause } = error as Error & { readonly code?: unknown; readonly errors?: unknown }
+  // It runs no getter, which could throw.
+  const [code, errors, cause] = ['code', 'errors', 'cause'].map(
+    (field): unknown => Object.getOwnPropertyDescriptor(error, field)?.value,
+  )
   // An `AggregateError` has several. They are listed only near the top, because they may form a circle.
   const parts: unknown[] = depth < 2 ? [errors].flat().slice(0, MAX_CAUSES) : []
   const causes = [cause, ...parts].filter((each) => each !== undefined && depth < MAX_CAUSES)

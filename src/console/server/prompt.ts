@@ -233,7 +233,8 @@ export class Prompt implements CallbackOwner {
     const { context } = this.#repl
     const { globals } = this.#commands
     this.#evaluator.enter(context)
-    Object.assign(context, globals)
+    // The program may have a global variable that cannot be written.
+    for (const [name, value] of Object.entries(globals)) Reflect.set(context, name, value)
     if (this.#isScript) context['console'] = this.#printer.consoleFor(this.terminal)
     else context['setInterval'] = setStoppableInterval
     // A `repl` does not catch the errors of microtasks.

@@ -135,7 +135,10 @@ export class ReplCommands {
       help: (topic?: unknown): void => output.print(helpText(globals, topic)),
     }
     const isTaken = (name: string): boolean =>
-      YIELDING.includes(name) && Object.keys(globalThis).includes(name)
+      YIELDING.includes(name) &&
+      Object.hasOwn(globalThis, name) &&
+      // With `node --eval`, Node's module is a global variable.
+      (name !== 'events' || Reflect.get(globalThis, name) !== EventEmitter)
     const globals = Object.fromEntries(Object.entries(all).filter(([name]) => !isTaken(name)))
     return globals
   }

@@ -23,7 +23,7 @@ const HOLD = { share: 0.05, ms: 1_000 }
 const REVIEW_MS = 250
 /** A computation passes over all instances. So between two of them, it waits for one call for each instance beyond these. */
 const CHEAP_INSTANCES = 16
-const PROBE_MS = 1_000
+const PROBE_MS = { first: 1_000, most: 30_000 }
 const MAX_LOOKUPS = 8
 /** While no share is reduced, one call in so many is timed. Reading the clock is a large part of the cost of a call. */
 const CALLS_PER_TIMING = 8
@@ -67,7 +67,7 @@ export class CallShares {
   readonly #parts: CallSharesParts
   readonly #isOn: boolean
   readonly #services = new Map<string, Service>()
-  readonly #probedAt = new WeakMap<Instance, number>()
+  readonly #probes = new WeakMap<Instance, { readonly at: number; readonly pauseMs: number }>()
 
   constructor(parts: CallSharesParts) {
     this.#parts = parts
@@ -119,15 +119,17 @@ export class CallShares {
 
   /**
    * Whether an instance takes this diverted call. It may hang, so until it has served one, it takes one at a time. Its open calls
-   * may be streams, so it takes one in each `PROBE_MS` in any case.
+   * may be streams, so it also takes one after each pause, which doubles.
    */
   takes(instance: Instance): boolean {
     const { pending = 0, timer, reduction, counts } = this.#parts.records.byId.get(instance.id) ?? {}
     if (timer !== undefined || reduction !== undefined) return false
     if ((counts?.servedAt ?? -1) >= (this.#ifReducing(instance.name)?.reducedSince ?? 0)) return true
     const now = this.#parts.clock.now()
-    if (pending > 0 && now - (this.#probedAt.get(instance) ?? -Infinity) < PROBE_MS) return false
-    this.#probedAt.set(instance, now)
+    const last = pending > 0 ? this.#probes.get(instance) : undefined
+    if (last !== undefined && now - last.at < last.pauseMs) return false
+    const pauseMs = last === undefined ? PROBE_MS.first : Math.min(2 * last.pauseMs, PROBE_MS.most)
+    this.#probes.set(instance, { at: now, pauseMs })
     return true
   }
 

@@ -12,8 +12,8 @@ import type { Result } from './version-calls.ts'
 const HALF_LIFE = { ms: 20_000, turns: 150 }
 const FADING_STEP_MS = 250
 const MAX_UNADDED = 16
-/** A hash key that keeps failing is blamed once in `restMs`. If no other key has come for `onlyAfterMs`, it counts as the only one. */
-const KEYS = { restMs: 30_000, atMost: 64, onlyAfterMs: 5_000 }
+/** After a fault, the calls with the same hash key are not blamed for `restMs`, if another key has worked within `healthyMs`. */
+const KEYS = { restMs: 30_000, healthyMs: 3_000, atMost: 64, healthyAtMost: 16 }
 
 /** The recent calls of this process to one instance, from which its share is computed. */
 export class InstanceCounts {
@@ -35,12 +35,10 @@ export class InstanceCounts {
   #fadedAt: number
   /** Since then: its calls, and those that went to others instead. */
   #turns = 0
-  #lastKey: string | undefined
-  #keyChangedAt = -Infinity
-  /** When each key that has had no success since then began to fail. */
-  #failingKeys: Map<string, number> | undefined
-  /** The last fault with a key that was blamed. */
-  #lastFault: { readonly key: string; readonly at: number } | undefined
+  /** When each hash key last had a fault that counted. */
+  #failedKeys: Map<string, number> | undefined
+  /** When some of the other keys last had a success. */
+  #healthyKeys: Map<string, number> | undefined
 
   constructor(now: number) {
     this.#fadedAt = now
@@ -127,21 +125,17 @@ export class InstanceCounts {
     this.#errors = this.#abandoned = 0
   }
 
-  /** After a fault, a key does not count until it has had a success, and until another key has had a fault. */
   #countsKey(key: string, { kind, at }: Result): boolean {
-    if (key !== (this.#lastKey ?? key)) this.#keyChangedAt = at
-    this.#lastKey = key
-    const isRecent = (since = -Infinity): boolean => at - since < KEYS.restMs
-    const isFailing = isRecent(this.#failingKeys?.get(key))
-    // If the instance has only one key, its share moves no other.
-    const isAlone =
-      key === this.#lastFault?.key &&
-      isRecent(this.#lastFault.at) &&
-      at - this.#keyChangedAt < KEYS.onlyAfterMs
-    if (kind === 'ok') this.#failingKeys?.delete(key)
-    else if (!isFailing) (this.#failingKeys ??= new BoundedMap(KEYS.atMost)).set(key, at)
-    if (isAlone || (isFailing && kind !== 'ok')) return false
-    if (kind !== 'ok') this.#lastFault = { key, at }
-    return true
+    const isResting = at - (this.#failedKeys?.get(key) ?? -Infinity) < KEYS.restMs
+    const healthy = (this.#healthyKeys ??= new BoundedMap(KEYS.healthyAtMost))
+    if (kind !== 'ok') healthy.delete(key)
+    else if (!isResting) healthy.set(key, at)
+    // If the instance has no healthy key, its share moves none. So each streak counts then.
+    const isCounted =
+      !isResting ||
+      ([...healthy.values()].every((servedAt) => at - servedAt >= KEYS.healthyMs) &&
+        (kind === 'ok' || (kind !== 'rejected' && this.#errors + this.#abandoned === 0)))
+    if (isCounted && kind !== 'ok') (this.#failedKeys ??= new BoundedMap(KEYS.atMost)).set(key, at)
+    return isCounted
   }
 }

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { openConsole } from '../../../src/console/server/console.ts'
 import { makeFolder, runLines, startRegistry, terminal } from '../fixtures.ts'
 
@@ -67,8 +67,11 @@ test('help explains one function, given by its value or its name', async () => {
 })
 
 test('a global variable of the program stays visible under the name of a new function', async () => {
-  vi.stubGlobal('drain', () => 'own').stubGlobal('metrics', { hits: 3 })
-  onTestFinished(() => void vi.unstubAllGlobals())
+  const own = { drain: () => 'own', metrics: { hits: 3 }, topics: 0 }
+  for (const [name, value] of Object.entries(own)) {
+    Object.defineProperty(globalThis, name, { value, configurable: true })
+    onTestFinished(() => void Reflect.deleteProperty(globalThis, name))
+  }
   const { path } = await open()
   expect(await runLines(path, 'drain()\nmetrics.hits\ntypeof doctor\n')).toBe("'own'\n3\n'function'\n")
 })

@@ -345,7 +345,7 @@ describe('an idle version beside a flaky one', () => {
     expect(load).toBeLessThanOrEqual(calls)
   })
 
-  test('takes over although a stream to it is open, and gets one call a second if it hangs', async () => {
+  test('takes over although a stream to it is open, and gets few calls while it hangs', async () => {
     const made = await setUp([OLD])
     made.call(1, () => 'open')
     made.registry.register({ name: 'Web', version: NEW, metadata: { at: 1 } })
@@ -358,7 +358,7 @@ describe('an idle version beside a flaky one', () => {
       else finish(pick, 'ok')
       await made.clock.advance(10)
     }
-    expect(picks).toHaveLength(3)
+    expect(picks).toHaveLength(2)
     expect(failures).toBeLessThan(130)
   })
 
@@ -381,7 +381,7 @@ describe('an idle version beside a flaky one', () => {
   })
 
   test.each([2, 4])('takes over with the balance hash and only %i keys', async (keys) => {
-    const { call, clock } = await setUp([OLD, NEW])
+    const { call, clock, warnings } = await setUp([OLD, NEW])
     const random = new SeededRandom(1)
     let failures = 0
     for (let done = 0; done < 2_000; done++) {
@@ -393,6 +393,7 @@ describe('an idle version beside a flaky one', () => {
       await clock.advance(20)
     }
     expect(failures).toBeLessThan(60)
+    expect(warnings).toEqual([expect.stringContaining(NEW)])
   })
 
   test('gets only a few if it has broken since its last calls', async () => {
@@ -424,6 +425,21 @@ describe('an idle version beside a flaky one', () => {
       finish(registry.acquire('Web', `== ${NEW}`), secondIsFlaky(1, done))
     expect(outliers()).toBe(0)
   })
+})
+
+test('two flaky hash keys at one instance move no other key', async () => {
+  const { call, clock } = await setUp(fleet(2))
+  const users = Array.from({ length: 20 }, (_, user) => `user ${user}`)
+  const homes = (keys: string[]) => keys.map((key) => call(1, works, key)[0])
+  const before = homes(users)
+  const flaky = users.filter((_, at) => before[at] === 1).slice(0, 2)
+  for (let round = 0; round < 100; round++) {
+    for (let done = 0; done < 30; done++) call(1, () => (done % 3 === 0 ? 'error' : 'ok'), flaky[done % 2])
+    expect(homes(users.filter((key) => !flaky.includes(key)))).toEqual(
+      before.filter((_, at) => !flaky.includes(users[at])),
+    )
+    await clock.advance(200)
+  }
 })
 
 test('one flaky host does not move the calls of its version to a lower one', async () => {

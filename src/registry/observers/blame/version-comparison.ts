@@ -22,7 +22,7 @@ export interface FailingVersion {
   readonly peerVersion: string
 }
 
-export type Counted = Pick<CallTracker, 'recent' | 'pendingOf'>
+export type Counted = Pick<CallTracker, 'recent' | 'pendingOf' | 'shareOf'>
 
 /** One failed call, and what is known of its version. */
 interface Case {
@@ -70,8 +70,11 @@ export class VersionComparison {
   get proof(): FailingVersion | undefined {
     const { calls, window, result } = this.#case
     const isTotal = this.#failsAll
-    const [own, from] = isTotal ? [streakOf(window), window.streakStart] : [window, window.first]
-    if (own.failures <= MIN_FAILURES || result.at - from.at < BURST_MS) return undefined
+    const from = isTotal ? window.streakStart : window.first
+    // The window leaves out repeated failures. But once its hash keys have left the version, no further ones may come.
+    const isAvoided = result.key !== undefined && this.#isAvoided
+    const own = isTotal ? streakOf(window) : isAvoided ? this.#tally(calls.version, from) : window
+    if (own.failures + +isAvoided <= MIN_FAILURES || result.at - from.at < BURST_MS) return undefined
     // The time-outs of a short stall arrive when it is over, and the peer has only had calls since then.
     if (!isTotal && result.begun <= from.order) return undefined
     const better = this.#peers(from, false).find(
@@ -100,6 +103,11 @@ export class VersionComparison {
     const { calls, window, overtakers } = this.#case
     const instances = this.#matches.byVersion.get(calls.version)
     return instances !== undefined && failsAll(window.streak - overtakers, instances.length)
+  }
+
+  get #isAvoided(): boolean {
+    const instances = this.#matches.byVersion.get(this.#case.calls.version)
+    return instances?.every(({ id }) => this.#counted.shareOf(id) < 1) === true
   }
 
   get #isWidespread(): boolean {
