@@ -10,7 +10,7 @@ const ADAPT =
 
 const HEADER_METHODS = ['writeHead', 'setHeader', 'setHeaders', 'appendHeader', 'removeHeader'] as const
 const MAX_CAUSES = 5
-const FLAT = { depth: 0, breakLength: Infinity, compact: true }
+const FLAT = { depth: 1, breakLength: Infinity, compact: true }
 const MAX_LENGTH = 1_000
 
 /** Returns a listener in which an error of the handler costs only its own request. */
@@ -74,9 +74,7 @@ function isMeantAsAnswer(result: unknown, handler: Handler): boolean {
 
 /** The message may quote the request, so it stays on one line. The frames of the stack follow it, and then its causes. */
 function describe(error: unknown, depth = 0): string {
-  // A cause that is no error may be a request or a response, with its secrets.
-  if (!isError(error))
-    return depth > 0 ? printValue(error) : oneLine(inspect(error, FLAT)).slice(0, MAX_LENGTH)
+  if (!isError(error)) return oneLine(inspect(depth > 0 ? gistOf(error) : error, FLAT)).slice(0, MAX_LENGTH)
   const [name, message, stack] = [error.name, error.message, error.stack].map(textOf) as [
     string,
     string,
@@ -84,10 +82,7 @@ function describe(error: unknown, depth = 0): string {
   ]
   const at = stack.indexOf(message)
   const frames = at < 0 ? [] : (stack.slice(at + message.length).match(/\n +at .*/g) ?? [])
-  // It runs no getter, which could throw.
-  const [code, errors, cause] = ['code', 'errors', 'cause'].map(
-    (field): unknown => Object.getOwnPropertyDescriptor(error, field)?.value,
-  )
+  const [code, errors, cause] = ['code', 'errors', 'cause'].map((field) => fieldOf(error, field))
   // An `AggregateError` has several. They are listed only near the top, because they may form a circle.
   const parts: unknown[] = depth < 2 ? [errors].flat().slice(0, MAX_CAUSES) : []
   const causes = [cause, ...parts].filter((each) => each !== undefined && depth < MAX_CAUSES)
@@ -97,6 +92,16 @@ function describe(error: unknown, depth = 0): string {
     ...causes.map((each) => `\n  caused by ${describe(each, depth + 1)}`),
   ].join('')
 }
+
+/** It runs no getter, which could throw. */
+const fieldOf = (object: object, field: string): unknown =>
+  Object.getOwnPropertyDescriptor(object, field)?.value
+
+/** A cause that is no error may be a request or a response, with its secrets. */
+const gistOf = (cause: unknown): unknown =>
+  typeof cause === 'object' && cause !== null
+    ? { code: fieldOf(cause, 'code'), message: fieldOf(cause, 'message') }
+    : cause
 
 const oneLine = (text: string): string => text.replaceAll(/\p{Cc}+/gu, ' ')
 

@@ -134,11 +134,7 @@ export class ReplCommands {
       metrics: () => this.#slow(printMetrics(subject).then((text) => output.print(text.trimEnd()))),
       help: (topic?: unknown): void => output.print(helpText(globals, topic)),
     }
-    const isTaken = (name: string): boolean =>
-      YIELDING.includes(name) &&
-      Object.hasOwn(globalThis, name) &&
-      // With `node --eval`, Node's module is a global variable.
-      (name !== 'events' || Reflect.get(globalThis, name) !== EventEmitter)
+    const isTaken = (name: string): boolean => YIELDING.includes(name) && Object.hasOwn(globalThis, name)
     const globals = Object.fromEntries(Object.entries(all).filter(([name]) => !isTaken(name)))
     return globals
   }

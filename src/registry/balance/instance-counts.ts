@@ -13,7 +13,7 @@ const HALF_LIFE = { ms: 20_000, turns: 150 }
 const FADING_STEP_MS = 250
 const MAX_UNADDED = 16
 /** After a fault, the calls with the same hash key are not blamed for `restMs`, if another key has worked within `healthyMs`. */
-const KEYS = { restMs: 30_000, healthyMs: 3_000, atMost: 64, healthyAtMost: 16 }
+const KEYS = { restMs: 30_000, healthyMs: 60_000, atMost: 64, healthyAtMost: 16 }
 
 /** The recent calls of this process to one instance, from which its share is computed. */
 export class InstanceCounts {

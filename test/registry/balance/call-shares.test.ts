@@ -442,6 +442,21 @@ test('two flaky hash keys at one instance move no other key', async () => {
   }
 })
 
+test('a busy flaky key moves no key that is rarely used', async () => {
+  const { call, clock, warnings } = await setUp(fleet(2))
+  const users = Array.from({ length: 20 }, (_, user) => `user ${user}`)
+  const homes = () => users.map((key) => call(1, works, key)[0])
+  const before = homes()
+  for (let round = 0; round < 10; round++) {
+    for (let done = 0; done < 100; done++) {
+      call(1, () => (done % 3 === 0 ? 'error' : 'ok'), 'busy')
+      await clock.advance(200)
+    }
+    expect(homes()).toEqual(before)
+  }
+  expect(warnings).toEqual([])
+})
+
 test('one flaky host does not move the calls of its version to a lower one', async () => {
   const made = await setUp(fleet(1, 4))
   const loads = await callFor(made, 20, secondIsFlaky)

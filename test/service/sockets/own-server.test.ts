@@ -75,7 +75,10 @@ describe('an error of the handler', () => {
       }),
       /\(ECONNREFUSED\)\n.*caused by Error: at ::1\n.*caused by Error: at 127/s,
     ],
-    [new Error('bad', { cause: { token: 'secret' } }), /caused by an object$/],
+    [
+      new Error('bad', { cause: { code: 7, message: 'twice', token: 'secret' } }),
+      /caused by \{ code: 7, message: 'twice' \}$/,
+    ],
   ])('is logged with its fields: %o', async (error, expected) => {
     const { url, warnings } = await offer(vi.fn().mockRejectedValue(error))
     await fetch(url)
