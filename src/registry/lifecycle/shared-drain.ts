@@ -64,7 +64,7 @@ export class SharedDrain {
   begin(): Promise<unknown> {
     const { registrations, stopAccepting } = this.#parts
     const all = registrations.list()
-    if (all.some(({ server }) => server === undefined)) this.#isEndKnown = false
+    if (all.some(({ hasServer }) => !hasServer)) this.#isEndKnown = false
     // Their callers receive their errors.
     for (const each of all) if (each.isDraining) this.#waitFor(each.drain().catch(() => undefined))
     const removed = registrations.drainUntil(this.over, (server) => this.#addServer(server))

@@ -62,6 +62,11 @@ export class RegistrationHandle implements AsyncDisposable {
     Object.defineProperty(this, 'server', { value, writable: true, enumerable: true, configurable: true })
   }
 
+  /** @internal Of any kind. */
+  get hasServer(): boolean {
+    return this.#parts.server !== undefined
+  }
+
   /** False after `unregister`, and when the monitor or the registry has closed. */
   get active(): boolean {
     return this.#entry.isActive
