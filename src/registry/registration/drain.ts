@@ -17,7 +17,7 @@ export interface DrainOptions {
   readonly settleMs?: number | undefined
   /**
    * Returns or resolves when no call is in flight. Called once. Its signal aborts when `graceMs` have passed.
-   * Default: waits for all of `graceMs`.
+   * Default: waits for the requests of a registered server, or without one for all of `graceMs`.
    */
   readonly until?: ((signal: AbortSignal) => unknown) | undefined
 }
