@@ -12,6 +12,7 @@ export interface Dependent {
 /** All that closes with one registry. */
 export class Dependents {
   readonly #open = new Set<Dependent>()
+  readonly #closings = new WeakMap<Dependent, Promise<void>>()
 
   constructor(tracker: Tracker) {
     tracker.once('close', () => void this.close())
@@ -27,7 +28,14 @@ export class Dependents {
     await Promise.all([...this.#open].flatMap(({ drain }) => guarded(drain)?.(graceMs) ?? []))
   }
 
+  /** Closes each of them once. Every call waits for all. */
   async close(): Promise<void> {
-    await Promise.all([...this.#open].map(({ close }) => guarded(close)()))
+    await Promise.all([...this.#open].map((dependent) => this.#close(dependent)))
+  }
+
+  #close(dependent: Dependent): Promise<void> {
+    const closing = this.#closings.get(dependent) ?? Promise.resolve(guarded(dependent.close)())
+    this.#closings.set(dependent, closing)
+    return closing
   }
 }
