@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events'
+import { outsideRequests } from '../../base/context.ts'
 import { deferred } from '../../base/deferred.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { getsSignals, isHandled } from '../../base/signals.ts'
@@ -60,9 +61,9 @@ export class Lifecycle {
   readonly #callHolds = new Set<{ cancel(): void }>()
   /** How long a call waits for the `after` of the others, which may in turn wait for that call. */
   #patienceMs: number = DRAIN_DEFAULTS.graceMs
-  readonly #left = deferred()
-  readonly #ended = deferred()
-  readonly #finished = deferred()
+  readonly #left = outsideRequests(() => deferred())
+  readonly #ended = outsideRequests(() => deferred())
+  readonly #finished = outsideRequests(() => deferred())
 
   constructor(parts: LifecycleParts) {
     this.#parts = parts
