@@ -97,11 +97,14 @@ function describe(error: unknown, depth = 0): string {
 const fieldOf = (object: object, field: string): unknown =>
   Object.getOwnPropertyDescriptor(object, field)?.value
 
-/** A cause that is no error may be a request or a response, with its secrets. */
-const gistOf = (cause: unknown): unknown =>
-  typeof cause === 'object' && cause !== null
-    ? { code: fieldOf(cause, 'code'), message: fieldOf(cause, 'message') }
-    : cause
+/** A cause that is no error may be a request or a response, with its secrets. So other fields are only named. */
+function gistOf(cause: unknown): unknown {
+  if (typeof cause !== 'object' || cause === null) return cause
+  const shown = ['code', 'status', 'message']
+    .map((field): [string, unknown] => [field, fieldOf(cause, field)])
+    .filter(([, value]) => value !== undefined)
+  return shown.length > 0 ? Object.fromEntries(shown) : `an object with [${Object.keys(cause).join(', ')}]`
+}
 
 const oneLine = (text: string): string => text.replaceAll(/\p{Cc}+/gu, ' ')
 

@@ -79,6 +79,8 @@ describe('an error of the handler', () => {
       new Error('bad', { cause: { code: 7, message: 'twice', token: 'secret' } }),
       /caused by \{ code: 7, message: 'twice' \}$/,
     ],
+    [new Error('bad', { cause: { status: 503, body: 'secret' } }), /caused by \{ status: 503 \}$/],
+    [new Error('bad', { cause: { email: 'secret', age: 7 } }), /caused by 'an object with \[email, age\]'$/],
   ])('is logged with its fields: %o', async (error, expected) => {
     const { url, warnings } = await offer(vi.fn().mockRejectedValue(error))
     await fetch(url)
