@@ -1,5 +1,6 @@
 import { BoundedMap } from '../../base/bounded-map.ts'
 import { WINDOW } from './failure-window.ts'
+import { matchesOf, type Matching } from './matching.ts'
 import type { OutlierRules } from './outlier.ts'
 import { ResponseTimes } from './response-times.ts'
 import { addTo, noCounts, type Counts } from './share-formula.ts'
@@ -35,8 +36,9 @@ export class InstanceCounts {
   #fadedAt: number
   /** Since then: its calls, and those that went to others instead. */
   #turns = 0
-  /** When each hash key last had a fault that counted. */
-  #failedKeys: Map<string, number> | undefined
+  /** When each hash key last had a fault that counted, and whether it has had a success since its last fault. */
+  #failedKeys: Map<string, { readonly at: number; hasWorked: boolean }> | undefined
+  #lastFailedKey: string | undefined
   /** When some of the other keys last had a success. */
   #healthyKeys: Map<string, number> | undefined
 
@@ -68,13 +70,13 @@ export class InstanceCounts {
    *
    * @param wasPaused - whether the streak before this result has opened the breaker
    */
-  add(result: Result, wasPaused: boolean, rules: OutlierRules): boolean {
+  add(result: Result, matching: Matching, wasPaused: boolean, rules: OutlierRules): boolean {
     const { seen, blamed } = this
     const { kind, key } = result
     this.update(result.at, rules)
     this.#turns++
     seen.calls++
-    const isBlamed = key === undefined || this.#countsKey(key, result)
+    const isBlamed = key === undefined || this.#countsKey(key, result, matching)
     if (kind === 'ok') this.servedAt = result.order
     else seen[kind]++
     if (kind === 'error') this.#errors += +isBlamed
@@ -125,17 +127,27 @@ export class InstanceCounts {
     this.#errors = this.#abandoned = 0
   }
 
-  #countsKey(key: string, { kind, at }: Result): boolean {
-    const isResting = at - (this.#failedKeys?.get(key) ?? -Infinity) < KEYS.restMs
+  #countsKey(key: string, { kind, at }: Result, matching: Matching): boolean {
+    const failed = this.#failedKeys?.get(key)
+    const isResting = failed !== undefined && at - failed.at < KEYS.restMs
     const healthy = (this.#healthyKeys ??= new BoundedMap(KEYS.healthyAtMost))
     if (kind !== 'ok') healthy.delete(key)
     else if (!isResting) healthy.set(key, at)
-    // If the instance has no healthy key, its share moves none. So each streak counts then.
     const isCounted =
       !isResting ||
+      // Beside another version, keys that fail in turns are more likely a bad release than a fault of each.
+      (key !== this.#lastFailedKey &&
+        (kind === 'ok' || failed.hasWorked) &&
+        matchesOf(matching).versions.length > 1) ||
+      // If the instance has no healthy key, its share moves none. So each streak counts then.
       ([...healthy.values()].every((servedAt) => at - servedAt >= KEYS.healthyMs) &&
         (kind === 'ok' || (kind !== 'rejected' && this.#errors + this.#abandoned === 0)))
-    if (isCounted && kind !== 'ok') (this.#failedKeys ??= new BoundedMap(KEYS.atMost)).set(key, at)
+    if (failed !== undefined) failed.hasWorked = kind === 'ok'
+    if (isCounted && kind !== 'ok') {
+      this.#failedKeys ??= new BoundedMap(KEYS.atMost)
+      this.#failedKeys.set(key, { at, hasWorked: false })
+      this.#lastFailedKey = key
+    }
     return isCounted
   }
 }

@@ -442,6 +442,42 @@ test('two flaky hash keys at one instance move no other key', async () => {
   }
 })
 
+test('a release that is flaky for most hash keys loses them, although it works for the others', async () => {
+  const { call, clock, warnings } = await setUp(fleet(2, 2))
+  const random = new SeededRandom(1)
+  let failures = 0
+  for (let done = 0; done < 4_000; done++) {
+    const user = Math.floor(random.next() * 12)
+    const answer = (at: number): End => {
+      const fails = at >= 2 && done > 400 && user % 4 > 0 && random.next() < 0.3
+      failures += +fails
+      return fails ? 'error' : 'ok'
+    }
+    call(1, answer, `user ${user}`)
+    await clock.advance(50)
+  }
+  // If it kept them, about 800 calls would fail.
+  expect(failures).toBeLessThan(160)
+  expect(warnings).toEqual([expect.stringContaining(NEW)])
+})
+
+test.each(Array.from({ length: 20 }, (_, seed) => seed))(
+  'a hash key that is flaky at both versions gets neither blamed, with the seed %i',
+  async (seed) => {
+    const { registry, clock, warnings } = await setUp(fleet(1, 1))
+    const random = new SeededRandom(seed)
+    for (let done = 0; done < 3_000; done++) {
+      const isBad = done > 200 && random.next() < 0.5
+      const key = isBad ? `bad ${seed}` : `good ${seed} ${Math.floor(random.next() * 3)}`
+      const pick = registry.acquire('Web', OLD, { balance: 'hash', key })
+      const end = isBad && random.next() < 0.7 ? 'error' : 'ok'
+      clock.setTimer(() => finish(pick, end), 10)
+      await clock.advance(Math.ceil(-100 * Math.log(1 - random.next())))
+    }
+    expect(warnings).toEqual([])
+  },
+)
+
 test('a busy flaky key moves no key that is rarely used', async () => {
   const { call, clock, warnings } = await setUp(fleet(2))
   const users = Array.from({ length: 20 }, (_, user) => `user ${user}`)

@@ -72,7 +72,11 @@ export class VersionComparison {
     const isTotal = this.#failsAll
     const from = isTotal ? window.streakStart : window.first
     // The window leaves out repeated failures. But once its hash keys have left the version, no further ones may come.
-    const isAvoided = result.key !== undefined && this.#isAvoided
+    // If they fail at their new version too, they are at fault themselves.
+    const isAvoided =
+      result.key !== undefined &&
+      this.#isAvoided &&
+      this.#peers(from, false).every(({ peer }) => peer.failures < MIN_FAILURES)
     const own = isTotal ? streakOf(window) : isAvoided ? this.#tally(calls.version, from) : window
     if (own.failures + +isAvoided <= MIN_FAILURES || result.at - from.at < BURST_MS) return undefined
     // The time-outs of a short stall arrive when it is over, and the peer has only had calls since then.
