@@ -70,14 +70,17 @@ test('the queue of a slow instance moves to one that has none', async () => {
   expect(countOf(ends, 'slow')).toBeLessThan(10)
 })
 
-test('the queue of an instance that hangs moves, even to one that is busy', async () => {
-  const registry = await localRegistry()
-  await addServer(registry, slow('busy'))
-  const hung = await addServer(registry, hangs)
-  const ends = await burst(createClient(registry, WEB, OPTIONS), 40)
-  expect(hung.requests.length).toBeLessThanOrEqual(2)
-  expect(countOf(ends, 'busy')).toBeGreaterThanOrEqual(38)
-})
+test.each([100, 170])(
+  'the queue of an instance that hangs moves, even to one that is busy for %i ms a call',
+  async (ms) => {
+    const registry = await localRegistry()
+    await addServer(registry, slow('busy', ms))
+    const hung = await addServer(registry, hangs)
+    const ends = await burst(createClient(registry, WEB, OPTIONS), 40)
+    expect(hung.requests.length).toBeLessThanOrEqual(2)
+    expect(countOf(ends, 'busy')).toBeGreaterThanOrEqual(38)
+  },
+)
 
 test('two busy instances keep most of their queues', async () => {
   const registry = await localRegistry()
