@@ -86,10 +86,10 @@ export class Pools {
     return made
   }
 
-  /** Whether a request has waited for a whole time-out in a pool of this instance since that time, or since its last answer. */
+  /** Whether a request has waited for a whole time-out in a pool of this instance since that time. */
   isCongested({ id }: Instance, since: number): boolean {
     return [...(this.#byInstance.get(id)?.pools.values() ?? [])].some(
-      ({ answeredAt, congestedAt }) => congestedAt >= since || congestedAt > answeredAt,
+      ({ congestedAt }) => congestedAt >= since,
     )
   }
 

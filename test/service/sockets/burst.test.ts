@@ -70,17 +70,25 @@ test('the queue of a slow instance moves to one that has none', async () => {
   expect(countOf(ends, 'slow')).toBeLessThan(10)
 })
 
-test.each([100, 170])(
-  'the queue of an instance that hangs moves, even to one that is busy for %i ms a call',
-  async (ms) => {
-    const registry = await localRegistry()
-    await addServer(registry, slow('busy', ms))
-    const hung = await addServer(registry, hangs)
-    const ends = await burst(createClient(registry, WEB, OPTIONS), 40)
-    expect(hung.requests.length).toBeLessThanOrEqual(2)
-    expect(countOf(ends, 'busy')).toBeGreaterThanOrEqual(38)
-  },
-)
+test('the queue of an instance that hangs moves, even to one that is busy', async () => {
+  const registry = await localRegistry()
+  // Its own 20 calls end well between the first time-out and the second, at which they would try the other instance.
+  await addServer(registry, slow('busy', 60))
+  const hung = await addServer(registry, hangs)
+  const ends = await burst(createClient(registry, WEB, OPTIONS), 40)
+  expect(hung.requests.length).toBeLessThanOrEqual(2)
+  expect(countOf(ends, 'busy')).toBeGreaterThanOrEqual(38)
+})
+
+test('a queue tries an instance again that has stalled for longer than a time-out', async () => {
+  const registry = await localRegistry()
+  await addServer(registry, slow('slow', 300))
+  const { requests } = await addServer(registry, (_, response) => {
+    if (requests.length > 2) response.end('fast')
+  })
+  const ends = await burst(createClient(registry, WEB, OPTIONS), 60)
+  expect(countOf(ends, 'fast')).toBeGreaterThan(20)
+})
 
 test('two busy instances keep most of their queues', async () => {
   const registry = await localRegistry()
