@@ -10,6 +10,7 @@ const ADAPT =
 
 const HEADER_METHODS = ['writeHead', 'setHeader', 'setHeaders', 'appendHeader', 'removeHeader'] as const
 const MAX_CAUSES = 5
+const MAX_FIELDS = 10
 const FLAT = { depth: 1, breakLength: Infinity, compact: true }
 const MAX_LENGTH = 1_000
 
@@ -102,8 +103,11 @@ function gistOf(cause: unknown): unknown {
   if (typeof cause !== 'object' || cause === null) return cause
   const shown = ['code', 'status', 'message']
     .map((field): [string, unknown] => [field, fieldOf(cause, field)])
-    .filter(([, value]) => value !== undefined)
-  return shown.length > 0 ? Object.fromEntries(shown) : `an object with [${Object.keys(cause).join(', ')}]`
+    .filter(([, value]) => typeof value === 'string' || typeof value === 'number')
+  if (shown.length > 0) return Object.fromEntries(shown)
+  // Each byte of a buffer is a field.
+  if (Array.isArray(cause) || ArrayBuffer.isView(cause)) return 'an array or a buffer'
+  return `an object with [${Object.keys(cause).slice(0, MAX_FIELDS).join(', ')}]`
 }
 
 const oneLine = (text: string): string => text.replaceAll(/\p{Cc}+/gu, ' ')

@@ -81,6 +81,8 @@ describe('an error of the handler', () => {
     ],
     [new Error('bad', { cause: { status: 503, body: 'secret' } }), /caused by \{ status: 503 \}$/],
     [new Error('bad', { cause: { email: 'secret', age: 7 } }), /caused by 'an object with \[email, age\]'$/],
+    [new Error('bad', { cause: Buffer.from('secret') }), /caused by 'an array or a buffer'$/],
+    [new Error('bad', { cause: { status: { token: 'secret' } } }), /caused by 'an object with \[status\]'$/],
   ])('is logged with its fields: %o', async (error, expected) => {
     const { url, warnings } = await offer(vi.fn().mockRejectedValue(error))
     await fetch(url)
