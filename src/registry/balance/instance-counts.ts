@@ -14,7 +14,7 @@ const HALF_LIFE = { ms: 20_000, turns: 150 }
 const FADING_STEP_MS = 250
 const MAX_UNADDED = 16
 /** After a fault, the calls with the same hash key are not blamed for `restMs`, if another key has worked within `healthyMs`. */
-const KEYS = { restMs: 30_000, healthyMs: 60_000, atMost: 64, healthyAtMost: 16 }
+const KEYS = { restMs: 30_000, healthyMs: 60_000, atMost: 64, healthyAtMost: 16, healthyForEachFailing: 3 }
 
 /** The recent calls of this process to one instance, from which its share is computed. */
 export class InstanceCounts {
@@ -127,21 +127,14 @@ export class InstanceCounts {
     this.#errors = this.#abandoned = 0
   }
 
-  #countsKey(key: string, { kind, at }: Result, matching: Matching): boolean {
+  #countsKey(key: string, result: Result, matching: Matching): boolean {
+    const { kind, at } = result
     const failed = this.#failedKeys?.get(key)
     const isResting = failed !== undefined && at - failed.at < KEYS.restMs
     const healthy = (this.#healthyKeys ??= new BoundedMap(KEYS.healthyAtMost))
     if (kind !== 'ok') healthy.delete(key)
     else if (!isResting) healthy.set(key, at)
-    const isCounted =
-      !isResting ||
-      // Beside another version, keys that fail in turns are more likely a bad release than a fault of each.
-      (key !== this.#lastFailedKey &&
-        (kind === 'ok' || failed.hasWorked) &&
-        matchesOf(matching).versions.length > 1) ||
-      // If the instance has no healthy key, its share moves none. So each streak counts then.
-      ([...healthy.values()].every((servedAt) => at - servedAt >= KEYS.healthyMs) &&
-        (kind === 'ok' || (kind !== 'rejected' && this.#errors + this.#abandoned === 0)))
+    const isCounted = !isResting || this.#countsRepeat(key, result, failed.hasWorked, matching)
     if (failed !== undefined) failed.hasWorked = kind === 'ok'
     if (isCounted && kind !== 'ok') {
       this.#failedKeys ??= new BoundedMap(KEYS.atMost)
@@ -149,5 +142,27 @@ export class InstanceCounts {
       this.#lastFailedKey = key
     }
     return isCounted
+  }
+
+  /** Whether a result counts although its key has just had a fault. */
+  #countsRepeat(key: string, { kind, at }: Result, hasWorked: boolean, matching: Matching): boolean {
+    const healthy = [...(this.#healthyKeys?.values() ?? [])].filter(
+      (servedAt) => at - servedAt < KEYS.healthyMs,
+    )
+    // If the instance has no healthy key, its share moves none. So each streak counts then.
+    if (
+      healthy.length === 0 &&
+      (kind === 'ok' || (kind !== 'rejected' && this.#errors + this.#abandoned === 0))
+    )
+      return true
+    // Beside another version, many keys that fail in turns are more likely a bad release than a fault of each.
+    if (
+      key === this.#lastFailedKey ||
+      (kind !== 'ok' && !hasWorked) ||
+      matchesOf(matching).versions.length < 2
+    )
+      return false
+    const failing = [...(this.#failedKeys?.values() ?? [])].filter((each) => at - each.at < KEYS.restMs)
+    return healthy.length < KEYS.healthyForEachFailing * failing.length
   }
 }

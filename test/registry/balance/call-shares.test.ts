@@ -427,8 +427,11 @@ describe('an idle version beside a flaky one', () => {
   })
 })
 
-test('two flaky hash keys at one instance move no other key', async () => {
-  const { call, clock } = await setUp(fleet(2))
+test.each([
+  ['one version', fleet(2)],
+  ['two versions', fleet(0, 2).concat(OLD, OLD)],
+])('two flaky hash keys at one instance move no other key, with %s', async (_, versions) => {
+  const { call, clock } = await setUp(versions)
   const users = Array.from({ length: 20 }, (_, user) => `user ${user}`)
   const homes = (keys: string[]) => keys.map((key) => call(1, works, key)[0])
   const before = homes(users)
