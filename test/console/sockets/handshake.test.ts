@@ -66,6 +66,16 @@ test('what a client has sent is worth nothing on another connection', async () =
   expect(accepted).toHaveLength(1)
 })
 
+test('a client that resets its connection during the proofs causes no error in the process', async () => {
+  const { accepted, dial } = await guarded()
+  const client = await dial()
+  client.write(randomBytes(32))
+  await once(client, 'data')
+  await once(client.resetAndDestroy(), 'close')
+  await overhear(dial)
+  expect(accepted).toHaveLength(1)
+})
+
 test("the server's own proof does not let a client in", async () => {
   const { accepted, dial } = await guarded()
   const client = await dial()

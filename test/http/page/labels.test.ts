@@ -28,6 +28,10 @@ test.each([
     ['a-long-start-1-and-a-long-end', 'a-long-start-2-and-a-long-end'],
     ['a-long…node00', 'a-long…node01'],
   ],
+  [
+    ['orders-a-worker-eu-west', 'orders-b-worker-eu-west'],
+    ['orders-a-wor…', 'orders-b-wor…'],
+  ],
 ])('the nodes %j get the labels %j', (names, expected) => {
   expect(labels(names)).toEqual(expected)
 })
