@@ -178,6 +178,10 @@ export class Exchange implements AttemptOwner, UploadOwner {
 
   #takeTurn(attempt: AttemptHandler, pool: InstancePool): boolean {
     if (this.#attempt !== attempt) return false
+    const now = performance.now()
+    // The calls ahead of it time out first, and so free their connections before its own timer has run.
+    if (now >= this.#call.attemptDueAt() && pool.answeredAt < now - this.#call.timeoutMs) this.#timedOut()
+    if (this.#attempt !== attempt) return false
     this.#queuedIn = undefined
     this.#setDueAt(this.#call.leftQueue(pool.answeredAt))
     return true

@@ -80,6 +80,20 @@ test('the queue of an instance that hangs moves, even to one that is busy', asyn
   expect(countOf(ends, 'busy')).toBeGreaterThanOrEqual(38)
 })
 
+test('a call that has waited for a whole time-out is not sent to an instance that hangs', async () => {
+  const registry = await localRegistry()
+  await addServer(registry, slow('a', 20))
+  const hung = await addServer(registry, hangs)
+  const web = createClient(registry, WEB, { ...OPTIONS, pool: { connections: 10 } })
+  const ends = burst(web, 100)
+  await expect.poll(() => hung.requests).toHaveLength(10)
+  // The connections become free after the time-outs of the queue, but before their timers have run.
+  for (const { socket } of hung.requests) socket.destroy()
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1.5 * TIMEOUT_MS)
+  expect(countOf(await ends, 'a')).toBe(90)
+  expect(hung.requests).toHaveLength(10)
+})
+
 test('a queue tries an instance again that has stalled for longer than a time-out', async () => {
   const registry = await localRegistry()
   await addServer(registry, slow('slow', 300))
