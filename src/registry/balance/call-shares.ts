@@ -161,7 +161,8 @@ export class CallShares {
       // A peer that was idle may have broken meanwhile.
       if (reduction === undefined && counts.servedAt < reducing.reducedSince) counts.discount()
     }
-    if (!counts.add(result, matching, wasPaused, this.#parts.rules) && reduction === undefined) return
+    const isReduced = reduction !== undefined
+    if (!counts.add(result, matching, wasPaused, isReduced, this.#parts.rules) && !isReduced) return
     const service = this.#services.get(name) ?? this.#watch(name)
     service.lookups.set(matching, true)
     if (result.order >= service.nextPlan) this.#plan(service)

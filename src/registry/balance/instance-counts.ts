@@ -69,14 +69,21 @@ export class InstanceCounts {
    * Returns whether a number of faults has grown.
    *
    * @param wasPaused - whether the streak before this result has opened the breaker
+   * @param isReduced - whether the instance has a reduced share
    */
-  add(result: Result, matching: Matching, wasPaused: boolean, rules: OutlierRules): boolean {
+  add(
+    result: Result,
+    matching: Matching,
+    wasPaused: boolean,
+    isReduced: boolean,
+    rules: OutlierRules,
+  ): boolean {
     const { seen, blamed } = this
     const { kind, key } = result
     this.update(result.at, rules)
     this.#turns++
     seen.calls++
-    const isBlamed = key === undefined || this.#countsKey(key, result, matching)
+    const isBlamed = key === undefined || this.#countsKey(key, result, matching, isReduced)
     if (kind === 'ok') this.servedAt = result.order
     else seen[kind]++
     if (kind === 'error') this.#errors += +isBlamed
@@ -127,14 +134,16 @@ export class InstanceCounts {
     this.#errors = this.#abandoned = 0
   }
 
-  #countsKey(key: string, result: Result, matching: Matching): boolean {
+  #countsKey(key: string, result: Result, matching: Matching, isReduced: boolean): boolean {
     const { kind, at } = result
     const failed = this.#failedKeys?.get(key)
     const isResting = failed !== undefined && at - failed.at < KEYS.restMs
     const healthy = (this.#healthyKeys ??= new BoundedMap(KEYS.healthyAtMost))
+    // A share always admits the same keys. Their successes do not show that the others would work.
+    const isNothingNew = isReduced && kind === 'ok' && healthy.has(key)
     if (kind !== 'ok') healthy.delete(key)
     else if (!isResting) healthy.set(key, at)
-    const isCounted = !isResting || this.#countsRepeat(key, result, failed.hasWorked, matching)
+    const isCounted = isResting ? this.#countsRepeat(key, result, failed.hasWorked, matching) : !isNothingNew
     if (failed !== undefined) failed.hasWorked = kind === 'ok'
     if (isCounted && kind !== 'ok') {
       this.#failedKeys ??= new BoundedMap(KEYS.atMost)

@@ -464,6 +464,45 @@ test('a release that is flaky for most hash keys loses them, although it works f
   expect(warnings).toEqual([expect.stringContaining(NEW)])
 })
 
+describe.each([1, 2, 3, 4, 5])(
+  'a release that always fails a quarter of the hash keys, with the seed %i',
+  (seed) => {
+    async function withBadRelease() {
+      const { call, clock } = await setUp(fleet(2, 2))
+      const random = new SeededRandom(seed)
+      /** Makes 40 calls a second. Returns how many have failed, and the part that the release got. */
+      return async (seconds: number, isBad: boolean) => {
+        let [failures, atRelease] = [0, 0]
+        for (let done = 0; done < 40 * seconds; done++) {
+          const user = Math.floor(random.next() * 50)
+          const answer = (at: number): End => {
+            const fails = isBad && at >= 2 && user % 4 === 1
+            failures += +fails
+            atRelease += +(at >= 2)
+            return fails ? 'error' : 'ok'
+          }
+          call(1, answer, `user ${seed} ${user}`)
+          await clock.advance(25)
+        }
+        return { failures, part: atRelease / (40 * seconds) }
+      }
+    }
+
+    test('does not win them back through the keys that work', async () => {
+      const run = await withBadRelease()
+      // If each of these keys had to move alone, over 200 calls would fail.
+      expect((await run(180, true)).failures).toBeLessThan(100)
+    })
+
+    test('gets them back once it works', async () => {
+      const run = await withBadRelease()
+      await run(60, true)
+      await run(240, false)
+      expect((await run(10, false)).part).toBe(1)
+    })
+  },
+)
+
 test.each(Array.from({ length: 20 }, (_, seed) => seed))(
   'a hash key that is flaky at both versions gets neither blamed, with the seed %i',
   async (seed) => {
