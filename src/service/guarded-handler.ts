@@ -10,8 +10,7 @@ const ADAPT =
 
 const HEADER_METHODS = ['writeHead', 'setHeader', 'setHeaders', 'appendHeader', 'removeHeader'] as const
 const MAX_CAUSES = 5
-const MAX_FIELDS = 10
-const FLAT = { depth: 1, breakLength: Infinity, compact: true }
+const FLAT = { depth: 0, breakLength: Infinity, compact: true }
 const MAX_LENGTH = 1_000
 
 /** Returns a listener in which an error of the handler costs only its own request. */
@@ -75,7 +74,7 @@ function isMeantAsAnswer(result: unknown, handler: Handler): boolean {
 
 /** The message may quote the request, so it stays on one line. The frames of the stack follow it, and then its causes. */
 function describe(error: unknown, depth = 0): string {
-  if (!isError(error)) return oneLine(inspect(depth > 0 ? gistOf(error) : error, FLAT)).slice(0, MAX_LENGTH)
+  if (!isError(error)) return oneLine(gistOf(error)).slice(0, MAX_LENGTH)
   const [name, message, stack] = [error.name, error.message, error.stack].map(textOf) as [
     string,
     string,
@@ -98,16 +97,13 @@ function describe(error: unknown, depth = 0): string {
 const fieldOf = (object: object, field: string): unknown =>
   Object.getOwnPropertyDescriptor(object, field)?.value
 
-/** A cause that is no error may be a request or a response, with its secrets. So other fields are only named. */
-function gistOf(cause: unknown): unknown {
-  if (typeof cause !== 'object' || cause === null) return cause
+/** An object that is no error may be a request or a response, with secrets in its fields and even in their names. */
+function gistOf(value: unknown): string {
+  if (typeof value !== 'object' || value === null) return inspect(value, FLAT)
   const shown = ['code', 'status', 'message']
-    .map((field): [string, unknown] => [field, fieldOf(cause, field)])
-    .filter(([, value]) => typeof value === 'string' || typeof value === 'number')
-  if (shown.length > 0) return Object.fromEntries(shown)
-  // Each byte of a buffer is a field.
-  if (Array.isArray(cause) || ArrayBuffer.isView(cause)) return 'an array or a buffer'
-  return `an object with [${Object.keys(cause).slice(0, MAX_FIELDS).join(', ')}]`
+    .map((field): [string, unknown] => [field, fieldOf(value, field)])
+    .filter(([, each]) => typeof each === 'string' || typeof each === 'number')
+  return shown.length > 0 ? inspect(Object.fromEntries(shown), FLAT) : 'an object that is no Error'
 }
 
 const oneLine = (text: string): string => text.replaceAll(/\p{Cc}+/gu, ' ')

@@ -68,7 +68,10 @@ describe('an error of the handler', () => {
   })
 
   test.each([
-    [{ code: 'P116', hint: 'a\nb' }, /: \{ code: 'P116', hint: 'a\\nb' \}$/],
+    [{ code: 'P116', message: 'a\nb' }, /: \{ code: 'P116', message: 'a\\nb' \}$/],
+    [{ status: 401, headers: { authorization: 'secret' } }, /: \{ status: 401 \}$/],
+    ['a text', /: 'a text'$/],
+    [null, /: null$/],
     [
       Object.assign(new AggregateError([new Error('at ::1'), new Error('at 127.0.0.1')]), {
         code: 'ECONNREFUSED',
@@ -80,9 +83,9 @@ describe('an error of the handler', () => {
       /caused by \{ code: 7, message: 'twice' \}$/,
     ],
     [new Error('bad', { cause: { status: 503, body: 'secret' } }), /caused by \{ status: 503 \}$/],
-    [new Error('bad', { cause: { email: 'secret', age: 7 } }), /caused by 'an object with \[email, age\]'$/],
-    [new Error('bad', { cause: Buffer.from('secret') }), /caused by 'an array or a buffer'$/],
-    [new Error('bad', { cause: { status: { token: 'secret' } } }), /caused by 'an object with \[status\]'$/],
+    [new Error('bad', { cause: { secret: '' } }), /caused by an object that is no Error$/],
+    [new Error('bad', { cause: Buffer.from('secret') }), /caused by an object that is no Error$/],
+    [new Error('bad', { cause: { status: { token: 'secret' } } }), /caused by an object that is no Error$/],
   ])('is logged with its fields: %o', async (error, expected) => {
     const { url, warnings } = await offer(vi.fn().mockRejectedValue(error))
     await fetch(url)
