@@ -4,20 +4,21 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { EXIT } from '../../../src/cli/exit.ts'
 import { endpoints } from '../../../src/console/endpoints.ts'
 import { openConsole } from '../../../src/console/index.ts'
+import { writeName } from '../../../src/console/name-file.ts'
 import { createRegistry } from '../../../src/index.ts'
 import { makeFolder, startRegistry } from '../../console/fixtures.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { runCommand } from '../run-command.ts'
 
 /** Opens consoles in an empty default folder. Each process is given as its pid, the name of its node, and its services. */
-async function openAll(...processes: [pid: number, name: string, ...services: string[]][]) {
+async function openAll(...processes: [pid: number | string, name: string, ...services: string[]][]) {
   const folder = await makeFolder()
   vi.stubEnv('XDG_RUNTIME_DIR', folder)
   vi.stubEnv('pm_exec_path', join(folder, 'shop.mjs'))
   onTestFinished(() => void vi.unstubAllEnvs())
   // It creates the folder.
   await (await openConsole(await startRegistry({ name: 'first' }))).close()
-  const pathOf = (pid: number) => join(folder, 'rollcall', `${pid}.sock`)
+  const pathOf = (pid: number | string) => join(folder, 'rollcall', `${pid}.sock`)
   const registries = []
   for (const [pid, name, ...services] of processes) {
     const registry = await createRegistry({ name, cluster: CLUSTER, join: registries[0]?.addresses ?? [] })
@@ -81,4 +82,23 @@ test.each(['Mail', 'shop'])('a process that does not answer may be meant by %s t
   const { code, errors } = await runCommand(['drain', '--socket', target])
   expect([code, errors]).toEqual([EXIT.usage, expect.stringContaining(`${pathOf(12)}  (no answer)`)])
   expect(registries[0].registrations()[0].ready).toBe(true)
+})
+
+test('a pid finds the console of a worker thread', async () => {
+  await openAll(['11-12', 'worker'], [12, 'other'])
+  expect(await nameAt('11')).toBe('worker')
+})
+
+test('a process that does not answer is not meant by a script if its name shows another one', async () => {
+  const { pathOf } = await openAll([11, 'one'])
+  const { server } = await endpoints.open(pathOf(12), () => undefined)
+  onTestFinished(() => void server.close())
+  await writeName(pathOf(12), 'mail-x7k2q@web-1')
+  expect(await nameAt('shop')).toBe('one')
+})
+
+test('without a match, the error lists the nodes that answered', async () => {
+  await openAll([11, 'one'], [12, 'two'])
+  const { errors } = await runCommand(['nodes', '--socket', 'three'])
+  expect(errors).toMatch(/"three" must be a socket, or the name, pid, .*: "one", "two"/)
 })

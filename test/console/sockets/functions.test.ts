@@ -67,11 +67,11 @@ test('help explains one function, given by its value or its name', async () => {
 })
 
 test('a global variable of the program stays visible under the name of a new function', async () => {
-  const own = { drain: () => 'own', metrics: { hits: 3 }, topics: 0 }
+  const own = { drain: () => 'own', metrics: { hits: 3 }, doctor: 4, events: 5, topics: 0 }
   for (const [name, value] of Object.entries(own)) {
-    Object.defineProperty(globalThis, name, { value, configurable: true })
+    Object.defineProperty(globalThis, name, { value, configurable: true, writable: name !== 'topics' })
     onTestFinished(() => void Reflect.deleteProperty(globalThis, name))
   }
   const { path } = await open()
-  expect(await runLines(path, 'drain()\nmetrics.hits\ntypeof doctor\n')).toBe("'own'\n3\n'function'\n")
+  expect(await runLines(path, 'drain()\nmetrics.hits\ndoctor\nevents\n')).toBe("'own'\n3\n4\n5\n")
 })
