@@ -25,6 +25,7 @@ const REVIEW_MS = 250
 const CHEAP_INSTANCES = 16
 const PROBE_MS = { first: 1_000, most: 30_000 }
 const MAX_LOOKUPS = 8
+const MAX_KEYS = 64
 /** While no share is reduced, one call in so many is timed. Reading the clock is a large part of the cost of a call. */
 const CALLS_PER_TIMING = 8
 /** Another seed than those of the balancers, so that a share takes a fair sample of the keys. */
@@ -34,6 +35,8 @@ const SEED = 0x2545f491
 interface Service {
   /** The latest lookups whose calls had faults. */
   readonly lookups: Map<Matching, true>
+  /** The hash keys whose last call to an instance with a full share had a fault. */
+  readonly failingKeys: Map<string, true>
   /** The ids of the instances with a reduced share. Each change makes a new set. */
   reduced: ReadonlySet<string>
   /** The order of the next result when the first of them was reduced. */
@@ -152,6 +155,7 @@ export class CallShares {
   ): void {
     const { name, reduction } = record
     const reducing = this.#ifReducing(name)
+    if (reducing !== undefined && failsAtPeers(reducing, record, result)) return
     if (result.kind === 'ok') {
       if (begunAt !== undefined) counts.times.add(begunAt, result.at, reducing === undefined)
     } else if (reducing !== undefined) {
@@ -177,6 +181,7 @@ export class CallShares {
     const lookups = new BoundedMap<Matching, true>(MAX_LOOKUPS)
     const service: Service = {
       lookups,
+      failingKeys: new BoundedMap(MAX_KEYS),
       reduced: new Set(),
       reducedSince: 0,
       reducedAt: 0,
@@ -233,4 +238,16 @@ export class CallShares {
     this.reductions += +isReduced - +(before !== undefined)
     if (isOutlier !== wasOutlier) this.#parts.changed(record)
   }
+}
+
+/**
+ * Notes how a hash key does at the instances with a full share. Returns true for a fault of a reduced one that they have too. A key
+ * that fails everywhere visits each instance in turn, and would outweigh the few keys that a small share admits.
+ */
+function failsAtPeers({ failingKeys }: Service, { reduction }: CallRecord, { kind, key }: Result): boolean {
+  if (key === undefined) return false
+  if (reduction !== undefined) return kind !== 'ok' && failingKeys.has(key)
+  if (kind === 'ok') failingKeys.delete(key)
+  else failingKeys.set(key, true)
+  return false
 }

@@ -503,6 +503,31 @@ describe.each([1, 2, 3, 4, 5])(
   },
 )
 
+test.each(Array.from({ length: 10 }, (_, seed) => seed))(
+  'an instance that works again gets its hash keys back, although some fail everywhere, with the seed %i',
+  async (seed) => {
+    const { call, clock } = await setUp(fleet(3))
+    const random = new SeededRandom(seed)
+    /** Makes 20 calls a second. Returns the part that the first instance got. */
+    async function run(seconds: number, failureRate: number) {
+      let atFirst = 0
+      for (let done = 0; done < 20 * seconds; done++) {
+        const user = Math.floor(random.next() * 100)
+        const answer = (at: number): End =>
+          user < 5 || (at === 0 && random.next() < failureRate) ? 'error' : 'ok'
+        atFirst += call(1, answer, `user ${seed} ${user}`)[0]!
+        await clock.advance(50)
+      }
+      return atFirst / (20 * seconds)
+    }
+    const usual = await run(60, 0)
+    await run(60, 0.5)
+    expect(await run(20, 0.5)).toBeLessThan(usual / 2)
+    await run(300, 0)
+    expect(await run(60, 0)).toBeGreaterThan(0.75 * usual)
+  },
+)
+
 test.each(Array.from({ length: 20 }, (_, seed) => seed))(
   'a hash key that is flaky at both versions gets neither blamed, with the seed %i',
   async (seed) => {
