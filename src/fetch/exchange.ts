@@ -50,6 +50,8 @@ export class Exchange implements AttemptOwner, UploadOwner {
   /** For the pause after an attempt. */
   #pauseTimer: NodeJS.Timeout | undefined
   #timeOut: Timer | undefined
+  /** The time-out does not end earlier. */
+  #dueAt = Infinity
   /** The pool in which the attempt waits for a free connection. */
   #queuedIn: InstancePool | undefined
   #hasResponse = false
@@ -180,10 +182,16 @@ export class Exchange implements AttemptOwner, UploadOwner {
     if (this.#attempt !== attempt) return false
     const now = performance.now()
     // The calls ahead of it time out first, and so free their connections before its own timer has run.
-    if (now >= this.#call.attemptDueAt() && pool.answeredAt < now - this.#call.timeoutMs) this.#timedOut()
-    if (this.#attempt !== attempt) return false
+    const isOverdue = now >= this.#call.attemptDueAt() && pool.answeredAt < now - this.#call.timeoutMs
+    if (isOverdue && this.context.runInAsyncScope(() => this.#findsBetter(pool, false))) {
+      // Only a timer can tell a silent instance from a stall of this process.
+      this.#call.excuse()
+      this.#giveUp()
+      return false
+    }
     this.#queuedIn = undefined
-    this.#setDueAt(this.#call.leftQueue(pool.answeredAt))
+    // The running timer stays, because it knows how long this process has stalled.
+    this.#dueAt = this.#call.leftQueue(pool.answeredAt)
     return true
   }
 
@@ -194,38 +202,48 @@ export class Exchange implements AttemptOwner, UploadOwner {
   /** Replaces the time-out. A stall of this process does not count. Infinity: there is none. */
   #timeOutAt(dueAt: number): void {
     this.#timeOut?.cancel()
+    this.#dueAt = dueAt
     if (dueAt === Infinity) return
-    // A timer of Node may fire a little early.
-    const onExpiry = (): void => (performance.now() < dueAt ? this.#timeOutAt(dueAt) : this.#timedOut())
+    // A timer of Node may fire a little early, and the attempt may have left its queue.
+    const onExpiry = (): void =>
+      performance.now() < this.#dueAt ? this.#timeOutAt(this.#dueAt) : this.#timedOut()
     this.#timeOut = setDeadline(systemClock, onExpiry, Math.max(0, Math.ceil(dueAt - performance.now())))
   }
 
-  /**
-   * An attempt that has waited in its pool for a whole time-out keeps its place until the deadline. It leaves only for an
-   * instance without such a queue. If its own has stopped answering, it leaves for any other. It returns to one only if that answers again.
-   */
+  /** An attempt that has waited in its pool for a whole time-out keeps its place until the deadline, or until it finds a better one. */
   #keepsPlace(pool: InstancePool): boolean {
     const now = (pool.congestedAt = performance.now())
-    const since = now - this.#call.timeoutMs
-    const isOnlyBusy = pool.answeredAt >= since
-    const isBetter = (other: Instance): boolean => !isOnlyBusy || !this.#pools.isCongested(other, since)
+    const isOnlyBusy = pool.answeredAt >= now - this.#call.timeoutMs
     const { deadline } = this.#call
     // An upload may have no deadline. It must not wait for ever behind responses that never end.
     const hasTime = deadline === Infinity ? isOnlyBusy : now < deadline
-    const goesBack = (): boolean =>
-      this.#instance !== undefined &&
-      this.#call.failOver((other) => this.#pools.hasRecovered(other) && isBetter(other), [this.#instance])
-    if (hasTime && !this.#call.failOver(isBetter) && !goesBack()) return true
+    if (hasTime && !this.#findsBetter(pool, isOnlyBusy)) return true
     if (isOnlyBusy) this.#call.excuse()
     return false
   }
 
+  /**
+   * Picks the instance for the next attempt. A call leaves a busy one only for one without such a queue, and a silent one for any
+   * other. It returns to one only if that answers again.
+   */
+  #findsBetter(pool: InstancePool, isOnlyBusy: boolean): boolean {
+    const since = (pool.congestedAt = performance.now()) - this.#call.timeoutMs
+    const isBetter = (other: Instance): boolean => !isOnlyBusy || !this.#pools.isCongested(other, since)
+    return (
+      this.#call.failOver(isBetter) ||
+      (this.#instance !== undefined &&
+        this.#call.failOver((other) => this.#pools.hasRecovered(other) && isBetter(other), [this.#instance]))
+    )
+  }
+
   #timedOut(): void {
     const pool = this.#queuedIn
-    if (pool !== undefined && this.context.runInAsyncScope(() => this.#keepsPlace(pool))) {
+    if (pool !== undefined && this.context.runInAsyncScope(() => this.#keepsPlace(pool)))
       this.#setDueAt(this.#call.attemptDueAt(performance.now()))
-      return
-    }
+    else this.#giveUp()
+  }
+
+  #giveUp(): void {
     this.#attempt?.cancel(new Error('no response came in time'))
     this.context.runInAsyncScope(() => this.failed('timeout'))
   }

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { createFetch } from '../../../src/fetch/index.ts'
 import { createClient } from '../../../src/service/index.ts'
 import { addServer, hangs, localRegistry, LONG_MS, says } from '../../fetch/servers.ts'
@@ -21,6 +21,7 @@ const burst = (call, count, init = {}) =>
   Promise.all(
     Array.from({ length: count }, (_, at) => endOf(call(`/${at}`, { method: 'POST', body: 'x', ...init }))),
   )
+const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 const countOf = (ends, ...wanted) => Number(ends.filter((end) => wanted.includes(end)).length)
 
 test.each([
@@ -89,9 +90,43 @@ test('a call that has waited for a whole time-out is not sent to an instance tha
   await expect.poll(() => hung.requests).toHaveLength(10)
   // The connections become free after the time-outs of the queue, but before their timers have run.
   for (const { socket } of hung.requests) socket.destroy()
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1.5 * TIMEOUT_MS)
+  block(1.5 * TIMEOUT_MS)
   expect(countOf(await ends, 'a')).toBe(90)
   expect(hung.requests).toHaveLength(10)
+})
+
+test('a request without an answer does not cost the queue of the only instance', async () => {
+  const registry = await localRegistry()
+  await addServer(registry, (request, response) => request.url === '/5' || slow('a', 60)(request, response))
+  const web = createClient(registry, WEB, { ...OPTIONS, deadlineMs: undefined, maxWaiting: 0 })
+  expect(countOf(await burst(web, 20), 'a')).toBe(19)
+})
+
+test('a stall of the caller does not use up the time of its queue', async () => {
+  const registry = await localRegistry()
+  const { requests } = await addServer(registry, slow('a', 10))
+  const web = createClient(registry, WEB, { ...OPTIONS, deadlineMs: undefined })
+  const ends = burst(web, 20, { method: 'PUT' })
+  await expect.poll(() => requests.length, { interval: 1 }).toBeGreaterThan(0)
+  block(1.5 * TIMEOUT_MS)
+  expect(await ends).toEqual(Array(20).fill('a'))
+})
+
+test.each([1, 2])('a stall of the caller counts against none of %i silent instances', async (instances) => {
+  const registry = await localRegistry()
+  for (let at = 0; at < instances; at++)
+    await addServer(registry, (request, response) =>
+      request.url === '/stream' ? response.write('a') : response.end('a'),
+    )
+  const web = createClient(registry, WEB, { ...OPTIONS, deadlineMs: undefined, maxWaiting: 0 })
+  const streams = await Promise.all(Array.from({ length: instances }, () => web('/stream')))
+  const acquire = vi.spyOn(registry, 'acquire')
+  const ends = burst(web, 20)
+  await expect.poll(() => acquire.mock.calls).toHaveLength(20)
+  block(1.5 * TIMEOUT_MS)
+  await Promise.all(streams.map(({ body }) => body!.cancel()))
+  expect(await ends).toEqual(Array(20).fill('a'))
+  expect(registry.diagnostics().services.outliers).toBe(0)
 })
 
 test('a queue tries an instance again that has stalled for longer than a time-out', async () => {
