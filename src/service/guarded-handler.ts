@@ -10,6 +10,8 @@ const ADAPT =
 
 const HEADER_METHODS = ['writeHead', 'setHeader', 'setHeaders', 'appendHeader', 'removeHeader'] as const
 const MAX_CAUSES = 5
+/** An object that is no error may be a request or a response, with secrets in its other fields and even in their names. */
+const SHOWN = ['name', 'code', 'status', 'statusCode', 'message', 'error', 'error_description']
 const FLAT = { depth: 0, breakLength: Infinity, compact: true }
 const MAX_LENGTH = 1_000
 
@@ -74,7 +76,16 @@ function isMeantAsAnswer(result: unknown, handler: Handler): boolean {
 
 /** The message may quote the request, so it stays on one line. The frames of the stack follow it, and then its causes. */
 function describe(error: unknown, depth = 0): string {
-  if (!isError(error)) return oneLine(gistOf(error)).slice(0, MAX_LENGTH)
+  try {
+    const causes = causesOf(error, depth).map((each) => `\n  caused by ${describe(each, depth + 1)}`)
+    return (isError(error) ? traceOf(error) : oneLine(gistOf(error)).slice(0, MAX_LENGTH)) + causes.join('')
+  } catch {
+    // A getter or a proxy can throw.
+    return 'an object that cannot be read'
+  }
+}
+
+function traceOf(error: Error): string {
   const [name, message, stack] = [error.name, error.message, error.stack].map(textOf) as [
     string,
     string,
@@ -82,27 +93,30 @@ function describe(error: unknown, depth = 0): string {
   ]
   const at = stack.indexOf(message)
   const frames = at < 0 ? [] : (stack.slice(at + message.length).match(/\n +at .*/g) ?? [])
-  const [code, errors, cause] = ['code', 'errors', 'cause'].map((field) => fieldOf(error, field))
-  // An `AggregateError` has several. They are listed only near the top, because they may form a circle.
-  const parts: unknown[] = depth < 2 ? [errors].flat().slice(0, MAX_CAUSES) : []
-  const causes = [cause, ...parts].filter((each) => each !== undefined && depth < MAX_CAUSES)
-  return [
-    oneLine(`${name}: ${message}${code === undefined ? '' : ` (${textOf(code)})`}`),
-    ...frames,
-    ...causes.map((each) => `\n  caused by ${describe(each, depth + 1)}`),
-  ].join('')
+  const code = fieldOf(error, 'code')
+  return oneLine(`${name}: ${message}${code === undefined ? '' : ` (${textOf(code)})`}`) + frames.join('')
 }
 
-/** It runs no getter, which could throw. */
+function causesOf(value: unknown, depth: number): unknown[] {
+  if (typeof value !== 'object' || value === null || depth >= MAX_CAUSES) return []
+  // An `AggregateError` has several. They are listed only near the top, because they may form a circle.
+  const list = Array.isArray(value) ? value : fieldOf(value, 'errors')
+  const parts: unknown[] = depth < 2 ? [list].flat().slice(0, MAX_CAUSES) : []
+  const cause = fieldOf(value, 'cause')
+  return isError(value)
+    ? [cause, ...parts].filter((each) => each !== undefined)
+    : [cause ?? fieldOf(value, 'error'), ...parts].filter(isError)
+}
+
+/** It runs no getter, so that one which throws does not hide the rest of an error. */
 const fieldOf = (object: object, field: string): unknown =>
   Object.getOwnPropertyDescriptor(object, field)?.value
 
-/** An object that is no error may be a request or a response, with secrets in its fields and even in their names. */
 function gistOf(value: unknown): string {
-  if (typeof value !== 'object' || value === null) return inspect(value, FLAT)
-  const shown = ['code', 'status', 'message']
-    .map((field): [string, unknown] => [field, fieldOf(value, field)])
-    .filter(([, each]) => typeof each === 'string' || typeof each === 'number')
+  if (Object(value) !== value) return inspect(value, FLAT)
+  const shown = SHOWN.map((field): [string, unknown] => [field, Reflect.get(value as object, field)]).filter(
+    ([, each]) => typeof each === 'string' || typeof each === 'number',
+  )
   return shown.length > 0 ? inspect(Object.fromEntries(shown), FLAT) : 'an object that is no Error'
 }
 

@@ -70,6 +70,16 @@ describe('an error of the handler', () => {
   test.each([
     [{ code: 'P116', message: 'a\nb' }, /: \{ code: 'P116', message: 'a\\nb' \}$/],
     [{ status: 401, headers: { authorization: 'secret' } }, /: \{ status: 401 \}$/],
+    [{ statusCode: 404, error: 'Not Found' }, /: \{ statusCode: 404, error: 'Not Found' \}$/],
+    [
+      { name: 'Refused', error_description: 'expired' },
+      /: \{ name: 'Refused', error_description: 'expired' \}$/,
+    ],
+    [new Response('secret', { status: 401 }), /: \{ status: 401 \}$/],
+    [{ error: new Error('db down') }, /caused by Error: db down\n +at /],
+    [[new Error('no name'), new Error('no age')], /caused by Error: no name\n.*caused by Error: no age/s],
+    [['secret'], /: an object that is no Error$/],
+    [Object.assign(class Refusal extends Error {}, { token: 'secret' }), /: \{ name: 'Refusal' \}$/],
     ['a text', /: 'a text'$/],
     [null, /: null$/],
     [
@@ -90,6 +100,16 @@ describe('an error of the handler', () => {
     const { url, warnings } = await offer(vi.fn().mockRejectedValue(error))
     await fetch(url)
     expect(warnings).toEqual([expect.stringMatching(expected)])
+  })
+
+  test('is logged although reading it throws', async () => {
+    const { proxy, revoke } = Proxy.revocable({}, {})
+    revoke()
+    const { url, warnings } = await offer(vi.fn().mockRejectedValue(new Error('bad', { cause: proxy })))
+    expect((await fetch(url)).status).toBe(500)
+    expect(warnings).toEqual([
+      expect.stringMatching(/Error: bad\n.*caused by an object that cannot be read$/s),
+    ])
   })
 
   test('cuts the response if a hook throws at the 500', async () => {
