@@ -23,7 +23,8 @@ export async function startRegistry(options: Partial<RegistryOptions> = {}): Pro
 /** Creates a temporary folder that only this user can access. It exists until the end of the test. */
 export async function makeFolder(): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), 'rc-'))
-  onTestFinished(() => rm(folder, { recursive: true, force: true }))
+  // On Windows, a deleted file stays in its folder until its last handle is closed.
+  onTestFinished(() => rm(folder, { recursive: true, force: true, maxRetries: 10 }))
   return folder
 }
 
