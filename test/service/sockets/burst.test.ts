@@ -44,11 +44,14 @@ test.each([
   },
 )
 
-test('a call has its whole time-out from when it is sent', async () => {
-  const registry = await localRegistry()
-  await addServer(registry, slow('a', 0.6 * TIMEOUT_MS))
-  expect(await burst(createClient(registry, WEB, OPTIONS), 3)).toEqual(['a', 'a', 'a'])
-})
+test.each([{}, { method: 'GET', body: undefined }])(
+  'a call has its whole time-out from when it is sent: %j',
+  async (init) => {
+    const registry = await localRegistry()
+    await addServer(registry, slow('a', 0.6 * TIMEOUT_MS))
+    expect(await burst(createClient(registry, WEB, OPTIONS), 3, init)).toEqual(['a', 'a', 'a'])
+  },
+)
 
 test('calls whose deadline ends in the queue are never sent, and do not count against a busy instance', async () => {
   const registry = await localRegistry()
@@ -113,7 +116,7 @@ test('a stall of the caller does not use up the time of its queue', async () => 
 })
 
 test.each([1, 2])('a stall of the caller counts against none of %i silent instances', async (instances) => {
-  const registry = await localRegistry()
+  const registry = await localRegistry({ outlierErrors: 1 })
   for (let at = 0; at < instances; at++)
     await addServer(registry, (request, response) =>
       request.url === '/stream' ? response.write('a') : response.end('a'),
@@ -126,7 +129,7 @@ test.each([1, 2])('a stall of the caller counts against none of %i silent instan
   block(1.5 * TIMEOUT_MS)
   await Promise.all(streams.map(({ body }) => body!.cancel()))
   expect(await ends).toEqual(Array(20).fill('a'))
-  expect(registry.diagnostics().services.outliers).toBe(0)
+  expect(registry.history('Web').map(({ kind }) => kind)).not.toContain('outlier')
 })
 
 test('a queue tries an instance again that has stalled for longer than a time-out', async () => {

@@ -80,6 +80,9 @@ describe('an error of the handler', () => {
     [[new Error('no name'), new Error('no age')], /caused by Error: no name\n.*caused by Error: no age/s],
     [['secret'], /: an object that is no Error$/],
     [Object.assign(class Refusal extends Error {}, { token: 'secret' }), /: \{ name: 'Refusal' \}$/],
+    [{ message: 'x'.repeat(2_000) }, /: \{ message: 'x{988}$/],
+    [new Error('bad\n    at forged'), /Error: bad +at forged(\n +at (?!forged).*)+$/],
+    [new AggregateError(Array(6).fill(7)), /(?<!by 7)(\n {2}caused by 7){5}$/],
     ['a text', /: 'a text'$/],
     [null, /: null$/],
     [
