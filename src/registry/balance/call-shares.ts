@@ -35,7 +35,7 @@ const SEED = 0x2545f491
 interface Service {
   /** The latest lookups whose calls had faults. */
   readonly lookups: Map<Matching, true>
-  /** The hash keys whose last call to an instance with a full share had a fault. */
+  /** The hash keys that have had a fault at an instance with a full share, and no success anywhere since. */
   readonly failingKeys: Map<string, true>
   /** The ids of the instances with a reduced share. Each change makes a new set. */
   reduced: ReadonlySet<string>
@@ -241,13 +241,12 @@ export class CallShares {
 }
 
 /**
- * Notes how a hash key does at the instances with a full share. Returns true for a fault of a reduced one that they have too. A key
+ * Notes the result of a hash key. Returns true for a fault of a reduced instance that one with a full share has too. A key
  * that fails everywhere visits each instance in turn, and would outweigh the few keys that a small share admits.
  */
 function failsAtPeers({ failingKeys }: Service, { reduction }: CallRecord, { kind, key }: Result): boolean {
   if (key === undefined) return false
-  if (reduction !== undefined) return kind !== 'ok' && failingKeys.has(key)
   if (kind === 'ok') failingKeys.delete(key)
-  else failingKeys.set(key, true)
-  return false
+  else if (reduction === undefined) failingKeys.set(key, true)
+  return reduction !== undefined && failingKeys.has(key)
 }

@@ -528,6 +528,26 @@ test.each(Array.from({ length: 10 }, (_, seed) => seed))(
   },
 )
 
+test('a bad release keeps few of six hash keys, although the old version fails now and then', async () => {
+  let worst = 0
+  for (let seed = 0; seed < 20; seed++) {
+    const { call, clock } = await setUp(fleet(2, 2))
+    const random = new SeededRandom(seed)
+    let failures = 0
+    for (let done = 0; done < 6_000; done++) {
+      const answer = (at: number): End => {
+        const fails = random.next() < (at >= 2 ? 0.4 : 0.01)
+        failures += +(fails && at >= 2)
+        return fails ? 'error' : 'ok'
+      }
+      call(1, answer, `user ${seed} ${Math.floor(random.next() * 6)}`)
+      await clock.advance(50)
+    }
+    worst = Math.max(worst, failures / 6_000)
+  }
+  expect(worst).toBeLessThan(0.03)
+})
+
 test.each(Array.from({ length: 20 }, (_, seed) => seed))(
   'a hash key that is flaky at both versions gets neither blamed, with the seed %i',
   async (seed) => {
