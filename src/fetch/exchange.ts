@@ -183,9 +183,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
     const now = performance.now()
     // The calls ahead of it time out first, and so free their connections before its own timer has run.
     const isOverdue = now >= this.#call.attemptDueAt() && pool.answeredAt < now - this.#call.timeoutMs
-    if (isOverdue && this.context.runInAsyncScope(() => this.#findsBetter(pool, false))) {
-      // Only a timer can tell a silent instance from a stall of this process.
-      this.#call.excuse()
+    if (isOverdue && pool.hasTimedOut && this.context.runInAsyncScope(() => this.#findsBetter(pool, false))) {
       this.#giveUp()
       return false
     }
@@ -238,6 +236,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
 
   #timedOut(): void {
     const pool = this.#queuedIn
+    if (pool === undefined && this.#target !== undefined) this.#target.hasTimedOut = true
     if (pool !== undefined && this.context.runInAsyncScope(() => this.#keepsPlace(pool)))
       this.#setDueAt(this.#call.attemptDueAt(performance.now()))
     else this.#giveUp()
@@ -311,7 +310,9 @@ export class Exchange implements AttemptOwner, UploadOwner {
   }
 
   #noteAnswer(): void {
-    if (this.#target !== undefined && this.#pools.isLimited) this.#target.answeredAt = performance.now()
+    if (this.#target === undefined || !this.#pools.isLimited) return
+    this.#target.answeredAt = performance.now()
+    this.#target.hasTimedOut = false
   }
 
   #retry(pauseMs: number): void {

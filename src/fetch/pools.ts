@@ -22,6 +22,8 @@ export interface InstancePool {
   /** When a response last began or ended, and when a request last waited here for a whole time-out. Only for a limited pool. */
   answeredAt: number
   congestedAt: number
+  /** Whether a request with a connection has timed out since the last answer. Unlike silence, a stall of this process does not cause that. */
+  hasTimedOut: boolean
 }
 
 interface InstancePools {
@@ -81,7 +83,14 @@ export class Pools {
     }
     pool.on('disconnect', retireIfUnused).on('connectionError', retireIfUnused)
     if (this.#byInstance.size === 0) this.#follow('on')
-    const made = { pool, origin, prefix: endpoint.path, answeredAt: -Infinity, congestedAt: -Infinity }
+    const made = {
+      pool,
+      origin,
+      prefix: endpoint.path,
+      answeredAt: -Infinity,
+      congestedAt: -Infinity,
+      hasTimedOut: false,
+    }
     this.#byInstance.set(id, { address, pools: pools.set(key, made) })
     return made
   }

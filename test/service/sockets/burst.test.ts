@@ -84,18 +84,16 @@ test('the queue of an instance that hangs moves, even to one that is busy', asyn
   expect(countOf(ends, 'busy')).toBeGreaterThanOrEqual(38)
 })
 
-test('a call that has waited for a whole time-out is not sent to an instance that hangs', async () => {
-  const registry = await localRegistry()
+test('a call that has waited for a whole time-out is not sent to an instance that hangs, and counts against it', async () => {
+  const registry = await localRegistry({ outlierErrors: 20 })
   await addServer(registry, slow('a', 20))
-  const hung = await addServer(registry, hangs)
+  // After this stall, the first calls time out when the queue is overdue, but before its timers have run.
+  const hung = await addServer(registry, () => hung.requests.length === 10 && block(1.5 * TIMEOUT_MS))
   const web = createClient(registry, WEB, { ...OPTIONS, pool: { connections: 10 } })
-  const ends = burst(web, 100)
-  await expect.poll(() => hung.requests).toHaveLength(10)
-  // The connections become free after the time-outs of the queue, but before their timers have run.
-  for (const { socket } of hung.requests) socket.destroy()
-  block(1.5 * TIMEOUT_MS)
-  expect(countOf(await ends, 'a')).toBe(90)
+  const [, queued] = await Promise.all([burst(web, 20, { timeoutMs: TIMEOUT_MS / 2 }), burst(web, 80)])
+  expect(queued).toEqual(Array(80).fill('a'))
   expect(hung.requests).toHaveLength(10)
+  expect(registry.diagnostics().services.outliers).toBe(1)
 })
 
 test('a request without an answer does not cost the queue of the only instance', async () => {
@@ -129,6 +127,7 @@ test.each([1, 2])('a stall of the caller counts against none of %i silent instan
   block(1.5 * TIMEOUT_MS)
   await Promise.all(streams.map(({ body }) => body!.cancel()))
   expect(await ends).toEqual(Array(20).fill('a'))
+  expect(acquire).toHaveBeenCalledTimes(20)
   expect(registry.history('Web').map(({ kind }) => kind)).not.toContain('outlier')
 })
 
