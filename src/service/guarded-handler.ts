@@ -11,7 +11,7 @@ const ADAPT =
 const HEADER_METHODS = ['writeHead', 'setHeader', 'setHeaders', 'appendHeader', 'removeHeader'] as const
 const MAX_CAUSES = 5
 /** An object that is no error may be a request or a response, with secrets in its other fields and even in their names. */
-const SHOWN = ['name', 'code', 'status', 'statusCode', 'message', 'error', 'error_description']
+const SHOWN = ['code', 'status', 'statusCode', 'message', 'error', 'error_description']
 const FLAT = { depth: 0, breakLength: Infinity, compact: true }
 const MAX_LENGTH = 1_000
 
