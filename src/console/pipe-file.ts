@@ -96,21 +96,33 @@ async function hasListener(path: string): Promise<boolean> {
   })
 }
 
-/** Replaces the file of a process that has ended. Unlike a rename, a link fails if another process was faster. */
 async function publish(path: string, content: string): Promise<void> {
-  const before = await readContent(path)
-  if (await hasListener(path)) throw inUse(path)
   const temporary = join(dirname(path), `.${randomUUID()}.tmp`)
   try {
     await writeFile(temporary, content, { flag: 'wx' })
-    if (before !== undefined) await removeIfSame(path, before)
-    await link(temporary, path)
+    if (await claim(path, temporary)) return
   } catch (error) {
+    if (error instanceof RollcallError) throw error
     if (codeOf(error) === 'EEXIST') throw inUse(path, error)
     throw pathError(path, `cannot write to its folder (${codeOf(error)})`, error)
   } finally {
     await rm(temporary, { force: true }).catch(() => undefined)
   }
+  throw inUse(path)
+}
+
+/** Links a file to the path, unless a running process has that. Unlike a rename, a link fails if another process was faster. */
+async function claim(path: string, file: string): Promise<boolean> {
+  const before = await readContent(path)
+  if (await hasListener(path)) return false
+  if (before !== undefined) {
+    // Without a lock, a second process could delete the new file in place of the old one. The lock of a killed process is taken over too.
+    const lock = join(dirname(path), `.${CONTENT.exec(before)?.[1]}.lock`)
+    if (!(await claim(lock, file))) return false
+    await removeIfSame(path, before).finally(() => rm(lock, { force: true }))
+  }
+  await link(file, path)
+  return true
 }
 
 async function removeIfSame(path: string, content: string): Promise<void> {

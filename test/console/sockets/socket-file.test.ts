@@ -97,6 +97,23 @@ describe('opening', () => {
     expect(await runLines(path, '6 * 7\n')).toBe('42\n')
   })
 
+  test.runIf(IS_WINDOWS)(
+    'of four consoles that replace the same dead one, only one ever opens, and no lock stays',
+    async () => {
+      const folder = await makeFolder()
+      const path = join(folder, 'c.sock')
+      await leaveUnusedSocket(path)
+      for (let round = 0; round < 200; round++) {
+        const ends = await Promise.allSettled([1, 2, 3, 4].map(() => endpoints.open(path, () => undefined)))
+        const servers = ends.flatMap((each) => (each.status === 'fulfilled' ? [each.value.server] : []))
+        for (const server of servers) server.close()
+        expect(servers).toHaveLength(1)
+      }
+      expect(await readdir(folder)).toEqual(['c.sock'])
+    },
+    60_000,
+  )
+
   onUnix('Unix sockets')('refuses a file that is not a socket, and keeps it', async () => {
     const path = join(await makeFolder(), 'notes')
     await writeFile(path, 'mine')
