@@ -270,7 +270,7 @@ export class Call {
   /**
    * The running attempt has got a connection. Returns when it times out. Its wait counts as time of the instance only if that
    * has answered nothing meanwhile, or if the default deadline needs the time for a retry. An attempt that has outlasted its
-   * time-out in the queue gets a new one in any case.
+   * time-out in the queue gets a new one, unless both apply.
    */
   leftQueue(answeredAt: number): number {
     const [running, now] = [this.#running, performance.now()]
@@ -281,7 +281,8 @@ export class Call {
     const needsTime =
       isRepeatable && plan.deadlineMs === undefined && this.#retries < running.options.retry.limit
     const dueAt = this.attemptDueAt(needsTime ? running.startedAt : running.turnAt)
-    return dueAt > now ? dueAt : this.attemptDueAt(now)
+    const isSilent = answeredAt < now - this.timeoutMs
+    return dueAt > now || (needsTime && isSilent) ? dueAt : this.attemptDueAt(now)
   }
 
   /** A response begins. Returns the pause before the next attempt, ms. Undefined: the caller gets this response. */

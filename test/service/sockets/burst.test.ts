@@ -96,6 +96,25 @@ test('a call that has waited for a whole time-out is not sent to an instance tha
   expect(registry.diagnostics().services.outliers).toBe(1)
 })
 
+test('an overdue call that is sent to a silent instance keeps the time for its retry', async () => {
+  const registry = await localRegistry()
+  const hung = await addServer(registry, hangs)
+  const web = createClient(registry, WEB, {
+    ...OPTIONS,
+    deadlineMs: undefined,
+    retry: { limit: 1, afterMs: 0 },
+  })
+  const ahead = new AbortController()
+  const ends = Promise.all([endOf(web('/ahead', { signal: ahead.signal })), endOf(web('/queued'))])
+  await expect.poll(() => hung.requests, { interval: 1 }).toHaveLength(1)
+  await addServer(registry, says('a'))
+  // The timer of the queued call has little time left, and is late when the connection becomes free.
+  await sleep(0.75 * TIMEOUT_MS)
+  block(0.3 * TIMEOUT_MS)
+  ahead.abort()
+  expect((await ends)[1]).toBe('a')
+})
+
 test('a request without an answer does not cost the queue of the only instance', async () => {
   const registry = await localRegistry()
   await addServer(registry, (request, response) => request.url === '/5' || slow('a', 60)(request, response))
