@@ -270,9 +270,10 @@ export class Call {
   /**
    * The running attempt has got a connection. Returns when it times out. Its wait counts as time of the instance only if that
    * has answered nothing meanwhile, or if the default deadline needs the time for a retry. An attempt that has outlasted its
-   * time-out in the queue gets a new one, unless both apply.
+   * time-out in the queue gets a new one, unless both apply and its first timer is about to start that retry. If no retry
+   * fits after the new one, the attempt has until the deadline.
    */
-  leftQueue(answeredAt: number): number {
+  leftQueue(answeredAt: number, hasKeptPlace: boolean): number {
     const [running, now] = [this.#running, performance.now()]
     if (running === undefined) return Infinity
     if (answeredAt >= running.startedAt) running.turnAt = now
@@ -282,7 +283,10 @@ export class Call {
       isRepeatable && plan.deadlineMs === undefined && this.#retries < running.options.retry.limit
     const dueAt = this.attemptDueAt(needsTime ? running.startedAt : running.turnAt)
     const isSilent = answeredAt < now - this.timeoutMs
-    return dueAt > now || (needsTime && isSilent) ? dueAt : this.attemptDueAt(now)
+    if (dueAt > now || (needsTime && isSilent && !hasKeptPlace)) return dueAt
+    const newDueAt = this.attemptDueAt(now)
+    const isLast = needsTime && this.#deadline - newDueAt <= running.options.retry.afterMs
+    return isLast ? this.#deadline : newDueAt
   }
 
   /** A response begins. Returns the pause before the next attempt, ms. Undefined: the caller gets this response. */

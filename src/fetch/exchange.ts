@@ -189,7 +189,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
     }
     this.#queuedIn = undefined
     // The running timer stays, because it knows how long this process has stalled.
-    this.#dueAt = this.#call.leftQueue(pool.answeredAt)
+    this.#dueAt = this.#call.leftQueue(pool.answeredAt, this.#dueAt > this.#call.attemptDueAt())
     return true
   }
 

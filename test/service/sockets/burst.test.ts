@@ -115,6 +115,20 @@ test('an overdue call that is sent to a silent instance keeps the time for its r
   expect((await ends)[1]).toBe('a')
 })
 
+test('a call that has kept its place behind a stream has until its deadline if no retry fits', async () => {
+  const registry = await localRegistry()
+  await addServer(registry, (request, response) =>
+    request.url === '/stream' ? response.write('a') : slow('a', 1.2 * TIMEOUT_MS)(request, response),
+  )
+  const retry = { limit: 1, afterMs: 2 * TIMEOUT_MS }
+  const web = createClient(registry, WEB, { ...OPTIONS, deadlineMs: undefined, retry })
+  const { body } = await web('/stream')
+  const end = endOf(web('/queued'))
+  await sleep(1.5 * TIMEOUT_MS)
+  await body!.cancel()
+  expect(await end).toBe('a')
+})
+
 test('a request without an answer does not cost the queue of the only instance', async () => {
   const registry = await localRegistry()
   await addServer(registry, (request, response) => request.url === '/5' || slow('a', 60)(request, response))
