@@ -268,10 +268,14 @@ export class Call {
   }
 
   /**
-   * The running attempt has got a connection. Returns when it times out. Its wait counts as time of the instance only if that
-   * has answered nothing meanwhile, or if the default deadline needs the time for a retry. An attempt that has outlasted its
-   * time-out in the queue gets a new one, unless both apply and its first timer is about to start that retry. If no retry
-   * fits after the new one, the attempt has until the deadline.
+   * The running attempt has got a connection. Returns when it times out.
+   *
+   * - Its time-out starts now if the instance has answered other calls meanwhile. Otherwise the wait counts, and so it does if the
+   *   default deadline needs the time for a retry.
+   * - If the wait has used up the time-out, the attempt gets a new one. That lasts until the deadline if no retry fits after it.
+   * - It gets none at a silent instance while its first timer is still to fire and a retry is left: that retry needs the time.
+   *
+   * @param hasKeptPlace - whether its timer has already fired once in the queue
    */
   leftQueue(answeredAt: number, hasKeptPlace: boolean): number {
     const [running, now] = [this.#running, performance.now()]

@@ -50,7 +50,7 @@ export class Exchange implements AttemptOwner, UploadOwner {
   /** For the pause after an attempt. */
   #pauseTimer: NodeJS.Timeout | undefined
   #timeOut: Timer | undefined
-  /** The time-out does not end earlier. */
+  /** When the attempt times out. If the timer fires before this, it is set again. */
   #dueAt = Infinity
   /** The pool in which the attempt waits for a free connection. */
   #queuedIn: InstancePool | undefined

@@ -22,7 +22,7 @@ export interface InstancePool {
   /** When a response last began or ended, and when a request last waited here for a whole time-out. Only for a limited pool. */
   answeredAt: number
   congestedAt: number
-  /** Whether a request with a connection has timed out since the last answer. Unlike silence, a stall of this process does not cause that. */
+  /** Whether a sent request has timed out since the last answer. A stall of this process makes `answeredAt` old, but does not set this. */
   hasTimedOut: boolean
 }
 

@@ -241,7 +241,7 @@ export class CallShares {
 }
 
 /**
- * Notes the result of a hash key. Returns true for a fault of a reduced instance that one with a full share has too. A key
+ * Updates `failingKeys`. Returns true if a reduced instance has failed a hash key that also fails at an instance with a full share. A key
  * that fails everywhere visits each instance in turn, and would outweigh the few keys that a small share admits.
  */
 function failsAtPeers({ failingKeys }: Service, { reduction }: CallRecord, { kind, key }: Result): boolean {
