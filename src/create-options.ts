@@ -1,4 +1,3 @@
-import { RENAMED_NETWORK_OPTIONS, withPresentNames } from './base/deprecated.ts'
 import { RollcallError } from './base/errors.ts'
 import { profileOptions, type Profile } from './profiles.ts'
 import { REGISTRY_DEFAULTS, type RegistryOptions } from './registry/options.ts'
@@ -126,12 +125,7 @@ function split<Rest>(
   const network: Record<string, unknown> = {}
   const rest: Record<string | symbol, unknown> = {}
   checkSecretGiven(options)
-  const {
-    profile,
-    joinTimeoutMs,
-    allowAnyone = false,
-    ...given
-  } = withPresentNames(options, RENAMED_NETWORK_OPTIONS) as Record<string, unknown>
+  const { profile, joinTimeoutMs, allowAnyone = false, ...given } = options as Record<string, unknown>
   for (const [option, value] of Object.entries(profileOptions(profile as Profile | undefined))) {
     if (option in TRACKER_DEFAULTS) rest[option] = value
     else network[option] = value

@@ -1,6 +1,3 @@
-import type { LookupResult } from './registry/api/lookups.ts'
-import type { Suspicion } from './tracker/types.ts'
-
 export { createRegistry, createTracker } from './create.ts'
 export type {
   CreateRegistryOptions,
@@ -171,8 +168,3 @@ export type { TopicChange, TopicWatch, TopicWatchOptions } from './tracker/watch
 export type { JoinFunction } from './transports/libp2p/options.ts'
 export { MESH_DEFAULTS, NODE_DEFAULTS } from './transports/libp2p/options.ts'
 export type { Libp2pTransportOptions, MeshOptions } from './transports/libp2p/options.ts'
-
-/** @deprecated Use `LookupResult`. */
-export type LookupAnswer = LookupResult
-/** @deprecated Use `Suspicion`. */
-export type Doubt = Suspicion

@@ -1,7 +1,6 @@
 import { clearInterval, setInterval } from '../base/timers.ts'
 import { RollcallError } from '../base/errors.ts'
 import { argumentError, checkRegistry } from '../registry/api/check.ts'
-import { isDraining } from '../registry/api/life.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
 import { Emitter } from '../base/emitter.ts'
@@ -162,7 +161,7 @@ export class Registrar extends Emitter<RegistrarEvents> implements Disposable {
 
   #reconcile(id: string): void {
     const { tracker, closed } = this.#registry
-    if (this.#presence === undefined || closed || isDraining(this.#registry)) return
+    if (this.#presence === undefined || closed || this.#registry.lifecycle.state === 'draining') return
     const isSecond = tracker.getByKey(TOPIC, this.#presence.key).some(({ node }) => node < tracker.id)
     for (const offer of this.#known.get(id)?.offers.values() ?? []) {
       try {

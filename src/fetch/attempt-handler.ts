@@ -4,7 +4,7 @@ import { clearTimeout, setTimeout } from '../base/timers.ts'
 import type { Context } from '../base/context.ts'
 import { closeOf, type Close } from './connections.ts'
 import { LegacyHandler, rawHeadersOf, type LegacyMethods } from './legacy-handler.ts'
-import { ACCEPTS_LEGACY, ACCEPTS_MODERN, NEWER_CLIENT, undiciTooOld } from './undici-api.ts'
+import { ACCEPTS_LEGACY } from './undici-api.ts'
 
 type Handler = Dispatcher.DispatchHandler
 type Controller = Dispatcher.DispatchController
@@ -38,11 +38,9 @@ const REQUEST_FAULTS: readonly unknown[] = [
 /**
  * Returns the handler that a pool gets for one attempt. If the pool and the caller both have the old methods, nothing is
  * translated. Otherwise undici would parse all headers, and the caller would parse them again.
- * Throws `ROLLCALL_PACKAGE_MISMATCH`.
  */
 export function attemptHandler(owner: AttemptOwner, caller: Handler): AttemptHandler {
   if (ACCEPTS_LEGACY && caller instanceof LegacyHandler) return new LegacyAttempt(owner, caller)
-  if (!ACCEPTS_MODERN) throw undiciTooOld(NEWER_CLIENT)
   return new ModernAttempt(owner, caller)
 }
 

@@ -190,10 +190,9 @@ export class Call {
     const [{ registry, oneService }, { service, plan }] = [this.#context, this.#request]
     if (registry.closed) return new RollcallError('ROLLCALL_CLOSED')
     const [code, problem] = miss === undefined ? NO_OTHER : MISSES[miss]
-    // A registry before 0.8.0 gives no reasons.
     const causes = internalsOf(registry.tracker).thaw.isBehind
       ? [STILL_BEHIND]
-      : ((miss && (registry as Partial<Registry>).whyMissed?.(service, plan.requirement, plan.lookup)) ?? [])
+      : ((miss && registry.whyMissed(service, plan.requirement, plan.lookup)) ?? [])
     return this.#error(code, [problem, ...causes, ...(oneService?.whyNoWait ?? [])].join('. '))
   }
 
@@ -299,7 +298,7 @@ export class Call {
     if (running === undefined) return undefined
     running.status = status
     if (status >= 500 && status <= 599) {
-      running.pick.note?.('server-error')
+      running.pick.note('server-error')
       // The caller may never read the body.
       if (isUnavailable(status)) running.pick.report('error')
     } else running.pick.endTrial?.(status >= 400 && status <= 499)
@@ -421,7 +420,7 @@ export class Call {
     // The instance must have had most of the caller's time. An earlier attempt or a slow upload may have used it up.
     const wasSilent = status === undefined && this.#isFresh && waitingSince - startedAt < ms / 2
     const isOverdue = isCutShort || error?.name === 'TimeoutError'
-    if (wasSilent && (isOverdue || why === 'aborted')) pick.note?.(isOverdue ? 'overdue' : 'abandoned')
+    if (wasSilent && (isOverdue || why === 'aborted')) pick.note(isOverdue ? 'overdue' : 'abandoned')
     if (why === 'answered') pick.report(outcomeOf(status))
     else if (why === 'aborted' || isCutShort || isExcused) pick.release()
     else pick.report('error')

@@ -3,7 +3,6 @@ import { Agent, type Dispatcher } from 'undici'
 import { RollcallError } from '../base/errors.ts'
 import { printValue } from '../base/validation.ts'
 import type { Registry } from '../registry/registry.ts'
-import { allowsCalls } from '../registry/api/life.ts'
 import type { ServiceRef } from '../registry/api/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'
 import { CallError } from './attempts.ts'
@@ -84,7 +83,7 @@ export class Caller {
     })
     const exchange = new Exchange(call, this.#pools, request, handler, this.#onEnd)
     this.#running.add(exchange)
-    if (this.#closing !== undefined || !allowsCalls(this.#context.registry))
+    if (this.#closing !== undefined || !this.#context.registry.lifecycle.allowsCalls)
       exchange.abort(new RollcallError('ROLLCALL_CLOSED', 'The registry or this caller is closed'))
     else exchange.start(isIdempotent && (!isOnce || isStream(body)), replayedBytes)
   }

@@ -1,16 +1,12 @@
 import type { Dispatcher } from 'undici'
-import { LegacyHandler, rawHeadersOf } from './legacy-handler.ts'
-import { ACCEPTS_LEGACY, ACCEPTS_MODERN, NEWER_CLIENT, undiciTooOld } from './undici-api.ts'
+import { rawHeadersOf } from './legacy-handler.ts'
+import { ACCEPTS_LEGACY } from './undici-api.ts'
 
 type Handler = Dispatcher.DispatchHandler
 type StartArguments = Parameters<NonNullable<Handler['onResponseStart']>>
 
-/** Returns the handler that undici gets for a request to an ordinary host. Throws `ROLLCALL_PACKAGE_MISMATCH`. */
-export function hostHandler(caller: Handler): Handler {
-  if (ACCEPTS_MODERN) return ACCEPTS_LEGACY ? withRawHeaders(caller) : caller
-  if (caller instanceof LegacyHandler) return caller.legacy as Handler
-  throw undiciTooOld(NEWER_CLIENT)
-}
+/** Returns the handler that undici gets for a request to an ordinary host. */
+export const hostHandler = (caller: Handler): Handler => (ACCEPTS_LEGACY ? withRawHeaders(caller) : caller)
 
 /** Early versions of undici 7 give no raw headers, and `fetch` reads only those. */
 const withRawHeaders = (caller: Handler): Handler =>

@@ -2,7 +2,7 @@ import { queueMicrotask } from '../base/timers.ts'
 import { NOTHING } from '../registry/definition/definition.ts'
 import type { ServiceDefinition } from '../registry/api/types.ts'
 import type { Registry } from '../registry/registry.ts'
-import { internalsOf, type TrackerInternals } from '../tracker/internals.ts'
+import { internalsOf } from '../tracker/internals.ts'
 import { functionOfPath } from './declared-options.ts'
 import type { CallPlan } from './options.ts'
 
@@ -79,11 +79,10 @@ export class OneService {
     const registry = this.#registry
     const unsubscribe = registry.watch(this.definition.name, undefined, ANY_INSTANCE).subscribe(this.#wakeAll)
     const detach = registry.attach({ close: () => Promise.resolve().then(this.#wakeAll) })
-    // The service may run on a seed. A registry of another version has no such search.
-    const { catchingUp } = internalsOf(registry.tracker) as Partial<TrackerInternals>
-    const endSearch = catchingUp?.seedSearch.begin()
+    // The service may run on a seed.
+    const endSearch = internalsOf(registry.tracker).catchingUp.seedSearch.begin()
     return () => {
-      endSearch?.()
+      endSearch()
       unsubscribe()
       detach()
     }

@@ -1,9 +1,8 @@
-// What the installed undici can do. Version 6 takes only handlers with the old methods, version 7 both kinds, version 8 only the new.
+// What the installed undici can do. Version 7 takes handlers with the old methods and with the new, version 8 only the new.
 //
-// With undici 6, the proxy does not start. Calls work with the `fetch` of Node 20 to 24, and fail on Node 26. Early versions
-// of 7 have faults that no check finds: with 7.24 and earlier, a chunked response that breaks off can look complete. With
+// Early versions of 7 have faults that no check finds: with 7.24 and earlier, a chunked response that breaks off can look complete. With
 // 7.16, a response header that is not ASCII can make the proxy answer 502.
-import { Client, util, type Dispatcher } from 'undici'
+import { Client, type Dispatcher } from 'undici'
 import { RollcallError } from '../base/errors.ts'
 import type { LegacyMethods } from './legacy-handler.ts'
 
@@ -21,18 +20,13 @@ const ignore = (): void => undefined
 const legacy: LegacyMethods = { onError: ignore }
 
 export const ACCEPTS_LEGACY = accepts(legacy)
-export const ACCEPTS_MODERN = accepts({ onRequestStart: ignore, onResponseError: ignore })
+const ACCEPTS_MODERN = accepts({ onRequestStart: ignore, onResponseError: ignore })
 
-/** What needs undici 7, if a handler has the new methods. */
-export const NEWER_CLIENT = 'the fetch or the HTTP client that makes this call'
-
-export const undiciTooOld = (purpose: string): RollcallError =>
-  new RollcallError(
-    'ROLLCALL_PACKAGE_MISMATCH',
-    `The installed undici is too old for ${purpose}. Version 7 or 8 is needed: npm install undici@7`,
-  )
-
-/** Throws `ROLLCALL_PACKAGE_MISMATCH` if no call can work. */
+/** Throws `ROLLCALL_PACKAGE_MISMATCH` if undici is older than version 7. */
 export function checkUndici(): void {
-  if ((util as Partial<typeof util> | undefined)?.parseHeaders === undefined) throw undiciTooOld('calls')
+  if (ACCEPTS_MODERN) return
+  throw new RollcallError(
+    'ROLLCALL_PACKAGE_MISMATCH',
+    'The installed undici is too old for calls and the proxy. Version 7 or 8 is needed: npm install undici@7',
+  )
 }

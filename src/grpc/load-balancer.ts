@@ -2,7 +2,6 @@ import { connectivityState, experimental, status, type ChannelOptions } from '@g
 import { clearTimeout, setImmediate, setTimeout } from '../base/timers.ts'
 import type { ServicePick } from '../registry/api/lookups.ts'
 import type { Registry } from '../registry/registry.ts'
-import { allowsCalls } from '../registry/api/life.ts'
 import type { Instance } from '../registry/api/types.ts'
 import { endpointOf } from '../registry/definition/address.ts'
 import { Connection } from './connection.ts'
@@ -108,7 +107,7 @@ class LookupBalancer implements experimental.LoadBalancer, experimental.Picker {
   pick(args: experimental.PickArgs): experimental.PickResult {
     const source = this.#source
     // No further snapshot would wake a call that waits.
-    if (source === undefined || !allowsCalls(source.registry))
+    if (source?.registry.lifecycle.allowsCalls !== true)
       return new experimental.UnavailablePicker({ details: 'The registry is closed' }).pick(args)
     const { thaw } = internalsOf(source.registry.tracker)
     if (thaw.pauses > this.#pauses) {
@@ -236,7 +235,7 @@ function counted(result: experimental.PickResult, pick: ServicePick): experiment
       result.onCallStarted?.()
     },
     onCallEnded: (code, details, metadata) => {
-      if (SERVER_ERRORS.includes(code)) pick.note?.('server-error')
+      if (SERVER_ERRORS.includes(code)) pick.note('server-error')
       if (code === status.CANCELLED) pick.release()
       else pick.report(FAILURES.includes(code) ? 'error' : 'ok')
       result.onCallEnded?.(code, details, metadata)

@@ -1,7 +1,6 @@
 import { experimental, Metadata, status, type ChannelOptions, type ServiceConfig } from '@grpc/grpc-js'
 import { clearImmediate, setImmediate } from '../base/timers.ts'
 import { RollcallError } from '../base/errors.ts'
-import { allowsCalls } from '../registry/api/life.ts'
 import { checkGiven, checkOptions, checkRegistry } from '../registry/api/check.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Instance } from '../registry/api/types.ts'
@@ -109,7 +108,7 @@ class WatchResolver implements experimental.Resolver {
       const { service, requirement, lookup, watch } = target
       this.#registry.select(service, requirement, lookup)
       // A node that has left learns of no more changes.
-      if (this.#registry.closed && allowsCalls(this.#registry)) {
+      if (this.#registry.closed && this.#registry.lifecycle.allowsCalls) {
         this.#report(target, this.#registry.lookupAll(service, requirement, target.filters))
         return
       }

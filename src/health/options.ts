@@ -1,4 +1,3 @@
-import { RENAMED_HEALTH_OPTIONS, withPresentNames } from '../base/deprecated.ts'
 import { argumentError, checkKeys, isRecord, printValue, MAX_TIMER_MS } from '../base/validation.ts'
 import type { Check, HealthOptions, ProbeOptions } from './types.ts'
 
@@ -56,8 +55,7 @@ const HEALTH_FIELDS = ['startup', 'liveness', 'readiness', 'capabilities', 'maxR
  *
  * @param isAwaited - the start of the process waits for the readiness probe
  */
-export function resolveHealthOptions(given: HealthOptions, isAwaited = false): ResolvedHealthOptions {
-  const options = withPresentNames(given, RENAMED_HEALTH_OPTIONS)
+export function resolveHealthOptions(options: HealthOptions, isAwaited = false): ResolvedHealthOptions {
   checkKeys('The option health', options, HEALTH_FIELDS)
   const {
     startup,

@@ -1,5 +1,3 @@
-import type { DeprecatedHealthOptions } from '../base/deprecated.ts'
-
 /**
  * Checks once whether something is healthy.
  *
@@ -47,7 +45,7 @@ export interface ProbeOptions {
  * the change to `unready`, or a record `probe_failed` if the instance is still starting. The error is in no record and on no
  * other node, because it may hold a password.
  */
-export interface HealthOptions extends DeprecatedHealthOptions {
+export interface HealthOptions {
   /**
    * Has the instance started? The other probes wait until it passes. If it fails, the instance ends, and everything else on its
    * monitor. So choose a high `fall`.

@@ -1,9 +1,7 @@
 import type { Registry } from '../registry/registry.ts'
 import type { ServiceLabels } from './service-labels.ts'
 
-type Diagnostics = ReturnType<Registry['diagnostics']>
-/** A registry of another version may lack `serverErrors`. */
-type Calls = Pick<Diagnostics, 'calls'> & Partial<Pick<Diagnostics, 'serverErrors'>>
+type Calls = Pick<ReturnType<Registry['diagnostics']>, 'calls' | 'serverErrors'>
 type Counts = Readonly<Record<'ok' | 'error' | 'serverErrors', number>>
 
 const NONE: Counts = { ok: 0, error: 0, serverErrors: 0 }
@@ -17,7 +15,7 @@ export class CallCounts {
     const before = this.#counted
     this.#counted = new Map()
     for (const [name, outcomes] of Object.entries(calls)) {
-      const now = { ...outcomes, serverErrors: serverErrors?.[name] ?? 0 }
+      const now = { ...outcomes, serverErrors: serverErrors[name] ?? 0 }
       const label = labels.labelOf(name)
       const [was, sum] = [before.get(name) ?? NONE, this.#byLabel.get(label) ?? NONE]
       const total = (field: keyof Counts): number => sum[field] + Math.max(0, now[field] - was[field])

@@ -1,7 +1,7 @@
 import { RollcallError } from '../base/errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Tracker } from '../tracker/tracker.ts'
-import { argumentError, hasMethods } from '../base/validation.ts'
+import { checkRegistryOrTracker } from '../registry/api/check.ts'
 import { METRIC_NAMES, type MetricName } from './definitions.ts'
 import { EventCounters, partsOf } from './event-counters.ts'
 import type { Exemplars } from './exemplars.ts'
@@ -21,9 +21,7 @@ export interface Reading {
 
 /** Starts counting events. Throws `ROLLCALL_INVALID_ARGUMENT` and `ROLLCALL_CLOSED`. */
 export function startReading(source: Registry | Tracker, maxServices: number): Reading {
-  // It may come from another copy of this package.
-  if (!hasMethods(source, ['nodes', 'diagnostics']))
-    throw argumentError('The registry', source, 'must come from createRegistry or createTracker')
+  checkRegistryOrTracker(source)
   if (source.closed) throw new RollcallError('ROLLCALL_CLOSED')
   const [tracker, registry] = partsOf(source)
   const serviceLabels = new ServiceLabels(maxServices)

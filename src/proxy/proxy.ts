@@ -4,11 +4,9 @@ import { isIPv6, type AddressInfo, type Socket } from 'node:net'
 import { performance } from '../base/timers.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Caller } from '../fetch/caller.ts'
-import { ACCEPTS_MODERN, undiciTooOld } from '../fetch/undici-api.ts'
 import { hasBody } from '../http/requests/body.ts'
 import { checkGiven, checkOptions, checkRegistry } from '../registry/api/check.ts'
 import { numberFault } from '../registry/definition/validation.ts'
-import { isDraining } from '../registry/api/life.ts'
 import type { Registry } from '../registry/registry.ts'
 import { IdleConnections } from '../base/idle-connections.ts'
 import { warn } from '../tracker/log/logger.ts'
@@ -85,7 +83,6 @@ const MAX_PIPELINED = 32
 export async function serveProxy(registry: Registry, options: ProxyOptions): Promise<ServiceProxy> {
   checkRegistry(registry)
   const resolved = resolveProxyOptions(options)
-  if (!ACCEPTS_MODERN) throw undiciTooOld('the proxy')
   const table = new RouteTable(registry, options.routes)
   const { host, port, headersTimeoutMs, requestTimeoutMs } = resolved
   const headersTimeout = Math.min(headersTimeoutMs, requestTimeoutMs)
@@ -180,7 +177,7 @@ export class ServiceProxy extends Emitter<ProxyEvents> implements AsyncDisposabl
       const count = [...this.#connections.values()].reduce((sum, { size }) => sum + size, 0)
       const what = count === 1 ? '1 open request or WebSocket' : `${count} open requests or WebSockets`
       const line = `graceMs (${graceMs} ms) has passed, so the proxy cuts ${what}. Raise graceMs if they need more time`
-      if (count > 0 && isDraining(this.#registry)) warn(this.#registry.tracker, line)
+      if (count > 0 && this.#registry.lifecycle.state === 'draining') warn(this.#registry.tracker, line)
       for (const socket of this.#connections.keys()) socket.destroy()
     }
     const deadline = setDeadline(systemClock, closeAll, graceMs)

@@ -89,7 +89,7 @@ export class Registry extends Emitter<RegistryEvents> {
     return this.#parts.lifecycle.stopping
   }
 
-  /** @internal A registry before 0.10.0 has none. */
+  /** @internal */
   get lifecycle(): Lifecycle {
     return this.#parts.lifecycle
   }

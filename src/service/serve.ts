@@ -1,6 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { isIP, type Server } from 'node:net'
-import { OTHER_COPY } from '../base/copies.ts'
 import { RollcallError, toError } from '../base/errors.ts'
 import { isLoopback } from '../base/this-host.ts'
 import { argumentError, checkRegistry } from '../registry/api/check.ts'
@@ -8,7 +7,7 @@ import type { ServiceSpec } from '../registry/api/types.ts'
 import { defineWithin } from '../registry/definition/definition.ts'
 import { hostsIn } from '../registry/definition/local-addresses.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
-import { Registry } from '../registry/registry.ts'
+import type { Registry } from '../registry/registry.ts'
 import { internalsOf } from '../tracker/internals.ts'
 import { ALONE_MS } from '../tracker/log/alone-warning.ts'
 import { warn } from '../tracker/log/logger.ts'
@@ -48,8 +47,6 @@ export async function serve<Metadata extends object>(
   options: ServeOptions = {},
 ): Promise<RegistrationHandle> {
   checkRegistry(registry)
-  if (!((registry as unknown) instanceof Registry))
-    throw argumentError('The registry', registry, `it ${OTHER_COPY}`)
   const service = defineWithin(definition as ServiceSpec, internalsOf(registry.tracker).options.maxMetaBytes)
   const isOwn = typeof handler === 'function'
   if (!isOwn && !isServer(handler)) {

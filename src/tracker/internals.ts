@@ -47,24 +47,6 @@ export interface TrackerInternals {
 /** The same in all copies of this version, because a tracker of one copy may be passed to another. */
 export const INTERNALS: unique symbol = keyOfVersion('internals of a tracker') as never
 
-/**
- * The only way to the internals. `.dependency-cruiser.cjs` says who may import it. For a tracker of another version, it
- * returns the tracker itself. Then only the members of `SHARED_WITH_OTHER_VERSIONS` are safe to use.
- */
-export const internalsOf = (tracker: {
-  readonly [INTERNALS]: TrackerInternals | undefined
-}): TrackerInternals => tracker[INTERNALS] ?? (tracker as unknown as TrackerInternals)
-
-/** A dependency of the program may have its own rollcall. Its calls, proxy, metrics and console read these from the tracker itself. */
-const SHARED_WITH_OTHER_VERSIONS = ['attach', 'clock', 'limitShares', 'options', 'thaw'] as const
-
-export function shareWithOtherVersions(prototype: { readonly [INTERNALS]: TrackerInternals }): void {
-  for (const name of SHARED_WITH_OTHER_VERSIONS) {
-    Object.defineProperty(prototype, name, {
-      configurable: true,
-      get(this: typeof prototype): unknown {
-        return this[INTERNALS][name]
-      },
-    })
-  }
-}
+/** The only way to the internals. `.dependency-cruiser.cjs` says who may import it. */
+export const internalsOf = (tracker: { readonly [INTERNALS]: TrackerInternals }): TrackerInternals =>
+  tracker[INTERNALS]

@@ -3,13 +3,12 @@ import { outsideRequests } from '../base/context.ts'
 import { keyOfVersion, shareClass } from '../base/copies.ts'
 import type { Entry, NodeId } from '../core/frame.ts'
 import type { Json, JsonInput } from '../core/json.ts'
-import { addEarlierNames } from '../base/deprecated.ts'
 import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
 import { checkString } from './arguments.ts'
 import type { TrackerDiagnostics } from './diagnostics/diagnostics.ts'
 import { Emitter, EventQueue } from '../base/emitter.ts'
 import { Engine } from './engine.ts'
-import { INTERNALS, shareWithOtherVersions, type TrackerInternals } from './internals.ts'
+import { INTERNALS, type TrackerInternals } from './internals.ts'
 import { LocalWrites } from './local-writes.ts'
 import type { Monitor } from './monitors/monitor.ts'
 import { resolveTrackerOptions, type ResolvedTrackerOptions, type TrackerOptions } from './options.ts'
@@ -47,14 +46,8 @@ export type MetaUpdate<Meta = Json, Input = Meta> = Input | ((meta: Meta) => Inp
 export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   static {
     shareClass(this, keyOfVersion('Tracker'))
-    shareWithOtherVersions(this.prototype)
-    addEarlierNames(this.prototype, { doubtOf: 'suspicionOf', doubted: 'suspicionCounts' })
   }
 
-  /** @deprecated Use `suspicionOf`. */
-  declare readonly doubtOf: Tracker['suspicionOf']
-  /** @deprecated Use `suspicionCounts`. */
-  declare readonly doubted: Tracker['suspicionCounts']
   readonly #internals: TrackerInternals
   readonly #options: ResolvedTrackerOptions
   readonly #engine: Engine
@@ -66,7 +59,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   #isFinishing = false
 
   private constructor(options: ResolvedTrackerOptions) {
-    super([...TRACKER_EVENTS, 'node_trusted'])
+    super(TRACKER_EVENTS)
     this.#options = options
     this.#engine = new Engine(options, {
       report: (event, ...payload) => {
@@ -334,7 +327,6 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   #report<Event extends keyof TrackerEvents>(event: Event, payload: TrackerEvents[Event]): void {
     this.dispatch(event, ...payload)
     if (event === 'diff') this.#readers.deliver(payload[0] as Diff)
-    if (event === 'node_recovered') this.dispatch('node_trusted', (payload[0] as { node: NodeInfo }).node)
   }
 
   /**

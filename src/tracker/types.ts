@@ -1,13 +1,12 @@
 import type { Entry, NodeId } from '../core/frame.ts'
 import type { Json } from '../core/json.ts'
 import type { DownReason, SuspicionReason } from '../core/life/member.ts'
-import type { DeprecatedNodeFields, DeprecatedTrackerEvents } from '../base/deprecated.ts'
 import type { RollcallError, RollcallErrorCode } from '../base/errors.ts'
 
 export type { DownReason }
 
 /** A node as this node sees it. A frozen copy. */
-export interface NodeInfo extends DeprecatedNodeFields<SuspicionReason> {
+export interface NodeInfo {
   readonly id: NodeId
   /** Name, for people. '' until the node has sent it. Two nodes may have one name. */
   readonly name: string
@@ -88,7 +87,7 @@ export type Report = <Event extends keyof TrackerEvents>(
 ) => void
 
 /** Payloads by event name. Events are dispatched after the state has changed, in the order of the changes. */
-export interface TrackerEvents extends DeprecatedTrackerEvents<NodeInfo> {
+export interface TrackerEvents {
   /**
    * Visible entries changed. This includes entries of this node and of the topic `$node`. There is one event per
    * applied frame, and at most one per batch of writes.
@@ -142,9 +141,7 @@ export interface TrackerEvents extends DeprecatedTrackerEvents<NodeInfo> {
   close: []
 }
 
-type PresentEvent = Exclude<keyof TrackerEvents, keyof DeprecatedTrackerEvents<NodeInfo>>
-
-/** The names of all tracker events, without deprecated ones. */
+/** The names of all tracker events. */
 export const TRACKER_EVENTS = Object.keys({
   diff: true,
   node_up: true,
@@ -161,4 +158,4 @@ export const TRACKER_EVENTS = Object.keys({
   problem: true,
   error: true,
   close: true,
-} satisfies Record<PresentEvent, true>) as PresentEvent[]
+} satisfies Record<keyof TrackerEvents, true>) as (keyof TrackerEvents)[]

@@ -93,10 +93,9 @@ test('each part works with the oldest version that the manual names', async () =
 })
 
 test('older versions do not stop the install, and a part that cannot work says what it needs', async () => {
-  const hasOldFetch = parseInt(await shell('.', 'node -p process.versions.undici')) < 8
   expect(await resultsWith('undici@6 prom-client@12 @opentelemetry/api@1.2 @grpc/grpc-js@1.13')).toEqual({
-    service: hasOldFetch ? 'paid' : needs('7 or 8'),
-    host: hasOldFetch ? 'paid' : needs('7 or 8'),
+    service: needs('7 or 8'),
+    host: needs('7 or 8'),
     'new handler': needs('7 or 8'),
     proxy: needs('7 or 8'),
     metrics: needs('13 or later'),

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { installPackage, madeOnce } from '../support/bundled.ts'
 
-export const LAST_RELEASE = '32e6b42f'
+export const LAST_RELEASE = '616e97d0'
 /** 0.7.0, the last release whose probes carry no ages. */
 export const LAST_WITHOUT_AGES = 'f28e9b70'
 

@@ -3,18 +3,11 @@ import { lacksHistory, releasedProject } from './project.ts'
 
 // The guards of what is released. Those that run released code build it from the git history.
 //
-// - `test/install/surface.test.ts`: the built package has every export and member of `rollcall.api.md`, the report of API
-//   Extractor.
-// - `types.test.ts`: types whose text has changed still fit their released forms.
-// - `names.test.ts`: every command, flag, route, metric and error code of `names.txt` exists.
+// - `test/install/surface.test.ts`: `rollcall.api.md` is the report of the built package, so a review sees each change of it.
 // - `files.extra.test.ts`: the identity file and the state file of a released node give the same id and the same peers.
 // - `cluster.extra.test.ts`: released and present nodes see each other's services, a kill, a drain and a lever.
 // - `secret-file.extra.test.ts`: released and present agents with the same untidy secret file form one cluster.
-// - `earlier-names.test.ts`: the aliases in `src/base/deprecated.ts` work, and JSON does not show them.
-//
-// The guard of the report compares texts. So it also reports changes that break no program, such as a new type parameter
-// with a default. Prove that with the released form in `types.test.ts`, which `tsc` checks. Then record the report with
-// `npm run surface`.
+// - `other-copy.extra.test.ts`: a registry of another version is refused.
 
 /** The released commits that speak protocol 2. */
 export const RELEASES = [
@@ -28,6 +21,7 @@ export const RELEASES = [
   'f28e9b70',
   '79f86928',
   '32e6b42f',
+  '616e97d0',
 ]
 
 /** One test for each release. It gets the folder of `releasedProject`. A shallow clone skips it. */

@@ -1,9 +1,10 @@
 import { resolve } from 'node:path'
 import { RollcallError } from '../../base/errors.ts'
+import { checkRegistryOrTracker } from '../../registry/api/check.ts'
 import type { Registry } from '../../registry/registry.ts'
 import { internalsOf } from '../../tracker/internals.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
-import { argumentError, checkOptions, hasMethods } from '../../base/validation.ts'
+import { argumentError, checkOptions } from '../../base/validation.ts'
 import { Session } from './session.ts'
 import { isRegistry, nounOf, trackerOf, type Subject } from '../subject.ts'
 import { removeName, writeName } from '../name-file.ts'
@@ -97,8 +98,7 @@ export async function openConsole(
   subject: Registry | Tracker,
   options: ConsoleOptions = {},
 ): Promise<Console> {
-  if (!hasMethods(subject, ['nodes', 'diagnostics']))
-    throw argumentError('The registry', subject, 'must come from createRegistry or createTracker')
+  checkRegistryOrTracker(subject)
   checkConsoleOptions(options)
   const {
     path: given,

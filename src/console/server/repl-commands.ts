@@ -63,8 +63,7 @@ function servicesOf(
 ): readonly Instance[] {
   const instances = registry.services(name, options)
   if (name === undefined || instances.length > 0 || options?.node !== undefined) return instances
-  // A registry before 0.8.0 lacks this method.
-  if ((registry as Partial<Registry>).hasLost?.(name) === true) return instances
+  if (registry.hasLost(name)) return instances
   const ofNode = registry.services(undefined, { node: name })
   // Only a terminal has a width. Programs read the output of a script.
   if (ofNode.length > 0 && output.width < Infinity)

@@ -1,5 +1,4 @@
 import type { Registry } from '../../registry/registry.ts'
-import { isDraining } from '../../registry/api/life.ts'
 import { json } from '../responses/response.ts'
 import type { Routes } from './route.ts'
 
@@ -18,7 +17,7 @@ export function healthRoutes(registry: Registry): Routes {
         access: 'open',
         isUnconditional: true,
         handle: () => {
-          const why = isDraining(registry) ? 'closed' : registry.unreadyReason
+          const why = registry.lifecycle.state === 'draining' ? 'closed' : registry.unreadyReason
           return why === undefined ? json({ status: 'ready' }) : json({ status: 'unready', why }, 503)
         },
       },

@@ -1,5 +1,7 @@
+import { OTHER_COPY } from '../../base/copies.ts'
 import { isAbortSignal } from '../../base/realms.ts'
 import { argumentError, hasMethods } from '../../base/validation.ts'
+import { INTERNALS } from '../../tracker/internals.ts'
 
 export { argumentError, checkKeys, checkOption, checkOptions, isRecord } from '../../base/validation.ts'
 
@@ -22,8 +24,17 @@ export function checkGiven<Value>(
 export const flagFault = (value: unknown): string | undefined =>
   typeof value === 'boolean' ? undefined : 'must be true or false'
 
-/** Throws `ROLLCALL_INVALID_ARGUMENT` unless this is a registry. It may come from another copy of this package. */
+/** Throws `ROLLCALL_INVALID_ARGUMENT` unless this is a registry of this version. It may come from another copy of it. */
 export function checkRegistry(registry: unknown): void {
-  if (hasMethods(registry, ['lookup', 'diagnostics'])) return
-  throw argumentError('The registry', registry, 'must come from createRegistry')
+  if (!hasMethods(registry, ['lookup', 'diagnostics']))
+    throw argumentError('The registry', registry, 'must come from createRegistry')
+  checkRegistryOrTracker(registry)
+}
+
+/** As `checkRegistry`, but a tracker passes too. */
+export function checkRegistryOrTracker(node: unknown): void {
+  if (!hasMethods(node, ['nodes', 'diagnostics']))
+    throw argumentError('The registry', node, 'must come from createRegistry or createTracker')
+  const { tracker = node } = node as { readonly tracker?: unknown }
+  if (!(INTERNALS in Object(tracker))) throw argumentError('The registry', node, `it ${OTHER_COPY}`)
 }

@@ -1,4 +1,3 @@
-import type { DeprecatedPickFields } from '../../base/deprecated.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { FunctionOf, Instance, InstanceState, MetadataOf } from './types.ts'
 
@@ -179,8 +178,7 @@ export type CallOutcome = 'ok' | 'error'
 export type CallSymptom = 'server-error' | 'overdue' | 'abandoned'
 
 /** A selected instance, with one call to it in flight. */
-export interface ServicePick<Service = string>
-  extends Disposable, DeprecatedPickFields<LookupResult<Service>> {
+export interface ServicePick<Service = string> extends Disposable {
   readonly result: LookupResult<Service>
   /** The revision of the service at the moment of the pick. See `Snapshot.revision`. */
   readonly revision: number
@@ -198,8 +196,8 @@ export interface ServicePick<Service = string>
   report(outcome: CallOutcome): void
   /** Ends the call without a report. Idempotent. The end of a `using` block calls it. */
   release(): void
-  /** @internal Call it before `report` or `release`. A registry of another version may lack it. */
-  note?(symptom: CallSymptom): void
+  /** @internal Call it before `report` or `release`. */
+  note(symptom: CallSymptom): void
   /** @internal A response below 500 has begun, so calls to a former outlier need not wait for its end. `isRejected`: a 4xx. */
   endTrial?(isRejected?: boolean): void
 }

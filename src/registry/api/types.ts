@@ -1,4 +1,3 @@
-import type { DeprecatedInstanceFields } from '../../base/deprecated.ts'
 import type { NodeId } from '../../core/frame.ts'
 import type { JsonObject } from '../../core/json.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
@@ -112,8 +111,7 @@ export interface ServiceDefinition<Metadata extends object = JsonObject, Fn exte
 }
 
 /** One registered instance of a service, as this node sees it. Deep-frozen plain data; a change creates a new object. */
-export interface Instance<Service = string>
-  extends Omit<ServiceDefinition, 'state' | 'metadata' | 'schema'>, DeprecatedInstanceFields {
+export interface Instance<Service = string> extends Omit<ServiceDefinition, 'state' | 'metadata' | 'schema'> {
   readonly metadata: MetadataOf<Service>
   /** Unique in the cluster. Stays the same when the instance changes. */
   readonly id: string

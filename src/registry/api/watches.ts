@@ -1,4 +1,3 @@
-import type { DeprecatedWatchFields } from '../../base/deprecated.ts'
 import type { Instance } from './types.ts'
 import type { FilterOptions, StaleOptions } from './lookups.ts'
 
@@ -47,8 +46,7 @@ export interface WatchOptions<Service = string> extends FilterOptions<Service>, 
  *
  * A change that does not affect the list makes no snapshot. A watch without readers costs nothing.
  */
-export interface ServiceWatch<Service = string>
-  extends AsyncIterable<Snapshot<Service>, undefined>, DeprecatedWatchFields {
+export interface ServiceWatch<Service = string> extends AsyncIterable<Snapshot<Service>, undefined> {
   /** The name of the service. */
   readonly service: string
   /**
@@ -56,7 +54,7 @@ export interface ServiceWatch<Service = string>
    * 0 for instances of this node. Cost: proportional to the number of instances.
    *
    * While nothing happens, it can reach 15 s. In a cluster of more than 8 nodes, it counts from when any node last heard the
-   * owner. While such a cluster has a node before 0.8.0, it can reach 5 minutes.
+   * owner.
    */
   readonly silentMs: number
   /** Whether the present snapshot contains stale instances. */

@@ -1,4 +1,3 @@
-import { addEarlierNames } from '../../base/deprecated.ts'
 import { argumentError } from '../api/check.ts'
 import { incarnationOf } from '../definition/instance.ts'
 import type { Instance } from '../api/types.ts'
@@ -11,11 +10,6 @@ const isOutcome = (value: unknown): boolean => value === 'ok' || value === 'erro
 
 /** See `ServicePick`. */
 export class AcquiredPick implements ServicePick {
-  static {
-    addEarlierNames(this.prototype, { answer: 'result' })
-  }
-
-  declare readonly answer: LookupResult
   readonly result: LookupResult
   readonly revision: number
   readonly #calls: CallTracker

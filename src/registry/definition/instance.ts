@@ -1,6 +1,5 @@
 import type { Entry } from '../../core/frame.ts'
 import type { Json, JsonObject } from '../../core/json.ts'
-import { withDeprecatedInstanceFields } from '../../base/deprecated.ts'
 import { printValue } from '../../base/validation.ts'
 import { isRecord } from '../api/check.ts'
 import { completeCallOptions, mapValues, NOTHING, SERVICE_DEFAULTS } from './definition.ts'
@@ -90,9 +89,7 @@ export function toInstance(entry: InstanceSource, nodeName: string): Instance {
     capabilities: meta.capabilities ?? NOTHING,
     metadata: metadataOf(meta),
   }
-  return Object.freeze(
-    withDeprecatedInstanceFields(levers === undefined ? instance : { ...instance, levers }),
-  )
+  return Object.freeze(levers === undefined ? instance : { ...instance, levers })
 }
 
 type Functions = NonNullable<ServiceMeta['functions']>

@@ -1,6 +1,5 @@
 import { guarded } from '../../base/owned-callbacks.ts'
 import { inThisContext } from '../../base/context.ts'
-import { addEarlierNames } from '../../base/deprecated.ts'
 import { argumentError, checkOptions, checkSignal, isRecord } from '../api/check.ts'
 import { FILTER_FIELDS, readQuery, STALE_FIELDS } from '../lookup/query.ts'
 import type { Query } from '../lookup/query.ts'
@@ -30,11 +29,6 @@ export function openWatch<S extends ServiceRef>(
 
 /** See `ServiceWatch`. A watch without readers costs nothing. */
 export class Watch implements ServiceWatch {
-  static {
-    addEarlierNames(this.prototype, { age: 'silentMs' })
-  }
-
-  declare readonly age: number
   readonly #watches: Watches
   readonly #query: Query
   readonly #signal: AbortSignal | undefined

@@ -4,7 +4,6 @@ import { reasonOf, type Member } from '../../core/life/member.ts'
 import type { Membership } from '../../core/membership.ts'
 import { NO_HEAD } from '../../core/owner-state.ts'
 import type { Replica } from '../../core/replica.ts'
-import { withDeprecatedNodeFields } from '../../base/deprecated.ts'
 import type { Suspicions } from './suspicions.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { NodeInfo } from '../types.ts'
@@ -150,6 +149,6 @@ export class Directory {
       suspicion,
       entries,
     }
-    return Object.freeze(withDeprecatedNodeFields(info, this.#suspicions.isFlapping(id)))
+    return Object.freeze(info)
   }
 }

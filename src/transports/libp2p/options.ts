@@ -1,12 +1,6 @@
 import { resolve } from 'node:path'
 import { warnOfReference } from '../../base/key-or-name.ts'
 import { isBytes } from '../../base/realms.ts'
-import {
-  RENAMED_NETWORK_OPTIONS,
-  withPresentNames,
-  type DeprecatedMeshOptions,
-  type DeprecatedNodeOptions,
-} from '../../base/deprecated.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { AccessOptions, Secret } from '../../tracker/ports.ts'
 import { argumentError, MAX_TIMER_MS } from '../../base/validation.ts'
@@ -34,7 +28,7 @@ export type JoinFunction = (options: {
 }) => string | readonly string[] | PromiseLike<string | readonly string[]>
 
 /** Options of every libp2p transport, for a node built by this package or by the caller. */
-export interface MeshOptions extends DeprecatedMeshOptions {
+export interface MeshOptions {
   /**
    * Name of the cluster. Nodes of different clusters never exchange data. Default: `'rollcall'`.
    *
@@ -123,7 +117,7 @@ export interface MeshOptions extends DeprecatedMeshOptions {
 }
 
 /** Options of the libp2p node that this package builds. */
-export interface Libp2pTransportOptions extends MeshOptions, AccessOptions, DeprecatedNodeOptions {
+export interface Libp2pTransportOptions extends MeshOptions, AccessOptions {
   /**
    * Where to listen: `host:port` or a TCP multiaddr, one or several. Use `'0.0.0.0:7400'` to accept other hosts, or
    * `'[::]:7400'` for IPv6.
@@ -183,7 +177,7 @@ export const MESH_DEFAULTS = {
   maxGossipBytes: 256 * 1024 + 4_096,
   maxMessageBytes: 2 * 1024 * 1024,
   channelStallMs: 30_000,
-} as const satisfies Required<Omit<MeshOptions, 'stateFile' | 'watchdogMs'>>
+} as const satisfies Required<Omit<MeshOptions, 'stateFile'>>
 
 export const NODE_DEFAULTS = {
   listen: '127.0.0.1:0',
@@ -277,7 +271,7 @@ const MIN_SECRET_BYTES = 16
 
 /** Checks the options and adds the defaults. Throws `ROLLCALL_INVALID_OPTION` or `ROLLCALL_INVALID_ADDRESS`. */
 export function resolveMeshOptions(options: MeshOptions): ResolvedMesh {
-  const given = { ...MESH_DEFAULTS, ...definedOptions(withPresentNames(options, RENAMED_NETWORK_OPTIONS)) }
+  const given = { ...MESH_DEFAULTS, ...definedOptions(options) }
   const { cluster, requireSeedMajority } = given
   if (typeof cluster !== 'string') throw invalid('cluster', cluster, 'must be a string')
   if (!/^[\p{L}\p{N}._-]{1,64}$/u.test(cluster))
