@@ -27,6 +27,7 @@ const EXAMPLES: Readonly<Record<keyof typeof VARIABLES, string>> = {
   stateFile: '/var/lib/rollcall/state',
   administrators: '12D3KooWBtg3…,12D3KooWQx7c…',
   safeRollouts: 'true',
+  allowAnyone: 'true',
 }
 
 const variables: Table = [

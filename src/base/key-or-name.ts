@@ -5,30 +5,17 @@
 const WORD = /^(?:\p{Lu}?\p{Ll}{1,23}(?:\p{Lu}\p{Ll}{2,})*|\p{Lu}{1,15}|\p{Lo}+)?\d{0,4}$/u
 
 /** A name may have a few characters outside of words, as in `k8s` or the suffix of a temporary folder. */
-function isWorded(text: string): boolean {
+export function isWorded(text: string): boolean {
   const others = text.split(/[/\\._:~${}-]/).filter((part) => !WORD.test(part))
   return others.join('').length < Math.max(8, text.length / 3)
 }
 
 /** Only a path begins or ends like this, whatever ids are in between. */
-const SURE_PATH =
+export const SURE_PATH =
   /^(?:file:\/*|[A-Z]:|@)?[/\\](?:run|etc|var|tmp|opt|srv|mnt|usr|home|root|Users)[/\\]|[\w-]{3}\.(?:key|pem|txt|json|secret|token)$/
 
 /** A folder with a plain name, and then any names, such as those of pods. */
 const IN_FOLDER = /^(?:\.\.?|~|\/[a-z]{3,}|[a-z]{5,})\/[\w./-]*$/
-
-/** How shells, templates and manuals refer to a value that is elsewhere. */
-const REFERENCES = [
-  // ${NAME}, $(cat file), {{ .Values.name }}
-  /^(?:[\w-]+[=_-])?(?:\$+\{.+\}|\$\(.+\)|\{\{.+\}\})(?:[_-][a-z]+)*$/,
-  // $NAME, %NAME%, __NAME__, SOME_NAME
-  /^(?:\$+(?:env:)?|[%@])?[A-Z\d]*_[A-Z\d_]*[A-Z]{3}[\d_]*[%@]?$/,
-  /^[$%](?:[A-Z]+|[a-z_]+(?:[A-Z][a-z]{2,})*)\d?%?$/,
-  // <your secret>, `cat file`
-  /^[<`][\w ./-]+[>`]$/,
-  // ./file, C:\file, folder/file
-  /^(?:\.\.?|~|[A-Z]:)[/\\][\w ./\\-]+$|^(?=.*\/)(?:[a-z.:/_-]{3}\d+|[a-z.:/_-]){1,256}$/,
-]
 
 /** Whether a text that was given as a path or an argument may be a key. A message must not repeat it. */
 export const mayBeKey = (text: string): boolean =>
@@ -44,15 +31,4 @@ export const causeWithoutPath = (code: unknown): ErrorOptions => ({
   cause: Object.assign(new Error(String(code)), { code }),
 })
 
-const isReference = (text: string): boolean =>
-  SURE_PATH.test(text) ||
-  (REFERENCES.some((form) => form.test(text)) && isWorded(text.replaceAll(/[ "()%<>`@=|]/g, '/')))
-
-/** Warns if a secret or a token only names the place of its key. All nodes agree on such a text, so nothing else fails. */
-export function warnOfReference(option: string, keys: readonly (string | Uint8Array)[]): void {
-  if (!keys.some((key) => isReference(Buffer.from(key).toString().trim()))) return
-  process.emitWarning(
-    `The ${option} looks like a placeholder or the path of a file. That text itself is the key, so a stranger can guess it. Give the value of the variable, or the content of the file`,
-    { code: 'ROLLCALL_INVALID_OPTION' },
-  )
-}
+export { warnOfReference } from './placeholders.ts'

@@ -19,26 +19,17 @@ export const eachId = (text: string, list: readonly string[] = []): readonly str
 /**
  * Makes every other flag refuse a second value, which would replace the first. That holds also for a flag that stands
  * before and after the name of the command.
- *
- * @param agents - these commands only warn, because a deployment may override a default of its image in this way
  */
-export function checkRepeatedFlags(
-  command: Command,
-  agents: readonly Command[],
-  given = new Map<string, unknown>(),
-): void {
+export function checkRepeatedFlags(command: Command, given = new Map<string, unknown>()): void {
   for (const option of command.options) {
     const parser: unknown = option.parseArg
     if (option.isBoolean() || parser === eachValue || parser === eachItem || parser === eachId) continue
     const flag = `--${option.name()}`
     command.on(`option:${option.name()}`, (value: unknown) => {
-      if (given.has(flag) && given.get(flag) !== value) {
-        const fault = `${flag} is given twice, but takes one value`
-        if (!agents.includes(command)) throw new UsageError(`${fault}; see rollcall --help`)
-        process.emitWarning(`${fault}, so the last one counts`, { code: 'ROLLCALL_INVALID_ARGUMENT' })
-      }
+      if (given.has(flag) && given.get(flag) !== value)
+        throw new UsageError(`${flag} is given twice, but takes one value; see rollcall --help`)
       given.set(flag, value)
     })
   }
-  for (const each of command.commands) checkRepeatedFlags(each, agents, given)
+  for (const each of command.commands) checkRepeatedFlags(each, given)
 }

@@ -53,7 +53,7 @@ export function buildProgram(actions: CommandActions): Command {
     'Ctrl-D ends the session, and the process keeps running. If the process hangs,',
     'use Ctrl-\\. Piped input runs line by line and prints plain text.',
   ).action((target: string | undefined) => actions.attach(target))
-  const agents = addAgents(define, (flags) => actions.runAgent(flags))
+  addAgents(define, (flags) => actions.runAgent(flags))
   define(
     'completion',
     'print the script that completes commands',
@@ -62,6 +62,6 @@ export function buildProgram(actions: CommandActions): Command {
     .addArgument(new Argument('<shell>').choices(SHELLS))
     .action((shell: Shell) => program.configureOutput().writeOut?.(completionScript(program, shell)))
   addRemoteFlags(program)
-  checkRepeatedFlags(program, agents)
+  checkRepeatedFlags(program)
   return program
 }

@@ -7,8 +7,6 @@ import { quote } from '../base/validation.ts'
 /** Receives what is doubtful in a setting, but does not stop the start. */
 export type Warn = (message: string) => void
 
-export const warnProcess: Warn = (message) => process.emitWarning(message, { code: 'ROLLCALL_CONFIG_FILE' })
-
 /** Where a setting comes from. Its messages name the place, and never repeat the text, which may be a secret. */
 export interface Source {
   /** Begins a sentence about the whole, or about one line. */

@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { EXIT, EXIT_MEANINGS } from '../../src/cli/exit.ts'
 import { buildProgram } from '../../src/cli/program.ts'
 import { LIBRARY_VERSION } from '../../src/base/version.ts'
@@ -92,6 +92,9 @@ describe('an invalid command line gives exit code 2 and one line with the reason
     [['lookup', 'X', '--zone', 'a', '--zone=b'], '--zone is given twice'],
     [['--url', 'http://127.0.0.1:1', 'nodes', '--url', 'http://127.0.0.1:2'], '--url is given twice'],
     [['lever', 'freeze', '--reason', 'a', '--for', '1h', '--for', '2h'], '--for is given twice'],
+    [['agent', '--zone', 'a', '--zone', 'b'], '--zone is given twice'],
+    [['proxy', '--port', '1', '--port', '2'], '--port is given twice'],
+    [['docker', '--name', 'a', '--name', 'b'], '--name is given twice'],
     [['agent', '--join', ''], 'It must not be empty.'],
     [['drain', '--grace-ms', '-1'], 'It must be a number of ms, at least 0.'],
     [['drain', '--settle-ms', ''], 'It must be a number of ms, at least 0.'],
@@ -131,18 +134,15 @@ test.each([
 })
 
 test.each(['agent', 'proxy', 'docker'])(
-  '%s starts with the last value of a repeated flag, and warns',
+  '%s takes --allow-anyone, and a flag that is repeated with the same value',
   async (command) => {
-    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-    onTestFinished(() => warn.mockRestore())
     const runAgent = vi.fn<(flags: { readonly registry: object }) => Promise<void>>()
     const program = buildProgram({
       runAgent,
       attach: () => expect.unreachable(),
       queryConsole: () => expect.unreachable(),
     })
-    await program.parseAsync([command, '--zone', 'a', '--zone', 'b'], { from: 'user' })
-    expect(runAgent.mock.lastCall?.[0].registry).toMatchObject({ zone: 'b' })
-    expect(warn.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining('--zone is given twice')])
+    await program.parseAsync([command, '--zone', 'a', '--allow-anyone', '--zone', 'a'], { from: 'user' })
+    expect(runAgent.mock.lastCall?.[0].registry).toMatchObject({ zone: 'a', allowAnyone: true })
   },
 )

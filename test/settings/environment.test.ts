@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { optionsFromEnv, VARIABLES } from '../../src/settings/environment.ts'
+import { optionsFromEnv, withVariables } from '../../src/settings/environment.ts'
+import { VARIABLES } from '../../src/settings/variable-names.ts'
 import { fileWith } from './files.ts'
 
 const KEY = '9f86d081884c7d659a2feaa0c55ad015'
@@ -20,6 +21,7 @@ test('each variable sets its option', () => {
       ROLLCALL_STATE_FILE: '/data/a,b',
       ROLLCALL_ADMINISTRATORS: 'one, two',
       ROLLCALL_SAFE_ROLLOUTS: 'on',
+      ROLLCALL_ALLOW_ANYONE: 'yes',
     }),
   ).toStrictEqual({
     name: 'billing 1',
@@ -35,6 +37,7 @@ test('each variable sets its option', () => {
     stateFile: '/data/a,b',
     administrators: ['one', 'two'],
     safeRollouts: true,
+    allowAnyone: true,
   })
 })
 
@@ -49,15 +52,14 @@ test.each(['', ' ', '""', '\r', undefined])('a variable with the value %j is abs
   expect(optionsFromEnv(env)).toStrictEqual({})
 })
 
-test('the variables of a Kubernetes Service have no effect', () => {
-  const env = {
-    ROLLCALL_PORT: 'tcp://10.96.0.12:7400',
-    ROLLCALL_PORT_7400_TCP_ADDR: '10.96.0.12',
-    ROLLCALL_SERVICE_HOST: '10.96.0.12',
-    ROLLCALL_SERVICE_PORT: '7400',
-    ROLLCALL_JOIN_PORT: 'tcp://10.96.0.13:7400',
-  }
-  expect(optionsFromEnv(env)).toStrictEqual({})
+test('the variable of a given option is not read', () => {
+  const env = { ROLLCALL_PROFILE: 'fast', ROLLCALL_SECRET: '', ROLLCALL_ZONE: 'a' }
+  const given = { profile: 'lan', secret: undefined, zone: undefined, name: undefined }
+  expect(withVariables(given, env, expect.unreachable)).toStrictEqual({
+    profile: 'lan',
+    secret: undefined,
+    zone: 'a',
+  })
 })
 
 test.each([
@@ -104,6 +106,12 @@ test.each([
   [
     { ROLLCALL_REQUIRE_SEED_MAJORITY: '10' },
     'ROLLCALL_REQUIRE_SEED_MAJORITY must be true or false, not "10"',
+  ],
+  [{ ROLLCALL_SAFE_ROLLOUTS: 'maybe' }, 'ROLLCALL_SAFE_ROLLOUTS must be true or false, not "maybe"'],
+  [{ ROLLCALL_ALLOW_ANYONE: 'all' }, 'ROLLCALL_ALLOW_ANYONE must be true or false, not "all"'],
+  [
+    { ROLLCALL_ADMINISTRATORS: 'a, Jürgen' },
+    'ROLLCALL_ADMINISTRATORS must be a list of node ids, not "Jürgen"',
   ],
   [{ ROLLCALL_PROFILE: 'fast' }, 'ROLLCALL_PROFILE must be one of default, local, lan, wan, not "fast"'],
 ])('%j is refused', (env, message) => {

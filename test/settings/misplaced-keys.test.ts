@@ -39,9 +39,18 @@ function warningsOf(action: () => unknown): unknown[] {
   }
 }
 
+const PUBLISHED = createHash('sha256').update('test').digest()
+const refusal = (text: string): unknown =>
+  expect.objectContaining({
+    code: 'ROLLCALL_INVALID_OPTION',
+    message: expect.stringContaining(text) as string,
+  })
+
 test.each([
   ...PATHS,
+  '/run/secrets/Rollcall',
   '${ROLLCALL_SECRET}',
+  '${K8S_X509_A1B2C3D4}',
   'shop-${SECRET:-none}-prod',
   '$SHOP_CLUSTER_SECRET',
   '$env:K8S_SECRET_2',
@@ -50,31 +59,53 @@ test.each([
   '%ROLLCALL_SECRET%',
   '__ROLLCALL_SECRET__',
   '{{ .Values.secret | quote }}',
+  '{{ vault_k8s_x509_a1b2c3 }}',
   ' <your secret here> ',
-])('the secret %s gets a warning', (secret) => {
+  'changeme-changeme',
+  'put-your-secret-here',
+])('the secret %s is refused', (secret) => {
   for (const use of [
     () => resolveAccess({ secret: [KEY, secret] }),
+    () => resolveAccess({ secret: Buffer.from(secret) }),
     () => resolveNodeOptions({ secret: KEY, fallbackSecret: secret }),
     () => swarmKey(secret),
-  ])
-    expect(warningsOf(use)).toEqual([expect.stringMatching(/secret looks like a placeholder/i)])
+  ]) {
+    expect(use).toThrow(refusal('ecret looks like a placeholder'))
+    expect(use).not.toThrow(secret)
+  }
 })
 
-test('generated keys get no warning, and are not taken for paths', () => {
+test.each([PUBLISHED.toString('hex'), `${PUBLISHED.toString('hex').toUpperCase()}\n`, PUBLISHED])(
+  'the published key is refused in form %#',
+  (secret) => expect(() => resolveAccess({ secret })).toThrow(refusal('secret is an example key')),
+)
+
+test.each(['token', 'readToken', 'adminToken'])('a placeholder is refused as %s', (option) => {
+  for (const token of ['/run/secrets/admin', 'ROLLCALL_TOKEN', 'changeme', PUBLISHED.toString('hex')])
+    expect(() => resolveHttpOptions({ [option]: token })).toThrow(
+      /oken (?:looks like a placeholder|is an example)/,
+    )
+})
+
+test('generated keys are accepted, and are not taken for paths', () => {
   const secret = Array.from({ length: 200 }, (_, seed) => {
     const bytes = createHash('sha256').update(String(seed)).digest().subarray(0, 24)
     const password = String.fromCodePoint(...bytes.map((byte) => 33 + (byte % 94)))
     const keys = [bytes.toString('hex'), bytes.toString('base64'), bytes.toString('base64url'), password]
     return keys.flatMap((key) => [key, `/${key}`, `$${key}`, `<${key}>`])
   }).flat()
-  expect(warningsOf(() => resolveAccess({ secret }))).toEqual([])
+  expect(resolveAccess({ secret }).secrets).toHaveLength(secret.length)
   expect(secret.filter((key) => !mayBeKey(key))).toEqual([])
 })
+
+test.each([`/tmp/${KEY.slice(5)}`, '/etc/WWaL/qgxVrQFaO/TxsrC4Is0V1s', 'Kx9$mP2!vL8@qR5&x7a.key'])(
+  'the random key %s is accepted, although a part looks like a path',
+  (secret) => expect(resolveAccess({ secret }).secrets).toHaveLength(1),
+)
 
 test.each([
   [{}, []],
   [{ token: KEY, readToken: 'other' }, []],
-  [{ adminToken: '/run/secrets/admin' }, ['adminToken looks like']],
   [{ readToken: undefined }, ['readToken is undefined']],
   [{ token: KEY, readToken: KEY }, ['readToken equals token']],
 ])('the tokens %o give the warnings %j', (options, texts) => {

@@ -18,6 +18,7 @@ const REGISTRY_FLAGS = [
   'join',
   'identityFile',
   'stateFile',
+  'allowAnyone',
 ] as const
 
 interface Flags
@@ -33,9 +34,9 @@ interface Flags
   readonly page: boolean
 }
 
-/** Adds the commands that run a standalone node: `agent`, and the two that add a role to it. Returns them. */
-export function addAgents(define: DefineCommand, run: (flags: AgentFlags) => Promise<void>): Command[] {
-  const agent = define('agent', 'run a node with an HTTP API, until SIGTERM', FOR_LEVERS)
+/** Adds the commands that run a standalone node: `agent`, and the two that add a role to it. */
+export function addAgents(define: DefineCommand, run: (flags: AgentFlags) => Promise<void>): void {
+  const agent = define('agent', 'run a node with an HTTP API, until SIGTERM', UNLISTED)
   addNodeFlags(agent, run, () => undefined)
 
   const proxy = define('proxy', 'run a node with a reverse proxy', 'SIGHUP reads the routes again.', AS_AGENT)
@@ -52,10 +53,9 @@ export function addAgents(define: DefineCommand, run: (flags: AgentFlags) => Pro
     name: 'docker',
     options: { engine, network, publishedHost },
   }))
-  return [agent, proxy, docker]
 }
 
-const FOR_LEVERS = 'For levers: --administrator <id> (repeatable), --admin-token-file <file>.'
+const UNLISTED = 'Also: --administrator <id> (repeatable), --admin-token-file <file>, --no-page.'
 const AS_AGENT = 'It also takes all options of rollcall agent. The HTTP API needs --http-port.'
 
 type Run = Parameters<typeof addAgents>[1]
@@ -81,17 +81,18 @@ function addNodeFlags(command: Command, run: Run, roleOf: RoleOf): void {
     .option('--identity-file <file>', 'keeps the node id across restarts')
     .option('--state-file <file>', 'keeps the addresses of other nodes across restarts')
     .option('--secret-file <file>', 'file with the secret of the cluster, or one per line')
+    .option('--allow-anyone', 'beyond loopback, need no secret and no read token')
     .option('--http-host <host>', 'HTTP host. Default 127.0.0.1')
     .option('--http-port <port>', 'HTTP port. Default 7780. 0: any free port', readPort)
     .option('--token-file <file>', 'token for HTTP writes. Default: $ROLLCALL_TOKEN')
     .option('--read-token-file <file>', 'token for HTTP reads. Default: $ROLLCALL_READ_TOKEN')
-    .option('--no-page', 'do not serve the web page at /')
     .option('--console [path]', 'open a console, at this path or the default path')
     .option('--log-level <level>', 'debug, info, warn or error. Default info', readLevel)
     .option('--json', 'print the output, errors and log as JSON')
     // Not listed, so that the text fits into a terminal with 24 lines.
     .addOption(new Option('--administrator <id>').argParser(eachId).hideHelp())
     .addOption(new Option('--admin-token-file <file>').hideHelp())
+    .addOption(new Option('--no-page').hideHelp())
     .addHelpOption(new Option('-h, --help').hideHelp())
   command.action(async () => {
     const options = command.opts<Flags>()

@@ -2,15 +2,10 @@ import type { ConsoleOptions } from '../../console/server/console.ts'
 import type { CreateRegistryOptions } from '../../create-options.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { TOKEN_SYNTAX, type HttpServerOptions } from '../../http/options.ts'
-import {
-  emptySecretVariable,
-  readVariables,
-  SECRET_VARIABLES,
-  VARIABLES,
-} from '../../settings/environment.ts'
+import { withVariables } from '../../settings/environment.ts'
 import { normalizeOptions } from '../../settings/normalize-options.ts'
 import { readSecretFile } from '../../settings/secrets.ts'
-import { fileSource, readBytes, sourceError, warnProcess, type Warn } from '../../settings/text-file.ts'
+import { fileSource, sourceError, type Warn } from '../../settings/text-file.ts'
 import { readTokenFile, readTokenVariable } from '../../settings/tokens.ts'
 import { splitIds, splitList, switchOf } from '../../settings/values.ts'
 import { isRecord, printValue } from '../../base/validation.ts'
@@ -66,7 +61,7 @@ const CODE_ONLY_OPTIONS = ['transport', 'clock', 'random', 'logger', 'authorize'
 export async function readAgentConfig(
   flags: AgentFlags,
   env: NodeJS.ProcessEnv,
-  warn: Warn = warnProcess,
+  warn: Warn,
 ): Promise<AgentConfig> {
   const file = flags.config === undefined ? {} : await readConfig(flags.config, warn)
   const { role } = flags
@@ -83,8 +78,9 @@ export async function readAgentConfig(
   checkFileOptions(httpInFile)
   // A node with a role often runs beside an agent, which has the default port.
   const hasHttp = role === undefined || http !== undefined || flags.http['port'] !== undefined
+  const given = givenOptions(flags, env, registryInFile, warn)
   return {
-    registry: registryOptionsOf(flags, env, registryInFile, warn),
+    registry: registryOptionsOf(given, registryInFile),
     http: hasHttp
       ? { ...httpInFile, ...withoutUndefined({ ...flags.http, ...tokensOf(flags, env, warn) }) }
       : undefined,
@@ -104,50 +100,29 @@ function sectionOf(name: string, section: unknown = {}): Options {
 
 async function readConfig(path: string, warn: Warn): Promise<Options> {
   const { readJsonFile } = await import('../../settings/json-file.ts')
-  const bytes = readBytes(path)
-  const config = readJsonFile(path, warn, bytes)
+  const config = readJsonFile(path, warn)
   if (!isRecord(config)) throw sourceError(fileSource(path), 'must contain a JSON object')
-  const fallbackSecret = mangledSecret(bytes, config['secret'])
-  return fallbackSecret === undefined ? config : { fallbackSecret, ...config }
+  return config
 }
 
-/** Older agents read Windows-1252 as UTF-8. If the secret has a letter such as ü, they run with another one. */
-function mangledSecret(bytes: Buffer, secret: unknown): unknown {
-  if (!/\P{ASCII}/u.test(JSON.stringify(secret ?? ''))) return undefined
-  try {
-    const older = (JSON.parse(bytes.toString()) as Options)['secret']
-    return JSON.stringify(older) === JSON.stringify(secret) ? undefined : older
-  } catch {
-    // No older agent starts with this file.
-    return undefined
-  }
-}
-
-function registryOptionsOf(flags: AgentFlags, env: NodeJS.ProcessEnv, file: Options, warn: Warn): Options {
+/** The options of the node that the flags and the variables set. */
+function givenOptions(flags: AgentFlags, env: NodeJS.ProcessEnv, file: Options, warn: Warn): Options {
   const { secretFile } = flags
-  const inFlags = withoutUndefined(flags.registry)
-  // A variable that a flag replaces is not read, so it cannot stop the start.
-  const replaced: readonly string[] = [
-    ...Object.entries(VARIABLES).flatMap(([option, name]) => (option in inFlags ? [name] : [])),
-    ...(secretFile === undefined ? [] : SECRET_VARIABLES),
-  ]
-  const variables = Object.fromEntries(Object.entries(env).filter(([name]) => !replaced.includes(name)))
-  const given = {
-    ...readVariables(variables, warn),
-    ...(normalizeOptions(inFlags) as Options),
-    ...(secretFile !== undefined && readSecretFile(secretFile, warn, warn)),
+  const inFlags: Options = {
+    ...(normalizeOptions(flags.registry) as Options),
+    ...(secretFile !== undefined && readSecretFile(secretFile, warn)),
   }
+  return withVariables(inFlags, env, warn, file['secret'] !== undefined)
+}
+
+function registryOptionsOf(given: Options, file: Options): Options {
   const inFile = Object.entries(file)
-    .filter(([option]) => option !== 'fallbackSecret' || given.secret === undefined)
+    .filter(([option]) => option !== 'fallbackSecret' || given['secret'] === undefined)
     .map(([option, value]): [string, unknown] => [
       option,
       isListText(option, value) ? (option === 'administrators' ? splitIds : splitList)(value) : value,
     ])
-  const options: Options = { ...Object.fromEntries(inFile), ...given }
-  const empty = emptySecretVariable(variables)
-  if (empty !== undefined && options['secret'] === undefined)
-    warn(`The variable ${empty} is empty, so this node has no secret: everyone who reaches it can join`)
-  return options
+  return { ...Object.fromEntries(inFile), ...given }
 }
 
 const isListText = (option: string, value: unknown): value is string =>

@@ -1,4 +1,5 @@
 import { inspect, types } from 'node:util'
+import { editDistance } from '../../base/edit-distance.ts'
 import { printable } from '../output/table.ts'
 
 /** Starts the text of an error, so that `withoutPrefix` finds it. Nobody prints this by accident. */
@@ -39,34 +40,12 @@ function suggestionFor({ name, message }: Error, commands: readonly string[]): s
 /** Returns the name that needs the fewest changes to become `text`. Undefined if every name needs too many. */
 function closestTo(text: string, names: readonly string[]): string | undefined {
   const [closest] = names
-    .map((name) => ({ name, distance: distanceOf(text.toLowerCase(), name.toLowerCase()) }))
+    // A variable can have any length. A name that is much longer is no typing mistake.
+    .filter((name) => Math.abs(name.length - text.length) <= MAX_DISTANCE)
+    .map((name) => ({ name, distance: editDistance(text.toLowerCase(), name.toLowerCase()) }))
     .filter(({ name, distance }) => distance <= MAX_DISTANCE && distance < name.length / 2)
     .sort((a, b) => a.distance - b.distance)
   return closest?.name
-}
-
-/** Number of characters to insert, delete, replace or swap with their neighbour (optimal string alignment). */
-function distanceOf(a: string, b: string): number {
-  // A variable can have any length. A name that is much longer is no typing mistake.
-  if (Math.abs(a.length - b.length) > MAX_DISTANCE) return Infinity
-  const rows = [Array.from({ length: b.length + 1 }, (_, at) => at)]
-  const at = (row: number, column: number): number => rows[row]?.[column] ?? Infinity
-  for (let i = 1; i <= a.length; i += 1) {
-    const row = [i]
-    rows.push(row)
-    for (let j = 1; j <= b.length; j += 1) {
-      const isSwapped = a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1]
-      row.push(
-        Math.min(
-          at(i - 1, j) + 1,
-          at(i, j - 1) + 1,
-          at(i - 1, j - 1) + (a[i - 1] === b[j - 1] ? 0 : 1),
-          isSwapped ? at(i - 2, j - 2) + 1 : Infinity,
-        ),
-      )
-    }
-  }
-  return at(a.length, b.length)
 }
 
 /** Formats any value that was thrown. Never throws. */

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { warnOfReference } from '../../base/key-or-name.ts'
+import { refusePlaceholder } from '../../base/placeholders.ts'
 import { isBytes } from '../../base/realms.ts'
 import { RollcallError } from '../../base/errors.ts'
 import type { AccessOptions, Secret } from '../../tracker/ports.ts'
@@ -132,7 +132,7 @@ export interface Libp2pTransportOptions extends MeshOptions, AccessOptions {
    */
   readonly identityFile?: string
   /**
-   * Pre-shared key of the cluster, at least 16 bytes. Nodes without it cannot connect. Passing `undefined` is an error.
+   * Pre-shared key of the cluster, at least 16 bytes. Nodes without it cannot connect. Passing `undefined` or a placeholder is an error.
    *
    * All traffic is then encrypted a second time. With a list, the node dials with the first, and accepts all of them:
    * so a secret can change without an interruption.
@@ -140,7 +140,7 @@ export interface Libp2pTransportOptions extends MeshOptions, AccessOptions {
   readonly secret?: Secret | readonly Secret[]
   /**
    * Further secrets that the node accepts, and dials with when a peer refuses the first of `secret`. They end when
-   * `reload` changes `secret`. `optionsFromEnv` sets them for an upgrade with an untidy secret file. Default: none.
+   * `reload` changes `secret`. `optionsFromEnv` puts the raw text of `ROLLCALL_SECRET` here, if that differs from the secret. Default: none.
    */
   readonly fallbackSecret?: Secret | readonly Secret[]
   /**
@@ -305,8 +305,7 @@ export function resolveNodeOptions(options: Libp2pTransportOptions): ResolvedNod
   const { identityFile, secret, fallbackSecret } = options
   if (fallbackSecret !== undefined && secret === undefined)
     throw invalid('fallbackSecret', '(hidden)', 'needs the option secret')
-  const fallbackSecrets = fallbackSecret === undefined ? [] : parseSecrets(fallbackSecret)
-  warnOfReference('fallbackSecret', fallbackSecrets)
+  const fallbackSecrets = fallbackSecret === undefined ? [] : parseSecrets('fallbackSecret', fallbackSecret)
   if (identityFile !== undefined) {
     if (typeof identityFile !== 'string' || identityFile === '')
       throw invalid('identityFile', identityFile, 'must be a path')
@@ -324,26 +323,26 @@ export function resolveNodeOptions(options: Libp2pTransportOptions): ResolvedNod
 export function resolveAccess(options: AccessOptions): Partial<AccessRules> {
   const { secret, allow } = options
   checkSecretGiven(options)
-  const secrets = secret === undefined ? undefined : parseSecrets(secret)
+  const secrets = secret === undefined ? undefined : parseSecrets('secret', secret)
   warnOfLineBreaks(secrets ?? [])
-  warnOfReference('secret', secrets ?? [])
   return {
     ...(secrets === undefined ? {} : { secrets }),
     ...(allow === undefined ? {} : { allow: new Set(parseList('allow', allow)) }),
   }
 }
 
-function parseSecrets(secret: Secret | readonly Secret[]): readonly Uint8Array[] {
+function parseSecrets(option: string, secret: Secret | readonly Secret[]): readonly Uint8Array[] {
   const given = typeof secret === 'string' || isBytes(secret) ? [secret] : secret
   const isList = Array.isArray(given) && given.length > 0
-  if (!isList) throw invalid('secret', '(hidden)', 'must be a string, bytes, or a list of them')
+  if (!isList) throw invalid(option, '(hidden)', 'must be a string, bytes, or a list of them')
   return given.map((each: unknown) => {
     const key = typeof each === 'string' ? new TextEncoder().encode(each) : each
-    if (!isBytes(key)) throw invalid('secret', '(hidden)', 'must be a string, bytes, or a list of them')
+    if (!isBytes(key)) throw invalid(option, '(hidden)', 'must be a string, bytes, or a list of them')
+    refusePlaceholder(`The option ${option}`, key)
     // Without its value, because messages end up in logs.
     // A copy, because the caller may overwrite the bytes.
     if (key.length >= MIN_SECRET_BYTES) return Uint8Array.from(key)
-    const rule = `option secret is too short: must be at least ${String(MIN_SECRET_BYTES)} bytes long, not ${String(key.length)}`
+    const rule = `option ${option} is too short: must be at least ${String(MIN_SECRET_BYTES)} bytes long, not ${String(key.length)}`
     throw new RollcallError('ROLLCALL_INVALID_OPTION', rule)
   })
 }

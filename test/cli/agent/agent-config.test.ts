@@ -48,11 +48,8 @@ test('safeRollouts and administrators come from the file, unless a variable sets
   const withVariables = async (ROLLCALL_SAFE_ROLLOUTS: string, ROLLCALL_ADMINISTRATORS: string) =>
     (await read({ config }, { ROLLCALL_SAFE_ROLLOUTS, ROLLCALL_ADMINISTRATORS })).registry
   expect(await withVariables('false', 'b,c')).toEqual({ safeRollouts: false, administrators: ['b', 'c'] })
-  expect(await withVariables('maybe', 'Jürgen')).toEqual(inFile)
-  expect(warnings).toEqual([
-    'The variable ROLLCALL_ADMINISTRATORS must be a list of node ids, so "Jürgen" is ignored',
-    'The variable ROLLCALL_SAFE_ROLLOUTS must be true or false, so "maybe" is ignored',
-  ])
+  expect(await withVariables('', '')).toEqual(inFile)
+  await expect(withVariables('maybe', 'b')).rejects.toThrow('ROLLCALL_SAFE_ROLLOUTS must be true or false')
 })
 
 test('the config file has options of createRegistry, http and console; flags have priority', async () => {
@@ -115,19 +112,23 @@ test('a variable that is not needed cannot stop the start', async () => {
   expect([registry, warnings]).toEqual([{ secret: KEY, profile: 'lan' }, []])
 })
 
-test('an empty secret gives a warning, and an empty token an error', async () => {
-  expect((await read({}, { ROLLCALL_SECRET: '' })).registry).toEqual({})
-  expect(warnings).toEqual([expect.stringContaining('ROLLCALL_SECRET is empty, so this node has no secret')])
+test.each(['ROLLCALL_SECRET', 'ROLLCALL_SECRET_FILE'])(
+  'an empty %s is an error, unless the config file has the secret',
+  async (name) => {
+    const env = { [name]: '', ROLLCALL_ALLOW_ANYONE: 'true' }
+    await expect(read({}, env)).rejects.toEqual(errorWith('ROLLCALL_INVALID_OPTION', `${name} is empty`))
+    const config = await createFile('config.json', { secret: KEY })
+    expect((await read({ config }, env)).registry.secret).toBe(KEY)
+  },
+)
+
+test('an empty token is an error', async () => {
   await expect(read({}, { ROLLCALL_READ_TOKEN: '' })).rejects.toThrow('ROLLCALL_READ_TOKEN must not be empty')
 })
 
-test.each([
-  ['latin1', { fallbackSecret: `\uFFFD${KEY}` }],
-  ['utf8', {}],
-] as const)('a secret in a config file in %s has the fallback %j', async (encoding, fallback) => {
-  const config = join(folder, 'config.json')
-  await writeFile(config, JSON.stringify({ secret: `ü${KEY}` }), encoding)
-  expect((await read({ config })).registry).toEqual({ secret: `ü${KEY}`, ...fallback })
+test('an unknown variable gets a warning', async () => {
+  await read({}, { ROLLCALL_TOKN: 'hunter2' })
+  expect(warnings).toEqual([expect.stringMatching(/ROLLCALL_TOKN is unknown.* ROLLCALL_TOKEN$/)])
 })
 
 test('a list in the config file can be a text with commas', async () => {

@@ -1,10 +1,11 @@
 import { hkdfSync } from 'node:crypto'
 import { fromString } from 'uint8arrays/from-string'
 import { toString } from 'uint8arrays/to-string'
-import { warnOfReference } from '../../../base/key-or-name.ts'
+import { refusePlaceholder } from '../../../base/placeholders.ts'
 
 /**
  * Derives the libp2p pre-shared key from the `secret` of a cluster. Use it when you create the libp2p node yourself.
+ * Throws `ROLLCALL_INVALID_OPTION` for a placeholder.
  *
  * @returns the content of a `swarm.key` file, for `preSharedKey({ psk })` of `@libp2p/pnet`
  *
@@ -15,6 +16,6 @@ import { warnOfReference } from '../../../base/key-or-name.ts'
  */
 export function swarmKey(secret: string | Uint8Array): Uint8Array {
   const key = new Uint8Array(hkdfSync('sha256', secret, '', 'rollcall pre-shared key 1', 32))
-  if (typeof secret === 'string') warnOfReference('secret', [secret])
+  refusePlaceholder('The secret', secret)
   return fromString(`/key/swarm/psk/1.0.0/\n/base16/\n${toString(key, 'base16')}`)
 }

@@ -1,0 +1,71 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { ERROR_CODES } from '../../src/base/errors.ts'
+import { optionsFromEnv } from '../../src/settings/environment.ts'
+import { warnOfUnknownVariables, type Env } from '../../src/settings/variable-names.ts'
+
+function warningsOf(env: Env): string[] {
+  const warnings: string[] = []
+  warnOfUnknownVariables(env, (message) => warnings.push(message))
+  return warnings
+}
+
+test.each([
+  ['ROLLCALL_SECRETS', 'ROLLCALL_SECRET'],
+  ['ROLLCALL_SECRETFILE', 'ROLLCALL_SECRET_FILE'],
+  ['ROLLCALL_JION', 'ROLLCALL_JOIN'],
+  ['rollcall_zone', 'ROLLCALL_ZONE'],
+  ['ROLLCALL_TOKEN_FILE', 'ROLLCALL_TOKEN'],
+  ['ROLLCALL_JOIN_PORT', 'ROLLCALL_JOIN'],
+])('%s gets a warning that names %s', (name, nearest) => {
+  expect(warningsOf({ [name]: '7400' })).toEqual([
+    `The variable ${name} is unknown, and has no effect. The nearest known name is ${nearest}`,
+  ])
+})
+
+test('a value that has slipped into the name is not printed', () => {
+  expect(warningsOf({ 'ROLLCALL_SECRET: hunter2': '' })).toEqual([
+    expect.stringContaining('ROLLCALL_SECRET… is unknown'),
+  ])
+})
+
+test('optionsFromEnv warns once, however often it reads the variables', () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  onTestFinished(() => warn.mockRestore())
+  const env = { ROLLCALL_SEEDS: 'a:1', ROLLCALL_UNSET: undefined, MY_ROLLCALL_SEEDS: 'a:1' }
+  expect([optionsFromEnv(env), optionsFromEnv(env)]).toEqual([{}, {}])
+  expect(warn.mock.calls).toEqual([
+    [expect.stringContaining('ROLLCALL_SEEDS'), { code: 'ROLLCALL_INVALID_OPTION' }],
+  ])
+})
+
+test.each(['ROLLCALL', 'ROLLCALL_SEEDS', 'ROLLCALL_AGENT_2'])(
+  'the variables of the Kubernetes Service %s get no warning',
+  (service) => {
+    const env = {
+      [`${service}_SERVICE_HOST`]: '10.96.0.12',
+      [`${service}_SERVICE_PORT`]: '7400',
+      [`${service}_SERVICE_PORT_HTTP_API`]: '7780',
+      [`${service}_PORT`]: 'tcp://10.96.0.12:7400',
+      [`${service}_PORT_7400_TCP`]: 'tcp://10.96.0.12:7400',
+      [`${service}_PORT_7400_TCP_PROTO`]: 'tcp',
+      [`${service}_PORT_7400_TCP_PORT`]: '7400',
+      [`${service}_PORT_53_UDP_ADDR`]: '10.96.0.12',
+    }
+    expect(warningsOf(env)).toEqual([])
+  },
+)
+
+test('each variable in the source, the examples and the manual is known', () => {
+  const codes = [...Object.keys(ERROR_CODES), 'ROLLCALL_NODES_PILE_UP', 'ROLLCALL_MONITOR_FORGOTTEN']
+  const names = ['src', 'examples', 'docs']
+    .flatMap((folder) => readdirSync(folder, { recursive: true, withFileTypes: true }))
+    .filter((entry) => entry.isFile() && !/node_modules|\.vitepress|docs.api/.test(entry.parentPath))
+    .map((entry) => readFileSync(join(entry.parentPath, entry.name), 'utf8'))
+    .flatMap((text) => text.match(/\bROLLCALL_[A-Z_]*[A-Z]\b/g) ?? [])
+    .filter((name) => !codes.some((code) => code.startsWith(name)))
+  expect(names).toContain('ROLLCALL_OBSERVE_MS')
+  // The value is that of Kubernetes, whose variables the manual names too.
+  expect(warningsOf(Object.fromEntries(names.map((name) => [name, 'tcp://10.96.0.12:7400'])))).toEqual([])
+})
