@@ -2,8 +2,9 @@
 # A service written in shell. It registers over HTTP with a rollcall node on the same machine, and renews its lease while it
 # runs:
 #
-#   ROLLCALL_TOKEN=secret npx rollcall agent --join 10.0.0.1:7400 --listen 0.0.0.0:7400
-#   ROLLCALL_TOKEN=secret examples/sidecar.sh
+#   export ROLLCALL_TOKEN=$(openssl rand -hex 16)
+#   npx rollcall agent --join 10.0.0.1:7400 --listen 0.0.0.0:7400 --secret-file /etc/rollcall/secret &
+#   examples/sidecar.sh
 #
 # Set ADDRESS to the host and port at which callers reach the service.
 #

@@ -5,7 +5,7 @@ import { checkRegistry } from '../registry/api/check.ts'
 import { HttpApi } from './http-api.ts'
 import type { Next } from './http-api.ts'
 import { resolveHttpOptions } from './options.ts'
-import type { HttpOptions } from './options.ts'
+import type { HttpOptions, ResolvedHttpOptions } from './options.ts'
 
 /**
  * A request listener for `node:http`. It also works as an Express or Connect middleware, mounted at any path: requests for
@@ -18,7 +18,8 @@ export interface HttpHandler {
 }
 
 /**
- * Creates the HTTP API of a registry as a request listener.
+ * Creates the HTTP API of a registry as a request listener. Without `readToken` or `allowAnyone`, it refuses a read without a
+ * token that arrives beyond loopback.
  *
  * Throws `ROLLCALL_INVALID_ARGUMENT`, and `ROLLCALL_CLOSED` when the registry is closed.
  *
@@ -26,16 +27,15 @@ export interface HttpHandler {
  * http.createServer(httpHandler(registry, { token })).listen(8080)
  */
 export function httpHandler(registry: Registry, options: HttpOptions = {}): HttpHandler {
-  const api = createApi(registry, options)
+  const api = createApi(registry, resolveHttpOptions(options))
   const handle = (request: IncomingMessage, response: ServerResponse, next?: Next): void =>
     api.handle(request, response, next)
   return Object.assign(handle, { close: () => api.close() })
 }
 
 /** Throws as `httpHandler`. */
-export function createApi(registry: Registry, options: HttpOptions): HttpApi {
-  const resolved = resolveHttpOptions(options)
+export function createApi(registry: Registry, options: ResolvedHttpOptions): HttpApi {
   checkRegistry(registry)
   if (registry.closed) throw new RollcallError('ROLLCALL_CLOSED')
-  return new HttpApi(registry, resolved)
+  return new HttpApi(registry, options)
 }

@@ -125,7 +125,7 @@ export class HttpApi {
     if (!isUnconditional) this.#checkClient(request)
     if (match === undefined) throw notFound()
     if (route === undefined) throw methodNotAllowed(match.target)
-    this.#auth.check(route.access, request.headers.authorization)
+    this.#auth.check(route.access, request)
     if ((this.#closed || this.#registry.closed) && !isUnconditional) {
       throw new RollcallError('ROLLCALL_CLOSED')
     }
@@ -136,7 +136,7 @@ export class HttpApi {
   }
 
   #checkClient(request: IncomingMessage): void {
-    checkHost(request.headers.host, this.#options.hosts)
+    checkHost(request.headers, this.#options.hosts)
     const waitMs = this.#rateLimiter.take(request.socket.remoteAddress)
     if (waitMs === 0) return
     throw new HttpError(

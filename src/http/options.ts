@@ -1,4 +1,6 @@
+import { isIPv6 } from 'node:net'
 import { warnOfReference } from '../base/key-or-name.ts'
+import { isLoopback } from '../base/this-host.ts'
 import type { Clock } from '../base/time/clock.ts'
 import { argumentError, checkOptions, isRecord, printValue, MAX_TIMER_MS } from '../base/validation.ts'
 import { backgroundClock } from '../base/time/system.ts'
@@ -13,8 +15,16 @@ export interface MetricsSource {
 export interface HttpOptions {
   /** Bearer token for writes and reads (`Authorization: Bearer …`). Default: none, so every write is refused. */
   readonly token?: string | undefined
-  /** Bearer token for reads only. Default: none, so reads need no token. */
+  /**
+   * Bearer token for reads only. It must differ from `token`. The value `undefined` throws, so that a missing variable cannot
+   * open the API. Default: none, so reads on loopback need no token.
+   */
   readonly readToken?: string | undefined
+  /**
+   * Lets everyone who reaches the port read without a token, also beyond loopback. It has no effect beside `readToken`, and
+   * none on writes and levers. Default false.
+   */
+  readonly allowAnyone?: boolean | undefined
   /** Bearer token for levers and reads. It must differ from the other tokens. Default: none, so nobody can pull a lever over HTTP. */
   readonly adminToken?: string | undefined
   /** Serves the status page at `/`. Default true. */
@@ -26,9 +36,9 @@ export interface HttpOptions {
    */
   readonly metrics?: MetricsSource | readonly MetricsSource[] | false | undefined
   /**
-   * Accepted values of the `Host` header, without the port. This stops DNS rebinding: a foreign web page cannot reach
-   * the API through a domain name that resolves to this machine. `*.example.com` accepts all names below a domain, and
-   * `*` any. Default: any, but only `localhost` and loopback addresses for `serveHttp` on loopback.
+   * Names that the `Host` header may have beside `localhost` and IP addresses, without the port. This stops DNS rebinding: a
+   * foreign web page cannot reach the API through a domain name that resolves to this machine. `*.example.com` accepts all
+   * names below a domain, and `*` any. Default: none, or any with `readToken`.
    */
   readonly hosts?: readonly string[] | undefined
   /**
@@ -70,7 +80,7 @@ export interface HttpOptions {
 }
 
 export interface HttpServerOptions extends HttpOptions {
-  /** Address to listen on. Default `127.0.0.1`. Set tokens before you listen on any address other than loopback. */
+  /** Address to listen on. Default `127.0.0.1`. Beyond loopback, the API needs `readToken` or `allowAnyone`. */
   readonly host?: string | undefined
   /** Port to listen on, or 0 for any free port. Default 7780. */
   readonly port?: number | undefined
@@ -88,6 +98,7 @@ export interface HttpServerOptions extends HttpOptions {
  * agents need.
  */
 export const HTTP_DEFAULTS = {
+  allowAnyone: false,
   page: true,
   metrics: false,
   maxBodyBytes: 65_536,
@@ -109,10 +120,12 @@ export interface ResolvedHttpOptions {
   readonly token: string | undefined
   readonly readToken: string | undefined
   readonly adminToken: string | undefined
+  readonly allowAnyone: boolean
   readonly page: boolean
   /** Empty: there is no such path. */
   readonly metrics: readonly MetricsSource[]
-  readonly hosts: readonly string[] | undefined
+  /** In lower case. */
+  readonly hosts: readonly string[]
   readonly maxBodyBytes: number
   readonly requestsPerSecond: number
   readonly maxStreams: number
@@ -153,14 +166,16 @@ export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {
   checkOptions(options, OPTIONS)
   const { token, readToken, adminToken, hosts, clock = backgroundClock } = options
   const { page = HTTP_DEFAULTS.page, metrics = HTTP_DEFAULTS.metrics } = options
+  const { allowAnyone = HTTP_DEFAULTS.allowAnyone } = options
   checkToken('token', token)
   checkToken('readToken', readToken)
   checkToken('adminToken', adminToken)
   if (adminToken !== undefined && [token, readToken].includes(adminToken)) {
     throw argumentError('The option adminToken', '…', 'must differ from token and readToken')
   }
-  warnOfReadToken(options)
-  if (typeof page !== 'boolean') throw argumentError('The option page', page, 'must be true or false')
+  if ('readToken' in options) checkReadToken(options)
+  checkBoolean('allowAnyone', allowAnyone)
+  checkBoolean('page', page)
   const sources = metrics === false ? [] : [metrics].flat()
   if (!sources.every(isMetricsSource)) {
     throw argumentError(
@@ -176,9 +191,11 @@ export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {
     token,
     readToken,
     adminToken,
+    allowAnyone,
     page,
     metrics: sources,
-    hosts: hosts?.map((host) => host.toLowerCase()),
+    // A website that reaches the API through DNS rebinding has no token.
+    hosts: hosts?.map((host) => host.toLowerCase()) ?? (readToken === undefined ? [] : ['*']),
     maxBodyBytes: wholeNumber(options, 'maxBodyBytes', 1),
     requestsPerSecond: positiveNumber(
       'requestsPerSecond',
@@ -200,10 +217,10 @@ export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {
   }
 }
 
-/** Separates the options of the server from those of the handler. Throws `ROLLCALL_INVALID_ARGUMENT`. */
-export function splitServerOptions(options: HttpServerOptions): {
+/** Checks the options of `serveHttp`, and separates those of the server from those of the API. Throws `ROLLCALL_INVALID_ARGUMENT`. */
+export function resolveServerOptions(options: HttpServerOptions): {
   readonly listen: ListenOptions
-  readonly handlerOptions: HttpOptions
+  readonly apiOptions: ResolvedHttpOptions
 } {
   checkOptions(options, [...OPTIONS, ...Object.keys(HTTP_SERVER_DEFAULTS), 'maxConnectionsPerAddress'])
   const {
@@ -219,7 +236,26 @@ export function splitServerOptions(options: HttpServerOptions): {
   checkWholeNumber('port', port, 0, 65_535)
   checkWholeNumber('maxConnections', maxConnections, 1)
   positiveNumber('maxConnectionsPerAddress', maxConnectionsPerAddress)
-  return { listen: { host, port, maxConnections, maxConnectionsPerAddress }, handlerOptions }
+  const resolved = resolveHttpOptions(handlerOptions)
+  if (resolved.readToken === undefined && !resolved.allowAnyone && !listensOnLoopback(host)) {
+    throw argumentError(
+      'The option host',
+      host,
+      'beyond loopback, the HTTP API needs the option readToken (for the command: ROLLCALL_READ_TOKEN). To let everyone who reaches the port read all services, set allowAnyone (--allow-anyone)',
+    )
+  }
+  return {
+    listen: { host, port, maxConnections, maxConnectionsPerAddress },
+    apiOptions: { ...resolved, hosts: [...resolved.hosts, host.toLowerCase()] },
+  }
+}
+
+/** The system also listens on spellings such as 127.1 and 127.0.0.01, which a URL turns into the normal one. */
+const listensOnLoopback = (host: string): boolean =>
+  isLoopback(isIPv6(host) ? host : (URL.parse(`http://${host}`)?.hostname ?? host))
+
+function checkBoolean(option: string, value: boolean): void {
+  if (typeof value !== 'boolean') throw argumentError(`The option ${option}`, value, 'must be true or false')
 }
 
 type WholeOption = 'maxBodyBytes' | 'maxStreams' | 'maxRegistrations' | 'heartbeatMs' | 'maxBufferBytes'
@@ -265,14 +301,17 @@ function checkToken(option: string, token: string | undefined): void {
   throw argumentError(`The option ${option}`, shown, `${space}${TOKEN_SYNTAX.rule}`)
 }
 
-function warnOfReadToken(options: HttpOptions): void {
-  if (!('readToken' in options)) return
-  const warn = (fault: string): void =>
-    process.emitWarning(`The option readToken ${fault}`, { code: 'ROLLCALL_INVALID_OPTION' })
-  if (options.readToken === undefined)
-    warn('is undefined, so reads need no token. Set it, or leave the option out')
-  else if (options.readToken === options.token)
-    warn('equals token, so every reader can also write. Use two different tokens')
+function checkReadToken({ token, readToken }: HttpOptions): void {
+  if (readToken === undefined) {
+    throw argumentError('The option readToken', readToken, 'set it to a token, or leave the option out')
+  }
+  if (readToken === token) {
+    throw argumentError(
+      'The option readToken',
+      '…',
+      'must differ from token, or every reader could also write',
+    )
+  }
 }
 
 function checkHosts(hosts: readonly string[] | undefined): void {

@@ -5,12 +5,10 @@ import { RollcallError } from '../base/errors.ts'
 import type { Registry } from '../registry/registry.ts'
 import type { Clock } from '../base/time/clock.ts'
 import { setDeadline } from '../base/time/deadline.ts'
-import { backgroundClock } from '../base/time/system.ts'
 import { limitConnections } from './connection-limits.ts'
 import type { HttpApi } from './http-api.ts'
 import { createApi } from './handler.ts'
-import { defaultHosts } from './requests/hosts.ts'
-import { HTTP_DEFAULTS, splitServerOptions } from './options.ts'
+import { resolveServerOptions } from './options.ts'
 import type { HttpServerOptions, ListenOptions } from './options.ts'
 import { httpTurns } from './turns.ts'
 
@@ -43,7 +41,7 @@ const CLOSE_GRACE_MS = 1_000
  * Starts an HTTP server for the API of a registry. By default only this machine can reach it. Resolves when it listens.
  *
  * Rejects with:
- * - `ROLLCALL_INVALID_ARGUMENT`
+ * - `ROLLCALL_INVALID_ARGUMENT`: for example, `host` is beyond loopback, and neither `readToken` nor `allowAnyone` is set
  * - `ROLLCALL_CLOSED`: the registry is closed, or closes during the start
  * - `ROLLCALL_START_FAILED`: it cannot listen, for example because the port is in use
  *
@@ -52,12 +50,11 @@ const CLOSE_GRACE_MS = 1_000
  * console.log(server.url) // http://127.0.0.1:7780
  */
 export async function serveHttp(registry: Registry, options: HttpServerOptions = {}): Promise<HttpServer> {
-  const { listen, handlerOptions } = splitServerOptions(options)
-  const { hosts = defaultHosts(listen.host), clock = backgroundClock } = handlerOptions
-  const api = createApi(registry, { ...handlerOptions, hosts })
+  const { listen, apiOptions } = resolveServerOptions(options)
+  const { clock, heartbeatMs } = apiOptions
+  const api = createApi(registry, apiOptions)
   // More requests than connections wait only if a client sends several at once.
   const turns = httpTurns(listen.maxConnections)
-  const { heartbeatMs = HTTP_DEFAULTS.heartbeatMs } = handlerOptions
   const server = createServer({ requestTimeout: REQUEST_TIMEOUT_MS })
   server.on('request', (request, response) =>
     turns.run(() => {

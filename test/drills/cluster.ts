@@ -176,7 +176,7 @@ export class Cluster {
       stateFile: join(machine.path('data'), 'state'),
       administrators: [this.ops.id],
     }
-    const http = { host: ip, token: TOKEN, adminToken: ADMIN_TOKEN, ...this.options.http }
+    const http = { host: ip, allowAnyone: true, token: TOKEN, adminToken: ADMIN_TOKEN, ...this.options.http }
     machine.id = await child.ask('open', options, machine.path('secret'), http)
     if (!this.servers.includes(machine)) return
     const probeFile = join(machine.path('data'), 'probe')

@@ -13,6 +13,8 @@ interface RequestOptions {
   readonly body?: unknown
   /** Address of the client. */
   readonly from?: string
+  /** Address of the server at which the request arrives. Default: none, as on a Unix socket. */
+  readonly to?: string
 }
 
 export interface Reply extends ReceivedResponse {
@@ -28,7 +30,7 @@ export type Send = (line: string, options?: RequestOptions) => Promise<Reply>
 
 export const senderTo =
   (handler: HttpHandler): Send =>
-  async (line, { headers = {}, body, from = '127.0.0.1' } = {}) => {
+  async (line, { headers = {}, body, from = '127.0.0.1', to } = {}) => {
     const [, method = '', url = ''] = /^(\S+) (.*)$/.exec(line) ?? []
     const isEncoded = body === undefined || typeof body === 'string' || Buffer.isBuffer(body)
     const payload = isEncoded ? body : JSON.stringify(body)
@@ -36,13 +38,19 @@ export const senderTo =
       statusCode,
       payload: text,
       headers: rawHeaders,
-    } = await inject((request, response) => handler(request, response), {
-      method: method as 'GET',
-      url,
-      headers: { ...(payload !== undefined && { 'content-type': 'application/json' }), ...headers },
-      ...(payload !== undefined && { payload }),
-      remoteAddress: from,
-    })
+    } = await inject(
+      (request, response) => {
+        Object.assign(request.socket, { localAddress: to })
+        handler(request, response)
+      },
+      {
+        method: method as 'GET',
+        url,
+        headers: { ...(payload !== undefined && { 'content-type': 'application/json' }), ...headers },
+        ...(payload !== undefined && { payload }),
+        remoteAddress: from,
+      },
+    )
     const received = {
       status: statusCode,
       text,

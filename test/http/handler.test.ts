@@ -56,7 +56,7 @@ describe('paths and methods', () => {
 
   test('an absolute URL, as a proxy sends it, works', async () => {
     await withHandler(async ({ send }) => {
-      expect((await send('GET http://elsewhere.example/v1/nodes')).status).toBe(200)
+      expect((await send('GET http://localhost/v1/nodes')).status).toBe(200)
     })
   })
 })
@@ -145,12 +145,6 @@ describe('the option hosts', () => {
       { hosts, token: 't' },
     )
   })
-
-  test('without hosts, any host is accepted', async () => {
-    await withHandler(async ({ send }) => {
-      expect((await send('GET /v1/services', { headers: { host: 'any.example' } })).status).toBe(200)
-    })
-  })
 })
 
 describe('close', () => {
@@ -210,7 +204,7 @@ describe('options', () => {
   test.each<[object, string]>([
     [
       { tokens: 't' },
-      'there is no option "tokens". The options are page, metrics, maxBodyBytes, requestsPerSecond, maxStreams, maxRegistrations, heartbeatMs, maxBufferBytes, maxStreamsPerAddress, maxRegistrationsPerAddress, token, readToken, adminToken, hosts, clock',
+      'there is no option "tokens". The options are allowAnyone, page, metrics, maxBodyBytes, requestsPerSecond, maxStreams, maxRegistrations, heartbeatMs, maxBufferBytes, maxStreamsPerAddress, maxRegistrationsPerAddress, token, readToken, adminToken, hosts, clock',
     ],
     [
       { metrics: true },
@@ -222,6 +216,15 @@ describe('options', () => {
       { readToken: 'two words' },
       'The option readToken is "…": has white space or a line break, but must consist of A-Z a-z 0-9 - . _ ~ + / and may end with =',
     ],
+    [
+      { readToken: undefined },
+      'The option readToken is undefined: set it to a token, or leave the option out',
+    ],
+    [
+      { token: 'same', readToken: 'same' },
+      'The option readToken is "…": must differ from token, or every reader could also write',
+    ],
+    [{ allowAnyone: 'false' }, 'The option allowAnyone is "false": must be true or false'],
     [{ page: 'yes' }, 'The option page is "yes": must be true or false'],
     [
       { hosts: [] },

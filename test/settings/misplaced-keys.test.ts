@@ -106,8 +106,6 @@ test.each([`/tmp/${KEY.slice(5)}`, '/etc/WWaL/qgxVrQFaO/TxsrC4Is0V1s', 'Kx9$mP2!
 test.each([
   [{}, []],
   [{ token: KEY, readToken: 'other' }, []],
-  [{ readToken: undefined }, ['readToken is undefined']],
-  [{ token: KEY, readToken: KEY }, ['readToken equals token']],
 ])('the tokens %o give the warnings %j', (options, texts) => {
   expect(warningsOf(() => resolveHttpOptions(options))).toEqual(
     texts.map((text) => expect.stringContaining(text) as string),

@@ -40,7 +40,9 @@ export const COMMON_ERRORS = {
   '400': problemResponse(
     'The query, the path or the body is invalid. The detail names the value and the rule.',
   ),
-  '403': problemResponse('The Host header is not accepted, or the token does not allow the operation.'),
+  '403': problemResponse(
+    'The Host header is not accepted, or the options or the token do not allow the operation.',
+  ),
   '429': problemResponse('Too many requests from this address.', {
     'Retry-After': { description: 'Seconds to wait.', schema: text },
   }),
@@ -59,7 +61,7 @@ const TOKEN_ERRORS = {
 const TOKEN_REQUIRED = [{ bearer: [] }]
 const TOKEN_OPTIONAL = [{}, { bearer: [] }]
 
-/** An operation that needs a token only when the option `readToken` is set. */
+/** An operation that needs a token with the option `readToken`, and beyond loopback unless `allowAnyone` is set. */
 export const readOperation = (
   operationId: string,
   summary: string,

@@ -1,14 +1,11 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
+import type { IncomingMessage } from 'node:http'
+import { isLoopback } from '../../base/this-host.ts'
+import type { ResolvedHttpOptions } from '../options.ts'
 import { HttpError } from '../responses/problem.ts'
 
 /** Who may use a route. `open`: everybody, without a token. */
 export type Access = 'open' | 'read' | 'write' | 'admin'
-
-export interface Tokens {
-  readonly token: string | undefined
-  readonly readToken: string | undefined
-  readonly adminToken?: string | undefined
-}
 
 const CHALLENGE = { 'WWW-Authenticate': 'Bearer realm="rollcall"' }
 
@@ -17,25 +14,30 @@ export class Auth {
   readonly #write: Buffer | undefined
   readonly #read: Buffer | undefined
   readonly #admin: Buffer | undefined
+  readonly #allowAnyone: boolean
 
-  constructor({ token, readToken, adminToken }: Tokens) {
+  constructor({ token, readToken, adminToken, allowAnyone }: ResolvedHttpOptions) {
+    this.#allowAnyone = allowAnyone
     this.#write = token === undefined ? undefined : digest(token)
     this.#read = readToken === undefined ? undefined : digest(readToken)
     this.#admin = adminToken === undefined ? undefined : digest(adminToken)
   }
 
-  /**
-   * Throws `ROLLCALL_HTTP_UNAUTHORIZED` or `ROLLCALL_HTTP_FORBIDDEN` when the request may not use the route.
-   *
-   * @param header - the value of `Authorization`.
-   */
-  check(access: Access, header: string | undefined): void {
-    if (access === 'open' || (access === 'read' && this.#read === undefined)) return
+  /** Throws `ROLLCALL_HTTP_UNAUTHORIZED` or `ROLLCALL_HTTP_FORBIDDEN` when the request may not use the route. */
+  check(access: Access, request: IncomingMessage): void {
+    if (access === 'open') return
+    const given = bearerOf(request.headers.authorization)
+    if (access === 'read' && this.#read === undefined) {
+      if (this.#allowAnyone || isOnLoopback(request)) return
+      if (given === undefined)
+        throw forbidden(
+          'Reads beyond loopback need a token: set the option readToken, or allowAnyone to let everyone read',
+        )
+    }
     if (access === 'write' && this.#write === undefined)
       throw forbidden('Writes are disabled: set the option token to allow them')
     if (access === 'admin' && this.#admin === undefined)
       throw forbidden('Levers are disabled over HTTP: set the option adminToken to allow them')
-    const given = bearerOf(header)
     if (given === undefined)
       throw unauthorized('A bearer token is required: send Authorization: Bearer <token>')
     // Always compare with all tokens, so that the response time does not reveal which one nearly matched.
@@ -48,6 +50,10 @@ export class Auth {
       throw forbidden(isAdmin ? 'This token allows levers and reads only' : 'This token allows reads only')
   }
 }
+
+/** A connection to a Unix socket has no address, and comes from this machine too. */
+const isOnLoopback = ({ socket: { localAddress } }: IncomingMessage): boolean =>
+  localAddress === undefined || isLoopback(localAddress)
 
 const forbidden = (detail: string): HttpError => new HttpError('ROLLCALL_HTTP_FORBIDDEN', 403, detail)
 

@@ -56,10 +56,15 @@ const checked = operations.filter(({ isUnconditional }) => !isUnconditional)
 const withBody = operations.filter(({ takesBody }) => takesBody)
 
 /** Sends one valid request for each operation, and expects this status. */
-async function sendEach(send: Send, operations: readonly Operation[], status: number): Promise<void> {
+async function sendEach(
+  send: Send,
+  operations: readonly Operation[],
+  status: number,
+  host = 'localhost',
+): Promise<void> {
   for (const { line, takesBody } of operations) {
     const body = !takesBody ? undefined : line.startsWith('PUT') ? MAIL : {}
-    expect((await send(line, { headers: headersOf(line), body })).status, line).toBe(status)
+    expect((await send(line, { headers: { ...headersOf(line), host }, body })).status, line).toBe(status)
   }
 }
 
@@ -118,7 +123,10 @@ describe('every documented status occurs, with the documented body', () => {
   })
 
   test('403: unknown host', async () => {
-    await withHandler(({ send }) => sendEach(send, checked, 403), { ...tokens, hosts: ['elsewhere.example'] })
+    await withHandler(({ send }) => sendEach(send, checked, 403, 'website.example'), {
+      ...tokens,
+      hosts: ['elsewhere.example'],
+    })
   })
 
   test('413 and 415: the body is too long, or has another type', async () => {

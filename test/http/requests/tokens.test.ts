@@ -23,11 +23,16 @@ const WRITES = [
 const both = { token: 'write-me', readToken: 'read-me' }
 
 /** Status of one request, with the error code when it is refused. */
-const outcome = async (line: string, options: HttpOptions, headers = {}): Promise<unknown> => {
+const outcome = async (
+  line: string,
+  options: HttpOptions,
+  headers = {},
+  to = '127.0.0.1',
+): Promise<unknown> => {
   let seen: unknown
   await withHandler(async ({ send, registry }) => {
     registry.register({ name: 'S', version: '1.0.0' })
-    const reply = await send(line, { headers, ...(line.startsWith('PUT') && { body: SERVICE }) })
+    const reply = await send(line, { headers, to, ...(line.startsWith('PUT') && { body: SERVICE }) })
     seen = reply.status < 400 ? reply.status : [reply.status, codeIn(reply)]
   }, options)
   return seen
@@ -49,6 +54,34 @@ describe('without a token', () => {
     expect(await outcome(`GET ${path}`, { token: 'write-me' })).toBe(200)
     expect(await outcome(`GET ${path}`, { token: 'write-me' }, bearer('nonsense'))).toBe(200)
   })
+})
+
+describe.each(['10.0.0.7', '::ffff:10.0.0.7', 'fd00::7'])('a request that arrives at %s', (to) => {
+  test.each([...READS, '/v1/events', '/v1/sd/traefik'])('cannot read %s without a token', async (path) => {
+    expect(await outcome(`GET ${path}`, {}, {}, to)).toEqual(FORBIDDEN)
+    expect(await outcome(`GET ${path}`, { token: 'write-me' }, {}, to)).toEqual(FORBIDDEN)
+    expect(await outcome(`GET ${path}`, {}, bearer('nonsense'), to)).toEqual(UNAUTHORIZED)
+  })
+
+  test('can read with any token of the API', async () => {
+    expect(await outcome('GET /v1/nodes', both, bearer('read-me'), to)).toBe(200)
+    expect(await outcome('GET /v1/nodes', { token: 'write-me' }, bearer('write-me'), to)).toBe(200)
+  })
+
+  test('can read with allowAnyone, which opens no write and does not replace readToken', async () => {
+    const allowAnyone = true
+    expect(await outcome('GET /v1/nodes', { allowAnyone }, {}, to)).toBe(200)
+    expect(await outcome('GET /v1/nodes', { ...both, allowAnyone }, {}, to)).toEqual(UNAUTHORIZED)
+    expect(await outcome('PUT /v1/registrations/a', { allowAnyone }, {}, to)).toEqual(FORBIDDEN)
+  })
+
+  test.each(['/healthz', '/readyz'])('can always probe %s', async (path) => {
+    expect(await outcome(`GET ${path}`, {}, {}, to)).toBe(200)
+  })
+})
+
+test.each(['::1', '::ffff:127.0.0.1'])('a read that arrives at %s needs no token', async (to) => {
+  expect(await outcome('GET /v1/nodes', {}, {}, to)).toBe(200)
 })
 
 describe('with tokens', () => {

@@ -96,7 +96,7 @@ describe('a server', () => {
     [{ maxConnections: 0 }, 'The option maxConnections is 0: must be a whole number, at least 1'],
     [
       { prot: 1 } as HttpServerOptions,
-      'there is no option "prot". The options are page, metrics, maxBodyBytes, requestsPerSecond, maxStreams, maxRegistrations, heartbeatMs, maxBufferBytes, maxStreamsPerAddress, maxRegistrationsPerAddress, token, readToken, adminToken, hosts, clock, host, port, maxConnections, maxConnectionsPerAddress',
+      'there is no option "prot". The options are allowAnyone, page, metrics, maxBodyBytes, requestsPerSecond, maxStreams, maxRegistrations, heartbeatMs, maxBufferBytes, maxStreamsPerAddress, maxRegistrationsPerAddress, token, readToken, adminToken, hosts, clock, host, port, maxConnections, maxConnectionsPerAddress',
     ],
     [{ maxBodyBytes: 0 }, 'The option maxBodyBytes is 0: must be a whole number, at least 1'],
   ])('rejects %o', async (options, message) => {
@@ -165,12 +165,16 @@ describe('the Host header', () => {
     }
   })
 
-  test('can be any name when the server listens on another address, unless the option hosts is set', async () => {
-    const { port } = await fixture.serve({ host: '0.0.0.0' })
-    expect(await statusOf(port, 'any.example')).toBe(200)
-    await fixture.server?.close()
-    const { port: other } = await fixture.serve({ hosts: ['ours.example'] })
-    expect(await statusOf(other, 'ours.example')).toBe(200)
-    expect(await statusOf(other, 'localhost')).toBe(403)
+  test('can also be one of the option hosts', async () => {
+    const { port } = await fixture.serve({ hosts: ['ours.example'] })
+    expect(await statusOf(port, 'ours.example')).toBe(200)
+    expect(await statusOf(port, 'localhost')).toBe(200)
+    expect(await statusOf(port, 'any.example')).toBe(403)
+  })
+})
+
+test('does not listen beyond loopback with only a token for writes', async () => {
+  await expect(fixture.serve({ host: '0.0.0.0' })).rejects.toMatchObject({
+    code: 'ROLLCALL_INVALID_ARGUMENT',
   })
 })
