@@ -66,12 +66,6 @@ module.exports = {
       '^(node:)?(events|net|child_process|v8|worker_threads)$',
       '^node_modules/p-queue/',
     ]),
-    {
-      name: 'only-the-detector-knows-earlier-releases',
-      severity: 'error',
-      from: { pathNot: '^src/tracker/failure-detect(or\\.ts$|ion/earlier-releases/)' },
-      to: { path: '/earlier-releases/' },
-    },
     only('health', ['^(node:)?(events|https?|net|tls)$']),
     only('registry', [
       '^src/core/',

@@ -49,11 +49,6 @@ export class Membership {
     return Math.max(lastBeat.heardAt, this.ages.livedAt(node))
   }
 
-  /** A deadline may have come closer without a step. */
-  reconsider(): void {
-    this.#dueAt = -Infinity
-  }
-
   all(): IterableIterator<Member> {
     return this.#members.values()
   }
@@ -203,7 +198,8 @@ export class Membership {
     if (was !== undefined) this.#count(was, -1)
     if (was?.life !== member.life && (was?.life.is === 'dead' || member.life.is === 'dead')) {
       this.#recentDeaths = undefined
-      this.reconsider()
+      // The number of deaths moves the deadlines of other members.
+      this.#dueAt = -Infinity
     }
     if (member.life.is === 'gone') {
       const { incarnation, beat } = member.lastBeat

@@ -138,7 +138,6 @@ export class Engine {
       head: () => this.#broadcaster.head(),
       isBehind: () => this.thaw.isBehind,
       hasJoined: () => this.#syncer.firstSyncAt !== undefined,
-      offered: (peer, heads) => this.#detector.receiveHeads(peer, heads),
       refute: (incarnation) => this.#refute(incarnation),
     })
     this.#excerpts = new Excerpts(options, known, this.#broadcaster)

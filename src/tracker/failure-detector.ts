@@ -8,7 +8,6 @@ import { allowedSilenceMs } from '../core/liveness.ts'
 import type { Membership } from '../core/membership.ts'
 import { isLarge, someBeatRarely } from '../core/scale.ts'
 import { encodeHint, kindOf, type Hint, type ReceivedBeat } from '../wire/gossip.ts'
-import type { OfferedHead } from '../wire/sync-message.ts'
 import type { Broadcaster } from './gossip/broadcaster.ts'
 import { reachOf } from './gossip/reach.ts'
 import type { RepairQueue } from './gossip/repair-queue.ts'
@@ -19,7 +18,6 @@ import type { ResolvedTrackerOptions } from './options.ts'
 import { AgeExchange } from './failure-detection/age-exchange.ts'
 import { BeatRequests } from './failure-detection/beat-requests.ts'
 import { Challenges } from './failure-detection/challenges.ts'
-import { EarlierReleases } from './failure-detection/earlier-releases/index.ts'
 import { Hints } from './failure-detection/hints.ts'
 import { KnownAges } from './failure-detection/known-ages.ts'
 import { NeighbourLists } from './failure-detection/neighbour-lists.ts'
@@ -49,10 +47,9 @@ export class FailureDetector {
   readonly #hints: Hints
   readonly #challenges: Challenges
   readonly #lists: NeighbourLists
-  readonly #earlier: EarlierReleases
 
   constructor(options: ResolvedTrackerOptions, known: KnownNodes, ports: FailureDetectorPorts) {
-    const { membership } = known
+    const { membership, directory } = known
     this.#options = options
     this.#ports = ports
     this.#membership = membership
@@ -64,20 +61,14 @@ export class FailureDetector {
       ...parts,
       lastHintAt: (node) => this.#hints.lastAt(node),
     })
-    this.#earlier = new EarlierReleases(options, known, {
-      ...parts,
-      requestBeats: () => this.#requests.send(),
-      begun: () => this.members.admitJoining(),
-    })
     this.#exchange = new AgeExchange(options, membership, {
       ...parts,
       beat: () => ports.broadcaster.beat,
       weigh: (node, evidence) => this.members.weigh(node, evidence),
     })
-    this.#ages = new KnownAges(membership, { ...parts, exchange: this.#exchange, earlier: this.#earlier })
+    this.#ages = new KnownAges(membership, { ...parts, exchange: this.#exchange, directory })
     this.#challenges = new Challenges(options, membership, {
       ...parts,
-      mayIgnoreChallenges: this.#earlier.mayIgnoreChallenges,
       requested: (author) => this.#requests.receive(author),
     })
     this.#hints = this.#createHints()
@@ -90,8 +81,7 @@ export class FailureDetector {
       ...this.#ports,
       ticks: this.#ports.ticker,
       found: (peer, finding) => this.#takeFinding(peer, finding),
-      exchangeMsOf: (peer) =>
-        OF_DOWN_PERIOD.exchange * Math.min(this.#exchange.periodMs, this.#earlier.alarms.periodOf(peer)),
+      exchangeMs: () => OF_DOWN_PERIOD.exchange * this.#exchange.periodMs,
       downPeriodOf: (peer) => this.#shortestSilenceOf(peer),
       newsFor: (peer) => ({
         neighbours: someBeatRarely(this.#membership.counts) ? this.#lists.takeListFor(peer) : undefined,
@@ -113,7 +103,7 @@ export class FailureDetector {
       rankAt: this.#lists.rankAt,
       drawChallenge: () => this.#challenges.draw(),
       haveAges: (node) => this.#ages.cover(node),
-      publish: (draft) => this.#publish(draft),
+      publish: (hint) => void this.#ports.broadcaster.send(encodeHint(hint)),
     })
   }
 
@@ -126,8 +116,6 @@ export class FailureDetector {
       hints: this.#hints,
       prober: this.prober,
       runTime: this.#ports.ticker.runTime,
-      mayIgnoreChallenges: this.#earlier.mayIgnoreChallenges,
-      isReported: (member) => this.#earlier.isReported(member),
       changed: (was, event) => this.#changed(was, event),
       started: (incarnation, earlier) => this.#started(incarnation, earlier),
     })
@@ -144,7 +132,6 @@ export class FailureDetector {
   }
 
   connected(peer: NodeId): void {
-    this.#earlier.connected(peer)
     this.releases.connected(peer)
     this.members.weigh(peer, { is: 'connected' })
     this.prober.connected(peer)
@@ -157,7 +144,6 @@ export class FailureDetector {
     this.prober.disconnected(peer)
     this.#lists.changed(peer)
     this.#exchange.disconnected(peer)
-    this.#earlier.disconnected(peer, isReleased)
     if (isReleased) {
       this.#lists.forget(peer)
       return
@@ -170,7 +156,6 @@ export class FailureDetector {
   /** Called once per broadcast period. */
   tick(): void {
     this.#exchange.watch()
-    this.#earlier.tick()
     this.releases.tick()
     this.#lists.prune((peer) => this.#membership.get(peer)?.status === 'up')
   }
@@ -179,7 +164,6 @@ export class FailureDetector {
     const { node, challenge } = hint
     const kind = kindOf(hint)
     this.#ports.queue.heard()
-    this.#earlier.hinted(hint)
     if (node === this.#options.transport.id) this.#answerHint(author, hint)
     else if (author === node && challenge !== undefined) {
       if (this.#hints.isAnswer(hint)) this.members.weigh(node, { is: 'contradicted' })
@@ -187,11 +171,6 @@ export class FailureDetector {
     }
     // A challenge alone accuses nobody. Its sender has heard the node.
     else if (kind !== 'late' || challenge === undefined) this.#takeHint(author, hint)
-  }
-
-  /** The peer has offered these heads in a sync, and no others. */
-  receiveHeads(peer: NodeId, heads: readonly OfferedHead[]): void {
-    this.#earlier.offered(peer, heads)
   }
 
   receiveRequest(author: NodeId, challenge: number | undefined): void {
@@ -215,7 +194,6 @@ export class FailureDetector {
     const awaitReceipt = async (peer: NodeId): Promise<void> => {
       if (silent.has(peer) || (await this.prober.pingThrough(peer, peer, leaveTimeoutMs / 2))) return
       silent.add(peer)
-      if (!leaving.has(peer)) await this.#earlier.leaveSilent(peer)
     }
     this.#exchange.close()
     if (!someBeatRarely(this.#membership.counts)) return
@@ -226,7 +204,7 @@ export class FailureDetector {
   }
 
   close(): void {
-    for (const part of [this.prober, this.#exchange, this.#earlier.alarms, this.members]) part.close()
+    for (const part of [this.prober, this.#exchange, this.members]) part.close()
   }
 
   get #isLarge(): boolean {
@@ -237,9 +215,6 @@ export class FailureDetector {
     const { transport } = this.#options
     switch (finding.is) {
       case 'heardDirectly':
-        this.#earlier.alarms.heard(peer)
-        this.members.weigh(peer, finding)
-        return
       case 'reached':
       case 'answersLate':
       case 'lastProbe':
@@ -257,7 +232,6 @@ export class FailureDetector {
   }
 
   #changed({ node, status }: Member, event: Change['event']): void {
-    this.#earlier.changed(node, event)
     if (event !== 'up') return
     if (this.#exchange.serve(this.#membership.get(node)?.downPeriodMs)) this.prober.rescheduleAll()
     // The neighbours probably miss it too.
@@ -284,22 +258,14 @@ export class FailureDetector {
     return this.#exchange.overdue > 1 && silentMs > (1 - OF_DOWN_PERIOD.ask) * downPeriodMs
   }
 
-  #publish(draft: Hint): void {
-    const hint = this.#earlier.adapt(draft)
-    void this.#ports.broadcaster.send(encodeHint(hint))
-    this.#earlier.hinted(hint)
-  }
-
   #takeHint(author: NodeId, hint: Hint): void {
     this.#hints.remember(author, hint)
-    // A node that leaves reports a neighbour after a single late ping, which is too little for a suspicion.
-    if (kindOf(hint) === 'silent' && this.#membership.hasLeft(author, 0)) return
     if (this.#membership.get(hint.node)?.lastBeat.incarnation === hint.incarnation)
       this.members.weigh(hint.node, { is: 'hinted', kind: hint.lost === true ? 'lost' : kindOf(hint) })
   }
 
   #answerHint(author: NodeId, hint: Hint): void {
-    const { incarnation, rollCall, challenge } = hint
+    const { incarnation, challenge } = hint
     const isAccused = kindOf(hint) !== 'late'
     if (incarnation !== this.#ports.incarnation()) return
     if (challenge !== undefined) this.#challenges.answerHint(hint, challenge)
@@ -307,8 +273,7 @@ export class FailureDetector {
     if (isFar && !isAccused && challenge === undefined) this.#ports.broadcaster.missed()
     if (isAccused || challenge === undefined) this.#ports.broadcaster.answerHint(isAccused)
     // Some nodes need a later beat: the answer may overtake the hint, and a firewall may refuse a dial just after it.
-    const needsLaterBeat = hint.lost === true || (isAccused && !rollCall)
-    if (this.#isLarge && needsLaterBeat) this.#ports.broadcaster.floodBeatWithin(this.#options.probeTimeoutMs)
+    if (this.#isLarge && isAccused) this.#ports.broadcaster.floodBeatWithin(this.#options.probeTimeoutMs)
   }
 
   #takeAnswer(

@@ -117,8 +117,8 @@ export interface Links {
   replace(peer: NodeId): boolean
   /** Dials a released seed again: at once if `isUrgent`, and otherwise within the longest back-off. */
   reclaim(peer: NodeId, isUrgent: boolean): void
-  /** The peers whose hosts refuse or drop the dials of this node. A transport of 0.6.0 lacks it. */
-  blockedPeers?(): readonly NodeId[]
+  /** The peers whose hosts refuse or drop the dials of this node. */
+  blockedPeers(): readonly NodeId[]
   /** No neighbour answers. So further ones must not wait for load to end. */
   hurry(): void
 }
@@ -212,6 +212,10 @@ export interface Transport {
   readonly links?: Links
   /** @internal Whether it listens on all interfaces. `addresses` then has only loopback while the host has no other address. */
   readonly isOnAllInterfaces?: boolean
+  /** @internal The name of its cluster, for the log. */
+  readonly cluster?: string
+  /** @internal Whether its network is simulated. A node on it has no log by default. */
+  readonly isSimulated?: boolean
   /** Closes all connections to a neighbour that no longer answers. The transport then dials it again. */
   hangUp(peer: NodeId, why: string): void
   /**

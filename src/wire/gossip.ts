@@ -62,11 +62,9 @@ export function encodeHeartbeat(
 export interface Hint {
   readonly node: NodeId
   readonly incarnation: number
-  /** Calls all nodes: each should send a beat soon. */
-  readonly rollCall: boolean
   /** How long the sender has not heard the node. Absent if the node is lost, or only answers late. */
   readonly silentMs?: number
-  /** A dial has proved its death. A roll call without `silentMs` says the same. */
+  /** A dial has proved its death. */
   readonly lost?: boolean
   /** The node is down at the sender. If it lives, it repeats this number in a beat, and in a hint about itself. */
   readonly challenge?: number
@@ -104,7 +102,7 @@ export function decodeGossip(bytes: Uint8Array, limits: WireLimits): GossipMessa
 }
 
 function readHint(wire: WireHint, limits: WireLimits): GossipMessage {
-  const { node, incarnation, rollCall, silentMs, challenge, lost } = wire
+  const { node, incarnation, silentMs, challenge, lost } = wire
   checkWireName('node', node, limits.maxOwnerBytes)
   checkCount('incarnation', incarnation, 1)
   checkCount('silent_ms', silentMs, 0)
@@ -113,7 +111,6 @@ function readHint(wire: WireHint, limits: WireLimits): GossipMessage {
     kind: 'hint',
     node,
     incarnation,
-    rollCall,
     ...(silentMs === 0 ? {} : { silentMs }),
     ...(challenge === 0 ? {} : { challenge }),
     ...(lost && { lost }),
@@ -141,7 +138,7 @@ function readBeat(wire: WireBeat, limits: WireLimits): GossipMessage {
   }
 }
 
-export function kindOf({ rollCall, silentMs, lost = false }: Hint): HintKind {
+export function kindOf({ silentMs, lost = false }: Hint): HintKind {
   if (silentMs !== undefined) return 'silent'
-  return lost || rollCall ? 'lost' : 'late'
+  return lost ? 'lost' : 'late'
 }

@@ -134,22 +134,6 @@ test('delays are long from the factor 2 on, and starts are no delays', () => {
   expect(load.hasLongDelays).toBe(true)
 })
 
-test('tells the time of the last long delay while it is slow', () => {
-  const { time, load } = setUp()
-  for (let n = 0; n < 4; n++) {
-    time.ms += 1_000
-    load.observe(3_000)
-  }
-  time.ms += 1_000
-  load.observe(500)
-  const at = time.ms
-  time.ms += 1_000
-  load.observe(499)
-  expect(load.longDelayAt).toBe(at)
-  time.ms += 60_000
-  expect(load.longDelayAt).toBeUndefined()
-})
-
 test('a new node does not know its cluster', () => {
   expect(setUp().load.knowsCluster).toBe(false)
 })

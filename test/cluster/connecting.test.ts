@@ -66,7 +66,7 @@ describe('addresses that exist on many hosts', () => {
           ref: 1,
           topic: '$node',
           key: owner,
-          meta: { addresses, library: '1.0.0' },
+          meta: { addresses, library: '1.0.0', revision: 2 },
         },
       ],
     })
@@ -128,7 +128,7 @@ describe('addresses that exist on many hosts', () => {
       await clock.advance(100)
     }
     await hear('b', at('b', '/memory/one'))
-    const moved = { addresses: ['/memory/two'], library: '1.0.0' }
+    const moved = { addresses: ['/memory/two'], library: '1.0.0', revision: 2 }
     const writes = [{ kind: 'put', version: 2, ref: 1, topic: '$node', key: 'b', meta: moved }] as const
     await hear('b', beatOf('b', { beat: 2, from: 1, to: 2, writes }, writes))
     await hear('c', at('c', '/memory/one'))

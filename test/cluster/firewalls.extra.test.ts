@@ -61,7 +61,7 @@ describe('a new rule that rejects', () => {
     })
   })
 
-  test('one pair costs one gap with a node of an earlier release, which answers no challenge', async () => {
+  test('one pair costs one gap if the hints that answer a challenge are lost', async () => {
     await onSeeds(10, {}, async (net) => {
       const nodes = (await cluster(3, { net })) as Three
       const [a, , c] = nodes
@@ -147,11 +147,7 @@ test('late beats of a killed node do not end the proof of its death', async () =
 test('only the answer of the node itself to a challenge of this observer ends the proof of its death', async () => {
   const { transport, clock, registry, told: said } = await observer()
   const hear = (author: string, challenge: number): void =>
-    void transport.events.gossip(
-      author,
-      'c',
-      encodeHint({ node: 'b', incarnation: 1_000, rollCall: false, challenge }),
-    )
+    void transport.events.gossip(author, 'c', encodeHint({ node: 'b', incarnation: 1_000, challenge }))
   transport.events.gossip('b', 'b', beatOf('b'))
   transport.events.disconnected('b')
   transport.events.dead('b', 'refused')
@@ -162,7 +158,7 @@ test('only the answer of the node itself to a challenge of this observer ends th
   hear('d', own)
   expect(said.at(-1)).toBe('node_down b refused')
   expect(registry.diagnostics().nodes).toMatchObject([{ behind: false }])
-  // A node before 0.4.0 answers by a hint. That does not tell its head, so a sync must follow.
+  // An answer by a hint does not tell its head, so a sync must follow.
   hear('b', own)
   expect(registry.diagnostics().nodes).toMatchObject([{ behind: true }])
   transport.events.gossip('b', 'c', heartbeatOf('b', { beat: 2, answers: [own] }))

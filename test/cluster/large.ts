@@ -33,7 +33,7 @@ export function tapGossip(nodes: readonly SimNode[]): Published[] {
 export const hintsIn = (published: readonly Published[]) => published.filter(({ kind }) => kind !== 'beat')
 
 export const callsIn = (published: readonly Published[]) =>
-  published.filter((each) => each.kind === 'beatRequest' || (each.kind === 'hint' && each.rollCall))
+  published.filter(({ kind }) => kind === 'beatRequest')
 
 export const beatsBy = (node: SimNode, published: readonly Published[]) =>
   published.filter(({ kind, by }) => kind === 'beat' && by === node)

@@ -323,7 +323,7 @@ test.each([
     ref: 1,
     topic: '$node',
     key: 'b',
-    meta: { addresses: ['/memory/b'], library: '1.0.0' },
+    meta: { addresses: ['/memory/b'], library: '1.0.0', revision: 2 },
   } as const
   const writes = [{ kind: 'remove', version: 3, ref: 2, reason: 'drained' }] as const
   const goodbye = beatOf('b', { beat: 2, left: true, from: 2, to: 3, writes }, [nodeEntry])

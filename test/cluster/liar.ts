@@ -91,7 +91,7 @@ export class Liar implements Owner {
       const [incarnation] = this.#lies
         .signed()
         .flatMap(({ owner, head }) => (owner === node ? head.incarnation : []))
-      void this.#transport.publish(encodeHint({ node, incarnation: incarnation ?? 1, rollCall: true }))
+      void this.#transport.publish(encodeHint({ node, incarnation: incarnation ?? 1, lost: true }))
       return
     }
     const { frame, head } = this.#random.pick([this.#lies.invented(this), ...this.#lies.signed()])

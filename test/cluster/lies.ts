@@ -80,7 +80,7 @@ export class Lies {
     const name = random.pick([owner.id, ...this.#victims])
     const addresses = [simAddress(random.pick([owner.id, ...this.#victims]))]
     const writes = [
-      put(version - 1, '$node', name, { addresses, library: '0' }),
+      put(version - 1, '$node', name, { addresses, library: '0', revision: 2 }),
       put(version, random.pick(TOPICS), 'key', { lie: random.next() }),
     ]
     return snapshotOf(owner, writes, {

@@ -195,7 +195,7 @@ test('a report that reaches one node long after it was answered takes nobody dow
     await net.until('it has just sent a heartbeat', 10 * DOWN_MS, () => published.length > 0, 500)
     await net.run(2_000)
     const { incarnation } = accused.tracker.nodes()[0]!
-    const hint = { node: accused.id, incarnation, rollCall: false, silentMs: 12_000 }
+    const hint = { node: accused.id, incarnation, silentMs: 12_000 }
     const via = observer.transport.neighbours()[0]!
     const [events] = start.mock.calls[start.mock.contexts.indexOf(observer.transport)]!
     events.gossip(reporter.id, via, encodeHint(hint))
@@ -223,26 +223,19 @@ test.each([1, 3])(
 )
 
 describe('all nodes answer', () => {
-  test.each([
-    [
-      'a roll call with two beats',
-      (node: SimNode) => encodeHint({ node: node.id, incarnation: 1, rollCall: true }),
-      2,
-    ],
-    ['a beat request with one beat', () => encodeBeatRequest(), 1],
-  ])('%s', async (_, messageOf, beats) => {
+  test('a beat request with one beat', async () => {
     await onSeeds(1, REALISTIC, async (net) => {
       const [caller, ...nodes] = (await settled(net, NODES)) as [SimNode, ...SimNode[]]
       const published = tapGossip(nodes)
       await net.run(120_000)
       const idle = published.splice(0).length
-      await caller.transport.publish(messageOf(caller))
+      await caller.transport.publish(encodeBeatRequest())
       // The caller has not heard its own call, so it writes instead of an answer.
       await net.run(10_000)
       caller.registry.register(service('S'))
       await net.run(110_000)
-      expect(published.length).toBeGreaterThanOrEqual(idle + 0.5 * beats * nodes.length)
-      expect(published.length).toBeLessThanOrEqual(idle + (beats + 0.1) * nodes.length)
+      expect(published.length).toBeGreaterThanOrEqual(idle + 0.5 * nodes.length)
+      expect(published.length).toBeLessThanOrEqual(idle + 1.1 * nodes.length)
       expect(named('node_down', nodes)).toEqual([])
     })
   })

@@ -13,7 +13,7 @@ const HEARTBEAT_MS = (NODES / 8) * 15_000
 const DOWN_MS = 30_000
 /** Time for a hint, and for the answers to it. */
 const CALL_MS = 15_000
-/** Within this time a node answers the roll call of an earlier release. */
+/** Within this time a node answers a beat request. */
 const ANSWERS_MS = 5_000
 /** After this time without writes, a node beats as rarely as it can. */
 const IDLE_AFTER_MS = 120_000
@@ -77,7 +77,7 @@ describe('in a large cluster with rare heartbeats', () => {
       const nodes = await idleCluster(net)
       const [neighbour, late] = [nodes[0]!, nodes.at(-1)!]
       const { incarnation } = late.registry.diagnostics().self
-      const hint = encodeHint({ node: late.id, incarnation, rollCall: false })
+      const hint = encodeHint({ node: late.id, incarnation })
       // If it called all, it would miss the answers of idle nodes, because nobody else called them.
       for (let ms = 0; ms < 6 * DOWN_MS; ms += 5_000) {
         await neighbour.transport.publish(hint)
@@ -87,19 +87,16 @@ describe('in a large cluster with rare heartbeats', () => {
     })
   })
 
-  test.each([
-    ['that it answers late with one beat', false, 1],
-    ['with a roll call with two beats', true, 2],
-  ])('an idle node answers a hint %s', async (_, rollCall, beats) => {
+  test('an idle node answers a hint that it is late with one beat', async () => {
     const { transport, clock, registry } = await observer()
     for (let n = 0; n < 160; n++)
       transport.events.gossip(`n${n}`, `n${n}`, beatOf(`n${n}`, { promiseMs: 86_400_000 }))
     // Its last heartbeat is a minute ago, and the next one comes in four minutes.
     await clock.advance(450_000)
     const { incarnation, beat } = registry.diagnostics().self
-    transport.events.gossip('n0', 'n0', encodeHint({ node: 'a', incarnation, rollCall }))
+    transport.events.gossip('n0', 'n0', encodeHint({ node: 'a', incarnation }))
     await clock.advance(25_000)
-    expect(registry.diagnostics().self.beat - beat).toBe(beats)
+    expect(registry.diagnostics().self.beat - beat).toBe(1)
   })
 
   test('after a network split each side soon takes down all nodes of the other one', async () => {

@@ -139,7 +139,7 @@ describe('a node restarts at the same address within one period', () => {
 
 test('an old beat does not bring up a node whose address now belongs to a neighbour', async () => {
   const { transport, clock, told: said } = await observer()
-  const meta = { addresses: ['/memory/b'], library: '1.0.0' }
+  const meta = { addresses: ['/memory/b'], library: '1.0.0', revision: 2 }
   const writes = [{ kind: 'put', version: 1, ref: 1, topic: '$node', key: 'b', meta }] as const
   transport.peers = ['new', 'c']
   transport.checkAlive = (node) => Promise.resolve(node === 'old' ? 'replaced' : 'alive')

@@ -157,7 +157,7 @@ const writesOf = (owner: NodeId): Write<Json>[] => [
     ref: 1,
     topic: '$node',
     key: owner,
-    meta: { addresses: [`/memory/${owner}`], library: '1.0.0' },
+    meta: { addresses: [`/memory/${owner}`], library: '1.0.0', revision: 2 },
   },
   { kind: 'put', version: 2, ref: 2, topic: '$service', key: 's', meta: { version: '1.0.0' } },
 ]

@@ -69,7 +69,7 @@ describe('a silent node is down after downPeriodMs and at most one period', () =
     })
   })
 
-  test('when nodes hang one after the other, also during a roll call', async () => {
+  test('when nodes hang one after the other', async () => {
     await onSeeds(2, { realistic: true }, async (net) => {
       const nodes = await idle(net, LARGE)
       const hung = new Map<SimNode, number>()
@@ -111,7 +111,7 @@ test('a hint that overstates a silence leaves every node half of downPeriodMs to
   const { transport, clock, told } = await observer()
   for (let n = 0; n < 20; n++) transport.events.gossip(`n${n}`, 'x', beatOf(`n${n}`, { promiseMs: 60_000 }))
   await clock.advance(2 * DOWN_MS)
-  const hint = { node: 'n0', incarnation: 1_000, rollCall: true, silentMs: Number.MAX_SAFE_INTEGER }
+  const hint = { node: 'n0', incarnation: 1_000, silentMs: Number.MAX_SAFE_INTEGER }
   transport.events.gossip('x', 'x', encodeHint(hint))
   const downs = (): string[] => told.filter((each) => each.startsWith('node_down'))
   await clock.advance(DOWN_MS / 2 - 3_000)
@@ -127,7 +127,7 @@ test('a node that does not tell its down period has the time that its promise sh
   // With 16 nodes, these are the promises of the profiles default and lan.
   for (let n = 0; n < 15; n++)
     transport.events.gossip(`n${n}`, 'x', beatOf(`n${n}`, { promiseMs: n === 0 ? 30_000 : 4_000 }))
-  transport.events.gossip('x', 'x', encodeHint({ node: 'x', incarnation: 1, rollCall: true }))
+  transport.events.gossip('x', 'x', encodeHint({ node: 'x', incarnation: 1, lost: true }))
   const downs = (): string[] => told.filter((each) => each.startsWith('node_down'))
   await clock.advance(4_500)
   expect(downs()).toHaveLength(14)

@@ -81,7 +81,7 @@ describe('a provider that hangs, with its connections open', () => {
       const [a, b, c, d] = (await cluster(4, { net })) as Four
       await net.run(30_000)
       const { incarnation } = d.tracker.nodes()[0]!
-      await b.transport.publish(encodeHint({ node: d.id, incarnation, rollCall: true }))
+      await b.transport.publish(encodeHint({ node: d.id, incarnation, lost: true }))
       await net.run(50 * net.seed)
       d.stall(20_000)
       a.transport.sever(d.id)
@@ -376,7 +376,7 @@ describe('hints', () => {
         return publish(message)
       }
       for (let n = 0; n < 100; n++) {
-        await liar.transport.publish(encodeHint({ node: victim.id, incarnation, rollCall: true }))
+        await liar.transport.publish(encodeHint({ node: victim.id, incarnation, lost: true }))
         await net.run(10)
       }
       // Each node without a connection to the victim checks it once, however many hints arrive.
@@ -397,13 +397,13 @@ describe('hints', () => {
   test.each([
     ['a late answer hides a death that follows it for no longer than usual', false, 1_000],
     ['a false hint hides a death that follows it for at most the time between two dials', true, 5_500],
-  ] as const)('%s', async (_, rollCall, withinMs) => {
+  ] as const)('%s', async (_, lost, withinMs) => {
     await onSeeds(10, { degree: 3 }, async (net) => {
       const nodes = await sparse(net, 16)
       const dying = nodes.at(-1)!
       await net.run(30_000)
       const { incarnation } = dying.tracker.nodes()[0]!
-      await nodes[5]!.transport.publish(encodeHint({ node: dying.id, incarnation, rollCall }))
+      await nodes[5]!.transport.publish(encodeHint({ node: dying.id, incarnation, lost }))
       await net.run(1_000)
       dying.crash()
       const rest = nodes.slice(0, -1)
@@ -473,7 +473,7 @@ test('a node that answers a hint just after it became suspected is no longer sus
   const { transport, clock, registry } = await observer()
   const suspicion = (): string | undefined => registry.nodes().find(({ id }) => id === 'b')?.suspicion
   const hint = (): boolean =>
-    transport.events.gossip('c', 'c', encodeHint({ node: 'b', incarnation: 1_000, rollCall: true }))
+    transport.events.gossip('c', 'c', encodeHint({ node: 'b', incarnation: 1_000, lost: true }))
   transport.events.gossip('b', 'c', beatOf('b'))
   await clock.advance(5_000)
   hint()
@@ -494,7 +494,7 @@ test('a hint about a dead node is checked at once, however many other hints ther
   transport.checkAlive = (peer) => (peer === 'v' ? Promise.resolve('refused') : new Promise(() => undefined))
   for (const nodes of [others, ['v']]) {
     for (const node of nodes)
-      transport.events.gossip('c', 'c', encodeHint({ node, incarnation: 1_000, rollCall: true }))
+      transport.events.gossip('c', 'c', encodeHint({ node, incarnation: 1_000, lost: true }))
     await clock.advance(1_000)
   }
   expect(reported).toContain('node_down v refused')
@@ -506,7 +506,7 @@ test('a dial that began before a restart says nothing about the new process', as
   await clock.advance(5_000)
   let finish: (result: 'refused') => void = () => undefined
   transport.checkAlive = () => new Promise((resolve) => (finish = resolve))
-  transport.events.gossip('c', 'c', encodeHint({ node: 'b', incarnation: 1_000, rollCall: true }))
+  transport.events.gossip('c', 'c', encodeHint({ node: 'b', incarnation: 1_000, lost: true }))
   await clock.advance(1_000)
   transport.events.gossip('b', 'b', beatOf('b', { incarnation: 2_000 }))
   finish('refused')
@@ -517,8 +517,7 @@ test('a dial that began before a restart says nothing about the new process', as
 test('a node answers a hint with a beat, unless it has just answered one', async () => {
   const { transport, clock, registry } = await observer()
   const { incarnation } = registry.diagnostics().self
-  const hint = (): boolean =>
-    transport.events.gossip('c', 'c', encodeHint({ node: 'a', incarnation, rollCall: false }))
+  const hint = (): boolean => transport.events.gossip('c', 'c', encodeHint({ node: 'a', incarnation }))
   const { published } = transport
   await clock.advance(20_000)
   const before = published.length

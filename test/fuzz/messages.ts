@@ -16,7 +16,7 @@ export function messagesOf(owner: NodeId, incarnation = 1) {
       ref: 1,
       topic: '$node',
       key: owner,
-      meta: { addresses: [`/memory/${owner}`], library: '1.0.0' },
+      meta: { addresses: [`/memory/${owner}`], library: '1.0.0', revision: 2 },
     },
     { kind: 'put', version: 2, ref: 2, topic: '$service', key: 's', meta: { version: '1.0.0' } },
   ] as const
@@ -37,7 +37,7 @@ export function messagesOf(owner: NodeId, incarnation = 1) {
         },
         [first],
       ),
-      encodeHint({ node: owner, incarnation, rollCall: true }),
+      encodeHint({ node: owner, incarnation, lost: true }),
       encodeBeatRequest(),
     ],
     sync: [

@@ -55,7 +55,7 @@ const ghosts = Promise.all(Array.from({ length: 10_000 }, () => inventOwner()))
 
 async function invent(nameOf: (index: number) => string): Promise<SignedFrame[]> {
   return (await ghosts).map((ghost, index) => {
-    const meta = { addresses: [`/ip4/127.0.0.9/tcp/${index + 1}`], library: '0' }
+    const meta = { addresses: [`/ip4/127.0.0.9/tcp/${index + 1}`], library: '0', revision: 2 }
     return snapshotOf(ghost, [put(1, '$node', nameOf(index), meta)])
   })
 }

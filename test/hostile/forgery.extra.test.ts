@@ -217,7 +217,7 @@ describe('a member cannot displace another member', () => {
     await hostile.introduce(victim.name)
     const invented = await inventOwner()
     const named = snapshotOf(invented, [
-      put(1, '$node', victim.name, { addresses: [victim.address], library: '0' }),
+      put(1, '$node', victim.name, { addresses: [victim.address], library: '0', revision: 2 }),
     ])
     for (const { id } of members) await hostile.tell(id, { heads: [offerOf(named)], frames: [named] })
     await expectNothingHappened()

@@ -111,7 +111,9 @@ export class HostileMember implements Owner {
   /** Announces this name and these addresses as its own. */
   introduce(name: string, addresses = this.transport.addresses()): Promise<void> {
     const version = this.#beat + 1
-    return this.publish([put(version, '$node', name, { addresses: [...addresses], library: '0' })])
+    return this.publish([
+      put(version, '$node', name, { addresses: [...addresses], library: '0', revision: 2 }),
+    ])
   }
 
   /** Starts a sync with a member, and sends it these lies. Rejects if the member ends the sync. */

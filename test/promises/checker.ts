@@ -1,6 +1,5 @@
 import { addressOf, route } from './layout.ts'
 import type { Report } from './program.ts'
-import { EARLIER_RELEASES } from './story.ts'
 import { GOSSIP_MS, type Life, type Truth } from './truth.ts'
 
 export class BrokenPromise extends Error {
@@ -17,8 +16,6 @@ interface Belief {
   upAt: number
   downAt?: number
   isPurged?: boolean
-  /** The longest way of a hint about its silence. The observer takes that hint for news. */
-  hintDelayMs?: number
 }
 
 /** Compares what programs see with the truth. The promises are those of PROTOCOL.md. */
@@ -56,12 +53,6 @@ export class Checker {
         at,
         `${observer.name} suspects the living ${report.about} as ${report.reason}`,
       )
-    }
-    if (report.is === 'hint') {
-      for (const [other, belief] of this.#beliefs.get(observer) ?? [])
-        if (other.id === report.id && other.diedAt < at)
-          belief.hintDelayMs = Math.max(belief.hintDelayMs ?? 0, report.delayMs)
-      return
     }
     if ('names' in report) {
       if (report.is === 'services') this.#services.set(observer, report.names)
@@ -108,36 +99,20 @@ export class Checker {
   }
 
   /** P1 counts from the death, also for an observer that has joined since. */
-  #deadGoes(
-    observer: Life,
-    dead: Life,
-    { upAt, downAt, isPurged, hintDelayMs = 0 }: Belief,
-    at: number,
-  ): void {
+  #deadGoes(observer: Life, dead: Life, { downAt, isPurged }: Belief, at: number): void {
     if (isPurged === true || dead.diedAt > at) return
     const longer = (period: 'downPeriodMs' | 'permdownPeriodMs' | 'broadcastPeriodMs') =>
       Math.max(observer.periods[period], dead.periods[period])
-    const { size, earlier } = this.#truth.story
-    const needsReports =
-      size > 8 && (earlier?.hosts.length ?? 0) > 0 && EARLIER_RELEASES.includes(earlier.release)
-    // Earlier releases count anew when a node comes up, and so does every node that has to rely on their reports.
-    const countsAnew = needsReports || earlier?.hosts.includes(observer.host) === true
     const periodMs = longer('broadcastPeriodMs')
     const boundMs = longer(downAt === undefined ? 'downPeriodMs' : 'permdownPeriodMs') + periodMs
-    const hasRun = (ms: number, since: number) =>
-      observer.lastRun(ms + this.#slackMs, at).from > Math.max(since, countsAnew ? upAt : 0)
+    const hasRun = (ms: number, since: number) => observer.lastRun(ms + this.#slackMs, at).from > since
     if (!hasRun(boundMs + 2 * periodMs, dead.diedAt)) return
-    // Without its neighbours, the last beat of the dead may need a further round of gossip, and no report may come at all.
+    // Without its neighbours, the last beat of the dead may need a further round of gossip.
     const isAlone = this.#truth.story.size > 8 && downAt === undefined && !this.#hasWitness(observer, dead)
-    const extraMs = isAlone ? (needsReports ? this.#truth.longest('downPeriodMs') : GOSSIP_MS) : 0
-    // A report tells when a neighbour heard it, and both messages take their time.
-    const hintsMs = Math.max(
-      needsReports ? hintDelayMs : 0,
-      2 * this.#truth.slownessMs({ from: dead.diedAt, to: at }),
-    )
-    const hintAt = needsReports ? this.#truth.heldHintAt(dead, at) : -Infinity
-    const lastAt = Math.max(hintAt, this.#truth.lastMessageAt(dead, observer), this.#truth.overloadEnd(at))
-    if (!hasRun(boundMs + extraMs + hintsMs, lastAt)) return
+    // An age tells when a neighbour heard it, and both messages take their time.
+    const slowMs = 2 * this.#truth.slownessMs({ from: dead.diedAt, to: at })
+    const lastAt = Math.max(this.#truth.lastMessageAt(dead, observer), this.#truth.overloadEnd(at))
+    if (!hasRun(boundMs + (isAlone ? GOSSIP_MS : 0) + slowMs, lastAt)) return
     const text = `${observer.name} still ${downAt === undefined ? 'shows' : 'knows'} ${dead.name}, which died at ${Math.round(dead.diedAt)} ms`
     throw new BrokenPromise('P1', at, text)
   }

@@ -3,7 +3,7 @@ import { effort } from '../support/effort.ts'
 import { failureOf } from './shorten.ts'
 import { drawAgesStory, drawLargeStory } from './story.ts'
 
-/** Single failures and lost neighbourhoods. In 113, a hint about a silence arrives late. In 160, missing heartbeats end the time of a reported node. In 1110, a paused node requests beats. In 1170, a far node asks before the neighbours do. `test/released` has those with earlier releases. */
+/** Single failures and lost neighbourhoods. In 113, a hint about a silence arrives late. In 160, missing heartbeats end the time of a hinted node. In 1110, a paused node requests beats. In 1170, a far node asks before the neighbours do. `test/released` has those with the last release. */
 const LARGE_SEEDS = [24, 13, 16, 18, 26, 28, 30, 31, 33, 34, 42, 44, 45, 113, 160, 1110, 1170].slice(
   0,
   effort(17, 2),

@@ -52,7 +52,7 @@ export async function checkOneFailure(world: World): Promise<void> {
       (hint) => hint.kind !== 'hint' || kindOf(hint) !== 'late' || !mayAskFor(hint),
     )
     const broken = (text: string) => new BrokenPromise('P10', world.now(), `${life.name} ${text}`)
-    if (hints.some((hint) => hint.kind === 'beatRequest' || hint.rollCall)) throw broken('calls all nodes')
+    if (hints.some(({ kind }) => kind === 'beatRequest')) throw broken('calls all nodes')
     if (hints.some((hint) => hint.node !== id)) throw broken('sends a hint about a healthy node')
     // A hub first dials the other node with its address, and passes on no mark meanwhile. So those behind the hub challenge it.
     const isChallenged =

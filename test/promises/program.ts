@@ -6,8 +6,6 @@ export type Report =
   | { is: 'neighbours' | 'services'; names: string[] }
   | { is: 'disagreement'; text: string }
   | { is: 'excess'; text: string }
-  /** Only in the simulation: a hint about the silence of this node id has taken so long. */
-  | { is: 'hint'; id: string; delayMs: number }
 
 /** The program of each process, simulated or real. It uses only the public API. */
 export class Program {

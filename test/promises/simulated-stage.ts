@@ -25,7 +25,7 @@ const WALL = 'wall'
 const hostAt = (address: string) => parseInt(address.slice('/memory/'.length))
 
 /** An earlier release runs on the simulated network of this one, so it chooses its connections as this one does. */
-export async function createEarlier(
+async function createEarlier(
   release: string,
   options: Parameters<typeof createRegistry>[0],
 ): Promise<Registry> {
@@ -56,7 +56,6 @@ export function simulatedStage(
   const hosts = new Map<number, { clock: NodeClock; traffic: RepairTraffic }>()
   const traffics: RepairTraffic[] = []
   const links = new Map<string, Bandwidth>()
-  const hintedAt = new Map<string, number>()
   let drainedAt = 0
   const shareOf = (host: number) =>
     Math.min(...faults.map(({ side, share = Infinity }) => (side.includes(host) ? share : Infinity)))
@@ -130,11 +129,6 @@ export function simulatedStage(
       )
       traffics.push(traffic)
       traffic.watch(transport)
-      traffic.onSilentHint = (author, { node, silentMs }) => {
-        const key = `${author} ${node} ${silentMs}`
-        if (author === id) hintedAt.set(key, clock.now())
-        else report({ is: 'hint', id: node, delayMs: clock.now() - hintedAt.get(key)! }, clock.now())
-      }
       hosts.set(host, { clock: own.clock, traffic })
       limitCpu(host)
       // Work that has begun under a limit keeps its slow pace after the limit has ended.

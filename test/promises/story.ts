@@ -1,10 +1,7 @@
 import { PROFILES, type Profile } from '../../src/profiles.ts'
 import { SeededRandom, type SimNodeOptions } from '../../src/testing/index.ts'
 import { REACHES, seedsOf, type Layout } from './layout.ts'
-import { LAST_WITHOUT_AGES } from '../released/project.ts'
-
-/** While a node of 0.5.0 is up, every report calls the roll. */
-export const EARLIER_RELEASES = ['74b88497', LAST_WITHOUT_AGES]
+import { LAST_RELEASE } from '../released/project.ts'
 
 export type Options = SimNodeOptions & { readonly profile: Profile }
 type Hosts = readonly number[]
@@ -226,7 +223,7 @@ export function drawLargeStory(seed: number): Story {
   return {
     ...story,
     steps,
-    earlier: { hosts: hosts.filter(() => random.chance(share)), release: random.pick(EARLIER_RELEASES) },
+    earlier: { hosts: hosts.filter(() => random.chance(share)), release: LAST_RELEASE },
   }
 }
 

@@ -1,13 +1,11 @@
 import { TokenBucket } from '../../src/base/token-bucket.ts'
 import type { MemoryTransport } from '../../src/testing/index.ts'
 import type { Channel } from '../../src/tracker/ports.ts'
-import { decodeGossip, type GossipMessage, type Hint } from '../../src/wire/gossip.ts'
+import { decodeGossip, type GossipMessage } from '../../src/wire/gossip.ts'
 import { WIRE_LIMITS } from '../../src/wire/limits.ts'
 import type { Life } from './truth.ts'
 
 export type Counts = Record<'hints' | 'beats' | 'syncs' | 'probes' | 'dials' | 'connections', number>
-
-const MAX_HINT_BYTES = 64
 
 /** What a process has published since some moment, and all neighbours that it has had since then. */
 export interface Recording {
@@ -21,8 +19,6 @@ export class RepairTraffic {
   readonly counts: Counts = { hints: 0, beats: 0, syncs: 0, probes: 0, dials: 0, connections: 0 }
   /** The next beat with writes of this node does not arrive. */
   losesBeatOf: string | undefined
-  /** Called for each hint about a silence that this process sends or receives. */
-  onSilentHint: (author: string, hint: Hint) => void = () => {}
   readonly #now: () => number
   readonly #report: (text: string) => void
   readonly #limits: Record<string, TokenBucket>
@@ -74,15 +70,10 @@ export class RepairTraffic {
           this.#recording?.neighbours.add(peer)
           events.connected(peer)
         },
-        gossip: (author, via, message) => {
-          // Other messages are longer, and it takes long to decode all of them twice.
-          if (message.length < MAX_HINT_BYTES) this.#noteHint(author, decodeGossip(message, WIRE_LIMITS))
-          return this.#loses(author, message) || events.gossip(author, via, message)
-        },
+        gossip: (author, via, message) => this.#loses(author, message) || events.gossip(author, via, message),
       })
     transport.publish = (message) => {
       const gossip = decodeGossip(message, WIRE_LIMITS)
-      this.#noteHint(transport.id, gossip)
       if (gossip.kind !== 'beat') this.#recording?.hints.push({ ...gossip, at: this.#now() })
       else if (this.#recording !== undefined) this.#recording.beats++
       if (gossip.kind !== 'beat') this.count('hints')
@@ -95,10 +86,6 @@ export class RepairTraffic {
       const channel = await open(peer, purpose, signal)
       return purpose === 'probe' ? this.#countProbes(channel) : channel
     }
-  }
-
-  #noteHint(author: string, gossip: GossipMessage): void {
-    if (gossip.kind === 'hint' && gossip.silentMs !== undefined) this.onSilentHint(author, gossip)
   }
 
   #countProbes(channel: Channel): Channel {

@@ -237,27 +237,6 @@ export class Truth {
     return delays
   }
 
-  /** When the last hint about the dead has arrived, if its sender was cut off or lost all neighbours, and is back at `at`. */
-  heldHintAt(dead: Life, at: number): number {
-    const neighbours = [...this.lives.values()].filter((life) => life.wasConnected(dead, dead.diedAt))
-    const healed = this.linkFaults.filter(
-      (fault) =>
-        (fault.kind === 'split' || fault.kind === 'cutOneWay') &&
-        fault.to > dead.diedAt &&
-        fault.to < at &&
-        neighbours.some(({ host }) => crosses(fault, host, dead.host)),
-    )
-    // A new neighbour has no name until its first sync.
-    const isDead = (name: string) => (this.lives.get(name)?.diedAt ?? Infinity) < at
-    const backAt = neighbours.flatMap(({ neighbours: lists }) => {
-      const alone = lists.findLastIndex((list) => list.at <= dead.diedAt)
-      if (!lists[alone]!.names.every(isDead)) return []
-      const back = lists.slice(alone).find(({ names }) => !names.every(isDead))
-      return back === undefined ? [] : back.at + GOSSIP_MS
-    })
-    return Math.max(-Infinity, ...backAt, ...healed.map((fault) => withAftermath(fault).to))
-  }
-
   /** When the last message of a dead process can reach the observer. A paused relay or a faulty link holds it back. */
   lastMessageAt(dead: Life, observer: Life): number {
     const { diedAt } = dead

@@ -6,8 +6,6 @@ import { promisify } from 'node:util'
 import { installPackage, madeOnce } from '../support/bundled.ts'
 
 export const LAST_RELEASE = '616e97d0'
-/** 0.7.0, the last release whose probes carry no ages. */
-export const LAST_WITHOUT_AGES = 'f28e9b70'
 
 const run = promisify(execFile)
 

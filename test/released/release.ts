@@ -1,15 +1,17 @@
 import { test, type TestContext } from 'vitest'
-import { lacksHistory, releasedProject } from './project.ts'
+import { lacksHistory, LAST_RELEASE, releasedProject } from './project.ts'
 
 // The guards of what is released. Those that run released code build it from the git history.
 //
 // - `test/install/surface.test.ts`: `rollcall.api.md` is the report of the built package, so a review sees each change of it.
 // - `files.extra.test.ts`: the identity file and the state file of a released node give the same id and the same peers.
 // - `cluster.extra.test.ts`: released and present nodes see each other's services, a kill, a drain and a lever.
+// - `upgrade.extra.test.ts`: a rolling upgrade under calls takes no living node down, and loses no call.
+// - `promises.extra.test.ts`: the promises of the protocol hold in a simulated cluster of both versions.
 // - `secret-file.extra.test.ts`: released and present agents with the same untidy secret file form one cluster.
 // - `other-copy.extra.test.ts`: a registry of another version is refused.
 
-/** The released commits that speak protocol 2. */
+/** The released commits that speak protocol 2. What they have stored must open in every later release. */
 export const RELEASES = [
   '1da77e8',
   '06e5e51',
@@ -24,11 +26,11 @@ export const RELEASES = [
   '616e97d0',
 ]
 
-/** One test for each release. It gets the folder of `releasedProject`. A shallow clone skips it. */
+/** One test for each release, by default only for the last one. It gets the folder of `releasedProject`. A shallow clone skips it. */
 export function testWithRelease(
   title: string,
   body: (project: string) => Promise<void>,
-  releases: readonly string[] = RELEASES,
+  releases: readonly string[] = [LAST_RELEASE],
 ): void {
   for (const release of releases) {
     test(`${release}: ${title}`, async ({ skip }: TestContext) => {

@@ -2,7 +2,6 @@ import { join } from 'node:path'
 import { expect } from 'vitest'
 import { compareStops } from '../compare/stops/index.ts'
 import { projectWithPackage } from '../support/bundled.ts'
-import { LAST_RELEASE } from './project.ts'
 import { testWithRelease } from './release.ts'
 
 testWithRelease(
@@ -15,5 +14,4 @@ testWithRelease(
     const isGood = await compareStops({ before, after, seeds, print: (line) => report.push(line) })
     expect(isGood, report.join('\n')).toBe(true)
   },
-  [LAST_RELEASE],
 )

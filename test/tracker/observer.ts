@@ -59,7 +59,6 @@ export class Observer {
         silentSince: () => Infinity,
         areManyOverdue: () => false,
       },
-      isReported: () => false,
       changed: () => undefined,
       started: () => undefined,
       report,
@@ -70,7 +69,6 @@ export class Observer {
         pingThrough: (_, node) => Promise.resolve(this.answersPings.has(node)),
       },
       challenges: { patienceMs: 0, send: (node) => this.asked.push(node) },
-      mayIgnoreChallenges: () => false,
       hints: {
         answerMs: resolved.probeTimeoutMs,
         areAsksFrequent: false,
@@ -85,7 +83,6 @@ export class Observer {
       head: () => new RemoteNode(id, 1).head(0).head,
       isBehind: () => false,
       hasJoined: () => true,
-      offered: () => undefined,
       refute: (incarnation) => this.refuted.push(incarnation),
     })
   }

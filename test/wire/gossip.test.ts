@@ -175,7 +175,7 @@ describe('size', () => {
 
 describe('a hint', () => {
   const hintCode = (node: string, incarnation: number): string =>
-    codeOf(() => decodeGossip(encodeHint({ node, incarnation, rollCall: false }), WIRE_LIMITS))
+    codeOf(() => decodeGossip(encodeHint({ node, incarnation }), WIRE_LIMITS))
 
   test('is decoded as it was encoded', () => {
     fc.assert(
@@ -183,16 +183,16 @@ describe('a hint', () => {
         name,
         fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
         fc.boolean(),
-        (node, incarnation, rollCall) => {
-          const hint = decodeGossip(encodeHint({ node, incarnation, rollCall }), WIRE_LIMITS)
-          expect(hint).toStrictEqual({ kind: 'hint', node, incarnation, rollCall })
+        (node, incarnation, lost) => {
+          const hint = decodeGossip(encodeHint({ node, incarnation, lost }), WIRE_LIMITS)
+          expect(hint).toStrictEqual({ kind: 'hint', node, incarnation, ...(lost && { lost }) })
         },
       ),
     )
   })
 
   test.each(['silentMs', 'challenge'])('keeps its %s, which must be a safe integer', (field) => {
-    const hint = { node: 'a', incarnation: 1, rollCall: true, [field]: 7 }
+    const hint = { node: 'a', incarnation: 1, lost: true, [field]: 7 }
     expect(decodeGossip(encodeHint(hint), WIRE_LIMITS)).toStrictEqual({ kind: 'hint', ...hint })
     const huge = encodeHint({ ...hint, [field]: 2 ** 60 })
     expect(codeOf(() => decodeGossip(huge, WIRE_LIMITS))).toBe('ROLLCALL_FRAME_INVALID')

@@ -74,7 +74,6 @@ export class MeasuredLoad implements Load {
   /** The peer that has caused all present delays. Undefined if there are several, or if this node itself is late. */
   #slowPeer: string | undefined
   #starts = { count: 0, at: -Infinity }
-  #longDelayAt = -Infinity
 
   constructor(times: Times) {
     this.#times = times
@@ -112,11 +111,6 @@ export class MeasuredLoad implements Load {
     return this.#forDelays >= SLOW
   }
 
-  /** The time of the last long delay. Undefined unless `hasLongDelays`, which can stay true long after the delays have ended. */
-  get longDelayAt(): number | undefined {
-    return this.hasLongDelays ? this.#longDelayAt : undefined
-  }
-
   get #forStarts(): number {
     return Math.min(MAX_STRETCH, 1 + Math.max(0, this.#recentStarts - FEW_STARTS) / STARTS_PER_STEP)
   }
@@ -144,7 +138,6 @@ export class MeasuredLoad implements Load {
     const { clock, probeTimeoutMs } = this.#times
     const [needed, present, now] = [delayMs / (NORMAL_DELAY * probeTimeoutMs), this.#forDelays, clock.now()]
     if (needed > 1) this.#slowPeer = present === 1 || peer === this.#slowPeer ? peer : undefined
-    if (needed >= SLOW) this.#longDelayAt = now
     if (needed <= present) return
     // One pause makes many things late at the same moment. Together they may only double the factor.
     if (now >= this.#limit.until) this.#limit = { stretch: 2 * present, until: now + probeTimeoutMs / 2 }

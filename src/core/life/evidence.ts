@@ -106,7 +106,6 @@ export interface Surroundings {
   /** Whether dials have proved so many deaths within the last down period that some may have gone unnoticed. */
   readonly haveManyDied: () => boolean
   readonly isNeighbour: (node: NodeId) => boolean
-  readonly mayIgnoreChallenges: (node: NodeId) => boolean
   readonly ages: {
     /** Whether the ages of the node arrive as long as it can be reached. A small cluster needs none. */
     cover(node: NodeId): boolean

@@ -79,7 +79,6 @@ export interface Search {
 
 /** The pings and challenges that ask a hidden node whether it lives. */
 interface Questions {
-  readonly firstAt: number
   readonly lastAt: number
   /** The run time until which the answer to the last one may take. */
   readonly openUntil: number

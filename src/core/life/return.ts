@@ -167,15 +167,9 @@ function takeAnswer(
 }
 
 /** Asks the node by gossip. */
-export function challenge(was: Member, isRepeat: boolean, now: number, around: Surroundings): Step {
-  const { node, life, lastBeat } = was
-  if (life.is !== 'down' && life.is !== 'dead') return to(was)
-  const member = noteQuestion(was, isRepeat, now, around)
-  if (!around.mayIgnoreChallenges(node)) return to(member, { do: 'challenge' })
-  // It may be unable to answer. Then it must keep beating for a whole down period, while held-back beats arrive all at once.
-  return lastBeat.heardAt > (was.doubt.questions?.firstAt ?? now) + around.limits.downPeriodMs
-    ? takeAnswer(was, { is: 'answered', askedAt: now, syncWith: undefined }, now, around)
-    : to(member, { do: 'challenge' }, DIAL)
+export function challenge(member: Member, isRepeat: boolean, now: number, around: Surroundings): Step {
+  if (member.life.is !== 'down' && member.life.is !== 'dead') return to(member)
+  return to(noteQuestion(member, isRepeat, now, around), { do: 'challenge' })
 }
 
 /** True if the node has been heard since it went down and since the last question, and no answer is on its way. */
@@ -206,9 +200,8 @@ function pingMeanwhile(member: Member, via: NodeId, now: number, around: Surroun
 }
 
 function noteQuestion(member: Member, isRepeat: boolean, now: number, around: Surroundings): Member {
-  const firstAt = member.doubt.questions?.firstAt ?? now
   const openUntil = around.runTime(now) + around.hints.answerMs + around.challenges.patienceMs
-  return withDoubt(member, { questions: { firstAt, lastAt: now, openUntil, isRepeat } })
+  return withDoubt(member, { questions: { lastAt: now, openUntil, isRepeat } })
 }
 
 /** One such hint serves all observers, so it is left out if another node has sent one within a down period. */

@@ -35,8 +35,7 @@ export interface NodeDiagnostics {
   /** Why the node is not up. Null if it is up or joining. */
   readonly reason: DownReason | null
   /**
-   * Time since the node was last heard, ms. Above 8 nodes, it counts from when any node heard it. While a node before 0.8.0
-   * is up in such a cluster, it can reach 5 minutes.
+   * Time since the node was last heard, ms. Above 8 nodes, it counts from when any node heard it.
    */
   readonly silentMs: number
   /** The node's writes that are here. Null if there are none. */

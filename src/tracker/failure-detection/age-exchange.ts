@@ -24,7 +24,7 @@ import { DRIFT, LinkClocks } from './link-clocks.ts'
 import { MissedBeats } from './missed-beats.ts'
 
 /** No member makes this node probe more often than the down period of the profile `local` does, ms. */
-export const MIN_PERIOD_MS = 800
+const MIN_PERIOD_MS = 800
 /** Pings for news in one probe period, on a node without load. Twice as many may go out at once. */
 const EXTRA_PINGS = 16
 /** The usual age of a node falls by this part of the time that passes. */
@@ -67,7 +67,7 @@ export class AgeExchange {
   readonly #clocks: LinkClocks
   readonly #missed: MissedBeats
   readonly #budget: TokenBucket
-  /** Neighbours that have sent ages on their present connection, and when they last got some. Others may refuse a long probe. */
+  /** Neighbours that have sent ages on their present connection, and when they last got some. Only they get rows. */
   readonly #readers = new Map<NodeId, number>()
   /** Neighbours that are to get a ping, and those that have not answered the last one yet. */
   readonly #untold = new Set<NodeId>()

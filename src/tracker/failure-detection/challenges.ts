@@ -28,7 +28,6 @@ export interface ChallengePorts {
   readonly load: Load
   readonly queue: RepairQueue
   readonly broadcaster: Pick<Broadcaster, 'send' | 'answerChallenge'>
-  readonly mayIgnoreChallenges: (node: NodeId) => boolean
   /** A beat request of this author needs a beat. */
   readonly requested: (author: NodeId) => void
 }
@@ -42,7 +41,7 @@ export class Challenges {
   readonly #membership: Membership
   readonly #ports: ChallengePorts
   readonly #drawnAt = new BoundedMap<number, number>(REMEMBERED)
-  /** The nodes whose challenges wait in the queue, and that would answer a beat request. */
+  /** The nodes whose challenges wait in the queue. */
   readonly #waiting = new Set<NodeId>()
   readonly #answers: TokenBucket
   #requestedAt = -Infinity
@@ -88,13 +87,13 @@ export class Challenges {
 
   /** Challenges a node that is down, unless it returns first. */
   send(node: NodeId): void {
-    const { queue, broadcaster, mayIgnoreChallenges } = this.#ports
-    if (!mayIgnoreChallenges(node)) this.#waiting.add(node)
+    const { queue, broadcaster } = this.#ports
+    this.#waiting.add(node)
     const send = (): boolean => {
       const isOneOfMany = this.#waiting.delete(node) && this.#waiting.size >= FEW_CHALLENGES
       const member = this.#membership.get(node)
       if (member === undefined || !this.#needsChallenge(member)) return false
-      const hint = { node, incarnation: member.lastBeat.incarnation, rollCall: false }
+      const hint = { node, incarnation: member.lastBeat.incarnation }
       if (isOneOfMany) this.#challengeAll()
       else void broadcaster.send(encodeHint({ ...hint, challenge: this.draw() }))
       return true
@@ -120,14 +119,14 @@ export class Challenges {
   }
 
   /**
-   * A hint about this node has a challenge. The answer is also sent as a hint, for two kinds of readers: nodes before 0.4.0, and
-   * nodes that were told of its death. The latter are about to dial it, so they get the answer at once.
+   * A hint about this node has a challenge. The answer is also sent as a hint, which tells the other nodes that a refused dial
+   * proves nothing. If they were told of its death, they are about to dial it, so they get the answer at once.
    */
   answerHint(hint: Hint, challenge: number): void {
     const { node, incarnation } = hint
     this.#answer(challenge)
     const send = (): boolean => {
-      void this.#ports.broadcaster.send(encodeHint({ node, incarnation, rollCall: false, challenge }))
+      void this.#ports.broadcaster.send(encodeHint({ node, incarnation, challenge }))
       return true
     }
     const delayMs = kindOf(hint) === 'lost' ? undefined : this.#answerAt - this.#now
@@ -147,9 +146,9 @@ export class Challenges {
   }
 
   /** False if the node has returned, or if its answer to the last beat request would count and may still come. */
-  #needsChallenge({ node, life }: Member): boolean {
+  #needsChallenge({ life }: Member): boolean {
     if (life.is !== 'down' && life.is !== 'dead') return false
-    return !this.#isRequestOpen || this.#requestedAt < life.since || this.#ports.mayIgnoreChallenges(node)
+    return !this.#isRequestOpen || this.#requestedAt < life.since
   }
 
   #collectMs(): number {

@@ -13,7 +13,7 @@ import type { RepairQueue } from '../gossip/repair-queue.ts'
 import type { BeatRequests } from './beat-requests.ts'
 
 /** What a hint says besides its node. */
-type Content = Omit<Hint, 'node' | 'incarnation' | 'rollCall'>
+type Content = Omit<Hint, 'node' | 'incarnation'>
 
 /** When hints about an incarnation were last sent or received: any, one that called it silent or lost, and one that called it lost. */
 interface LastHints extends Readonly<Record<'at' | 'accusedAt' | 'lossAt', number>> {
@@ -215,7 +215,7 @@ export class Hints {
       const member = this.#membership.get(node)
       const content = member?.lastBeat.incarnation === incarnation && write(this.#lastAbout(node), member)
       if (content === undefined || content === false) return false
-      const hint = { node, incarnation, rollCall: false, ...content }
+      const hint = { node, incarnation, ...content }
       this.#ports.publish(hint)
       this.remember(this.#options.transport.id, hint)
       return true

@@ -10,10 +10,10 @@ type Ages = Surroundings['ages']
 interface AgeSources {
   readonly ticker: Pick<Ticker, 'runTime'>
   readonly exchange: { readonly overdue: number }
-  readonly earlier: { mayHide(node?: NodeId): boolean; presumedUntil(member: Member): number }
+  readonly directory: { hasFactsOf(node: NodeId): boolean }
 }
 
-/** What `step` reads of the ages. While a node of an earlier release is up, they may not arrive, and a presumption takes their place. */
+/** What `step` reads of the ages. */
 export class KnownAges implements Ages {
   readonly #membership: Membership
   readonly #sources: AgeSources
@@ -24,7 +24,7 @@ export class KnownAges implements Ages {
   }
 
   cover(node: NodeId): boolean {
-    return isLarge(this.#membership.counts) && !this.#sources.earlier.mayHide(node)
+    return isLarge(this.#membership.counts) && !this.#awaitsEntries(node)
   }
 
   livedAt(node: NodeId): number {
@@ -36,12 +36,16 @@ export class KnownAges implements Ages {
   }
 
   silentSince(member: Member): number {
-    const { ticker, earlier } = this.#sources
-    return Math.max(ticker.runTime(this.#membership.heardAt(member)), earlier.presumedUntil(member))
+    if (this.#awaitsEntries(member.node)) return Infinity
+    return this.#sources.ticker.runTime(this.#membership.heardAt(member))
   }
 
   areManyOverdue(): boolean {
-    const { exchange, earlier } = this.#sources
-    return areMany(exchange.overdue) && !earlier.mayHide()
+    return areMany(this.#sources.exchange.overdue)
+  }
+
+  /** Until its `$node` entry arrives, the down period of a hidden node is unknown. So only its heartbeats count, and not its age. */
+  #awaitsEntries(node: NodeId): boolean {
+    return !this.#sources.directory.hasFactsOf(node) && this.#membership.get(node)?.status !== 'up'
   }
 }

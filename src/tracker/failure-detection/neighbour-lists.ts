@@ -32,11 +32,6 @@ export class NeighbourLists {
     this.#own = { tags, more }
   }
 
-  /** The neighbours that lack the present list. */
-  untold(): NodeId[] {
-    return this.#transport.neighbours().filter((peer) => !this.#told.has(peer))
-  }
-
   /** The list for a ping or a pong that goes to the peer now. Undefined if the peer has it. */
   takeListFor(peer: NodeId): NeighbourList | undefined {
     if (this.#told.has(peer) || !this.#transport.neighbours().includes(peer)) return undefined

@@ -79,8 +79,8 @@ const HEARD: ProbeFinding = { is: 'heardDirectly' }
 export interface ProberPorts extends Pick<RedialPorts, 'load' | 'downPeriodOf'> {
   readonly ticks: Pick<Ticker, 'within' | 'arrivalOf'>
   readonly found: (peer: NodeId, finding: ProbeFinding) => void
-  /** The link must carry a ping within this time, even if the peer is heard, ms. */
-  readonly exchangeMsOf: (peer: NodeId) => number
+  /** Each link must carry a ping within this time, even if its peer is heard, ms. */
+  readonly exchangeMs: () => number
   /** What the ping or pong tells that is sent now. */
   readonly newsFor: (peer: NodeId) => LinkNews
   readonly received: (peer: NodeId, news: LinkNews) => void
@@ -311,7 +311,7 @@ export class Prober {
     const periodMs = this.#isProbedOften(peer, neighbour)
       ? shortMs
       : Math.max(shortMs, this.#watchers.periodOf(peer))
-    return Math.min(periodMs, this.#longestPeriodMs, this.#ports.exchangeMsOf(peer))
+    return Math.min(periodMs, this.#longestPeriodMs, this.#ports.exchangeMs())
   }
 
   /** Whether this node has a reason of its own to probe the neighbour often. */
@@ -338,7 +338,7 @@ export class Prober {
     const least = isSecond ? PROBE_AFTER.max : PROBE_AFTER.min
     const [isMeasured, periodMs] = [this.#isMeasured(peer, neighbour), this.#periodOf(peer, neighbour)]
     const since = isMeasured ? this.#now : neighbour.heardAt
-    const exchangeAt = (share: number): number => neighbour.toldAt + share * this.#ports.exchangeMsOf(peer)
+    const exchangeAt = (share: number): number => neighbour.toldAt + share * this.#ports.exchangeMs()
     const msUntil = (share: number): number =>
       Math.max(0, Math.min(since + share * periodMs, exchangeAt(share)) - this.#now)
     const probeIfSilent = (): void => {

@@ -31,8 +31,7 @@ export interface SeedReleasePorts {
  * The seed then sends a beat. If that does not arrive, the connection was the only way to the seed, and the node takes it back for good.
  * It also dials the seed again whenever it may be cut off from it, so splits heal through the seed.
  *
- * A node keeps its seed if a firewall keeps it from dialling other nodes, if one of the two runs a version before 0.6.0, or if the
- * program has built the libp2p node itself.
+ * A node keeps its seed if a firewall keeps it from dialling other nodes, or if the program has built the libp2p node itself.
  */
 export class SeedReleases {
   readonly #options: ResolvedTrackerOptions

@@ -57,8 +57,6 @@ export interface BroadcasterParts {
  * - Most beats are left to few forwarders, because each copy costs its receiver as much CPU as the message itself.
  */
 export class Broadcaster {
-  /** When the last beat was sent that a full link does not drop. */
-  heartbeatAt = -Infinity
   readonly #options: ResolvedTrackerOptions
   readonly #writer: Writer<Json>
   readonly #ownHead: OwnHead
@@ -113,7 +111,7 @@ export class Broadcaster {
     this.#heartbeats = new Heartbeats(options, membership, load)
   }
 
-  get hasRareHeartbeats(): boolean {
+  get #hasRareHeartbeats(): boolean {
     return this.#heartbeats.rarity > 1
   }
 
@@ -196,7 +194,7 @@ export class Broadcaster {
     if (this.#stopped) return
     const pauseMs = Math.min(probeTimeoutMs, OF_DOWN_PERIOD.step * downPeriodMs)
     const waitMs = this.#floodedAt + pauseMs - clock.now()
-    if (this.hasRareHeartbeats) {
+    if (this.#hasRareHeartbeats) {
       // No heartbeat follows soon. Only a beat after the hint tells the neighbours that they need not suspect this node.
       this.#answer(waitMs > 0 ? waitMs : undefined, 'urgent', false)
     } else if (waitMs <= 0) this.#answer(undefined, 'urgent', isAccused)
@@ -220,7 +218,7 @@ export class Broadcaster {
    * a write.
    */
   beatAtRandomWithin(withinMs: number, kind: BeatKind): void {
-    this.#answer(this.#options.random.next() * withinMs, kind, !this.hasRareHeartbeats)
+    this.#answer(this.#options.random.next() * withinMs, kind, !this.#hasRareHeartbeats)
   }
 
   /** Sends one beat to all nodes, after this time at the latest. */
@@ -345,7 +343,6 @@ export class Broadcaster {
     this.#beat++
     this.#carriers = []
     const now = this.#options.clock.now()
-    if (frame.writes.length === 0 || this.#load.stretch < SLOW) this.heartbeatAt = now
     // The cluster may be large and busy. The introduction will repeat this beat, so no early heartbeats need to.
     if (now >= this.#firstSyncDueAt) this.#heartbeats.rest(now)
     const reach = kind === 'plain' ? this.#reachFor(frame) : 'some'

@@ -16,9 +16,9 @@ export function reachOf({ transport }: ResolvedTrackerOptions, membership: Membe
   const neighbours = transport.neighbours().filter(isUp).length
   if (neighbours === membership.upCount) return 'all'
   if (neighbours < ENOUGH_NEIGHBOURS) return 'some'
-  // A transport of the user or of an earlier release tells of a firewall only by `dials`.
+  // A transport of the user tells of a firewall only by `dials`.
   const blocked =
-    transport.links?.blockedPeers?.() ??
+    transport.links?.blockedPeers() ??
     (transport.dials?.() ?? []).filter(({ isSlow }) => isSlow !== true).map(({ where }) => where)
   return blocked.some(isUp) ? 'some' : 'any'
 }

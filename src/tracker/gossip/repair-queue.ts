@@ -11,7 +11,6 @@ const RESERVES = {
   beat: 0,
   answer: 16,
   silent: 16,
-  call: 16,
   request: 16,
   challenge: 16,
   late: 32,
@@ -36,7 +35,7 @@ interface Waiting extends Pick<Repair, 'kind' | 'send'> {
 const byUrgency = (a: Waiting, b: Waiting): number => KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind)
 
 /**
- * Sends all gossip with which a node reacts to trouble: hints, roll calls, beat requests, and the answers to them. Every node
+ * Sends all gossip with which a node reacts to trouble: hints, challenges, beat requests, and the answers to them. Every node
  * receives each of these messages several times, so on a slow cluster they would cause the next ones. The queue holds one message
  * for each subject, and sends within one budget, like the broadcast queue of memberlist.
  */

@@ -76,6 +76,11 @@ export class Directory {
     return member === undefined ? 0 : this.#clock.now() - this.#membership.heardAt(member)
   }
 
+  /** Whether the `$node` entry of the node has arrived. */
+  hasFactsOf(node: NodeId): boolean {
+    return this.#facts.has(node)
+  }
+
   factsOf(node: NodeId): NodeFacts {
     return this.#facts.get(node) ?? UNKNOWN_FACTS
   }

@@ -30,10 +30,8 @@ export interface MembersPorts {
   readonly hints: Surroundings['hints'] & Pick<Hints, 'send'>
   readonly prober: Pick<Prober, 'check' | 'pingIndirectly' | 'pingThrough'>
   readonly challenges: Pick<Challenges, 'send' | 'patienceMs'>
-  readonly mayIgnoreChallenges: Surroundings['mayIgnoreChallenges']
   readonly requests: Pick<BeatRequests, 'isOpen' | 'send'>
   readonly ages: Surroundings['ages']
-  readonly isReported: (member: Member) => boolean
   readonly runTime: Surroundings['runTime']
   readonly load: Surroundings['load']
   readonly changed: (was: Member, event: Change['event']) => void
@@ -76,7 +74,6 @@ export class Members {
       counts: known.membership.counts,
       haveManyDied: () => known.membership.haveManyDied(clock.now()),
       isNeighbour: (node) => this.#conflicts.isNeighbour(node),
-      mayIgnoreChallenges: ports.mayIgnoreChallenges,
       ages: ports.ages,
       held: (node) => known.replica.head(node),
       heldBeat: (node) => known.verified.headOf(node)?.beat ?? -1,
@@ -95,7 +92,7 @@ export class Members {
 
   /** In a large cluster, whether the member is up but answers nobody. */
   isProbablyGone(member: Member): boolean {
-    return isLarge(this.#around.counts) && (isUnheard(member) || this.#ports.isReported(member))
+    return isLarge(this.#around.counts) && isUnheard(member)
   }
 
   /** Takes one step in the life of a node. Returns true if its state changed. */
@@ -142,11 +139,6 @@ export class Members {
     for (const node of this.#conflicts.of(owner))
       if (this.#conflicts.haveOnePlace(node, owner)) this.weigh(node, { is: 'addressClaimed' })
     this.#known.directory.claimPlace(owner)
-  }
-
-  /** New members may have waited for a lower age, which no longer has to come. */
-  admitJoining(): void {
-    for (const { node, life } of this.#known.membership.all()) if (life.is === 'joining') this.#admit(node)
   }
 
   /** @param now - when the tick began */

@@ -5,7 +5,7 @@ import { isRecord } from '../../base/validation.ts'
 /** Reserved topic of the entry by which a node describes itself. The key is its name. */
 export const NODE_TOPIC = '$node'
 
-/** The revision of protocol 2 that this node follows. Nodes of a lower one send no ages. */
+/** The revision of protocol 2 that this node follows. Nodes of a lower one send no ages, so they cannot be judged in a large cluster. */
 export const REVISION = 2
 
 /** How a node describes itself. */
@@ -15,7 +15,6 @@ export interface NodeFacts {
   readonly zone: string | undefined
   /** Version of the rollcall library that it runs. */
   readonly library: string
-  /** Nodes before 0.3.0 do not tell it. */
   readonly downPeriodMs?: number | undefined
   readonly revision: number
 }

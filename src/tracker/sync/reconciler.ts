@@ -18,8 +18,6 @@ export interface OwnNodePorts {
   readonly isBehind: () => boolean
   /** Whether this node has finished its first sync. */
   readonly hasJoined: () => boolean
-  /** The peer has offered these heads, and no others. */
-  readonly offered: (peer: NodeId, heads: readonly OfferedHead[]) => void
   /** This node's key signed a later head than the present one. */
   readonly refute: (incarnation: number) => void
 }
@@ -164,7 +162,6 @@ export class Reconciler {
   headsArrived(peer: NodeId, heads: readonly OfferedHead[]): void {
     const own = heads.find(({ owner }) => owner === this.#selfId)?.head
     this.peerReports.set(peer, { head: own, at: this.#now })
-    this.#self.offered(peer, heads)
   }
 
   /**

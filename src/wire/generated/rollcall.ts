@@ -67,13 +67,11 @@ export interface Excerpt {
 export interface Hint {
   readonly node: string;
   readonly incarnation: number;
-  /** All nodes should send a beat soon. */
-  readonly rollCall: boolean;
   /** How long the sender has not heard the node. 0 if the node is lost, or only answers late. */
   readonly silentMs: number;
   /** Not 0: the node is down at the sender. If it lives, it repeats this number in a beat, and in a hint about itself. */
   readonly challenge: number;
-  /** A dial has proved to the sender that the node is dead. A roll call without silent_ms says the same. */
+  /** A dial has proved to the sender that the node is dead. */
   readonly lost: boolean;
 }
 
@@ -688,7 +686,7 @@ export const Excerpt: MessageFns<Excerpt> = {
 };
 
 function createBaseHint(): Hint {
-  return { node: "", incarnation: 0, rollCall: false, silentMs: 0, challenge: 0, lost: false };
+  return { node: "", incarnation: 0, silentMs: 0, challenge: 0, lost: false };
 }
 
 export const Hint: MessageFns<Hint> = {
@@ -698,9 +696,6 @@ export const Hint: MessageFns<Hint> = {
     }
     if (message.incarnation !== 0) {
       writer.uint32(16).uint64(message.incarnation);
-    }
-    if (message.rollCall !== false) {
-      writer.uint32(24).bool(message.rollCall);
     }
     if (message.silentMs !== 0) {
       writer.uint32(32).uint64(message.silentMs);
@@ -741,14 +736,6 @@ export const Hint: MessageFns<Hint> = {
             }
 
             message.incarnation = longToNumber(reader.uint64());
-            continue;
-          }
-          case 3: {
-            if (tag !== 24) {
-              break;
-            }
-
-            message.rollCall = reader.bool();
             continue;
           }
           case 4: {

@@ -17,7 +17,6 @@ export const AROUND: Surroundings = {
   },
   counts: { all: 4, up: 4, rare: 0, silent: 0, searched: 0 },
   isNeighbour: () => false,
-  mayIgnoreChallenges: () => false,
   haveManyDied: () => false,
   held: () => ({ incarnation: 1, version: 0 }),
   heldBeat: () => 1,

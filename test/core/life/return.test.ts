@@ -20,7 +20,7 @@ const DELIVERED = { is: 'delivered', via: 'c' } as const
 const answer = (askedAt: number) => ({ is: 'answered', askedAt, syncWith: 'c' }) as const
 const asked = (member: Member, lastAt: number, more = {}) =>
   doubted(member, {
-    questions: { firstAt: lastAt, lastAt, openUntil: lastAt + 700, isRepeat: false, ...more },
+    questions: { lastAt, openUntil: lastAt + 700, isRepeat: false, ...more },
   })
 
 describe.each([
@@ -60,13 +60,6 @@ describe.each([
     expect(second.outcome).toBe(`${state}: challenge`)
     expect(dueAt(second.member, AROUND)).toBeGreaterThan(NOW + DOWN_MS)
     expect(dueAt(heard(second.member, NOW + 1), AROUND)).toBe(NOW + 700)
-  })
-
-  test('and of an earlier release is also dialled, and returns when it has kept beating for a down period', () => {
-    const after = (ms: number) =>
-      tell(asked(beating, NOW - ms), { is: 'notReached' }, { mayIgnoreChallenges: () => true }).outcome
-    expect([after(DOWN_MS), after(DOWN_MS + 1)]).toEqual([`${state}: challenge dial`, 'returning: admit'])
-    expect(tell(asked(beating, 0), { is: 'notReached' }).outcome).toBe(`${state}: challenge`)
   })
 })
 
@@ -144,11 +137,4 @@ test('in a small cluster, an offer also causes a dial of a node that has refused
 test('a beat from before the last question causes no further one', () => {
   const after = (heardAt: number) => tell(asked(heard(DOWN, heardAt), NOW - 700), DELIVERED).outcome
   expect([after(NOW - 700), after(NOW - 699)]).toEqual(['down:', 'down: pingThrough'])
-})
-
-test('the down period that a node of an earlier release must beat for counts from the first question', () => {
-  const earlier = { mayIgnoreChallenges: () => true }
-  const { member } = tell(asked(heard(DOWN, NOW), NOW - DOWN_MS), { is: 'notReached' }, earlier)
-  expect(tell(heard(member, NOW + 1), { is: 'notReached' }, earlier).outcome).toBe('returning: admit')
-  expect(tell(heard(DOWN, NOW), { is: 'notReached' }, earlier).outcome).toBe('down: challenge dial')
 })

@@ -19,7 +19,6 @@ export class Table extends Membership {
       limits: { ...limits, probePeriodMs: 1, probeTimeoutMs: 1 },
       counts: this.counts,
       isNeighbour: () => false,
-      mayIgnoreChallenges: () => false,
       haveManyDied: () => false,
       held: () => undefined,
       heldBeat: () => 1,

@@ -9,7 +9,7 @@ import { StubTransport } from '../stub-transport.ts'
 
 const DOWN = { is: 'down', since: 0 }
 
-/** A node that knows 50 others. The node `old` is of an earlier release. */
+/** A node that knows 50 others. */
 function setUp(lives: Record<string, object> = {}, counts = { up: 4, silent: 0 }) {
   const clock = new VirtualClock()
   const transport = new StubTransport('a')
@@ -26,7 +26,6 @@ function setUp(lives: Record<string, object> = {}, counts = { up: 4, silent: 0 }
         send: (bytes) => world.sent.push(decodeGossip(bytes, options)),
         answerChallenge: (challenge, delayMs, kind) => world.answers.push({ challenge, delayMs, kind }),
       },
-      mayIgnoreChallenges: (node) => node === 'old',
       requested: () => world.requests++,
     },
   )
@@ -54,11 +53,13 @@ test('two nodes get a challenge each, and three share one beat request', async (
   expect([await challenge(['b', 'c', 'd']), world.requests]).toEqual([['all'], 1])
 })
 
-test('a challenge calls no roll, which would make every node send a beat', async () => {
+test('the challenge of one node is a hint that accuses it of nothing', async () => {
   const { clock, challenges, world } = setUp({ b: DOWN })
   challenges.send('b')
   await clock.advance(500)
-  expect(world.sent).toMatchObject([{ kind: 'hint', node: 'b', rollCall: false }])
+  expect(world.sent).toEqual([
+    { kind: 'hint', node: 'b', incarnation: 1, challenge: expect.any(Number) as number },
+  ])
 })
 
 test('a node that has returned or was purged gets none', async () => {
@@ -72,16 +73,6 @@ test('a beat request stands in for a challenge until its time-out, and only for 
   lives.c = { is: 'down', since: clock.now() }
   expect(await challenge(['b', 'c'], 1_000)).toEqual(['c'])
   expect(await challenge(['b'])).toEqual(['b'])
-})
-
-test('a node of an earlier release gets its own challenge beside a beat request', async () => {
-  const { challenge } = setUp({ b: DOWN, c: DOWN, d: DOWN, old: DOWN })
-  expect((await challenge(['b', 'c', 'd', 'old'])).sort()).toEqual(['all', 'old'])
-  expect((await setUp({ b: DOWN, c: DOWN, old: DOWN }).challenge(['b', 'c', 'old'])).sort()).toEqual([
-    'b',
-    'c',
-    'old',
-  ])
 })
 
 test.each([
@@ -102,13 +93,13 @@ test.each([
 test.each([
   ['at once, if it tells of a death', true, 0],
   ['together with the beat otherwise', false, 200],
-])('a hint about this node is answered by a hint %s', async (_, rollCall, ms) => {
+])('a hint about this node is answered by a hint %s', async (_, lost, ms) => {
   const { clock, challenges, world } = setUp()
   await clock.advance(10_000)
-  challenges.answerHint({ node: 'a', incarnation: 1, rollCall }, 7)
-  expect(world.sent).toHaveLength(rollCall ? 1 : 0)
+  challenges.answerHint({ node: 'a', incarnation: 1, lost }, 7)
+  expect(world.sent).toHaveLength(lost ? 1 : 0)
   await clock.advance(ms)
-  expect(world.sent).toEqual([{ kind: 'hint', node: 'a', incarnation: 1, rollCall: false, challenge: 7 }])
+  expect(world.sent).toEqual([{ kind: 'hint', node: 'a', incarnation: 1, challenge: 7 }])
   expect(world.answers).toMatchObject([{ challenge: 7 }])
 })
 

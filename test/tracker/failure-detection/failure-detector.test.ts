@@ -4,8 +4,7 @@ import { encodeHint } from '../../../src/wire/gossip.ts'
 import { beatOf, heartbeatOf, observer } from '../../cluster/scripted.ts'
 import { AnsweringChannel } from './answering-channel.ts'
 
-const hintAbout = (node: string, rollCall = false): Uint8Array =>
-  encodeHint({ node, incarnation: 1_000, rollCall })
+const hintAbout = (node: string, lost = false): Uint8Array => encodeHint({ node, incarnation: 1_000, lost })
 
 /** A node that knows `near` and `far`, is connected with `near`, and has received so many hints about other nodes. */
 async function afterHints(count: number) {
@@ -57,10 +56,10 @@ test.each([
 test.each([
   ['is checked if hints are rare', 14, false, 1],
   ['is not checked if hints are frequent', 15, false, 0],
-  ['is always checked after a hint with a roll call', 16, true, 1],
-])('a hinted node without a connection %s', async (_, hints, rollCall, checks) => {
+  ['is always checked after a hint about its death', 16, true, 1],
+])('a hinted node without a connection %s', async (_, hints, lost, checks) => {
   const { clock, checkAlive, receive } = await afterHints(hints)
-  receive(hintAbout('far', rollCall))
+  receive(hintAbout('far', lost))
   await clock.advance(500)
   expect(checkAlive).toHaveBeenCalledTimes(checks)
 })

@@ -52,7 +52,7 @@ test('a peer that tells of many silent nodes causes only a few hints', async () 
 
 test('a node does not repeat the hints of others, even if there is one about each member', async () => {
   const { clock, transport, hints } = setUp()
-  for (const node of NODES) hints.remember('b', { node, incarnation: 1, rollCall: true })
+  for (const node of NODES) hints.remember('b', { node, incarnation: 1, lost: true })
   for (const node of NODES) hints.send(node, { kind: 'silent' })
   await clock.advance(1_000)
   expect(transport.published).toHaveLength(0)
@@ -61,7 +61,7 @@ test('a node does not repeat the hints of others, even if there is one about eac
 test('hints about invented nodes are forgotten', () => {
   const { hints } = setUp()
   for (let n = 0; n < 2 * NODES.length; n++)
-    hints.remember('b', { node: `x${n}`, incarnation: 1, rollCall: true })
+    hints.remember('b', { node: `x${n}`, incarnation: 1, lost: true })
   expect(hints.lastAt('x0')).toBe(-Infinity)
 })
 
@@ -88,7 +88,7 @@ test.each([
 ])('an overdue node %s', async (_, hint, agoMs, asks) => {
   const { hints, clock, sentAt } = inLargeCluster()
   await clock.advance(10_000)
-  hints.remember('n1', { node: 'n0', incarnation: 1, rollCall: false, ...hint })
+  hints.remember('n1', { node: 'n0', incarnation: 1, ...hint })
   await clock.advance(agoMs)
   hints.send('n0', { kind: 'late', pauseMs: 500, isDue: true })
   await clock.advance(1_000)
@@ -110,7 +110,7 @@ test.each([
 
 test('a node answers the last challenge about it, unless it was lost again since', async () => {
   const { hints, clock, set } = inLargeCluster()
-  const about = { node: 'n0', incarnation: 1, rollCall: false }
+  const about = { node: 'n0', incarnation: 1 }
   const answers = (lostAt: number) => {
     set('n0', { proof: { lostAt } })
     return [7, 8].map((challenge) => hints.isAnswer({ ...about, challenge }))
@@ -134,7 +134,7 @@ describe('the hint about a death', () => {
     by = 'n2',
   }) {
     const { hints, clock, set, sentAt } = inLargeCluster({ rank, isUnlisted, stretch })
-    const received = { node: 'n1', incarnation: 1, rollCall: false, lost: true, ...hint }
+    const received = { node: 'n1', incarnation: 1, lost: true, ...hint }
     if (hintAt < Infinity) clock.setTimer(() => hints.remember(by, received), 10_000 + hintAt)
     await clock.advance(10_000)
     set('n0', { status: 'down', life: { is: 'dead', reason: 'refused', since: 10_000 } })
@@ -178,7 +178,7 @@ test.each<[string, { heardAt?: number; hint?: object; isUnlisted?: boolean }, nu
 ])('a suspicion in a large cluster %s', async (_, { heardAt, hint, isUnlisted }, count) => {
   const { hints, clock, set, sentAt } = inLargeCluster({ isUnlisted })
   await clock.advance(10_000)
-  if (hint) hints.remember('n1', { node: 'n0', incarnation: 1, rollCall: false, ...hint })
+  if (hint) hints.remember('n1', { node: 'n0', incarnation: 1, ...hint })
   await clock.advance(10_000)
   set('n0', { heardAt })
   hints.send('n0', { kind: 'silent' })
@@ -193,7 +193,7 @@ test.each([
   [{ kind: 'silent' }, false, [9, 18]],
 ])('the whole cluster sends few early hints where ages arrive: %j, %s', async (order, haveAges, counts) => {
   const { hints, clock, sentAt } = inLargeCluster({ haveAges })
-  hints.remember('n1', { node: 'n99', incarnation: 1, rollCall: false, silentMs: 1 })
+  hints.remember('n1', { node: 'n99', incarnation: 1, silentMs: 1 })
   for (const [round, count] of counts.entries()) {
     for (const node of NODES.slice(9 * round, 9 * round + 9)) hints.send(node, order)
     await clock.advance(15_100)

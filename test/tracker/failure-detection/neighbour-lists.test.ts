@@ -32,7 +32,7 @@ test('a hub lists its oldest neighbours, so further ones cost only their own mes
   expect(peers.map((peer) => lists.takeListFor(peer))[0]).toEqual({ tags: names(8).map(tagOf), more: true })
   add('n25')
   lists.changed('n20')
-  expect(lists.untold()).toEqual(['n20', 'n25'])
+  expect(peers.filter((peer) => lists.takeListFor(peer) !== undefined)).toEqual(['n20', 'n25'])
 })
 
 test.each([

@@ -32,7 +32,6 @@ export function largeCluster(size: number, neighbours: readonly string[] = []) {
     size,
     upCount: size,
     heardAt: ({ lastBeat }: Member) => lastBeat.heardAt,
-    reconsider: () => {},
     get: (node: string) => members.get(node),
     all: () => members.values(),
   }

@@ -28,7 +28,7 @@ function createProber(...peers: string[]) {
       if (is === 'unanswered') calls.push(`unanswered ${peer}`)
       if (is === 'needsNewConnection') transport.hangUp(peer)
     },
-    exchangeMsOf: () => Infinity,
+    exchangeMs: () => Infinity,
     downPeriodOf: () => options.downPeriodMs,
     newsFor: () => ({}),
     received: () => undefined,

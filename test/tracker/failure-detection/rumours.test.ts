@@ -14,7 +14,7 @@ async function knowingB() {
   await clock.advance(2_000)
   told.length = 0
   const hint = (facts: Partial<Hint>, author = 'relay') =>
-    hear(encodeHint({ node: 'b', incarnation: 1_000, rollCall: true, ...facts }), author)
+    hear(encodeHint({ node: 'b', incarnation: 1_000, lost: facts.silentMs === undefined, ...facts }), author)
   const sentHints = () =>
     transport.published.filter((each) => decodeGossip(each, WIRE_LIMITS).kind === 'hint')
   return { ...node, dials, hear, hint, sentHints }

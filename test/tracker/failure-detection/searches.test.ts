@@ -12,11 +12,7 @@ async function searching(size: number, lost: number) {
   for (let n = 0; n < size; n++) transport.events.gossip(`n${n}`, 'relay', beatOf(`n${n}`))
   await clock.advance(2_000)
   for (let n = 0; n < lost; n++)
-    transport.events.gossip(
-      'relay',
-      'relay',
-      encodeHint({ node: `n${n}`, incarnation: 1_000, rollCall: true }),
-    )
+    transport.events.gossip('relay', 'relay', encodeHint({ node: `n${n}`, incarnation: 1_000, lost: true }))
   await clock.advance(5_000)
   expect(registry.nodes().filter(({ suspicion }) => suspicion !== undefined)).toHaveLength(lost)
   checkAlive.mockClear()
@@ -48,7 +44,7 @@ test('if many nodes are lost, none is dialled again', async () => {
 })
 
 describe('after a hint that a node answers late', () => {
-  const hintOf = (rollCall: boolean): Uint8Array => encodeHint({ node: 'n0', incarnation: 1_000, rollCall })
+  const hintOf = (lost: boolean): Uint8Array => encodeHint({ node: 'n0', incarnation: 1_000, lost })
 
   test.each([
     ['just before the hint is not checked', 900, 0],
@@ -70,17 +66,17 @@ describe('after a hint that a node answers late', () => {
     expect(transport.published).not.toContainEqual(hintOf(false))
   })
 
-  test('a missing answer leads to a second such hint, and only a second missing one to a roll call', async () => {
+  test('a missing answer leads to a second such hint, and only a second missing one to a hint about its silence', async () => {
     const { transport, clock } = await searching(6, 0)
-    const rollCalls = () =>
+    const silences = () =>
       transport.published
         .map((each) => decodeGossip(each, WIRE_LIMITS))
-        .filter((each) => each.kind === 'hint' && each.rollCall)
+        .filter((each) => each.kind === 'hint' && each.silentMs !== undefined)
     transport.events.gossip('relay', 'relay', hintOf(false))
     await clock.advance(2_000)
     expect(transport.published).toContainEqual(hintOf(false))
-    expect(rollCalls()).toEqual([])
+    expect(silences()).toEqual([])
     await clock.advance(3_000)
-    expect(rollCalls()).toMatchObject([{ node: 'n0', silentMs: expect.any(Number) as number }])
+    expect(silences()).toMatchObject([{ node: 'n0', silentMs: expect.any(Number) as number }])
   })
 })

@@ -26,7 +26,7 @@ function startProcess(clock: VirtualClock, id: NodeId, open: (peer: NodeId) => C
     ticks: { within: ignore },
     found: ignore,
     downPeriodOf: () => 30_000,
-    exchangeMsOf: () => Infinity,
+    exchangeMs: () => Infinity,
     newsFor: () => ({}),
     report: ignore,
   })

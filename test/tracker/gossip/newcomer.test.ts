@@ -78,7 +78,7 @@ test('a slow newcomer still answers a hint about itself', async () => {
   const { registry, transport, beats, run } = await newcomer({ isSlow: true })
   await run(1, 2_000)
   const { incarnation } = registry.diagnostics().self
-  transport.events.gossip('b', 'b', encodeHint({ node: 'a', incarnation, rollCall: false }))
+  transport.events.gossip('b', 'b', encodeHint({ node: 'a', incarnation }))
   await run(1)
   expect(beats()).toBeGreaterThan(0)
 })

@@ -57,7 +57,7 @@ test.each([
   ['few', 'the nodes can dial each other', false, 30_000],
   ['all', 'they depend on a hub', true, 30_000],
   ['few', 'the down period is short', false, 4_000],
-])('%s forward the answers to a roll call if %s', async (who, _, hasHub, downPeriodMs) => {
+])('%s forward the beats while a node hangs, if %s', async (who, _, hasHub, downPeriodMs) => {
   await onSeeds(3, { realistic: true }, async (net) => {
     const [seed, hung, ...others] = (await cluster(20, {
       net,

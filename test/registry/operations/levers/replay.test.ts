@@ -15,7 +15,7 @@ const NODE: Write<Json> = {
   ref: 1,
   topic: '$node',
   key: 'b',
-  meta: { addresses: ['/memory/b'], library: '1.0.0' },
+  meta: { addresses: ['/memory/b'], library: '1.0.0', revision: 2 },
 }
 const spec = { kind: 'out-of-service', service: 'Billing', reason: 'test', forMs: 10 * MINUTE_MS }
 const ORDER: Write<Json> = {

@@ -1,0 +1,67 @@
+import { expect, onTestFinished, test } from 'vitest'
+import type { JsonObject } from '../../../src/core/json.ts'
+import { beatOf, heartbeatOf, observer } from '../../cluster/scripted.ts'
+
+async function setUp() {
+  const node = await observer()
+  onTestFinished(() => node.registry.close())
+  const problems: string[] = []
+  node.registry.tracker.on('problem', ({ where, error }) =>
+    problems.push(`${where} ${error.code}: ${error.message}`),
+  )
+  return { ...node, problems }
+}
+
+const beatWith = (topic: string, meta: JsonObject): Uint8Array =>
+  beatOf('b', { to: 1, writes: [{ kind: 'put', version: 1, ref: 1, topic, key: 'b', meta }] })
+
+test('a node announces revision 2, without which nodes of 0.10.0 would stop trusting ages', async () => {
+  const { registry } = await setUp()
+  expect(registry.tracker.list('$node')).toMatchObject([{ meta: { revision: 2 } }])
+})
+
+test.each<[JsonObject, string]>([
+  [{ library: '0.7.0', revision: 1 }, '"0.7.0" with revision 1'],
+  [{ library: '0.5.0' }, '"0.5.0" with revision 0'],
+])('a node that announces %j is reported once, with the way to upgrade it', async (meta, told) => {
+  const { transport, clock, problems } = await setUp()
+  for (let n = 0; n < 2; n++) transport.events.gossip('b', 'b', beatWith('$node', meta))
+  await clock.advance(1_000)
+  expect(problems).toEqual([expect.stringMatching(/^b ROLLCALL_PROTOCOL_MISMATCH: .* to 0\.10\.0 first$/)])
+  expect(problems[0]).toContain(told)
+})
+
+test.each([
+  ['has the same revision', beatWith('$node', { revision: 2 })],
+  ['has a later revision', beatWith('$node', { revision: 3 })],
+  ['has not sent its entries yet', heartbeatOf('b')],
+  ['has no entry about itself', beatWith('other', {})],
+])('a member that %s is not reported', async (_, beat) => {
+  const { transport, clock, registry, problems } = await setUp()
+  transport.events.gossip('b', 'b', beat)
+  await clock.advance(1_000)
+  expect(registry.diagnostics().nodes).toMatchObject([{ id: 'b' }])
+  expect(problems).toEqual([])
+})
+
+test('a member with rare heartbeats stays joining until its entries arrive, and is judged by its age from then on', async () => {
+  const { transport, clock, registry } = await setUp()
+  const facts = { promiseMs: 30_000 }
+  const status = () => registry.diagnostics().nodes.find(({ id }) => id === 'b')?.status
+  transport.events.gossip('b', 'relay', heartbeatOf('b', facts))
+  await clock.advance(50_000)
+  expect(status()).toBe('joining')
+  transport.events.gossip('b', 'relay', beatOf('b', { ...facts, beat: 2 }))
+  await clock.advance(1_000)
+  expect(status()).toBe('up')
+  await clock.advance(35_000)
+  expect(status()).toBe('down')
+})
+
+test('a member that is up without an entry about itself is judged by its age too', async () => {
+  const { transport, clock, registry } = await setUp()
+  const writes = [{ kind: 'put', version: 1, ref: 1, topic: 'other', key: 'b', meta: {} }] as const
+  transport.events.gossip('b', 'relay', beatOf('b', { promiseMs: 30_000, to: 1, writes }))
+  await clock.advance(35_000)
+  expect(registry.nodes().slice(1)).toMatchObject([{ id: 'b', status: 'down', reason: 'silent' }])
+})
