@@ -63,7 +63,7 @@ interface Way {
   readonly mayFit?: (named: Named) => boolean
 }
 
-/** A process that hangs, or that is older, shows its script only in a name that `startRegistry` has made. */
+/** A process that hangs shows its script only in a name that `startRegistry` has made. */
 const scriptIn = ({ name = '' }: Named): string | undefined => /^(.+)-[a-z\d]{5}@/.exec(name)?.[1]
 
 /** The ways in which a text can mean a process, in the order in which they are tried. */
@@ -87,8 +87,7 @@ const WAYS: readonly Way[] = [
  * has a slash, names a socket, or ends in `.sock` and names no process. Rejects as `findSocket`.
  *
  * A process that hangs is found by the name file beside its socket. If another node has the same name, this waits 10 s for
- * the hung one, and then takes the other. A hung process before 0.8.0 has no name file, so it is skipped with a warning
- * after `OTHERS_MS`.
+ * the hung one, and then takes the other. A hung process without that file is skipped with a warning after `OTHERS_MS`.
  */
 export async function socketOf(target: string, printer: Printer): Promise<string> {
   if (target.includes('/') || target.includes(sep) || (await endpoints.isConsole(target))) return target
@@ -174,7 +173,7 @@ async function askNames(
   return await Promise.all(answers).finally(() => clearTimeout(timer))
 }
 
-/** An older console tells no script, and that of a tracker no services. */
+/** The console of a tracker tells no services. A process that hangs or ends meanwhile tells neither. */
 async function askDetails(
   socket: string,
   { id }: Node,

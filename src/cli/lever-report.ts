@@ -12,7 +12,7 @@ const [SURVEY_MS, REPORT_MS] = [1_800, 2_000]
 const namesOf = (nodes: readonly Pick<ExaminedNode, 'id' | 'name'>[]): string =>
   nodes.map(({ id, name }) => name || id).join(', ')
 
-/** Undefined if the node only tells that its list of administrators is another one, as those before 0.8.0 do. */
+/** Undefined if the node only tells that its list of administrators is another one, because the list is too long for its view. */
 function obeys({ administrators, options }: ExaminedNode, author: ExaminedNode): boolean | undefined {
   if (administrators) return administrators.includes(author.id)
   if (options.administrators === null) return false

@@ -36,13 +36,7 @@ export interface Call {
   readonly args: Readonly<Record<string, unknown>>
 }
 
-/**
- * The `bye` text for a client that sends an unknown message. Consoles before `call` existed answer it with this text,
- * and clients compare it: never change it.
- */
-export const OTHER_PROTOCOL = 'the client speaks another protocol'
-
-/** The command that returns the path of the main script. Only the search for a console sends it. Consoles before 0.10.0 refuse it. */
+/** The command that returns the path of the main script. Only the search for a console sends it. */
 export const SCRIPT_COMMAND = 'script'
 
 /** In characters. */
@@ -55,9 +49,9 @@ export interface TerminalInfo extends TerminalSize {
   /** False: the client reads and writes plain text, for example in a pipe. */
   readonly terminal: boolean
   readonly colours: boolean
-  /** A person types the input, so it is no script, even if the output is plain text. Older clients omit it. */
+  /** A person types the input, so it is no script, even if the output is plain text. */
   readonly typed?: boolean
-  /** Such a client records the session. So it gets prompts, and sends Ctrl-C as a terminal does. Older consoles ignore it. */
+  /** Such a client records the session. So it gets prompts, and sends Ctrl-C as a terminal does. */
   readonly prompts?: boolean
 }
 

@@ -96,12 +96,12 @@ export interface View {
   readonly services: readonly ViewedService[]
   /** The levers that act only on this node. */
   readonly levers: readonly ViewedLever[]
-  /** The nodes whose levers it obeys. Null for a tracker without a registry. Missing before 0.8.0, and if there are over eight. */
+  /** The nodes whose levers it obeys. Null for a tracker without a registry. Missing if there are over eight. */
   readonly administrators?: readonly NodeId[] | null
-  /** What the node calls, the worst first. Missing if it runs a release before 0.8.0. */
-  readonly calls?: readonly ViewedCalls[]
+  /** What the node calls, the worst first. */
+  readonly calls: readonly ViewedCalls[]
   /** Number of rows that did not fit into `calls`. */
-  readonly omittedCalls?: number
+  readonly omittedCalls: number
   /** Number of rows that did not fit into the view. */
   readonly omitted: { readonly nodes: number; readonly services: number; readonly levers: number }
 }
@@ -180,8 +180,8 @@ const timedView = objectOf<TimedView>({
     services: listOf(service),
     levers: listOf(objectOf<ViewedLever>({ id: text, effect: text, reason: text, leftMs: amount })),
     administrators: optional(orNull(listOf(text, MAX_LISTED))),
-    calls: optional(listOf(called)),
-    omittedCalls: optional(amount),
+    calls: listOf(called),
+    omittedCalls: amount,
     omitted: objectOf({ nodes: amount, services: amount, levers: amount }),
   }),
   wallMs: amount,
@@ -213,11 +213,8 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
   }
   const neighbours = take(view.neighbours, 1 / 3)
   const levers = take(view.levers, 1 / 3)
-  const calls = take(view.calls ?? [], 1 / 4)
-  const ofCalls = view.calls && {
-    calls,
-    omittedCalls: (view.omittedCalls ?? 0) + view.calls.length - calls.length,
-  }
+  const calls = take(view.calls, 1 / 4)
+  const omittedCalls = view.omittedCalls + view.calls.length - calls.length
   const nodes = take(view.nodes, 1 / 2)
   const services = take(view.services, 1)
   const omitted = {
@@ -226,7 +223,10 @@ export function encodeView(timed: TimedView, maxBytes: number): Uint8Array {
     levers: view.omitted.levers + view.levers.length - levers.length,
   }
   return new TextEncoder().encode(
-    JSON.stringify({ ...timed, view: { ...view, neighbours, nodes, services, levers, omitted, ...ofCalls } }),
+    JSON.stringify({
+      ...timed,
+      view: { ...view, neighbours, nodes, services, levers, calls, omittedCalls, omitted },
+    }),
   )
 }
 

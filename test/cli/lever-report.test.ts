@@ -33,21 +33,25 @@ const AUTHOR = { id: 'a', administrators: ['a'], options: { administrators: 'dig
 const beside =
   (...others: object[]) =>
   () => ({ views: [AUTHOR, ...others], unanswered: [] })
-const earlier = (id: string, administrators: string | null) => ({ id, name: '', options: { administrators } })
+const unlisted = (id: string, administrators: string | null) => ({
+  id,
+  name: '',
+  options: { administrators },
+})
 
-test('an earlier release tells only whether its list is the same, and a plain tracker does not count', async () => {
-  const views = [earlier('b', 'digest'), earlier('c', null), earlier('d', 'other'), earlier('e', 'other')]
+test('a node with a long list tells only whether that is the same, and a plain tracker does not count', async () => {
+  const views = [unlisted('b', 'digest'), unlisted('c', null), unlisted('d', 'other'), unlisted('e', 'other')]
   expect(await reportOf(beside(...views, { id: 'f', administrators: null }))).toMatch(
     /2 of 5 nodes obey the lever\. These ignore it.*: c\. These did not say whether they do: d, e$/,
   )
 })
 
 test('a single node and --json get no report if all obey', async () => {
-  const withLongerList = { ...earlier('b', 'other'), administrators: ['b', 'a'] }
+  const withLongerList = { ...unlisted('b', 'other'), administrators: ['b', 'a'] }
   expect(await reportOf(beside(withLongerList))).toBe('rollcall: 2 of 2 nodes obey the lever')
   expect(await reportOf(beside())).toBe('')
   expect(await reportOf(beside(AUTHOR), true)).toBe('')
-  expect(await reportOf(beside(earlier('b', null)), true)).toContain('1 of 2')
+  expect(await reportOf(beside(unlisted('b', null)), true)).toContain('1 of 2')
 })
 
 test('the report ends if the administrator itself hangs', async () => {

@@ -48,6 +48,8 @@ const view: View = {
     },
   ],
   levers: [{ id: '5d41402a', effect: 'Mail is out of service', reason: 'test', leftMs: 900 }],
+  calls: [{ service: 'Web', version: '1.0.0', calls: 9, failures: 1, abandoned: 0, failing: false }],
+  omittedCalls: 0,
   omitted: { nodes: 0, services: 0, levers: 0 },
 }
 

@@ -21,9 +21,8 @@ test.each([
   )
 })
 
-test('calls that do not fit are counted, and a view of an earlier release has none', () => {
+test('calls that do not fit are counted', () => {
   const sample = decodeView(SAMPLE_VIEW)
-  expect(sample.view).not.toHaveProperty('calls')
   const calls = Array(100).fill({
     service: 'Web',
     version: '1.0.0',
@@ -35,7 +34,7 @@ test('calls that do not fit are counted, and a view of an earlier release has no
   const bytes = encodeView({ ...sample, view: { ...sample.view, calls, omittedCalls: 3 } }, 4_096)
   const { view } = decodeView(bytes)
   expect(bytes.length).toBeLessThanOrEqual(4_096)
-  expect([view.calls![0], view.calls!.length + view.omittedCalls!]).toEqual([calls[0], 103])
+  expect([view.calls[0], view.calls.length + view.omittedCalls]).toEqual([calls[0], 103])
 })
 
 test('fields of later versions are dropped', () => {

@@ -5,7 +5,7 @@ import type { RollcallErrorCode } from '../../base/errors.ts'
 import type { CommandName } from '../server/remote-commands.ts'
 import { endpoints } from '../endpoints.ts'
 import { codeOf } from '../path-errors.ts'
-import { CONSOLE_SCHEMA, encodeMessage, MessageReader, OTHER_PROTOCOL } from '../message.ts'
+import { CONSOLE_SCHEMA, encodeMessage, MessageReader } from '../message.ts'
 import type { Call, ConsoleMessage, SCRIPT_COMMAND } from '../message.ts'
 
 /**
@@ -63,12 +63,7 @@ function errorOf(message: Exclude<ConsoleMessage, { kind: 'item' | 'done' }>): R
       // A later version may have more codes.
       return new RollcallError(message.code as RollcallErrorCode, message.message)
     case 'bye':
-      return message.text === OTHER_PROTOCOL
-        ? new RollcallError(
-            'ROLLCALL_CONSOLE_PROTOCOL',
-            'The process runs an older rollcall, whose console supports no commands. Use "rollcall console" instead',
-          )
-        : new RollcallError('ROLLCALL_CONSOLE_ENDED', `The result is incomplete: ${message.text}`)
+      return new RollcallError('ROLLCALL_CONSOLE_ENDED', `The result is incomplete: ${message.text}`)
     case 'output':
       return new RollcallError('ROLLCALL_CONSOLE_PROTOCOL')
   }

@@ -10,7 +10,7 @@ const LATER_ANSWER_SECONDS = 30
 
 /**
  * Destroys the socket with `ROLLCALL_CONSOLE_TIMEOUT` if its process hangs. A drain or a watch may be silent for any time.
- * So a second connection asks for a sign of life, which consoles of all versions give. Returns a function that stops it.
+ * So a second connection asks for a sign of life, an empty command that the console refuses. Returns a function that stops it.
  */
 export function watchForHang(socket: Socket, path: string): () => void {
   let probe: Promise<Socket | undefined> | undefined

@@ -28,10 +28,8 @@ export function recordInput(
   end: () => void,
 ): RecordedInput {
   const editor = createInterface({ input, output: terminal, terminal: true, prompt: '' })
-  let hasPrompted = false
   const shown = (text: string): void => {
     editor.setPrompt((editor.getPrompt() + text).split('\n').at(-1) ?? '')
-    hasPrompted ||= editor.getPrompt() !== ''
   }
   const record = (line: string): void => {
     output.write(`${line}\n`)
@@ -56,11 +54,6 @@ export function recordInput(
     input.setRawMode?.(true)
   })
   editor.on('SIGINT', () => {
-    // A console before 0.10.0 sends no prompt, and would take the key for code.
-    if (!hasPrompted) {
-      editor.close()
-      return
-    }
     editor.write('', { ctrl: true, name: 'e' })
     editor.write('', { ctrl: true, name: 'u' })
     record('^C')

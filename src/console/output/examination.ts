@@ -13,9 +13,6 @@ export function printExamination({
   const count = findings.length === 1 ? '1 finding' : `${findings.length || 'No'} findings`
   const answers = `${views.length} of ${views.length + unanswered.length} nodes answered ${by.name} in ${tookMs} ms`
   const note = confirmed ? [] : ['The timeout was too short to ask twice. A finding may be a passing change.']
-  const unknown = views.filter(({ calls }) => calls === undefined).length
-  if (unknown > 0)
-    note.push(`The calls of ${unknown} of them are unknown, because they run a release before 0.8.0.`)
   return [...findings.flatMap(linesOf), `${count}. ${answers}.`, ...note].map(printable).join('\n')
 }
 

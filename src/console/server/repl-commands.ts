@@ -102,9 +102,6 @@ function besideNodeEvents(print: () => void): object {
   ) as object
 }
 
-/** A global variable of the program with one of these names stays visible, because scripts for 0.9.0 may use it. */
-const YIELDING = ['events', 'doctor', 'drain', 'metrics']
-
 /** The functions and variables that a session offers in addition to JavaScript. */
 export class ReplCommands {
   readonly #subject: Subject
@@ -122,7 +119,7 @@ export class ReplCommands {
     const subject = this.#subject
     const tracker = trackerOf(subject)
     const output = this.#output
-    const all: Readonly<Record<string, unknown>> = {
+    const globals: Readonly<Record<string, unknown>> = {
       ...(isRegistry(subject) && this.#globalsOf(subject)),
       tracker,
       nodes: () => viewNodes(subject.nodes(), output.width),
@@ -133,8 +130,6 @@ export class ReplCommands {
       metrics: () => this.#slow(printMetrics(subject).then((text) => output.print(text.trimEnd()))),
       help: (topic?: unknown): void => output.print(helpText(globals, topic)),
     }
-    const isTaken = (name: string): boolean => YIELDING.includes(name) && Object.hasOwn(globalThis, name)
-    const globals = Object.fromEntries(Object.entries(all).filter(([name]) => !isTaken(name)))
     return globals
   }
 

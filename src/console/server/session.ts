@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { backgroundClock } from '../../base/time/system.ts'
 import { failureOf, runCommand } from './remote-commands.ts'
 import { Prompt } from './prompt.ts'
-import { CLIENT_SCHEMA, encodeMessage, MAX_LINE_LENGTH, MessageReader, OTHER_PROTOCOL } from '../message.ts'
+import { CLIENT_SCHEMA, encodeMessage, MAX_LINE_LENGTH, MessageReader } from '../message.ts'
 import type { Call, ClientMessage, ConsoleMessage, TerminalInfo } from '../message.ts'
 import type { Subject } from '../subject.ts'
 
@@ -51,7 +51,7 @@ export class Session {
 
   #receive(chunk: Buffer): void {
     const messages = this.#reader.read(chunk)
-    if (messages === undefined) this.close(OTHER_PROTOCOL)
+    if (messages === undefined) this.close('the client speaks another protocol')
     for (const message of messages ?? []) this.#handle(message)
   }
 

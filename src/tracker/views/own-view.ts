@@ -20,7 +20,7 @@ export interface ViewSources {
 export function ownView(options: ResolvedTrackerOptions, sources: ViewSources): View {
   const { name, zone = null, transport } = options
   const { self, nodes, lateTicks } = sources.diagnostics
-  const { frozen, services, levers, omitted, administrators, calls = [] } = sources.services
+  const { frozen, services, levers, omitted, administrators, calls } = sources.services
   const rows = nodes.map((node) => rowOf(node, sources.dials.get(node.id) ?? null))
   return {
     name,

@@ -27,7 +27,7 @@ export interface ExaminedNode extends View {
  * - `unreachable`: no node that answered is connected to it
  * - `busy`: it, or a node on the way, gets too many requests for views
  * - `invalid`: the answer broke a rule, or had a wrong signature
- * - `unsupported`: it runs an older version without views
+ * - `unsupported`: it lacks the protocol for views, which is optional
  * - `dead`: its death is proven, so it was not asked
  */
 export type NoAnswerReason = ViewRefusal | 'timeout' | 'invalid' | 'dead'

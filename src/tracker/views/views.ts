@@ -21,7 +21,7 @@ const WHY: Readonly<Record<NoAnswerReason, string>> = {
   unreachable: 'no node that answered can reach it',
   busy: 'it, or a node on the way, gets too many requests for views',
   invalid: 'its answer was invalid or forged',
-  unsupported: 'it runs an older rollcall without views',
+  unsupported: 'it lacks the protocol for views',
   dead: 'its process has ended',
 }
 
@@ -42,7 +42,7 @@ export class Views {
   readonly #server: ViewServer
   readonly #addressChecks: AddressChecks
   #services = (): Promise<ServicesView> =>
-    Promise.resolve({ frozen: false, services: [], levers: [], omitted: 0, administrators: null })
+    Promise.resolve({ frozen: false, services: [], levers: [], calls: [], omitted: 0, administrators: null })
 
   constructor(options: ResolvedTrackerOptions, ports: ViewsPorts) {
     this.#options = options

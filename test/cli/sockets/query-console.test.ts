@@ -319,11 +319,10 @@ describe('errors', () => {
     expect(run.errors()).toMatch(new RegExp(`^rollcall: .* closed \\(${errorCode}\\)\n$`))
   })
 
-  test('a socket of another program or an old console gives an error', async () => {
+  test('a socket of another program gives an error', async () => {
     const folder = await makeFolder()
     const replies = {
       'web.sock': 'HTTP/1.1 400 Bad Request\r\n\r\n',
-      'old.sock': '{"kind":"bye","by":"console","text":"the client speaks another protocol"}\n',
       'mute.sock': '',
     }
     const results = []
@@ -336,10 +335,6 @@ describe('errors', () => {
     }
     expect(results).toEqual([
       [EXIT.failed, expect.stringContaining('(ROLLCALL_CONSOLE_PROTOCOL)')],
-      [
-        EXIT.failed,
-        'rollcall: The process runs an older rollcall, whose console supports no commands. Use "rollcall console" instead (ROLLCALL_CONSOLE_PROTOCOL)\n',
-      ],
       [EXIT.ended, expect.stringContaining('(ROLLCALL_CONSOLE_ENDED)')],
     ])
   })

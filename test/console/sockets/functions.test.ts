@@ -66,12 +66,13 @@ test('help explains one function, given by its value or its name', async () => {
   expect(await runLines(path, 'help(Math.max)\n')).toContain('no function of the console')
 })
 
-test('a global variable of the program stays visible under the name of a new function', async () => {
+test('a function of the console hides a global variable of the program, which stays on globalThis', async () => {
   const own = { drain: () => 'own', metrics: { hits: 3 }, doctor: 4, events: 5, topics: 0 }
   for (const [name, value] of Object.entries(own)) {
     Object.defineProperty(globalThis, name, { value, configurable: true, writable: name !== 'topics' })
     onTestFinished(() => void Reflect.deleteProperty(globalThis, name))
   }
   const { path } = await open()
-  expect(await runLines(path, 'drain()\nmetrics.hits\ndoctor\nevents\n')).toBe("'own'\n3\n4\n5\n")
+  expect(await runLines(path, 'typeof doctor\ntypeof topics\n')).toBe("'function'\n'function'\n")
+  expect(globalThis).toMatchObject(own)
 })

@@ -10,7 +10,7 @@ interface Row extends ViewedCalls {
 
 /** The rows of each version that fails for one caller, or for many that each have too few calls to tell. */
 function failingVersions({ views }: Look): Map<string, Row[]> {
-  const all = views.flatMap((caller) => (caller.calls ?? []).map((row) => ({ ...row, caller })))
+  const all = views.flatMap((caller) => caller.calls.map((row) => ({ ...row, caller })))
   const isFailing = (rows: readonly Row[]): boolean =>
     rows.some(({ failing }) => failing) ||
     (rows.every(({ calls, failures }) => calls === failures && !failsAll(failures, 1)) &&
@@ -28,13 +28,12 @@ const describeRow = ({ caller, calls, failures, abandoned }: Row): string =>
 
 const failingVersion: Check = (earlier, later) => {
   const before = failingVersions(earlier)
-  const unknown = later.views.filter(({ calls }) => calls === undefined)
   return [...failingVersions(later)].flatMap(([key, rows]) => {
     const affected = rows.filter(({ failures, abandoned }) => failures + abandoned > 0)
     if (!before.has(key) || affected[0] === undefined) return []
     const { service, version } = affected[0]
     const nodes = [...new Set(later.own?.instancesOf(service, version).map(({ node }) => node))]
-    // Their callers may not suspect them yet, or may run a release that still counts such failures.
+    // Their callers may not suspect them yet.
     if (nodes.length > 0 && nodes.every((id) => later.isSilent(id))) return []
     // Views do not tell this option, so it is known only of the asking node.
     const lacksOption =
@@ -43,13 +42,7 @@ const failingVersion: Check = (earlier, later) => {
       code: 'failing-version',
       severity: 'warning',
       summary: `${short(service)} ${short(version)} fails calls of ${namesOf(affected.map(({ caller }) => caller))}`,
-      evidence: [
-        ...affected.map(describeRow),
-        ...(unknown.length > 0
-          ? [`unknown, because of an earlier release: the calls of ${namesOf(unknown)}`]
-          : []),
-        ...nodes.map((id) => `it runs on ${later.nameOf(id)}`),
-      ],
+      evidence: [...affected.map(describeRow), ...nodes.map((id) => `it runs on ${later.nameOf(id)}`)],
       cause: 'The release, or something that it needs, is broken in a way that its probes do not notice.',
       advice: `${adviceOnFailingVersion(lacksOption)}.`,
       nodes,
@@ -62,7 +55,7 @@ const failingVersion: Check = (earlier, later) => {
 /**
  * Checks of the calls that nodes have made.
  *
- * A view has the calls of the last five minutes, to at most 100 versions. Nodes before 0.8.0 report none. A version is
+ * A view has the calls of the last five minutes, to at most 100 versions. A version is
  * reported if it fails all calls, or clearly more than another version that gets calls too. So these cases may cause no
  * finding:
  *

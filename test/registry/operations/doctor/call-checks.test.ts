@@ -12,7 +12,7 @@ const row = (more = {}) => ({
   ...more,
 })
 const failing = row({ failures: 10, failing: true })
-const view = (name: string, calls?: object[]) => ({ id: `id-${name}`, name, calls })
+const view = (name: string, calls: object[] = []) => ({ id: `id-${name}`, name, calls })
 const look = (...views: ReturnType<typeof view>[]) => lookWith(views)
 const lookWith = (views: object[], { unanswered = [], safeRollouts = true } = {}) =>
   new Look({
@@ -22,12 +22,11 @@ const lookWith = (views: object[], { unanswered = [], safeRollouts = true } = {}
   })
 const findings = (earlier: object, later = earlier) => CALL_CHECKS.flatMap((check) => check(earlier, later))
 
-test('a finding names the callers with failed or abandoned calls, the unknown ones, and the host', () => {
+test('a finding names the callers with failed or abandoned calls, and the host', () => {
   const views = [
     view('a', [failing]),
     view('b', [row({ abandoned: 3 })]),
     view('spared', [row()]),
-    view('old'),
     view('host', []),
   ]
   expect(findings(look(...views))).toMatchObject([
@@ -37,7 +36,6 @@ test('a finding names the callers with failed or abandoned calls, the unknown on
       evidence: [
         'a: 10 of its last 50 calls failed',
         'b: 0 of its last 50 calls failed, and it gave up on 3',
-        'unknown, because of an earlier release: the calls of old',
         'it runs on host',
       ],
     },

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { printExamination } from '../../../../src/console/output/examination.ts'
 import type { ServicePick } from '../../../../src/index.ts'
 import { cluster, simulate, type SimulatedNetwork } from '../../../../src/testing/index.ts'
 import { keptLog } from '../../../support/kept-log.ts'
@@ -45,7 +44,7 @@ test('callers that each have few calls add up, for five minutes', () =>
     expect((await examine(nodes[0])).views.flatMap(({ calls }) => calls)).toEqual([])
   }))
 
-test('a view has the worst 100 rows, and one without any is called unknown', () =>
+test('a view has the worst 100 rows', () =>
   simulate({ seed: 1 }, async (net) => {
     const [node] = await cluster(1, { net })
     for (let at = 0; at < 103; at++) {
@@ -53,13 +52,12 @@ test('a view has the worst 100 rows, and one without any is called unknown', () 
       node.registry.acquire(`S${at}`).report(at === 102 ? 'error' : 'ok')
     }
     const examination = await examine(node)
-    const { calls, ...earlier } = examination.views[0]!
-    expect([calls.length, earlier.omittedCalls, calls[0].service]).toEqual([100, 3, 'S102'])
-    expect(printExamination({ ...examination, views: [earlier] })).toContain('calls of 1 of them are unknown')
+    const { calls, omittedCalls } = examination.views[0]!
+    expect([calls.length, omittedCalls, calls[0].service]).toEqual([100, 3, 'S102'])
   }))
 
 function giveUp(pick: ServicePick) {
-  pick.note!('overdue')
+  pick.note('overdue')
   pick.release()
 }
 
@@ -125,7 +123,7 @@ describe.each([true, false])('with safeRollouts %s', (safeRollouts) => {
       await net.run(5_000)
       await call(2, (node) => (node === hosts[1].id ? 'error' : 'ok'))
       const rowOfNew = async () =>
-        (await examine(caller)).views[0]!.calls!.find(({ version }) => version === '1.0.1')!
+        (await examine(caller)).views[0]!.calls.find(({ version }) => version === '1.0.1')!
       const before = await rowOfNew()
       expect(before.failures).toBeGreaterThanOrEqual(5)
       hosts[1].crash()

@@ -26,7 +26,9 @@ export function ClusterView(): VNode {
           {examination === undefined ? (
             waiting
           ) : examination.findings.length === 0 ? (
-            <NoFindings examination={examination} />
+            <Empty>
+              <Tag tone="good">healthy</Tag> The doctor found nothing wrong.
+            </Empty>
           ) : (
             <Findings findings={examination.findings} />
           )}
@@ -39,17 +41,6 @@ export function ClusterView(): VNode {
         </Panel>
       )}
     </>
-  )
-}
-
-function NoFindings({ examination }: { readonly examination: Examination }): VNode {
-  const unknown = examination.views.filter(({ calls }) => calls === undefined).length
-  return (
-    <Empty>
-      {unknown === 0 ? <Tag tone="good">healthy</Tag> : <Tag tone="neutral">unknown</Tag>} The doctor found
-      nothing wrong.
-      {unknown > 0 && ` It cannot see the calls of ${counted(unknown, 'node')} with a release before 0.8.0.`}
-    </Empty>
   )
 }
 
