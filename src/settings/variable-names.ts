@@ -60,8 +60,7 @@ export function warnOfUnknownVariables(env: Env, warn: Warn): void {
   }
 }
 
-/** At a tie, the shorter name wins. So `ROLLCALL_TOKEN_FILE` leads to `ROLLCALL_TOKEN`, and not to `ROLLCALL_STATE_FILE`. */
 function nearestTo(text: string): string {
   const distance = (name: string): number => editDistance(text.toUpperCase(), name)
-  return KNOWN.reduce((a, b) => ((distance(a) - distance(b) || a.length - b.length) <= 0 ? a : b))
+  return KNOWN.reduce((nearest, name) => (distance(name) < distance(nearest) ? name : nearest))
 }

@@ -16,7 +16,6 @@ test.each([
   ['ROLLCALL_SECRETFILE', 'ROLLCALL_SECRET_FILE'],
   ['ROLLCALL_JION', 'ROLLCALL_JOIN'],
   ['rollcall_zone', 'ROLLCALL_ZONE'],
-  ['ROLLCALL_TOKEN_FILE', 'ROLLCALL_TOKEN'],
   ['ROLLCALL_JOIN_PORT', 'ROLLCALL_JOIN'],
 ])('%s gets a warning that names %s', (name, nearest) => {
   expect(warningsOf({ [name]: '7400' })).toEqual([

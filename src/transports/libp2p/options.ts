@@ -45,10 +45,8 @@ export interface MeshOptions {
    */
   readonly join?: string | JoinFunction | readonly (string | JoinFunction)[]
   /**
-   * If a node at the addresses of `join` refuses the cluster name or the secret of this one, this node is ready only when more
-   * of them accept it than refuse it. So new processes with the same mistake cannot make each other ready. It holds for
-   * `registry.whenReady` and `/readyz`, until the node was first ready. Leave it off if `join` also leads to another
-   * cluster. Default: false.
+   * By default, a new node is not ready while more nodes at the addresses of `join` refuse its cluster name or secret than
+   * accept it. With this option a tie is not enough either, and the node waits for seeds that are slow to answer. Default: false.
    */
   readonly requireSeedMajority?: boolean
   /**
@@ -148,6 +146,8 @@ export interface Libp2pTransportOptions extends MeshOptions, AccessOptions {
    * an allowed node tells of them. An empty list allows none. Default: all nodes.
    */
   readonly allow?: readonly string[]
+  /** Lets this node listen beyond loopback without `secret` or `allow`, so that everyone who reaches it can join. Default: false. */
+  readonly allowAnyone?: boolean
   /**
    * Most open connections of one address that have not proved their identity yet. Above it, the oldest is closed. All
    * IPv6 addresses of one /64 network count as one. Default: 200, because all nodes of a host share it.
