@@ -18,8 +18,9 @@ import { versionAt, workingTree } from './versions.ts'
 //   0` skips that.
 // - `day 32 is clearly worse`: a figure exceeds its margin in `margins.ts`. The day was played five times with other random
 //   numbers, and was worse in most of them and in their mean.
-// - `All packets were identical`: both sides sent the same bytes at the same times. Expect this of a refactoring. It says
-//   nothing about code that no day reaches, such as that for overload and for firewalls that reject.
+// - `All packets were identical`: both sides sent the same bytes at the same times. Expect this of a refactoring, against a
+//   commit with the same version number, because nodes announce it. It says nothing about code that no day reaches, such as
+//   that for overload and for firewalls that reject.
 //
 // It then plays as many fleets: servers with limited capacity, their callers, and one or two faults from
 // `fleets/faults.ts`. It counts the failed calls with and without `safeRollouts`, on both commits. If the working servers

@@ -3,32 +3,46 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
 import { projectWithPackage } from '../support/bundled.ts'
-import { startNode } from './nodes.ts'
-import { testWithRelease } from './release.ts'
+import { freePort } from '../support/free-port.ts'
+import { startNode, type NodeProcess } from './nodes.ts'
+import { RELEASES, testWithRelease } from './release.ts'
 
-testWithRelease('the files of a released node give the same id and the same peers', async (released) => {
+const peersOf = async (node: NodeProcess): Promise<string[]> => (await node.ask<string[]>('peers')).sort()
+
+/** Runs a node with two peers on one package, stops all three, and starts them from their files on another one. */
+async function expectFilesToOpen(writer: string, reader: string): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'rollcall-release-'))
   onTestFinished(() => rm(folder, { recursive: true }))
   const files = { identityFile: join(folder, 'identity'), stateFile: join(folder, 'state') }
-  const first = await startNode(released, {})
-  const second = await startNode(released, { join: first.addresses })
-  const peers = [first.id, second.id].sort()
-  const before = await startNode(released, { ...files, join: [...first.addresses, ...second.addresses] })
-  await expect.poll(() => before.ask('peers')).toHaveLength(2)
-  await before.ask('close')
-  const identity = await readFile(files.identityFile)
-  const state = await readFile(files.stateFile, 'utf8')
-  for (const peer of peers) expect(state).toContain(peer)
+  const places = [await freePort(), await freePort()].map((port) => ({
+    identityFile: join(folder, `identity-${port}`),
+    listen: `127.0.0.1:${port}`,
+  }))
+  const startPeers = (project: string) => Promise.all(places.map((place) => startNode(project, place)))
 
+  const peers = await startPeers(writer)
+  const ids = peers.map(({ id }) => id).sort()
+  const before = await startNode(writer, { ...files, join: peers.flatMap(({ addresses }) => addresses) })
+  await expect.poll(() => peersOf(before)).toEqual(ids)
+  for (const node of [before, ...peers]) await node.ask('close')
+  const identity = await readFile(files.identityFile)
+
+  await startPeers(reader)
   // It has another port and no seed, so only the state file can lead it to the others.
-  const after = await startNode(await projectWithPackage(), files)
+  const after = await startNode(reader, files)
   expect(after.id).toBe(before.id)
-  await expect.poll(async () => (await after.ask<string[]>('peers')).sort()).toEqual(peers)
+  await expect.poll(() => peersOf(after)).toEqual(ids)
   await after.ask('close')
   expect(await after.ask('events')).toEqual([])
   expect(await readFile(files.identityFile)).toEqual(identity)
+}
 
-  const rolledBack = await startNode(released, files)
-  expect(rolledBack.id).toBe(before.id)
-  await expect.poll(async () => (await rolledBack.ask<string[]>('peers')).sort()).toEqual(peers)
-})
+testWithRelease(
+  'the files of a released node give the same id and the same peers',
+  async (released) => expectFilesToOpen(released, await projectWithPackage()),
+  RELEASES,
+)
+
+testWithRelease('a node that is rolled back to that release keeps its id and its peers', async (released) =>
+  expectFilesToOpen(await projectWithPackage(), released),
+)

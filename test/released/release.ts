@@ -5,6 +5,7 @@ import { lacksHistory, LAST_RELEASE, releasedProject } from './project.ts'
 //
 // - `test/install/surface.test.ts`: `rollcall.api.md` is the report of the built package, so a review sees each change of it.
 // - `files.extra.test.ts`: the identity file and the state file of a released node give the same id and the same peers.
+// - `table.extra.test.ts`: the table of last seen of each release can be read and written.
 // - `cluster.extra.test.ts`: released and present nodes see each other's services, a kill, a drain and a lever.
 // - `upgrade.extra.test.ts`: a rolling upgrade under calls takes no living node down, and loses no call.
 // - `promises.extra.test.ts`: the promises of the protocol hold in a simulated cluster of both versions.
@@ -29,13 +30,14 @@ export const RELEASES = [
 /** One test for each release, by default only for the last one. It gets the folder of `releasedProject`. A shallow clone skips it. */
 export function testWithRelease(
   title: string,
-  body: (project: string) => Promise<void>,
+  body: (project: string, context: TestContext) => Promise<void>,
   releases: readonly string[] = [LAST_RELEASE],
 ): void {
   for (const release of releases) {
-    test(`${release}: ${title}`, async ({ skip }: TestContext) => {
-      if (lacksHistory(release)) skip(`this clone lacks the commit ${release}: run git fetch --unshallow`)
-      await body(await releasedProject(release))
+    test(`${release}: ${title}`, async (context: TestContext) => {
+      if (lacksHistory(release))
+        context.skip(`this clone lacks the commit ${release}: run git fetch --unshallow`)
+      await body(await releasedProject(release), context)
     })
   }
 }

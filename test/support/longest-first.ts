@@ -15,7 +15,7 @@ const LONG: readonly string[] = [
   'test/promises/memory.extra.test.ts',
   'test/cluster/slow-splits.extra.test.ts',
   'test/cluster/hostile.extra.test.ts',
-  'test/released/cluster.extra.test.ts',
+  'test/released/upgrade.extra.test.ts',
   'test/processes/bad-releases.extra.test.ts',
   'test/processes/rolling.extra.test.ts',
   'test/transports/libp2p/contract.extra.test.ts',
