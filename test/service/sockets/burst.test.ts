@@ -3,6 +3,7 @@ import { expect, test, vi } from 'vitest'
 import { createFetch } from '../../../src/fetch/index.ts'
 import { createClient } from '../../../src/service/index.ts'
 import { addServer, hangs, localRegistry, LONG_MS, says } from '../../fetch/servers.ts'
+import { freezeTime } from '../../support/frozen-time.ts'
 
 const WEB = { name: 'Web', version: '1.0.0' }
 const TIMEOUT_MS = 1_000
@@ -22,6 +23,10 @@ const burst = (call, count, init = {}) =>
     Array.from({ length: count }, (_, at) => endOf(call(`/${at}`, { method: 'POST', body: 'x', ...init }))),
   )
 const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
+/** In small steps, so that it does not look like a stall. */
+function pass(jump, ms) {
+  for (let left = ms; left > 0; left -= 10) jump(10)
+}
 const countOf = (ends, ...wanted) => Number(ends.filter((end) => wanted.includes(end)).length)
 
 test.each([
@@ -104,27 +109,36 @@ test('an overdue call that is sent to a silent instance keeps the time for its r
     deadlineMs: undefined,
     retry: { limit: 1, afterMs: 0 },
   })
+  const jump = freezeTime()
   const ahead = new AbortController()
   const ends = Promise.all([endOf(web('/ahead', { signal: ahead.signal })), endOf(web('/queued'))])
   await expect.poll(() => hung.requests, { interval: 1 }).toHaveLength(1)
-  await addServer(registry, says('a'))
+  const other = await addServer(registry, says('a'))
   // The timer of the queued call has little time left, and is late when the connection becomes free.
-  await sleep(0.75 * TIMEOUT_MS)
-  block(0.3 * TIMEOUT_MS)
+  pass(jump, 0.75 * TIMEOUT_MS)
+  jump(0.3 * TIMEOUT_MS)
   ahead.abort()
+  await expect.poll(() => hung.requests, { interval: 1 }).toHaveLength(2)
+  pass(jump, 0.5 * TIMEOUT_MS)
+  await expect.poll(() => other.requests).toHaveLength(1)
   expect((await ends)[1]).toBe('a')
 })
 
 test('a call that has kept its place behind a stream has until its deadline if no retry fits', async () => {
   const registry = await localRegistry()
-  await addServer(registry, (request, response) =>
-    request.url === '/stream' ? response.write('a') : slow('a', 1.2 * TIMEOUT_MS)(request, response),
-  )
+  const jump = freezeTime()
+  await addServer(registry, (request, response) => {
+    if (request.url === '/stream') return response.write('a')
+    pass(jump, 1.2 * TIMEOUT_MS)
+    return response.end('a')
+  })
   const retry = { limit: 1, afterMs: 2 * TIMEOUT_MS }
   const web = createClient(registry, WEB, { ...OPTIONS, deadlineMs: undefined, retry })
   const { body } = await web('/stream')
+  const acquire = vi.spyOn(registry, 'acquire')
   const end = endOf(web('/queued'))
-  await sleep(1.5 * TIMEOUT_MS)
+  await expect.poll(() => acquire.mock.calls, { interval: 1 }).toHaveLength(1)
+  pass(jump, 1.5 * TIMEOUT_MS)
   await body!.cancel()
   expect(await end).toBe('a')
 })
