@@ -26,7 +26,7 @@ async function timeBurst(
 /** Prints how long far more calls than connections take. The two clients take turns in one process. */
 export async function burst(): Promise<void> {
   const { cluster, address, end } = await startBackend(WORK_MS)
-  const registry = await createRegistry({ ...cluster, safeRollouts: true })
+  const registry = await createRegistry(cluster)
   const web = await registry.waitFor('web', undefined, { timeoutMs: 60_000 })
   const pool = { connections: CONNECTIONS }
   const client = createClient(

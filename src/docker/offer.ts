@@ -92,7 +92,7 @@ export class Offer {
   #otherNodes(): string[] {
     const { name, metadata } = this.service.definition
     return this.#registry
-      .lookupAll(name, undefined, { state: 'any', prerelease: 'include' })
+      .services(name)
       .filter(
         (instance) =>
           instance.metadata['containerId'] === metadata['containerId'] &&

@@ -1,5 +1,6 @@
 import { keyOfAllVersions, shareClass } from '../base/copies.ts'
 import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
+import { hidePasswords } from '../base/passwords.ts'
 import type { Instance } from '../registry/api/types.ts'
 
 /**
@@ -63,7 +64,7 @@ export class CallError extends RollcallError {
 
   /** The name of the service. */
   readonly service: string
-  /** Empty if no instance was found, or if `createClient` has refused a redirect. */
+  /** Empty if no instance was found, or if `createClient` has refused a redirect. The password of an address is `***`. */
   readonly attempts: readonly Attempt[]
 
   /** @internal */
@@ -72,8 +73,17 @@ export class CallError extends RollcallError {
     const details = attempts.map((attempt) => `. ${describe(attempt)}`).join('')
     super(code, `The call to ${JSON.stringify(service)} ${problem}${details}`, cause && { cause })
     this.service = service
-    this.attempts = attempts
+    this.attempts = attempts.map(withoutPassword)
   }
+}
+
+/** Programs log an error with all its fields. */
+function withoutPassword(attempt: Attempt): Attempt {
+  const { instance } = attempt
+  const address = instance.address && hidePasswords(instance.address)
+  return address === instance.address
+    ? attempt
+    : { ...attempt, instance: Object.freeze({ ...instance, address }) }
 }
 
 function describe({ instance: { address, node, nodeName }, ms, why, status, error }: Attempt): string {

@@ -1,6 +1,6 @@
 import { createHash, randomUUID } from 'node:crypto'
 import type { ServiceRef } from '../registry/api/types.ts'
-import { nameOf, schemaOf } from '../registry/lookup/query.ts'
+import { nameOf, requirementOf, schemaOf } from '../registry/lookup/query.ts'
 import type { CallPlan } from './options.ts'
 
 const identities = new WeakMap<object, string>()
@@ -17,7 +17,13 @@ function identityOf(object: object): string {
  */
 export function markOf(registry: object, service: ServiceRef, plan: CallPlan): string {
   const schema = schemaOf(service)
-  const facts = [identityOf(registry), nameOf(service), schema && identityOf(schema), plan]
+  const facts = [
+    identityOf(registry),
+    nameOf(service),
+    requirementOf(service, undefined),
+    schema && identityOf(schema),
+    plan,
+  ]
   // A hash, because tracers record URLs, and the option `key` may name a user.
   return `#${createHash('sha256').update(textOf(facts)).digest('base64url').slice(0, 22)}`
 }

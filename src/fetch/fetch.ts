@@ -1,5 +1,3 @@
-import { outsideWrapper } from '../base/context.ts'
-import { printValue } from '../base/validation.ts'
 import { isError } from '../base/realms.ts'
 import { RollcallError, toError } from '../base/errors.ts'
 import { argumentError } from '../registry/api/check.ts'
@@ -119,18 +117,6 @@ export function createServiceFetch(
   const routes = new GenerationCache<ServiceRef, Route>(MAX_ROUTES)
   const origins = new ServiceOrigins()
   let last: LastUrl | undefined
-  let hasWarnedOfVersion = false
-
-  /** `fetch` ignores unknown options. With this one, the call would reach another version in silence. */
-  function warnOfVersion(given: ServiceRequestInit | undefined): void {
-    const { version } = (given ?? {}) as { readonly version?: unknown }
-    if (version === undefined || hasWarnedOfVersion) return
-    hasWarnedOfVersion = true
-    const message = `A call has no option version, so ${printValue(version)} is ignored. Choose the version with the option requirement`
-    outsideWrapper(() =>
-      process.emitWarning(message, { type: 'RollcallWarning', code: 'ROLLCALL_INVALID_OPTION' }),
-    )
-  }
 
   /** Calls to one service often follow each other. Its name is then not parsed again. */
   function targetOf(url: string): Target | undefined {
@@ -166,7 +152,7 @@ export function createServiceFetch(
   }
 
   function call({ service, path }: Target, given?: ServiceRequestInit, input?: unknown): Promise<Response> {
-    warnOfVersion(given)
+    refuseVersion(given)
     const { origin, mark, dispatcher, deadline } = routeOf(
       service,
       given === undefined ? plan : planOf(given, plan),
@@ -226,7 +212,7 @@ export function createServiceFetch(
     const dispatcher = new ServiceDispatcher(parts, started)
     const { hostname = '', origin = '' } = URL.canParse(url) ? new URL(url) : {}
     if (!hostname.endsWith(`.${parts.domain}`)) return sendTo(toHost, url, '', dispatcher, given, input)
-    warnOfVersion(given)
+    refuseVersion(given)
     const label = labelOf(origin, parts.domain)
     const answer = sendTo(toService, url, markOf(registry, '', own), dispatcher, given, input)
     return label === undefined ? answer : (started.deadline?.limit(answer, label) ?? answer)
@@ -268,6 +254,13 @@ function senderOf(fetch: Fetch | undefined, client: unknown): Sender {
     sendReturned: global.sendReturned.bind(global),
     onDispatch: () => global.noteDispatch(),
   }
+}
+
+/** `fetch` ignores unknown options. With this one, the call would reach another version in silence. */
+function refuseVersion(given: ServiceRequestInit | undefined): void {
+  const { version } = (given ?? {}) as { readonly version?: unknown }
+  if (version !== undefined)
+    throw argumentError('The option version', version, 'a call has no such option, so name it requirement')
 }
 
 /** Starts the deadline. */

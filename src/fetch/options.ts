@@ -11,7 +11,7 @@ import type { Deadline } from './waiting.ts'
 
 /** Options of one call, or defaults for all. The options of a lookup choose the instance. */
 export interface RequestOptions<Service = string> extends LookupOptions<Service> {
-  /** The version requirement. Default: any version. */
+  /** The version requirement. Default: the major version of a definition, or any version for a name. */
   readonly requirement?: string | undefined
   /** How long one attempt waits for the headers of the response, ms. Default: what the instance declares. */
   readonly timeoutMs?: number | undefined

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { nameOf } from '../registry/lookup/query.ts'
+import { nameOf, requirementOf } from '../registry/lookup/query.ts'
 import type { ServiceRef } from '../registry/api/types.ts'
 import { GenerationCache } from '../registry/versions/generation-cache.ts'
 import { DEFAULT_DOMAIN } from './options.ts'
@@ -11,13 +11,19 @@ const MAX_ORIGINS = 4_096
 export class ServiceOrigins {
   readonly #services = new GenerationCache<string, ServiceRef>(MAX_ORIGINS)
 
-  /** The host is the name in lower case. It is a hash if the name is no host name, or if another service has that host. */
+  /** The host is the name in lower case. It is a hash if the name is no host name, or if another service or version has that host. */
   originOf(service: ServiceRef): string {
     const name = nameOf(service)
     const plain = `http://${name.toLowerCase()}.${DEFAULT_DOMAIN}`
-    if (/^[a-z\d]+(?:[._-][a-z\d]+)*$/i.test(name) && nameOf(this.#services.get(plain) ?? name) === name)
-      return plain
-    return `http://service--${createHash('sha256').update(name).digest('hex').slice(0, 16)}.${DEFAULT_DOMAIN}`
+    const holder = this.#services.get(plain) ?? service
+    const [version, held = version] = [service, holder].map((each) => requirementOf(each, undefined))
+    const isFree = nameOf(holder) === name && (version ?? held) === held
+    if (isFree && /^[a-z\d]+(?:[._-][a-z\d]+)*$/i.test(name)) return plain
+    return `http://service--${createHash('sha256')
+      .update(name)
+      .update(version ?? '')
+      .digest('hex')
+      .slice(0, 16)}.${DEFAULT_DOMAIN}`
   }
 
   /** A call goes to this origin. */

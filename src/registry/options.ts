@@ -37,19 +37,20 @@ export interface RegistryBehaviour {
   readonly compat?: Compat | undefined
   /**
    * With `'exclude'`, a requirement matches a pre-release only if it names one, as in npm. With `'include'`, it need
-   * not name one.
+   * not name one. Default: `'exclude'` for an npm range other than `*`, and otherwise `'include'`.
    */
   readonly prerelease?: PrereleasePolicy | undefined
   /**
-   * Keeps a broken new version from taking all calls of this process.
+   * Keeps a broken new version from taking all calls of this process. `false` turns that off, and `true` extends it to plain
+   * lookups. Default: on for calls and `acquire`.
    *
-   * `minShare` defaults to 0.5, every server error counts against its instance, and an instance or version gets fewer
-   * calls while it fails clearly more often than the others that match.
+   * With it, `minShare` defaults to 0.5, every server error counts against its instance, and an instance or version gets
+   * fewer calls while it fails clearly more often than the others that match.
    */
   readonly safeRollouts?: boolean | undefined
   /**
    * Number of failed calls in a row after which this process avoids an instance as an outlier. Calls report them with
-   * `pick.report`. Lower reacts sooner, and more often by mistake. `Infinity`: never. With `safeRollouts`, it also takes so many
+   * `pick.report`. Lower reacts sooner, and more often by mistake. `Infinity`: never. It also takes so many
    * recent failures, in a row or not, to reduce the share of an instance.
    */
   readonly outlierErrors?: number | undefined
@@ -60,7 +61,7 @@ export interface RegistryBehaviour {
   readonly outlierBackoffMs?: number | undefined
   /**
    * Longest time that an outlier is avoided, ms. Higher sends fewer calls to a broken instance, and notices a repaired
-   * one later. With `safeRollouts`, the failures that reduce a share lose half of their weight within this time.
+   * one later. The failures that reduce a share lose half of their weight within this time.
    */
   readonly maxOutlierBackoffMs?: number | undefined
   /**
@@ -85,14 +86,14 @@ export interface ReloadOptions extends AccessOptions {
 export interface RegistryOptions extends TrackerOptions, RegistryBehaviour {}
 
 /**
- * Sources: Elixir's `Version.match?` matches pre-releases by default. Envoy's outlier detection needs 5 errors in a row
+ * Sources: Envoy's outlier detection needs 5 errors in a row
  * (`consecutive_5xx`). gRPC's connections back off from 1 s to 120 s. `maxStaleMs` is twice the default `downPeriodMs`, enough for a
  * short network split to heal.
  */
 export const REGISTRY_DEFAULTS = {
   compat: 'semver',
-  prerelease: 'include',
-  safeRollouts: false,
+  prerelease: undefined,
+  safeRollouts: undefined,
   outlierErrors: 5,
   outlierBackoffMs: 1_000,
   maxOutlierBackoffMs: 120_000,
@@ -123,8 +124,8 @@ export function splitRegistryOptions({
   authorize,
   administrators = [],
   compat = REGISTRY_DEFAULTS.compat,
-  prerelease = REGISTRY_DEFAULTS.prerelease,
-  safeRollouts = REGISTRY_DEFAULTS.safeRollouts,
+  prerelease,
+  safeRollouts,
   outlierErrors = REGISTRY_DEFAULTS.outlierErrors,
   outlierBackoffMs = REGISTRY_DEFAULTS.outlierBackoffMs,
   maxOutlierBackoffMs = REGISTRY_DEFAULTS.maxOutlierBackoffMs,
@@ -138,9 +139,14 @@ export function splitRegistryOptions({
 } {
   checkLogger(logger)
   checkAuthorize(authorize)
-  checkOption(typeof safeRollouts === 'boolean', 'safeRollouts', safeRollouts, 'must be true or false')
   checkOption(
-    ['include', 'exclude'].includes(prerelease),
+    [true, false, undefined].includes(safeRollouts),
+    'safeRollouts',
+    safeRollouts,
+    'must be true or false',
+  )
+  checkOption(
+    ['include', 'exclude', undefined].includes(prerelease),
     'prerelease',
     prerelease,
     "must be 'include' or 'exclude'",
@@ -177,7 +183,7 @@ export function splitRegistryOptions({
     log: new RegistryLog(logger, clock),
     authorize,
     administrators: readAdministrators(administrators),
-    outliers: { outlierErrors, outlierBackoffMs, maxOutlierBackoffMs, safeRollouts },
+    outliers: { outlierErrors, outlierBackoffMs, maxOutlierBackoffMs, safeRollouts: safeRollouts ?? true },
     queries: { requirements: new Requirements(compat), prerelease, stale, maxStaleMs, safeRollouts },
     maxJournalBytes,
     zone,

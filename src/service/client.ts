@@ -77,14 +77,7 @@ export function createClient(
     'basePath',
     'headers',
   ])
-  const {
-    matchFunction = true,
-    maxWaiting = MAX_WAITING,
-    requirement = service.version,
-    basePath = '',
-    headers,
-    ...others
-  } = options
+  const { matchFunction = true, maxWaiting = MAX_WAITING, basePath = '', headers, ...defaults } = options
   checkGiven('matchFunction', matchFunction, flagFault)
   checkGiven('maxWaiting', maxWaiting, (count) =>
     count === Infinity || (Number.isInteger(count) && count >= 0)
@@ -98,7 +91,6 @@ export function createClient(
   )
   const defaultHeaders = headers === undefined ? undefined : readHeaders(headers)
   const one = { service, matchFunction, maxWaiting, basePath: basePath.replace(/\/$/, '') }
-  const defaults = { ...others, requirement }
   resolveFetchOptions(registry, defaults, ['fetch'])
   // The code that sends cannot load without undici, and a program that only serves need not have it. So it is imported here,
   // after this check, which makes the program fail at its start and not at its first call.

@@ -39,7 +39,7 @@ async function deployment({ onTestFinished, task, expect }: TestContext) {
   await writeFile(join(folder, 'app.mjs'), APP)
   const cluster = `${CLUSTER}-${task.id.split('_').at(-1)}`
   const { logger, warnings } = keptLog()
-  const registry = await createRegistry({ cluster, secret: SECRET, safeRollouts: true, logger })
+  const registry = await createRegistry({ cluster, secret: SECRET, logger })
   onTestFinished(() => registry.close())
   const seen = { log: '', answers: [] as string[], failures: 0 }
 

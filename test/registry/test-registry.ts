@@ -50,14 +50,14 @@ export class TestRegistry {
 
   constructor({
     compat = 'semver',
-    prerelease = 'include',
+    prerelease,
     random = { next: () => this.#nextRandom },
   }: { compat?: Compat; prerelease?: PrereleasePolicy; random?: Random } = {}) {
     this.index = new ServiceIndex(this.clock, (name) => this.servedStale.push(name))
     const queries = { ...REGISTRY_DEFAULTS, requirements: new Requirements(compat), prerelease }
     this.calls = new CallTracker({
       clock: this.clock,
-      rules: REGISTRY_DEFAULTS,
+      rules: { ...REGISTRY_DEFAULTS, safeRollouts: false },
       changed: (service) => this.index.touch(service),
     })
     this.pool = new SelectorPool(this.index, queries, random, this.calls, this.lookups)

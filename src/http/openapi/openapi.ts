@@ -46,7 +46,7 @@ const FILTERS = [
   ),
   queryParameter(
     'prerelease',
-    'Whether a requirement without a pre-release also matches pre-releases.',
+    'Whether a requirement without a pre-release also matches pre-releases. Default: exclude for an npm range other than *, and otherwise include.',
     oneOf('include', 'exclude'),
   ),
 ]
@@ -78,7 +78,7 @@ const LOOKUP = [
   ),
   queryParameter(
     'minShare',
-    'Share of the matching instances that the highest version needs to get all calls. Default: 0, or 0.5 with safeRollouts.',
+    'Share of the weight of the matching instances that the highest version needs to get all lookups. Default: 0, or 0.5 if safeRollouts is true.',
     { type: 'number', minimum: 0 },
   ),
   queryParameter('zone', 'Prefers instances in this zone.'),
@@ -89,7 +89,7 @@ const LOOKUP = [
   ),
   queryParameter(
     'balance',
-    'How to choose between several instances. Default: round-robin.',
+    'How to choose between several instances. Default: weighted.',
     oneOf('round-robin', 'random', 'weighted', 'least-pending', 'hash', 'first'),
   ),
   queryParameter('key', 'With balance=hash: the same key returns the same instance.'),

@@ -12,6 +12,7 @@ export const EXPLAIN_REASONS: readonly string[] = [
     'capability',
     'metadata',
     'schema',
+    'loopback',
   ] as const),
   ...([
     'older',

@@ -7,7 +7,7 @@ import type { FunctionOf, Instance, InstanceState, MetadataOf } from './types.ts
  * - `noversion`: no instance in a matching version
  * - `nofunction`: no matching instance has the requested function
  * - `noinstance`: no matching instance is on the requested node, in the requested state (default: ready), or has the
- *   requested capability and metadata
+ *   requested capability and metadata. Or it is on another host, and has a loopback address
  */
 export type LookupError = 'noservice' | 'noversion' | 'nofunction' | 'noinstance'
 
@@ -46,7 +46,7 @@ export type Balance = 'round-robin' | 'random' | 'weighted' | 'least-pending' | 
 
 /**
  * Which of the matching versions get calls:
- * - `highest`: only the highest one. So the first instance of a new version gets all calls, unless `minShare` is set.
+ * - `highest`: only the highest one, as soon as it has `minShare` of the weight
  * - `all`: every one
  */
 export type VersionPolicy = 'highest' | 'all'
@@ -109,10 +109,11 @@ export interface LookupOptions<Service = string> extends FilterOptions<Service>,
   /** Which of the matching versions get calls: `'highest'` or `'all'`. Default `highest`. */
   readonly versions?: VersionPolicy | undefined
   /**
-   * The highest version gets all calls only when it has at least this share of the matching instances, from 0 to 1.
-   * Default 0. With the option `safeRollouts` of the registry, the default is 0.5.
+   * The highest version gets all calls only when it has at least this share of the weight of all matching instances, from 0 to 1.
+   * Default: 0.5 for calls and `acquire`, and 0 for a plain lookup.
    *
-   * Until then, all versions get calls. So a rolling upgrade moves the load as it moves the instances.
+   * Until then, all versions get calls. So a rolling upgrade moves the load as it moves the instances. If the option
+   * `safeRollouts` of the registry is `true`, both defaults are 0.5. If it is `false`, both are 0.
    */
   readonly minShare?: number | undefined
   /**
@@ -130,7 +131,7 @@ export interface LookupOptions<Service = string> extends FilterOptions<Service>,
   readonly minZoneInstances?: number | undefined
   /**
    * How instances share the calls: `'round-robin'`, `'random'`, `'weighted'`, `'least-pending'`, `'hash'` or `'first'`.
-   * Default: `'round-robin'`, or `'weighted'` with `versions: 'all'` or a `minShare` above 0.
+   * Default: `'weighted'`.
    */
   readonly balance?: Balance | undefined
   /**
@@ -159,7 +160,8 @@ export interface ServiceSelector<Service = string> {
   next(key?: string): LookupResult<Service>
   /**
    * Selects an instance and counts a call to it as in flight until the pick is released: `using pick = selector.acquire()`.
-   * The count is shared by all selectors of the registry. Throws as `next`.
+   * The count is shared by all selectors of the registry. Unlike `next`, it also selects lower versions while the highest one has
+   * too little weight or fails: see the option `safeRollouts`. Throws as `next`.
    *
    * @param tried - for a retry: instances that are selected only if no other one matches, in any version or zone
    */
@@ -170,7 +172,7 @@ export interface ServiceSelector<Service = string> {
 export type CallOutcome = 'ok' | 'error'
 
 /**
- * What a client has seen of a call, whatever outcome it reports. With `safeRollouts`, all count as errors.
+ * What a client has seen of a call, whatever outcome it reports. All count as errors, unless `safeRollouts` is false.
  * - `server-error`: a status from 500 to 599, or its equivalent in gRPC
  * - `overdue`: the caller's own time limit ended before a response began
  * - `abandoned`: the caller aborted the call for another reason before a response began. Metrics leave it out.
@@ -190,8 +192,8 @@ export interface ServicePick<Service = string> extends Disposable {
    * Reports the result of the call and releases the pick. After `outlierErrors` errors in a row, this process avoids the instance
    * for a while. Ignored after a release. Throws `ROLLCALL_INVALID_ARGUMENT` for an unknown outcome.
    *
-   * With `safeRollouts`, report successes too. A client that reports only errors can fail more calls with that option than
-   * without it, if an older version hangs or answers only 404.
+   * Report successes too, because instances are compared by them. Otherwise an older version that hangs or answers only 404 can
+   * look better than the highest one.
    */
   report(outcome: CallOutcome): void
   /** Ends the call without a report. Idempotent. The end of a `using` block calls it. */
@@ -224,6 +226,8 @@ export type ExplainReason =
   | 'metadata'
   /** Its metadata does not fit the schema of the definition. */
   | 'schema'
+  /** Its node is on another host, and its address is loopback or a wildcard. A call would reach a program on this host. */
+  | 'loopback'
   /** It matches, but so does an instance of a higher version. */
   | 'older'
   /** It matches, but a lever `shift` gives all lookups to other instances. */

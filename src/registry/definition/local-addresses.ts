@@ -1,3 +1,4 @@
+import { isIP } from 'node:net'
 import { interfaceAddresses, isLocalHost } from '../../base/this-host.ts'
 import type { NodeInfo } from '../../tracker/types.ts'
 
@@ -36,4 +37,17 @@ export function onOtherHosts(nodes: readonly NodeInfo[], own: readonly string[])
     ({ status, addresses }) =>
       status === 'up' && hostsIn(addresses).some((host) => !here.has(host) && !isLocalHost(host)),
   )
+}
+
+/**
+ * Whether a node announces IP addresses other than loopback, and none of them belongs to this host. Lookups hide instances because
+ * of this, so it is false in every doubtful case, unlike `onOtherHosts`.
+ *
+ * @param own - the addresses that this node advertises
+ */
+export function isPlainlyOtherHost(theirs: readonly string[], own: readonly string[]): boolean {
+  const hosts = hostsIn(theirs).filter((host) => isIP(host) !== 0 && !isLocalHost(host))
+  const interfaces = hosts.length === 0 ? [] : interfaceAddresses()
+  const here = new Set([...hostsIn(own), ...interfaces])
+  return interfaces.length > 0 && !hosts.some((host) => here.has(host))
 }

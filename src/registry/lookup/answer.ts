@@ -3,6 +3,7 @@ import type { Instance } from '../api/types.ts'
 import type { Edited, SharedHits } from '../balance/balancer.ts'
 import type { Outliers } from '../balance/call-tracker.ts'
 import { instanceId } from '../definition/instance.ts'
+import type { NodeView } from '../state/node-states.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { Slot } from '../state/service-record.ts'
 import { Choice, type Rules } from './choice.ts'
@@ -105,7 +106,11 @@ export class Answer {
     this.#stale = undefined
     if (found === undefined) return
     // Stale instances are the last resort, so a suspicion makes no difference between them.
-    const nodes = { nameOf: (node: string) => this.#index.nodes.nameOf(node), suspicionOf: () => undefined }
+    const nodes: NodeView = {
+      nameOf: (node) => this.#index.nodes.nameOf(node),
+      isOnOtherHost: (node) => this.#index.nodes.isOnOtherHost(node),
+      suspicionOf: () => undefined,
+    }
     const query = withAnyState(this.query)
     const traits: Rules['traitsOf'] = ({ entry }) => traitsOf(query, entry, nodes, this.#calls ?? NO_OUTLIERS)
     this.#stale = new Choice({ ...this.#rules, traitsOf: traits }, found.slots)

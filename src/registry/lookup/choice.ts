@@ -3,7 +3,7 @@ import type { LookupHit } from '../api/lookups.ts'
 import type { Edited, SharedHits } from '../balance/balancer.ts'
 import type { Part } from '../balance/shares.ts'
 import { placeOf, type Slot, type SlotEdit } from '../state/service-record.ts'
-import { sizeOf, type Group, type Traits } from './groups.ts'
+import { millionthsOf, sizeOf, type Group, type Traits } from './groups.ts'
 
 /** How a reader chooses between the entries of a service. */
 export interface Rules {
@@ -23,6 +23,7 @@ interface List {
 
 interface ListedGroup extends Group {
   size: number
+  weight: bigint
   /** Undefined: the group is not chosen. */
   list: List | undefined
 }
@@ -88,8 +89,10 @@ export class Choice {
   #count(slot: Slot, by: 1 | -1): ListedGroup {
     const traits = this.#rules.traitsOf(slot)
     let group = this.#groups.get(traits.key)
-    if (group === undefined) this.#groups.set(traits.key, (group = { ...traits, size: 0, list: undefined }))
+    if (group === undefined)
+      this.#groups.set(traits.key, (group = { ...traits, size: 0, weight: 0n, list: undefined }))
     group.size += by
+    group.weight += by > 0 ? millionthsOf(slot.entry) : -millionthsOf(slot.entry)
     return group
   }
 

@@ -7,7 +7,7 @@ import { describeLevers } from '../api/describe-lever.ts'
 import { describeReason } from '../definition/describe-reason.ts'
 import { divide, isShifted } from '../balance/shares.ts'
 import { failingField } from './metadata-filter.ts'
-import { judge, usesWeights, type Query } from './query.ts'
+import { forCalls, judge, usesWeights, type Query } from './query.ts'
 import type { Suspicion } from '../../tracker/types.ts'
 import type { Instance } from '../api/types.ts'
 import type { Balance, ExplainReason, Explanation } from '../api/lookups.ts'
@@ -20,6 +20,14 @@ import { lowestVersionOf } from './groups.ts'
 /** Reasons for instances on nodes that are up. */
 type VisibleReason = Exclude<ExplainReason, 'down' | 'invalid' | 'unauthorized'>
 
+interface InstanceVerdict {
+  readonly instance: Instance
+  readonly reason: VisibleReason
+  /** The first of the instances that are chosen instead. */
+  readonly best?: Instance | undefined
+  readonly suspicion?: Suspicion | undefined
+}
+
 /**
  * Explains each instance on nodes that are up, in the order in which lookups consider them. Then those on nodes that are
  * down: the given ones, and all that may be stale.
@@ -30,16 +38,15 @@ export function explainService(
   calls: Outliers,
   down: Iterable<ServiceEntry>,
 ): { readonly visible: Explanation[]; readonly hidden: Explanation[] } {
-  const answer = new Answer(query, index, calls)
-  answer.refresh()
+  const { returned, verdicts } = judgeVisible(query, index, calls)
+  const ofCalls = query.ofCalls && judgeVisible(forCalls(query), index, calls).verdicts
   const hidden = new Map<string, ServiceEntry>()
   for (const entry of down) hidden.set(instanceId(entry), entry)
   for (const [entry] of index.staleInstances.hidden(query.name)) hidden.set(instanceId(entry), entry)
   // During a freeze, lookups may still find an instance whose node is down by now.
   for (const entry of index.entries(query.name)) hidden.delete(instanceId(entry))
-  const returned = new Set([...answer.instances, ...takingOver(answer, index, calls)].map(({ id }) => id))
   return {
-    visible: explainVisible(answer, returned, index, calls),
+    visible: verdicts.map((verdict, at) => explainVisible(verdict, ofCalls?.[at] ?? verdict, query, calls)),
     hidden: [...hidden].map(([id, entry]) => explainHidden(index.instanceOf(entry), returned.has(id))),
   }
 }
@@ -54,18 +61,20 @@ function takingOver({ query, instances }: Answer, index: ServiceIndex, calls: Ou
   return others.instances.filter(({ id }) => !isOutlier(id))
 }
 
-function explainVisible(
-  answer: Answer,
-  returned: ReadonlySet<string>,
+/** The ids of all instances that the query returns, and a verdict on each instance on a node that is up. */
+function judgeVisible(
+  query: Query,
   index: ServiceIndex,
   calls: Outliers,
-): Explanation[] {
-  const { query, isStale } = answer
+): { readonly returned: ReadonlySet<string>; readonly verdicts: readonly InstanceVerdict[] } {
+  const answer = new Answer(query, index, calls)
+  answer.refresh()
+  const returned = new Set([...answer.instances, ...takingOver(answer, index, calls)].map(({ id }) => id))
   const { nodes } = index
-  const chosen = isStale ? [] : answer.instances
+  const chosen = answer.isStale ? [] : answer.instances
   const lowestVersion = lowestVersionOf(query, answer.groups)
   const peersOf = sharePeers(query, index, returned)
-  return (index.get(query.name)?.slots ?? []).map((slot) => {
+  const verdicts = (index.get(query.name)?.slots ?? []).map((slot) => {
     const { entry } = slot
     const { service: instance } = index.hitOf(slot)
     const peers = peersOf?.get(instance.id)
@@ -87,18 +96,34 @@ function explainVisible(
         best !== undefined && compareVersions(instance.version, lowest ?? best.version) >= 0
           ? whyNotChosen(instance, best, query, calls)
           : 'older'
-    return {
-      instance,
-      node: entry.node,
-      returned: reason === 'returned' || reason === 'stale',
-      reason,
-      text:
-        describe(reason, instance, query, best, suspicion) +
-        describeShare(reason, calls.shareOf?.(instance.id)) +
-        describeLevers(instance),
-    }
+    return { instance, reason, best, suspicion }
   })
+  return { returned, verdicts }
 }
+
+const isReturned = ({ reason }: InstanceVerdict): boolean => reason === 'returned' || reason === 'stale'
+
+/** @param ofCalls - the verdict of `acquire` on the same instance */
+function explainVisible(
+  verdict: InstanceVerdict,
+  ofCalls: InstanceVerdict,
+  query: Query,
+  calls: Outliers,
+): Explanation {
+  const { instance, reason } = verdict
+  const returned = isReturned(verdict)
+  const text =
+    describe(verdict, query) +
+    (returned === isReturned(ofCalls) ? '' : describeCalls(ofCalls, query)) +
+    describeShare(isReturned(ofCalls) ? ofCalls.reason : reason, calls.shareOf?.(instance.id)) +
+    describeLevers(instance)
+  return { instance, node: instance.node, returned, reason, text }
+}
+
+const describeCalls = (verdict: InstanceVerdict, query: Query): string =>
+  isReturned(verdict)
+    ? '. Calls and acquire use it too, while the newer version has too little weight or fails'
+    : `. Calls and acquire skip it: ${describe(verdict, query, 'it')}`
 
 function describeShare(reason: VisibleReason, share = 1): string {
   if (share === 1 || (reason !== 'returned' && reason !== 'outlier')) return ''
@@ -114,7 +139,7 @@ export function describeMismatch(
   index: ServiceIndex,
 ): string {
   const instance = index.instanceOf(entry)
-  return describe(reason, instance, query, undefined, undefined) + describeLevers(instance)
+  return describe({ instance, reason }, query) + describeLevers(instance)
 }
 
 /** The chosen instances that have one share of the lookups. */
@@ -181,6 +206,7 @@ function explainHidden(instance: Instance, returned: boolean): Explanation {
   return { instance, node, returned, reason: returned ? 'stale' : 'down', text }
 }
 
+const AS_PRERELEASE = ", which leaves out pre-releases without prerelease: 'include'"
 const AS_STALE = '. It is returned as a stale instance, because nothing else matches'
 
 /** How the instances share the calls, by balance. */
@@ -195,27 +221,24 @@ const SHARING: Readonly<Record<Balance, string>> = {
 
 /** Why `best` is preferred, although the version of the instance is high enough. */
 function whyNotChosen(instance: Instance, best: Instance, query: Query, calls: Outliers): VisibleReason {
-  const isSkippedVersion = query.safeRollouts && compareVersions(instance.version, best.version) > 0
+  const isSkippedVersion = query.skipsUnusable && compareVersions(instance.version, best.version) > 0
   if ((usesWeights(query) || isSkippedVersion) && instance.weight === 0 && best.weight > 0) return 'weight'
   return calls.isOutlier(instance.id) ? 'outlier' : 'zone'
 }
 
 function describe(
-  reason: VisibleReason,
-  instance: Instance,
+  { instance, reason, best, suspicion }: InstanceVerdict,
   query: Query,
-  best: Instance | undefined,
-  suspicion: Suspicion | undefined,
+  subject = `${instance.name} ${instance.version} on ${instance.nodeName || instance.node}`,
 ): string {
-  const { name, version, node, nodeName, zone, state, metadata } = instance
-  const subject = `${name} ${version} on ${nodeName || node}`
+  const { version, zone, state, metadata } = instance
   switch (reason) {
     case 'returned':
       return `${subject} is returned${SHARING[query.balance]}`
     case 'stale':
       return `${subject} is ${state === query.state ? 'not ready for the requested capability' : state}${AS_STALE}`
     case 'version':
-      return `${subject} does not match the version ${JSON.stringify(query.requirement.text)}`
+      return `${subject} does not match the version ${JSON.stringify(query.requirement.text)}${query.requirement.leavesOut(versionOf(version)) ? AS_PRERELEASE : ''}`
     case 'function':
       return `${subject} does not have the function ${query.function ?? ''}`
     case 'node':
@@ -232,6 +255,8 @@ function describe(
       return `${subject} has another ${(query.metadata && failingField(query.metadata, metadata)) ?? ''} in its metadata`
     case 'schema':
       return `${subject} has metadata that does not fit the schema: ${(query.schema && metadataFault(query.schema, metadata)) ?? ''}`
+    case 'loopback':
+      return `${subject} runs on another host, but has a loopback or wildcard address, which would lead to this host`
     case 'older':
       return `${subject} matches, but ${best?.version ?? 'another version'} is newer`
     case 'suspected':

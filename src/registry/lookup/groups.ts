@@ -22,6 +22,8 @@ export interface Traits extends Pick<Instance, 'version' | 'levers'> {
 /** The instances of a service that have the same traits. */
 export interface Group extends Traits {
   readonly size: number
+  /** The sum of their `millionthsOf`. */
+  readonly weight: bigint
 }
 
 export function traitsOf(query: Query, entry: ServiceEntry, nodes: NodeView, calls: Outliers): Traits {
@@ -37,6 +39,10 @@ export function traitsOf(query: Query, entry: ServiceEntry, nodes: NodeView, cal
   const key = matches ? `${flags} ${version} ${levers.map(({ id }) => id).join()}` : verdict
   return { key, verdict, version, levers, isTrusted, hasWeight, isOutlier, isNear }
 }
+
+/** The weight as a whole number, so that a sum stays exact through any number of changes. */
+export const millionthsOf = ({ meta: { weight = SERVICE_DEFAULTS.weight } }: ServiceEntry): bigint =>
+  BigInt(Math.round(weight * 1_000_000))
 
 const NO_MARKS: NonNullable<Instance['levers']> = []
 
@@ -75,20 +81,27 @@ const usableOf = (groups: readonly Group[]): readonly Group[] =>
   )
 
 /**
- * Keeps the versions that get calls. The groups must be sorted, the highest version first. With `safeRollouts`, only
+ * Keeps the versions that get calls. The groups must be sorted, the highest version first. With `skipsUnusable`, only
  * instances that can take calls make their version the highest one, and count towards its share.
  */
 function withVersions(
-  { versions, minShare, safeRollouts }: Query,
+  { versions, minShare, skipsUnusable }: Query,
   groups: readonly Group[],
 ): readonly Group[] {
-  const counted = safeRollouts ? withoutOutliers(withWeight(groups)) : groups
+  const counted = skipsUnusable ? withoutOutliers(withWeight(groups)) : groups
   const [first] = counted
   if (versions === 'all' || first === undefined) return groups
   const isHighest = ({ version }: Group): boolean => compareVersions(first.version, version) === 0
   const remaining = groups.slice(groups.findIndex(isHighest))
-  const share = sizeOf(counted.filter(isHighest)) / sizeOf(remaining)
-  return share >= minShare ? remaining.filter(isHighest) : remaining
+  return shareOf(counted.filter(isHighest), remaining) >= minShare ? remaining.filter(isHighest) : remaining
+}
+
+/** By weight. If no instance has any, they count as equal, as in the balancers. */
+function shareOf(part: readonly Group[], all: readonly Group[]): number {
+  const weightOf = (groups: readonly Group[]): number =>
+    Number(groups.reduce((sum, { weight }) => sum + weight, 0n))
+  const total = weightOf(all)
+  return total === 0 ? sizeOf(part) / sizeOf(all) : weightOf(part) / total
 }
 
 /** Narrows groups down: by weight first, then outliers, then zone. */

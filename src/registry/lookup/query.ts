@@ -4,6 +4,7 @@ import { argumentError, checkOptions } from '../api/check.ts'
 import { isDefinition, refuseLookalike } from '../definition/definition.ts'
 import { hasCapability, hasFunction, metadataOf, stateOf } from '../definition/instance.ts'
 import type { ServiceEntry } from '../definition/instance.ts'
+import { isLocalAddress } from '../definition/local-addresses.ts'
 import { metadataFault } from '../definition/schema.ts'
 import type { MetadataSchema, ServiceRef } from '../api/types.ts'
 import type { Requirement, Requirements } from '../versions/requirement.ts'
@@ -14,8 +15,15 @@ import type { Balance, LookupOptions, PrereleasePolicy, StalePolicy, VersionPoli
 import type { SemVer } from '../versions/version.ts'
 import type { NodeView } from '../state/node-states.ts'
 
+/** When lower versions are chosen beside the highest one, or in its place. */
+interface VersionRules {
+  readonly minShare: number
+  /** A version does not count as the highest one if all its instances are outliers or have the weight 0. */
+  readonly skipsUnusable: boolean
+}
+
 /** The checked arguments of a lookup, with all defaults filled in. */
-export interface Query {
+export interface Query extends VersionRules {
   readonly name: string
   /** The requirement as text. Undefined: any version. */
   readonly text: string | undefined
@@ -28,11 +36,12 @@ export interface Query {
   readonly capability: string | undefined
   readonly metadata: MetadataRules | undefined
   readonly schema: MetadataSchema | undefined
-  readonly prerelease: PrereleasePolicy
+  readonly prerelease: PrereleasePolicy | undefined
   readonly versions: VersionPolicy
-  readonly minShare: number
-  /** See the option of the registry. */
-  readonly safeRollouts: boolean
+  /** The option `minShare`, without its default. */
+  readonly givenMinShare: number | undefined
+  /** The rules of `acquire`. Undefined if they are those of a plain lookup. */
+  readonly ofCalls: VersionRules | undefined
   readonly balance: Balance
   /** Default key for the balance `hash`. */
   readonly key: string | undefined
@@ -44,8 +53,8 @@ export interface Query {
 /** Defaults that the registry sets for all lookups. */
 export interface QueryContext {
   readonly requirements: Requirements
-  readonly safeRollouts: boolean
-  readonly prerelease: PrereleasePolicy
+  readonly safeRollouts: boolean | undefined
+  readonly prerelease: PrereleasePolicy | undefined
   readonly stale: StalePolicy
   readonly maxStaleMs: number
 }
@@ -73,19 +82,30 @@ const NO_OPTIONS: LookupOptions = Object.freeze({})
 export const LOOKUP_DEFAULTS = {
   state: 'ready',
   versions: 'highest',
-  minShare: 0,
+  balance: 'weighted',
   minZoneInstances: 1,
 } as const satisfies LookupOptions
 
 /** With this share, an instance of a new version gets at most twice its usual load. */
 const SAFE_MIN_SHARE = 0.5
 
-export const defaultMinShare = ({ versions }: LookupOptions, { safeRollouts }: QueryContext): number =>
-  safeRollouts && versions !== 'all' ? SAFE_MIN_SHARE : LOOKUP_DEFAULTS.minShare
+/** Calls use lower versions too, unless the program forbids that. A plain lookup does so only if the program asks for it. */
+function versionRulesOf(
+  versions: VersionPolicy,
+  minShare: number | undefined,
+  { safeRollouts }: QueryContext,
+): VersionRules & Pick<Query, 'ofCalls'> {
+  const plain = { minShare: minShare ?? 0, skipsUnusable: false }
+  if (safeRollouts === false || versions === 'all') return { ...plain, ofCalls: undefined }
+  const safe = { minShare: minShare ?? SAFE_MIN_SHARE, skipsUnusable: true }
+  return safeRollouts === true || plain.minShare > 0
+    ? { ...safe, ofCalls: undefined }
+    : { ...plain, ofCalls: safe }
+}
 
-/** Weights decide how much of the load a version gets. */
-export const balanceOf = ({ balance, versions }: LookupOptions, minShare: number): Balance =>
-  balance === undefined ? (versions === 'all' || minShare !== 0 ? 'weighted' : 'round-robin') : balance
+/** The query that `acquire` answers. It is the same object if the rules are the same. */
+export const forCalls = (query: Query): Query =>
+  query.ofCalls === undefined ? query : { ...query, ...query.ofCalls, ofCalls: undefined }
 
 export const usesWeights = ({ balance }: Query): boolean => balance === 'weighted' || balance === 'hash'
 
@@ -95,6 +115,10 @@ export const nameOf = (service: ServiceRef): string =>
 
 export const schemaOf = (service: ServiceRef): MetadataSchema | undefined =>
   typeof service === 'string' ? undefined : service.schema
+
+/** A definition stands for its own version, as a bare version. */
+export const requirementOf = (service: ServiceRef, given: string | undefined): string | undefined =>
+  given === undefined && typeof service !== 'string' && isDefinition(service) ? service.version : given
 
 /** npm's requirement for any version. */
 const ANY_VERSION = '*'
@@ -106,7 +130,7 @@ const ANY_VERSION = '*'
 export function readQuery(
   context: QueryContext,
   service: ServiceRef,
-  text: string | undefined,
+  given: string | undefined,
   options: LookupOptions = NO_OPTIONS,
 ): Query {
   refuseLookalike(service)
@@ -123,12 +147,12 @@ export function readQuery(
     metadata,
     prerelease = context.prerelease,
     versions = LOOKUP_DEFAULTS.versions,
-    minShare = defaultMinShare(options, context),
+    minShare,
+    balance = LOOKUP_DEFAULTS.balance,
     key,
     stale = context.stale,
     maxStaleMs,
   } = options
-  const balance = balanceOf(options, minShare)
   const faults = {
     node: node === undefined ? undefined : labelFault(node, MAX_NAME_BYTES),
     zone: zone === undefined ? undefined : labelFault(zone, MAX_NAME_BYTES),
@@ -136,10 +160,13 @@ export function readQuery(
     function: fn === undefined ? undefined : functionNameFault(fn),
     state: state === 'any' ? undefined : stateFault(state),
     capability: capability === undefined ? undefined : labelFault(capability, MAX_NAME_BYTES),
-    prerelease: POLICIES.includes(prerelease) ? undefined : `must be one of ${POLICIES.join(', ')}`,
+    prerelease:
+      prerelease === undefined || POLICIES.includes(prerelease)
+        ? undefined
+        : `must be one of ${POLICIES.join(', ')}`,
     metadata: metadata === undefined ? undefined : filterFault(metadata),
     versions: VERSIONS.includes(versions) ? undefined : `must be one of ${VERSIONS.join(', ')}`,
-    minShare: minShareFault(versions, minShare),
+    minShare: minShare === undefined ? undefined : minShareFault(versions, minShare),
     balance: BALANCES.includes(balance) ? undefined : `must be one of ${BALANCES.join(', ')}`,
     key: key === undefined ? undefined : keyFault(balance, key),
     stale: STALE_POLICIES.includes(stale) ? undefined : `must be one of ${STALE_POLICIES.join(', ')}`,
@@ -149,6 +176,7 @@ export function readQuery(
     const fault = faults[option]
     if (fault !== undefined) throw argumentError(`The option ${option}`, options[option], fault)
   }
+  const text = requirementOf(service, given)
   const requirement = context.requirements.compile(text === undefined ? ANY_VERSION : text, prerelease)
   return {
     name,
@@ -164,8 +192,8 @@ export function readQuery(
     schema: schemaOf(service),
     prerelease,
     versions,
-    minShare,
-    safeRollouts: context.safeRollouts,
+    givenMinShare: minShare,
+    ...versionRulesOf(versions, minShare, context),
     balance,
     key,
     stale,
@@ -210,6 +238,7 @@ export type Verdict =
   | 'capability'
   | 'metadata'
   | 'schema'
+  | 'loopback'
   | 'eligible'
 
 /**
@@ -226,5 +255,6 @@ export function judge(query: Query, entry: ServiceEntry, version: SemVer, nodes:
   const metadata = metadataOf(entry.meta)
   if (query.schema !== undefined && metadataFault(query.schema, metadata) !== undefined) return 'schema'
   if (query.metadata !== undefined && failingField(query.metadata, metadata) !== undefined) return 'metadata'
+  if (nodes.isOnOtherHost(entry.node) && isLocalAddress(entry.meta.address)) return 'loopback'
   return 'eligible'
 }

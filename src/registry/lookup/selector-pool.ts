@@ -6,15 +6,7 @@ import { GenerationCache } from '../versions/generation-cache.ts'
 import { instanceId, type ServiceEntry } from '../definition/instance.ts'
 import type { LookupCounts } from './lookup-counts.ts'
 import { filterKey, isSameFilter } from './metadata-filter.ts'
-import {
-  balanceOf,
-  defaultMinShare,
-  LOOKUP_DEFAULTS,
-  LOOKUP_FIELDS,
-  nameOf,
-  readQuery,
-  schemaOf,
-} from './query.ts'
+import { LOOKUP_DEFAULTS, LOOKUP_FIELDS, nameOf, readQuery, requirementOf, schemaOf } from './query.ts'
 import type { Query, QueryContext } from './query.ts'
 import { Selector } from './selector.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
@@ -100,7 +92,8 @@ export class SelectorPool {
     return this.#get(service, requirement, options).query
   }
 
-  #get(service: ServiceRef, requirement: string | undefined, options: LookupOptions | undefined): Selector {
+  #get(service: ServiceRef, given: string | undefined, options: LookupOptions | undefined): Selector {
+    const requirement = requirementOf(service, given)
     const prepared = this.#byName.get(nameOf(service))
     const plain = prepared?.plain
     const isPlain = plain !== undefined && options === undefined && plain.query.text === requirement
@@ -202,8 +195,8 @@ function isSameQuery(query: Query, options: LookupOptions = NO_OPTIONS, context:
     query.prerelease === (options.prerelease ?? context.prerelease) &&
     isSameFilter(query.metadata, options.metadata) &&
     query.versions === (options.versions ?? LOOKUP_DEFAULTS.versions) &&
-    query.minShare === (options.minShare ?? defaultMinShare(options, context)) &&
-    query.balance === balanceOf(options, query.minShare) &&
+    query.givenMinShare === options.minShare &&
+    query.balance === (options.balance ?? LOOKUP_DEFAULTS.balance) &&
     query.stale === (options.stale ?? context.stale) &&
     keepsFor(query, options.maxStaleMs, context)
   )

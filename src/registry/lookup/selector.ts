@@ -7,13 +7,15 @@ import { createBalancer } from '../balance/create-balancer.ts'
 import { Shifted } from '../balance/shifted.ts'
 import { argumentError, isRecord } from '../api/check.ts'
 import type { LookupCounts } from './lookup-counts.ts'
-import { keyFault } from './query.ts'
+import { forCalls, keyFault } from './query.ts'
 import type { Query } from './query.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { Instance } from '../api/types.ts'
 import type { LookupHit, LookupMiss, LookupResult, ServicePick, ServiceSelector } from '../api/lookups.ts'
 import { Answer, asDegraded } from './answer.ts'
 import { Detour } from './detour.ts'
+import { lowestVersionOf } from './groups.ts'
+import { compareVersions } from '../versions/version.ts'
 
 /** See `ServiceSelector`. It balances between the instances of an `Answer`. */
 export class Selector implements ServiceSelector {
@@ -33,6 +35,8 @@ export class Selector implements ServiceSelector {
   #moved: WeakMap<object, { readonly edition: number; readonly hit: LookupHit | undefined }> | undefined
   /** Takes the calls that instances with a reduced share do not get. */
   #detour: Detour | undefined
+  /** Chooses for `acquire`, if that has other rules than `next`. */
+  #ofCalls: Selector | undefined
   /** The answer of `all`. */
   #matching: Answer | undefined
   /** The edition of the index that the fields below belong to. They are copied here, because `next` must be fast. */
@@ -93,6 +97,17 @@ export class Selector implements ServiceSelector {
   }
 
   acquire(key: string | undefined = this.query.key, tried?: readonly Pick<Instance, 'id'>[]): ServicePick {
+    if (this.query.ofCalls !== undefined) {
+      this.#ofCalls ??= new Selector(
+        forCalls(this.query),
+        this.#index,
+        this.#random,
+        this.#calls,
+        this.#counts,
+        this.#isBehind,
+      )
+      return this.#ofCalls.acquire(key, tried)
+    }
     const result = (tried === undefined ? undefined : this.#nextUntried(key, tried)) ?? this.next(key)
     return new AcquiredPick(result, this.#index.revisionOf(this.query.name), this.#calls, this, key)
   }
@@ -121,11 +136,18 @@ export class Selector implements ServiceSelector {
     this.#moved ??= new WeakMap()
     let known = this.#moved.get(avoided)
     if (known?.edition !== edition) {
-      known = { edition, hit: this.#pickWithout(avoided, key) }
+      const other = this.#pickWithout(avoided, key)
+      known = { edition, hit: other && this.#mayReturn(other.service) ? other : undefined }
       this.#moved.set(avoided, known)
     }
     const { hit } = known
     return hit === undefined || this.#calls.isOutlier(hit.service.id) ? undefined : hit
+  }
+
+  /** A plain lookup stays with the highest version, even if calls with its key have failed there. */
+  #mayReturn({ version }: Instance): boolean {
+    if (this.query.skipsUnusable) return true
+    return compareVersions(version, lowestVersionOf(this.query, this.#answer.groups) ?? version) >= 0
   }
 
   #pickWithout(ids: ReadonlySet<string>, key: string | undefined): LookupHit | undefined {

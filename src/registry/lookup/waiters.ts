@@ -62,7 +62,8 @@ export class Waiters {
   /** Lets those resolve whose service these steps have changed. */
   wake(steps: readonly Step[]): void {
     if (this.#byName.size === 0) return
-    for (const name of changedNames(steps)) {
+    const isAll = steps.some(({ kind }) => kind === 'host')
+    for (const name of isAll ? this.#byName.keys() : changedNames(steps)) {
       for (const { selector, resolve } of this.#byName.get(name) ?? []) {
         const result = selector.next()
         if (result.ok) resolve(result.service)

@@ -7,6 +7,7 @@ import { NODE_TOPIC } from '../../tracker/membership/node-entry.ts'
 import type { LeverMark } from '../api/levers.ts'
 import type { Authorize } from '../api/types.ts'
 import { isAddedByLever, SERVICE_TOPIC, type ServiceEntry } from '../definition/instance.ts'
+import { isPlainlyOtherHost } from '../definition/local-addresses.ts'
 import { groupByNode, type ServiceChange } from '../state/service-changes.ts'
 import type { ServiceIndex } from '../state/service-index.ts'
 import type { Observer, OutlierStep, Step } from '../state/steps.ts'
@@ -96,8 +97,9 @@ export class Line {
   reviewNode(node: NodeId, isLost: boolean): void {
     if (this.#isHeld) return
     const { tracker, index } = this.#parts
+    const placed = this.#place(node)
     index.name(node, internalsOf(tracker).nodeInfo(node)?.name)
-    this.#tell([...this.#suspect(node), ...(isLost ? index.forgetSilent(node) : [])])
+    this.#tell([...placed, ...this.#suspect(node), ...(isLost ? index.forgetSilent(node) : [])])
   }
 
   /** This node is isolated or behind, or no longer. That passes a freeze. */
@@ -152,15 +154,16 @@ export class Line {
   #pass(diff: Diff): void {
     const { authorizer, overrides, index } = this.#parts
     const { node, joins, updates, reason, reasons } = diff
-    for (const entry of joins) if (entry.topic === NODE_TOPIC) index.name(node, entry.key)
-    for (const { entry } of updates) if (entry.topic === NODE_TOPIC) index.name(node, entry.key)
+    const facts = updates.findLast(({ entry }) => isOfNode(entry))?.entry ?? joins.findLast(isOfNode)
+    const placed = facts === undefined ? [] : this.#placeAfterFactsOf(node)
+    if (facts !== undefined) index.name(node, facts.key)
 
     const valid = validate(diff)
     const authorized = authorizer.review(node, valid)
     const shown = overrides.review(authorized)
     const steps = index.apply(new Map([[node, shown]]), { by: 'owner', reason, reasons })
     // A suspicion ends without an event when its node goes down.
-    this.#tell([...this.#suspect(node), ...steps])
+    this.#tell([...placed, ...this.#suspect(node), ...steps])
     this.#settleOverrides()
   }
 
@@ -224,6 +227,18 @@ export class Line {
       this.reviewNode(node, internalsOf(tracker).nodeInfo(node)?.reason !== 'silent')
   }
 
+  /** If this node has other addresses, the verdict on each other node may change. */
+  #placeAfterFactsOf(node: NodeId): Step[] {
+    const { tracker, index } = this.#parts
+    return (node === tracker.id ? [...index.nodes.names.keys()] : [node]).flatMap((each) => this.#place(each))
+  }
+
+  #place(node: NodeId): Step[] {
+    const { tracker, index } = this.#parts
+    const info = internalsOf(tracker).nodeInfo(node)
+    return index.place(node, info?.self === false && isPlainlyOtherHost(info.addresses, tracker.addresses))
+  }
+
   #suspect(node: NodeId): Step[] {
     const { tracker, index } = this.#parts
     return index.suspect(node, index.nodes.names.has(node) ? tracker.suspicionOf(node) : undefined)
@@ -233,6 +248,8 @@ export class Line {
     if (steps.length > 0) for (const observer of this.#observers) observer.observe(steps)
   }
 }
+
+const isOfNode = ({ topic }: { readonly topic: string }): boolean => topic === NODE_TOPIC
 
 const NO_CHANGES = { leaves: [], updates: [], reason: undefined } as const
 const BY_LEVER = { by: 'lever', reason: undefined } as const

@@ -4,12 +4,14 @@ import type { Suspicion } from '../../tracker/types.ts'
 import type { DegradedReason } from '../api/events.ts'
 
 /** What lookups need to know about nodes. */
-export type NodeView = Pick<NodeStates, 'nameOf' | 'suspicionOf'>
+export type NodeView = Pick<NodeStates, 'nameOf' | 'suspicionOf' | 'isOnOtherHost'>
 
 /** The nodes as readers see them, which can be behind the tracker. Change them through `ServiceIndex`. */
 export class NodeStates {
   readonly names = new Map<NodeId, string>()
   readonly suspicions = new Map<NodeId, Suspicion>()
+  /** Has only the nodes that are plainly on another host. */
+  readonly onOtherHosts = new Map<NodeId, true>()
   /** Since when each reason applies, ms on the clock. */
   readonly degraded = new Map<DegradedReason, number>()
   readonly #clock: Pick<Clock, 'now'>
@@ -31,6 +33,10 @@ export class NodeStates {
   /** Name of a node; '' while it is not known yet. */
   nameOf(node: NodeId): string {
     return this.names.get(node) ?? ''
+  }
+
+  isOnOtherHost(node: NodeId): boolean {
+    return this.onOtherHosts.has(node)
   }
 
   /** Why lookups prefer other nodes. */

@@ -151,6 +151,15 @@ export class ServiceIndex {
     put(this.nodes.names, node, name)
   }
 
+  /** Call it before `name`. A node without a name has no instances yet, so no answer changes then. */
+  place(node: NodeId, isOnOtherHost: boolean): Step[] {
+    const wasOther = this.nodes.isOnOtherHost(node)
+    put(this.nodes.onOtherHosts, node, isOnOtherHost || undefined)
+    if (isOnOtherHost === wasOther || !this.nodes.names.has(node)) return []
+    this.#touchAll()
+    return [{ kind: 'host', node, wasOther }]
+  }
+
   suspect(node: NodeId, suspicion: Suspicion | undefined): Step[] {
     const before = this.nodes.suspicionOf(node)
     if (suspicion === before) return []

@@ -23,6 +23,13 @@ interface SuspicionStep {
   readonly before: Suspicion | undefined
 }
 
+/** A node turned out to be on another host, or no longer. */
+interface HostStep {
+  readonly kind: 'host'
+  readonly node: NodeId
+  readonly wasOther: boolean
+}
+
 /** This process began or ended to avoid an instance. */
 export interface OutlierStep {
   readonly kind: 'outlier' | 'outlier_ended'
@@ -40,7 +47,7 @@ export interface DegradedStep {
 }
 
 /** A change of anything that lookups depend on. Each has what it replaced, so it can be undone. */
-export type Step = ServicesStep | StaleStep | SuspicionStep | OutlierStep | DegradedStep
+export type Step = ServicesStep | StaleStep | SuspicionStep | HostStep | OutlierStep | DegradedStep
 
 /** Comes after the index. */
 export interface Observer {

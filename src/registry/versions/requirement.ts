@@ -36,6 +36,11 @@ export class Requirement {
     }
     return false
   }
+
+  /** Whether it fails to match only because it is a pre-release. */
+  leavesOut(version: SemVer): boolean {
+    return !this.matches(version) && this.#alternatives.some((terms) => holdAll(terms, version))
+  }
 }
 
 function holdAll(terms: readonly Term[], version: SemVer): boolean {
@@ -87,11 +92,13 @@ export type Compat = 'semver' | (string & {})
  *
  * With `include`, a pre-release is an ordinary version, but an upper bound of Elixir's grammar never matches its own
  * pre-releases: neither `< 3.0.0` nor `~> 2.0` matches 3.0.0-rc.1. npm ranges match exactly what node-semver matches with
- * `includePrerelease`. With `exclude`, npm's rule applies to both grammars.
+ * `includePrerelease`. With `exclude`, npm's rule applies to both grammars. Without a policy, each grammar has its own: an npm range
+ * excludes, and all else includes, also `*` and the empty text.
  */
 export class Requirements {
   readonly #compat: Compat
   readonly #include = new GenerationCache<string, Requirement>(REMEMBERED_REQUIREMENTS)
+  readonly #byGrammar = new GenerationCache<string, Requirement>(REMEMBERED_REQUIREMENTS)
   readonly #exclude = new GenerationCache<string, Requirement>(REMEMBERED_REQUIREMENTS)
 
   /** Throws `ROLLCALL_INVALID_OPTION` when `compat` is not a requirement, or is a bare version itself. */
@@ -118,11 +125,12 @@ export class Requirements {
   }
 
   /** Throws `ROLLCALL_INVALID_REQUIREMENT`, or `ROLLCALL_LIMIT_EXCEEDED` above 256 bytes. */
-  compile(text: string, prerelease: PrereleasePolicy): Requirement {
-    const cache = prerelease === 'include' ? this.#include : this.#exclude
+  compile(text: string, prerelease?: PrereleasePolicy): Requirement {
+    const cache =
+      prerelease === undefined ? this.#byGrammar : prerelease === 'include' ? this.#include : this.#exclude
     const known = cache.get(text)
     if (known !== undefined) return known
-    const requirement = new Requirement(text, read(checked(text), this.#compat, prerelease), prerelease)
+    const requirement = new Requirement(text, ...read(checked(text), this.#compat, prerelease))
     cache.set(text, requirement)
     return requirement
   }
@@ -144,10 +152,12 @@ function checked(text: unknown): string {
   return text
 }
 
-function read(text: string, compat: Compat, prerelease: PrereleasePolicy): readonly (readonly Term[])[] {
+type Reading = readonly [alternatives: readonly (readonly Term[])[], prerelease: PrereleasePolicy]
+
+function read(text: string, compat: Compat, prerelease: PrereleasePolicy | undefined): Reading {
   const bare = parseVersion(tidy(text))
   if (bare === undefined) return readRange(text, prerelease)
-  return compat === 'semver' ? sameMajor(bare) : readRange(compat, prerelease)
+  return compat === 'semver' ? [sameMajor(bare), prerelease ?? 'include'] : readRange(compat, prerelease)
 }
 
 /** Drops the `v` of a tag such as `v2.1.0`, and makes all white space plain. */
@@ -157,12 +167,13 @@ const tidy = (text: string): string =>
     .replaceAll(/\s+/g, ' ')
     .trim()
 
-function readRange(text: string, prerelease: PrereleasePolicy): readonly (readonly Term[])[] {
+function readRange(text: string, given: PrereleasePolicy | undefined): Reading {
   const elixir = parseElixir(tidy(text))
-  if (elixir !== undefined) return elixir
+  if (elixir !== undefined) return [elixir, given ?? 'include']
   if (text.includes('~>')) throw unreadable(text, '~> is followed by major.minor or major.minor.patch')
+  const prerelease = given ?? (['*', ''].includes(tidy(text)) ? 'include' : 'exclude')
   try {
-    return fromRange(new Range(tidy(text), { includePrerelease: prerelease === 'include' }))
+    return [fromRange(new Range(tidy(text), { includePrerelease: prerelease === 'include' })), prerelease]
   } catch (cause) {
     throw unreadable(text, 'it is neither an Elixir version requirement nor an npm range', cause)
   }

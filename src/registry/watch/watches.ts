@@ -74,7 +74,7 @@ export class Watches implements Observer {
   /** Wakes the subscribers whose snapshots may have changed. */
   observe(steps: readonly Step[]): void {
     if (this.#byName.size === 0) return
-    const isAll = steps.some(({ kind }) => kind === 'degraded' || kind === 'restored')
+    const isAll = steps.some(({ kind }) => kind === 'degraded' || kind === 'restored' || kind === 'host')
     for (const name of isAll ? this.#byName.keys() : changedNames(steps))
       for (const subscribers of this.#byName.get(name)?.values() ?? []) subscribers.changed()
   }

@@ -62,14 +62,15 @@ test('a wrapper around the client that sends a log line by itself sees later cal
 })
 
 test.each(['service://Web/', 'http://web.svc/'])(
-  'the option version of a call to %s gets one warning',
+  'the option version of a call to %s is refused, and that of another host is not',
   async (url) => {
     const { registry, urls } = await clientOfWeb()
     const client = createFetch(registry, { domain: 'svc' })
     const init = { method: 'GET', version: '9.0.0' }
     expect([await answerOf(client(urls[1]!, init)), warnings]).toEqual(['real', []])
-    for (const _ of [1, 2]) expect(await answerOf(client(url, init))).toBe('real')
-    expect(warnings).toEqual([expect.stringMatching(/"9.0.0" is ignored.*requirement/)])
+    const refusal = client(url, init)
+    await expect(refusal).rejects.toMatchObject({ code: 'ROLLCALL_INVALID_ARGUMENT' })
+    await expect(refusal).rejects.toThrow(/version is "9.0.0".*requirement/)
   },
 )
 

@@ -368,7 +368,7 @@ describe('outliers', () => {
     registry.add('s', [{ version: '1.0.0' }, { version: '1.0.0', weight: 0 }])
     fail(registry, 'n1', 5)
     expect(returned(registry, { balance: 'weighted' })).toBe('n1')
-    expect(returned(registry)).toBe('n2')
+    expect(returned(registry, { balance: 'round-robin' })).toBe('n2')
   })
 
   test('leave neither a count nor a timer when they are removed', async () => {
@@ -412,7 +412,7 @@ describe('outliers', () => {
       'weight: s 1.0.0 on name-of-n4 matches, but its weight is 0, and others have more',
       'older: s 0.9.0 on name-of-n5 matches, but 1.0.0 is newer',
     ])
-    expect(explain({}).map((line) => line.split(':')[0])).toEqual([
+    expect(explain({ balance: 'round-robin' }).map((line) => line.split(':')[0])).toEqual([
       'outlier',
       'returned',
       'returned',

@@ -321,7 +321,7 @@ describe('an instance with almost no share', () => {
 })
 
 test('explain shows a reduced share, and the lower version that takes the other calls', async () => {
-  const { call, registry } = await setUp([OLD, NEW])
+  const { call, registry } = await setUp([OLD, NEW], { safeRollouts: true })
   while (call(1, secondIsFlaky)[0] === 0);
   expect(
     registry.explain('Web').map(({ reason, text }) => [reason, /share is (\d+) %/.exec(text)?.[1]]),

@@ -9,7 +9,7 @@ export const [OLD, NEW] = ['1.0.0', '1.0.1']
 export function finish(pick: ServicePick, end: End) {
   if (end === 'open') return
   if (end === 'released') pick.release()
-  if (end === 'abandoned' || end === 'overdue') pick.note!(end)
+  if (end === 'abandoned' || end === 'overdue') pick.note(end)
   if (end === 'rejected') pick.endTrial!(true)
   pick.report(end === 'error' ? end : 'ok')
 }
@@ -17,7 +17,7 @@ export function finish(pick: ServicePick, end: End) {
 /** One instance for each version. It is known by its place in that list. */
 export async function setUp(versions: string[], options = {}) {
   const { logger, warnings } = keptLog()
-  const { registry, clock } = await observer({ safeRollouts: true, logger, ...options })
+  const { registry, clock } = await observer({ logger, ...options })
   onTestFinished(() => registry.close())
   const registrations = versions.map((version, at) =>
     registry.register({ name: 'Web', version, metadata: { at } }),

@@ -252,7 +252,7 @@ test('a release that fails every call is avoided and named although the calls of
 
 test('one abort of many parallel calls moves no traffic', async () => {
   const { registry, chosen } = await setUp(['1.0.0', '1.0.0', '1.0.1', '1.0.1'])
-  for (const pick of Array.from({ length: 10 }, () => registry.acquire('Billing'))) pick.note!('abandoned')
+  for (const pick of Array.from({ length: 10 }, () => registry.acquire('Billing'))) pick.note('abandoned')
   expect(chosen()).toEqual([2, 3])
 })
 
@@ -262,7 +262,7 @@ test('users who abort do not stay on an old version that answers only 404', asyn
   for (let done = 0; done < 60; done++) {
     const pick = registry.acquire('Billing')
     await clock.advance(50)
-    if (pick.service!.version === '1.0.1') pick.note!('abandoned')
+    if (pick.service!.version === '1.0.1') pick.note('abandoned')
     else rejected++
     pick.endTrial!(true)
     pick.report('ok')

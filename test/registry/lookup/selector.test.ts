@@ -273,11 +273,12 @@ describe('balancing', () => {
 
   test('round-robin starts at a random instance, and continues after changes', () => {
     const registry = three()
-    expect(turns(registry, 7)).toEqual(['n1', 'n2', 'n3', 'n1', 'n2', 'n3', 'n1'])
+    const options = { balance: 'round-robin' } as const
+    expect(turns(registry, 7, undefined, options)).toEqual(['n1', 'n2', 'n3', 'n1', 'n2', 'n3', 'n1'])
     registry.apply({ joins: [entry('s', v('1.0.0'), { node: 'n4' })] })
-    expect(turns(registry, 4)).toEqual(['n2', 'n3', 'n4', 'n1'])
+    expect(turns(registry, 4, undefined, options)).toEqual(['n2', 'n3', 'n4', 'n1'])
     registry.nextRandom = 0.000_005
-    expect(brief(registry.pool.select('s', undefined, undefined).next())).toBe('1.0.0 n2')
+    expect(brief(registry.pool.select('s', undefined, options).next())).toBe('1.0.0 n2')
   })
 
   test('equal lookups share their turns; different lookups and selectors have their own', () => {
@@ -366,6 +367,6 @@ test('explain names the weight only if the balance uses it', () => {
     const query = readQuery(queries, 's', undefined, options)
     return registry.explain(query).map(({ reason }) => reason)
   }
-  expect(reasons({ zone: 'eu' })).toEqual(['returned', 'zone'])
+  expect(reasons({ zone: 'eu', balance: 'round-robin' })).toEqual(['returned', 'zone'])
   expect(reasons({ zone: 'eu', balance: 'weighted' })).toEqual(['returned', 'weight'])
 })

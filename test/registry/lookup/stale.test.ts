@@ -212,7 +212,7 @@ describe('keep-last', () => {
     for (const each of entries) hide(registry, each)
     const found = (requirement: string | undefined, options: LookupOptions): string =>
       resultOf(registry.pool.select('s', requirement, { ...KEEP, ...options }))
-    expect(found('~> 2.0', {})).toBe('stale n2 n3')
+    expect(found('~> 2.0', { balance: 'round-robin' })).toBe('stale n2 n3')
     expect(found('~> 2.0', { zone: 'z' })).toBe('stale n2')
     expect(found('~> 2.0', { balance: 'weighted' })).toBe('stale n2')
     expect(found(undefined, {})).toBe('stale n4')

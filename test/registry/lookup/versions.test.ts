@@ -53,8 +53,8 @@ describe('versions and minShare', () => {
     const registry = registryWith({ version: '1.0.0' }, { version: '1.0.0', weight: 0 }, { version: '1.1.0' })
     const reasons = (options: LookupOptions) =>
       registry.explain(registry.pool.select('s', undefined, options).query).map(({ reason }) => reason)
-    expect(reasons({ minShare: 0.5 })).toEqual(['returned', 'returned', 'weight'])
-    expect(reasons({ minShare: 0.3 })).toEqual(['returned', 'older', 'older'])
+    expect(reasons({ minShare: 0.6 })).toEqual(['returned', 'returned', 'weight'])
+    expect(reasons({ minShare: 0.5 })).toEqual(['returned', 'older', 'older'])
   })
 
   test.each([

@@ -11,7 +11,7 @@ const versionsIn = (cell: string): readonly string[] =>
 
 /** The versions of a list that a requirement matches. */
 const matching = (requirement: string, versions: readonly string[]): readonly string[] =>
-  versions.filter((version) => requirements.compile(requirement, 'include').matches(versionOf(version)))
+  versions.filter((version) => requirements.compile(requirement).matches(versionOf(version)))
 
 describe('the table of operators in docs/finding.md', () => {
   const rows = tableUnder(page, 'Operators and pre-releases')

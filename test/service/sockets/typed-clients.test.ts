@@ -15,7 +15,7 @@ const WEB = { name: 'Web', version: '1.1.0', functions: { 'pay/0': {}, 'refund/0
 const trpcOf = (client) => createTRPCClient<Router>({ links: [httpLink({ url: client.url, fetch: client })] })
 
 test('tRPC: during a rollout that adds a procedure, no call fails', async () => {
-  const registry = await localRegistry({ safeRollouts: true })
+  const registry = await localRegistry()
   const billing = trpcOf(createClient(registry, WEB))
   const before = createHTTPHandler({ router: initTRPC.create().router({ pay: billingRouter.pay }) })
   const old = await Promise.all(
@@ -36,7 +36,7 @@ test('tRPC: during a rollout that adds a procedure, no call fails', async () => 
 })
 
 test('tRPC: an unexpected error counts against a release, and an error of the caller does not', async () => {
-  const registry = await localRegistry({ safeRollouts: true })
+  const registry = await localRegistry()
   const billing = trpcOf(createClient(registry, WEB))
   const { router, procedure } = initTRPC.create()
   const refund = procedure.mutation(() => Promise.reject(new Error('a bug')))

@@ -20,9 +20,9 @@ import { VersionComparison, type Counted, type FailingVersion } from './version-
 /** A view shows calls of this age. It exceeds the default of the longest back-off, so an avoided version stays in it. */
 const VIEWED_MS = 300_000
 
-/** @param lacksOption - whether the caller is known to run without `safeRollouts` */
+/** @param lacksOption - whether the caller is known to have turned `safeRollouts` off */
 export const adviceOnFailingVersion = (lacksOption: boolean): string =>
-  `Stop the rollout, and read the log of this version${lacksOption ? '. With the option safeRollouts, calls go to a better version while one runs' : ''}`
+  `Stop the rollout, and read the log of this version${lacksOption ? '. Unless the option safeRollouts is false, calls go to a better version while one runs' : ''}`
 
 interface CallWarnings {
   /** Called once for a version. */

@@ -101,6 +101,7 @@ export function recordsOf(item: Step | Note, selection: Selection): LazyRecord[]
       return hasGeneral ? [() => recordOfDegraded(item)] : []
     // Only `why` needs them. A verdict or a change of the same moment tells the cause.
     case 'suspicion':
+    case 'host':
     case 'stale':
       return []
   }

@@ -145,6 +145,7 @@ export class Journal implements Observer {
       case 'stale':
         return { ...step, ...this.#stamp(sizeOfStale(step, maxJournalBytes)) }
       case 'suspicion':
+      case 'host':
         return { ...step, ...this.#stamp(STEP_BYTES) }
     }
   }

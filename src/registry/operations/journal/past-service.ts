@@ -40,11 +40,13 @@ export function pastService(name: string, present: Present, moment: Moment): Pas
   const undone = moment.later.toReversed()
   const staleSteps = undone.filter((step) => step.kind === 'stale')
   index.staleInstances.rewind(present.index.staleInstances, staleSteps)
-  const { suspicions, degraded } = index.nodes
+  const { suspicions, onOtherHosts, degraded } = index.nodes
   for (const [node, suspicion] of present.index.nodes.suspicions) suspicions.set(node, suspicion)
+  for (const node of present.index.nodes.onOtherHosts.keys()) onOtherHosts.set(node, true)
   for (const [reason, since] of present.index.nodes.degraded) degraded.set(reason, since)
   for (const step of undone) {
     if (step.kind === 'suspicion') put(suspicions, step.node, step.before)
+    else if (step.kind === 'host') put(onOtherHosts, step.node, step.wasOther || undefined)
     else if (step.kind === 'degraded' || step.kind === 'restored') put(degraded, step.reason, step.since)
   }
   nameNodes(name, index, present.index, moment)

@@ -37,7 +37,7 @@ export type Step =
   | ServicesStep
   | OutlierStep
   | DegradedStep
-  | (Extract<core.Step, { readonly kind: 'suspicion' | 'stale' }> & Stamp)
+  | (Extract<core.Step, { readonly kind: 'suspicion' | 'host' | 'stale' }> & Stamp)
 
 /** The events of the tracker that judge a node. */
 export const VERDICT_EVENTS = [
