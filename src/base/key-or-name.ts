@@ -30,5 +30,3 @@ export const HIDDEN_KEY = '(hidden, because it looks like a key)'
 export const causeWithoutPath = (code: unknown): ErrorOptions => ({
   cause: Object.assign(new Error(String(code)), { code }),
 })
-
-export { warnOfReference } from './placeholders.ts'

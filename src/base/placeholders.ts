@@ -55,7 +55,3 @@ export function refusePlaceholder(
       'looks like a placeholder or the path of a file, so a stranger can guess it. Give the value of the variable, or the content of the file',
     )
 }
-
-export function warnOfReference(option: string, [key = '']: readonly string[]): void {
-  refusePlaceholder(`The option ${option}`, key, 'ROLLCALL_INVALID_ARGUMENT')
-}

@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net'
-import { warnOfReference } from '../base/key-or-name.ts'
+import { refusePlaceholder } from '../base/placeholders.ts'
 import { isLoopback } from '../base/this-host.ts'
 import type { Clock } from '../base/time/clock.ts'
 import { argumentError, checkOptions, isRecord, printValue, MAX_TIMER_MS } from '../base/validation.ts'
@@ -293,7 +293,7 @@ export const TOKEN_SYNTAX = {
 function checkToken(option: string, token: string | undefined): void {
   if (token === undefined) return
   if (typeof token === 'string' && TOKEN_SYNTAX.pattern.test(token)) {
-    warnOfReference(option, [token])
+    refusePlaceholder(`The option ${option}`, token, 'ROLLCALL_INVALID_ARGUMENT')
     return
   }
   const shown = typeof token === 'string' && token !== '' ? '…' : token
