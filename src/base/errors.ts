@@ -83,6 +83,8 @@ export const ERROR_CODES = {
     'A query on the table of last seen failed. The cause is the error of the database. The writer keeps trying.',
   ROLLCALL_LAST_SEEN_LOST:
     'The database rejected rows of last seen, or events were still unsaved at the stop. Reported by an event, never thrown.',
+  ROLLCALL_LAST_SEEN_SHARED:
+    'Another cluster writes the same table of last seen, so comparisons set nobody offline. Reported by an event, never thrown.',
   ROLLCALL_PACKAGE_ABSENT: 'A sub-path or a command needs a package that is not installed.',
   ROLLCALL_PACKAGE_MISMATCH:
     'An installed package cannot run on this Node, or lacks an API that rollcall needs.',

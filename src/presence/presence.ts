@@ -110,6 +110,16 @@ export class Presence<Topics = AnyTopics> extends Emitter<PresenceEvents> {
     return internalsOf(this.#tracker).clock
   }
 
+  /** @internal */
+  get tracker(): Tracker {
+    return this.#tracker
+  }
+
+  /** @internal Whether this is the presence of the cluster that fires `status`. */
+  get isReporter(): boolean {
+    return !this.closed && this.#reporter?.isReporting === true
+  }
+
   /** @internal For the writer of last seen, which goes on after `close`. */
   reportProblem(topic: string, error: RollcallError): void {
     if (!this.dispatch('problem', { topic, error })) process.emitWarning(error)

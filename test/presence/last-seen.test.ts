@@ -25,6 +25,8 @@ async function setUp(net: SimulatedNetwork, options?: RecordOptions) {
     rejects: (() => undefined) as (row: Row) => string | undefined,
     writes: [] as string[][],
     query({ text, values }: { text: string; values: unknown[] }) {
+      // last-seen-marks.test.ts is about these.
+      if (text.includes('now()')) return Promise.resolve({ rows: [] })
       pool.attempts++
       if (pool.failure !== undefined) return Promise.reject(pool.failure)
       if (text.includes('key = ANY')) return Promise.resolve({ rows: [] })
@@ -58,7 +60,7 @@ async function setUp(net: SimulatedNetwork, options?: RecordOptions) {
   }
 }
 
-test('online users cost one row a minute, however many they are, and an empty site costs none', () =>
+test('a comparison writes one row for the online users, however many they are, and an empty site costs none', () =>
   simulate({ seed: 1 }, async (net) => {
     const { pool, enter } = await setUp(net)
     await net.run(130_000)

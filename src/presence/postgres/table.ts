@@ -27,6 +27,23 @@ const MAX_NAME_BYTES = 63
  */
 export const COMPARISON = { topic: 'rollcall/last-seen', key: '0'.repeat(32), online: false } as const
 
+/**
+ * The sign that a cluster writes the table. It is a row beside `COMPARISON`, with the same topic and never online. The last digit
+ * of its key is the slot, `at` is when it expires by the clock of the database, and `since` holds the owner as seconds since the
+ * epoch.
+ */
+export interface Mark {
+  readonly slot: number
+  readonly owner: number
+  readonly expiresAt: number
+}
+
+export const MARK_SLOTS: readonly number[] = [1, 2, 3, 4, 5, 6, 7, 8]
+/** As a time, this is in 2001. So a row into which a trigger has put the present time is no mark. */
+export const MAX_MARK_OWNER = 1_000_000_000
+
+const keyOfSlot = (slot: number): string => String(slot).padStart(COMPARISON.key.length, '0')
+
 /** Quotes `table` or `schema.table` for SQL. Throws `ROLLCALL_INVALID_OPTION`. */
 export function quoted(table: unknown = 'last_seen'): string {
   const parts = typeof table === 'string' ? table.split('.') : ['']
@@ -77,15 +94,16 @@ export const isSameFailure = (a: RollcallError, b: RollcallError): boolean =>
 
 /** The SQL for one table. All methods reject with `ROLLCALL_LAST_SEEN_SCHEMA` or `ROLLCALL_LAST_SEEN_QUERY`. */
 export class Table {
+  /** Quoted for SQL. */
+  readonly name: string
   readonly #pool: Queryable
-  readonly #name: string
 
   /** Throws `ROLLCALL_INVALID_ARGUMENT` and `ROLLCALL_INVALID_OPTION`. */
   constructor(pool: Queryable, table: string | undefined) {
     if (!hasMethods(pool, ['query']))
       throw argumentError('The pool', pool, 'must have the method query of the package pg')
     this.#pool = pool
-    this.#name = quoted(table)
+    this.name = quoted(table)
   }
 
   get isClosed(): boolean {
@@ -138,7 +156,7 @@ export class Table {
   }
 
   online(): Promise<Row[]> {
-    return this.#query(`SELECT ${COLUMNS} FROM ${this.#name} WHERE online`, [])
+    return this.#query(`SELECT ${COLUMNS} FROM ${this.name} WHERE online`, [])
   }
 
   /** The time of the last comparison. 0 if there was none, or if the types of the columns cannot hold its row. */
@@ -149,6 +167,26 @@ export class Table {
       if (isAboutData(error as RollcallError)) return 0
       throw error
     }
+  }
+
+  /** The marks that have not expired. */
+  async marks(): Promise<Mark[]> {
+    const rows = await this.#query(
+      `SELECT ${COLUMNS} FROM ${this.name} WHERE topic = $1 AND key = ANY($2) AND at > now()`,
+      [COMPARISON.topic, MARK_SLOTS.map(keyOfSlot)],
+    )
+    return rows
+      .map(({ key, at, since }) => ({ slot: Number(key.at(-1)), owner: since / 1_000, expiresAt: at }))
+      .filter(({ owner }) => owner < MAX_MARK_OWNER)
+  }
+
+  async saveMark(slot: number, owner: number, lifeMs: number): Promise<void> {
+    await this.#query(
+      `INSERT INTO ${this.name} (topic, key, online, at, since)
+      SELECT topic, key, online, now() + $2 * interval '1 millisecond', since FROM json_populate_recordset(NULL::${this.name}, $1)
+      ON CONFLICT (topic, key) DO UPDATE SET at = excluded.at, since = excluded.since`,
+      [jsonOf([{ ...COMPARISON, key: keyOfSlot(slot), at: 0, since: owner * 1_000 }]), lifeMs],
+    )
   }
 
   /** A key or a topic that the table cannot hold has no row. */
@@ -162,15 +200,15 @@ export class Table {
       if (!isAboutData(error as RollcallError)) throw error
       // Such as `guest` for a uuid. Any key can be compared as text, but then all rows of the topic are read.
       return this.#query(
-        `SELECT ${COLUMNS} FROM ${this.#name} WHERE topic::text = $1 AND key::text = ANY($2)`,
+        `SELECT ${COLUMNS} FROM ${this.name} WHERE topic::text = $1 AND key::text = ANY($2)`,
         [topic, valid],
       )
     }
   }
 
   #upsert(json: string, isCorrection: string): string {
-    return `INSERT INTO ${this.#name} AS saved (topic, key, online, at, since)
-      SELECT topic, key, online, at, since FROM json_populate_recordset(NULL::${this.#name}, ${json}) ORDER BY topic, key
+    return `INSERT INTO ${this.name} AS saved (topic, key, online, at, since)
+      SELECT topic, key, online, at, since FROM json_populate_recordset(NULL::${this.name}, ${json}) ORDER BY topic, key
       ON CONFLICT (topic, key) DO UPDATE SET online = excluded.online, at = excluded.at, since = CASE
         WHEN NOT excluded.online THEN least(greatest(saved.since, excluded.since), excluded.at)
         WHEN saved.online THEN least(saved.since, excluded.since)
@@ -179,7 +217,7 @@ export class Table {
   }
 
   #readByIndex(topic: string, keys: readonly string[]): Promise<Row[]> {
-    return this.#query(`SELECT ${COLUMNS} FROM ${this.#name} WHERE topic = $1 AND key = ANY($2)`, [
+    return this.#query(`SELECT ${COLUMNS} FROM ${this.name} WHERE topic = $1 AND key = ANY($2)`, [
       topic,
       keys,
     ])
@@ -195,7 +233,7 @@ export class Table {
   }
 
   #explain(cause: unknown): RollcallError {
-    const name = this.#name
+    const name = this.name
     // If all addresses of a host refuse, the error has only a code.
     const reason = toError(cause).message || codeOf(cause)
     const advice = {

@@ -6,6 +6,7 @@ import { printValue } from '../../base/validation.ts'
 import { isUserTopic } from '../arguments.ts'
 import { idOf } from '../notes.ts'
 import type { Presence } from '../presence.ts'
+import { Marks } from './marks.ts'
 import { Rejections } from './rejections.ts'
 import { COMPARISON, isAboutData, isSameFailure, type Row, type Table } from './table.ts'
 import type { TopicFilter } from './topics.ts'
@@ -23,6 +24,9 @@ const STOP_TIMEOUT_MS = 60_000
  * left, this time becomes the user's `since`. If the table rejects that row, the writer reports that once and goes on. Such
  * users then get the time at which they came.
  *
+ * While another cluster writes the table (`Marks`), a comparison sets nobody offline, because it cannot tell that cluster's users
+ * from rows that are left over. The events are still saved: each is about a user of this cluster.
+ *
  * A table may change keys. For example, a column of the type uuid turns capitals into small letters. The writer reports that
  * once, with `ROLLCALL_LAST_SEEN_SCHEMA`. The rows stay right, but each comparison writes them again, and `readLastSeen`
  * returns the table's spelling. So a program should track its users with that spelling.
@@ -32,6 +36,7 @@ export class Writer {
   readonly #table: Table
   readonly #isWanted: TopicFilter
   readonly #rejections: Rejections
+  readonly #marks: Marks
   readonly #clock: Clock
   /** For the waits that must not keep the process alive. */
   readonly #background: Clock
@@ -52,6 +57,7 @@ export class Writer {
     this.#table = table
     this.#isWanted = isWanted
     this.#rejections = new Rejections(presence)
+    this.#marks = new Marks(presence, table, isWanted, comparePeriodMs)
     this.#clock = presence.clock
     this.#background = inBackground(presence.clock)
     presence.on('status', ({ topic, key, online, at, since }) => {
@@ -60,6 +66,7 @@ export class Writer {
       void this.#write()
     })
     void this.#compareEvery(comparePeriodMs)
+    void this.#markRegularly()
   }
 
   async saved(): Promise<void> {
@@ -80,11 +87,22 @@ export class Writer {
     }
   }
 
+  async #markRegularly(): Promise<void> {
+    while (!this.#presence.closed) {
+      await sleep(this.#background, this.#marks.periodMs)
+      this.#marks.tick()
+      if (this.#marks.isDue) void this.#write()
+    }
+  }
+
   async #write(): Promise<void> {
     if (this.#isWriting) return
     this.#isWriting = true
     await sleep(this.#clock, COLLECT_MS)
-    while ((this.#unsaved.size > 0 || this.#mustCompare) && !this.#table.isClosed) {
+    while (!this.#table.isClosed) {
+      // The mark comes first, so that whoever reads the rows of this cluster finds it too.
+      await this.#marks.refresh()
+      if (this.#unsaved.size === 0 && !this.#mustCompare) break
       try {
         await (this.#mustCompare ? this.#compare() : this.#saveBatch())
         this.#failure = undefined
@@ -132,7 +150,9 @@ export class Writer {
     const missing = wrong.filter(({ online }) => online)
     // If the table changes a key, its user seems to be missing and its row seems to be left over. Saving the user reveals the row.
     const written = await this.#correct(missing)
-    await this.#correct(wrong.filter((row) => !row.online && !written.has(idOf(row))))
+    const leftOver = wrong.filter((row) => !row.online && !written.has(idOf(row)))
+    if (leftOver.length > 0 && (await this.#marks.isShared())) return
+    await this.#correct(leftOver)
     if (rows.length > 0 && isAuthoritative()) await this.#saveTimeOfComparison(at)
   }
 

@@ -74,8 +74,12 @@ export class StatusReporter {
     this.#schedule()
   }
 
+  get isReporting(): boolean {
+    return this.#state === 'reporting'
+  }
+
   get isAuthoritative(): boolean {
-    return this.#state === 'reporting' && this.#completeness.isComplete
+    return this.isReporting && this.#completeness.isComplete
   }
 
   /** A key went online or offline on this node. */

@@ -62,7 +62,7 @@ test.skipIf(mustSkip('last seen', missingPostgres))(
     await enter(lone, 'lone')
     await expectTruth()
     const enteredAt = Date.now()
-    const comparison = "SELECT at FROM last_seen WHERE topic = 'rollcall/last-seen'"
+    const comparison = "SELECT at FROM last_seen WHERE topic = 'rollcall/last-seen' AND key = repeat('0', 32)"
     await expect
       .poll(async () => Number((await pool.query<{ at: Date }>(comparison)).rows[0]?.at))
       .toBeGreaterThan(enteredAt)

@@ -12,7 +12,7 @@ import {
   type RecordOptions,
 } from '../../../src/presence/postgres/index.ts'
 import { recipe } from '../../embedding/recipes.ts'
-import { lacksHistory } from '../../released/project.ts'
+import { lacksHistory, LAST_RELEASE, releasedProject } from '../../released/project.ts'
 import { projectWithPackage } from '../../support/bundled.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { mustSkip } from '../../support/programs.ts'
@@ -33,12 +33,21 @@ async function guideOf(commit: string) {
   return { schema, ...((await import(file)) as { recordLastSeen: typeof recordLastSeen }) }
 }
 
-/** A database, and a server in this process. `statements` has those that its writer has begun. */
+const isForMarks = ({ text }: pg.QueryConfig) => text.includes('now()')
+
+/** A database, and a server in this process. `statements` has those that its writer has begun, except those for marks. */
 async function setUp({ schema = lastSeenSchema(), graceMs = 0 } = {}) {
   const postgres = await startPostgres()
   await postgres.pool.query(schema)
   const pool = new pg.Pool(postgres.database).on('error', () => undefined)
-  const statements = vi.spyOn(pool, 'query').mock.calls
+  const query = vi.fn((statement: pg.QueryConfig) => pool.query(statement))
+  const statements = query.mock.calls
+  const watched = {
+    query: (statement: pg.QueryConfig) => (isForMarks(statement) ? pool.query(statement) : query(statement)),
+    get ending() {
+      return pool.ending
+    },
+  }
   const tracker = await createTracker({ cluster: CLUSTER, broadcastPeriodMs: 50, downPeriodMs: 1_000 })
   const presence = createPresence(tracker, { graceMs })
   const problems: string[] = []
@@ -51,13 +60,14 @@ async function setUp({ schema = lastSeenSchema(), graceMs = 0 } = {}) {
   return {
     postgres,
     pool,
+    query,
     statements,
     tracker,
     presence,
     sql,
     problems,
     log: () => problems.join('\n'),
-    record: (options: RecordOptions) => recordLastSeen(presence, pool, options),
+    record: (options: RecordOptions) => recordLastSeen(presence, watched, options),
     enter: (...keys: string[]) => {
       const tab = new Monitor()
       for (const key of keys) presence.set(tab, 'room', key)
@@ -83,7 +93,7 @@ test('the guide shows the schema', () => {
 
 describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL', () => {
   test('saves only the latest status of each user after an outage, in batches', async () => {
-    const { postgres, pool, presence, record, enter, sql, log, problems, statements } = await setUp()
+    const { postgres, pool, query, presence, record, enter, sql, log, problems, statements } = await setUp()
     const saved = record(NEVER)
     let count = 0
     presence.on('status', () => count++)
@@ -105,9 +115,7 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
     expect(await sql('SELECT online, count(*)::int FROM last_seen GROUP BY 1')).toEqual([
       { online: false, count: 2_500 },
     ])
-    expect(vi.mocked(pool).query.mock.settledResults.filter(({ type }) => type === 'fulfilled')).toHaveLength(
-      3,
-    )
+    expect(query.mock.settledResults.filter(({ type }) => type === 'fulfilled')).toHaveLength(3)
     expect(pool.totalCount).toBe(1)
   })
 
@@ -246,14 +254,15 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
   })
 
   test('gives up a statement that hangs, and tries again with the newer status', async () => {
-    const { postgres, presence, pool, enter, states, log, statements } = await setUp()
-    const query = (config: pg.QueryConfig & { query_timeout?: number }) =>
-      pool.query({ ...config, query_timeout: config.query_timeout! / 30 } as pg.QueryConfig)
+    const { postgres, presence, pool, enter, states, log } = await setUp()
+    const query = vi.fn((config: pg.QueryConfig & { query_timeout?: number }) =>
+      pool.query({ ...config, query_timeout: config.query_timeout! / 30 } as pg.QueryConfig),
+    )
     const saved = recordLastSeen(presence, { query }, NEVER)
     const locker = await postgres.pool.connect()
     await locker.query('BEGIN; LOCK last_seen')
     const tab = enter('ada')
-    await expect.poll(() => statements.length).toBe(1)
+    await expect.poll(() => query.mock.calls.length).toBe(1)
     tab.close()
     await expect
       .poll(log)
@@ -342,7 +351,7 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
     const tab = enter(key)
     await expect
       .poll(() => sql('SELECT topic FROM "Chat"."seen""; DROP TABLE x; --" ORDER BY topic'))
-      .toEqual([{ topic: 'rollcall/last-seen' }, { topic: 'room' }])
+      .toEqual([{ topic: 'rollcall/last-seen' }, { topic: 'rollcall/last-seen' }, { topic: 'room' }])
     tab.close()
     const { since } = await nextStatus(presence)
     await saved()
@@ -411,6 +420,89 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
     await expect.poll(states).toEqual(['ada true'])
   })
 
+  /** A server with the same settings that has joined nobody, and writes the same table. */
+  async function startOther(
+    pool: pg.Pool,
+    key: string,
+    library = { createTracker, createPresence, recordLastSeen },
+  ) {
+    const tracker = await library.createTracker({
+      cluster: CLUSTER,
+      broadcastPeriodMs: 50,
+      downPeriodMs: 1_000,
+    })
+    onTestFinished(() => tracker.close())
+    const presence = library.createPresence(tracker)
+    const codes: string[] = []
+    presence.on('problem', ({ error }) => codes.push(error.code))
+    library.recordLastSeen(presence, pool, OFTEN)
+    presence.set(new AbortController().signal, 'room', key)
+    return { tracker, presence, codes }
+  }
+
+  test.each([
+    ['text', 'ada', 'bob', 'eve'],
+    ['bigint', '1', '2', '3'],
+    ['uuid', ...[1, 2, 3].map((n) => `3f2b8c1e-0000-4000-8000-00000000000${n}`)],
+  ])(
+    'two clusters set nobody offline until one ends, with keys of %s and the grants of the guide',
+    async (type, own, others, stuck) => {
+      const { pool, record, enter, sql, states, problems, statements } = await setUp({
+        schema: lastSeenSchema().replace('key text', `key ${type}`),
+      })
+      await sql(AS_APP)
+      record(OFTEN)
+      enter(own)
+      const other = await startOther(pool, others)
+      await expect
+        .poll(() => [problems.length, other.codes, other.presence.authoritative])
+        .toEqual([1, ['ROLLCALL_LAST_SEEN_SHARED'], true])
+      await sql(`INSERT INTO last_seen VALUES ('room', '${stuck}', true, now(), now())`)
+      const count = statements.length
+      await expect.poll(() => statements.length).toBeGreaterThan(count + 6)
+      expect(await states()).toEqual([`${own} true`, `${others} true`, `${stuck} true`])
+      await other.tracker.close()
+      await expect.poll(states).toEqual([`${own} true`, `${others} false`, `${stuck} false`])
+      expect(problems).toEqual([
+        expect.stringMatching(/^ROLLCALL_LAST_SEEN_SHARED .*"last_seen".*option table/),
+      ])
+    },
+  )
+
+  test('goes on without marks if a trigger changes their times', async () => {
+    const { record, enter, sql, states, problems } = await setUp()
+    await sql(`CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.since = now(); RETURN NEW; END';
+      CREATE TRIGGER stamp BEFORE INSERT OR UPDATE ON last_seen FOR EACH ROW EXECUTE FUNCTION stamp();
+      INSERT INTO last_seen VALUES ('room', 'stuck', true, now(), now())`)
+    record(OFTEN)
+    enter('ada')
+    await expect.poll(states).toEqual(['ada true', 'stuck false'])
+    expect(problems).toEqual([])
+  })
+
+  test.skipIf(lacksHistory(LAST_RELEASE))(
+    'a writer of the last release leaves the marks alone, and corrects the table',
+    async () => {
+      const { pool, tracker, record, enter, sql, states, problems } = await setUp()
+      record(NEVER)
+      enter('ada')
+      await expect.poll(states).toEqual(['ada true'])
+      await tracker.close()
+      const marks = () => sql("SELECT * FROM last_seen WHERE key = lpad('1', 32, '0')")
+      const before = await marks()
+      await sql("INSERT INTO last_seen VALUES ('room', 'stuck', true, now(), now())")
+      const dist = join(await releasedProject(LAST_RELEASE), 'node_modules/rollcall/dist')
+      const parts = await Promise.all(
+        ['', 'presence', 'presence/postgres'].map(
+          (part) => import(join(dist, part, 'index.js')) as Promise<object>,
+        ),
+      )
+      const old = await startOther(pool, 'bob', Object.assign({}, ...parts) as never)
+      await expect.poll(states).toEqual(['ada false', 'bob true', 'stuck false'])
+      expect([await marks(), before.length, old.codes, problems]).toEqual([before, 1, [], []])
+    },
+  )
+
   test.skipIf(lacksHistory('1eb0fab1'))(
     'shares the table of the guide of 0.4.0 with its writer',
     async () => {
@@ -420,7 +512,7 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
       onTestFinished(() => logged.mockRestore())
       record(OFTEN)
       const tab = enter('ada')
-      await expect.poll(() => sql("SELECT FROM last_seen WHERE topic = 'rollcall/last-seen'")).toHaveLength(1)
+      await expect.poll(() => sql("SELECT FROM last_seen WHERE topic = 'rollcall/last-seen'")).toHaveLength(2)
       old.recordLastSeen(presence, pool)
       await sql("INSERT INTO last_seen VALUES ('room', 'stuck', true, now(), now())")
       enter('bob')
