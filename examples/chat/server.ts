@@ -30,7 +30,7 @@ const { server, ready, instance } = await serve(registry, chat, ({ url }, respon
 })
 new WebSocketServer({ server, maxPayload: 1_024 }).on('connection', (socket, { url = '' }) => {
   // At a shutdown, the page gets a close frame and reconnects.
-  const send = guardSocket(socket, { heartbeat: true, until: registry.stopping })
+  const send = guardSocket(socket, { until: registry.stopping })
   try {
     // A real server takes the user from the session.
     const user = new URLSearchParams(url.split('?')[1]).get('user') ?? ''

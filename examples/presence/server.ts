@@ -42,7 +42,7 @@ const server = createServer(({ url }, response) => {
 
 const sockets = new WebSocketServer({ server, maxPayload: 2_000 })
 sockets.on('connection', (socket, { url = '' }) => {
-  const send = guardSocket(socket, { heartbeat: true, pingPeriodMs: 5_000 })
+  const send = guardSocket(socket, { pingPeriodMs: 5_000 })
   // A real server takes the user from the session, and the friends from its database.
   const query = new URLSearchParams(url.split('?')[1])
   const user = query.get('user') ?? ''

@@ -24,7 +24,7 @@ export interface GuardOptions {
   readonly pingPeriodMs?: number | undefined
   /** Most bytes that may still wait for the client when the next message is sent. Default: 4 MiB. */
   readonly maxBufferedBytes?: number | undefined
-  /** Also sends the message `heartbeat`, at first and with each ping, because a page cannot see pings. Default: false. */
+  /** Also sends the message `heartbeat`, at first and with each ping, because a page cannot see pings. Default: true. */
   readonly heartbeat?: boolean | undefined
   /**
    * When this signal aborts, or if it has already, the socket closes with the code 1001, after which a page reconnects. Pass
@@ -65,7 +65,7 @@ export function guardSocket(
     throw argumentError('The socket', socket, 'must be a socket of the package ws')
   }
   checkOptions(options, ['pingPeriodMs', 'maxBufferedBytes', 'heartbeat', 'until'])
-  const { pingPeriodMs = 15_000, maxBufferedBytes = 4 * 1024 * 1024, heartbeat = false, until } = options
+  const { pingPeriodMs = 15_000, maxBufferedBytes = 4 * 1024 * 1024, heartbeat = true, until } = options
   checkDuration('pingPeriodMs', pingPeriodMs, 1)
   const isSize = Number.isSafeInteger(maxBufferedBytes) && maxBufferedBytes >= 0
   checkOption(isSize, 'maxBufferedBytes', maxBufferedBytes, 'must be an integer of at least 0')

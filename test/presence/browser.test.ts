@@ -198,12 +198,12 @@ describe('what a page has sent while offline', () => {
   test.each([
     ['partysocket 1.3', {}],
     ['a partysocket without drainQueuedMessages', { drainQueuedMessages: undefined }],
-  ])('is dropped by close with %s, but the shared state stays', async (_, methods) => {
+  ])('is dropped by close with %s, and so is the shared state', async (_, methods) => {
     const { socket } = await offlinePage()
     Object.assign(socket, methods).close()
     socket.reconnect()
     socket.send('new')
-    expect(await sentNext()).toEqual(['new', '"away"'])
+    expect(await sentNext()).toEqual(['new'])
   })
 
   test('is dropped also if a listener sends it during close', async () => {
@@ -215,9 +215,46 @@ describe('what a page has sent while offline', () => {
     expect(await sentNext()).toEqual([])
   })
 
+  test.each([
+    ['is forgotten', false, []],
+    ['is kept if the listener has reconnected', true, ['"late"']],
+  ])('a state that a listener shares during close %s', async (_, reconnects, sent) => {
+    const { socket } = await openPage()
+    const share = shareState(socket)
+    const listener = () => {
+      share('late')
+      if (reconnects) socket.reconnect()
+    }
+    socket.addEventListener('close', listener, { once: true })
+    socket.close()
+    if (!reconnects) socket.reconnect()
+    expect(await sentNext()).toEqual(sent)
+  })
+
+  test('the state is forgotten also if a listener of the close reconnects', async () => {
+    const { socket } = await openPage()
+    shareState(socket)('away')
+    socket.addEventListener('close', () => socket.reconnect(), { once: true })
+    socket.close()
+    expect(await sentNext()).toEqual([])
+  })
+
+  test('a state that is shared after close is for the next connection', async () => {
+    const { socket, share } = await offlinePage()
+    socket.close()
+    share('next')
+    socket.reconnect()
+    expect(await sentNext()).toEqual(['"next"'])
+  })
+
+  test('sharing undefined forgets the state', async () => {
+    const { share } = await offlinePage()
+    share(undefined)
+    expect(await sentNext()).toEqual(['queued'])
+  })
+
   test('does not reach the next user after a sign-out', async () => {
     const { socket, share } = await offlinePage()
-    share(undefined)
     socket.close()
     socket.reconnect()
     const sent = await sentNext()

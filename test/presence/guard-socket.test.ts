@@ -15,7 +15,8 @@ function guarded(pingPeriodMs = 15_000) {
     ping: vi.fn<(data?: string) => void>(),
     terminate: vi.fn(() => void socket.emit('close')),
   })
-  const send = guardSocket(socket, { pingPeriodMs })
+  // The tests count the bytes between two pings, to which heartbeats would add.
+  const send = guardSocket(socket, { pingPeriodMs, heartbeat: false })
   const wait = () => vi.advanceTimersByTime(pingPeriodMs)
   /** Answers one of the pings, by default the last one. */
   const answer = (index = -1) => socket.emit('pong', Buffer.from(socket.ping.mock.calls.at(index)![0] ?? ''))

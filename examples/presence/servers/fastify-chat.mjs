@@ -11,7 +11,7 @@ const presence = createPresence(await createTracker(optionsFromEnv()))
 const app = Fastify()
 await app.register(websocket, { options: { maxPayload: 16_384 } }) // ends the socket if the handler throws
 app.get('/presence', { websocket: true }, async function (socket, request) {
-  const send = guardSocket(socket, { heartbeat: true }) // before the await, so that it handles errors of the socket
+  const send = guardSocket(socket) // before the await, so that it handles errors of the socket
   const user = await userOf(request)
   presence.set(socket, 'room:lobby', user)
   presence.subscribe('room:lobby', send, { until: socket })

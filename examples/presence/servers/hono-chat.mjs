@@ -17,7 +17,7 @@ app.get(
     const user = await userOf(c.req)
     return {
       onOpen(_, { raw: socket }) {
-        const send = guardSocket(socket, { heartbeat: true })
+        const send = guardSocket(socket)
         try {
           presence.set(socket, 'room:lobby', user)
           presence.subscribe('room:lobby', send, { until: socket })

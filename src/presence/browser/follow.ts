@@ -17,8 +17,8 @@ export interface PresenceView<Meta = JsonObject> {
 }
 
 /**
- * A WebSocket of the package `partysocket`. `close()` stops following, and drops the messages that wait for a connection.
- * `reconnect()` alone keeps them, so call `close()` before you connect for another user.
+ * A WebSocket of the package `partysocket`. `close()` stops following, and drops the messages that wait for a connection
+ * and the state of `shareState`. `reconnect()` alone keeps them, so call `close()` before you connect for another user.
  */
 export interface PresenceSocket extends ReconnectingWebSocket {
   /**
@@ -46,7 +46,7 @@ const PRESENCE_EVENTS: readonly unknown[] = ['presence_state', 'presence_diff', 
 
 /**
  * Opens a WebSocket to a presence, and calls `show` after each change. Connects again when the server is lost or hangs, and when the
- * page returns from the back/forward cache. The server must send heartbeats, as `guardSocket(socket, { heartbeat: true })` does.
+ * page returns from the back/forward cache. The server must send heartbeats, as `guardSocket` does.
  *
  * The page gives up a connection after two heartbeat periods without a message. A long list on a slow link looks like silence
  * too, so this wait doubles each time it runs out. It is back at two periods once a connection has delivered a list and a
@@ -193,13 +193,21 @@ function withDiff(room: PresenceState, diff: PresenceDiff): PresenceState {
  * Returns a function that sends the page's own state as JSON. Each new connection gets the last state when it opens, and again
  * with its first list.
  *
- * The state outlasts `close()` and `reconnect()`, for a user who only goes offline. At a sign-out, call the function with
- * `undefined`. That clears the state, and sends nothing.
+ * The socket's `close()` forgets the state, because the next connection may be that of another user. `reconnect()` alone keeps
+ * it. A call with `undefined` forgets it too, and sends nothing.
  */
 export function shareState(socket: ReconnectingWebSocket): (state: unknown) => void {
   let text: string | undefined
   const send = (): void => {
     if (text !== undefined && socket.readyState === socket.OPEN) socket.send(text)
+  }
+  // No event tells the program's own close from a lost connection.
+  const close = socket.close.bind(socket)
+  socket.close = (code, reason): void => {
+    text = undefined
+    close(code, reason)
+    // The listeners of the close may have shared more. If one has reconnected, that is for the new connection.
+    if (!socket.shouldReconnect) text = undefined
   }
   let hasList = false
   socket.addEventListener('open', () => {

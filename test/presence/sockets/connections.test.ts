@@ -136,7 +136,7 @@ test.each(['the socket', 'a subclass', 'its class'])(
   'a wrapper of send on %s gets a long message as one text',
   async (place) => {
     const { client, socket } = await webSockets()
-    const guarded = guardSocket(socket)
+    const guarded = guardSocket(socket, { heartbeat: false })
     const send = Reflect.get(WebSocket.prototype, 'send')
     const texts: unknown[] = []
     if (place === 'a subclass') Object.setPrototypeOf(socket, class extends WebSocket {}.prototype)
@@ -153,15 +153,15 @@ test.each(['the socket', 'a subclass', 'its class'])(
   },
 )
 
-test('guardSocket sends heartbeats only on request', async () => {
-  const [asked, plain] = [await webSockets(), await webSockets()]
-  const [first, second] = [asked, plain].map(({ client }) => {
+test('guardSocket sends heartbeats unless they are turned off', async () => {
+  const [plain, quiet] = [await webSockets(), await webSockets()]
+  const [first, second] = [plain, quiet].map(({ client }) => {
     const messages: unknown[] = []
     client.on('message', (data: Buffer) => messages.push(JSON.parse(data.toString())))
     return messages
   })
   guardSocket(plain.socket, { pingPeriodMs: 300 })
-  guardSocket(asked.socket, { pingPeriodMs: 300, heartbeat: true })
+  guardSocket(quiet.socket, { pingPeriodMs: 300, heartbeat: false })
   await expect.poll(() => first.length).toBeGreaterThan(2)
   expect([first[0], second]).toEqual([
     { topic: 'rollcall/socket', event: 'heartbeat', payload: { periodMs: 300 } },

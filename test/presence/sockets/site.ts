@@ -21,7 +21,7 @@ const presence = createPresence(tracker, { fetch, graceMs })
 const pool = database && new pg.Pool(database).on('error', () => {})
 const written = pool && recordLastSeen(presence, pool, { comparePeriodMs: 1_000 })
 const server = new WebSocketServer({ host: '127.0.0.1', port }).on('connection', (socket, { url }) => {
-  const send = guardSocket(socket, { heartbeat: true, pingPeriodMs: 1_500 })
+  const send = guardSocket(socket, { pingPeriodMs: 1_500 })
   presence.set(socket, 'room', url.slice(1))
   presence.subscribe('room', send, { until: socket })
   socket.on('message', (data) => presence.set(socket, 'room', url.slice(1), JSON.parse(data)))
