@@ -8,15 +8,8 @@ const NOT_JSON = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"|\bInfinity\b|[^\S\r\n\t ]|[\u200B
 
 const WHOLE_STRING = /"[ !#-[\]-\uFFFF]*(?:\\.[ !#-[\]-\uFFFF]*)*"/g
 
-/** Common faults, by the text of their line. */
-const CAUSES: readonly (readonly [RegExp, string])[] = [
-  [/\\(?!["\\/bfnrt]|u[\da-f]{4})/i, 'write each \\ as \\\\, or use /'],
-  [/(?:^|[\s,{[])(?:\/\/|\/\*|#)/, 'JSON has no comments'],
-  [/[“”‘’]|(?:^|[\s:,{[])'/, 'names and texts need straight double quotes'],
-  [/^\s*```/, 'remove the lines with ```'],
-  [/:\s*(?:NaN|None|True|False|undefined)\b/, 'a value must be a text, a number, true, false or null'],
-  [/,\s*[}\]]|^\s*[}\]]/, 'look for a comma after the last item, or a wrong bracket'],
-]
+const RULES =
+  'JSON has straight double quotes, \\\\ for each \\, no comments, and no comma after the last item'
 
 /**
  * Reads options or routes as JSON, in which a number can also be `Infinity`. Warns of a name that an object has twice,
@@ -24,12 +17,10 @@ const CAUSES: readonly (readonly [RegExp, string])[] = [
  * `Infinity`.
  *
  * Throws `ROLLCALL_CONFIG_FILE`. Not with the error of `JSON.parse`, which has no line, and quotes the text.
- *
- * @param bytes - the content, if the caller has read it. A pipe gives it only once
  */
-export function readJsonFile(path: string, warn: Warn, bytes?: Buffer): unknown {
+export function readJsonFile(path: string, warn: Warn): unknown {
   const source = fileSource(path)
-  const text = splitLines(readText(path, warn, bytes))
+  const text = splitLines(readText(path))
     .join('\n')
     .replaceAll(NOT_JSON, (found) => (found === 'Infinity' ? '1e999999' : found.length === 1 ? ' ' : found))
   if (text.trim() === '') throw sourceError(source, 'must contain valid JSON, but is empty')
@@ -51,10 +42,7 @@ function parseTree(text: string, source: Source): ValueNode {
   } catch (error) {
     if (error instanceof RangeError) throw error
     const { line = 1, column = 1 } = error as { readonly line?: number; readonly column?: number }
-    const written = text.split('\n')[line - 1] ?? ''
-    const [, cause = 'look for a missing comma, quote or bracket'] =
-      CAUSES.find(([pattern]) => pattern.test(written.replaceAll('\\\\', ''))) ?? []
-    throw sourceError(source, `must contain valid JSON, but fails at column ${column}: ${cause}`, line)
+    throw sourceError(source, `must contain valid JSON, but fails at column ${column}. ${RULES}`, line)
   }
 }
 

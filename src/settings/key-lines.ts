@@ -1,109 +1,105 @@
-import { randomBytes } from 'node:crypto'
+import { sourceError, splitLines, type Source, type Warn } from './text-file.ts'
 import { trim, unquote } from './values.ts'
 
-/** A line of a secret file or a token file. */
+/** A line of a secret or a token. */
 export interface Line {
   /** From 1. */
   readonly number: number
-  readonly whole: string
   /** Without outer spaces. */
   readonly text: string
   /** Without quotes, a comment after it, and the name of its variable before it. */
   readonly value: string
-  /**
-   * A `setting` sets another variable or is a `ROLLCALL_` variable in a comment, and is never a key. An `ambiguous`
-   * line begins like a comment or a setting, as a password can: `#abc`, `//abc`, `aB=c`. It never counts beside a `key`.
-   */
-  readonly kind: 'key' | 'ambiguous' | 'setting'
-  readonly isInBlockComment?: boolean
+  /** A `doubtful` line begins like a comment or a setting, as a password can: `#abc`, `//abc`, `aB=c`. */
+  readonly kind: 'key' | 'doubtful' | 'ignored'
 }
 
-export const COMMENT_SIGN = /^\uFFFD*(?:#|\/[/*]|;|--|<!--|::)/
+/** The comments of other languages, and rows of signs. */
+const OTHER_COMMENT = /^(?:\/[/*]|;|--|<!--|::|rem(?:\s|$)|\uFFFD|[-/;=*]+$)/i
 
 /** As shells, env files, Dockerfiles and YAML write it. */
 const ASSIGNMENT =
   /^(?:(?:export|set|env|readonly|declare -x|-)\s+|\$env:)?([a-z_][\w.-]*)\s*(?:=|:\s|:$)\s*/i
 
-/** `#` and then a space or nothing, or words after the sign of another language. */
-const isComment = (text: string): boolean =>
-  /^(?:#+(?:\s|$)|(?:\/[/*]|;|--).*\s|rem(?:\s|$))/i.test(text) || /^[-/;=*]+$/.test(text)
+/** A control character that is neither a tab nor the start of a colour. */
+// oxlint-disable-next-line no-control-regex -- A colour begins with ESC.
+const CONTROL = /(?!\t|\u001B\[(?:\d{1,3}(?:;\d{1,3})*)?m)\p{Cc}/u
 
-/** Base64 with its padding. `LOG_LEVEL=` is an empty variable. */
-function beginsWithBase64(text: string): boolean {
-  const [word] = /^[\w-]+=+(?=$|[\s,;|\\])/.exec(text) ?? []
-  if (word === undefined || /^(?=.*[_-])(?:[^a-z]+|[^A-Z]+)$/.test(word)) return false
-  return word.length >= 16 || (word === text && word.length % 4 === 0)
+const QUOTE_IT = 'If it is a key, put it in quotes. If not, begin the line with # and a space'
+
+/**
+ * Returns the lines with a key, at least one. docs/security.md has the table of their forms. Throws for every other form,
+ * because nodes that read one text differently would split the cluster.
+ *
+ * @param ownName - matches the variables whose value is a key
+ */
+export function readKeyLines(text: string, ownName: RegExp, source: Source, warn: Warn): [Line, ...Line[]] {
+  const all = readLines(text, ownName, source)
+  const lines = all.filter(({ kind }) => kind !== 'ignored')
+  const refuse = ({ number }: Line): never => {
+    throw sourceError(source, `may be a key, a comment or a setting. ${QUOTE_IT}`, number)
+  }
+  const [first, ...others] = lines.filter(({ kind }) => kind === 'key')
+  const doubtful = lines.filter(({ kind }) => kind === 'doubtful')
+  const unclear = lines.find(isUnclear)
+  if (unclear !== undefined) refuse(unclear)
+  if (first !== undefined) {
+    for (const line of doubtful) {
+      if (OTHER_COMMENT.test(line.text)) refuse(line)
+      // A random password looks like this, and a sentence does not.
+      if (/^\S{16,}$/.test(line.value))
+        warn(`${source.place(line.number)} counts as a comment or a setting. ${QUOTE_IT}`)
+    }
+    return [first, ...others]
+  }
+  const [only, second] = doubtful
+  if (only === undefined) {
+    const fault = all.length === 0 ? 'must not be empty' : 'has only comments or other settings, and no key'
+    throw sourceError(source, fault, all[0]?.number)
+  }
+  if (second !== undefined || /\s/.test(only.text)) refuse(second ?? only)
+  warn(`${source.place(only.number)} counts as the key, but looks like a comment or a setting. ${QUOTE_IT}`)
+  return [only]
 }
 
-/** Whole and valid, with padding. A comment sign before such a key makes its length invalid. */
-export const isPaddedBase64 = (text: string): boolean =>
-  text.length >= 16 &&
-  text.length % 4 === 0 &&
-  (/^[a-z\d+/]+==?$/i.test(text) || (/^[\w-]+==?$/.test(text) && beginsWithBase64(text)))
+/** The line of a variable that has only one. Nobody sets a variable to a comment, so its value is meant as the key. */
+export function readOnlyLine(text: string, ownName: RegExp, source: Source): Line | undefined {
+  const [only, second] = readLines(text, ownName, source)
+  return second === undefined ? only : undefined
+}
 
-/** Whether the writer may have meant the value as a comment or a setting. Quotes end the doubt. */
-export function isDoubtful({ kind, text, value, isInBlockComment = false }: Line): boolean {
-  if (kind !== 'key' || (isInBlockComment && text.startsWith(value))) return true
-  if (isPaddedBase64(value)) return false
-  // For a shell, `NAME= #text` is an empty variable and a comment.
-  if (value.startsWith('#') && /^[^#]*[=:]\s+#/.test(text)) return true
-  return text.startsWith(value) ? ASSIGNMENT.test(value) : text.endsWith(value) && isComment(value)
+/** The lines that are not blank. */
+const readLines = (text: string, ownName: RegExp, source: Source): Line[] =>
+  splitLines(text).flatMap((whole, index) => {
+    const trimmed = trim(whole)
+    if (CONTROL.test(whole) || /[\u200B\u2060\u2028\u2029]/.test(trimmed))
+      throw sourceError(source, 'has an invisible character: remove it', index + 1)
+    return trimmed === '' ? [] : { number: index + 1, text: trimmed, ...classify(trimmed, ownName) }
+  })
+
+function classify(text: string, ownName: RegExp): Pick<Line, 'kind' | 'value'> {
+  const value = valueOf(text)
+  if (text.startsWith('#'))
+    return { kind: /^#+(?:\s|$)|ROLLCALL_/.test(value) ? 'ignored' : 'doubtful', value }
+  // One of 4,096 keys in Base64 begins with //.
+  if (/^[a-z\d+/]{14,}==?$/i.test(value) && value.length % 4 === 0) return { kind: 'key', value }
+  if (OTHER_COMMENT.test(text)) return { kind: 'doubtful', value }
+  const [start = '', name] = ASSIGNMENT.exec(text) ?? []
+  if (name === undefined || paddedWord(text) !== undefined) return { kind: 'key', value }
+  if (ownName.test(name)) return { kind: 'key', value: valueOf(text.slice(start.length)) }
+  return { kind: /^[A-Z][A-Z\d_]{3,}$/.test(name) ? 'ignored' : 'doubtful', value }
 }
 
 const valueOf = (text: string): string => unquote(text.replace(/^(\S+)\s+#.*/, '$1'))
 
-/** Takes the place of a missing key. So the node starts, and lets nobody in. */
-export const unknownKey = (): string => randomBytes(32).toString('hex')
-
-/** What the release 06e5e51 reads in a line. */
-export const earlierValueOf = ({ text }: Line): string =>
-  valueOf(text.replace(/^(?:export\s+)?ROLLCALL_[A-Z_]+\s*=\s*/, ''))
-
-/**
- * The lines that are neither blank nor surely comments.
- *
- * @param ownName - matches the variables whose value is a key
- */
-export const readLines = (lines: readonly string[], ownName: RegExp): Line[] =>
-  lines.flatMap((whole, index) => {
-    const text = trim(whole)
-    const isSkipped = text === '' || (isComment(text) && !isPaddedBase64(valueOf(text)))
-    return isSkipped ? [] : { number: index + 1, whole, text, ...read(text, ownName) }
-  })
-
-/** A `ROLLCALL_` variable between the start and the end of a block comment is commented out. */
-export function withBlockComments(lines: readonly Line[], all: readonly string[]): Line[] {
-  const inside = new Set<number>()
-  let open: { readonly at: number; readonly end: string } | undefined
-  for (const [at, text] of all.map(trim).entries()) {
-    if (open === undefined && /^(?:\/\*|<!--)/.test(text)) open = { at, end: text[0] === '/' ? '*/' : '-->' }
-    if (open === undefined || !text.includes(open.end)) continue
-    for (let index = open.at; index <= at; index += 1) inside.add(index + 1)
-    open = undefined
-  }
-  return lines.map((line) =>
-    inside.has(line.number)
-      ? { ...line, isInBlockComment: true, kind: line.text.includes('ROLLCALL_') ? 'setting' : line.kind }
-      : line,
-  )
+/** The first word, if it may be Base64 with its padding. `LOG_LEVEL=` is an empty variable. */
+function paddedWord(text: string): string | undefined {
+  const [word] = /^[\w-]+=+(?=$|[\s,;|\\])/.exec(text) ?? []
+  if (word === undefined || /^(?=.*[_-])(?:[^a-z]+|[^A-Z]+)$/.test(word)) return undefined
+  return word.length >= 16 || (word === text && word.length % 4 === 0) ? word : undefined
 }
 
-/** The line of a variable that has only one. Nobody sets a variable to a comment, so its value is meant as the key. */
-export function readOnlyLine(lines: readonly string[], ownName: RegExp): Line | undefined {
-  const [whole, second] = lines.filter((line) => trim(line) !== '')
-  if (whole === undefined || second !== undefined) return undefined
-  const text = trim(whole)
-  return { number: lines.indexOf(whole) + 1, whole, text, ...read(text, ownName) }
-}
-
-function read(text: string, ownName: RegExp): Pick<Line, 'kind' | 'value'> {
-  const value = valueOf(text)
-  if (COMMENT_SIGN.test(text)) {
-    if (value.includes('ROLLCALL_')) return { kind: 'setting', value }
-    return { kind: isPaddedBase64(value) ? 'key' : 'ambiguous', value }
-  }
-  const [start = '', name] = ASSIGNMENT.exec(text) ?? []
-  if (name === undefined || beginsWithBase64(text)) return { kind: 'key', value }
-  if (ownName.test(name)) return { kind: 'key', value: valueOf(text.slice(start.length)) }
-  return { kind: /^[A-Z][A-Z\d_]{3,}$/.test(name) ? 'setting' : 'ambiguous', value }
-}
+/** `DATABASEPASSWORD=`, `ROLLCALL_SECRET= # none yet` and `//ROLLCALL_SECRET=old` must not become keys. */
+const isUnclear = ({ text, value, kind }: Line): boolean =>
+  (paddedWord(text)?.length ?? 0) % 4 !== 0 ||
+  (kind === 'key' && value.startsWith('#') && /^[^#]*[=:]\s*#+\s|^[^#]*[=:]\s+#/.test(text)) ||
+  (OTHER_COMMENT.test(text) && /ROLLCALL_|^(?:[-/;=*]+|rem)$/i.test(text))

@@ -1,4 +1,3 @@
-import { isUtf8 } from 'node:buffer'
 import { causeWithoutPath, HIDDEN_KEY, mayBeKey } from '../base/key-or-name.ts'
 import { RollcallError, type RollcallErrorCode } from '../base/errors.ts'
 import { readBoundedFile } from './bounded-file.ts'
@@ -22,8 +21,12 @@ export function fileSource(path: string): Source {
   }
 }
 
-export const variableSource = (name: string): Source => ({
-  place: () => `The variable ${name}`,
+/** @param text - the value. Only if it has several lines, a message names one */
+export const variableSource = (name: string, text = ''): Source => ({
+  place: (line) =>
+    line === undefined || !/[\r\n]/.test(text.trim())
+      ? `The variable ${name}`
+      : `The variable ${name}, line ${line},`,
   code: 'ROLLCALL_INVALID_OPTION',
 })
 
@@ -47,38 +50,16 @@ export function readBytes(path: string): Buffer {
   }
 }
 
-/** Reads a file that a person wrote. Warns if it has to guess the encoding. Throws `ROLLCALL_CONFIG_FILE`. */
-export function readText(path: string, warn: Warn, bytes: Buffer = readBytes(path)): string {
-  const text = decodeUnicode(bytes)
-  if (text !== undefined) return text
-  const lines = splitLines(bytes.toString('latin1'))
-  const line = lines.findIndex((each) => !isUtf8(Buffer.from(each, 'latin1')))
-  warn(`${fileSource(path).place(line + 1)} is not UTF-8, and is read as Windows-1252. Save it as UTF-8`)
-  return lines.map(decodeLine).join('\n')
-}
+const ENCODING_BY_MARK: Readonly<Record<string, string>> = { fffe: 'utf-16le', feff: 'utf-16be' }
 
-/** Decodes UTF-8 and UTF-16, and drops byte order marks. Undefined: the bytes are neither. */
-export function decodeUnicode(bytes: Buffer): string | undefined {
-  const start = bytes.toString('hex', 0, 6)
-  // Without a mark, UTF-16 shows by the zero halves of its first characters.
-  const isLittle = /^(?:fffe|(?:..00){3})/.test(start)
-  const isBig = /^(?:feff|(?:00..){3})/.test(start)
-  const encoding = isLittle ? 'utf-16le' : isBig ? 'utf-16be' : 'utf-8'
-  try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes).replace(/^\uFEFF+/, '')
-  } catch {
-    return undefined
-  }
+/** Reads UTF-8, or UTF-16 with a byte order mark. Throws `ROLLCALL_CONFIG_FILE`. */
+export function readText(path: string): string {
+  const bytes = readBytes(path)
+  const text = new TextDecoder(ENCODING_BY_MARK[bytes.toString('hex', 0, 2)]).decode(bytes)
+  // The decoder replaces wrong bytes with U+FFFD. UTF-16 without a mark has zeros.
+  const index = splitLines(text).findIndex((line) => line.includes('\uFFFD') || line.includes('\0'))
+  if (index >= 0) throw sourceError(fileSource(path), 'is not UTF-8 text. Save the file as UTF-8', index + 1)
+  return text
 }
 
 export const splitLines = (text: string): string[] => text.split(/\r\n?|\n/)
-
-/** The characters 128 to 159 of Windows-1252. The `TextDecoder` of some Node versions gives those of Latin-1. */
-const WINDOWS_1252 = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008DŽ\u008F\u0090‘’“”•–—˜™š›œ\u009DžŸ'
-
-/** Line by line, because two editors may have saved one file. */
-function decodeLine(latin1: string): string {
-  const bytes = Buffer.from(latin1, 'latin1')
-  if (isUtf8(bytes)) return new TextDecoder().decode(bytes)
-  return latin1.replaceAll(/[\u0080-\u009F]/g, (char) => WINDOWS_1252.charAt(char.charCodeAt(0) - 0x80))
-}

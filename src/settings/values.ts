@@ -1,10 +1,11 @@
+import { stripVTControlCharacters } from 'node:util'
+
 /** Spaces, and the invisible characters that come with a copy from a web page or a chat. */
 const OUTER_SPACE = /^[\s\u200B\u2060]+|(?<![\s\u200B\u2060])[\s\u200B\u2060]+$/g
-/** A tool may colour its output also when that goes to a file. */
-const COLOUR = /\p{Cc}\[[\d;]*m/gu
 const QUOTED = /^(?:"([^"]*)"|'([^']*)'|[“„]([^“”]*)[“”]|‘([^’]*)’)$/
 
-export const trim = (text: string): string => text.replaceAll(COLOUR, '').replaceAll(OUTER_SPACE, '')
+/** Also removes colours, which a tool may write even into a file. */
+export const trim = (text: string): string => stripVTControlCharacters(text).replaceAll(OUTER_SPACE, '')
 
 /** Removes outer spaces and one pair of quotes. `docker run --env-file` and `echo` on Windows keep the quotes. */
 export function unquote(text: string): string {

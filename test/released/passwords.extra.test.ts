@@ -5,8 +5,7 @@ import { dirname, join, resolve } from 'node:path'
 import { expect, test } from 'vitest'
 import { readAgentConfig } from '../../src/cli/agent/agent-config.ts'
 import { fileWith } from '../settings/files.ts'
-import { lacksHistory } from './project.ts'
-import { RELEASES } from './release.ts'
+import { lacksHistory, LAST_RELEASE } from './project.ts'
 
 type Reader = typeof readAgentConfig
 
@@ -33,40 +32,28 @@ async function releasedReader(release: string): Promise<Reader> {
   return ((await import(join(folder, path))) as { readAgentConfig: Reader }).readAgentConfig
 }
 
-async function read(reader: Reader, secretFile: string | undefined, env = {}) {
-  const warnings: string[] = []
-  const { registry } = await reader({ registry: {}, http: {}, secretFile }, env, (text) =>
-    warnings.push(text),
-  )
-  const keys = [registry.secret, registry.fallbackSecret ?? []].flat()
-  return { keys, warnings, isAlone: warnings.join().includes('joins no other') }
-}
+const read = async (reader: Reader, secretFile: string | undefined, env = {}): Promise<unknown> =>
+  (await reader({ registry: {}, http: {}, secretFile } as never, env, () => undefined)).registry.secret
 
-test.for(RELEASES.slice(RELEASES.indexOf('06e5e51')))(
-  '%s: a password in the variable keeps its keys, and gets no warning',
-  async (release, { skip }) => {
-    skip(lacksHistory(release))
-    const reader = await releasedReader(release)
-    for (const password of PASSWORDS) {
-      const ours = await read(readAgentConfig, undefined, { ROLLCALL_SECRET: password })
-      const theirs = await read(reader, undefined, { ROLLCALL_SECRET: password })
-      expect(ours.keys).toContain(password)
-      expect(ours, password).toMatchObject({ keys: theirs.isAlone ? [password] : theirs.keys, warnings: [] })
-    }
-  },
-)
+test('a password in the variable is the same secret as in the last release', async ({ skip }) => {
+  skip(lacksHistory(LAST_RELEASE))
+  const released = await releasedReader(LAST_RELEASE)
+  for (const password of PASSWORDS) {
+    const env = { ROLLCALL_SECRET: password }
+    expect(await read(readAgentConfig, undefined, env), password).toBe(await read(released, undefined, env))
+  }
+})
 
-test.for(['3b99ea0', ...RELEASES])(
-  '%s: a password in a file keeps its keys, unless a warning calls it a setting',
-  async (release, { skip }) => {
-    skip(lacksHistory(release))
-    const reader = await releasedReader(release)
-    const path = fileWith('')
-    for (const password of IN_FILES) {
-      writeFileSync(path, `${password}\n`)
-      const ours = await read(readAgentConfig, path)
-      if (ours.isAlone) expect(password).toMatch(/^[A-Z][A-Z\d_]{3,}=/)
-      else expect(ours.keys).toEqual(expect.arrayContaining((await read(reader, path)).keys))
-    }
-  },
-)
+test('a password in a file is the same secret as in the last release, unless it is a setting', async ({
+  skip,
+}) => {
+  skip(lacksHistory(LAST_RELEASE))
+  const released = await releasedReader(LAST_RELEASE)
+  const path = fileWith('')
+  for (const password of IN_FILES) {
+    writeFileSync(path, `${password}\n`)
+    const ours = read(readAgentConfig, path)
+    if (/^[A-Z][A-Z\d_]{3,}=/.test(password)) await expect(ours).rejects.toThrow('line 1, has only comments')
+    else expect(await ours, password).toBe(await read(released, path))
+  }
+})

@@ -101,7 +101,7 @@ test.each([
   [{ ROLLCALL_SECRET: '' }, 'ROLLCALL_SECRET is empty'],
   [{ ROLLCALL_SECRET_FILE: ' ' }, 'ROLLCALL_SECRET_FILE is empty'],
   [{ ROLLCALL_SECRET: 'hunter2' }, 'ROLLCALL_SECRET has a secret that is too short'],
-  [{ ROLLCALL_SECRET: '$(CLUSTER_SECRET_KEY)' }, 'ROLLCALL_SECRET has the name of another variable'],
+  [{ ROLLCALL_SECRET: '$(CLUSTER_SECRET_KEY)' }, 'ROLLCALL_SECRET looks like a placeholder'],
   [{ ROLLCALL_SECRET: KEY, ROLLCALL_SECRET_FILE: 'f' }, 'ROLLCALL_SECRET and ROLLCALL_SECRET_FILE are both'],
   [
     { ROLLCALL_REQUIRE_SEED_MAJORITY: '10' },

@@ -24,7 +24,6 @@ export const SAVED_FORMS: readonly (readonly [string, (text: string) => string |
   ['with CRLF', (text) => crlf(`${text}\n`)],
   ['with CR', (text) => `${text}\n`.replaceAll('\n', '\r')],
   ['by PowerShell', (text) => utf16(crlf(`\uFEFF${text}\n`))],
-  ['as UTF-16 without a mark', (text) => utf16(text)],
   ['as big-endian UTF-16', (text) => utf16(crlf(`\uFEFF${text}\n`)).swap16()],
   ['with blank lines', (text) => `\n${text.replaceAll('\n', '\n \n')}\n\n`],
   ['with outer spaces', (text) => `${text.replaceAll(/^|$/gm, ' \t')}\n`],

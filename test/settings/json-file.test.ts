@@ -15,11 +15,11 @@ test.each(SAVED_FORMS)('JSON can be saved %s', (_, save) => {
   expect(read(save(TEXT))).toEqual([CONFIG])
 })
 
-test('Windows-1252 is read, with a warning', () => {
-  expect(read(Buffer.from(TEXT.replace('–', '\u0096'), 'latin1'))).toEqual([
-    CONFIG,
-    expect.stringContaining('line 2, is not UTF-8, and is read as Windows-1252'),
-  ])
+test.each([
+  ['Windows-1252', Buffer.from(TEXT, 'latin1'), 2],
+  ['UTF-16 without a mark', Buffer.from(TEXT, 'utf16le'), 1],
+])('%s is refused with its line', (_, content, line) => {
+  expect(() => read(content)).toThrow(`line ${line}, is not UTF-8 text. Save the file as UTF-8`)
 })
 
 test.each(['Infinity', '"Infinity"', '1e999'])('a limit can be %s', (text) => {
@@ -59,16 +59,15 @@ test('a name that an object has twice gives a warning', () => {
 })
 
 test.each([
-  ['"secret": hunter2hunter2', 3, 'missing comma, quote'],
-  ['"secret": "hunter2" "zone": "a"', 3, 'missing comma, quote'],
-  ['"secret": "https://hunter2" x', 3, 'missing comma, quote'],
+  ['"secret": hunter2hunter2', 3, 'column 11'],
+  ['"secret": "hunter2" "zone": "a"', 3, 'column 21'],
   [`"secret": 'hunter2'`, 3, 'straight double quotes'],
   ['"secret": “hunter2”', 3, 'straight double quotes'],
-  ['"secret": "hunter2" // ours', 3, 'JSON has no comments'],
-  ['"secret": "hunter2", "page": False', 3, 'true, false or null'],
-  ['```', 3, 'remove the lines with ```'],
-  ['"secret": "hunter2",', 4, 'a comma after the last item'],
-  [String.raw`"secret": "hunter2", "stateFile": "C:\data"`, 3, String.raw`write each \ as \\`],
+  ['"secret": "hunter2" // ours', 3, 'no comments'],
+  ['"secret": "hunter2", "page": False', 3, 'column 30'],
+  ['```', 3, 'column 1'],
+  ['"secret": "hunter2",', 4, 'no comma after the last item'],
+  [String.raw`"secret": "hunter2", "stateFile": "C:\data"`, 3, '\\\\ for each \\'],
   ['"secret": "hunter2\t"', 3, 'has a tab'],
   ['"secret": "hunter2,\n"zone": "a"', 3, 'last quote'],
 ])('%j is refused with the line and the cause, and without the text', (fault, line, cause) => {

@@ -2,7 +2,6 @@ import { writeFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { TOKEN_SYNTAX } from '../../src/http/options.ts'
-import { readLines } from '../../src/settings/key-lines.ts'
 import { readSecretFile, readSecretVariable } from '../../src/settings/secrets.ts'
 import { readTokenFile } from '../../src/settings/tokens.ts'
 import { fileWith, SAVED_FORMS } from './files.ts'
@@ -11,7 +10,7 @@ const keys = fc
   .tuple(fc.uint8Array({ minLength: 16, maxLength: 33 }), fc.constantFrom('hex', 'base64'))
   .map(([bytes, encoding]) => Buffer.from(bytes).toString(encoding))
 
-const SIGNS = ['#', '# ', '##', '//', '/*', ';', '--', 'REM ', '#ROLLCALL_SECRET=']
+const SIGNS = ['#', '# ', '##', '#ROLLCALL_SECRET=']
 const SETTINGS = ['ROLLCALL_JOIN=', 'ROLLCALL_SECRET_FILE=', 'export DB_URL=', 'http_proxy = ', 'LOG_LEVEL: ']
 const otherLines = fc
   .array(
@@ -31,42 +30,44 @@ test('nothing but a key line is accepted, and no warning repeats a line', () => 
     const text = `${above}${key.startsWith('//') ? `"${key}"` : key}\n${below}`
     writeFileSync(path, save(text))
     const warn = (message: string) => expect(message.replace(path, '')).not.toMatch(/\S{16}/)
-    for (const options of [readSecretFile(path, warn, warn), readSecretVariable('NAME', text, warn)]) {
-      expect(options.secret).toBe(key)
-      for (const fallback of options.fallbackSecret ?? [])
-        expect(fallback.replaceAll('\0', '')).toContain(key)
-    }
+    expect(readSecretFile(path, warn)).toEqual({ secret: key })
+    expect(readSecretVariable('NAME', text, warn)).toEqual({ secret: key, fallbackSecret: [text] })
     expect(readTokenFile(path, TOKEN_SYNTAX)).toBe(key)
   })
   fc.assert(property, { seed: 1, numRuns: 500 })
 })
 
-test.each([
-  ['dGhpc2lzYWtleTE= # new', 'key'],
-  ['YWI=', 'key'],
-  ['YWI= # new', 'ambiguous'],
-  ['DEBUG=', 'setting'],
-])('only its length tells Base64 from an empty variable: %j is %s', (line, kind) => {
-  expect(readLines([line], /^ROLLCALL_SECRET$/)).toMatchObject([{ kind }])
-})
+const KEY = 'dGhpcyBpcyB0aGUga2V5IQ=='
+const UNCLEAR = 'may be a key, a comment or a setting'
+const NO_KEY = 'has only comments or other settings'
 
 test.each([
-  ['/*\nROLLCALL_SECRET=changemechangeme\n*/', /^[\da-f]{64}$/],
-  ['<!--\nROLLCALL_SECRET=changemechangeme\n-->\nthe-key-of-this-cluster', /^the-key-of-this-cluster$/],
-  ['/*\nthe-old-key-of-this-cluster\n*/', /^the-old-key-of-this-cluster$/],
-  ['ROLLCALL_SECRET= #changemechangeme', /^#changemechangeme$/],
-])('the file %j gives a warning and the secret %s', (text, secret) => {
-  const warnings: string[] = []
-  const options = readSecretFile(fileWith(text), (message) => void warnings.push(message))
-  expect(options.secret).toMatch(secret)
-  expect(warnings.join()).toMatch('comment')
-})
-
-test.each([
-  ['/*\nthe-old-token\n*/', /^the-old-token$/],
-  ['/*\nROLLCALL_TOKEN=changeme\n*/', /^[\da-f]{64}$/],
-])('the token file %j gives a warning and the token %s', (text, token) => {
-  const warnings: string[] = []
-  expect(readTokenFile(fileWith(text), TOKEN_SYNTAX, (message) => void warnings.push(message))).toMatch(token)
-  expect(warnings).toHaveLength(1)
+  [`// the hunter2 cluster\n${KEY}`, 1, UNCLEAR],
+  [`${KEY}\n;hunter2`, 2, UNCLEAR],
+  [`${KEY}\nREM hunter2`, 2, UNCLEAR],
+  [`${KEY}\n//${KEY}`, 2, UNCLEAR],
+  [`/*\nhunter2hunter2hunter2\n*/\n${KEY}`, 1, UNCLEAR],
+  [`<!-- hunter2\n${KEY}\n-->`, 1, UNCLEAR],
+  ['------------------------', 1, UNCLEAR],
+  ['//ROLLCALL_SECRET=hunter2', 1, UNCLEAR],
+  ['#the hunter2 cluster of the shop', 1, UNCLEAR],
+  ['#hunter2hunter2hunter2\n#k8s-eu1-production', 2, UNCLEAR],
+  ['DATABASEPASSWORD=', 1, UNCLEAR],
+  ['\n# hunter2', 2, NO_KEY],
+  ['#ROLLCALL_SECRET=hunter2hunter2hunter2', 1, NO_KEY],
+  ['ROLLCALL_JOIN=hunter2.example:7400', 1, NO_KEY],
+  [`# ours\n\u001B[K${KEY}`, 2, 'has an invisible character'],
+  [`hunter2\u200B${KEY}`, 1, 'has an invisible character'],
+  [Buffer.from(`${KEY}\n# hunter2 in Zürich`, 'latin1'), 2, 'is not UTF-8 text'],
+  [Buffer.from(KEY, 'utf16le'), 1, 'is not UTF-8 text'],
+])('the file %j is refused with its line', (content, line, fault) => {
+  const path = fileWith(content)
+  for (const read of [
+    () => readSecretFile(path, expect.unreachable),
+    () => readTokenFile(path, TOKEN_SYNTAX),
+  ]) {
+    expect(read).toThrow(`The file "${path}", line ${line}, ${fault}`)
+    expect(read).toThrow(expect.objectContaining({ code: 'ROLLCALL_CONFIG_FILE' }))
+    expect(read).not.toThrow(/hunter2|dGhp/)
+  }
 })

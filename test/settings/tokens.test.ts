@@ -21,23 +21,20 @@ test.each([`${TOKEN}\n`, `"${TOKEN}"`, ` '${TOKEN}'\r`, `Bearer ${TOKEN}`, `ROLL
 test.each([
   ['', '', 'must not be empty'],
   ['""\n', '', 'must not be empty'],
-  ['# hunter2', '', 'has only comments, and no token'],
+  ['# hunter2', ', line 1,', 'has only comments'],
+  ['#hunter2', ', line 1,', 'has only comments, and no token'],
+  ['${HUNTER_TOKEN}', ', line 1,', 'looks like a placeholder'],
   ['\nhunter2 hunter3', ', line 2,', 'has a token with white space'],
-  ['ROLLCALL_NAME=hunter2', ', line 1,', 'sets another variable'],
+  ['ROLLCALL_NAME=hunter2', ', line 1,', 'has only comments or other settings'],
   ['hunter2!', ', line 1,', 'has a malformed token: it must consist of A-Z'],
   ['hunter2\n\nhunter3', ', line 3,', 'has a second token'],
 ])('%j is refused with its source and the cause', (text, line, fault) => {
   const path = fileWith(text)
   expect(() => readTokenFile(path, TOKEN_SYNTAX)).toThrow(`The file "${path}"${line} ${fault}`)
   expect(() => readTokenFile(path, TOKEN_SYNTAX)).not.toThrow('hunter')
-  expect(() => readTokenVariable('ROLLCALL_TOKEN', text, TOKEN_SYNTAX)).toThrow(`ROLLCALL_TOKEN ${fault}`)
-})
-
-test('with only another setting, a server gets a token that nobody knows, and a warning', () => {
-  const warnings: string[] = []
-  const token = readTokenFile(fileWith('ROLLCALL_NAME=hunter2'), TOKEN_SYNTAX, (text) => warnings.push(text))
-  expect(token).toMatch(/^[\da-f]{64}$/)
-  expect(warnings).toEqual([expect.stringContaining('line 1, sets another variable')])
+  expect(() => readTokenVariable('ROLLCALL_TOKEN', text, TOKEN_SYNTAX)).toThrow(
+    new RegExp(`ROLLCALL_TOKEN(?:${line})? ${fault}`),
+  )
 })
 
 test('a variable of one line is the token, also if it looks like a setting', () => {
@@ -46,10 +43,10 @@ test('a variable of one line is the token, also if it looks like a setting', () 
 
 test('in a file, a token that looks like a comment gets a warning', () => {
   const warnings: string[] = []
-  expect(readTokenFile(fileWith('//todo'), TOKEN_SYNTAX, (text) => warnings.push(text))).toBe('//todo')
+  expect(readTokenFile(fileWith('--todo'), TOKEN_SYNTAX, (text) => warnings.push(text))).toBe('--todo')
   expect(warnings).toEqual([expect.stringContaining('looks like a comment')])
 })
 
 test('a wrapped token is refused with that cause', () => {
-  expect(() => readTokenFile(fileWith(`${'xY'.repeat(32)}\n${TOKEN}`), TOKEN_SYNTAX)).toThrow('wrapped')
+  expect(() => readTokenFile(fileWith(`${'xY'.repeat(32)}\n${TOKEN}`), TOKEN_SYNTAX)).toThrow('on one line')
 })
