@@ -82,7 +82,15 @@ export async function readAgentConfig(
   return {
     registry: registryOptionsOf(given, registryInFile),
     http: hasHttp
-      ? { ...httpInFile, ...withoutUndefined({ ...flags.http, ...tokensOf(flags, env, warn) }) }
+      ? withoutUndefined({
+          allowAnyone: registryInFile['allowAnyone'],
+          ...httpInFile,
+          ...withoutUndefined({
+            ...flags.http,
+            allowAnyone: given['allowAnyone'],
+            ...tokensOf(flags, env, warn),
+          }),
+        })
       : undefined,
     role: role && {
       ...role,

@@ -2,7 +2,7 @@ import { openConsole } from '../../console/server/console.ts'
 import { promRegistriesOf } from '../../console/server/metrics-text.ts'
 import { createRegistry } from '../../create.ts'
 import { RollcallError } from '../../base/errors.ts'
-import type { MetricsSource } from '../../http/options.ts'
+import { resolveServerOptions, type MetricsSource } from '../../http/options.ts'
 import type { Registry } from '../../registry/registry.ts'
 import { readAgentConfig } from './agent-config.ts'
 import type { AgentConfig, AgentFlags } from './agent-config.ts'
@@ -29,6 +29,8 @@ export async function runAgent(
     const config = await readAgentConfig(flags, process.env, (message) => warnings.push(message))
     const log = new AgentLog(errors, printer.json, config.logLevel)
     for (const message of warnings) log.warn(message)
+    // The API starts last. With a wrong option, the node would join the cluster only to leave it again.
+    if (config.http !== undefined) resolveServerOptions(config.http)
     const created = createRegistry({ ...config.registry, logger: log.forRegistry })
     const registry = await Promise.race([created, signal.received])
     // With `joinTimeoutMs`, the node may wait for long. It has no services yet, so the process can end at once.

@@ -122,6 +122,18 @@ test.each(['ROLLCALL_SECRET', 'ROLLCALL_SECRET_FILE'])(
   },
 )
 
+test.each([
+  ['the flag', { allowAnyone: true }, {}, { http: { allowAnyone: false } }, [true, true]],
+  ['the variable', {}, { ROLLCALL_ALLOW_ANYONE: '1' }, {}, [true, true]],
+  ['the variable that says no', {}, { ROLLCALL_ALLOW_ANYONE: '0' }, { allowAnyone: true }, [false, false]],
+  ['the file', {}, {}, { allowAnyone: true }, [true, true]],
+  ['http in the file', {}, {}, { http: { allowAnyone: true } }, [undefined, true]],
+  ['the file, except http', {}, {}, { allowAnyone: true, http: { allowAnyone: false } }, [true, false]],
+])('allowAnyone of the node and of the HTTP API comes from %s', async (_, flags, env, file, expected) => {
+  const { registry, http } = await read({ registry: flags, config: await createFile('c.json', file) }, env)
+  expect([registry.allowAnyone, http?.allowAnyone]).toEqual(expected)
+})
+
 test('an empty token is an error', async () => {
   await expect(read({}, { ROLLCALL_READ_TOKEN: '' })).rejects.toThrow('ROLLCALL_READ_TOKEN must not be empty')
 })
