@@ -17,6 +17,7 @@ const commands = {
     [...new Set(registry.services().map(({ name }) => name))].filter((name) => registry.lookup(name).ok),
   peers: () => registry.nodes().flatMap(({ id, self, status }) => (self || status !== 'up' ? [] : id)),
   events: () => events,
+  reload: (changes) => registry.reload(changes),
   administer: (administrators) => registry.reload({ administrators }),
   pull: (service) =>
     registry.levers.pull({

@@ -4,6 +4,8 @@ import type { Ready } from '../cli/sidecar.ts'
 import { CLUSTER } from '../support/cluster-name.ts'
 import { COMMAND, start } from '../console/processes.ts'
 import { fileWith } from '../settings/files.ts'
+import { projectWithPackage } from '../support/bundled.ts'
+import { startNode } from './nodes.ts'
 import { testWithRelease } from './release.ts'
 
 const KEY = '9f86d081884c7d659a2feaa0c55ad015'
@@ -55,39 +57,42 @@ for (const [form, content] of [
   )
 }
 
-testWithRelease(
-  'a new agent joins a released one whose file begins with a comment, and refuses the comment',
-  async (project) => {
-    const content = `${COMMENT}\n${KEY} \n`
-    const old = await startAgent(commandOf(project), content)
-    const upgraded = await startAgent(COMMAND, content, old)
-    await sees(old, upgraded)
-    await sees(upgraded, old)
-    expect(upgraded.log()).toContain('line 1, is no secret, but older agents dial with it')
-
-    const alone = await startAgent(COMMAND, content)
-    await startAgent(commandOf(project), COMMENT, alone)
-    await expect.poll(alone.log).toContain('the peer has another secret')
-  },
-  // Only this release takes a comment for a secret.
-  ['1da77e8'],
-)
-
 for (const [form, secret] of [
   ['a list in the variable', { variable: `["${KEY}", "${KEY.toUpperCase()}"]` }],
-  ['a comment above the key', `//rollcall-cluster-secret\n${KEY}\nROLLCALL_JOIN=seeds.example:7400\n`],
+  ['a comment above the key', `#rollcall-cluster-secret\n${KEY}\nROLLCALL_JOIN=seeds.example:7400\n`],
 ] as const) {
-  testWithRelease(
-    `a cluster with ${form} upgrades node by node`,
-    async (project) => {
-      const old = await startAgent(commandOf(project), secret)
-      const first = await startAgent(COMMAND, secret, old)
-      await sees(old, first)
-      old.kill()
-      const second = await startAgent(COMMAND, secret, first)
-      await sees(first, second)
-      await sees(second, await startAgent(commandOf(project), KEY, second))
-    },
-    ['06e5e51'],
-  )
+  testWithRelease(`a cluster with ${form} upgrades node by node`, async (project) => {
+    const old = await startAgent(commandOf(project), secret)
+    const first = await startAgent(COMMAND, secret, old)
+    await sees(old, first)
+    old.kill()
+    const second = await startAgent(COMMAND, secret, first)
+    await sees(first, second)
+    await sees(second, await startAgent(commandOf(project), KEY, second))
+  })
 }
+
+testWithRelease('released and present nodes rotate their secret, and none goes down', async (released) => {
+  const present = await projectWithPackage()
+  const next = KEY.toUpperCase()
+  const nodes = [await startNode(released, { secret: KEY })]
+  for (const project of [present, released, present])
+    nodes.push(await startNode(project, { secret: KEY, join: nodes[0]!.addresses }))
+  const names: string[] = []
+  /** Each node registers a further service, which all others must find. */
+  const talk = async (): Promise<void> => {
+    for (const node of nodes) {
+      names.push(`Service${String(names.length).padStart(2, '0')}`)
+      await node.ask('register', names.at(-1))
+    }
+    for (const node of nodes) await expect.poll(() => node.ask('found')).toEqual(names)
+  }
+  await talk()
+  for (const secret of [[KEY, next], [next, KEY], [next]]) {
+    for (const node of nodes) {
+      await node.ask('reload', { secret })
+      await talk()
+    }
+  }
+  for (const node of nodes) expect(await node.ask('events')).toEqual([])
+})

@@ -23,7 +23,8 @@ import { Libp2pTransport } from './transport.ts'
 export interface ReloadableTransport extends Transport {
   /**
    * Changes the options `secret` and `allow` of the running node. Options that are not given stay. Open connections stay
-   * too, except to peers that `allow` no longer lists. Throws `ROLLCALL_INVALID_OPTION`, and then changes nothing.
+   * too, except to peers that `allow` does not list, and those whose secret is removed.
+   * Throws `ROLLCALL_INVALID_OPTION`, and then changes nothing.
    */
   reload(changes: AccessOptions): void
 }

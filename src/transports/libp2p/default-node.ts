@@ -15,6 +15,8 @@ import { loadIdentity } from './storage/identity-file.ts'
 import { checkedYamux } from './stack/internals/frame-check.ts'
 import { gossipService } from './stack/gossip-service.ts'
 import { withListeners } from './stack/internals/listeners.ts'
+import type { RawConnection } from './stack/key-trial.ts'
+import type { PeerIdLike } from './stack/libp2p-node.ts'
 import type { ResolvedMesh, ResolvedNode } from './options.ts'
 import { MAX_PATIENCE } from '../shared/settings.ts'
 import { provideChannelUnref } from './stack/polyfill.ts'
@@ -57,7 +59,7 @@ function fitIdentify(addresses: Multiaddr[]): Multiaddr[] {
 export async function defaultNodeSettings(
   options: ResolvedNode,
   mesh: ResolvedMesh,
-  { access, reports, gate, questions, fallback }: OwnParts,
+  { access, reports, gate, questions, fallback, connectionSecrets }: OwnParts,
 ): Promise<Libp2pOptions> {
   const { identityFile } = options
   const listen = await Promise.all(options.listen.map(resolveListenAddress))
@@ -73,6 +75,9 @@ export async function defaultNodeSettings(
     reports.refused(peer, 'the option allow does not list this peer')
     return true
   }
+  // `allow` and `secret` may have changed during the handshake.
+  const isRefusedAtLast = (peer: PeerIdLike, connection: RawConnection): boolean =>
+    isRefused(peer.toString()) || !connectionSecrets.admit(connection, peer.toString())
   // libp2p's 10 s to open a stream must not overrule the options for a slower network.
   const negotiationMs = Math.max(10_000, Math.ceil(mesh.memberGraceMs))
   return {
@@ -94,6 +99,7 @@ export async function defaultNodeSettings(
         // A failed dial is reported by the mesh, with the address that was dialled.
         if (inbound.has(connection)) reports.refused(connection.remoteAddr.toString(), reason)
       },
+      (connection, secret) => connectionSecrets.record(connection, secret),
     ),
     connectionGater: {
       denyDialMultiaddr: () => false,
@@ -107,9 +113,8 @@ export async function defaultNodeSettings(
         return false
       },
       denyOutboundEncryptedConnection: (peer) => isRefused(peer.toString()),
-      // Again, because `allow` may have changed since.
-      denyInboundUpgradedConnection: (peer) => isRefused(peer.toString()),
-      denyOutboundUpgradedConnection: (peer) => isRefused(peer.toString()),
+      denyInboundUpgradedConnection: isRefusedAtLast,
+      denyOutboundUpgradedConnection: isRefusedAtLast,
     },
     connectionManager: {
       // The gate limits each address. These limits would also refuse members while a stranger floods this node.

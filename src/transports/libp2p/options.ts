@@ -138,7 +138,7 @@ export interface Libp2pTransportOptions extends MeshOptions, AccessOptions {
   readonly secret?: Secret | readonly Secret[]
   /**
    * Further secrets that the node accepts, and dials with when a peer refuses the first of `secret`. They end when
-   * `reload` changes `secret`. `optionsFromEnv` puts the raw text of `ROLLCALL_SECRET` here, if that differs from the secret. Default: none.
+   * `reload` removes a secret, or sets a single one. `optionsFromEnv` puts the raw text of `ROLLCALL_SECRET` here, if that differs from the secret. Default: none.
    */
   readonly fallbackSecret?: Secret | readonly Secret[]
   /**

@@ -36,7 +36,7 @@ export class Peers {
   readonly #events: PeersParts['events']
   readonly #book = new PeerBook((host) => mayDial(host, this.#origin.addresses.advertised()))
   readonly #forgotten: ForgottenPeers
-  /** Neighbours on which the watchdog hangs up. That is no sign of their death. */
+  /** Neighbours on which this node hangs up in order to connect again. That is no sign of their death. */
   readonly #reconnecting = new Set<NodeId>()
 
   readonly load = (): Load => this.#events()?.load ?? NO_LOAD

@@ -259,13 +259,15 @@ export class Libp2pTransport implements Transport {
     return access && fingerprintsOf(access.rules, this.id)
   }
 
-  /** Closes the connections to all peers that are not allowed any more. */
+  /** Closes the connections to all peers that are not allowed any more, and those whose secret was removed. */
   protected disconnectForbidden(): void {
     for (const { remotePeer } of this.#stack.node.getConnections()) {
       const peer = remotePeer.toString()
       if (!this.allows(peer))
         this.#peers.connections.hangUp(peer, 'the option allow does not list it any more')
     }
+    for (const peer of this.#origin.peersWithRemovedSecret())
+      this.#peers.reconnect(peer, 'its secret was removed')
   }
 
   hangUp(peer: NodeId, reason: string): void {

@@ -23,6 +23,7 @@ export function borrowedOrigin(stack: CheckedStack, { advertise, cluster }: Reso
     isShared: true,
     dial: (address, options) => node.dial(address, options),
     dialUnlessKnown: (_address, _isKnown, dial) => dial(),
+    peersWithRemovedSecret: () => [],
     arrivals: () => undefined,
     limitBacklog: () => undefined,
     resized: () => undefined,

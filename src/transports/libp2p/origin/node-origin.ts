@@ -26,6 +26,8 @@ export interface NodeOrigin {
     isKnown: (peer: NodeId) => boolean,
     dial: () => Promise<DialResult>,
   ): Promise<DialResult>
+  /** The peers that have a connection whose secret this node does not accept any more. */
+  peersWithRemovedSecret(): readonly NodeId[]
   /** Number of TCP connections that have arrived. Undefined if they are not counted. */
   arrivals(): number | undefined
   /** Makes the gossip for a slow link wait. Undefined if gossipsub is left as it is. */

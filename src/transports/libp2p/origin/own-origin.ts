@@ -7,6 +7,7 @@ import { SecretFallback } from './secret-fallback.ts'
 import { resolveAccess, type ResolvedMesh, type ResolvedNode } from '../options.ts'
 import { ProblemReports } from '../problem-reports.ts'
 import type { Access } from '../stack/access.ts'
+import { ConnectionSecrets } from '../stack/connection-secrets.ts'
 import { InboundGate } from '../stack/inbound-gate.ts'
 import { listenAddressesOf } from '../stack/internals/components.ts'
 import { limitBacklog } from '../stack/internals/gossip-backlog.ts'
@@ -23,6 +24,7 @@ export interface OwnParts {
   readonly gate: InboundGate
   readonly questions: IdentityQuestions
   readonly fallback: SecretFallback
+  readonly connectionSecrets: ConnectionSecrets
 }
 
 export function ownParts(options: ResolvedNode): OwnParts {
@@ -33,6 +35,7 @@ export function ownParts(options: ResolvedNode): OwnParts {
     gate: new InboundGate(options, (address, reason) => reports.refused(address, reason)),
     questions: new IdentityQuestions(),
     fallback: new SecretFallback(options.access),
+    connectionSecrets: new ConnectionSecrets(options.access),
   }
 }
 
@@ -44,7 +47,8 @@ export interface OwnOrigin extends NodeOrigin {
 /** A libp2p node that was built with these parts. */
 export function ownOrigin(stack: CheckedStack, { advertise }: ResolvedMesh, parts: OwnParts): OwnOrigin {
   const { node, pubsub } = stack
-  const { access, reports, gate, questions, fallback } = parts
+  const { access, reports, gate, questions, fallback, connectionSecrets } = parts
+  const maintainHeartbeat = spareHeartbeat(pubsub)
   const checkAllow = (): void => {
     for (const item of access.rules.allow ?? [])
       if (!isLibp2pId(item)) reports.refused(item, noIdWarning('allow', item), 'ROLLCALL_INVALID_OPTION')
@@ -75,7 +79,11 @@ export function ownOrigin(stack: CheckedStack, { advertise }: ResolvedMesh, part
       pubsub.addEventListener('gossipsub:heartbeat', heartbeat)
       checkAllow()
     },
-    maintain: spareHeartbeat(pubsub),
+    maintain() {
+      maintainHeartbeat()
+      connectionSecrets.forgetClosed()
+    },
+    peersWithRemovedSecret: () => connectionSecrets.peersWithRemovedSecret(),
     detach: () => Promise.resolve(),
     reload(changes) {
       access.change(resolveAccess(changes))

@@ -10,6 +10,9 @@ export interface AccessRules {
   readonly allow: ReadonlySet<NodeId> | undefined
 }
 
+const has = (secrets: readonly Uint8Array[], secret: Uint8Array): boolean =>
+  secrets.some((each) => Buffer.compare(each, secret) === 0)
+
 /** The current access rules of a node. */
 export class Access {
   #rules: AccessRules
@@ -34,10 +37,18 @@ export class Access {
     return this.#version
   }
 
-  /** New secrets also end the fallback secrets. */
+  /** New secrets also end the fallback secrets, except during a rotation, when a peer may still have only one of those. */
   change(rules: Partial<AccessRules>): void {
-    this.#rules = { ...this.#rules, ...(rules.secrets && { fallbackSecrets: [] }), ...rules }
+    const { secrets } = rules
+    const keepsFallbacks =
+      secrets === undefined || (secrets.length > 1 && this.#rules.secrets.every((each) => has(secrets, each)))
+    this.#rules = { ...this.#rules, ...(!keepsFallbacks && { fallbackSecrets: [] }), ...rules }
     this.#version++
+  }
+
+  /** Whether a connection may have this secret. Undefined stands for a connection without one. */
+  accepts(secret: Uint8Array | undefined): boolean {
+    return secret === undefined ? this.secrets.length === 0 : has(this.secrets, secret)
   }
 
   isAllowed(peer: NodeId): boolean {

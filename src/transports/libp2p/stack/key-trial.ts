@@ -35,13 +35,13 @@ async function cipher(protector: Protector, nonce: Uint8Array, data: Sendable): 
  * Protects an inbound connection with the secret that its peer uses.
  *
  * @param hello - the first bytes that a peer sends, before encryption
- * @returns `wrong` if the peer uses none of the secrets, and `ended` if it sent too little to tell
+ * @returns the connection and the index of its protector. `wrong` if the peer uses none of the secrets, and `ended` if it sent too little to tell
  */
 export async function protectWithAny(
   protectors: readonly Protector[],
   connection: RawConnection,
   hello: Uint8Array,
-): Promise<RawConnection | 'wrong' | 'ended'> {
+): Promise<{ readonly connection: RawConnection; readonly index: number } | 'wrong' | 'ended'> {
   const ownNonce = randomBytes(NONCE_BYTES)
   let send: (encrypted: Promise<Source>) => void = () => undefined
   const encrypted = new Promise<Source>((resolve) => (send = resolve))
@@ -60,21 +60,18 @@ export async function protectWithAny(
     start = Buffer.concat([start, next.value.subarray()])
   }
   const [nonce, data] = [start.subarray(0, NONCE_BYTES), start.subarray(NONCE_BYTES)]
-  for (const protector of protectors) {
+  for (const [index, protector] of protectors.entries()) {
     const first = await (await cipher(protector, nonce, once(data.subarray(0, hello.length)))).next()
     if (first.done === true || !Buffer.from(first.value.subarray()).equals(hello)) continue
     const rest = (async function* () {
       yield data
       yield* { [Symbol.asyncIterator]: () => iterator }
     })()
-    return {
-      ...connection,
-      source: await cipher(protector, nonce, rest),
-      sink: (source) => {
-        send(cipher(protector, ownNonce, source))
-        return sending
-      },
+    const sink: RawConnection['sink'] = (source) => {
+      send(cipher(protector, ownNonce, source))
+      return sending
     }
+    return { connection: { ...connection, source: await cipher(protector, nonce, rest), sink }, index }
   }
   return 'wrong'
 }

@@ -75,6 +75,7 @@ async function* checkHello(source: Source, fault: (cause: 'wrong' | 'ended') => 
  * any, connections are not protected, but a peer with a secret is still detected.
  * @param timeoutMs - how long a peer may take to send its random bytes. A flooded peer may let the connection wait.
  * In a dial, the time doubles after each silence of the address, as that of the whole dial does.
+ * @param onSecret - receives each connection that has a secret, with that secret
  */
 export const secretProtector =
   (
@@ -82,16 +83,23 @@ export const secretProtector =
     timeoutMs: number,
     isInbound: (connection: RawConnection) => boolean,
     onMismatch: MismatchListener,
+    onSecret: (connection: RawConnection, secret: Uint8Array) => void,
   ): Factory =>
   (components) => {
     const protect = (connection: RawConnection, waitMs: number): Protect => {
-      const [first, ...others] = secrets(connection).map((secret) =>
+      const candidates = secrets(connection)
+      const [first, ...others] = candidates.map((secret) =>
         preSharedKey({ psk: swarmKey(secret), timeout: waitMs })(components),
       )
       if (first === undefined) return (isInbound(connection) ? acceptPlain : dialPlain)(onMismatch)
-      return others.length > 0 && isInbound(connection)
-        ? protectInbound([first, ...others], waitMs, onMismatch)
-        : protectWith(first, onMismatch)
+      const onChoice = (index: number): void => {
+        const secret = candidates[index]
+        if (secret !== undefined) onSecret(connection, secret)
+      }
+      if (others.length > 0 && isInbound(connection))
+        return protectInbound([first, ...others], waitMs, onMismatch, onChoice)
+      onChoice(0)
+      return protectWith(first, onMismatch)
     }
     /** Dials in a row that got no bytes, by address. */
     const silences = new BoundedMap<string, number>(MAX_SILENT_ADDRESSES)
@@ -199,14 +207,22 @@ function wrongStart(start: Uint8Array): string {
 
 /** Accepts every one of several secrets. */
 const protectInbound =
-  (protectors: readonly Protector[], timeoutMs: number, onMismatch: MismatchListener): Protect =>
+  (
+    protectors: readonly Protector[],
+    timeoutMs: number,
+    onMismatch: MismatchListener,
+    onChoice: (index: number) => void,
+  ): Protect =>
   async (connection) => {
     let start: Uint8Array = new Uint8Array()
     const source = checkFirstChunk(connection.source, (bytes) => (start = bytes))
     const timer = setDeadline(systemClock, () => connection.abort(new SilentPeerError()), timeoutMs)
     try {
       const result = await protectWithAny(protectors, { ...connection, source }, HELLO)
-      if (typeof result === 'object') return result
+      if (typeof result === 'object') {
+        onChoice(result.index)
+        return result.connection
+      }
       // A peer that left after its random bytes has not shown its secret.
       if (result === 'ended' && (start.length === 0 || isNonce(start))) throw new SilentPeerError()
     } finally {

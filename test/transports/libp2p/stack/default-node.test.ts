@@ -22,6 +22,24 @@ test('a peer that `allow` no longer lists is refused at the end of its handshake
   expect(isRefused()).toBe(true)
 })
 
+test('a connection whose secret was removed is refused at the end of its handshake', async () => {
+  const options = resolveNodeOptions({
+    secret: ['the old secret of the cluster', 'the new secret of the cluster'],
+  })
+  const parts = ownParts(options)
+  const { connectionGater } = await defaultNodeSettings(options, resolveMeshOptions({}), parts)
+  const { secrets } = options.access
+  const connection = {} as never
+  parts.connectionSecrets.record(connection, secrets[0]!)
+  const areRefused = () => [
+    connectionGater?.denyInboundUpgradedConnection?.('a peer' as never, connection),
+    connectionGater?.denyOutboundUpgradedConnection?.('a peer' as never, connection),
+  ]
+  expect(areRefused()).toEqual([false, false])
+  options.access.change({ secrets: secrets.slice(1) })
+  expect(areRefused()).toEqual([true, true])
+})
+
 interface PeerExchange {
   readonly score: { score(): number }
   pxConnect(): Promise<void>
