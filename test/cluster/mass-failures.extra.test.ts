@@ -85,7 +85,7 @@ test.each([120_000, 10_000])(
   },
 )
 
-test('nobody calls the roll in a rollout, although newcomers and released seeds flood their beats', async () => {
+test('nobody requests beats in a rollout, although newcomers and released seeds flood their beats', async () => {
   const fleet = await Fleet.settled(40, 1)
   const published = tapGossip(fleet.nodes)
   await fleet.timedRollout()

@@ -17,7 +17,7 @@ test.each([
 
 // With seed 1, a node looks for gateways while the seeds are too busy to accept in time.
 test.each([1, 18])(
-  'a slow rollout of 40 nodes calls no roll, and no seed has all as neighbours (%d)',
+  'a slow rollout of 40 nodes causes no beat request, and no seed has all as neighbours (%d)',
   async (seed) => {
     const fleet = await Fleet.settled(40, seed, 0.1)
     let neighbours = 0

@@ -31,7 +31,7 @@ export const FIRST_SIGN_MS = 5_000
 type Timing = Pick<Surroundings, 'limits' | 'runTime' | 'counts' | 'ages' | 'load' | 'haveManyDied'>
 
 /** The longer down period of both nodes. If the member does not tell its own, its promise shows one that is much longer. */
-export function downPeriodOf(
+function downPeriodOf(
   { downPeriodMs, lastBeat }: Member,
   { limits, counts }: Pick<Timing, 'limits' | 'counts'>,
 ): number {

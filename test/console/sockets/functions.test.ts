@@ -73,6 +73,6 @@ test('a function of the console hides a global variable of the program, which st
     onTestFinished(() => void Reflect.deleteProperty(globalThis, name))
   }
   const { path } = await open()
-  expect(await runLines(path, 'typeof doctor\ntypeof topics\n')).toBe("'function'\n'function'\n")
+  expect(await runLines(path, 'typeof doctor\ntypeof metrics\n')).toBe("'function'\n'function'\n")
   expect(globalThis).toMatchObject(own)
 })
