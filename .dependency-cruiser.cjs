@@ -15,7 +15,7 @@ const INTERNALS = '^src/tracker/internals\\.ts$'
 
 const USERS_OF_INTERNALS = [
   '^src/(tracker|registry|presence)/',
-  '^src/(pile-up|console/server/console|fetch/(call|caller|one-service)|grpc/load-balancer|metrics/samples|service/(serve|start-registry|wait-report))\\.ts$',
+  '^src/(pile-up|console/server/console|fetch/(call|caller|one-service)|grpc/load-balancer|metrics/samples|service/(serve|wait-report))\\.ts$',
 ]
 
 const only = (from, allowed) => ({
@@ -137,9 +137,9 @@ module.exports = {
     ]),
     only('service', [
       REGISTRY_API,
-      '^src/(create|create-options|open-cluster|core/json|health/(types|describe-failure)|console/server/console)\\.ts$',
+      '^src/(create|create-options|core/json|health/(types|describe-failure)|console/server/console)\\.ts$',
       '^src/registry/(definition/(definition|local-addresses)|registration/(handle|observation|drain)|lifecycle/options)\\.ts$',
-      '^src/tracker/(log/(logger|alone-warning|node-warnings)|monitors/follow)\\.ts$',
+      '^src/tracker/(log/(logger|join-progress)|monitors/follow)\\.ts$',
       '^src/(fetch|settings|optional-packages)/',
       '^(node:)?(child_process|crypto|events|http|net|os|path|util)$',
     ]),

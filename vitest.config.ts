@@ -132,6 +132,8 @@ export default defineConfig(({ mode }) => {
       hookTimeout: 300_000,
       // Its default of 1 s is too short on a busy machine.
       expect: { poll: { timeout: 30_000 } },
+      // Tests cause faults on purpose, and real nodes warn of them on stderr.
+      onConsoleLog: (log) => !log.startsWith('rollcall: '),
       globalSetup: ['test/support/plain-environment.ts', 'test/support/bundled.ts'],
       setupFiles: ['test/support/compile-cache.setup.ts', 'test/support/forgotten-monitors.setup.ts'],
       experimental: { viteModuleRunner: !isNative, nodeLoader: false },

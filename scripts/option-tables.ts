@@ -81,7 +81,7 @@ const advanced = (options: readonly Documented[]): Documented[] =>
 
 const network = [
   ...from('transports/libp2p/options', 'Libp2pTransportOptions', 'MeshOptions'),
-  ...from('create-options', 'NetworkOptions', 'ProfileOption'),
+  ...from('create-options', 'NetworkOptions', 'ProfileOption', 'TrackerLogOption'),
 ]
 // `NetworkOptions` declares `transport` as users see it.
 const tracker = from('tracker/options', 'TrackerOptions').filter(({ name }) => name !== 'transport')

@@ -1,7 +1,7 @@
 import { RollcallError } from './base/errors.ts'
 import { profileOptions, type Profile } from './profiles.ts'
 import { REGISTRY_DEFAULTS, type RegistryOptions } from './registry/options.ts'
-import type { Logger } from './tracker/log/logger.ts'
+import { resolveLogger, type Logger } from './tracker/log/logger.ts'
 import { HAS_FIXED_PACE, TRACKER_DEFAULTS, type TrackerOptions } from './tracker/options.ts'
 import type { Transport } from './tracker/ports.ts'
 import { checkOption, printValue, MAX_TIMER_MS } from './base/validation.ts'
@@ -29,11 +29,6 @@ export interface NetworkOptions extends Libp2pTransportOptions {
    * wait for.
    */
   readonly joinTimeoutMs?: number
-  /**
-   * Says that this node is meant to listen beyond loopback without `secret` or `allow`. Otherwise it warns of that, and
-   * `startRegistry` refuses it. Default: false.
-   */
-  readonly allowAnyone?: boolean
 }
 
 export interface ProfileOption {
@@ -47,10 +42,13 @@ export interface ProfileOption {
 
 export interface TrackerLogOption {
   /**
-   * Receives an info line when a node comes or goes, and a warning for each problem, with advice. A problem that goes on is
-   * logged again after 1 min, 10 min, and then each hour. Default: no log.
+   * Receives a warning with advice for each problem, and an info line when the node starts and when a service comes or goes.
+   * `console` and pino fit. `false` logs nothing. Default: warnings and errors go to stderr.
+   *
+   * A tracker without a registry logs the nodes that come and go. A problem that goes on is logged again after 1 min, 10 min,
+   * and then each hour. A simulated node has no log by default.
    */
-  readonly logger?: Logger
+  readonly logger?: Logger | false
 }
 
 /**
@@ -64,7 +62,7 @@ export type CreateTrackerOptions = AllowUndefined<
 >
 
 export type CreateRegistryOptions = AllowUndefined<
-  Omit<RegistryOptions, 'transport'> & NetworkOptions & ProfileOption
+  Omit<RegistryOptions, 'transport' | 'logger'> & NetworkOptions & ProfileOption & TrackerLogOption
 >
 
 /** The options of one layer, and those of the libp2p node below it. */
@@ -82,15 +80,7 @@ const NETWORK_OPTIONS = [
   'fallbackSecret',
   'stateFile',
 ]
-const TRACKER_OPTIONS = [
-  ...Object.keys(TRACKER_DEFAULTS),
-  'transport',
-  'name',
-  'zone',
-  'clock',
-  'random',
-  'logger',
-]
+const TRACKER_OPTIONS = [...Object.keys(TRACKER_DEFAULTS), 'transport', 'name', 'zone', 'clock', 'random']
 /** Only a registry uses them. A tracker ignores them, because `optionsFromEnv` serves both. */
 const REGISTRY_ENV_OPTIONS = ['administrators', 'safeRollouts']
 const REGISTRY_OPTIONS = [
@@ -103,7 +93,7 @@ const REGISTRY_OPTIONS = [
 /** Separates the options of a tracker from those of the network. Throws `ROLLCALL_INVALID_OPTION`. */
 export const splitCreateTrackerOptions = (
   options: CreateTrackerOptions,
-): Split<Omit<TrackerOptions, 'transport'> & TrackerLogOption> =>
+): Split<Omit<TrackerOptions, 'transport'> & Pick<RegistryOptions, 'logger'>> =>
   split(options, TRACKER_OPTIONS, REGISTRY_ENV_OPTIONS)
 
 /** Separates the options of a registry from those of the network. Throws `ROLLCALL_INVALID_OPTION`. */
@@ -112,7 +102,7 @@ export const splitCreateRegistryOptions = (
 ): Split<Omit<RegistryOptions, 'transport'>> => split(options, REGISTRY_OPTIONS)
 
 function split<Rest>(
-  options: AllowUndefined<NetworkOptions & ProfileOption & Rest>,
+  options: AllowUndefined<NetworkOptions & ProfileOption & TrackerLogOption>,
   known: readonly string[],
   ignored: readonly string[] = [],
 ): Split<Rest> {
@@ -125,7 +115,7 @@ function split<Rest>(
   const network: Record<string, unknown> = {}
   const rest: Record<string | symbol, unknown> = {}
   checkSecretGiven(options)
-  const { profile, joinTimeoutMs, allowAnyone = false, ...given } = options as Record<string, unknown>
+  const { profile, joinTimeoutMs, allowAnyone, logger, ...given } = options as Record<string, unknown>
   for (const [option, value] of Object.entries(profileOptions(profile as Profile | undefined))) {
     if (option in TRACKER_DEFAULTS) rest[option] = value
     else network[option] = value
@@ -148,7 +138,10 @@ function split<Rest>(
   for (const [option, networkOption] of SIZE_OPTIONS)
     fitNetworkLimit(network, networkOption, option, rest[option])
   checkJoinTimeout(joinTimeoutMs, options)
-  checkOption(typeof allowAnyone === 'boolean', 'allowAnyone', allowAnyone, 'must be true or false')
+  // A transport of the caller has its own rules for who may join, so it ignores this option.
+  network['allowAnyone'] = allowAnyone
+  if (logger !== undefined || options.transport?.isSimulated !== true)
+    rest['logger'] = resolveLogger(options.logger)
   return { network: network, rest: rest as Rest, joinTimeoutMs }
 }
 

@@ -6,12 +6,9 @@ import {
   type CreateTrackerOptions,
 } from './create-options.ts'
 import { RollcallError } from './base/errors.ts'
-import { describeOpenCluster } from './open-cluster.ts'
 import { warnOfPileUp } from './pile-up.ts'
 import { createRegistry as createRegistryOnTransport } from './registry/create-registry.ts'
-import { ALLOWS_ANYONE } from './registry/operations/doctor/own-facts.ts'
 import type { Registry } from './registry/registry.ts'
-import { checkLogger, warn } from './tracker/log/logger.ts'
 import { describeFirstSync } from './tracker/log/alone-warning.ts'
 import { logTracker } from './tracker/log/tracker-log.ts'
 import { setDeadline } from './base/time/deadline.ts'
@@ -25,6 +22,8 @@ import { libp2pTransport } from './transports/libp2p/create.ts'
  *
  * Resolves when the node listens. Other nodes appear afterwards, as it connects to them. With `joinTimeoutMs`, it
  * resolves when the first of them is up.
+ *
+ * Beyond loopback, the node needs `secret`, `allow` or `allowAnyone`. Warnings go to stderr, unless `logger` is given.
  *
  * Rejects with `ROLLCALL_INVALID_OPTION`, `ROLLCALL_INVALID_ADDRESS`, `ROLLCALL_IDENTITY_FILE`,
  * `ROLLCALL_START_FAILED` or `ROLLCALL_JOIN_TIMEOUT`. While it waits for the first node, also with
@@ -45,8 +44,7 @@ export async function createStoppableRegistry(
   const { network, rest, joinTimeoutMs } = splitCreateRegistryOptions(options)
   const transport = options.transport ?? (await outsideRequests(() => libp2pTransport(network)))
   const registry = await createRegistryOnTransport({ ...rest, transport })
-  warnOfSetup(registry.tracker, options)
-  if (options.allowAnyone === true) ALLOWS_ANYONE.add(registry.tracker)
+  if (options.transport === undefined) warnOfPileUp(registry.tracker, options.cluster)
   if (joinTimeoutMs !== undefined)
     await waitForFirstPeer(registry.tracker, joinTimeoutMs, options, stopRequested)
   return registry
@@ -64,20 +62,12 @@ export async function createTracker<Topics = AnyTopics>(
 ): Promise<Tracker<Topics>> {
   const { network, rest, joinTimeoutMs } = splitCreateTrackerOptions(options)
   const { logger, ...trackerOptions } = rest
-  checkLogger(logger)
   const transport = options.transport ?? (await outsideRequests(() => libp2pTransport(network)))
   const tracker = await startTracker<Topics>({ ...trackerOptions, transport })
   if (logger !== undefined) logTracker(tracker, logger)
-  warnOfSetup(tracker, options)
+  if (options.transport === undefined) warnOfPileUp(tracker, options.cluster)
   if (joinTimeoutMs !== undefined) await waitForFirstPeer(tracker, joinTimeoutMs, options)
   return tracker
-}
-
-function warnOfSetup(tracker: Tracker, options: CreateTrackerOptions): void {
-  if (options.transport !== undefined) return
-  warnOfPileUp(tracker, options.cluster)
-  const open = describeOpenCluster(options)
-  if (open !== undefined) warn(tracker, `This node listens on ${open}`)
 }
 
 /**

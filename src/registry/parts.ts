@@ -2,6 +2,7 @@ import type { RollcallError } from '../base/errors.ts'
 import type { Clock } from '../base/time/clock.ts'
 import { inBackground } from '../base/time/system.ts'
 import { internalsOf } from '../tracker/internals.ts'
+import type { Readiness } from '../tracker/readiness.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import { CallTracker } from './balance/call-tracker.ts'
 import { Dependents } from './lifecycle/dependents.ts'
@@ -19,7 +20,6 @@ import { UnavailableServices } from './operations/journal/unavailable.ts'
 import { LeverDesk } from './operations/levers/lever-desk.ts'
 import { Overlay } from './operations/levers/overlay.ts'
 import type { ResolvedRegistryBehaviour } from './options.ts'
-import { Readiness } from './readiness.ts'
 import { Registrations } from './registration/registrations.ts'
 import { Authorizer } from './stages/authorizer.ts'
 import { Line } from './stages/line.ts'
@@ -79,7 +79,7 @@ export class RegistryParts {
     })
     const blame = new Blame(this.calls, options.outliers, log, (node) => tracker.silenceOf(node))
     this.calls.listener = blame
-    const readiness = (this.readiness = new Readiness(tracker, log))
+    const readiness = (this.readiness = internalsOf(tracker).readiness)
     this.lookups = new Lookups({ ...core, calls: this.calls, whyNotJoined: () => readiness.whyNotJoined() })
     this.watches = new Watches(core)
     this.announcer = new Announcer(core)
@@ -140,7 +140,6 @@ export class RegistryParts {
   /** Closes the tracker and all parts. Those who still wait for an instance get `reason`. */
   async #leave(reason: RollcallError): Promise<void> {
     this.#audit.stop()
-    this.readiness.close()
     this.lookups.rejectWaiters(reason)
     this.watches.close()
     await this.#tracker.close()

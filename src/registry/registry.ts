@@ -5,6 +5,7 @@ import { keyOfVersion, shareClass } from '../base/copies.ts'
 import { RollcallError } from '../base/errors.ts'
 import { Emitter } from '../base/emitter.ts'
 import { internalsOf } from '../tracker/internals.ts'
+import type { UnreadyReason } from '../tracker/readiness.ts'
 import type { Tracker } from '../tracker/tracker.ts'
 import type { NodeInfo } from '../tracker/types.ts'
 import { callOptionsOf } from './definition/definition.ts'
@@ -35,7 +36,6 @@ import type {
 } from './api/lookups.ts'
 import { splitReloadOptions, type ReloadOptions, type ResolvedRegistryBehaviour } from './options.ts'
 import { RegistryParts } from './parts.ts'
-import type { UnreadyReason } from './readiness.ts'
 import type { RegistrationHandle } from './registration/handle.ts'
 import type { RegisterOptions } from './registration/registrations.ts'
 import { subscribe, type ServiceEvent } from './subscription.ts'
@@ -139,7 +139,7 @@ export class Registry extends Emitter<RegistryEvents> {
 
   /**
    * Resolves with true when this node is ready, by the rule of the route `/readyz`: lookups show the entries of its first
-   * sync, or it has no other node to join, and it is not isolated. With `requireSeedMajority`, enough nodes at its seeds must
+   * sync, or it has no other node to join, and it is not isolated. No more nodes at its seeds may refuse it than
    * accept it. A process that offers a service should await `registration.whenReady()` instead.
    *
    * A node that meets no other keeps trying without a time limit, and logs why. Once it has met one, it waits at most 30 s
@@ -152,17 +152,19 @@ export class Registry extends Emitter<RegistryEvents> {
    * - A node cannot wait for nodes of which it has not heard. If all seeds restart together without a `stateFile`, they are
    *   ready before the other nodes have dialled them again.
    *
-   * With `requireSeedMajority`, a node counts neither itself nor addresses that do not answer, so a blocked port is no
-   * refusal. It waits until it has looked up at least one entry of `join`, and uses the last result if a later lookup fails.
-   * An entry that it could never look up does not count, and a load balancer counts as one node. So list all nodes under one
-   * name, such as a headless service.
+   * A node counts its seeds only until it is first ready. It counts neither itself nor addresses that do not answer within a
+   * second, so a blocked port is no refusal. A load balancer counts as one node, so list all nodes under one name, such as a
+   * headless service. If a lookup of a name fails, the last result counts.
    *
-   * That rule cannot know which side has the right settings. Suppose that three good nodes run, and a rollout adds nodes
-   * with a wrong secret. One or two of them stay unready. Three or four also keep a new good node unready. Five or more
-   * become ready, because four accept each of them and only three refuse it. So let a rollout add one node at a time.
+   * With `requireSeedMajority`, a tie is not enough. The node also waits for slow seeds, and until it has looked up at least one
+   * entry of `join`.
+   *
+   * The count cannot know which side has the right settings. Suppose that three good nodes run, and a rollout adds nodes
+   * with a wrong secret. Up to three of them stay unready. With the fourth they become ready, because three accept each of them
+   * and three refuse it. With `requireSeedMajority`, it takes five. So let a rollout add one node at a time.
    */
   whenReady(): Promise<boolean> {
-    return this.#parts.readiness.wait()
+    return this.tracker.whenReady()
   }
 
   /**
@@ -367,8 +369,9 @@ export class Registry extends Emitter<RegistryEvents> {
   /**
    * Changes the options `secret`, `allow`, `authorize` and `administrators` while the node runs. Options that are not given stay.
    *
-   * Connections stay open, except those to nodes that `allow` no longer lists. Those nodes go down within one broadcast
-   * period. A new `authorize` is asked about all instances, as in `reauthorize`.
+   * Connections stay open, except those to nodes that `allow` does not list, which go down within one broadcast period. Those that
+   * were made with a secret that is removed close too, and nodes that share another secret connect again at once.
+   * A new `authorize` is asked about all instances, as in `reauthorize`.
    *
    * Throws `ROLLCALL_INVALID_ARGUMENT` or `ROLLCALL_INVALID_OPTION`, and then changes nothing. `secret` and `allow` need
    * the default node: with a `transport` that cannot change them, they are invalid.

@@ -1,4 +1,4 @@
-import { RollcallError, toError } from '../base/errors.ts'
+import { toError } from '../base/errors.ts'
 import { getsSignals } from '../base/signals.ts'
 import { StopListener } from '../base/stop-listener.ts'
 import { systemClock } from '../base/time/system.ts'
@@ -7,27 +7,18 @@ import { checkOption, isRecord } from '../base/validation.ts'
 import type { ConsoleOptions } from '../console/server/console.ts'
 import type { CreateRegistryOptions } from '../create-options.ts'
 import { createStoppableRegistry } from '../create.ts'
-import { describeOpenCluster } from '../open-cluster.ts'
-import type { Logger } from '../registry/api/types.ts'
 import { checkShutdown, type ShutdownOptions, warnOfWorker } from '../registry/lifecycle/options.ts'
 import { DRAIN_DEFAULTS } from '../registry/registration/drain.ts'
 import type { Registry } from '../registry/registry.ts'
-import { optionsFromEnv, SECRET_VARIABLES, VARIABLES, type Env } from '../settings/environment.ts'
-import { internalsOf } from '../tracker/internals.ts'
-import { ALONE_MS } from '../tracker/log/alone-warning.ts'
-import { warn } from '../tracker/log/logger.ts'
-import { patientLogger } from '../tracker/log/node-warnings.ts'
+import { withVariables } from '../settings/environment.ts'
+import { resolveLogger, warn, writeLine } from '../tracker/log/logger.ts'
 import { nodeName } from './node-name.ts'
 
 /** The options of `createRegistry`, and some more. They win over the variables. An undefined option counts as absent. */
 export interface StartRegistryOptions
-  extends
-    Omit<CreateRegistryOptions, 'logger'>,
-    Pick<ShutdownOptions, 'graceMs' | 'settleMs' | 'until' | 'after'> {
+  extends CreateRegistryOptions, Pick<ShutdownOptions, 'graceMs' | 'settleMs' | 'until' | 'after'> {
   /** The variables to read, see `optionsFromEnv`. `false` reads none. Default: `process.env`. */
   readonly env?: Readonly<Record<string, string | undefined>> | false | undefined
-  /** Receives the log. `false` logs nothing. Default: warnings and errors go to stderr. */
-  readonly logger?: Logger | false | undefined
   /** The options of `openConsole`. `false` opens no console. Default: a console at the default path. */
   readonly console?: ConsoleOptions | boolean | undefined
   /** The signals that start `registry.shutdown`. With `false`, call it yourself. Default: SIGTERM and SIGINT. Under pm2, its message `shutdown` counts too. */
@@ -35,13 +26,10 @@ export interface StartRegistryOptions
 }
 
 const ignore = (): void => undefined
-// oxlint-disable-next-line no-console -- Unlike `process.stderr`, it ignores a closed pipe.
-const toStderr = (line: string): void => console.error('rollcall: %s', line)
-const STDERR_LOGGER: Logger = { debug: ignore, info: ignore, warn: toStderr, error: toStderr }
 
 /**
- * Starts a registry for a program that owns its process. Unlike `createRegistry`, it reads the variables `ROLLCALL_*`, sets
- * `safeRollouts`, logs warnings, opens the console, and shuts down at SIGTERM and SIGINT. The node gets a name such as
+ * Starts a registry for a program that owns its process. Unlike `createRegistry`, it reads the variables `ROLLCALL_*`,
+ * opens the console, and shuts down at SIGTERM and SIGINT. The node gets a name such as
  * `billing-x7k2q@web-1`: the main script, five random characters, and the host.
  *
  * It resolves when the node listens, so listeners that you add at once hear of every instance. With `joinTimeoutMs` it
@@ -51,8 +39,7 @@ const STDERR_LOGGER: Logger = { debug: ignore, info: ignore, warn: toStderr, err
  * A signal during the start runs `after` and ends the process, without a result. If the program listens for that signal too,
  * or at the message of pm2, it resolves with a registry that is stopping.
  *
- * Rejects as `optionsFromEnv` throws, and as `createRegistry` rejects. Also rejects with `ROLLCALL_INVALID_OPTION` if other
- * hosts could join without `secret` or `allow`, unless `allowAnyone` is set.
+ * Rejects as `optionsFromEnv` throws, and as `createRegistry` rejects.
  *
  * @example
  * const registry = await startRegistry({ join: '127.0.0.1:7400', after: () => database.end() })
@@ -61,7 +48,6 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
   checkOption(isRecord(options), 'options', options, 'must be an object')
   const {
     env = process.env,
-    logger = STDERR_LOGGER,
     console: consoleOptions = true,
     signals = ['SIGTERM', 'SIGINT'],
     graceMs,
@@ -85,7 +71,9 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
     }),
   )
   try {
-    const all = nodeOptions(others, env, logger)
+    const logger = resolveLogger(options.logger)
+    const given = withVariables(others, env === false ? {} : env, (line) => writeLine(logger, 'warn', line))
+    const all = { name: nodeName(), safeRollouts: true, ...given }
     const openConsole =
       consoleOptions === false
         ? undefined
@@ -93,8 +81,6 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
 
     // Nothing is awaited after this, so that the listeners which the program adds next miss no event.
     const registry = await createStoppableRegistry(all, stopRequested)
-    // Otherwise a seed that is a little late would be dialled only after the node has warned that it is alone.
-    internalsOf(registry.tracker).catchingUp.seedSearch.begin(ALONE_MS)
     if (listener?.isFatal === true) return await stopUnused(registry, listener, shutdown)
     if (listener !== undefined) registry.lifecycle.adopt(listener, shutdown)
     openConsole?.(registry)
@@ -118,37 +104,6 @@ async function stopUnused(
   registry.lifecycle.adopt(listener, { after })
   await sleep(systemClock, DRAIN_DEFAULTS.graceMs)
   return registry
-}
-
-/** Throws as `optionsFromEnv`, and if other hosts could join the node unchecked. */
-function nodeOptions(
-  given: CreateRegistryOptions,
-  env: Env | false,
-  logger: Logger | false,
-): CreateRegistryOptions {
-  const all: CreateRegistryOptions = {
-    name: nodeName(),
-    safeRollouts: true,
-    ...withVariables(given, env === false ? {} : env),
-    logger: logger === false ? undefined : patientLogger(logger),
-  }
-  const open = describeOpenCluster(all)
-  if (open !== undefined)
-    throw new RollcallError('ROLLCALL_INVALID_OPTION', `This node would listen on ${open}`)
-  return all
-}
-
-/** A variable whose option is given is not read, so a wrong value in it does no harm. */
-function withVariables(options: CreateRegistryOptions, env: Env): CreateRegistryOptions {
-  // `secret: undefined` must stay an error.
-  const given = Object.fromEntries(
-    Object.entries(options).filter(([option, value]) => value !== undefined || option === 'secret'),
-  )
-  const names = [
-    ...Object.entries(VARIABLES).flatMap(([option, name]) => (option in given ? [] : name)),
-    ...('secret' in given ? [] : SECRET_VARIABLES),
-  ]
-  return { ...optionsFromEnv(Object.fromEntries(names.map((name) => [name, env[name]]))), ...given }
 }
 
 /** Consoles open in turn, because that of a registry which has closed at once may still hold the path. */

@@ -4,14 +4,14 @@ import type { Instance } from '../registry/api/types.ts'
 import type { RegistrationHandle } from '../registry/registration/handle.ts'
 import type { Registry } from '../registry/registry.ts'
 import { internalsOf } from '../tracker/internals.ts'
-import { LOGGERS, warn } from '../tracker/log/logger.ts'
+import { isLogged, LOGGERS, warn } from '../tracker/log/logger.ts'
 
 const REPORT_AFTER_MS = 5_000
 
 /** Says once in the log what `serve` still waits for. Returns a function that cancels this. */
 export function reportLongWait(registry: Registry, registration: RegistrationHandle): () => void {
   const { tracker } = registry
-  if (LOGGERS.get(tracker) === undefined) return () => undefined
+  if (!isLogged(LOGGERS.get(tracker), 'warn')) return () => undefined
   let lastRun: ProbeRun | undefined
   const onRun = ({ instance, run }: { readonly instance: Instance; readonly run: ProbeRun }): void => {
     if (instance.id === registration.instance.id && ['startup', 'readiness'].includes(run.probe))

@@ -1,5 +1,9 @@
 import type { NodeId } from '../core/frame.ts'
-import { splitCreateRegistryOptions, type ProfileOption } from '../create-options.ts'
+import {
+  splitCreateRegistryOptions,
+  type CreateRegistryOptions,
+  type ProfileOption,
+} from '../create-options.ts'
 import type { RegistryOptions } from '../registry/options.ts'
 import { createRegistry } from '../registry/create-registry.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -16,7 +20,9 @@ import type { NodeClock } from './virtual-clock.ts'
  * Options of a simulated node: those of `createRegistry` without the ones for the network. The simulation provides the
  * name, clock, random numbers and transport.
  */
-export type SimNodeOptions = Omit<RegistryOptions, 'transport' | 'clock' | 'random' | 'name'> & ProfileOption
+export type SimNodeOptions = Omit<RegistryOptions, 'transport' | 'clock' | 'random' | 'name' | 'logger'> &
+  ProfileOption &
+  Pick<CreateRegistryOptions, 'logger'>
 
 export interface SimNodeSetup {
   readonly net: SimulatedNetwork

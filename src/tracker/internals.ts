@@ -5,7 +5,9 @@ import type { NodeId } from '../core/frame.ts'
 import type { Progress } from './engine.ts'
 import type { MonitoredEntries } from './monitors/monitored-entries.ts'
 import type { ResolvedTrackerOptions } from './options.ts'
+import type { Transport } from './ports.ts'
 import type { CatchingUp } from './sync/catching-up.ts'
+import type { Readiness } from './readiness.ts'
 import type { StalledOwners } from './sync/stalled-owners.ts'
 import type { Thaw } from './sync/thaw.ts'
 import type { CloseHook, NodeInfo } from './types.ts'
@@ -16,11 +18,13 @@ export interface TrackerInternals {
   readonly clock: Clock
   readonly ticks: SharedTicks
   readonly options: Pick<ResolvedTrackerOptions, 'broadcastPeriodMs' | 'downPeriodMs' | 'maxMetaBytes'>
+  readonly transport: Pick<Transport, 'cluster' | 'accessFingerprints'>
   readonly progress: Progress
   /** Asks other nodes what they believe, and answers them. */
   readonly views: Views
   /** Waits for the first sync, and for other nodes to have the writes of this one. */
   readonly catchingUp: CatchingUp
+  readonly readiness: Readiness
   /** Whether this node is behind after a pause of its process. */
   readonly thaw: Thaw
   /** Whether this node is behind because the writes of another one do not arrive. */

@@ -10,9 +10,11 @@ import { Emitter, EventQueue } from '../base/emitter.ts'
 import { Engine } from './engine.ts'
 import { INTERNALS, type TrackerInternals } from './internals.ts'
 import { LocalWrites } from './local-writes.ts'
+import { warn } from './log/logger.ts'
 import type { Monitor } from './monitors/monitor.ts'
 import { resolveTrackerOptions, type ResolvedTrackerOptions, type TrackerOptions } from './options.ts'
 import type { AccessOptions } from './ports.ts'
+import { Readiness } from './readiness.ts'
 import {
   TRACKER_EVENTS,
   type CloseHook,
@@ -52,6 +54,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   readonly #options: ResolvedTrackerOptions
   readonly #engine: Engine
   readonly #writes: LocalWrites
+  readonly #readiness: Readiness
   readonly #events = new EventQueue()
   readonly #readers = new TopicReaders((topic) => this.#engine.known.replica.list(topic), this.#events)
   readonly #dependents = new Set<{ close(): Promise<void> }>()
@@ -68,6 +71,12 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       identityConflict: () => this.#closeAfterIdentityConflict(),
     })
     this.#writes = new LocalWrites(options, this.#engine, () => this.closed && !this.#isFinishing)
+    this.#readiness = new Readiness(options, {
+      catchingUp: this.#engine.catchingUp,
+      isIsolated: () => this.isolated,
+      diagnose: () => this.diagnostics(),
+      warn: (line) => warn(this, line),
+    })
     this.#internals = this.#createInternals()
   }
 
@@ -78,9 +87,11 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
       clock,
       ticks,
       options: { broadcastPeriodMs, downPeriodMs, maxMetaBytes },
+      transport: this.#options.transport,
       progress,
       views,
       catchingUp,
+      readiness: this.#readiness,
       thaw,
       stalled,
       monitored: this.#writes.monitored,
@@ -108,7 +119,10 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   /** @internal Use `createTracker`. */
   static async create<Topics>(options: TrackerOptions): Promise<Tracker<Topics>> {
     const tracker = outsideRequests(() => new Tracker<Topics>(resolveTrackerOptions(options)))
-    await outsideRequests(() => tracker.#engine.start())
+    await outsideRequests(async () => {
+      await tracker.#engine.start()
+      tracker.#readiness.start()
+    })
     return tracker
   }
 
@@ -135,6 +149,18 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   /** Number of dropped messages of peers, by error code. */
   get rejected(): Readonly<Partial<Record<RollcallErrorCode, number>>> {
     return Object.fromEntries(this.#engine.rejected)
+  }
+
+  /**
+   * Resolves with true when `list` and the other reads show the entries of the cluster: the first sync has finished, or there is
+   * no other node to join. The node must not be isolated, and no more of its seeds may refuse it than accept it.
+   *
+   * A node that meets no other keeps trying without a time limit, and logs why. Once it has met one, it waits at most 30 s
+   * for the entries, and then warns. Resolves with false if the node closes first. Never rejects. `Registry.whenReady` has the
+   * same rule, and describes its details.
+   */
+  whenReady(): Promise<boolean> {
+    return this.#readiness.wait()
   }
 
   /**
@@ -288,7 +314,8 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
 
   /**
    * Changes the options `secret` and `allow` while the node runs. Options that are not given stay. Connections stay open,
-   * except those to nodes that `allow` no longer lists.
+   * except those to nodes that `allow` does not list, and those that were made with a secret that is removed. Nodes that share
+   * another secret connect again at once.
    *
    * Throws `ROLLCALL_INVALID_ARGUMENT`, or `ROLLCALL_INVALID_OPTION` for a wrong value or a `transport` that cannot change
    * them. Then nothing changes.
@@ -325,6 +352,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   }
 
   #report<Event extends keyof TrackerEvents>(event: Event, payload: TrackerEvents[Event]): void {
+    if (event === 'node_up') this.#readiness.nodeUp()
     this.dispatch(event, ...payload)
     if (event === 'diff') this.#readers.deliver(payload[0] as Diff)
   }
@@ -340,6 +368,7 @@ export class Tracker<in out Topics = AnyTopics> extends Emitter<TrackerEvents> {
   }
 
   async #shutDown(goodbye: boolean, hooks: readonly ReturnType<CloseHook>[] = []): Promise<void> {
+    this.#readiness.close()
     const stop = (): Promise<void> => {
       this.#isFinishing = true
       for (const { finish } of hooks) finish()

@@ -25,8 +25,8 @@ describe('a logger gets a warning that says what to do', () => {
       await SimNode.start({ net, name: 'a', join: [seed], options: { logger } })
       await net.run(12 * MIN_MS)
       expect(lines).toHaveLength(6)
-      expect(lines[0]).toMatch(new RegExp(`^cannot connect to ${seed}.*Check the option join.*firewall`))
-      expect(lines[1]).toMatch(/^this node is alone/)
+      expect(lines[1]).toMatch(new RegExp(`^cannot connect to ${seed}.*Check the option join.*firewall`))
+      expect(lines[0]).toMatch(/^this node is alone/)
       expect(lines.slice(2).map((line) => /\([^(]*\)$/.exec(line)?.[0])).toEqual([
         '(still so after 1 min)',
         '(still so after 1 min)',

@@ -48,14 +48,15 @@ export async function openNode(setup: Setup, tap: (transport: Transport) => Tran
   } = setup
   const network = {
     ...mesh,
+    // Only the networks of the test reach these nodes.
+    allowAnyone: true,
     listen,
     join,
     ...(allow === undefined ? {} : { allow }),
     ...(identityFile === undefined ? {} : { identityFile }),
     ...(secret === undefined ? {} : { secret }),
   }
-  // Only the networks of the test reach these nodes.
-  const options = { name, allowAnyone: true, ...tracker }
+  const options = { name, logger: false as const, ...tracker }
   if (line === 2 && ownTransport !== true) {
     return { registry: await createRegistry({ profile, ...options, ...network }), transport: undefined }
   }

@@ -81,6 +81,8 @@ export async function realStage(story: Story): Promise<Stage> {
     async start({ name, host, options }, identity, report) {
       const network = {
         cluster: 'promises',
+        allowAnyone: true,
+        logger: false,
         listen: `${ipOf(host)}:7400`,
         advertise: `${advertisedBy(story, host)}:7400`,
         join: seedsOf(story, host).map((seed) => `${ipOf(seed)}:7400`),

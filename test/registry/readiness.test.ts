@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import { createTracker } from '../../src/create.ts'
 import { createRegistry } from '../../src/registry/create-registry.ts'
+import { Monitor } from '../../src/tracker/monitors/monitor.ts'
 import { cluster, simAddress, simulate, SimNode, type SimulatedNetwork } from '../../src/testing/index.ts'
 import { keptLog } from '../support/kept-log.ts'
 
@@ -39,6 +41,24 @@ test('a node is not ready between the answer of its seed and the first data', as
     expect(a.registry.nodes()).toHaveLength(2)
   })
 })
+
+test('a tracker without a registry is ready when its list is complete, and not after it has closed', () =>
+  simulate({ seed: 1, delayMs: [100, 100] }, async (net) => {
+    const monitor = new Monitor()
+    for (const { tracker, name } of await cluster(3, { net })) tracker.track(monitor, 'jobs', name, {})
+    await net.run(5_000)
+    const start = (id: string, seed: string) => {
+      const transport = net.transport({ id, address: simAddress(id), join: [simAddress(seed)] })
+      return createTracker({ transport, clock: net.clock, random: net.random })
+    }
+    const [tracker, lonely] = [await start('new', 'a'), await start('lonely', 'nobody')]
+    const count = tracker.whenReady().then((isReady) => [isReady, tracker.count('jobs')])
+    const result = lonely.whenReady()
+    expect([tracker.count('jobs'), await net.settle(count)]).toEqual([0, [true, 3]])
+    await net.settle(Promise.all([tracker.close(), lonely.close()]))
+    expect([await result, await tracker.whenReady()]).toEqual([false, false])
+    monitor.close()
+  }))
 
 test('an isolated node waits for the end of each isolation', async () => {
   await simulate({ seed: 1 }, async (net) => {

@@ -169,6 +169,7 @@ const TRACKER = {
   getByKey: [({ tracker }) => tracker.getByKey('topic', undefined as never)],
   hidden: [({ tracker }) => tracker.hidden('topic', undefined as never)],
   topics: NONE,
+  whenReady: NONE,
   suspicionOf: [({ tracker }) => tracker.suspicionOf({ id: 'a' } as never)],
   silenceOf: [({ tracker }) => tracker.silenceOf({ id: 'a' } as never)],
   entriesOf: [({ tracker }) => tracker.entriesOf({ id: 'a' } as never)],

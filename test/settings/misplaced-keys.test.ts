@@ -5,7 +5,6 @@ import { expect, test, vi } from 'vitest'
 import { RollcallError } from '../../src/base/errors.ts'
 import { mayBeKey } from '../../src/base/key-or-name.ts'
 import { printValue } from '../../src/base/validation.ts'
-import { describeOpenCluster } from '../../src/open-cluster.ts'
 import { splitCreateRegistryOptions } from '../../src/create-options.ts'
 import { resolveHttpOptions } from '../../src/http/options.ts'
 import { readBytes } from '../../src/settings/text-file.ts'
@@ -109,19 +108,6 @@ test.each([
 ])('the tokens %o give the warnings %j', (options, texts) => {
   expect(warningsOf(() => resolveHttpOptions(options))).toEqual(
     texts.map((text) => expect.stringContaining(text) as string),
-  )
-})
-
-test.each([
-  [{}, 0],
-  [{ listen: ['localhost:0', '[::1]:0'] }, 0],
-  [{ listen: '0.0.0.0:0', secret: KEY }, 0],
-  [{ listen: '0.0.0.0:0', allow: [] }, 0],
-  [{ listen: '0.0.0.0:0' }, 1],
-  [{ listen: ['127.0.0.1:0', '/ip6/::/tcp/0'] }, 1],
-])('a node with %j gives %i warnings', (options, count) => {
-  expect(describeOpenCluster(options)).toEqual(
-    count === 0 ? undefined : expect.stringContaining('without a secret'),
   )
 })
 

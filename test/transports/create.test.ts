@@ -62,12 +62,12 @@ describe('joinTimeoutMs', () => {
         warn: (line: string) => warnings.push(line),
         error: ignore,
       }
-      const creating = createRegistry({ ...nodeOf(net), logger, joinTimeoutMs: 10_000 })
-      await net.run(1_000)
+      const creating = createRegistry({ ...nodeOf(net), logger, joinTimeoutMs: 60_000 })
+      await net.run(11_000)
       await cluster(1, { net, names: ['seed'], seeds: 0 })
-      const registry = await net.settle(creating)
+      const registry = await net.settle(creating, 50_000)
       await net.run(1)
-      expect(warnings.filter((line) => line.includes(SEED))).toHaveLength(1)
+      expect(warnings.filter((line) => line.startsWith(`cannot connect to ${SEED}`))).toHaveLength(1)
       await net.settle(registry.close())
     })
   })

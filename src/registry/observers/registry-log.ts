@@ -1,10 +1,10 @@
 import { isError } from '../../base/realms.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
 import type { RollcallError, RollcallErrorCode } from '../../base/errors.ts'
-import { FIRST_SYNC_ADVICE } from '../../tracker/log/alone-warning.ts'
-import { writeLine } from '../../tracker/log/logger.ts'
+import { isLogged, writeLine } from '../../tracker/log/logger.ts'
 import { warnOfProblems, withAdvice } from '../../tracker/log/node-warnings.ts'
 import { RepeatedWarnings, type Warning } from '../../tracker/log/repeated-warnings.ts'
+import { describeStart } from '../../tracker/log/start-line.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Tracker } from '../../tracker/tracker.ts'
 import { describeFailure } from '../../health/describe-failure.ts'
@@ -43,14 +43,17 @@ export class RegistryLog {
     this.#warnings = new RepeatedWarnings(clock, (line) => this.#write('warn', line))
   }
 
+  /** Whether it has no lines about services that come and go. */
   get silent(): boolean {
-    return this.logger === undefined
+    return !isLogged(this.logger, 'info')
   }
 
   /** Logs the problems of a tracker from now on, until `stop`. `position` is read again for each line. */
   follow(tracker: Tracker, position: LogPosition): void {
     this.#position = position
-    if (this.silent) return
+    if (!isLogged(this.logger, 'warn')) return
+    const start = describeStart(tracker)
+    if (start !== undefined) this.#write('info', start)
     const warn = (warning: Warning): void => this.#warn(warning)
     const ends = [
       warnOfProblems(tracker, warn),
@@ -149,11 +152,6 @@ export class RegistryLog {
     else this.#write(level, `${who(instance)} ${text}`)
   }
 
-  readyWithoutEntries(waitedMs: number, why: string): void {
-    const message = `this node stops waiting for its first sync after ${waitedMs / 1_000} s, so lookups may miss services: ${why}`
-    this.#warnAnyway(`${message}. ${FIRST_SYNC_ADVICE}`, 'ROLLCALL_SYNC_FAILED')
-  }
-
   leverPulled(lever: Lever): void {
     const { id, by, leftMs, reason } = lever
     const time = `for ${Math.ceil(leftMs / 1_000)} s`
@@ -214,14 +212,14 @@ export class RegistryLog {
     )
   }
 
-  /** Without a logger, it is a warning of the process. */
+  /** A simulated node without a logger warns through the process. */
   #warnAnyway(message: string, code?: RollcallErrorCode): void {
-    if (this.silent) process.emitWarning(message, { code })
+    if (this.logger === undefined) process.emitWarning(message, { code })
     else this.#write('warn', message)
   }
 
   #warn(warning: Warning): void {
-    if (!this.silent) this.#warnings.warn(warning)
+    if (isLogged(this.logger, 'warn')) this.#warnings.warn(warning)
   }
 
   #write(level: keyof Logger, line: string, incarnation = this.#position.incarnation): void {

@@ -4,10 +4,10 @@ import { deferred } from '../../base/deferred.ts'
 import { RollcallError } from '../../base/errors.ts'
 import { monitorState } from '../../tracker/monitors/monitor.ts'
 import { internalsOf } from '../../tracker/internals.ts'
-import { argumentError, checkOptions, isRecord } from '../api/check.ts'
+import { argumentError, checkOptions } from '../api/check.ts'
 import { checkDrain, untilDrained, type DrainOptions } from './drain.ts'
 import type { RegistrationParts } from './host.ts'
-import { untilProven, WHEN_READY_FIELDS, type WhenReadyOptions } from './observation.ts'
+import { untilProven, type WhenReadyOptions } from './observation.ts'
 import { OwnEntry } from './own-entry.ts'
 import { untilServing } from './serving.ts'
 import { SERVICE_TOPIC, stateOf } from '../definition/instance.ts'
@@ -92,16 +92,7 @@ export class RegistrationHandle implements AsyncDisposable {
    * that has confirmed the instance may still hide it, by `authorize` or a lever.
    */
   whenReady(options?: WhenReadyOptions): Promise<boolean> {
-    const { log } = this.#parts.host
-    const given = isRecord(options) ? Object.keys(options).filter((name) => options[name] !== undefined) : []
-    if (options === undefined || !WHEN_READY_FIELDS.some((name) => given.includes(name))) {
-      // No error, because this method ignored its arguments until 0.7.0.
-      if (given.length > 0)
-        log.uselessOption(
-          `whenReady ignores ${given.join(', ')}: its options are ${WHEN_READY_FIELDS.join(', ')}`,
-        )
-      return this.#untilServing()
-    }
+    if (options === undefined) return this.#untilServing()
     return this.#untilProven(options, () => this.#untilServing())
   }
 

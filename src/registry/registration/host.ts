@@ -12,7 +12,7 @@ export interface RegistrationHost<Handle = never> {
   readonly clock: Clock
   readonly random: Random
   readonly maxMetaBytes: number
-  readonly log: Pick<RegistryLog, 'observed' | 'uselessOption'>
+  readonly log: Pick<RegistryLog, 'observed'>
   /** See `registry.whenReady`. */
   readonly isNodeReady: () => boolean
   /** Zone of the node, for services without one. */

@@ -135,7 +135,7 @@ function describe({ requests, failures, open, lastFailedPath }: RequestCounts): 
 export function readObservation(options: WhenReadyOptions): { observeMs: number; maxErrorRate: number } {
   checkOptions(options, WHEN_READY_FIELDS)
   const { observeMs, maxErrorRate = 0.05, probePaths } = options
-  if (observeMs === undefined)
+  if (observeMs === undefined && (options.maxErrorRate ?? probePaths) !== undefined)
     throw argumentError(
       'The option observeMs',
       observeMs,
@@ -148,5 +148,5 @@ export function readObservation(options: WhenReadyOptions): { observeMs: number;
       ? undefined
       : 'must be a list of paths that begin with /',
   )
-  return { observeMs, maxErrorRate }
+  return { observeMs: observeMs ?? 0, maxErrorRate }
 }

@@ -17,13 +17,30 @@ const LEVELS = ['debug', 'info', 'warn', 'error'] as const satisfies readonly (k
 export function checkLogger(logger: Logger | null | undefined): void {
   const isValid =
     logger === undefined || (logger !== null && LEVELS.every((level) => typeof logger[level] === 'function'))
-  checkOption(isValid, 'logger', logger, `must have the methods ${LEVELS.join(', ')}`)
+  checkOption(isValid, 'logger', logger, `must have the methods ${LEVELS.join(', ')}, or be false`)
 }
+
+const ignore = (): void => undefined
+// oxlint-disable-next-line no-console -- Unlike `process.stderr`, it ignores a closed pipe.
+const toStderr = (line: string): void => console.error('rollcall: %s', line)
+const STDERR_LOGGER: Logger = { debug: ignore, info: ignore, warn: toStderr, error: toStderr }
+const NO_LOGGER: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
+
+/** The logger that the option `logger` means outside the simulation. Throws `ROLLCALL_INVALID_OPTION`. */
+export function resolveLogger(option: Logger | false = STDERR_LOGGER): Logger {
+  if (option === false) return NO_LOGGER
+  checkLogger(option)
+  return option
+}
+
+/** False if a line of this level would be dropped, so that the work for it can be saved. */
+export const isLogged = (logger: Logger | undefined, level: keyof Logger): boolean =>
+  logger !== undefined && logger[level] !== ignore
 
 /** The logger of each tracker, or of its registry. */
 export const LOGGERS = new WeakMap<object, Logger | undefined>()
 
-/** Warns once of something that the program must not miss: in the log of a tracker, or else as a warning of the process. */
+/** Warns once of something that the program must not miss: in the log of a tracker. A simulated node without one warns through the process. */
 export function warn(tracker: object, line: string, level: 'warn' | 'error' = 'warn'): void {
   const logger = LOGGERS.get(tracker)
   if (logger === undefined) process.emitWarning(hidePasswords(line), 'RollcallWarning')

@@ -1,11 +1,12 @@
 import { BoundedMap } from '../../base/bounded-map.ts'
 import type { RollcallError, RollcallErrorCode } from '../../base/errors.ts'
+import type { Timer } from '../../base/time/clock.ts'
 import { internalsOf } from '../internals.ts'
 import type { Tracker } from '../tracker.ts'
 import { WARNING_SHARE } from '../trust/own-limits.ts'
 import type { TrackerEvents } from '../types.ts'
-import { ALONE_MS, warnWhenAlone } from './alone-warning.ts'
-import { checkLogger, LOGGERS, type Logger } from './logger.ts'
+import { warnWhenAlone } from './alone-warning.ts'
+import { ALONE_MS } from './join-progress.ts'
 import type { Warning } from './repeated-warnings.ts'
 
 /** What to do about an error that a peer or the network causes. */
@@ -33,43 +34,28 @@ const ADVICE: Partial<Record<RollcallErrorCode, string>> = {
 /** A limit refuses the entry that does not fit, so a little of it stays free. */
 const FULL_SHARE = 0.99
 
+/** A seed that restarts is back within this time, and the back-off of its dials has passed too. */
+const RESTART_MS = 60_000
+
 /** Peers whose failed sync or dial is remembered. */
 const MAX_FAILED_PEERS = 256
-
-const PATIENT_LOGGERS = new WeakSet<object>()
-
-/**
- * Wraps a logger, so that it hears of a silent seed only if that is still silent after `ALONE_MS`. Processes that start together
- * come up in any order. Throws `ROLLCALL_INVALID_OPTION`.
- */
-export function patientLogger(logger: Logger): Logger {
-  checkLogger(logger)
-  const patient: Logger = {
-    debug: (line) => logger.debug(line),
-    info: (line) => logger.info(line),
-    warn: (line) => logger.warn(line),
-    error: (line) => logger.error(line),
-  }
-  PATIENT_LOGGERS.add(patient)
-  return patient
-}
 
 /** Warns of the problems that a node has with its peers and the network. Returns a function that ends this. */
 export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => void): () => void {
   const failedPeers = new BoundedMap<string, true>(MAX_FAILED_PEERS)
-  const hasPatience = PATIENT_LOGGERS.has(LOGGERS.get(tracker) ?? {})
-  let early = hasPatience ? new BoundedMap<string, RollcallError>(MAX_FAILED_PEERS) : undefined
-  const startTimer = internalsOf(tracker).clock.setTimer(() => {
-    const held = [...(early ?? [])]
-    early = undefined
-    for (const [where, error] of held)
-      if (problemGoesOn(tracker, where, error.code)) onProblem({ where, error })
-  }, ALONE_MS)
+  const { clock, catchingUp } = internalsOf(tracker)
+  const silentSeeds = new BoundedMap<string, Timer>(MAX_FAILED_PEERS, (_, timer) => timer.cancel())
   const onProblem = ({ where, error }: TrackerEvents['problem'][0]): void => {
     if (isDialOfDeadNode(tracker, where, error)) return
-    const isStranger = internalsOf(tracker).nodeInfo(where) === undefined
-    if (early !== undefined && error.code === 'ROLLCALL_PEER_UNREACHABLE' && isStranger) {
-      early.set(where, error)
+    // Processes that start together come up in any order, and a seed that restarts is back soon.
+    if (error.code === 'ROLLCALL_PEER_UNREACHABLE' && internalsOf(tracker).nodeInfo(where) === undefined) {
+      const check = (): void => {
+        silentSeeds.delete(where)
+        if (problemGoesOn(tracker, where, error.code)) warnOf(where, error)
+      }
+      const isStarting = clock.now() < catchingUp.startedAt + ALONE_MS
+      silentSeeds.get(where)?.cancel()
+      silentSeeds.set(where, clock.setTimer(check, isStarting ? ALONE_MS : RESTART_MS))
       return
     }
     // A peer that stops can end a sync before its goodbye arrives. A fault of the network makes the next sync fail too.
@@ -77,6 +63,9 @@ export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => voi
       failedPeers.set(where, true)
       return
     }
+    warnOf(where, error)
+  }
+  const warnOf = (where: string, error: RollcallError): void => {
     warn({
       kind: 'problem',
       where: `${error.code} ${where}`,
@@ -128,7 +117,7 @@ export function warnOfProblems(tracker: Tracker, warn: (warning: Warning) => voi
   const stopAlone = warnWhenAlone(tracker, warn)
   return () => {
     stopAlone()
-    startTimer.cancel()
+    for (const timer of silentSeeds.values()) timer.cancel()
     tracker.off('problem', onProblem).off('rejected', onRejected).off('node_suspected', onSuspected)
     tracker.off('name_conflict', onNameConflict).off('isolated', onIsolated)
   }

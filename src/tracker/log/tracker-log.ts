@@ -3,9 +3,10 @@ import { TokenBucket } from '../../base/token-bucket.ts'
 import { internalsOf } from '../internals.ts'
 import type { Tracker } from '../tracker.ts'
 import type { NodeInfo } from '../types.ts'
-import { LOGGERS, writeLine, type Logger } from './logger.ts'
+import { isLogged, LOGGERS, writeLine, type Logger } from './logger.ts'
 import { warnOfProblems } from './node-warnings.ts'
 import { RepeatedWarnings } from './repeated-warnings.ts'
+import { describeStart } from './start-line.ts'
 
 /** Lines per second about nodes that come and go, and how long a burst may be. A broken node must not fill the disk. */
 const NODE_LINES = { perSecond: 10, burstSeconds: 1_000 }
@@ -13,6 +14,9 @@ const NODE_LINES = { perSecond: 10, burstSeconds: 1_000 }
 /** Writes the log of a tracker without a registry, until it closes. */
 export function logTracker(tracker: Tracker, logger: Logger): void {
   LOGGERS.set(tracker, logger)
+  if (!isLogged(logger, 'warn')) return
+  const start = describeStart(tracker)
+  if (start !== undefined) writeLine(logger, 'info', start)
   const { clock } = internalsOf(tracker)
   const warnings = new RepeatedWarnings(clock, (line) => writeLine(logger, 'warn', line))
   const stop = warnOfProblems(tracker, (warning) => warnings.warn(warning))

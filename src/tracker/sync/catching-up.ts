@@ -111,11 +111,6 @@ export class CatchingUp {
     )
   }
 
-  /** See `Transport.untilAccepted`. */
-  get untilAccepted(): (() => Promise<void>) | undefined {
-    return this.#options.transport.untilAccepted
-  }
-
   /** Like `isJoining`, but only in the first seconds of the node. A seed whose dial has failed may answer the next one. */
   get expectsFirstSync(): boolean {
     const { clock, transport } = this.#options

@@ -1,5 +1,7 @@
 import { kindOf } from '../../base/this-host.ts'
 import type { AccessOptions, Transport } from '../../tracker/ports.ts'
+import { resolveListenAddress } from './addresses.ts'
+import { refuseOpenNode } from './open-node.ts'
 import { topicOf } from './protocols.ts'
 import {
   checkStateFile,
@@ -45,18 +47,21 @@ class DefaultTransport extends Libp2pTransport implements ReloadableTransport {
 
 /**
  * Creates the default transport. It builds its own libp2p node: TCP, encrypted and authenticated, with signed gossip.
+ * Beyond loopback, it needs `secret`, `allow` or `allowAnyone`.
  *
  * Rejects with `ROLLCALL_INVALID_OPTION`, `ROLLCALL_INVALID_ADDRESS`, `ROLLCALL_IDENTITY_FILE` or `ROLLCALL_START_FAILED`.
  *
  * @example
  * ```ts
- * const transport = await libp2pTransport({ listen: '0.0.0.0:7400', join: 'node-1.example:7400' })
+ * const transport = await libp2pTransport({ listen: '0.0.0.0:7400', join: 'node-1.example:7400', secret })
  * const registry = await createRegistry({ transport })
  * ```
  */
 export async function libp2pTransport(options: Libp2pTransportOptions = {}): Promise<ReloadableTransport> {
   const mesh = resolveMeshOptions(options)
-  const nodeOptions = resolveNodeOptions(options)
+  const resolved = resolveNodeOptions(options)
+  const nodeOptions = { ...resolved, listen: await Promise.all(resolved.listen.map(resolveListenAddress)) }
+  refuseOpenNode(nodeOptions.listen, options)
   await checkStateFile(mesh, nodeOptions.identityFile)
   refuseFrozenIntrinsics()
   providePromiseWithResolvers()

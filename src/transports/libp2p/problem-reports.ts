@@ -103,13 +103,13 @@ export class ProblemReports {
     this.report(where, cause, 'ROLLCALL_JOIN_FAILED', `the function ${where} ${message}`)
   }
 
-  /** The option `requireSeedMajority` keeps this node from being ready. */
+  /** The nodes that refuse this one keep it from being ready. */
   outvoted(accepting: number, refusing: number): void {
     const counts = `accepted by ${String(accepting)}, refused by ${String(refusing)}`
     const message =
       `this node is not ready, because too few nodes at its seeds accept it (${counts}): compare the options cluster and secret ` +
-      'with theirs, and stop the nodes that are wrong. See "A pod that cannot join" in docs/kubernetes.md'
-    this.report('requireSeedMajority', counts, 'ROLLCALL_PEER_REFUSED', message)
+      'with theirs. Stop the nodes that are wrong, or leave those of other clusters out of the option join. See "A pod that cannot join" in docs/kubernetes.md'
+    this.report('seeds', counts, 'ROLLCALL_PEER_REFUSED', message)
   }
 
   /** The libp2p node refused a connection or a message. */

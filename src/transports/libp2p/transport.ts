@@ -30,7 +30,7 @@ import type { CheckedStack } from './stack/stack-check.ts'
 export class Libp2pTransport implements Transport {
   readonly id: NodeId
   /** @internal */
-  readonly untilAccepted: (() => Promise<void>) | undefined
+  readonly cluster: string
 
   readonly #stack: CheckedStack
   readonly #options: ResolvedMesh
@@ -51,6 +51,7 @@ export class Libp2pTransport implements Transport {
   constructor(origin: NodeOrigin, options: ResolvedMesh) {
     const { stack, reports } = origin
     this.id = stack.node.peerId.toString()
+    this.cluster = options.cluster
     this.#stack = stack
     this.#options = options
     this.#origin = origin
@@ -71,9 +72,6 @@ export class Libp2pTransport implements Transport {
       gossip: this.#gossip,
       events: () => this.#events,
     })
-    this.untilAccepted = options.requireSeedMajority
-      ? () => this.#peers.mesh.seeds.untilMajority()
-      : undefined
     this.#watchdog = this.#createWatchdog()
     this.#backlog = origin.limitBacklog((peer) => this.#askReceipt(peer))
   }
@@ -240,6 +238,11 @@ export class Libp2pTransport implements Transport {
   dialClosedSeeds(): void {
     const { seeds, scheduler } = this.#peers.mesh
     scheduler.retry(seeds.closed())
+  }
+
+  /** @internal */
+  untilAccepted(): Promise<void> {
+    return this.#peers.mesh.seeds.untilMajority()
   }
 
   hasUntriedPeers(): boolean {

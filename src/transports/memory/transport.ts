@@ -77,6 +77,8 @@ const unreachable = (peer: NodeId): RollcallError =>
 export class MemoryTransport implements Transport {
   readonly id: NodeId
   readonly address: string
+  /** @internal */
+  readonly isSimulated = true
   readonly #network: MemoryNetwork
   readonly #clock: Clock
   readonly #random: Random

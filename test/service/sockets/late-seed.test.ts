@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { createRegistry } from '../../../src/index.ts'
-import { createClient, serve, startRegistry } from '../../../src/service/index.ts'
+import { createClient, serve } from '../../../src/service/index.ts'
 import { CLUSTER } from '../../support/cluster-name.ts'
 import { freePort } from '../../support/free-port.ts'
 
@@ -33,14 +33,13 @@ test.concurrent.for([
   await waiting
 })
 
-test('startRegistry dials a silent seed every second for 10 s, but calls no function more often', async () => {
+test('a new node dials a silent seed every second for 10 s, but calls no function more often', async () => {
   let calls = 0
   const find = () => {
     calls++
     return []
   }
-  const options = { cluster: CLUSTER, console: false, signals: false, logger: false }
-  const registry = await closing(startRegistry({ ...options, join: ['127.0.0.1:1', find] }))
+  const registry = await closing(createRegistry({ cluster: CLUSTER, join: ['127.0.0.1:1', find] }))
   const start = performance.now()
   await expect.poll(() => dialOf(registry)?.nextInMs, { timeout: 90_000 }).toBeGreaterThan(4_000)
   expect(performance.now() - start).toBeGreaterThan(9_000)

@@ -155,12 +155,12 @@ describe('an error of the handler', () => {
     expect(warnings).toHaveLength(2)
   })
 
-  test('is a warning of the process if there is no logger', async () => {
-    const emitWarning = vi.spyOn(process, 'emitWarning').mockReturnValue()
-    onTestFinished(() => emitWarning.mockRestore())
+  test('goes to stderr if there is no logger', async () => {
+    const stderr = vi.spyOn(console, 'error').mockReturnValue()
+    onTestFinished(() => stderr.mockRestore())
     const { instance } = await serve((await start({ logger: undefined })).registry, BILLING, throws)
     await fetch(`http://${instance.address}`)
-    expect(emitWarning.mock.calls).toEqual([[expect.stringContaining('RangeError'), 'RollcallWarning']])
+    expect(stderr.mock.calls).toEqual([['rollcall: %s', expect.stringContaining('RangeError')]])
   })
 })
 

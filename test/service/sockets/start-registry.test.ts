@@ -3,7 +3,6 @@ import { hostname, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { createRegistry, createTracker } from '../../../src/index.ts'
 import { startRegistry } from '../../../src/service/index.ts'
 import { MemoryNetwork, memoryTransport, VirtualClock } from '../../../src/testing/index.ts'
 import { runCommand } from '../../cli/run-command.ts'
@@ -158,13 +157,6 @@ test.each(['close', 'shutdown'])('a start just after %s has its console', async 
   expect(stderr.mock.calls).toEqual([])
 })
 
-test('its logger gets the warnings of createRegistry without a delay', async () => {
-  const { logger, warnings } = keptLog()
-  await start({ logger, console: false })
-  await closing(createRegistry({ cluster: CLUSTER, logger, join: '127.0.0.1:1' }))
-  await expect.poll(() => warnings, { timeout: 8_000 }).toEqual([expect.stringContaining('cannot connect')])
-})
-
 test('each default can be turned off', async () => {
   vi.stubEnv('ROLLCALL_PROFILE', 'wrong')
   const before = listeners()
@@ -245,33 +237,6 @@ describe('a node that other hosts can join', () => {
       expect(stderr).not.toHaveBeenCalled()
     },
   )
-
-  test.each([createRegistry, createTracker])(
-    'gets one warning from %o, with a logger or without',
-    async (create) => {
-      const { logger, warnings } = keptLog()
-      const emitted = vi.spyOn(process, 'emitWarning').mockReturnValue()
-      const options = { cluster: CLUSTER, listen: '0.0.0.0:0' }
-      await closing(create({ ...options, logger }))
-      await closing(create(options))
-      await closing(create({ ...options, listen: 'localhost:0' }))
-      expect(warnings).toEqual([expect.stringContaining('0.0.0.0:0 without a secret')])
-      expect(emitted.mock.calls).toEqual([[warnings[0], 'RollcallWarning']])
-    },
-  )
-
-  test.each([
-    [{ advertise: '10.0.0.7:7400' }, [['open-cluster', 'info']]],
-    [{ advertise: '10.0.0.7:7400', secret: SECRET }, []],
-    [{ advertise: '10.0.0.7:7400', allow: [] }, []],
-    [{ advertise: '10.0.0.7:7400', allowAnyone: true }, []],
-    [{}, []],
-  ])('with %j has the findings %j', async (options, expected) => {
-    const { findings } = await (await closing(createRegistry({ cluster: CLUSTER, ...options }))).examine()
-    expect(
-      findings.filter(({ code }) => code !== 'node-blocked').map(({ code, severity }) => [code, severity]),
-    ).toEqual(expected)
-  })
 })
 
 test('a seed that comes up late causes no warning, and one that stays away does', async () => {
@@ -283,13 +248,4 @@ test('a seed that comes up late causes no warning, and one that stays away does'
   expect(stderr.mock.calls).toEqual([
     ['rollcall: %s', expect.stringMatching(/^cannot connect to 127\.0\.0\.1:1: .*firewall/)],
   ])
-})
-
-test('the doctor asks only once if a missing secret is all that it finds', async () => {
-  const registry = await closing(createRegistry({ cluster: CLUSTER, advertise: '10.0.0.7:7400' }))
-  // This time is too short for a second survey, which a finding that may pass would need.
-  expect(await registry.examine({ timeoutMs: 1_000 })).toMatchObject({
-    findings: [{ code: 'open-cluster' }],
-    confirmed: true,
-  })
 })

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { RollcallError } from '../../../src/base/errors.ts'
 import { createTracker } from '../../../src/create.ts'
-import { cluster, simulate, type SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
+import { cluster, simulate, SimNode, type SimulatedNetwork } from '../../../src/testing/index.ts'
 import { writeLine, type Logger } from '../../../src/tracker/log/logger.ts'
 import { warnOfProblems } from '../../../src/tracker/log/node-warnings.ts'
 import { StubTransport } from '../stub-transport.ts'
@@ -128,9 +128,41 @@ test.each([
     const tracker = await createTracker({ transport, clock: net.clock, logger: log.logger })
     net.onEnd(() => void tracker.close())
     transport.events!.problem('seed', new RollcallError(code, 'seed: it failed'))
-    await net.run(1_000)
+    await net.run(11_000)
     dial.lastFailure = later
     await net.run(120_000)
     expect(log.lines).toHaveLength(lines)
   }),
 )
+
+test.each([
+  [0, 9_000, 0],
+  [0, 11_000, 1],
+  [11_000, 59_000, 0],
+  [11_000, 61_000, 1],
+])('a seed that falls silent at %i ms for %i ms causes %i warnings', (atMs, silentMs, count) =>
+  simulate({ seed: 1 }, async (net) => {
+    const { logger, lines } = recordLog()
+    const dials = [{ where: 'seed', failures: 1, nextInMs: 0, lastFailure: 'unreachable: ECONNREFUSED' }]
+    const transport = Object.assign(new StubTransport(), { dials: () => dials })
+    const tracker = await createTracker({ transport, clock: net.clock, logger })
+    net.onEnd(() => void tracker.close())
+    await net.run(atMs)
+    transport.events!.problem('seed', new RollcallError('ROLLCALL_PEER_UNREACHABLE', 'seed: no answer'))
+    await net.run(silentMs)
+    dials.pop()
+    await net.run(120_000)
+    expect(lines).toHaveLength(count)
+  }),
+)
+
+test('a simulated node has no log by default', () =>
+  simulate({ seed: 1 }, async (net) => {
+    const stderr = vi.spyOn(console, 'error').mockReturnValue()
+    onTestFinished(() => stderr.mockRestore())
+    await start(net, 'a', 'a-1', ['/memory/nobody'])
+    await SimNode.start({ net, name: 'b', join: ['/memory/nobody'], options: {} })
+    await SimNode.start({ net, name: 'c', join: ['/memory/nobody'], options: { logger: false } })
+    await net.run(60_000)
+    expect(stderr).not.toHaveBeenCalled()
+  }))

@@ -138,8 +138,7 @@ export class Doctor {
     const first = await this.#survey(canRepeat ? (leftMs() - pauseMs) / 2 : leftMs())
     let survey = first
     let findings = findProblems(first, first)
-    // A missing secret does not go away by itself, so it needs no second survey.
-    const isSuspect = findings.some(({ code }) => code !== 'open-cluster') || hasPendingDials(first)
+    const isSuspect = findings.length > 0 || hasPendingDials(first)
     if (isSuspect && canRepeat) {
       await views.deadlines.wait(pauseMs)
       survey = await this.#survey(Math.max(0, leftMs()))

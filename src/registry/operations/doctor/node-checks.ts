@@ -100,8 +100,8 @@ const NO_ANSWER: Readonly<Record<UnansweredNode['reason'], Verdict>> = {
   },
   unsupported: {
     severity: 'info',
-    cause: 'Its version of rollcall has no view protocol.',
-    advice: 'Upgrade the node to include it in examinations.',
+    cause: 'It lacks the protocol for views.',
+    advice: 'Examine it through its own log. Its transport must accept channels with the purpose view.',
   },
   dead: {
     severity: 'info',

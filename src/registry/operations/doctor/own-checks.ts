@@ -1,4 +1,4 @@
-import { describeSeed, FIRST_SYNC_ADVICE } from '../../../tracker/log/alone-warning.ts'
+import { describeSeed, FIRST_SYNC_ADVICE } from '../../../tracker/log/join-progress.ts'
 import { instanceId, type ServiceEntry } from '../../definition/instance.ts'
 import { LOCAL_ADDRESS_ADVICE } from '../../definition/local-addresses.ts'
 import { groupBy, type Check, type Look } from './look.ts'

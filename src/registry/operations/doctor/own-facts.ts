@@ -7,7 +7,7 @@ import type { ServiceEntry } from '../../definition/instance.ts'
 import type { ServiceIndex } from '../../state/service-index.ts'
 import { hostOf, hostsIn, isLocalAddress, onOtherHosts } from '../../definition/local-addresses.ts'
 
-/** What the asking node knows, and no view tells. So these findings also cover nodes of older versions. */
+/** What the asking node knows, and no view tells. */
 export interface OwnFacts {
   /** The seeds of this node if it is alone. Otherwise empty. */
   readonly fruitlessSeeds: readonly SeedDiagnostics[]
@@ -15,8 +15,6 @@ export interface OwnFacts {
   readonly unfinishedSync: string | undefined
   readonly hasFailingDials: boolean
   readonly safeRollouts: boolean
-  /** Whether this node has the option `allowAnyone`. */
-  readonly allowsAnyone: boolean
   readonly nodesElsewhere: readonly NodeInfo[]
   /** Instances with a loopback or wildcard address. Empty if the whole cluster is on one host. */
   readonly localInstances: readonly ServiceEntry[]
@@ -26,9 +24,6 @@ export interface OwnFacts {
   readonly lostHosts: readonly string[]
   readonly instancesOf: (service: string, version: string) => readonly ServiceEntry[]
 }
-
-/** The trackers that were started with `allowAnyone`. */
-export const ALLOWS_ANYONE = new WeakSet<Tracker>()
 
 export const instancesOf = (index: ServiceIndex, service: string, version: string): ServiceEntry[] =>
   index.get(service)?.entries.filter(({ meta }) => meta.version === version) ?? []
@@ -63,6 +58,5 @@ export function ownFacts(
     instancesOf: (service, version) => instancesOf(index, service, version),
     unfinishedSync,
     safeRollouts,
-    allowsAnyone: ALLOWS_ANYONE.has(tracker),
   }
 }

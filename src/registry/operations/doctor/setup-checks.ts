@@ -1,6 +1,4 @@
-import { isLocalHost } from '../../../base/this-host.ts'
 import type { ExaminedNode, ViewedOptions } from '../../../tracker/views/types.ts'
-import { hostsIn } from '../../definition/local-addresses.ts'
 import { groupBy, lasting, type Check } from './look.ts'
 import type { Finding } from './types.ts'
 import { countOf, idsOf, listOf, nameOf, namesOf, short, timeOf } from '../../observers/words.ts'
@@ -149,32 +147,5 @@ const libraryVersions: Check = (_earlier, { views }) => {
   ]
 }
 
-/** Only `info`, because a script may rely on the exit code of the doctor. */
-const openCluster: Check = (_earlier, { views, own }) => {
-  const open = views.filter(
-    ({ options: { secrets, allow }, addresses }) =>
-      secrets?.length === 0 && allow === null && !hostsIn(addresses).every(isLocalHost),
-  )
-  if (open.length === 0 || own?.allowsAnyone === true) return []
-  return [
-    {
-      code: 'open-cluster',
-      severity: 'info',
-      summary: `Other hosts can join without a secret, at ${countOf(open.length, 'node')}`,
-      evidence: open.map((view) => `${nameOf(view)} at ${listOf(view.addresses)}`),
-      cause:
-        'Neither secret nor allow is set. Whoever reaches such a port can read all entries, and offer any service.',
-      advice: 'Restart all nodes with a secret. If this is meant, set the option allowAnyone.',
-      nodes: idsOf(open),
-    },
-  ]
-}
-
 /** Checks of how the nodes were set up. */
-export const SETUP_CHECKS: readonly Check[] = [
-  optionsConflict,
-  nameConflict,
-  clockOffset,
-  libraryVersions,
-  openCluster,
-]
+export const SETUP_CHECKS: readonly Check[] = [optionsConflict, nameConflict, clockOffset, libraryVersions]

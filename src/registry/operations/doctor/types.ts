@@ -84,8 +84,6 @@ export const FINDING_CODES = [
   'clock-offset',
   /** Severity: info. The nodes run different versions of rollcall. */
   'library-versions',
-  /** Severity: info. Other hosts can join a node that has neither `secret` nor `allow`. A node with `allowAnyone` does not report it. */
-  'open-cluster',
 ] as const
 
 /** What a finding is about. Later versions may add codes. */

@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { isIP } from 'node:net'
+import { BoundedMap } from '../../../base/bounded-map.ts'
 import { sleep } from '../../../base/time/waits.ts'
 import { backgroundClock } from '../../../base/time/system.ts'
 import { performance } from '../../../base/timers.ts'
@@ -13,7 +14,7 @@ import type { PeerBook } from '../dialling/peer-book.ts'
 import type { JoinEntry, ResolvedMesh } from '../options.ts'
 import { callJoinFunction, type Found } from './join-function.ts'
 import { SeedDialler, isClosedSeed, type Answer } from './seed-dialler.ts'
-import { untilSeedMajority, type Reply } from './seed-majority.ts'
+import { MAJORITY, NOT_OUTVOTED, untilSeedMajority, type Reply } from './seed-majority.ts'
 import { findPlaces, hostByHost, inBatches, type Place } from './seed-places.ts'
 import { SeedVisits, type Visit } from './seed-visits.ts'
 import type { SeedNode } from './seed-node.ts'
@@ -41,6 +42,9 @@ export interface Seed extends Target {
 /** No event says that a connected peer has shown its cluster. So a wait looks this often, ms. */
 const REPLY_POLL_MS = 20
 
+/** Places whose refusal is remembered. The addresses of a name change without end. */
+const MAX_REFUSALS = 1_024
+
 /** The least pause between two attempts at a closed seed, for each of its places, ms. So a range of 256 ports waits 6.4 s. */
 const PAUSE_PER_PLACE_MS = 25
 
@@ -58,6 +62,11 @@ const isFixed = (entry: JoinEntry): boolean =>
 /** The seed restarted with another node id. The next dial accepts any id. */
 const isRestart = (answer: Answer): boolean =>
   !answer.ok && answer.failure === 'other-identity' && answer.place.peer === undefined
+
+function replyOf({ failure, isSlow }: Answer & { readonly ok: false }): Reply {
+  if (failure === 'other-secret') return 'refuses'
+  return failure === 'unreachable' && isSlow !== true ? 'silent' : 'unclear'
+}
 
 /** What one attempt at a seed is for. */
 interface Goal {
@@ -78,6 +87,8 @@ export class Seeds {
   readonly #isFailing: (peer: NodeId) => boolean
   readonly #dialler: SeedDialler
   readonly #visits: SeedVisits
+  /** The addresses of the places whose last answer was a refusal. */
+  readonly #refusals = new BoundedMap<string, true>(MAX_REFUSALS)
   readonly #stopped = new AbortController()
 
   /** A connection to any node of the seed. */
@@ -193,28 +204,36 @@ export class Seeds {
     return addresses.some((address) => this.#dialler.isDialling(address))
   }
 
-  /** See the option `requireSeedMajority`. Also resolves when the node stops. */
+  /** Resolves when enough nodes at the seeds accept this one, or when it stops. */
   untilMajority(): Promise<void> {
     return untilSeedMajority(
       {
         clock: backgroundClock,
         firstBatch: this.#options.largeDegree,
-        places: () => this.#placesOfOthers(),
+        places: (isUrgent) => (isUrgent || this.#isLookedUp() ? this.#placesOfOthers() : undefined),
         memberAddresses: () => {
           const listed = [...this.#book.byAddress()].filter(([, peers]) => peers.some(this.#isMember))
-          return new Set(listed.map(([address]) => address))
+          const answered = this.all
+            .flatMap(({ peers }) => [...peers])
+            .filter(([, peer]) => this.#isMember(peer))
+          return new Set([...listed, ...answered].map(([address]) => address))
         },
-        ask: (place) => this.#replyAt(place),
+        ask: async (place) => this.#noteReply(place, await this.#replyAt(place)),
+        hasRefused: ({ address }) => this.#refusals.has(address),
         outvoted: (accepting, refusing) => this.#node.reports.outvoted(accepting, refusing),
       },
       this.#stopped.signal,
+      this.#options.requireSeedMajority ? MAJORITY : NOT_OUTVOTED,
     ).catch(() => undefined)
   }
 
-  #placesOfOthers(): readonly Place[] | undefined {
-    if (this.all.some(({ attempts, failures }) => attempts + failures === 0)) return undefined
+  #isLookedUp(): boolean {
+    if (this.all.some(({ attempts, failures }) => attempts + failures === 0)) return false
     // A lookup that fails does not show that nobody is there. But one name among several may have no address yet.
-    if (this.all.length > 0 && this.all.every(({ found }) => found === undefined)) return undefined
+    return this.all.length === 0 || this.all.some(({ found }) => found !== undefined)
+  }
+
+  #placesOfOthers(): readonly Place[] {
     const others = this.all.flatMap(({ found = [] }) => found).filter(({ own }) => own !== 'listening')
     return [...new Map(others.map((place) => [place.address, place])).values()]
   }
@@ -222,12 +241,15 @@ export class Seeds {
   readonly #isMember = (peer: NodeId): boolean =>
     this.#node.isNeighbour(peer) || (this.#isListed(peer) && this.#book.absenceOf(peer) === undefined)
 
+  #noteReply({ address }: Place, reply: Reply): Reply {
+    if (reply === 'refuses') this.#refusals.set(address, true)
+    else this.#refusals.delete(address)
+    return reply
+  }
+
   async #replyAt(place: Place): Promise<Reply> {
     const answer = await this.#strangers.dial(place, this.#patientMs(0), undefined)
-    if (!answer.ok) {
-      if (answer.failure === 'other-secret') return 'refuses'
-      return answer.failure === 'unreachable' && answer.isSlow !== true ? 'silent' : 'unclear'
-    }
+    if (!answer.ok) return replyOf(answer)
     const { peer } = answer
     if (peer === this.#node.id) return 'silent'
     const endsAt = performance.now() + this.#options.memberGraceMs
@@ -358,6 +380,7 @@ export class Seeds {
 
   #remember(seed: Seed, answer: Answer): Answer {
     const { place } = answer
+    if (!answer.ok) this.#noteReply(place, replyOf(answer))
     if (answer.ok) seed.peers.set(place.address, answer.peer)
     else if (isRestart(answer)) seed.peers.delete(place.address)
     return answer

@@ -177,8 +177,8 @@ test('observeMs 0 switches it off', async () => {
   expect(infos.join()).not.toContain('observes')
 })
 
-test('wrong options and servers are errors, but an argument that 0.7.0 ignored is a warning', async () => {
-  const { registry, registration, warnings } = await setUp()
+test('wrong options and servers are errors', async () => {
+  const { registry, registration } = await setUp()
   const invalid = (text: string) => ({
     code: 'ROLLCALL_INVALID_ARGUMENT',
     message: expect.stringContaining(text) as string,
@@ -200,6 +200,9 @@ test('wrong options and servers are errors, but an argument that 0.7.0 ignored i
     const other = registry.register({ name: 'Other', version: '1.0.0', address: 'other:1' }, { server })
     await expect(other.whenReady({ observeMs: 1 })).rejects.toMatchObject(invalid('needs an HTTP server'))
   }
-  void registration.whenReady({ observeMS: 1 })
-  expect(warnings).toEqual([expect.stringContaining('whenReady ignores observeMS')])
+  await expect(registration.whenReady({ observeMS: 1 })).rejects.toMatchObject(
+    invalid('no option "observeMS"'),
+  )
+  for (const options of [{}, { observeMs: undefined }])
+    expect(await registration.whenReady(options)).toBe(true)
 })

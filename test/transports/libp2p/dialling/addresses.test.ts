@@ -132,7 +132,7 @@ describe('addresses', () => {
   })
 
   test('listening on all interfaces advertises the address of each interface', async () => {
-    const transport = await libp2pTransport({ listen: '0.0.0.0:0' })
+    const transport = await libp2pTransport({ listen: '0.0.0.0:0', allow: [] })
     const ignore = (): boolean => true
     await transport.start({
       gossip: ignore,

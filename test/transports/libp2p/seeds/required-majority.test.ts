@@ -1,5 +1,7 @@
 import dns from 'node:dns/promises'
+import { once } from 'node:events'
 import { syncBuiltinESMExports } from 'node:module'
+import { createServer, type AddressInfo } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createRegistry } from '../../../../src/index.ts'
@@ -21,7 +23,7 @@ function headlessService(base = {}) {
   const addresses: string[] = []
   async function start(options = {}) {
     const warnings: string[] = []
-    const all = { ...base, join: () => [...addresses], requireSeedMajority: true, ...options }
+    const all = { join: () => [...addresses], requireSeedMajority: true, ...base, ...options }
     const listen = `127.0.0.1:${await freePort()}`
     addresses.push(listen)
     const node = await startRegistry({ listen, ...all }, warnings)
@@ -86,12 +88,52 @@ test('a node does not count itself', async () => {
   expect(wrong[1]!.warnings.join()).toContain('(accepted by 1, refused by 1)')
 })
 
-test('without the option, it is enough to meet one node', async () => {
-  const { start, startReady } = headlessService()
+describe.each(MISTAKES)('by default, with a wrong %s', (_, mistake) => {
+  const defaults = { secret: 'the secret of this year', requireSeedMajority: undefined }
+
+  test('two nodes that two refuse are not ready, until the count is a tie', async () => {
+    const { start, startReady } = headlessService(defaults)
+    const good = await startReady(2)
+    const wrong = [await start(mistake), await start(mistake)]
+    await untilOutvoted(wrong)
+    expect(wrong.map(({ isReady }) => isReady)).toEqual([false, false])
+    expect(wrong[0]!.node.whyNotJoined).toContain('too few nodes at its seeds')
+    await good[0]!.node.close()
+    await until('a tie passes', () => wrong.every(({ isReady }) => isReady))
+  })
+
+  test('nodes that were ready stay ready when more come to refuse them', async () => {
+    const { start, startReady } = headlessService(defaults)
+    const good = await startReady(2)
+    await untilOutvoted([await start(mistake), await start(mistake)])
+    const third = await start(mistake)
+    expect(await third.node.whenReady()).toBe(true)
+    expect(good.map(({ node }) => node.unreadyReason)).toEqual([undefined, undefined])
+  })
+})
+
+test('in the middle of a rotation of the secret, a new node is ready and warns of nothing', async () => {
+  const [old, next] = ['the secret of last year', 'the secret of this year']
+  const { start, startReady } = headlessService({ secret: [old, next] })
   await startReady(2)
-  const mistake = { ...OTHER_NAME, requireSeedMajority: false }
-  const wrong = [await start(mistake), await start(mistake)]
-  await until('both are ready', () => wrong.every(({ isReady }) => isReady))
+  const { node, warnings } = await start({ secret: [next, old], requireSeedMajority: false })
+  expect([await node.whenReady(), warnings]).toEqual([true, []])
+})
+
+test('by default, a node does not wait for the dials of silent seeds', async () => {
+  const seed = await startRegistry({})
+  await startRegistry({ join: seed.addresses }).then((node) => node.whenReady())
+  const silent = await Promise.all(
+    [1, 2].map(async () => {
+      const server = createServer((socket) => socket.on('error', () => undefined).resume())
+      await once(server.listen(0, '127.0.0.1'), 'listening')
+      onTestFinished(() => void server.close())
+      return `127.0.0.1:${(server.address() as AddressInfo).port}`
+    }),
+  )
+  const node = await startRegistry({ join: [...seed.addresses, ...silent], dialTimeoutMs: 600_000 })
+  expect(await node.whenReady()).toBe(true)
+  expect(node.diagnostics().seeds.map(({ lastFailure }) => lastFailure)).toEqual([null, null, null])
 })
 
 describe('a lookup of the seeds that fails does not count as the absence of refusals', () => {

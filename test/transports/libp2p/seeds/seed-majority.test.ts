@@ -1,12 +1,20 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { VirtualClock } from '../../../../src/testing/virtual-clock.ts'
-import { untilSeedMajority, type Reply } from '../../../../src/transports/libp2p/seeds/seed-majority.ts'
+import {
+  MAJORITY,
+  NOT_OUTVOTED,
+  untilSeedMajority,
+  type Reply,
+} from '../../../../src/transports/libp2p/seeds/seed-majority.ts'
 import type { Place } from '../../../../src/transports/libp2p/seeds/seed-places.ts'
 
-const times = (count: number, reply: Reply | 'member') => Array.from({ length: count }, () => reply)
+/** `hangs` never answers. Nor does `refused`, which has refused before. */
+type Behaviour = Reply | 'member' | 'hangs' | 'refused'
+
+const times = (count: number, reply: Behaviour) => Array.from({ length: count }, () => reply)
 
 /** Starts a count of places that give these replies. A test may change the replies. */
-function start(replies: (Reply | 'member')[], isLookedUp = () => true) {
+function start(replies: Behaviour[], isLookedUp = () => true, rule = MAJORITY) {
   const [clock, stopped] = [new VirtualClock(), new AbortController()]
   const places = replies.map(
     (_, port) => ({ host: '10.0.0.1', port, routes: [`${port}`] }) as unknown as Place,
@@ -15,15 +23,17 @@ function start(replies: (Reply | 'member')[], isLookedUp = () => true) {
   const ports = {
     clock,
     firstBatch: 4,
-    places: () => (isLookedUp() ? places : undefined),
+    places: (isUrgent: boolean) => (isUrgent || isLookedUp() ? places : undefined),
     memberAddresses: () => new Set(replies.flatMap((reply, port) => (reply === 'member' ? `${port}` : []))),
     ask: ({ port }: Place) => {
       state.askedAt.push(clock.now())
-      return Promise.resolve(replies[port] as Reply)
+      const isLate = replies[port] === 'hangs' || replies[port] === 'refused'
+      return new Promise<Reply>((resolve) => isLate || resolve(replies[port] as Reply))
     },
+    hasRefused: ({ port }: Place) => replies[port] === 'refused',
     outvoted: (...counts: number[]) => void state.reports.push(counts),
   }
-  untilSeedMajority(ports, stopped.signal).then(
+  untilSeedMajority(ports, stopped.signal, rule).then(
     () => (state.isAccepted = true),
     () => undefined,
   )
@@ -116,4 +126,70 @@ test('a node that has stopped asks no more', async () => {
   stop()
   await clock.advance(60_000)
   expect(state.askedAt).toEqual([0])
+})
+
+describe('the default rule', () => {
+  const startDefault = (replies: Behaviour[], isLookedUp = true) =>
+    start(replies, () => isLookedUp, NOT_OUTVOTED)
+
+  test.each<[Behaviour[], number]>([
+    [[], 0],
+    [['member', 'refuses'], 0],
+    [['member', 'hangs'], 0],
+    [['accepts', 'refuses', 'unclear'], 0],
+    [['accepts', 'accepts', 'hangs', 'hangs'], 100],
+    [['member', 'refuses', 'hangs'], 900],
+    [['member', ...times(200, 'hangs')], 900],
+    [times(200, 'accepts'), 900],
+  ])('passes in time, case %#', async (replies, withinMs) => {
+    const { state, clock } = startDefault(replies)
+    await clock.advance(withinMs)
+    expect(state).toMatchObject({ isAccepted: true, reports: [] })
+  })
+
+  test.each<[string, Behaviour[]]>([
+    ['that answer', ['refuses', 'refuses']],
+    ['among many places that hang', ['refuses', 'refuses', ...times(100, 'hangs')]],
+    ['among the closed ports of a range', ['refuses', 'refuses', ...times(250, 'silent')]],
+    ['that are too busy to refuse again', ['refused', 'refused']],
+  ])('two refusing nodes %s outvote one, until one of them goes', async (_, others) => {
+    const { state, clock, replies } = startDefault(['member', ...others])
+    await clock.advance(60_000)
+    expect([state.isAccepted, state.reports[0]]).toEqual([false, [1, 2]])
+    replies[1] = 'hangs'
+    await clock.advance(12_000)
+    expect(state.isAccepted).toBe(true)
+  })
+
+  test('after a lost count, one count that passes is not enough', async () => {
+    const { state, clock, replies } = startDefault(['member', 'refuses', 'refuses'])
+    await clock.advance(0)
+    replies[1] = 'silent'
+    await clock.advance(1_000)
+    replies[1] = 'refuses'
+    await clock.advance(60_000)
+    expect(state.isAccepted).toBe(false)
+  })
+
+  test.each<[Behaviour[], boolean]>([
+    [['member', 'refuses'], true],
+    [['member', 'refuses', 'refuses'], false],
+  ])(
+    'beside a lookup that hangs, the known places %j decide within a second',
+    async (replies, isAccepted) => {
+      const { state, clock } = startDefault(replies, false)
+      await clock.advance(300)
+      expect(state.isAccepted).toBe(false)
+      await clock.advance(600)
+      expect(state.isAccepted).toBe(isAccepted)
+    },
+  )
+
+  test('a node that has stopped asks no more', async () => {
+    const { state, clock, stop } = startDefault(times(200, 'hangs'))
+    await clock.advance(0)
+    stop()
+    await clock.advance(60_000)
+    expect(state.askedAt).toHaveLength(4)
+  })
 })
