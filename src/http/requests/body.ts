@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
-import { toError } from '../../base/errors.ts'
+import { MIMEType } from 'node:util'
 import { printValue } from '../../base/validation.ts'
 import { HttpError } from '../responses/problem.ts'
 
@@ -36,19 +36,24 @@ export async function readBody(
 }
 
 function checkType({ headers }: IncomingMessage): void {
-  const [type = '', ...parameters] = (headers['content-type'] ?? '').toLowerCase().split(';')
-  if (type.trim() !== 'application/json') {
-    throw bodyError(415, `The content type is ${printValue(type)}: must be application/json`)
+  const given = headers['content-type'] ?? ''
+  const type = parseType(given)
+  if (type?.essence !== 'application/json') {
+    throw bodyError(415, `The content type is ${printValue(given)}: must be application/json`)
   }
-  for (const parameter of parameters) {
-    const [name = '', value = ''] = parameter.split('=')
-    if (name.trim() === 'charset' && !/^"?utf-?8"?$/.test(value.trim())) {
-      throw bodyError(415, `The charset is ${printValue(value)}: must be utf-8`)
-    }
-  }
+  const charset = type.params.get('charset') ?? 'utf-8'
+  if (!/^utf-?8$/i.test(charset)) throw bodyError(415, `The charset is ${printValue(charset)}: must be utf-8`)
   const encoding = headers['content-encoding'] ?? 'identity'
   if (encoding !== 'identity') {
     throw bodyError(415, `The content encoding is ${printValue(encoding)}: must be none`)
+  }
+}
+
+function parseType(text: string): MIMEType | undefined {
+  try {
+    return new MIMEType(text)
+  } catch {
+    return undefined
   }
 }
 
@@ -77,32 +82,22 @@ async function parse(bytes: Buffer): Promise<unknown> {
   const text = new TextDecoder().decode(bytes)
   try {
     return JSON.parse(text)
-  } catch (error) {
-    throw bodyError(400, `The body must be valid JSON in UTF-8${await describeFault(text, error)}`)
+  } catch {
+    throw bodyError(400, `The body must be valid JSON in UTF-8${await describeFault(text)}`)
   }
 }
 
-/** Says where a text is not JSON. The error of `JSON.parse` often has no position, and may quote the text. */
-async function describeFault(text: string, error: unknown): Promise<string> {
-  const message = toError(error).message
-  if (message.startsWith('Unexpected end')) return ', but ends too early'
-  const position = / JSON at position (\d+)(?: \(.*\))?$/.exec(message)?.[1]
-  const offset = position === undefined ? await offsetOfFault(text) : Number(position)
-  if (offset === undefined) return ''
-  const lines = text.slice(0, offset).split('\n')
-  return `, but fails at line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`
-}
-
-/** Undefined if the text is too long, or nested too deeply. */
-async function offsetOfFault(text: string): Promise<number | undefined> {
-  if (text.length > MAX_SEARCHED_LENGTH) return undefined
+/** Says where a text is not JSON, unless it is too long or nested too deeply. The error of `JSON.parse` may quote the text. */
+async function describeFault(text: string): Promise<string> {
+  const momoa = await import('@humanwhocodes/momoa')
   try {
-    const momoa = await import('@humanwhocodes/momoa')
-    momoa.parse(text)
-    return undefined
+    if (text.length <= MAX_SEARCHED_LENGTH) momoa.parse(text)
   } catch (error) {
-    return (error as { readonly offset?: number }).offset
+    const { message, line, column } = error as Error & { readonly line?: number; readonly column: number }
+    if (message.startsWith('Unexpected end')) return ', but ends too early'
+    if (line !== undefined) return `, but fails at line ${line}, column ${column}`
   }
+  return ''
 }
 
 const bodyTooLong = (maxBytes: number): HttpError =>

@@ -25,6 +25,7 @@ describe('the content type', () => {
     'application/json;charset="UTF-8"',
     'application/json ; charset=utf8',
     'application/json; profile=x',
+    'application/json; profile="x;charset=latin1"',
   ])('may be %s', async (type) => {
     expect((await put(MAIL, { 'content-type': type })).status).toBe(201)
   })
@@ -36,7 +37,6 @@ describe('the content type', () => {
     ['application/x-www-form-urlencoded', /must be application\/json$/],
     ['application/json; charset=latin1', 'The charset is "latin1": must be utf-8'],
     ['application/json; charset=utf-16', 'The charset is "utf-16": must be utf-8'],
-    ['application/json; charset', 'The charset is "": must be utf-8'],
   ])('may not be %s', async (type, detail) => {
     const reply = await put(MAIL, { 'content-type': type })
     expect([reply.status, codeIn(reply)]).toEqual([415, 'ROLLCALL_HTTP_BODY'])
@@ -69,7 +69,7 @@ describe('the content', () => {
     ])
   })
 
-  test('a long body is not searched for a fault whose position the parser does not give', async () => {
+  test('a long body is not searched for its fault', async () => {
     const reply = await put(`[${'1,'.repeat(5_000)}]`)
     expect([reply.status, detailIn(reply)]).toEqual([400, 'The body must be valid JSON in UTF-8'])
   })
