@@ -46,7 +46,6 @@ test('an API server accepts the manifests as restricted, and each pod would get 
     expect(JSON.parse(options)).toMatchObject({
       secret: SECRET,
       requireSeedMajority: true,
-      safeRollouts: true,
     })
   }
 })

@@ -18,7 +18,6 @@ data:
   ROLLCALL_LISTEN: 0.0.0.0:7400
   ROLLCALL_JOIN: rollcall:7400
   ROLLCALL_REQUIRE_SEED_MAJORITY: 'true'
-  ROLLCALL_SAFE_ROLLOUTS: 'true' # for the proxy
   ROLLCALL_SECRET_FILE: /run/secrets/rollcall/secret
   ROLLCALL_OBSERVE_MS: '5000'
   PORT: '8080'
