@@ -50,7 +50,7 @@ test('a forgotten key has no times of its own', () => {
 })
 
 test.each([
-  ['has no time, as those of 0.3.0', undefined, 50_000, 50_000],
+  ['has no time', undefined, 50_000, 50_000],
   ['has no time, and none is known', undefined, undefined, 100_000],
   ['tells of an unknown leave', 40_000, undefined, 40_000],
   ['is at most a beat later', 51_500, 50_000, 50_000],

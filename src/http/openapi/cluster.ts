@@ -73,7 +73,7 @@ const view = object(
     clockOffsetMs: { type: 'number' },
     roundTripMs: ms,
   },
-  ['administrators', 'calls', 'omittedCalls'],
+  ['administrators'],
 )
 
 const finding = object(

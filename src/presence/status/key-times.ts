@@ -55,7 +55,7 @@ export class KeyTimes {
    * The time of a leave of which another node reminds this one. Two nodes see a leave up to a beat apart, and that must not move
    * a time that was reported already.
    *
-   * @param told - missing in a reminder of 0.3.0. It may lie in the future, if the clock of the other node is ahead
+   * @param told - comes from the other node, so it may be no number. It lies in the future if that node's clock is ahead
    * @param known - the time that this node has for the leave
    */
   remindedAt(told: Json | undefined, known: number | undefined): number {

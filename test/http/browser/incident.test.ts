@@ -73,25 +73,16 @@ describePage('the page helps in an incident', (fixture) => {
     expect(await newest.locator('time').getAttribute('class')).toBe('dot neutral')
   })
 
-  test('the page shows who calls what, and does not call a node of an earlier release healthy', async () => {
+  test('the page shows who calls what', async () => {
     const { other } = fixture()
     other.register({ name: '<b>Mail', version: '1.0.0' })
     for (const outcome of ['ok', 'error', 'ok', 'ok'] as const) other.acquire('<b>Mail').report(outcome)
     await waitFor(() => expect(fixture().hub.lookup('<b>Mail').ok).toBe(true))
     const driver = await fixture().open()
-    await driver.page.route('**/v1/cluster', async (route) => {
-      const examination = (await (await route.fetch()).json()) as Examination
-      delete examination.views[0].calls
-      await route.fulfill({ json: { ...examination, findings: [] } })
-    })
     await driver.click('link', 'Cluster')
     await waitFor(async () =>
-      expect(await driver.rows('Calls')).toEqual([
-        ['other', '<b>Mail', '1.0.0', '4', '25 %', '0 %'],
-        ['hub', '', '', '', 'unknown', ''],
-      ]),
+      expect(await driver.rows('Calls')).toEqual([['other', '<b>Mail', '1.0.0', '4', '25 %', '0 %']]),
     )
-    expect(await driver.panel('Findings')).toMatch(/unknown .* cannot see the calls of 1 node/)
     expect(driver.problems).toEqual([])
   })
 

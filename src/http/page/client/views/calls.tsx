@@ -44,14 +44,14 @@ const rankOf = ({ to }: Row): number =>
 
 const rowsOf = ({ views, unanswered }: Examination): Row[] =>
   views
-    .flatMap(({ id, name, calls }): Row[] => calls?.map((to) => ({ id, name, to })) ?? [{ id, name }])
+    .flatMap(({ id, name, calls }): Row[] => calls.map((to) => ({ id, name, to })))
     .concat(unanswered.filter(({ reason }) => reason !== 'dead'))
     .sort((a, b) => rankOf(b) - rankOf(a))
 
 /** Who calls what, the worst first. */
 export function Calls({ examination }: { readonly examination: Examination }): VNode {
   const rows = useMemo(() => rowsOf(examination), [examination])
-  const omitted = examination.views.reduce((sum, view) => sum + (view.omittedCalls ?? 0), 0)
+  const omitted = examination.views.reduce((sum, view) => sum + view.omittedCalls, 0)
   return (
     <>
       <Table
