@@ -174,10 +174,11 @@ module.exports = {
       '^src/registry/(forwarded-events|lookup/query|definition/definition|registration/(drain|handle))\\.ts$',
       '^src/tracker/(ports|types|monitors/monitor)\\.ts$',
       '^node_modules/@humanwhocodes/momoa/',
-      '^(node:)?(buffer|crypto|http|net|timers/promises)$',
+      '^(node:)?(buffer|crypto|http|net|timers/promises|util)$',
     ]),
-    // It runs in a browser: of the rest it knows types alone.
+    // It runs in a browser: of the rest it knows only types, and how to hide passwords.
     only('http/page/client', [
+      '^src/base/passwords\\.ts$',
       '^src/registry/(api/(types|lookups|levers|events)|operations/(doctor|journal)/types)\\.ts$',
       '^src/tracker/(ports|types|diagnostics/diagnostics)\\.ts$',
       '^src/http/streams/status\\.ts$',

@@ -1,5 +1,6 @@
 import { inspect } from 'node:util'
 import stringWidth from 'fast-string-width'
+import { hidePasswords } from '../../base/passwords.ts'
 
 /** For each column, a function that returns a cell. */
 export type Columns<T> = Readonly<Record<string, (item: T) => string>>
@@ -75,9 +76,12 @@ const pad = (cell: string, width: number): string => cell + ' '.repeat(width - l
 /** The columns of a terminal that a text fills. A Chinese character or an emoji takes two, and a combining accent none. */
 const lengthOf = (text: string): number => stringWidth(text)
 
-/** Escapes every character that controls a terminal, is invisible or changes the text direction: `\u{1b}`. */
+/**
+ * Hides the password of each address, and escapes every character that controls a terminal, is invisible or changes the text
+ * direction: `\u{1b}`.
+ */
 export const printable = (text: string): string =>
-  text.replaceAll(
+  hidePasswords(text).replaceAll(
     /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu,
     (character) => `\\u{${(character.codePointAt(0) ?? 0).toString(16)}}`,
   )

@@ -17,6 +17,13 @@ const instance = (fields: Partial<Instance>): Instance =>
 
 const lines = (value: unknown): string[] => inspect(value).split('\n')
 
+test('a table hides the password of an address, and the data keeps it', () => {
+  const address = 'postgres://app:hunter2@10.0.0.7:5432'
+  const services = viewServices([instance({ address })], [], 120)
+  expect(lines(services)[1]).toContain(' postgres://app:***@10.0.0.7:5432 ')
+  expect(services[0].address).toBe(address)
+})
+
 test('services are shown as a table of the given width, and are still data', () => {
   const long = instance({
     node: '12D3KooW'.padEnd(52, 'x'),

@@ -4,6 +4,34 @@ import { describePage, HOSTILE } from './page-fixture.ts'
 import { waitFor } from '../../support/wait-for.ts'
 
 describePage('the page is safe and accessible', (fixture) => {
+  test('no view shows the password of an address', async () => {
+    const { hub, other } = fixture()
+    const addressOf = (port: number): string => `postgres://app:hunter2@10.0.0.7:${port}`
+    const handle = other.register({ name: 'Database', version: '1.0.0', address: addressOf(1) })
+    await waitFor(() => expect(hub.lookup('Database').ok).toBe(true))
+    const driver = await fixture().open({ hash: '#/services/Database' })
+    const expectMasked = async (port: number): Promise<void> => {
+      await waitFor(async () => expect(await driver.text('main')).toContain(`app:***@10.0.0.7:${port}`))
+      expect(await driver.page.content()).not.toContain('hunter2')
+    }
+    await expectMasked(1)
+    await waitFor(async () => expect(await driver.status()).toBe('Live'))
+    handle.update({ address: addressOf(2) })
+    await expectMasked(2)
+    await driver.go('#/events', 'Events')
+    await expectMasked(2)
+    const spec = {
+      service: 'Database',
+      version: '1.0.0',
+      address: addressOf(3),
+      reason: 'a test',
+      forMs: 600_000,
+    }
+    hub.levers.pull({ kind: 'add-instance', ...spec })
+    await driver.go('#/levers', 'Levers')
+    await expectMasked(3)
+  })
+
   test('hostile names are shown as text in every view', async () => {
     const { hub, other } = fixture()
     const driver = await fixture().open()

@@ -6,6 +6,7 @@ import type { JournalRecord } from '../../../../registry/operations/journal/type
 import type { Lever } from '../../../../registry/api/levers.ts'
 import type { Examination } from '../../../../registry/operations/doctor/types.ts'
 import { hostAndPort } from './format.ts'
+import { parseJson } from './parse-json.ts'
 import { ReadError } from './read-error.ts'
 
 /** Long enough for all instances of a large cluster on a slow line. */
@@ -101,7 +102,7 @@ export class Api {
       headers: { accept: 'application/json' },
       signal: AbortSignal.timeout(timeoutMs),
     })
-    return (await response.json()) as Body
+    return parseJson(await response.text()) as Body
   }
 
   async #fetch(path: string, request: ApiRequest, token = this.#getToken()): Promise<Response> {

@@ -2,6 +2,7 @@ import type { JournalRecord } from '../../../../registry/operations/journal/type
 import type { Instance } from '../../../../registry/api/types.ts'
 import type { NodeInfo } from '../../../../tracker/types.ts'
 import { hostAndPort, nodeLabel, type Tone } from './format.ts'
+import { parseJson } from './parse-json.ts'
 import { toneOfEvent } from './tones.ts'
 
 /** One line of the event list. */
@@ -38,7 +39,7 @@ interface Payload {
  * @param data - the payload as JSON. Throws when it is not valid JSON.
  */
 export function describeEvent(name: string, data: string): EventLine {
-  const payload = JSON.parse(data) as Payload
+  const payload = parseJson(data) as Payload
   return {
     name,
     tone: toneOfEvent(name, payload.reason),

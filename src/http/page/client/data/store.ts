@@ -6,6 +6,7 @@ import type { Api } from './api.ts'
 import { Connection, type StreamEvent } from './connection.ts'
 import { describeEvent, describeRecord, type EventLine } from './describe-event.ts'
 import { messageOf } from './read-error.ts'
+import { parseJson } from './parse-json.ts'
 import { Refresher } from './refresher.ts'
 import { Replica } from './replica.ts'
 import { StaleInstances } from './stale-instances.ts'
@@ -144,7 +145,7 @@ export class Store {
       if (name === 'begin') return
     }
     const line = describeEvent(name, data)
-    const { instance } = JSON.parse(data) as { readonly instance?: Instance }
+    const { instance } = parseJson(data) as { readonly instance?: Instance }
     if (instance !== undefined) this.#replica.set(instance.id, name === 'service_down' ? undefined : instance)
     else if (name === 'service_stale') this.#staleInstances.add(line.subject)
     else nodes.request()
