@@ -78,7 +78,6 @@ describe('in a large cluster with rare heartbeats', () => {
       const [neighbour, late] = [nodes[0]!, nodes.at(-1)!]
       const { incarnation } = late.registry.diagnostics().self
       const hint = encodeHint({ node: late.id, incarnation })
-      // If it called all, it would miss the answers of idle nodes, because nobody else called them.
       for (let ms = 0; ms < 6 * DOWN_MS; ms += 5_000) {
         await neighbour.transport.publish(hint)
         await net.run(5_000)

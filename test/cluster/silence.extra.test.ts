@@ -107,17 +107,14 @@ describe('a silent node is down after downPeriodMs and at most one period', () =
   })
 })
 
-test('a hint that overstates a silence leaves every node half of downPeriodMs to answer', async () => {
+test('a hint that overstates a silence takes no node down before downPeriodMs', async () => {
   const { transport, clock, told } = await observer()
   for (let n = 0; n < 20; n++) transport.events.gossip(`n${n}`, 'x', beatOf(`n${n}`, { promiseMs: 60_000 }))
-  await clock.advance(2 * DOWN_MS)
   const hint = { node: 'n0', incarnation: 1_000, silentMs: Number.MAX_SAFE_INTEGER }
   transport.events.gossip('x', 'x', encodeHint(hint))
   const downs = (): string[] => told.filter((each) => each.startsWith('node_down'))
-  await clock.advance(DOWN_MS / 2 - 3_000)
+  await clock.advance(DOWN_MS)
   expect(downs()).toEqual([])
-  await clock.advance(3_000)
-  expect(downs().filter((each) => each !== 'node_down n0 silent')).toEqual([])
   await clock.advance(PERIOD_MS)
   expect(downs()).toHaveLength(20)
 })
@@ -127,7 +124,6 @@ test('a node that does not tell its down period has the time that its promise sh
   // With 16 nodes, these are the promises of the profiles default and lan.
   for (let n = 0; n < 15; n++)
     transport.events.gossip(`n${n}`, 'x', beatOf(`n${n}`, { promiseMs: n === 0 ? 30_000 : 4_000 }))
-  transport.events.gossip('x', 'x', encodeHint({ node: 'x', incarnation: 1, lost: true }))
   const downs = (): string[] => told.filter((each) => each.startsWith('node_down'))
   await clock.advance(4_500)
   expect(downs()).toHaveLength(14)

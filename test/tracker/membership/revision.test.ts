@@ -62,6 +62,8 @@ test('a member that is up without an entry about itself is judged by its age too
   const { transport, clock, registry } = await setUp()
   const writes = [{ kind: 'put', version: 1, ref: 1, topic: 'other', key: 'b', meta: {} }] as const
   transport.events.gossip('b', 'relay', beatOf('b', { promiseMs: 30_000, to: 1, writes }))
-  await clock.advance(35_000)
+  await clock.advance(20_000)
+  expect(registry.nodes().slice(1)).toMatchObject([{ id: 'b', status: 'up', suspicion: 'unreachable' }])
+  await clock.advance(15_000)
   expect(registry.nodes().slice(1)).toMatchObject([{ id: 'b', status: 'down', reason: 'silent' }])
 })
