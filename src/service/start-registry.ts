@@ -29,8 +29,8 @@ const ignore = (): void => undefined
 
 /**
  * Starts a registry for a program that owns its process. Unlike `createRegistry`, it reads the variables `ROLLCALL_*`,
- * opens the console, and shuts down at SIGTERM and SIGINT. The node gets a name such as
- * `billing-x7k2q@web-1`: the main script, five random characters, and the host.
+ * opens the console, and shuts down at SIGTERM and SIGINT. The node gets a name such as `billing-x7k2q@web-1`: the main script,
+ * five random characters, and the host.
  *
  * It resolves when the node listens, so listeners that you add at once hear of every instance. With `joinTimeoutMs` it
  * resolves later, so use `subscribe` then. The console opens a moment after the start. Where it cannot open, as on a
@@ -73,7 +73,7 @@ export async function startRegistry(options: StartRegistryOptions = {}): Promise
   try {
     const logger = resolveLogger(options.logger)
     const given = withVariables(others, env === false ? {} : env, (line) => writeLine(logger, 'warn', line))
-    const all = { name: nodeName(), safeRollouts: true, ...given }
+    const all = { name: nodeName(), ...given }
     const openConsole =
       consoleOptions === false
         ? undefined

@@ -30,7 +30,7 @@ export function warnOfLocalAddresses(tracker: Tracker, warn: (warning: Warning) 
         kind: 'local_address',
         where: name,
         text: () =>
-          `${JSON.stringify(name)} has the address ${address}, which leads a caller on another host, such as ${nameOf(other)}, to its own machine. ${LOCAL_ADDRESS_ADVICE}`,
+          `${JSON.stringify(name)} has the address ${address}, which a caller on another host, such as ${nameOf(other)}, cannot use. ${LOCAL_ADDRESS_ADVICE}`,
         goesOn: () => instances.get(ref) === instance && elsewhere(tracker.nodes()).length > 0,
       })
     }

@@ -37,9 +37,9 @@ const sockets = async () =>
 const listeners = () => ['SIGTERM', 'SIGINT'].map((signal) => process.listenerCount(signal))
 
 /** The versions that get calls, while a new one has one instance of four. */
-function versionsCalled(registry) {
+function versionsCalled(registry, method = 'acquire') {
   for (const version of ['1.0.0', '1.0.0', '1.0.0', '1.1.0']) registry.register({ name: 'Billing', version })
-  return new Set(Array.from({ length: 8 }, () => registry.lookup('Billing').service.version)).size
+  return new Set(Array.from({ length: 8 }, () => registry[method]('Billing').service.version)).size
 }
 
 test('the defaults', async () => {
@@ -47,7 +47,7 @@ test('the defaults', async () => {
   const after = vi.fn()
   const registry = await start({ after })
   expect(registry.tracker.name).toMatch(new RegExp(`^[\\w.-]+-[a-z\\d]{5}@${hostname()}$`))
-  expect(versionsCalled(registry)).toBe(2)
+  expect([versionsCalled(registry), versionsCalled(registry, 'lookup')]).toEqual([2, 1])
   await expect.poll(sockets).toHaveLength(1)
   expect(listeners()).toEqual(before.map((count) => count + 1))
   await registry.close()

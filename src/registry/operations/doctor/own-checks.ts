@@ -39,12 +39,13 @@ const localInstance: Check = (earlier, later) => {
   return groupBy(lasting, ({ key }) => key).map(([service, entries]) => ({
     code: 'address-local',
     severity: 'warning',
-    summary: `${short(service)} has an address that leads each caller to its own host`,
+    summary: `${short(service)} has an address that callers on other hosts cannot use`,
     evidence: [
       `not on the host of ${later.nameOf(later.views[0]?.id ?? '')}: ${namesOf(nodesElsewhere)}`,
       ...entries.map((entry) => describeAddress(later, entry)),
     ],
-    cause: 'It has a loopback or wildcard address. On another host, a call fails or reaches a wrong server.',
+    cause:
+      'It has a loopback or wildcard address. Lookups skip it on a host that is clearly another one. Elsewhere, a call may fail or reach a wrong server.',
     advice: `${LOCAL_ADDRESS_ADVICE}.`,
     nodes: [...new Set(entries.map(({ node }) => node))],
     service,
