@@ -10,17 +10,21 @@ const SURE_REFERENCE = /^(?:\$\{\w+\}|\$\(\w+\)|\{\{-? .+ -?\}\})$/
 /** How shells, templates and manuals refer to a value that is elsewhere. */
 const REFERENCES = [
   // ${NAME}, $(cat file), {{ .Values.name }}
-  /^(?:[\w-]+[=_-])?(?:\$+\{.+\}|\$\(.+\)|\{\{.+\}\})(?:[_-][a-z]+)*$/,
-  // $NAME, %NAME%, __NAME__, SOME_NAME
-  /^(?:\$+(?:env:)?|[%@])?[A-Z\d]*_[A-Z\d_]*[A-Z]{3}[\d_]*[%@]?$/,
+  /^(?:[\w-]+[=_-])?(?:\$+\{\w[\w :?=./${}-]*\}|\$\([\w ./|<"'$~-]+\)|\$*\{\{.+\}\})(?:[_-][a-z]+)*$/,
+  // $NAME, %NAME%, __NAME__
+  /^(?:\$+(?:env:)?|[%@]|__)[A-Z\d]*_[A-Z\d_]*[A-Z]{3}[\d_]*[%@]?$/,
   /^[$%](?:[A-Z]+|[a-z_]+(?:[A-Z][a-z]{2,})*)\d?%?$/,
   // <your secret>, `cat file`
   /^[<`][\w ./-]+[>`]$/,
-  // ./file, C:\file, folder/file
-  /^(?:\.\.?|~|[A-Z]:)[/\\][\w ./\\-]+$|^(?=.*\/)(?:[a-z.:/_-]{3}\d+|[a-z.:/_-]){1,256}$/,
+  // ./file, C:\file, /folder/file
+  /^(?:\.\.?|~|[A-Z]:)[/\\][\w ./\\-]+$|^\/[a-z]{3,}\/[a-z\d./_-]+$/,
   // change-me, your-secret-here
   /^(?=[\w .!-]+$).*(?:(?:change|replace)[ _-]?(?:me|this)|placeholder|(?:secret|token|key)[ _-](?:goes[ _-])?here)/i,
 ]
+
+/** `SOME_NAME` and `folder/file`. Short random keys and passphrases can look the same, so these also need a telling word. */
+const BARE_NAME = /^(?=.*_)[A-Z\d_]+$|^(?=.*\/)[a-z\d.:/_-]+$/
+const TELLING_WORD = /secret|token|(?:\b|_)(?:keys?|psk)(?:\b|_)|passw|rollcall|cluster|vault/i
 
 /** Random Base64 can begin with `/tmp/`, and a random password can end with `.key`. */
 const isPath = (text: string): boolean =>
@@ -30,7 +34,8 @@ const isPath = (text: string): boolean =>
 
 const isReference = (text: string): boolean =>
   SURE_REFERENCE.test(text) ||
-  (REFERENCES.some((form) => form.test(text)) && isWorded(text.replaceAll(/[ "()%<>`@=|]/g, '/')))
+  ((REFERENCES.some((form) => form.test(text)) || (BARE_NAME.test(text) && TELLING_WORD.test(text))) &&
+    isWorded(text.replaceAll(/[ "()%<>`@=|]/g, '/')))
 
 /**
  * Throws if a stranger can guess a secret or a token, because it is published or only names the place of the key. All nodes

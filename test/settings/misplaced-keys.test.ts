@@ -60,6 +60,9 @@ test.each([
   '{{ .Values.secret | quote }}',
   '{{ vault_k8s_x509_a1b2c3 }}',
   ' <your secret here> ',
+  'SHOP_GOSSIP_KEY_2',
+  '${{ secrets.ROLLCALL }}',
+  '/data/shop/gossip',
   'changeme-changeme',
   'put-your-secret-here',
 ])('the secret %s is refused', (secret) => {
@@ -97,9 +100,16 @@ test('generated keys are accepted, and are not taken for paths', () => {
   expect(secret.filter((key) => !mayBeKey(key))).toEqual([])
 })
 
-test.each([`/tmp/${KEY.slice(5)}`, '/etc/WWaL/qgxVrQFaO/TxsrC4Is0V1s', 'Kx9$mP2!vL8@qR5&x7a.key'])(
-  'the random key %s is accepted, although a part looks like a path',
-  (secret) => expect(resolveAccess({ secret }).secrets).toHaveLength(1),
+test.each([
+  `/tmp/${KEY.slice(5)}`,
+  '/etc/WWaL/qgxVrQFaO/TxsrC4Is0V1s',
+  'Kx9$mP2!vL8@qR5&x7a.key',
+  'jib7/sobkzcep/6j',
+  'LYEOEXWPGT_BLQMA',
+  '$(57{t>a4._k2:+)',
+  'CORRECT_HORSE_BATTERY_STAPLE',
+])('the random key %s is accepted, although it resembles a path or a name', (secret) =>
+  expect(resolveAccess({ secret }).secrets).toHaveLength(1),
 )
 
 test.each([
