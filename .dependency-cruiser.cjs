@@ -107,7 +107,7 @@ module.exports = {
     only('settings', [
       '^src/(create-options|profiles)\\.ts$',
       '^node_modules/@humanwhocodes/momoa/',
-      '^(node:)?(buffer|crypto|fs|tty)$',
+      '^(node:)?(fs|tty|util)$',
     ]),
     only('presence', [
       '^node_modules/(denque|partysocket|(@types/)?phoenix)/',

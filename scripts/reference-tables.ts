@@ -6,7 +6,7 @@ import { OPENAPI } from '../src/http/openapi/openapi.ts'
 import type { Operation } from '../src/http/openapi/types.ts'
 import { METRICS, PROXY_METRICS } from '../src/metrics/definitions.ts'
 import { PROFILES } from '../src/profiles.ts'
-import { SECRET_VARIABLES, VARIABLES } from '../src/settings/environment.ts'
+import { SECRET_VARIABLES, VARIABLES } from '../src/settings/variable-names.ts'
 import { itemsOf } from './doc-comments.ts'
 import { literal, OPTION_TABLES, type Table } from './option-tables.ts'
 

@@ -15,15 +15,16 @@ const REFERENCES = [
   /^(?:\$+(?:env:)?|[%@]|__)[A-Z\d]*_[A-Z\d_]*[A-Z]{3}[\d_]*[%@]?$/,
   /^[$%](?:[A-Z]+|[a-z_]+(?:[A-Z][a-z]{2,})*)\d?%?$/,
   // <your secret>, `cat file`
-  /^[<`][\w ./-]+[>`]$/,
+  /^[<`](?:[A-Z]?[a-z ./_-]+|[A-Z _-]+)[>`]$/,
   // ./file, C:\file, /folder/file
-  /^(?:\.\.?|~|[A-Z]:)[/\\][\w ./\\-]+$|^\/[a-z]{3,}\/[a-z\d./_-]+$/,
+  /^(?:\.\.?|~|[A-Z]:)[/\\][a-z\d ./\\_-]+$|^\/[a-z]{3,}\/[a-z\d./_-]+$/,
   // change-me, your-secret-here
   /^(?=[\w .!-]+$).*(?:(?:change|replace)[ _-]?(?:me|this)|placeholder|(?:secret|token|key)[ _-](?:goes[ _-])?here)/i,
 ]
 
-/** `SOME_NAME` and `folder/file`. Short random keys and passphrases can look the same, so these also need a telling word. */
-const BARE_NAME = /^(?=.*_)[A-Z\d_]+$|^(?=.*\/)[a-z\d.:/_-]+$/
+/** `SOME_NAME`, `folder/file`, `./File` and `<Name 2>`. A short random key can look the same, so these also need a telling word. */
+const LOOSE_REFERENCE =
+  /^(?=.*_)[A-Z\d_]+$|^(?=.*\/)[a-z\d.:/_-]+$|^(?:\.\.?|~|[A-Z]:)[/\\][\w ./\\-]+$|^[<`][\w ./-]+[>`]$/
 const TELLING_WORD = /secret|token|(?:\b|_)(?:keys?|psk)(?:\b|_)|passw|rollcall|cluster|vault/i
 
 /** Random Base64 can begin with `/tmp/`, and a random password can end with `.key`. */
@@ -34,7 +35,7 @@ const isPath = (text: string): boolean =>
 
 const isReference = (text: string): boolean =>
   SURE_REFERENCE.test(text) ||
-  ((REFERENCES.some((form) => form.test(text)) || (BARE_NAME.test(text) && TELLING_WORD.test(text))) &&
+  ((REFERENCES.some((form) => form.test(text)) || (LOOSE_REFERENCE.test(text) && TELLING_WORD.test(text))) &&
     isWorded(text.replaceAll(/[ "()%<>`@=|]/g, '/')))
 
 /**

@@ -5,8 +5,6 @@ import { sourceError, variableSource, type Warn } from './text-file.ts'
 import { splitIds, splitList, switchOf, unquote } from './values.ts'
 import { SECRET_VARIABLES, VARIABLES, warnOfUnknownVariables, type Env } from './variable-names.ts'
 
-export { SECRET_VARIABLES, VARIABLES, type Env }
-
 /** Options of `createRegistry` and `createTracker`. An option whose variable is not set, or is empty, is absent. */
 export interface EnvOptions {
   readonly name?: string

@@ -11,7 +11,7 @@ import { ERROR_CODES } from '../../src/base/errors.ts'
 import { CALL_CHANNELS } from '../../src/fetch/index.ts'
 import { OPENAPI } from '../../src/http/openapi/openapi.ts'
 import { METRICS, PROXY_METRICS } from '../../src/metrics/definitions.ts'
-import { SECRET_VARIABLES, VARIABLES } from '../../src/settings/environment.ts'
+import { SECRET_VARIABLES, VARIABLES } from '../../src/settings/variable-names.ts'
 import { runCommand } from '../cli/run-command.ts'
 import { readPage, readPages, snippetsOf, tableUnder } from './pages.ts'
 
@@ -136,9 +136,9 @@ describe('the command', () => {
 
   test('flags of the agent', async () => {
     const listed = tableUnder(reference('command'), 'Agent').map(([flag]) => flag)
-    // The help names the flags for levers in a sentence, because its table is full.
+    // The help names some flags in a sentence, because its table is full.
     const inText =
-      /^For levers: .*/m.exec((await runCommand(['agent', '--help'])).out)?.[0].match(/--[\w-]+/g) ?? []
+      /^Also: .*/m.exec((await runCommand(['agent', '--help'])).out)?.[0].match(/--[\w-]+/g) ?? []
     expect(listed).toEqual([...(await flagsOf('agent')).filter((flag) => flag !== '--help'), ...inText])
   })
 })

@@ -106,6 +106,8 @@ test.each([
   'Kx9$mP2!vL8@qR5&x7a.key',
   'jib7/sobkzcep/6j',
   'LYEOEXWPGT_BLQMA',
+  './sz3_Jlq_XWfb-B',
+  '<p4w1DRB_JS-qx0>',
   '$(57{t>a4._k2:+)',
   'CORRECT_HORSE_BATTERY_STAPLE',
 ])('the random key %s is accepted, although it resembles a path or a name', (secret) =>
