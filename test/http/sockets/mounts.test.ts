@@ -78,7 +78,7 @@ test('a PUT whose body is incomplete when the handler closes registers nothing',
   const socket = connect(port, '127.0.0.1').setEncoding('latin1')
   let text = ''
   socket.on('data', (piece: string) => (text += piece))
-  const head = ['PUT /v1/registrations/a HTTP/1.1', 'Host: x', 'Authorization: Bearer t']
+  const head = ['PUT /v1/registrations/a HTTP/1.1', 'Host: localhost', 'Authorization: Bearer t']
   const rest = ['Content-Type: application/json', `Content-Length: ${BODY.length}`, '', BODY.slice(0, -1)]
   socket.write([...head, 'Expect: 100-continue', ...rest].join('\r\n'))
   await expect.poll(() => text).toMatch(/^HTTP\/1\.1 100/)

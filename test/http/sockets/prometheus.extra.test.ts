@@ -17,6 +17,8 @@ import { isProgramMissing } from '../../support/programs.ts'
 import { startRegistry } from '../../transports/libp2p/dialling/started-registries.ts'
 import { startProgram } from './other-program.ts'
 
+const READ_TOKEN = 'read-me'
+
 /** Starts a Prometheus with the documented recipe and alerts. Returns a function that reads its API. */
 async function startPrometheus(
   api: string,
@@ -30,11 +32,13 @@ async function startPrometheus(
     'rule_files: [alerts.yaml]',
     recipe?.code
       .replace('http://127.0.0.1:7780', api)
+      .replace('/etc/prometheus/rollcall-read-token', 'read-token')
       .replace('refresh_interval: 10s', 'refresh_interval: 1s')
       .replace(/targets: \[.*?\]/, `targets: ${JSON.stringify(nodes)}`),
   ]
   const [folder, address] = [await makeFolder(), `127.0.0.1:${await freePort()}`]
   await writeFile(join(folder, 'prometheus.yml'), configuration.join('\n'))
+  await writeFile(join(folder, 'read-token'), `${READ_TOKEN}\n`)
   // The test with promtool covers the waiting times.
   const rules = await readFile('examples/alerts.yaml', 'utf8')
   await writeFile(join(folder, 'alerts.yaml'), rules.replaceAll(/^ +for: .*$/gm, ''))
@@ -64,9 +68,8 @@ test('a real Prometheus with the documented recipe scrapes an instance, and the 
   )
   registry.register({ name: 'Mail', version: '1.0.0' }).unregister()
   await clock.advance(61_000)
-  const read = await startPrometheus((await serveHttp(registry, { port: 0 })).url, [
-    handle.instance.address ?? '',
-  ])
+  const node = await serveHttp(registry, { port: 0, readToken: READ_TOKEN, metrics: register })
+  const read = await startPrometheus((await serveHttp(registry, { port: 0 })).url, [`127.0.0.1:${node.port}`])
 
   await expect.poll(() => read('labels'), { timeout: 120_000 }).toContain('state')
   expect(String(await read('labels'))).not.toContain('exported_')

@@ -436,7 +436,9 @@ describe.skipIf(mustSkip('last seen', missingPostgres))('last seen in PostgreSQL
     const codes: string[] = []
     presence.on('problem', ({ error }) => codes.push(error.code))
     library.recordLastSeen(presence, pool, OFTEN)
-    presence.set(new AbortController().signal, 'room', key)
+    const tab = new AbortController()
+    onTestFinished(() => tab.abort())
+    presence.set(tab.signal, 'room', key)
     return { tracker, presence, codes }
   }
 
